@@ -6,8 +6,17 @@
 
 namespace gatehouse::env {
 
+namespace {
+
+// Its address identifies a thread, without a call into the C library.
+thread_local char thread_marker;
+
+}  // namespace
+
 TurnEndHook::~TurnEndHook() {
-  if (scheduled_on_ != nullptr) scheduled_on_->hooks_[position_] = nullptr;
+  if (scheduled_on_ == nullptr) return;
+  scheduled_on_->check_thread();
+  scheduled_on_->hooks_[position_] = nullptr;
 }
 
 Timer::Timer(Executor& executor, UniqueFunction<void()> callback)
@@ -30,7 +39,17 @@ Executor::~Executor() {
   CHECK_MSG(!has_turn_end_work(), "turn-end work is left when the executor goes");
 }
 
+void Executor::bind_to_this_thread() { thread_.store(&thread_marker, std::memory_order_relaxed); }
+void Executor::unbind_from_thread() { thread_.store(nullptr, std::memory_order_relaxed); }
+
+void Executor::check_thread() const {
+  const void* const owner = thread_.load(std::memory_order_relaxed);
+  CHECK_MSG(owner == nullptr || owner == &thread_marker,
+            "a running loop is used by another thread");
+}
+
 void Executor::at_turn_end(TurnEndHook& hook) {
+  check_thread();
   if (hook.scheduled_on_ != nullptr) {
     CHECK_MSG(hook.scheduled_on_ == this, "one hook on two executors");
     return;
@@ -87,6 +106,7 @@ uint64_t Executor::next_timer_ms() const {
 }
 
 void Executor::arm(Timer& timer, uint64_t delay_ms) {
+  check_thread();
   const uint64_t now = now_ms();
   timer.due_ms_ = delay_ms < kNever - now ? now + delay_ms : kNever - 1;
   timer.sequence_ = next_sequence_++;
@@ -102,6 +122,7 @@ void Executor::arm(Timer& timer, uint64_t delay_ms) {
 }
 
 void Executor::cancel(Timer& timer) {
+  check_thread();
   const size_t hole = std::exchange(timer.position_, Timer::kUnarmed);
   Timer* last = timers_.back();
   timers_.pop_back();

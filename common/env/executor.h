@@ -9,6 +9,7 @@
 // (one write per connection, one fsync) is a turn-end hook.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -81,7 +82,8 @@ class Executor {
   // order.
   virtual void post(UniqueFunction<void()> task) = 0;
 
-  // The calls below: only on the executor's own thread.
+  // The calls below: only on the executor's own thread. While it runs, these and its timers CHECK
+  // that.
 
   // Runs the hook at the end of this turn; scheduling it twice in a turn runs it once. A hook
   // scheduled by another hook runs in the same turn.
@@ -91,6 +93,7 @@ class Executor {
   // own callback.
   template <typename T>
   void destroy_later(std::unique_ptr<T> object) {
+    check_thread();
     if (object) doomed_.emplace_back(object.release(), [](void* p) { delete static_cast<T*>(p); });
   }
 
@@ -103,12 +106,17 @@ class Executor {
   void finish_turn();
   uint64_t next_timer_ms() const;  // when the earliest timer is due, or kNever
   bool has_turn_end_work() const { return !hooks_.empty() || !doomed_.empty(); }
+  // In between, the executor belongs to the calling thread. Outside, any one thread may set it up
+  // or tear it down.
+  void bind_to_this_thread();
+  void unbind_from_thread();
 
  private:
   friend class Timer;
   friend class TurnEndHook;
   using Doomed = std::unique_ptr<void, void (*)(void*)>;
 
+  void check_thread() const;
   void arm(Timer& timer, uint64_t delay_ms);
   void cancel(Timer& timer);
   void sift_up(size_t position);
@@ -116,6 +124,7 @@ class Executor {
   void place(size_t position, Timer* timer);
   static bool before(const Timer& a, const Timer& b);
 
+  std::atomic<const void*> thread_{nullptr};  // null: unbound
   std::vector<Timer*> timers_;
   Timer* firing_ = nullptr;  // whose callback runs; null once that callback destroyed it
   uint64_t next_sequence_ = 0;

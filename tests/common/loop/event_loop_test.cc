@@ -26,6 +26,27 @@ class Hook final : public env::TurnEndHook {
   UniqueFunction<void()> body_;
 };
 
+// Calls `use` on another thread while the loop runs.
+void from_another_thread(EventLoop& loop, UniqueFunction<void()> use) {
+  loop.post([&] {
+    std::thread(std::move(use)).join();
+    loop.stop();
+  });
+  loop.run();
+}
+
+TEST(EventLoopDeathTest, TimersAndHooksBelongToItsThread) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  EventLoop loop;
+  env::Timer timer(loop, [] {});
+  Hook hook([] {});
+  timer.arm(60'000);
+  EXPECT_DEATH(from_another_thread(loop, [&] { timer.arm(1); }), "used by another thread");
+  EXPECT_DEATH(from_another_thread(loop, [&] { timer.cancel(); }), "used by another thread");
+  EXPECT_DEATH(from_another_thread(loop, [&] { loop.at_turn_end(hook); }),
+               "used by another thread");
+}
+
 TEST(EventLoop, TimerFiresNotBeforeItsTime) {
   EventLoop loop;
   const uint64_t start_us = loop.now_us();
