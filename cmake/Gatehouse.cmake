@@ -21,6 +21,7 @@ endif()
 add_library(gatehouse_warnings INTERFACE)
 target_compile_options(gatehouse_warnings INTERFACE
   -Wall -Wextra -Werror -Wshadow -Wnon-virtual-dtor -Woverloaded-virtual -Wno-missing-field-initializers
+  $<$<CXX_COMPILER_ID:Clang>:-Wthread-safety>
   # GCC takes the sources that a unit includes for headers, where a type of an unnamed namespace would be a mistake.
   $<$<AND:$<BOOL:${GATEHOUSE_UNITY}>,$<CXX_COMPILER_ID:GNU>>:-Wno-subobject-linkage>)
 

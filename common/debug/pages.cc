@@ -119,7 +119,7 @@ std::unique_ptr<Pages::Source> Pages::add(std::string_view page, std::string nam
   CHECK(has(page));
   auto entry = std::make_shared<Entry>(
       Entry{std::string(page), std::move(name), executor, std::move(tell)});
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   entries_.push_back(entry);
   return std::make_unique<Source>(*this, std::move(entry));
 }
@@ -129,7 +129,7 @@ Pages::Source::Source(Pages& pages, std::shared_ptr<Entry> entry)
 
 Pages::Source::~Source() {
   entry_->tell = nullptr;
-  const std::lock_guard lock(pages_.mutex_);
+  const MutexLock lock(pages_.mutex_);
   std::erase(pages_.entries_, entry_);
 }
 
@@ -140,7 +140,7 @@ bool Pages::has(std::string_view page) const {
 
 std::vector<std::shared_ptr<Pages::Entry>> Pages::sources_of(std::string_view page) const {
   std::vector<std::shared_ptr<Entry>> found;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const auto& entry : entries_) {
     if (entry->page == page) found.push_back(entry);
   }

@@ -15,11 +15,11 @@
 
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "common/debug/part.h"
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
@@ -61,8 +61,8 @@ class Pages {
   std::string index() const;
 
   const std::vector<PageInfo> infos_;
-  mutable std::mutex mutex_;
-  std::vector<std::shared_ptr<Entry>> entries_;  // under mutex_
+  mutable Mutex mutex_;
+  std::vector<std::shared_ptr<Entry>> entries_ GUARDED_BY(mutex_);
 };
 
 // Destroying it takes the source off its page.

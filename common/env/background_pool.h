@@ -5,8 +5,8 @@
 #include <condition_variable>
 #include <cstddef>
 #include <functional>
-#include <mutex>
 
+#include "common/base/mutex.h"
 #include "common/env/executor.h"
 
 namespace gatehouse::env {
@@ -36,10 +36,10 @@ class BackgroundThreads final : public BackgroundPool {
   void wait();
 
  private:
-  std::mutex mutex_;
+  Mutex mutex_;
   std::condition_variable changed_;
-  size_t started_ = 0;  // threads that have not ended
-  size_t running_ = 0;  // of them, those at work
+  size_t started_ GUARDED_BY(mutex_) = 0;  // threads that have not ended
+  size_t running_ GUARDED_BY(mutex_) = 0;  // of them, those at work
 };
 
 }  // namespace gatehouse::env

@@ -21,13 +21,13 @@
 #include <functional>
 #include <initializer_list>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "common/base/result.h"
 #include "common/base/status.h"
 
@@ -187,11 +187,11 @@ class RateLimit {
  private:
   const uint32_t lines_;
   const std::chrono::nanoseconds interval_;
-  std::mutex mutex_;
-  bool started_ = false;
-  std::chrono::steady_clock::time_point window_start_;
-  uint32_t in_window_ = 0;
-  uint64_t suppressed_ = 0;
+  Mutex mutex_;
+  bool started_ GUARDED_BY(mutex_) = false;
+  std::chrono::steady_clock::time_point window_start_ GUARDED_BY(mutex_);
+  uint32_t in_window_ GUARDED_BY(mutex_) = 0;
+  uint64_t suppressed_ GUARDED_BY(mutex_) = 0;
 };
 
 // What one call site may write by the limited macros: enough to see what happens, too little for

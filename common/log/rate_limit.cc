@@ -6,7 +6,7 @@ namespace gatehouse::log {
 
 // Windows of a fixed length, each starting with the first line after the one before.
 RateLimit::Decision RateLimit::ask(std::chrono::steady_clock::time_point now) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!started_ || now - window_start_ >= interval_) {
     started_ = true;
     window_start_ = now;

@@ -64,7 +64,7 @@ EventLoop::~EventLoop() {
   while (true) {
     std::vector<UniqueFunction<void()>> tasks;
     {
-      const std::lock_guard lock(mutex_);
+      const MutexLock lock(mutex_);
       tasks.swap(tasks_);
       woken_ = true;
     }
@@ -92,22 +92,24 @@ void EventLoop::run() {
   CHECK_MSG(running_here == nullptr, "run() inside run()");
   running_here = this;
   runs_ = true;
+  bind_to_this_thread();
   uv_run(&internals_->loop, UV_RUN_DEFAULT);
   // uv_stop() leaves the loop after the closing callbacks, which may have left turn-end work.
   finish_turn();
+  unbind_from_thread();
   runs_ = false;
   running_here = nullptr;
 }
 
 void EventLoop::stop() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   stop_ = true;
   // Under the lock: the loop's owner may tear it down as soon as it sees the stop.
   uv_async_send(&internals_->wake);
 }
 
 void EventLoop::post(UniqueFunction<void()> task) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   tasks_.push_back(std::move(task));
   if (std::exchange(woken_, true)) return;
   if (runs_here()) {
@@ -122,7 +124,7 @@ void EventLoop::post(UniqueFunction<void()> task) {
 void EventLoop::run_tasks() {
   bool stop = false;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     running_.swap(tasks_);
     woken_ = false;
     stop = std::exchange(stop_, false);

@@ -15,9 +15,9 @@
 
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "common/env/executor.h"
 
 namespace gatehouse::loop {
@@ -57,10 +57,10 @@ class EventLoop final : public env::Executor {
   uint64_t wake_timer_due_ms_ = kNever;
   bool runs_ = false;
 
-  std::mutex mutex_;
-  std::vector<UniqueFunction<void()>> tasks_;  // under mutex_
-  bool woken_ = false;                         // under mutex_: a wake for tasks_ is under way
-  bool stop_ = false;                          // under mutex_
+  Mutex mutex_;
+  std::vector<UniqueFunction<void()>> tasks_ GUARDED_BY(mutex_);
+  bool woken_ GUARDED_BY(mutex_) = false;  // a wake for tasks_ is under way
+  bool stop_ GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace gatehouse::loop

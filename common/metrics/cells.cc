@@ -1,7 +1,8 @@
 #include "common/metrics/cells.h"
 
 #include <array>
-#include <mutex>
+
+#include "common/base/mutex.h"
 
 namespace gatehouse::metrics {
 
@@ -11,9 +12,9 @@ namespace {
 
 // Which of the owned shards have a living thread. Trivial to destroy: threads may end after main.
 struct Owners {
-  std::mutex mutex;
-  std::array<bool, kOwnedShards> taken{};
-  uint32_t next_shared = 0;
+  Mutex mutex;
+  std::array<bool, kOwnedShards> taken GUARDED_BY(mutex){};
+  uint32_t next_shared GUARDED_BY(mutex) = 0;
   // So that a scrape sums only shards that were ever given out.
   std::atomic<uint32_t> owned_ever{0};
   std::atomic<bool> shared_ever{false};
@@ -23,7 +24,7 @@ Owners& owners() {
   return instance;
 }
 
-uint32_t next_shared_shard(Owners& all) {
+uint32_t next_shared_shard(Owners& all) REQUIRES(all.mutex) {
   all.shared_ever.store(true, std::memory_order_relaxed);
   return kOwnedShards + all.next_shared++ % kSharedShards;
 }
@@ -34,7 +35,7 @@ struct Lease {
   uint32_t shard = kUnassignedShard;
   ~Lease() {
     Owners& all = owners();
-    const std::lock_guard lock(all.mutex);
+    const MutexLock lock(all.mutex);
     all.taken[shard] = false;
     t_shard = next_shared_shard(all);
   }
@@ -45,7 +46,7 @@ struct Lease {
 uint32_t assign_shard() {
   Owners& all = owners();
   {
-    const std::lock_guard lock(all.mutex);
+    const MutexLock lock(all.mutex);
     for (uint32_t shard = 0; shard < kOwnedShards; ++shard) {
       if (all.taken[shard]) continue;
       all.taken[shard] = true;

@@ -50,7 +50,7 @@ void fill(const FamilyState& family, const Series& series, prometheus::ClientMet
 
 Series* FamilyState::find_or_add(std::span<const std::string_view> values) {
   std::vector<std::string> key = series_key(*this, values);
-  const std::lock_guard lock(storage.mutex);
+  const MutexLock lock(storage.mutex);
   if (const auto found = series.find(key); found != series.end()) return &found->second;
   if (series.size() >= kMaxSeriesPerFamily) return nullptr;
   Series added;
@@ -70,7 +70,7 @@ Series* FamilyState::find_or_add(std::span<const std::string_view> values) {
 
 bool FamilyState::remove(std::span<const std::string_view> values) {
   const std::vector<std::string> key = series_key(*this, values);
-  const std::lock_guard lock(storage.mutex);
+  const MutexLock lock(storage.mutex);
   const auto found = series.find(key);
   if (found == series.end()) return false;
   if (found->second.gauge != nullptr) {

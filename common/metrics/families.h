@@ -7,10 +7,10 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <string>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "common/metrics/cell_pool.h"
 #include "common/metrics/metrics.h"
 
@@ -23,10 +23,10 @@ struct Storage {
   struct alignas(64) GaugeCell {
     std::atomic<double> value{0};
   };
-  std::mutex mutex;
-  CellPool cells;
-  std::deque<GaugeCell> gauges;  // never shrinks: handles point into it
-  std::vector<GaugeCell*> free_gauges;
+  Mutex mutex;
+  CellPool cells GUARDED_BY(mutex);
+  std::deque<GaugeCell> gauges GUARDED_BY(mutex);  // never shrinks: handles point into it
+  std::vector<GaugeCell*> free_gauges GUARDED_BY(mutex);
 };
 
 struct Series {

@@ -67,7 +67,7 @@ struct Registry::State : prometheus::Collectable {
 
   FamilyState* family(std::string_view name, std::string_view help, Kind kind,
                       prometheus::MetricType type, LabelNames labels, std::vector<double> bounds) {
-    const std::lock_guard lock(storage.mutex);
+    const MutexLock lock(storage.mutex);
     if (const auto found = families.find(name); found != families.end()) {
       const FamilyState& known = found->second;
       CHECK_MSG(known.kind == kind && known.type == type && known.help == help &&
@@ -105,7 +105,7 @@ struct Registry::State : prometheus::Collectable {
     FamilyState* state = family(name, help, Kind::kComputed, type, std::move(names), {});
     Series* series = state->find_or_add(values);
     CHECK_MSG(series != nullptr && !series->compute, name);
-    const std::lock_guard lock(storage.mutex);
+    const MutexLock lock(storage.mutex);
     series->compute = std::move(value);
   }
 
@@ -113,7 +113,7 @@ struct Registry::State : prometheus::Collectable {
     std::vector<prometheus::MetricFamily> result;
     std::vector<std::vector<FamilyState::Computed>> computed;
     {
-      const std::lock_guard lock(storage.mutex);
+      const MutexLock lock(storage.mutex);
       for (const auto& [name, family] : families) {
         if (family.series.empty()) continue;
         result.push_back(family.collect(&computed.emplace_back()));

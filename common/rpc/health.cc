@@ -1,11 +1,11 @@
 #include "common/rpc/health.h"
 
 #include <map>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <utility>
 
+#include "common/base/mutex.h"
 #include "common/rpc/typed.h"
 #include "proto/health.pb.h"
 
@@ -30,19 +30,19 @@ struct Watcher {
 struct HealthService::Board {
   // An unknown service has no status.
   std::optional<ServingStatus> status_of(const std::string& service) {
-    const std::lock_guard lock(mutex);
+    const MutexLock lock(mutex);
     const auto found = services.find(service);
     if (found == services.end()) return std::nullopt;
     return found->second;
   }
 
   // Under the mutex: a watcher that is on the list has an executor that lives.
-  void tell_watchers();
+  void tell_watchers() REQUIRES(mutex);
 
-  std::mutex mutex;
-  std::map<std::string, ServingStatus> services;
-  bool shut = false;
-  std::set<std::shared_ptr<Watcher>> watchers;
+  Mutex mutex;
+  std::map<std::string, ServingStatus> services GUARDED_BY(mutex);
+  bool shut GUARDED_BY(mutex) = false;
+  std::set<std::shared_ptr<Watcher>> watchers GUARDED_BY(mutex);
 };
 
 namespace {
@@ -57,7 +57,7 @@ class WatchHandler final : public ServerHandler {
   ~WatchHandler() override {
     if (watcher_ == nullptr) return;
     watcher_->handler = nullptr;
-    const std::lock_guard lock(board_->mutex);
+    const MutexLock lock(board_->mutex);
     board_->watchers.erase(watcher_);
   }
 
@@ -70,7 +70,7 @@ class WatchHandler final : public ServerHandler {
     }
     watcher_ = std::make_shared<Watcher>(Watcher{&call_.executor(), this});
     {
-      const std::lock_guard lock(board_->mutex);
+      const MutexLock lock(board_->mutex);
       board_->watchers.insert(watcher_);
     }
     look();
@@ -133,19 +133,19 @@ void HealthService::add_to(Server& server) {
 }
 
 void HealthService::set(const std::string& service, ServingStatus status) {
-  const std::lock_guard lock(board_->mutex);
+  const MutexLock lock(board_->mutex);
   board_->services[service] = board_->shut ? ServingStatus::kNotServing : status;
   board_->tell_watchers();
 }
 
 void HealthService::clear(const std::string& service) {
-  const std::lock_guard lock(board_->mutex);
+  const MutexLock lock(board_->mutex);
   board_->services.erase(service);
   board_->tell_watchers();
 }
 
 void HealthService::shut_down() {
-  const std::lock_guard lock(board_->mutex);
+  const MutexLock lock(board_->mutex);
   board_->shut = true;
   for (auto& [service, status] : board_->services) status = ServingStatus::kNotServing;
   board_->tell_watchers();

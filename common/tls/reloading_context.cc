@@ -43,28 +43,30 @@ Result<std::unique_ptr<ReloadingContext>> ReloadingContext::client(ClientOptions
 
 Result<std::unique_ptr<ReloadingContext>> ReloadingContext::open(Options options) {
   std::unique_ptr<ReloadingContext> self(new ReloadingContext(std::move(options)));
+  const MutexLock checking(self->check_mutex_);
   // Looked at before they are read, here and in check_files: a file that changes in between is read
   // once too often, never once too seldom.
   self->seen_ = self->look();
   Result<std::shared_ptr<const Context>> context = self->load();
   if (!context.ok()) return context.status();
+  const MutexLock lock(self->current_mutex_);
   self->current_ = *std::move(context);
   return self;
 }
 
 std::shared_ptr<const Context> ReloadingContext::current() const {
-  const std::lock_guard lock(current_mutex_);
+  const MutexLock lock(current_mutex_);
   return current_;
 }
 
 Result<bool> ReloadingContext::check_files() {
-  const std::lock_guard one_at_a_time(check_mutex_);
+  const MutexLock one_at_a_time(check_mutex_);
   std::vector<FileState> now = look();
   if (now == seen_) return false;
   seen_ = std::move(now);
   Result<std::shared_ptr<const Context>> context = load();
   if (!context.ok()) return context.status();
-  const std::lock_guard lock(current_mutex_);
+  const MutexLock lock(current_mutex_);
   current_ = *std::move(context);
   return true;
 }

@@ -6,12 +6,12 @@
 #pragma once
 
 #include <memory>
-#include <mutex>
 #include <string>
 #include <variant>
 #include <vector>
 
 #include "common/base/file_state.h"
+#include "common/base/mutex.h"
 #include "common/base/result.h"
 #include "common/tls/context.h"
 
@@ -44,11 +44,11 @@ class ReloadingContext {
   const Options options_;
   const std::vector<std::string> files_;
 
-  std::mutex check_mutex_;       // one check at a time; held while files are read
-  std::vector<FileState> seen_;  // by the last attempt; guarded by check_mutex_
+  Mutex check_mutex_;  // one check at a time; held while files are read
+  std::vector<FileState> seen_ GUARDED_BY(check_mutex_);  // by the last attempt
 
-  mutable std::mutex current_mutex_;  // held for a pointer copy only
-  std::shared_ptr<const Context> current_;
+  mutable Mutex current_mutex_;  // held for a pointer copy only
+  std::shared_ptr<const Context> current_ GUARDED_BY(current_mutex_);
 };
 
 }  // namespace gatehouse::tls

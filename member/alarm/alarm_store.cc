@@ -16,10 +16,10 @@ bool has_bit(int32_t type) { return type >= 0 && type < 32; }
 }  // namespace
 
 Status AlarmStore::restore(const backend::Reader& reader) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   alarms_.clear();
   Status status;
-  reader.scan(Bucket::kAlarm, {}, {}, [&](std::string_view key, std::string_view) {
+  reader.scan(Bucket::kAlarm, {}, {}, [&](std::string_view key, std::string_view) REQUIRES(mutex_) {
     const std::optional<Alarm> alarm = schema::parse_alarm_key(key);
     if (!alarm || schema::alarm_key(*alarm) != key) {
       status = Status(StatusCode::kDataLoss, "a row of bucket \"alarm\" is no alarm");
@@ -36,7 +36,7 @@ bool AlarmStore::activate(backend::Writer& writer, const Alarm& alarm) {
   const std::string key = schema::alarm_key(alarm);
   if (key.empty()) return false;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (!alarms_.insert(alarm).second) return false;
     recount();
   }
@@ -47,7 +47,7 @@ bool AlarmStore::activate(backend::Writer& writer, const Alarm& alarm) {
 
 bool AlarmStore::deactivate(backend::Writer& writer, const Alarm& alarm) {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (alarms_.erase(alarm) == 0) return false;
     recount();
   }
@@ -57,7 +57,7 @@ bool AlarmStore::deactivate(backend::Writer& writer, const Alarm& alarm) {
 }
 
 std::vector<Alarm> AlarmStore::list(int32_t type, uint64_t member) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::vector<Alarm> found;
   for (const Alarm& alarm : alarms_) {
     if (type != kNone && alarm.type != type) continue;
@@ -74,7 +74,7 @@ void AlarmStore::on_change(std::function<void(const Alarm&, bool on)> told) {
 
 bool AlarmStore::any(int32_t type) const {
   if (has_bit(type)) return (on_.load(std::memory_order_acquire) >> type & 1) != 0;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return std::any_of(alarms_.begin(), alarms_.end(),
                      [type](const Alarm& alarm) { return alarm.type == type; });
 }

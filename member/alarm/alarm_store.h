@@ -7,10 +7,10 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
-#include <mutex>
 #include <set>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "common/base/status.h"
 #include "member/backend/backend.h"
 #include "member/schema/alarm.h"
@@ -46,11 +46,11 @@ class AlarmStore {
   bool any(int32_t type) const;
 
  private:
-  void recount();  // with the lock held
+  void recount() REQUIRES(mutex_);
 
   std::function<void(const Alarm&, bool on)> told_;
-  mutable std::mutex mutex_;
-  std::set<Alarm> alarms_;
+  mutable Mutex mutex_;
+  std::set<Alarm> alarms_ GUARDED_BY(mutex_);
   std::atomic<uint32_t> on_{0};  // bit n: type n, for n < 32
 };
 

@@ -37,13 +37,16 @@ void SnapshotStream::on_half_close() {
   auto work = [pipe = pipe_, result, &executor, this, &backend = context_.backend,
                version = context_.cluster.members()->version] {
     const auto push = [&](std::string message) {
-      std::unique_lock lock(pipe->mutex);
-      pipe->room.wait(lock, [&] { return pipe->pieces.size() < kMaxPieces || pipe->abandoned; });
+      MutexLock lock(pipe->mutex);
+      pipe->room.wait(lock, [&]() REQUIRES(pipe->mutex) {
+        return pipe->pieces.size() < kMaxPieces || pipe->abandoned;
+      });
       if (pipe->abandoned) return gone();
       pipe->pieces.push_back(std::move(message));
       if (std::exchange(pipe->told, true)) return Status();
       lock.unlock();
       executor.post([pipe, this] {
+        pipe->mutex.assume_sole_writer();
         if (!pipe->abandoned) send_pieces();
       });
       return Status();
@@ -67,6 +70,7 @@ void SnapshotStream::on_half_close() {
     }
   };
   context_.background.run(context_.lane.executor(), std::move(work), [pipe = pipe_, result, this] {
+    pipe->mutex.assume_sole_writer();
     if (pipe->abandoned) return;
     result_ = result;
     send_pieces();
@@ -78,7 +82,7 @@ void SnapshotStream::send_pieces() {
   for (;;) {
     std::string message;
     {
-      const std::lock_guard lock(pipe_->mutex);
+      const MutexLock lock(pipe_->mutex);
       pipe_->told = false;
       if (pipe_->pieces.empty()) break;
       if (!call_.can_send()) {
@@ -100,7 +104,7 @@ void SnapshotStream::send_pieces() {
 void SnapshotStream::abandon() {
   if (pipe_ == nullptr) return;
   {
-    const std::lock_guard lock(pipe_->mutex);
+    const MutexLock lock(pipe_->mutex);
     pipe_->abandoned = true;
   }
   pipe_->room.notify_one();

@@ -8,9 +8,9 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
-#include <mutex>
 #include <string>
 
+#include "common/base/mutex.h"
 #include "common/rpc/server.h"
 #include "member/api/context.h"
 
@@ -32,11 +32,11 @@ class SnapshotStream final : public rpc::ServerHandler {
  private:
   // Between the two threads; outlives both.
   struct Pipe {
-    std::mutex mutex;
+    Mutex mutex;
     std::condition_variable room;
-    std::deque<std::string> pieces;  // whole SnapshotResponse messages
-    bool told = false;               // the loop will look
-    bool abandoned = false;
+    std::deque<std::string> pieces GUARDED_BY(mutex);  // whole SnapshotResponse messages
+    bool told GUARDED_BY(mutex) = false;               // the loop will look
+    bool abandoned GUARDED_BY(mutex) = false;          // set by the loop
   };
 
   void send_pieces();

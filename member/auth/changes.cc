@@ -1,6 +1,5 @@
 // The store's changes: memory and rows together.
 #include <algorithm>
-#include <mutex>
 #include <utility>
 
 #include "member/auth/errors.h"
@@ -46,20 +45,20 @@ void Store::next_revision(backend::Writer& writer) {
 }
 
 Status Store::enable(backend::Writer& writer) {
+  const WriterLock lock(mutex_);
   if (enabled()) return Status();
   const User* root = find(kRoot);
   if (root == nullptr) return root_user_not_exist();
   if (!root->is_root) return root_role_not_exist();
   writer.put(Bucket::kAuth, schema::kAuthEnabled, schema::kAuthIsEnabled);
-  const std::unique_lock lock(mutex_);
   enabled_.store(true, std::memory_order_release);
   return Status();
 }
 
 Status Store::disable(backend::Writer& writer) {
+  const WriterLock lock(mutex_);
   if (!enabled()) return Status();
   writer.put(Bucket::kAuth, schema::kAuthEnabled, std::string_view("\0", 1));
-  const std::unique_lock lock(mutex_);
   next_revision(writer);
   enabled_.store(false, std::memory_order_release);
   tokens_.clear();
@@ -68,6 +67,7 @@ Status Store::disable(backend::Writer& writer) {
 
 Status Store::add_user(backend::Writer& writer, const std::string& name, std::string hash,
                        bool no_password) {
+  const WriterLock lock(mutex_);
   if (name.empty()) return user_empty();
   if (name.size() > kMaxNameBytes) return name_too_long();
   if (find(name) != nullptr) return user_already_exists();
@@ -76,18 +76,17 @@ Status Store::add_user(backend::Writer& writer, const std::string& name, std::st
   user.row.mutable_options()->set_no_password(no_password);  // written also where it says nothing
   if (!no_password) user.row.set_password(std::move(hash));
   write(writer, user.row);
-  const std::unique_lock lock(mutex_);
   users_.emplace(name, std::move(user));
   next_revision(writer);
   return Status();
 }
 
 Status Store::delete_user(backend::Writer& writer, std::string_view name) {
+  const WriterLock lock(mutex_);
   if (enabled() && name == kRoot) return invalid_management();
   const auto found = users_.find(name);
   if (found == users_.end()) return user_not_found();
   writer.remove(Bucket::kAuthUsers, name);
-  const std::unique_lock lock(mutex_);
   tokens_.drop(name);
   users_.erase(found);
   next_revision(writer);
@@ -95,9 +94,9 @@ Status Store::delete_user(backend::Writer& writer, std::string_view name) {
 }
 
 Status Store::change_password(backend::Writer& writer, std::string_view name, std::string hash) {
+  const WriterLock lock(mutex_);
   const auto found = users_.find(name);
   if (found == users_.end()) return user_not_found();
-  const std::unique_lock lock(mutex_);
   authpb::User& user = found->second.row;
   if (user.options().no_password()) hash.clear();
   user.set_password(std::move(hash));
@@ -108,13 +107,13 @@ Status Store::change_password(backend::Writer& writer, std::string_view name, st
 }
 
 Status Store::grant_role(backend::Writer& writer, std::string_view name, const std::string& role) {
+  const WriterLock lock(mutex_);
   const auto found = users_.find(name);
   if (found == users_.end()) return user_not_found();
   // The role root means something without a row.
   if (role != kRoot && !roles_.contains(role)) return role_not_found();
   const auto& held = found->second.row.roles();
   if (std::find(held.begin(), held.end(), role) != held.end()) return Status();
-  const std::unique_lock lock(mutex_);
   auto& roles = *found->second.row.mutable_roles();
   *roles.Add() = role;
   std::sort(roles.begin(), roles.end());
@@ -125,10 +124,10 @@ Status Store::grant_role(backend::Writer& writer, std::string_view name, const s
 }
 
 Status Store::revoke_role(backend::Writer& writer, std::string_view name, std::string_view role) {
+  const WriterLock lock(mutex_);
   if (enabled() && name == kRoot && role == kRoot) return invalid_management();
   const auto found = users_.find(name);
   if (found == users_.end()) return user_not_found();
-  const std::unique_lock lock(mutex_);
   if (!remove_role(found->second.row, role)) return role_not_granted();
   merge(found->second);
   write(writer, found->second.row);
@@ -137,24 +136,24 @@ Status Store::revoke_role(backend::Writer& writer, std::string_view name, std::s
 }
 
 Status Store::add_role(backend::Writer& writer, const std::string& name) {
+  const WriterLock lock(mutex_);
   if (name.empty()) return role_empty();
   if (name.size() > kMaxNameBytes) return name_too_long();
   if (roles_.contains(name)) return role_already_exists();
   authpb::Role role;
   role.set_name(name);
   write(writer, role);
-  const std::unique_lock lock(mutex_);
   roles_.emplace(name, std::move(role));
   next_revision(writer);
   return Status();
 }
 
 Status Store::delete_role(backend::Writer& writer, std::string_view name) {
+  const WriterLock lock(mutex_);
   if (enabled() && name == kRoot) return invalid_management();
   const auto found = roles_.find(name);
   if (found == roles_.end()) return role_not_found();
   writer.remove(Bucket::kAuthRoles, name);
-  const std::unique_lock lock(mutex_);
   roles_.erase(found);
   for (auto& [user_name, user] : users_) {
     if (!remove_role(user.row, name)) continue;
@@ -167,10 +166,10 @@ Status Store::delete_role(backend::Writer& writer, std::string_view name) {
 
 Status Store::grant_permission(backend::Writer& writer, std::string_view name,
                                const authpb::Permission& permission) {
+  const WriterLock lock(mutex_);
   if (!is_valid_range(permission)) return invalid_management();
   const auto role = roles_.find(name);
   if (role == roles_.end()) return role_not_found();
-  const std::unique_lock lock(mutex_);
   auto& all = *role->second.mutable_keypermission();
   // Only the first of a key's entries is looked at: another with the same range_end is a second
   // one, and both count.
@@ -195,9 +194,9 @@ Status Store::grant_permission(backend::Writer& writer, std::string_view name,
 
 Status Store::revoke_permission(backend::Writer& writer, std::string_view name,
                                 std::string_view key, std::string_view range_end) {
+  const WriterLock lock(mutex_);
   const auto role = roles_.find(name);
   if (role == roles_.end()) return role_not_found();
-  const std::unique_lock lock(mutex_);
   auto& all = *role->second.mutable_keypermission();
   const int before = all.size();
   all.erase(std::remove_if(all.begin(), all.end(),

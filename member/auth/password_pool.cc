@@ -8,7 +8,7 @@ namespace gatehouse::auth {
 
 PasswordPool::~PasswordPool() {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     ending_ = true;
     waiting_.clear();
   }
@@ -19,7 +19,7 @@ PasswordPool::~PasswordPool() {
 bool PasswordPool::run(env::Executor& executor, std::function<void()> work,
                        std::function<void()> then) {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (waiting_.size() >= kMaxWaiting) {
       count_reached(Limit::kWaiting);
       return false;
@@ -32,9 +32,9 @@ bool PasswordPool::run(env::Executor& executor, std::function<void()> work,
 }
 
 void PasswordPool::serve() {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   for (;;) {
-    changed_.wait(lock, [this] { return ending_ || !waiting_.empty(); });
+    changed_.wait(lock, [this]() REQUIRES(mutex_) { return ending_ || !waiting_.empty(); });
     if (ending_) return;
     Task task = std::move(waiting_.front());
     waiting_.pop_front();

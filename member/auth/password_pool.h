@@ -6,10 +6,10 @@
 #include <cstddef>
 #include <deque>
 #include <functional>
-#include <mutex>
 #include <thread>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "common/env/executor.h"
 
 namespace gatehouse::auth {
@@ -39,10 +39,10 @@ class PasswordPool {
   void serve();
 
   const size_t size_;
-  std::mutex mutex_;
+  Mutex mutex_;
   std::condition_variable changed_;
-  std::deque<Task> waiting_;
-  bool ending_ = false;
+  std::deque<Task> waiting_ GUARDED_BY(mutex_);
+  bool ending_ GUARDED_BY(mutex_) = false;
   std::vector<std::thread> threads_;
 };
 

@@ -1,7 +1,6 @@
 #include "member/auth/simple_tokens.h"
 
 #include <charconv>
-#include <mutex>
 #include <utility>
 
 namespace gatehouse::auth {
@@ -21,7 +20,7 @@ void SimpleTokens::add(std::string token, std::string_view user) {
   auto added = std::make_unique<Token>();
   added->user = user;
   added->used_ms = now_ms;
-  const std::lock_guard lock(mutex_);
+  const WriterLock lock(mutex_);
   // Logins are what makes them many.
   if (now_ms >= swept_ms_ + kSweepMs) {
     swept_ms_ = now_ms;
@@ -34,7 +33,7 @@ void SimpleTokens::add(std::string token, std::string_view user) {
 
 std::optional<std::string> SimpleTokens::find(std::string_view token) const {
   const uint64_t now_ms = now_ms_();
-  const std::shared_lock lock(mutex_);
+  const ReaderLock lock(mutex_);
   const auto found = tokens_.find(token);
   if (found == tokens_.end()) return std::nullopt;
   std::atomic<uint64_t>& used_ms = found->second->used_ms;
@@ -45,17 +44,17 @@ std::optional<std::string> SimpleTokens::find(std::string_view token) const {
 }
 
 void SimpleTokens::drop(std::string_view user) {
-  const std::lock_guard lock(mutex_);
+  const WriterLock lock(mutex_);
   std::erase_if(tokens_, [&](const auto& each) { return each.second->user == user; });
 }
 
 void SimpleTokens::clear() {
-  const std::lock_guard lock(mutex_);
+  const WriterLock lock(mutex_);
   tokens_.clear();
 }
 
 size_t SimpleTokens::size() const {
-  const std::shared_lock lock(mutex_);
+  const ReaderLock lock(mutex_);
   return tokens_.size();
 }
 

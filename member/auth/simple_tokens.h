@@ -11,11 +11,12 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <shared_mutex>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 #include <utility>
+
+#include "common/base/mutex.h"
 
 namespace gatehouse::auth {
 
@@ -54,9 +55,10 @@ class SimpleTokens {
 
   const uint64_t ttl_ms_;
   const Clock now_ms_;
-  mutable std::shared_mutex mutex_;
-  std::unordered_map<std::string, std::unique_ptr<Token>, Hash, std::equal_to<>> tokens_;
-  uint64_t swept_ms_ = 0;
+  mutable SharedMutex mutex_;
+  std::unordered_map<std::string, std::unique_ptr<Token>, Hash, std::equal_to<>> tokens_
+      GUARDED_BY(mutex_);
+  uint64_t swept_ms_ GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace gatehouse::auth

@@ -1,7 +1,6 @@
 #include "member/auth/store.h"
 
 #include <algorithm>
-#include <mutex>
 #include <utility>
 
 #include "member/auth/errors.h"
@@ -51,7 +50,7 @@ Status Store::restore(const backend::Reader& rows) {
   const bool enabled =
       rows.get(Bucket::kAuth, schema::kAuthEnabled, value) && value == schema::kAuthIsEnabled;
 
-  const std::unique_lock lock(mutex_);
+  const WriterLock lock(mutex_);
   roles_ = std::move(roles);
   users_.clear();
   for (auto& [name, row] : users) {
@@ -98,7 +97,7 @@ void Store::merge_holders_of(std::string_view role) {
 Status Store::check_admin(Caller caller) const {
   if (!enabled()) return Status();
   if (caller.name.empty()) return user_empty();
-  const std::shared_lock lock(mutex_);
+  const ReaderLock lock(mutex_);
   const User* user = find(caller.name);
   if (user == nullptr) return user_not_found();
   return user->is_root ? Status() : permission_denied();
@@ -108,7 +107,7 @@ Status Store::check_keys(Caller caller, std::string_view key, std::string_view r
                          KeyRanges User::*allowed) const {
   if (!enabled()) return Status();
   if (caller.revision == 0) return user_empty();
-  const std::shared_lock lock(mutex_);
+  const ReaderLock lock(mutex_);
   if (caller.revision < revision()) return old_revision();
   const User* user = find(caller.name);
   if (user == nullptr) return permission_denied();
@@ -124,13 +123,13 @@ Status Store::check_write(Caller caller, std::string_view key, std::string_view 
 }
 
 bool Store::has_role(std::string_view user, std::string_view role) const {
-  const std::shared_lock lock(mutex_);
+  const ReaderLock lock(mutex_);
   const User* found = find(user);
   return found != nullptr && holds(found->row, role);
 }
 
 Result<Store::Login> Store::login(std::string_view user) const {
-  const std::shared_lock lock(mutex_);
+  const ReaderLock lock(mutex_);
   if (!enabled()) return not_enabled();
   const User* found = find(user);
   if (found == nullptr) return Login{false, {}, revision()};
@@ -139,20 +138,20 @@ Result<Store::Login> Store::login(std::string_view user) const {
 }
 
 bool Store::takes_password(std::string_view user) const {
-  const std::shared_lock lock(mutex_);
+  const ReaderLock lock(mutex_);
   const User* found = find(user);
   return found != nullptr && !found->row.options().no_password();
 }
 
 Result<std::vector<std::string>> Store::roles_of(std::string_view user) const {
-  const std::shared_lock lock(mutex_);
+  const ReaderLock lock(mutex_);
   const User* found = find(user);
   if (found == nullptr) return user_not_found();
   return std::vector<std::string>(found->row.roles().begin(), found->row.roles().end());
 }
 
 Result<std::vector<authpb::Permission>> Store::permissions_of(std::string_view role) const {
-  const std::shared_lock lock(mutex_);
+  const ReaderLock lock(mutex_);
   const auto found = roles_.find(role);
   if (found == roles_.end()) return role_not_found();
   if (role == kRoot) {
@@ -166,14 +165,14 @@ Result<std::vector<authpb::Permission>> Store::permissions_of(std::string_view r
 }
 
 std::vector<std::string> Store::users() const {
-  const std::shared_lock lock(mutex_);
+  const ReaderLock lock(mutex_);
   std::vector<std::string> names;
   for (const auto& [name, user] : users_) names.push_back(name);
   return names;
 }
 
 std::vector<std::string> Store::roles() const {
-  const std::shared_lock lock(mutex_);
+  const ReaderLock lock(mutex_);
   std::vector<std::string> names;
   for (const auto& [name, role] : roles_) names.push_back(name);
   return names;

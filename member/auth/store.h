@@ -13,11 +13,11 @@
 #include <atomic>
 #include <cstdint>
 #include <map>
-#include <shared_mutex>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "common/base/result.h"
 #include "member/auth/key_ranges.h"
 #include "member/auth/simple_tokens.h"
@@ -111,12 +111,11 @@ class Store {
     KeyRanges writable;
   };
 
-  // With the lock held, or on the writer's thread.
-  const User* find(std::string_view name) const;
+  const User* find(std::string_view name) const REQUIRES_SHARED(mutex_);
   Status check_keys(Caller caller, std::string_view key, std::string_view range_end,
                     KeyRanges User::*allowed) const;
-  void merge(User& user) const;
-  void merge_holders_of(std::string_view role);
+  void merge(User& user) const REQUIRES(mutex_);
+  void merge_holders_of(std::string_view role) REQUIRES(mutex_);
 
   void write(backend::Writer& writer, const authpb::User& user);
   void write(backend::Writer& writer, const authpb::Role& role);
@@ -124,10 +123,9 @@ class Store {
 
   std::atomic<bool> enabled_{false};
   std::atomic<uint64_t> revision_{1};
-  // Only the writer changes what it guards, and so reads without it.
-  mutable std::shared_mutex mutex_;
-  std::map<std::string, User, std::less<>> users_;
-  std::map<std::string, authpb::Role, std::less<>> roles_;
+  mutable SharedMutex mutex_;
+  std::map<std::string, User, std::less<>> users_ GUARDED_BY(mutex_);
+  std::map<std::string, authpb::Role, std::less<>> roles_ GUARDED_BY(mutex_);
   SimpleTokens tokens_;
 };
 

@@ -5,7 +5,6 @@
 
 #include <cmath>
 #include <limits>
-#include <mutex>
 #include <utility>
 
 #include "common/codec/base64.h"
@@ -79,14 +78,14 @@ Result<std::string> WebTokens::issue(const Login& login) const {
 std::optional<WebTokens::Login> WebTokens::find(std::string_view token) const {
   std::optional<Claims> claims;
   {
-    const std::shared_lock lock(mutex_);
+    const ReaderLock lock(mutex_);
     const auto found = known_.find(token);
     if (found != known_.end()) claims = found->second;
   }
   if (!claims) {
     claims = verify(token);
     if (!claims) return std::nullopt;
-    const std::lock_guard lock(mutex_);
+    const WriterLock lock(mutex_);
     if (known_.size() >= kMaxKnown) known_.clear();
     known_.emplace(token, *claims);
   }

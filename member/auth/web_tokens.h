@@ -13,11 +13,11 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <shared_mutex>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 
+#include "common/base/mutex.h"
 #include "common/base/result.h"
 #include "common/tls/web_signature.h"
 
@@ -66,8 +66,8 @@ class WebTokens {
   const Options options_;
   const std::unique_ptr<tls::WebSignature> signature_;
   const Clock now_;
-  mutable std::shared_mutex mutex_;
-  mutable std::unordered_map<std::string, Claims, Hash, std::equal_to<>> known_;
+  mutable SharedMutex mutex_;
+  mutable std::unordered_map<std::string, Claims, Hash, std::equal_to<>> known_ GUARDED_BY(mutex_);
 };
 
 }  // namespace gatehouse::auth

@@ -28,7 +28,7 @@ DurableBackend::DurableBackend(env::FileSystem& files, std::string path, const O
 
 DurableBackend::~DurableBackend() {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     stopping_ = true;
   }
   work_.notify_one();
@@ -36,7 +36,7 @@ DurableBackend::~DurableBackend() {
 }
 
 std::shared_ptr<const View> DurableBackend::view() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return view_;
 }
 
@@ -45,7 +45,7 @@ std::unique_ptr<Reader> DurableBackend::read() const {
 }
 
 Status DurableBackend::health() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return health_;
 }
 
@@ -66,7 +66,7 @@ uint64_t DurableBackend::expected_size_bytes() const {
 void DurableBackend::begin_change() {
   own_reader_.reset();
   if (writing_ != nullptr) return;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   in_change_ = true;
   writing_ = buffer_.get();
   estimate_before_ = writing_->estimated_bytes();
@@ -99,7 +99,7 @@ bool DurableBackend::get(Bucket bucket, std::string_view key, std::string_view& 
 
 void DurableBackend::end() {
   if (writing_ == nullptr) return;
-  const bool first = active_empty();
+  const bool first = writing_->moment().changes == 0;
   writing_->publish();
   waiting_.fetch_add(writing_->estimated_bytes() - estimate_before_, std::memory_order_relaxed);
   const uint32_t operations = writing_->unpublished().changes;
@@ -108,7 +108,7 @@ void DurableBackend::end() {
   writing_ = nullptr;
   own_reader_.reset();
 
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   in_change_ = false;
   bool sealed = false;
   if (seal_wanted_) {
@@ -127,7 +127,7 @@ bool DurableBackend::rest_until(std::function<void()> room) {
   if (!much_) return false;
   bool rests = false;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const size_t bytes = buffer_->bytes();  // it may have been sealed since
     if (bytes <= much() || !health_.ok()) return false;
     const bool large_under_way = view_->sealed != nullptr && view_->sealed->bytes() > much();
@@ -152,12 +152,13 @@ void DurableBackend::seal() {
 
 void DurableBackend::run() {
   name_this_thread("backend");
-  std::unique_lock lock(mutex_);
-  const auto urgent = [this] {
+  MutexLock lock(mutex_);
+  const auto urgent = [this]() REQUIRES(mutex_) {
     return stopping_ || commit_wanted_ || buffer_->moment().changes >= options_.batch_limit;
   };
   while (health_.ok()) {
-    work_.wait(lock, [this] { return stopping_ || commit_wanted_ || !active_empty(); });
+    work_.wait(
+        lock, [this]() REQUIRES(mutex_) { return stopping_ || commit_wanted_ || !active_empty(); });
     if (!urgent()) work_.wait_for(lock, options_.batch_interval, urgent);
     if (active_empty()) {
       if (stopping_) return;
@@ -168,7 +169,7 @@ void DurableBackend::run() {
     commit_wanted_ = false;
     if (in_change_) {
       seal_wanted_ = true;
-      done_.wait(lock, [this] { return !seal_wanted_; });
+      done_.wait(lock, [this]() REQUIRES(mutex_) { return !seal_wanted_; });
     } else {
       seal();
     }
@@ -193,7 +194,7 @@ void DurableBackend::run() {
 }
 
 Status DurableBackend::commit_sealed(const WriteBuffer& sealed) {
-  const std::lock_guard store_lock(store_mutex_);
+  const MutexLock store_lock(store_mutex_);
   const auto start = std::chrono::steady_clock::now();
   GATEHOUSE_RETURN_IF_ERROR(store_->commit(batch_of(sealed)));
   // Before the sizes have it: counted twice, it might refuse a write that fits.
@@ -201,7 +202,7 @@ Status DurableBackend::commit_sealed(const WriteBuffer& sealed) {
   note_sizes();
   std::shared_ptr<const View> old;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     old =
         std::exchange(view_, std::make_shared<View>(View{view_->active, nullptr, store_->state()}));
   }
@@ -215,7 +216,7 @@ Status DurableBackend::commit_sealed(const WriteBuffer& sealed) {
 }
 
 Status DurableBackend::commit() {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   // What is published is in the active buffer or in the sealed one.
   const uint64_t wanted = active_empty() ? generation_ - 1 : generation_;
   while (health_.ok() && committed_generation_ < wanted) {
@@ -268,7 +269,7 @@ Status DurableBackend::take_over(const std::string& path) {
   CHECK_MSG(writing_ == nullptr, "a change is under way");
   // Afterwards nothing waits for the thread that commits, so that it touches neither file.
   GATEHOUSE_RETURN_IF_ERROR(commit());
-  const std::lock_guard store_lock(store_mutex_);
+  const MutexLock store_lock(store_mutex_);
   GATEHOUSE_RETURN_IF_ERROR(health());
   Result<std::unique_ptr<env::File>> file = files_.open(path, env::OpenMode::kReadWrite);
   GATEHOUSE_RETURN_IF_ERROR(file.status());
@@ -279,7 +280,7 @@ Status DurableBackend::take_over(const std::string& path) {
   GATEHOUSE_RETURN_IF_ERROR(files_.rename(path, path_));
   Status status;
   if (!options_.no_sync) status = files_.sync_directory(directory_of(path_));
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!status.ok()) {
     // As in defragment(): which of the two is there after a power loss is not known.
     health_ = status;
@@ -315,7 +316,7 @@ Status DurableBackend::defragment() {
 
 Status DurableBackend::pack() {
   GATEHOUSE_RETURN_IF_ERROR(commit());
-  const std::lock_guard store_lock(store_mutex_);
+  const MutexLock store_lock(store_mutex_);
   GATEHOUSE_RETURN_IF_ERROR(health());
   const std::string temporary = path_ + ".tmp." + std::to_string(++copies_);
   Result<std::unique_ptr<Store>> copy = packed_copy(temporary);
@@ -327,7 +328,7 @@ Status DurableBackend::pack() {
     return status;
   }
   if (!options_.no_sync) status = files_.sync_directory(directory_of(path_));
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!status.ok()) {
     // Which of the two files a power loss would leave is not known: commits to neither are safe.
     health_ = status;

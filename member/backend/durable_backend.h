@@ -10,11 +10,11 @@
 #include <atomic>
 #include <condition_variable>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <thread>
 
+#include "common/base/mutex.h"
 #include "member/backend/backend.h"
 #include "member/backend/store.h"
 #include "member/backend/view.h"
@@ -55,34 +55,35 @@ class DurableBackend final : public Backend, private Writer {
   void begin_change();
   std::shared_ptr<const View> view() const;
   void run();
-  void seal();  // with the mutex
-  bool active_empty() const { return buffer_->moment().changes == 0; }
+  void seal() REQUIRES(mutex_);
+  bool active_empty() const REQUIRES(mutex_) { return buffer_->moment().changes == 0; }
   // What is committed without delay.
   size_t much() const { return options_.max_buffered_bytes / 8; }
-  void note_sizes();
+  void note_sizes() REQUIRES(store_mutex_);
   Status pack();
   Status commit_sealed(const WriteBuffer& sealed);
-  Result<std::unique_ptr<Store>> packed_copy(const std::string& temporary);
+  Result<std::unique_ptr<Store>> packed_copy(const std::string& temporary) REQUIRES(store_mutex_);
 
   env::FileSystem& files_;
   const std::string path_;
   const Options options_;
   const std::shared_ptr<std::atomic<size_t>> readers_ = std::make_shared<std::atomic<size_t>>(0);
 
-  mutable std::mutex mutex_;
+  mutable Mutex mutex_;
   std::condition_variable work_;  // for the thread: something to commit, or the end
   std::condition_variable done_;  // the writer sealed, a buffer was committed, or a commit failed
-  std::shared_ptr<const View> view_;
-  std::shared_ptr<WriteBuffer> buffer_;  // view_->active, to be written
-  uint64_t generation_ = 1;              // of buffer_
-  uint64_t committed_generation_ = 0;
-  bool in_change_ = false;
-  bool seal_wanted_ = false;  // the writer seals at its next end()
-  bool commit_wanted_ = false;
-  bool told_full_ = false;  // the thread knows that buffer_ is to be committed at once
-  std::function<void()> room_;  // of rest_until()
-  bool stopping_ = false;
-  Status health_;
+  std::shared_ptr<const View> view_ GUARDED_BY(mutex_);
+  std::shared_ptr<WriteBuffer> buffer_ GUARDED_BY(mutex_);  // view_->active, to be written
+  uint64_t generation_ GUARDED_BY(mutex_) = 1;              // of buffer_
+  uint64_t committed_generation_ GUARDED_BY(mutex_) = 0;
+  bool in_change_ GUARDED_BY(mutex_) = false;
+  bool seal_wanted_ GUARDED_BY(mutex_) = false;  // the writer seals at its next end()
+  bool commit_wanted_ GUARDED_BY(mutex_) = false;
+  bool told_full_ GUARDED_BY(mutex_) =
+      false;  // the thread knows that buffer_ is to be committed at once
+  std::function<void()> room_ GUARDED_BY(mutex_);  // of rest_until()
+  bool stopping_ GUARDED_BY(mutex_) = false;
+  Status health_ GUARDED_BY(mutex_);
 
   // The writer's own.
   WriteBuffer* writing_ = nullptr;  // buffer_, while in a change
@@ -90,8 +91,8 @@ class DurableBackend final : public Backend, private Writer {
   bool much_ = false;             // more than much() in buffer_, at the last end()
   mutable std::optional<ViewReader> own_reader_;
 
-  std::mutex store_mutex_;  // taken before mutex_
-  std::unique_ptr<Store> store_;
+  Mutex store_mutex_;  // taken before mutex_
+  std::unique_ptr<Store> store_ GUARDED_BY(store_mutex_);
   std::atomic<uint64_t> size_{0};
   std::atomic<uint64_t> size_in_use_{0};
   std::atomic<uint64_t> waiting_{0};  // estimate of what is published and not committed

@@ -4,11 +4,11 @@
 #include <algorithm>
 #include <array>
 #include <memory>
-#include <mutex>
 #include <set>
 #include <string>
 #include <string_view>
 
+#include "common/base/mutex.h"
 #include "common/env/file_system.h"
 #include "member/backend/backend.h"
 #include "member/backend/page.h"
@@ -30,22 +30,22 @@ struct Image {
 class LiveStates {
  public:
   void add(TxId txid) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     live_.insert(txid);
   }
   void remove(TxId txid) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     live_.erase(live_.find(txid));
   }
   // The lowest, at most `txid`.
   TxId oldest(TxId txid) const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return live_.empty() ? txid : std::min(txid, *live_.begin());
   }
 
  private:
-  mutable std::mutex mutex_;
-  std::multiset<TxId> live_;
+  mutable Mutex mutex_;
+  std::multiset<TxId> live_ GUARDED_BY(mutex_);
 };
 
 // Where a bucket's tree is.

@@ -30,7 +30,7 @@ Status Lessor::restore(const backend::Reader& reader) {
   std::vector<OnEnd> waiting;
   Status status;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     primary_ = false;
     waiting = take_all_waiting();
     expiries_.clear();
@@ -38,19 +38,20 @@ Status Lessor::restore(const backend::Reader& reader) {
     keys_.clear();
     attached_.store(0, std::memory_order_relaxed);
     leases_.clear();
-    reader.scan(Bucket::kLease, {}, {}, [&](std::string_view key, std::string_view value) {
-      const std::optional<schema::LeaseRow> row = schema::decode_lease(value);
-      if (!row || row->id == kNoLease || schema::lease_key(row->id) != key || row->ttl > kMaxTtl ||
-          row->remaining < 0 || row->remaining > kMaxTtl) {
-        status = Status(StatusCode::kDataLoss, "a row of bucket \"lease\" is no lease");
-        return false;
-      }
-      Lease& lease = leases_[row->id];
-      lease.id = row->id;
-      lease.ttl = std::max(row->ttl, options_.minimum_ttl);
-      lease.checkpointed = row->remaining;
-      return true;
-    });
+    reader.scan(Bucket::kLease, {}, {},
+                [&](std::string_view key, std::string_view value) REQUIRES(mutex_) {
+                  const std::optional<schema::LeaseRow> row = schema::decode_lease(value);
+                  if (!row || row->id == kNoLease || schema::lease_key(row->id) != key ||
+                      row->ttl > kMaxTtl || row->remaining < 0 || row->remaining > kMaxTtl) {
+                    status = Status(StatusCode::kDataLoss, "a row of bucket \"lease\" is no lease");
+                    return false;
+                  }
+                  Lease& lease = leases_[row->id];
+                  lease.id = row->id;
+                  lease.ttl = std::max(row->ttl, options_.minimum_ttl);
+                  lease.checkpointed = row->remaining;
+                  return true;
+                });
   }
   for (OnEnd& on_end : waiting) on_end(Renewal::kNotPrimary);
   return status;
@@ -61,7 +62,7 @@ Result<int64_t> Lessor::grant(backend::Writer& writer, LeaseId id, int64_t ttl) 
   if (ttl > kMaxTtl) return Status(StatusCode::kOutOfRange, "etcdserver: too large lease TTL");
   ttl = std::max(ttl, options_.minimum_ttl);
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto [at, added] = leases_.try_emplace(id);
     if (!added) {
       return Status(StatusCode::kFailedPrecondition, "etcdserver: lease already exists");
@@ -85,7 +86,7 @@ Result<int64_t> Lessor::grant(backend::Writer& writer, LeaseId id, int64_t ttl) 
 Status Lessor::revoke(backend::Writer& writer, LeaseId id) {
   std::vector<OnEnd> waiting;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto at = leases_.find(id);
     if (at == leases_.end()) return lease_not_found();
     Lease& lease = at->second;
@@ -108,7 +109,7 @@ Status Lessor::revoke(backend::Writer& writer, LeaseId id) {
 void Lessor::checkpoint(backend::Writer& writer, LeaseId id, int64_t remaining, bool durable) {
   schema::LeaseRow row;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto at = leases_.find(id);
     if (at == leases_.end()) return;
     Lease& lease = at->second;
@@ -121,7 +122,7 @@ void Lessor::checkpoint(backend::Writer& writer, LeaseId id, int64_t remaining, 
 }
 
 void Lessor::attach(std::string_view key, LeaseId id) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   detach_locked(key);
   const auto lease = leases_.find(id);
   if (lease != leases_.end()) {
@@ -137,7 +138,7 @@ void Lessor::attach(std::string_view key, LeaseId id) {
 
 void Lessor::detach(std::string_view key) {
   if (attached_.load(std::memory_order_relaxed) == 0) return;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   detach_locked(key);
   attached_.store(keys_.size(), std::memory_order_relaxed);
 }
@@ -161,18 +162,18 @@ void Lessor::unlink(KeyNode& node) {
 
 LeaseId Lessor::lease_of(std::string_view key) const {
   if (attached_.load(std::memory_order_relaxed) == 0) return kNoLease;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto at = keys_.find(key);
   return at == keys_.end() ? kNoLease : at->second.lease->id;
 }
 
 bool Lessor::exists(LeaseId id) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return leases_.contains(id);
 }
 
 size_t Lessor::size() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return leases_.size();
 }
 
@@ -195,7 +196,7 @@ std::vector<std::string> Lessor::keys_of(const Lease& lease) const {
 std::vector<std::string> Lessor::keys(LeaseId id) const {
   std::vector<std::string> keys;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto at = leases_.find(id);
     if (at != leases_.end()) keys = keys_of(at->second);
   }
@@ -204,7 +205,7 @@ std::vector<std::string> Lessor::keys(LeaseId id) const {
 }
 
 size_t Lessor::count_keys(LeaseId id, size_t limit) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto at = leases_.find(id);
   if (at == leases_.end()) return 0;
   size_t count = 0;
@@ -217,7 +218,7 @@ size_t Lessor::count_keys(LeaseId id, size_t limit) const {
 Result<Lessor::TimeToLive> Lessor::time_to_live(LeaseId id, bool want_keys) const {
   TimeToLive answer;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto at = leases_.find(id);
     if (at == leases_.end()) return lease_not_found();
     const Lease& lease = at->second;
@@ -233,7 +234,7 @@ Result<Lessor::TimeToLive> Lessor::time_to_live(LeaseId id, bool want_keys) cons
 std::vector<LeaseId> Lessor::leases() const {
   std::vector<std::pair<uint64_t, LeaseId>> all;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     all.reserve(leases_.size());
     for (const auto& [id, lease] : leases_) all.emplace_back(lease.end_ms, id);
   }

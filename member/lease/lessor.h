@@ -20,12 +20,12 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "common/base/result.h"
 #include "common/base/unique_function.h"
 #include "member/backend/backend.h"
@@ -192,28 +192,27 @@ class Lessor final : public mvcc::KeyLeases {
   };
   static constexpr uint64_t kNever = UINT64_MAX;
 
-  // All with the lock held.
-  void detach_locked(std::string_view key);
-  void unlink(KeyNode& node);
-  void schedule_checkpoint(Lease& lease, uint64_t now);
-  std::vector<KeyNode*> nodes_of(const Lease& lease) const;
-  std::vector<std::string> keys_of(const Lease& lease) const;
-  std::vector<OnEnd> take_all_waiting();
+  void detach_locked(std::string_view key) REQUIRES(mutex_);
+  void unlink(KeyNode& node) REQUIRES(mutex_);
+  void schedule_checkpoint(Lease& lease, uint64_t now) REQUIRES(mutex_);
+  std::vector<KeyNode*> nodes_of(const Lease& lease) const REQUIRES(mutex_);
+  std::vector<std::string> keys_of(const Lease& lease) const REQUIRES(mutex_);
+  std::vector<OnEnd> take_all_waiting() REQUIRES(mutex_);
 
   const Options options_;
   const Clock now_ms_;
 
-  mutable std::mutex mutex_;
-  bool primary_ = false;
-  std::unordered_map<LeaseId, Lease> leases_;
-  std::unordered_map<std::string, Attachment, KeyHash, std::equal_to<>> keys_;
+  mutable Mutex mutex_;
+  bool primary_ GUARDED_BY(mutex_) = false;
+  std::unordered_map<LeaseId, Lease> leases_ GUARDED_BY(mutex_);
+  std::unordered_map<std::string, Attachment, KeyHash, std::equal_to<>> keys_ GUARDED_BY(mutex_);
   // So that a put costs no lock while no key is under a lease. Changed by the writer's thread only,
   // which is also the one that asks.
   std::atomic<size_t> attached_{0};
   // By the end, or by when an expired one is handed out again.
-  DeadlineHeap<Lease, &Lease::expiry_at> expiries_;
-  DeadlineHeap<Lease, &Lease::checkpoint_at> checkpoints_;
-  std::unordered_map<LeaseId, std::vector<OnEnd>> waiting_;  // for the revoke
+  DeadlineHeap<Lease, &Lease::expiry_at> expiries_ GUARDED_BY(mutex_);
+  DeadlineHeap<Lease, &Lease::checkpoint_at> checkpoints_ GUARDED_BY(mutex_);
+  std::unordered_map<LeaseId, std::vector<OnEnd>> waiting_ GUARDED_BY(mutex_);  // for the revoke
 };
 
 }  // namespace gatehouse::lease

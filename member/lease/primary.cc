@@ -8,7 +8,7 @@ namespace gatehouse::lease {
 
 void Lessor::promote(uint64_t extend_ms) {
   using Entry = decltype(expiries_)::Entry;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   primary_ = true;
   const uint64_t now = now_ms_();
   std::vector<Entry> ends;
@@ -36,7 +36,7 @@ void Lessor::promote(uint64_t extend_ms) {
 void Lessor::demote() {
   std::vector<OnEnd> waiting;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     primary_ = false;
     expiries_.clear();
     checkpoints_.clear();
@@ -56,12 +56,12 @@ std::vector<Lessor::OnEnd> Lessor::take_all_waiting() {
 }
 
 bool Lessor::primary() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return primary_;
 }
 
 Lessor::Renewed Lessor::renew(LeaseId id, OnEnd on_end) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!primary_) return {Renewal::kNotPrimary};
   const auto at = leases_.find(id);
   if (at == leases_.end()) return {Renewal::kNotFound};
@@ -79,7 +79,7 @@ Lessor::Renewed Lessor::renew(LeaseId id, OnEnd on_end) {
 }
 
 std::vector<LeaseId> Lessor::expired(size_t limit) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::vector<LeaseId> ids;
   const uint64_t now = now_ms_();
   while (ids.size() < limit && !expiries_.empty() && expiries_.top().due_ms <= now) {
@@ -102,7 +102,7 @@ void Lessor::schedule_checkpoint(Lease& lease, uint64_t now) {
 }
 
 std::vector<Lessor::Checkpoint> Lessor::due_checkpoints(size_t limit) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::vector<Checkpoint> due;
   const uint64_t now = now_ms_();
   while (due.size() < limit && !checkpoints_.empty() && checkpoints_.top().due_ms <= now) {

@@ -87,7 +87,7 @@ Cluster::Cluster(uint64_t local_id, uint64_t cluster_id, size_t max_learners)
       members_(std::make_shared<const Members>()) {}
 
 std::shared_ptr<const Members> Cluster::members() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return members_;
 }
 
@@ -95,7 +95,7 @@ void Cluster::publish(Members members) {
   const auto next = std::make_shared<const Members>(std::move(members));
   {
     std::shared_ptr<const Members> before = next;
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     members_.swap(before);
   }
   if (told_members_) told_members_(*next);

@@ -13,11 +13,11 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "common/base/result.h"
 #include "member/backend/backend.h"
 #include "member/membership/conf_change.h"
@@ -95,8 +95,8 @@ class Cluster {
   const size_t max_learners_;
   std::function<void(const std::string&, VersionFrom)> told_version_;
   std::function<void(const Members&)> told_members_;
-  mutable std::mutex mutex_;  // over the pointer
-  std::shared_ptr<const Members> members_;
+  mutable Mutex mutex_;  // over the pointer
+  std::shared_ptr<const Members> members_ GUARDED_BY(mutex_);
 };
 
 }  // namespace gatehouse::membership

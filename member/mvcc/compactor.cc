@@ -76,14 +76,14 @@ Compactor::Compactor(const StoreOptions& options, backend::Backend& backend, Tak
 Compactor::~Compactor() { stop(); }
 
 void Compactor::schedule(Job job) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   jobs_.push_back(std::move(job));
   if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
   changed_.notify_all();
 }
 
 std::optional<Compactor::Batch> Compactor::take() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (batch_state_ != BatchState::kOffered) return std::nullopt;
   has_batch_.store(false, std::memory_order_relaxed);
   batch_state_ = BatchState::kTaken;
@@ -91,7 +91,7 @@ std::optional<Compactor::Batch> Compactor::take() {
 }
 
 void Compactor::published() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   CHECK(batch_state_ == BatchState::kTaken);
   batch_state_ = BatchState::kNone;
   changed_.notify_all();
@@ -99,11 +99,12 @@ void Compactor::published() {
 
 std::vector<Compactor::Job> Compactor::stop() {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     stopping_ = true;
     changed_.notify_all();
   }
   if (thread_.joinable()) thread_.join();
+  const MutexLock lock(mutex_);
   std::vector<Job> left(std::make_move_iterator(jobs_.begin()),
                         std::make_move_iterator(jobs_.end()));
   jobs_.clear();
@@ -111,15 +112,15 @@ std::vector<Compactor::Job> Compactor::stop() {
 }
 
 std::vector<HashResult> Compactor::hashes() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return {hashes_.begin(), hashes_.end()};
 }
 
 void Compactor::run() {
   name_this_thread("compactor");
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   while (true) {
-    changed_.wait(lock, [this] { return stopping_ || !jobs_.empty(); });
+    changed_.wait(lock, [this]() REQUIRES(mutex_) { return stopping_ || !jobs_.empty(); });
     if (stopping_) return;
     Job& job = jobs_.front();  // stays in place while others are put behind it
     lock.unlock();
@@ -143,10 +144,10 @@ bool Compactor::run_job(Job& job) {
     if (options_.metrics != nullptr) options_.metrics->compacted_rows.add(batch.rows.size());
     if ((removes || last) && !hand_over(std::move(batch))) return false;
     if (last) break;
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     if (removes) {
       changed_.wait_for(lock, std::chrono::milliseconds(options_.compaction_sleep_ms),
-                        [this] { return stopping_; });
+                        [this]() REQUIRES(mutex_) { return stopping_; });
     }
     if (stopping_) return false;
   }
@@ -168,20 +169,21 @@ bool Compactor::run_job(Job& job) {
 
 bool Compactor::hand_over(Batch batch) {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (stopping_) return false;
     batch_ = std::move(batch);
     batch_state_ = BatchState::kOffered;
     has_batch_.store(true, std::memory_order_release);
   }
   if (options_.wake_writer) options_.wake_writer();
-  std::unique_lock lock(mutex_);
-  changed_.wait(lock, [this] { return stopping_ || batch_state_ == BatchState::kNone; });
+  MutexLock lock(mutex_);
+  changed_.wait(
+      lock, [this]() REQUIRES(mutex_) { return stopping_ || batch_state_ == BatchState::kNone; });
   return batch_state_ == BatchState::kNone;
 }
 
 void Compactor::remember(const HashResult& hash) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   hashes_.push_front(hash);
   if (hashes_.size() > kHashesKept) hashes_.pop_back();
 }

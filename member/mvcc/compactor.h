@@ -13,12 +13,12 @@
 #include <condition_variable>
 #include <deque>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "member/mvcc/row_hash.h"
 #include "member/mvcc/store_view.h"
 
@@ -73,13 +73,13 @@ class Compactor {
   const TakeView view_;
   std::atomic<bool> has_batch_{false};
 
-  mutable std::mutex mutex_;
+  mutable Mutex mutex_;
   std::condition_variable changed_;
-  std::deque<Job> jobs_;  // the first is under way
-  std::optional<Batch> batch_;
-  BatchState batch_state_ = BatchState::kNone;
-  bool stopping_ = false;
-  std::deque<HashResult> hashes_;
+  std::deque<Job> jobs_ GUARDED_BY(mutex_);  // the first is under way
+  std::optional<Batch> batch_ GUARDED_BY(mutex_);
+  BatchState batch_state_ GUARDED_BY(mutex_) = BatchState::kNone;
+  bool stopping_ GUARDED_BY(mutex_) = false;
+  std::deque<HashResult> hashes_ GUARDED_BY(mutex_);
   std::thread thread_;  // from the first job on
 };
 

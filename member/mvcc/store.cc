@@ -66,7 +66,7 @@ Status MvccStore::restore(backend::Backend& backend) {
 void MvccStore::install(backend::Backend& backend, Loaded loaded) {
   // Who waits for a compaction of the old state is told when the new one's is done.
   std::vector<Compactor::Job> left;
-  if (compactor_ != nullptr) left = compactor_->stop();
+  if (compactor() != nullptr) left = compactor()->stop();
   for (Compactor::Job& job : jobs_) left.push_back(std::move(job));
   jobs_.clear();
   changes_.clear();
@@ -85,17 +85,17 @@ void MvccStore::install(backend::Backend& backend, Loaded loaded) {
   if (options_.metrics != nullptr) {
     options_.metrics->keys.add(count_keys(index_->tree(), kAllKeys, kNow) - keys_before);
   }
-  auto compactor =
+  auto replacement =
       std::make_shared<Compactor>(options_, backend, [this] { return store_view(); });
   {
-    const std::lock_guard lock(compactor_mutex_);
-    compactor.swap(compactor_);
+    const MutexLock lock(compactor_mutex_);
+    replacement.swap(compactor_);
   }
   show();
   if (left.empty() && scheduled_ > finished_) left.emplace_back();
   for (Compactor::Job& job : left) {
     if (compacted_ >= 0) {
-      compactor_->schedule({compacted_, finished_, false, std::move(job.done)});
+      compactor()->schedule({compacted_, finished_, false, std::move(job.done)});
     } else if (job.done) {
       job.done();  // of what was never compacted nothing is left to remove
     }
@@ -106,7 +106,7 @@ void MvccStore::show() {
   auto view =
       std::make_shared<const StoreView>(index_->publish(), revision_, compacted_, backend_->read());
   {
-    const std::lock_guard lock(view_mutex_);
+    const MutexLock lock(view_mutex_);
     view_.swap(view);
   }
   if (options_.metrics != nullptr) {
@@ -122,9 +122,9 @@ std::vector<Change> MvccStore::publish() {
   show();
   if (batch_done_) {
     batch_done_ = false;
-    compactor_->published();
+    compactor()->published();
   }
-  for (Compactor::Job& job : jobs_) compactor_->schedule(std::move(job));
+  for (Compactor::Job& job : jobs_) compactor()->schedule(std::move(job));
   jobs_.clear();
   return std::exchange(changes_, {});
 }
@@ -142,8 +142,8 @@ Status MvccStore::compact(int64_t revision, UniqueFunction<void()> done) {
 
 bool MvccStore::run_writer_tasks() {
   CHECK(!in_txn_);
-  if (!compactor_->has_batch()) return false;
-  std::optional<Compactor::Batch> batch = compactor_->take();
+  if (!compactor()->has_batch()) return false;
+  std::optional<Compactor::Batch> batch = compactor()->take();
   if (!batch) return false;
   backend::Writer& writer = backend_->writer();
   const auto start = std::chrono::steady_clock::now();
@@ -171,7 +171,7 @@ bool MvccStore::run_writer_tasks() {
 std::vector<HashResult> MvccStore::compaction_hashes() const {
   std::shared_ptr<Compactor> compactor;
   {
-    const std::lock_guard lock(compactor_mutex_);
+    const MutexLock lock(compactor_mutex_);
     compactor = compactor_;
   }
   return compactor->hashes();

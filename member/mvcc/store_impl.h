@@ -2,15 +2,15 @@
 #pragma once
 
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "member/mvcc/metrics.h"
+#include "common/base/mutex.h"
 #include "member/mvcc/compactor.h"
 #include "member/mvcc/index.h"
 #include "member/mvcc/load.h"
+#include "member/mvcc/metrics.h"
 #include "member/mvcc/store.h"
 #include "member/mvcc/store_view.h"
 
@@ -60,10 +60,15 @@ class MvccStore final : public Store {
   };
 
   std::shared_ptr<const StoreView> store_view() const {
-    const std::lock_guard lock(view_mutex_);
+    const MutexLock lock(view_mutex_);
     return view_;
   }
   void show();
+  // On the writer's thread.
+  Compactor* compactor() const {
+    compactor_mutex_.assume_sole_writer();
+    return compactor_.get();
+  }
   std::optional<HashResult> try_hash(int64_t revision, bool in_steps) const;
 
   const StoreOptions options_;
@@ -81,11 +86,11 @@ class MvccStore final : public Store {
   bool batch_done_ = false;
   const Current current_;
 
-  mutable std::mutex view_mutex_;  // for the copy of the pointer
-  std::shared_ptr<const StoreView> view_;
+  mutable Mutex view_mutex_;  // for the copy of the pointer
+  std::shared_ptr<const StoreView> view_ GUARDED_BY(view_mutex_);
 
-  mutable std::mutex compactor_mutex_;  // for its replacement
-  std::shared_ptr<Compactor> compactor_;
+  mutable Mutex compactor_mutex_;  // for its replacement
+  std::shared_ptr<Compactor> compactor_ GUARDED_BY(compactor_mutex_);
 };
 
 }  // namespace gatehouse::mvcc

@@ -254,7 +254,7 @@ std::unique_ptr<Lane> Replica::make_lane(env::Executor& executor, size_t index) 
       if (pump_ != nullptr) pump_->submit(std::move(batch));
     });
   });
-  const std::lock_guard lock(ports_mutex_);
+  const MutexLock lock(ports_mutex_);
   owned_ports_.push_back(std::make_unique<Port>(Port{&executor, lane.get()}));
   ports_[index].store(owned_ports_.back().get(), std::memory_order_release);
   return lane;

@@ -15,10 +15,10 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "common/env/background_pool.h"
 #include "common/env/executor.h"
 #include "common/log/log.h"
@@ -179,8 +179,8 @@ class Replica final : private ApplyHandler,
     Lane* lane = nullptr;
   };
   std::vector<std::atomic<Port*>> ports_;  // by lane; set once each
-  std::mutex ports_mutex_;
-  std::vector<std::unique_ptr<Port>> owned_ports_;
+  Mutex ports_mutex_;
+  std::vector<std::unique_ptr<Port>> owned_ports_ GUARDED_BY(ports_mutex_);
 
   std::unique_ptr<Lane> own_lane_;
   wal::LogWriter* log_writer_ = nullptr;

@@ -22,7 +22,7 @@ Snapshotter::Snapshotter(env::FileSystem& files, backend::Backend& backend, cons
 
 Snapshotter::~Snapshotter() {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     stopping_ = true;
   }
   wake_.notify_one();
@@ -43,7 +43,7 @@ void Snapshotter::on_batch(uint64_t index, uint64_t applied_bytes, const Describ
     return;
   }
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (busy_ || wanted_) return;  // a slow disk: the next batch asks again
     wanted_ = std::make_shared<const raft::Snapshot>(describe());
   }
@@ -57,7 +57,7 @@ void Snapshotter::run() {
   name_this_thread("snapshotter");
   const std::chrono::milliseconds interval(options_.purge_interval_ms);
   auto next_purge = std::chrono::steady_clock::now();  // what an earlier start left
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   while (!stopping_) {
     if (wanted_) {
       const auto snapshot = std::exchange(wanted_, nullptr);

@@ -9,15 +9,15 @@
 #pragma once
 
 #include <chrono>
+#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
-#include <condition_variable>
 #include <optional>
 #include <string>
 #include <thread>
 
+#include "common/base/mutex.h"
 #include "common/env/file_system.h"
 #include "common/log/log.h"
 #include "member/backend/backend.h"
@@ -89,11 +89,11 @@ class Snapshotter {
   uint64_t last_bytes_ = 0;
   bool forced_ = false;
 
-  std::mutex mutex_;
+  Mutex mutex_;
   std::condition_variable wake_;
-  std::shared_ptr<const raft::Snapshot> wanted_;
-  bool busy_ = false;
-  bool stopping_ = false;
+  std::shared_ptr<const raft::Snapshot> wanted_ GUARDED_BY(mutex_);
+  bool busy_ GUARDED_BY(mutex_) = false;
+  bool stopping_ GUARDED_BY(mutex_) = false;
   std::thread thread_;
 };
 

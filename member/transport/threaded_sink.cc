@@ -1,10 +1,10 @@
 #include <condition_variable>
-#include <mutex>
 #include <optional>
 #include <thread>
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/mutex.h"
 #include "member/transport/snapshot.h"
 
 namespace gatehouse::transport {
@@ -23,7 +23,7 @@ class ThreadedSink final : public SnapshotSink {
   ~ThreadedSink() override {
     *alive_ = nullptr;
     {
-      const std::lock_guard lock(mutex_);
+      const MutexLock lock(mutex_);
       ended_ = true;
     }
     changed_.notify_one();
@@ -41,7 +41,7 @@ class ThreadedSink final : public SnapshotSink {
     CHECK_MSG(!done_, "one piece at a time");
     done_ = std::move(done);
     {
-      const std::lock_guard lock(mutex_);
+      const MutexLock lock(mutex_);
       piece_ = std::move(piece);
     }
     changed_.notify_one();
@@ -52,8 +52,8 @@ class ThreadedSink final : public SnapshotSink {
     for (;;) {
       std::string piece;
       {
-        std::unique_lock lock(mutex_);
-        changed_.wait(lock, [this] { return piece_ || ended_; });
+        MutexLock lock(mutex_);
+        changed_.wait(lock, [this]() REQUIRES(mutex_) { return piece_ || ended_; });
         if (ended_) return;
         piece = *std::exchange(piece_, std::nullopt);
       }
@@ -70,10 +70,10 @@ class ThreadedSink final : public SnapshotSink {
   // Null once this is gone; touched on the executor only.
   const std::shared_ptr<ThreadedSink*> alive_;
   Done done_;
-  std::mutex mutex_;
+  Mutex mutex_;
   std::condition_variable changed_;
-  std::optional<std::string> piece_;  // under mutex_
-  bool ended_ = false;                // under mutex_
+  std::optional<std::string> piece_ GUARDED_BY(mutex_);
+  bool ended_ GUARDED_BY(mutex_) = false;
   std::thread thread_;
 };
 

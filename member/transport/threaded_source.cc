@@ -1,10 +1,10 @@
 #include <condition_variable>
-#include <mutex>
 #include <optional>
 #include <thread>
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/mutex.h"
 #include "member/transport/snapshot.h"
 
 namespace gatehouse::transport {
@@ -23,7 +23,7 @@ class ThreadedSource final : public SnapshotSource {
   ~ThreadedSource() override {
     *alive_ = nullptr;
     {
-      const std::lock_guard lock(mutex_);
+      const MutexLock lock(mutex_);
       ended_ = true;
     }
     changed_.notify_one();
@@ -34,7 +34,7 @@ class ThreadedSource final : public SnapshotSource {
     CHECK_MSG(!done_, "one read at a time");
     done_ = std::move(done);
     {
-      const std::lock_guard lock(mutex_);
+      const MutexLock lock(mutex_);
       wanted_ = true;
     }
     changed_.notify_one();
@@ -47,8 +47,8 @@ class ThreadedSource final : public SnapshotSource {
     while (more) {
       Piece piece = next();
       more = piece.ok() && !piece->empty();
-      std::unique_lock lock(mutex_);
-      changed_.wait(lock, [this] { return wanted_ || ended_; });
+      MutexLock lock(mutex_);
+      changed_.wait(lock, [this]() REQUIRES(mutex_) { return wanted_ || ended_; });
       if (ended_) return;
       wanted_ = false;
       lock.unlock();
@@ -62,10 +62,10 @@ class ThreadedSource final : public SnapshotSource {
   // Null once this is gone; touched on the executor only.
   const std::shared_ptr<ThreadedSource*> alive_;
   UniqueFunction<void(Piece)> done_;
-  std::mutex mutex_;
+  Mutex mutex_;
   std::condition_variable changed_;
-  bool wanted_ = false;  // under mutex_: a read waits
-  bool ended_ = false;   // under mutex_
+  bool wanted_ GUARDED_BY(mutex_) = false;  // a read waits
+  bool ended_ GUARDED_BY(mutex_) = false;
   std::thread thread_;
 };
 

@@ -14,7 +14,7 @@ SpareSegments::SpareSegments(env::FileSystem& files, std::string directory, uint
 
 SpareSegments::~SpareSegments() {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     stopping_ = true;
   }
   changed_.notify_all();
@@ -39,9 +39,9 @@ Result<std::unique_ptr<env::File>> SpareSegments::make(uint64_t number) const {
 
 void SpareSegments::run() {
   name_this_thread("wal-segments");
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   for (;;) {
-    changed_.wait(lock, [this] { return stopping_ || !ready_; });
+    changed_.wait(lock, [this]() REQUIRES(mutex_) { return stopping_ || !ready_; });
     if (stopping_) return;
     const uint64_t number = made_++;
     lock.unlock();
@@ -54,8 +54,8 @@ void SpareSegments::run() {
 
 Result<std::unique_ptr<env::File>> SpareSegments::take() {
   if (!thread_.joinable()) return make(made_++);
-  std::unique_lock lock(mutex_);
-  changed_.wait(lock, [this] { return ready_.has_value(); });
+  MutexLock lock(mutex_);
+  changed_.wait(lock, [this]() REQUIRES(mutex_) { return ready_.has_value(); });
   Result<std::unique_ptr<env::File>> spare = *std::move(ready_);
   ready_.reset();
   lock.unlock();

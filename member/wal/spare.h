@@ -4,11 +4,11 @@
 #include <condition_variable>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <thread>
 
+#include "common/base/mutex.h"
 #include "common/base/result.h"
 #include "common/env/file_system.h"
 
@@ -35,11 +35,11 @@ class SpareSegments {
   const std::string directory_;
   const uint64_t bytes_;
 
-  std::mutex mutex_;
+  Mutex mutex_;
   std::condition_variable changed_;
-  std::optional<Result<std::unique_ptr<env::File>>> ready_;
+  std::optional<Result<std::unique_ptr<env::File>>> ready_ GUARDED_BY(mutex_);
   uint64_t made_ = 0;
-  bool stopping_ = false;
+  bool stopping_ GUARDED_BY(mutex_) = false;
   std::thread thread_;  // none: made in take()
 };
 

@@ -52,7 +52,7 @@ bool ThreadWriter::append(Batch batch, uint64_t sequence) {
   }
   bool first;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     first = waiting_.empty();
     waiting_.push_back(std::move(batch));
     waiting_sequence_ = sequence;
@@ -66,7 +66,7 @@ bool ThreadWriter::append(Batch batch, uint64_t sequence) {
 }
 
 bool ThreadWriter::idle() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return waiting_.empty() && !busy_;
 }
 
@@ -103,7 +103,7 @@ void ThreadWriter::run() {
     const bool stopping = stopping_.load();
     uint64_t sequence;
     {
-      const std::lock_guard lock(mutex_);
+      const MutexLock lock(mutex_);
       batches.swap(waiting_);
       sequence = waiting_sequence_;
       busy_ = !batches.empty();

@@ -14,12 +14,12 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <span>
 #include <thread>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "common/base/status.h"
 #include "common/env/executor.h"
 #include "member/raft/types.h"
@@ -83,10 +83,10 @@ class ThreadWriter final : public LogWriter {
   const std::unique_ptr<Log> log_;  // the thread's while it is busy, else the owner's
   const WriterCallbacks callbacks_;
 
-  std::mutex mutex_;
-  std::vector<Batch> waiting_;
-  uint64_t waiting_sequence_ = 0;  // of the last in waiting_
-  bool busy_ = false;              // the thread has batches; else the log is the owner's
+  Mutex mutex_;
+  std::vector<Batch> waiting_ GUARDED_BY(mutex_);
+  uint64_t waiting_sequence_ GUARDED_BY(mutex_) = 0;  // of the last in waiting_
+  bool busy_ GUARDED_BY(mutex_) = false;  // the thread has batches; else the log is the owner's
   uint64_t appended_sequence_ = 0;  // the owner's
   std::atomic<int64_t> usual_sync_us_{0};  // of the last ones, the newest counting an eighth
   // Changes with each append into an empty queue, and at the end: the thread waits on it.

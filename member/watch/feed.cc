@@ -23,7 +23,7 @@ void WatchFeed::publish(std::vector<mvcc::Change> changes, int64_t revision) {
   revision_ = revision;
 
   std::shared_ptr<const Batch> batch;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const std::shared_ptr<Link>& link : links_) {
     if (!link->listening) continue;
     if (link->queued_bytes.load(std::memory_order_relaxed) > kMaxQueuedBytes) {
@@ -53,19 +53,19 @@ std::shared_ptr<WatchFeed::Link> WatchFeed::attach(env::Executor& executor, Watc
   auto link = std::make_shared<Link>();
   link->executor = &executor;
   link->group = &group;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   links_.push_back(link);
   return link;
 }
 
 void WatchFeed::detach(const std::shared_ptr<Link>& link) {
   link->group = nullptr;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   links_.erase(std::remove(links_.begin(), links_.end(), link), links_.end());
 }
 
 void WatchFeed::listen(Link& link, bool on) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   link.listening = on;
 }
 

@@ -23,9 +23,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "common/env/executor.h"
 #include "member/mvcc/store.h"
 #include "member/watch/metrics.h"
@@ -78,8 +78,8 @@ class WatchFeed {
 
   const WatchMetrics metrics_;
   int64_t revision_;  // the publisher's
-  std::mutex mutex_;
-  std::vector<std::shared_ptr<Link>> links_;  // under mutex_
+  Mutex mutex_;
+  std::vector<std::shared_ptr<Link>> links_ GUARDED_BY(mutex_);
 };
 
 }  // namespace gatehouse::watch

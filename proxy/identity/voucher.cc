@@ -24,7 +24,7 @@ std::string Voucher::token_for(const std::string& user) {
   const uint64_t revision = this->revision();
   const int64_t now_s = now_();
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto known = tokens_.find(user);
     if (known != tokens_.end() && known->second.revision == revision &&
         now_s < known->second.ends_s - kLifeS / 2) {
@@ -36,7 +36,7 @@ std::string Voucher::token_for(const std::string& user) {
   const Result<std::string> signature = signature_->sign(text);
   if (!signature.ok()) return "";
   token.text = etcd::signed_web_token(text, *signature);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (tokens_.size() >= kMaxTokens) tokens_.clear();
   return tokens_.insert_or_assign(user, std::move(token)).first->second.text;
 }

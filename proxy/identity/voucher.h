@@ -8,10 +8,10 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <unordered_map>
 
+#include "common/base/mutex.h"
 #include "common/base/result.h"
 #include "common/tls/web_signature.h"
 
@@ -52,8 +52,8 @@ class Voucher {
   const std::unique_ptr<tls::WebSignature> signature_;
   const Clock now_;
   std::atomic<uint64_t> revision_{0};
-  std::mutex mutex_;
-  std::unordered_map<std::string, Token> tokens_;  // by user
+  Mutex mutex_;
+  std::unordered_map<std::string, Token> tokens_ GUARDED_BY(mutex_);  // by user
 };
 
 }  // namespace gatehouse::identity

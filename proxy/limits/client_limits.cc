@@ -24,9 +24,10 @@ ClientLimits::ClientLimits(const Options& options, metrics::Registry& registry, 
 bool ClientLimits::admit(const env::PeerInfo& peer) {
   const std::string address(peer.ip());
   if (address.empty()) return true;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (++admitted_ % kSweepEvery == 0) {
-    std::erase_if(clients_, [this](const auto& entry) { return forgettable(entry.second); });
+    std::erase_if(clients_,
+                  [this](const auto& entry) REQUIRES(mutex_) { return forgettable(entry.second); });
   }
   Client& client = clients_[address];
   if (options_.max_connections > 0 && client.connections == options_.max_connections) {
@@ -41,7 +42,7 @@ bool ClientLimits::admit(const env::PeerInfo& peer) {
 void ClientLimits::ended(const env::PeerInfo& peer) {
   const std::string address(peer.ip());
   if (address.empty()) return;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto found = clients_.find(address);
   CHECK(found != clients_.end() && found->second.connections > 0);
   --found->second.connections;
@@ -52,7 +53,7 @@ bool ClientLimits::admit_request(const env::PeerInfo& peer, uint64_t now_us) {
   if (options_.max_requests_per_second == 0) return true;
   const std::string address(peer.ip());
   if (address.empty()) return true;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto found = clients_.find(address);
   CHECK(found != clients_.end());
   Client& client = found->second;

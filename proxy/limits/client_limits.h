@@ -6,11 +6,11 @@
 #pragma once
 
 #include <cstdint>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 
+#include "common/base/mutex.h"
 #include "common/env/byte_stream.h"
 #include "common/httpio/admission.h"
 #include "common/log/log.h"
@@ -49,7 +49,7 @@ class ClientLimits final : public httpio::Admission {
     bool told = false;  // the log has it
   };
 
-  bool forgettable(const Client& client) const {
+  bool forgettable(const Client& client) const REQUIRES(mutex_) {
     return client.connections == 0 && client.due_ns <= latest_ns_;
   }
   void tell(Client& client, std::string_view address, std::string_view what);
@@ -58,10 +58,11 @@ class ClientLimits final : public httpio::Admission {
   const log::Logger logger_;
   const metrics::Counter connections_refused_;
   const metrics::Counter requests_refused_;
-  std::mutex mutex_;  // of all below
-  uint64_t admitted_ = 0;
-  uint64_t latest_ns_ = 0;  // of the newest request
-  std::unordered_map<std::string, Client> clients_;  // by address, without the port
+  Mutex mutex_;
+  uint64_t admitted_ GUARDED_BY(mutex_) = 0;
+  uint64_t latest_ns_ GUARDED_BY(mutex_) = 0;  // of the newest request
+  std::unordered_map<std::string, Client> clients_
+      GUARDED_BY(mutex_);  // by address, without the port
 };
 
 }  // namespace gatehouse::limits

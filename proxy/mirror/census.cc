@@ -26,7 +26,7 @@ void Census::count(const KeyRange& range, Tally Directory::*tally) {
   const bool empty = !range.point() && !range.open() && range.end <= range.key;
   if (empty || range.key.size() > kMaxKeyBytes) return;
   const std::string_view name = directory_of(range);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   auto found = directories_.find(name);
   if (found == directories_.end()) {
     if (directories_.size() >= kMaxDirectories) return;
@@ -38,7 +38,7 @@ void Census::count(const KeyRange& range, Tally Directory::*tally) {
 std::vector<Census::Candidate> Census::candidates(double reads, double watchers) const {
   std::vector<Candidate> found;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     for (const auto& [name, directory] : directories_) {
       if (directory.reads.count >= reads) {
         found.push_back(directory.reads.candidate(name, false));
@@ -54,13 +54,13 @@ std::vector<Census::Candidate> Census::candidates(double reads, double watchers)
 }
 
 void Census::forget(std::string_view directory) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto found = directories_.find(directory);
   if (found != directories_.end()) directories_.erase(found);
 }
 
 void Census::fade() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (auto it = directories_.begin(); it != directories_.end();) {
     Directory& directory = it->second;
     for (auto [tally, left] : {std::pair(&directory.reads, kReadsLeft),

@@ -14,11 +14,11 @@
 #include <cstddef>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "proxy/mirror/tree.h"
 
 namespace gatehouse::mirror {
@@ -62,8 +62,8 @@ class Census {
 
   void count(const KeyRange& range, Tally Directory::*tally);
 
-  mutable std::mutex mutex_;
-  std::map<std::string, Directory, std::less<>> directories_;  // under mutex_
+  mutable Mutex mutex_;
+  std::map<std::string, Directory, std::less<>> directories_ GUARDED_BY(mutex_);
 };
 
 // The longest prefix that all keys of the range have; of a single key its directory.

@@ -85,7 +85,7 @@ void Mirror::confirm(int64_t revision, uint64_t asked_ms) {
 void Mirror::want(int64_t revision) {
   if (store.revision() >= revision) return;
   raise(wanted_, revision);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (feed_ != nullptr) feed_->ring();
 }
 
@@ -102,7 +102,7 @@ void Mirror::set_identity(uint64_t cluster_id, uint64_t member_id, uint64_t raft
 }
 
 void Mirror::set_feed(std::shared_ptr<Wake> feed) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   feed_ = std::move(feed);
 }
 
@@ -150,7 +150,7 @@ Mirrors::Mirrors(const MirrorsOptions& options) : options_(options) {
 }
 
 std::shared_ptr<const MirrorList> Mirrors::list() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return list_;
 }
 
@@ -171,7 +171,7 @@ void Mirrors::remove(const Mirror& mirror) {
 void Mirrors::publish(MirrorList::Items mirrors) {
   auto list = std::make_shared<const MirrorList>(std::move(mirrors));
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     list_.swap(list);
   }
   listeners.ring();

@@ -22,11 +22,11 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "common/base/raise.h"
 #include "common/metrics/metrics.h"
 #include "etcd/response_header.h"
@@ -178,8 +178,8 @@ class Mirror {
   std::atomic<int64_t> watchers_{0};
   uint64_t changes_ = 0;
 
-  std::mutex mutex_;
-  std::shared_ptr<Wake> feed_;  // under mutex_
+  Mutex mutex_;
+  std::shared_ptr<Wake> feed_ GUARDED_BY(mutex_);
 };
 
 // The mirrors that there are at one moment. Immutable.
@@ -249,8 +249,8 @@ class Mirrors {
   void publish(MirrorList::Items mirrors);
 
   const MirrorsOptions options_;
-  mutable std::mutex mutex_;
-  std::shared_ptr<const MirrorList> list_;  // under mutex_
+  mutable Mutex mutex_;
+  std::shared_ptr<const MirrorList> list_ GUARDED_BY(mutex_);
 };
 
 }  // namespace gatehouse::mirror

@@ -45,7 +45,7 @@ void Store::reset(Tree tree, int64_t revision) {
     return true;
   });
   auto view = std::make_shared<const View>(View{revision, tree_});
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   steps_.clear();
   window_bytes_ = 0;
   oldest_ = revision;
@@ -71,6 +71,7 @@ EntryRef Store::before_step(const Step& step, std::string_view key,
                             const EntryRef& replaced) const {
   if (!replaced || replaced->revisions().modified < step.revision) return replaced;
   // Changed twice in this revision.
+  mutex_.assume_sole_writer();
   const Tree& before = pending_.size() > 1 ? pending_[pending_.size() - 2]->tree : view_->tree;
   return before.get(key);
 }
@@ -105,7 +106,7 @@ void Store::publish(int64_t revision) {
   auto view = std::make_shared<const View>(View{revision, tree_});
   std::shared_ptr<const View> old;  // destroyed after the lock
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     for (std::shared_ptr<Step>& step : pending_) {
       window_bytes_ += bytes_of(*step);
       steps_.push_back(std::move(step));
@@ -130,17 +131,17 @@ void Store::trim() {
 }
 
 std::shared_ptr<const View> Store::view() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return view_;
 }
 
 int64_t Store::oldest() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return oldest_;
 }
 
 std::optional<Tree> Store::at(int64_t revision) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (revision < std::max(oldest_, compacted_) || revision > view_->revision) return std::nullopt;
   auto after = first_from(steps_, revision + 1);
   return after == steps_.begin() ? oldest_tree_ : (*std::prev(after))->tree;
@@ -148,7 +149,7 @@ std::optional<Tree> Store::at(int64_t revision) const {
 
 bool Store::steps(int64_t from, size_t limit,
                   std::vector<std::shared_ptr<const Step>>& out) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (from <= oldest_) return false;
   for (auto it = first_from(steps_, from); it != steps_.end() && limit > 0; ++it, --limit) {
     out.push_back(*it);
@@ -157,7 +158,7 @@ bool Store::steps(int64_t from, size_t limit,
 }
 
 void Store::compact(int64_t revision) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   // Watchers may begin at the compacted revision itself, so that its step stays.
   while (!steps_.empty() && steps_.front()->revision < revision) {
     oldest_ = steps_.front()->revision;
@@ -170,7 +171,7 @@ void Store::compact(int64_t revision) {
 }
 
 int64_t Store::compacted() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return compacted_;
 }
 

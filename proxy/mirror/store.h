@@ -19,12 +19,12 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "proxy/mirror/tree.h"
 
 namespace gatehouse::mirror {
@@ -96,7 +96,7 @@ class Store {
   Step& pending(int64_t revision);
   // What a change of the pending step that replaces `replaced` tells as the pair before.
   EntryRef before_step(const Step& step, std::string_view key, const EntryRef& replaced) const;
-  void trim();  // under mutex_
+  void trim() REQUIRES(mutex_);
 
   // The feed's.
   Tree tree_;
@@ -105,14 +105,14 @@ class Store {
 
   std::atomic<int64_t> revision_{0};
   std::atomic<size_t> bytes_{0};
-  mutable std::mutex mutex_;
-  // Under it:
-  std::shared_ptr<const View> view_;
-  std::deque<std::shared_ptr<const Step>> steps_;
-  size_t window_bytes_ = 0;
-  int64_t oldest_ = 0;
-  Tree oldest_tree_;
-  int64_t compacted_ = 0;  // the least that can be read, where that is more than oldest_
+  mutable Mutex mutex_;
+  std::shared_ptr<const View> view_ GUARDED_BY(mutex_);
+  std::deque<std::shared_ptr<const Step>> steps_ GUARDED_BY(mutex_);
+  size_t window_bytes_ GUARDED_BY(mutex_) = 0;
+  int64_t oldest_ GUARDED_BY(mutex_) = 0;
+  Tree oldest_tree_ GUARDED_BY(mutex_);
+  int64_t compacted_ GUARDED_BY(mutex_) =
+      0;  // the least that can be read, where that is more than oldest_
 };
 
 // The encoded pair that a deletion event has.

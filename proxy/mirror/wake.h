@@ -4,10 +4,10 @@
 
 #include <atomic>
 #include <memory>
-#include <mutex>
 #include <utility>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "common/base/unique_function.h"
 #include "common/env/executor.h"
 
@@ -22,7 +22,7 @@ class Wake : public std::enable_shared_from_this<Wake> {
   // Any thread. What the caller wrote before is seen by the callback.
   void ring() {
     if (posted_.exchange(true, std::memory_order_acq_rel)) return;
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (executor_ == nullptr) return;
     executor_->post([self = shared_from_this()] {
       self->posted_.store(false, std::memory_order_seq_cst);
@@ -33,13 +33,13 @@ class Wake : public std::enable_shared_from_this<Wake> {
   // On the executor's thread, not within the callback.
   void close() {
     callback_ = nullptr;
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     executor_ = nullptr;
   }
 
  private:
-  std::mutex mutex_;
-  env::Executor* executor_;            // under mutex_
+  Mutex mutex_;
+  env::Executor* executor_ GUARDED_BY(mutex_);
   UniqueFunction<void()> callback_;    // only on the executor's thread
   std::atomic<bool> posted_{false};
 };
@@ -48,21 +48,21 @@ class Wake : public std::enable_shared_from_this<Wake> {
 class Wakes {
  public:
   void add(const std::shared_ptr<Wake>& wake) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     wakes_.push_back(wake);
   }
   void remove(const std::shared_ptr<Wake>& wake) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     std::erase(wakes_, wake);
   }
   void ring() {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     for (const std::shared_ptr<Wake>& wake : wakes_) wake->ring();
   }
 
  private:
-  std::mutex mutex_;
-  std::vector<std::shared_ptr<Wake>> wakes_;  // under mutex_
+  Mutex mutex_;
+  std::vector<std::shared_ptr<Wake>> wakes_ GUARDED_BY(mutex_);
 };
 
 }  // namespace gatehouse::mirror

@@ -21,12 +21,12 @@ std::string end_of(const std::string& prefix) { return prefix + "0"; }
 }  // namespace
 
 void Addresses::set(std::vector<std::string> addresses) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   addresses_ = std::move(addresses);
 }
 
 std::vector<std::string> Addresses::get() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return addresses_;
 }
 

@@ -6,11 +6,11 @@
 
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "common/env/executor.h"
 #include "common/rpc/client.h"
 #include "proxy/upstream/upstream.h"
@@ -25,8 +25,8 @@ class Addresses {
   std::vector<std::string> get() const;
 
  private:
-  mutable std::mutex mutex_;
-  std::vector<std::string> addresses_;
+  mutable Mutex mutex_;
+  std::vector<std::string> addresses_ GUARDED_BY(mutex_);
 };
 
 class Roster final : private rpc::ClientHandler {

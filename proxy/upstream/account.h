@@ -6,11 +6,11 @@
 // Thread: any; one for all loops.
 #pragma once
 
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "common/base/mutex.h"
 #include "common/rpc/client.h"
 
 namespace gatehouse::upstream {
@@ -24,11 +24,11 @@ class Account {
   const std::string& password() const { return password_; }
 
   std::string token() const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return token_;
   }
   void set_token(std::string token) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     token_ = std::move(token);
   }
   // Adds the token, if there is one.
@@ -44,8 +44,8 @@ class Account {
  private:
   const std::string name_;
   const std::string password_;
-  mutable std::mutex mutex_;
-  std::string token_;  // under mutex_
+  mutable Mutex mutex_;
+  std::string token_ GUARDED_BY(mutex_);
 };
 
 }  // namespace gatehouse::upstream

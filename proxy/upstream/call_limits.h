@@ -8,8 +8,9 @@
 #include <atomic>
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <string>
+
+#include "common/base/mutex.h"
 
 namespace gatehouse::upstream {
 
@@ -36,14 +37,14 @@ class CallLimits {
 
   // Stays where it is.
   Count& of(const std::string& address) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return members_.try_emplace(address, most_).first->second;
   }
 
  private:
   const uint32_t most_;
-  std::mutex mutex_;
-  std::map<std::string, Count> members_;
+  Mutex mutex_;
+  std::map<std::string, Count> members_ GUARDED_BY(mutex_);
 };
 
 }  // namespace gatehouse::upstream
