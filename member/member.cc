@@ -209,12 +209,12 @@ Status Member::start_replica() {
       std::make_unique<wal::ThreadWriter>(std::move(state_.storage.log), std::move(callbacks));
   Status status;
   run_on(loop, [&] {
-    const Peers::Rooms rooms{
+    const Peers::Deps deps{
         *state_.cluster,      *state_.store, *state_.lessor, *state_.storage.backend,
         state_.alarms,        background_,   files_,         state_.storage.snap_directory,
         quota_bytes(options_)};
-    peers_ = std::make_unique<Peers>(loop, options_, rooms,
-                                     dialing_tls_.get(), registry_, cluster_metrics_, logger_);
+    peers_ = std::make_unique<Peers>(loop, options_, deps, dialing_tls_.get(), registry_,
+                                     cluster_metrics_, logger_);
     replica::ReplicaOptions options = replica_options(options_);
     options.metrics = replica_metrics_;
     auto made = replica::Replica::create(loop, files_, options, state_.storage, *log_writer_,

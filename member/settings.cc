@@ -60,9 +60,9 @@ replica::ReplicaOptions replica_options(const Options& options) {
   out.snapshots.max_snapshots = static_cast<uint32_t>(options.max_snapshots);
   out.snapshots.max_wals = static_cast<uint32_t>(options.max_wals);
   out.strict_reconfiguration = options.strict_reconfig_check;
-  out.keeper.name = options.name;
-  out.keeper.client_urls = url_texts(options.advertise_client_urls);
-  out.keeper.checkpoint_leases = options.gates.lease_checkpoint;
+  out.duties.name = options.name;
+  out.duties.client_urls = url_texts(options.advertise_client_urls);
+  out.duties.checkpoint_leases = options.gates.lease_checkpoint;
   out.durable_checkpoints = options.gates.lease_checkpoint_persist;
   out.auto_compaction = auto_compaction(options);
   out.warn_apply_ms = ms(options.warning_apply_duration);

@@ -71,19 +71,19 @@ net::TcpDialerOptions peer_dialer_options(const Options& options,
   return out;
 }
 
-Peers::Peers(loop::EventLoop& loop, const Options& options, const Rooms& rooms,
+Peers::Peers(loop::EventLoop& loop, const Options& options, const Deps& deps,
              const tls::ReloadingContext* tls_dialing, metrics::Registry& registry,
              const ClusterMetrics& metrics, log::Logger logger)
     : loop_(loop),
-      rooms_(rooms),
+      deps_(deps),
       metrics_(metrics),
       logger_(std::move(logger)),
       connection_log_(logger_, "peer"),
       dialer_(loop, peer_dialer_options(options, tls_dialing)),
-      snapshots_(loop, rooms.background, rooms.files, rooms.backend, rooms.snap_directory, metrics),
+      snapshots_(loop, deps.background, deps.files, deps.backend, deps.snap_directory, metrics),
       heartbeats_(static_cast<uint64_t>(options.heartbeat_interval.count())),
-      certificate_names_(loop, rooms.background) {
-  const transport::Options transport = transport_options(options, rooms.cluster);
+      certificate_names_(loop, deps.background) {
+  const transport::Options transport = transport_options(options, deps.cluster);
   transport::Handler& handler = *this;
   transport_ = std::make_unique<transport::Transport>(loop, dialer_, transport, handler, &registry,
                                                       logger_);
@@ -107,13 +107,12 @@ void Peers::set_replica(replica::Replica* replica) {
   hashes_.reset();
   statuses_.reset();
   if (replica == nullptr) return;
-  leader_ =
-      std::make_unique<LeaderCalls>(loop_, dialer_, rooms_.cluster, replica->progress());
-  versions_ = std::make_unique<PeerVersions>(loop_, dialer_, rooms_.cluster,
+  leader_ = std::make_unique<LeaderCalls>(loop_, dialer_, deps_.cluster, replica->progress());
+  versions_ = std::make_unique<PeerVersions>(loop_, dialer_, deps_.cluster,
                                              *membership::parse_release(kEtcdVersion),
                                              [replica] { replica->check_version(); });
-  hashes_ = std::make_unique<PeerHashes>(loop_, dialer_, rooms_.cluster);
-  statuses_ = std::make_unique<PeerStatuses>(loop_, dialer_, rooms_.cluster);
+  hashes_ = std::make_unique<PeerHashes>(loop_, dialer_, deps_.cluster);
+  statuses_ = std::make_unique<PeerStatuses>(loop_, dialer_, deps_.cluster);
 }
 
 Status Peers::listen(const std::vector<Url>& urls, tls::ReloadingContext* tls) {
@@ -127,16 +126,16 @@ Status Peers::listen(const std::vector<Url>& urls, tls::ReloadingContext* tls) {
 
 void Peers::begin_with(const std::vector<membership::Member>& initial) {
   for (const membership::Member& member : initial) {
-    if (member.id == rooms_.cluster.local_id() || !known_.insert(member.id).second) continue;
+    if (member.id == deps_.cluster.local_id() || !known_.insert(member.id).second) continue;
     transport_->add_peer(member.id, member.peer_urls);
     urls_[member.id] = member.peer_urls;
   }
 }
 
 void Peers::follow_members() {
-  const auto members = rooms_.cluster.members();
+  const auto members = deps_.cluster.members();
   for (const auto& [id, member] : members->by_id) {
-    if (member.id == rooms_.cluster.local_id()) continue;
+    if (member.id == deps_.cluster.local_id()) continue;
     if (known_.insert(member.id).second) {
       transport_->add_peer(member.id, member.peer_urls);
       LOG_INFO(logger_, "added member", {"added-peer-id", schema::id_text(member.id)},
@@ -209,7 +208,7 @@ Result<std::unique_ptr<transport::SnapshotSink>> Peers::accept_snapshot(
 
 std::string Peers::members_json() {
   std::string out = "[";
-  const auto members = rooms_.cluster.members();
+  const auto members = deps_.cluster.members();
   for (const auto& [id, member] : members->by_id) {
     if (out.size() > 1) out += ',';
     out += schema::member_json(member);
@@ -218,7 +217,7 @@ std::string Peers::members_json() {
 }
 
 std::string Peers::version_json() {
-  const std::string cluster = rooms_.cluster.members()->version;
+  const std::string cluster = deps_.cluster.members()->version;
   const std::string& storage = cluster;
   return "{\"etcdserver\":\"" + std::string(kEtcdVersion) + "\",\"etcdcluster\":\"" +
          (cluster.empty() ? "not_decided" : cluster) + "\",\"storage\":\"" +
@@ -229,13 +228,13 @@ std::string Peers::status() {
   if (replica_ == nullptr) return {};
   const replica::Progress& progress = replica_->progress();
   etcdserverpb::StatusResponse response;
-  response.mutable_header()->set_cluster_id(rooms_.cluster.id());
-  response.mutable_header()->set_member_id(rooms_.cluster.local_id());
-  response.mutable_header()->set_revision(rooms_.store.view()->revision());
+  response.mutable_header()->set_cluster_id(deps_.cluster.id());
+  response.mutable_header()->set_member_id(deps_.cluster.local_id());
+  response.mutable_header()->set_revision(deps_.store.view()->revision());
   response.mutable_header()->set_raft_term(progress.term);
   return response.SerializeAsString() +
-         replica::status_fields({progress, rooms_.backend, rooms_.cluster, rooms_.alarms,
-                                 rooms_.quota_bytes, kEtcdVersion});
+         replica::status_fields({progress, deps_.backend, deps_.cluster, deps_.alarms,
+                                 deps_.quota_bytes, kEtcdVersion});
 }
 
 void Peers::promote(std::string member_id, std::string, Reply reply) {
@@ -270,12 +269,12 @@ void Peers::hash_kv(std::string request_json, Reply reply) {
   // In the background: it reads all there is.
   const auto result = std::make_shared<Result<mvcc::HashResult>>(internal_error("not computed"));
   const auto shared = std::make_shared<Reply>(std::move(reply));
-  rooms_.background.run(
+  deps_.background.run(
       loop_,
-      [&store = rooms_.store, revision = message.revision(), result] {
+      [&store = deps_.store, revision = message.revision(), result] {
         *result = store.hash_kv(revision);
       },
-      [&store = rooms_.store, result, shared] {
+      [&store = deps_.store, result, shared] {
         if (!result->ok()) return (*shared)(text(400, result->status().message() + "\n"));
         (*shared)(hash_answer(**result, store.view()->revision()));
       });
@@ -305,8 +304,8 @@ void Peers::renew_lease(int64_t id, Reply reply) {
     (*shared)(state == lease::Lessor::Renewal::kNotFound ? text(404, "lease not found\n")
                                                          : text(400, "not a primary lessor\n"));
   };
-  const lease::Lessor::Renewed renewed = rooms_.lessor.renew(
-      id, [refuse, &loop = loop_](lease::Lessor::Renewal state) {
+  const lease::Lessor::Renewed renewed =
+      deps_.lessor.renew(id, [refuse, &loop = loop_](lease::Lessor::Renewal state) {
         loop.post([refuse, state] { refuse(state); });
       });
   if (renewed.state == lease::Lessor::Renewal::kExpired) return;
@@ -329,7 +328,7 @@ void Peers::lease_time_to_live(std::string request, Reply reply) {
 }
 
 void Peers::lease_time_to_live(int64_t id, bool keys, Reply reply) {
-  const auto lease = rooms_.lessor.time_to_live(id, keys);
+  const auto lease = deps_.lessor.time_to_live(id, keys);
   if (!lease.ok()) return reply(text(404, "lease not found\n"));
   leasepb::LeaseInternalResponse response;
   etcdserverpb::LeaseTimeToLiveResponse* told = response.mutable_leasetimetoliveresponse();
@@ -342,7 +341,7 @@ void Peers::lease_time_to_live(int64_t id, bool keys, Reply reply) {
 }
 
 void Peers::downgrade_enabled(Reply reply) {
-  reply(text(200, rooms_.cluster.members()->downgrade.enabled ? "true" : "false"));
+  reply(text(200, deps_.cluster.members()->downgrade.enabled ? "true" : "false"));
 }
 
 }  // namespace gatehouse::member

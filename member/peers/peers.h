@@ -44,7 +44,7 @@ class Peers final : public replica::PeerSender,
                     private transport::PeerPortHooks {
  public:
   // What answers the peers' questions. All outlive it.
-  struct Rooms {
+  struct Deps {
     membership::Cluster& cluster;
     mvcc::Store& store;
     lease::Lessor& lessor;
@@ -57,7 +57,7 @@ class Peers final : public replica::PeerSender,
   };
 
   // `tls_dialing` is null where none can speak TLS.
-  Peers(loop::EventLoop& loop, const Options& options, const Rooms& rooms,
+  Peers(loop::EventLoop& loop, const Options& options, const Deps& deps,
         const tls::ReloadingContext* tls_dialing, metrics::Registry& registry,
         const ClusterMetrics& metrics, log::Logger logger);
   ~Peers();
@@ -102,7 +102,9 @@ class Peers final : public replica::PeerSender,
   void report_unreachable(raft::NodeId id) override;
   void report_snapshot(raft::NodeId id, bool arrived) override;
   void report_gone(raft::NodeId id) override;
-  bool is_removed(raft::NodeId id) const override { return rooms_.cluster.members()->removed.contains(id); }
+  bool is_removed(raft::NodeId id) const override {
+    return deps_.cluster.members()->removed.contains(id);
+  }
   void on_removed_self(std::string_view reason) override;
   void open_snapshot(raft::Message message,
                      UniqueFunction<void(Result<transport::OutgoingSnapshot>)> ready) override;
@@ -125,7 +127,7 @@ class Peers final : public replica::PeerSender,
   void when_caught_up(Reply reply, UniqueFunction<void(Reply)> then);
 
   loop::EventLoop& loop_;
-  const Rooms rooms_;
+  const Deps deps_;
   const ClusterMetrics& metrics_;
   const log::Logger logger_;
   httpio::ConnectionLog connection_log_;

@@ -123,11 +123,11 @@ void Replica::wire(env::FileSystem& files, Storage& storage, std::unique_ptr<raf
                                                snapshot_handler, logger_);
 
   own_lane_ = make_lane(executor_, ports_.size() - 1);
-  Keeper::Options keeper = options_.keeper;
-  keeper.member_id = member_id_;
-  keeper.election_timeout_ms = options_.tick_ms * options_.election_ticks;
-  keeper_ = std::make_unique<Keeper>(*own_lane_, keeper, state_.lessor, state_.alarms,
-                                     state_.cluster, state_.users, host_, logger_);
+  MemberDuties::Options duties = options_.duties;
+  duties.member_id = member_id_;
+  duties.election_timeout_ms = options_.tick_ms * options_.election_ticks;
+  duties_ = std::make_unique<MemberDuties>(*own_lane_, duties, state_.lessor, state_.alarms,
+                                           state_.cluster, state_.users, host_, logger_);
 }
 
 // ---- of the apply loop
@@ -141,7 +141,7 @@ void Replica::on_term_began(uint64_t term) {
   executor_.post([this, term] {
     if (pump_ != nullptr) pump_->on_term_began(term);
   });
-  if (progress_.is_leader && term == pump_->core().term()) keeper_->on_leading();
+  if (progress_.is_leader && term == pump_->core().term()) duties_->on_leading();
 }
 
 void Replica::on_conf_change(uint64_t id, const Status& status) {
@@ -220,7 +220,7 @@ void Replica::start() {
   // The store has a compaction to go on with since it was opened, when nobody could be woken yet.
   wake_writer();
   if (options_.initial_tick_advance) pump_->advance_ticks(options_.election_ticks - 1);
-  keeper_->start();
+  duties_->start();
   if (options_.auto_compaction) {
     auto_compactor_ = std::make_unique<AutoCompactor>(
         executor_, *options_.auto_compaction, static_cast<AutoCompactor::Host&>(*this), logger_);
@@ -230,7 +230,7 @@ void Replica::start() {
 void Replica::stop() {
   stopped_ = true;
   auto_compactor_.reset();
-  keeper_.reset();
+  duties_.reset();
   own_lane_.reset();
   snapshotter_.reset();
   apply_->stop();
@@ -314,7 +314,7 @@ void Replica::wake_writer() {
 void Replica::on_soft_state(const raft::SoftState& before, const raft::SoftState& now) {
   if (now.leader != before.leader && now.leader != raft::kNoNode) host_.on_leader_changed();
   if (before.role == raft::Role::kLeader && now.role != raft::Role::kLeader) {
-    keeper_->on_not_leading();
+    duties_->on_not_leading();
   }
 }
 
@@ -386,7 +386,7 @@ void Replica::promote(uint64_t id, std::function<void(const Status&)> done) {
 void Replica::on_removed() { removal_timer_.arm(kStopAfterRemovalMs); }
 
 void Replica::check_version() {
-  if (keeper_ != nullptr) keeper_->check_version();
+  if (duties_ != nullptr) duties_->check_version();
 }
 
 bool Replica::learner_ready(uint64_t id) const {
@@ -398,11 +398,11 @@ bool Replica::learner_ready(uint64_t id) const {
 }
 
 void Replica::raise_no_space() {
-  if (keeper_ != nullptr) keeper_->raise_no_space();
+  if (duties_ != nullptr) duties_->raise_no_space();
 }
 
 void Replica::raise_corrupt(uint64_t member) {
-  if (keeper_ != nullptr) keeper_->raise_corrupt(member);
+  if (duties_ != nullptr) duties_->raise_corrupt(member);
 }
 
 void Replica::when_caught_up(Lane::ReadDone done) {

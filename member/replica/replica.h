@@ -25,8 +25,8 @@
 #include "member/replica/apply_loop.h"
 #include "member/replica/auto_compactor.h"
 #include "member/replica/host.h"
-#include "member/replica/keeper.h"
 #include "member/replica/lane.h"
+#include "member/replica/member_duties.h"
 #include "member/replica/pump.h"
 #include "member/replica/snapshotter.h"
 #include "member/replica/storage.h"
@@ -41,7 +41,7 @@ struct ReplicaOptions {
   uint64_t max_request_bytes = 1536 * 1024;
   uint64_t max_append_bytes = 1024 * 1024;  // raft::Options
   Snapshotter::Options snapshots;  // the directories are storage's
-  Keeper::Options keeper;          // the id is storage's
+  MemberDuties::Options duties;    // the id is storage's
   bool strict_reconfiguration = true;  // --strict-reconfig-check
   std::optional<AutoCompactor::Options> auto_compaction;
   uint64_t warn_apply_ms = 100;
@@ -137,7 +137,7 @@ class Replica final : private ApplyHandler,
   void on_term_began(uint64_t term) override;
   void on_conf_change(uint64_t id, const Status& status) override;
   void on_unsupported(const Status& why) override { host_.on_fatal(why); }
-  void on_no_space() override { keeper_->raise_no_space(); }
+  void on_no_space() override { duties_->raise_no_space(); }
   void on_removed() override;
   void on_batch(uint64_t index, uint64_t term) override;
   void answer(size_t lane, std::vector<Answer> answers) override;
@@ -188,7 +188,7 @@ class Replica final : private ApplyHandler,
   std::unique_ptr<Pump> pump_;
   std::unique_ptr<Snapshotter> snapshotter_;
   bool lowered_ = false;  // the cluster's version, by a downgrade; the apply loop's
-  std::unique_ptr<Keeper> keeper_;
+  std::unique_ptr<MemberDuties> duties_;
   std::unique_ptr<AutoCompactor> auto_compactor_;
   struct ConfChange {
     uint64_t deadline_ms;

@@ -36,8 +36,8 @@ replica::ReplicaOptions replica_options(const Identity& identity, const Plan& pl
   options.snapshots.every = plan.snapshot_entries;
   options.snapshots.keep = plan.snapshot_keeps;
   options.snapshots.own_thread = false;
-  options.keeper.name = identity.name;
-  options.keeper.client_urls = {"http://" + identity.name + ":2379"};
+  options.duties.name = identity.name;
+  options.duties.client_urls = {"http://" + identity.name + ":2379"};
   return options;
 }
 

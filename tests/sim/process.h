@@ -1,5 +1,5 @@
 // Process: one life of a member: the rooms that member.cc puts together - storage, backend, store,
-// leases, alarms, membership, raft, pump, apply loop, keeper - on simulated doors: executors whose
+// leases, alarms, membership, raft, pump, apply loop, duties - on simulated doors: executors whose
 // time the machine moves, its disk, and the network.
 //
 // The write-ahead log has an executor of its own, so that its disk may be slow while the member

@@ -1,4 +1,4 @@
-#include "member/replica/keeper.h"
+#include "member/replica/member_duties.h"
 
 #include <gtest/gtest.h>
 
@@ -15,7 +15,7 @@
 namespace gatehouse::replica {
 namespace {
 
-class KeeperTest : public ::testing::Test, public Host {
+class MemberDutiesTest : public ::testing::Test, public Host {
  protected:
   void on_ready() override { ++published_; }
   void on_fatal(const Status& why) override { ADD_FAILURE() << why.to_string(); }
@@ -43,13 +43,13 @@ class KeeperTest : public ::testing::Test, public Host {
     }
   }
   void start() {
-    Keeper::Options options;
+    MemberDuties::Options options;
     options.member_id = 1;
     options.name = "m0";
     options.client_urls = {"http://c:1"};
-    keeper_ = std::make_unique<Keeper>(lane_, options, state_.lessor, state_.alarms, state_.cluster,
-                                       state_.users, *this, log::Logger());
-    keeper_->start();
+    duties_ = std::make_unique<MemberDuties>(lane_, options, state_.lessor, state_.alarms,
+                                             state_.cluster, state_.users, *this, log::Logger());
+    duties_->start();
     executor_.run_until_idle();
   }
   void answer(const Proposed& proposal, Status status = Status()) {
@@ -79,10 +79,10 @@ class KeeperTest : public ::testing::Test, public Host {
   std::string lowest_ = "3.7.0";
   int published_ = 0;
   size_t expired_ = 0;
-  std::unique_ptr<Keeper> keeper_;
+  std::unique_ptr<MemberDuties> duties_;
 };
 
-TEST_F(KeeperTest, PublishesUntilItIsHeard) {
+TEST_F(MemberDutiesTest, PublishesUntilItIsHeard) {
   start();
   ASSERT_EQ(proposed_.size(), 1U);
   membershippb::ClusterMemberAttrSetRequest message;
@@ -99,9 +99,9 @@ TEST_F(KeeperTest, PublishesUntilItIsHeard) {
   EXPECT_EQ(proposed_.size(), 2U);
 }
 
-TEST_F(KeeperTest, RaisesAnAlarmOnceHoweverOftenItIsAskedTo) {
+TEST_F(MemberDutiesTest, RaisesAnAlarmOnceHoweverOftenItIsAskedTo) {
   start();
-  for (int i = 0; i < 10; ++i) keeper_->raise_no_space();
+  for (int i = 0; i < 10; ++i) duties_->raise_no_space();
   executor_.run_until_idle();
   ASSERT_EQ(count(apply::Kind::kAlarm), 1U);
   etcdserverpb::AlarmRequest message;
@@ -109,10 +109,10 @@ TEST_F(KeeperTest, RaisesAnAlarmOnceHoweverOftenItIsAskedTo) {
   EXPECT_EQ(message.action(), etcdserverpb::AlarmRequest::ACTIVATE);
   EXPECT_EQ(message.memberid(), 1U);
   EXPECT_EQ(message.alarm(), etcdserverpb::NOSPACE);
-  keeper_->raise_corrupt(1);
+  duties_->raise_corrupt(1);
   executor_.run_until_idle();
   EXPECT_EQ(count(apply::Kind::kAlarm), 2U) << "another alarm is another matter";
-  for (int i = 0; i < 10; ++i) keeper_->raise_corrupt(3);
+  for (int i = 0; i < 10; ++i) duties_->raise_corrupt(3);
   executor_.run_until_idle();
   EXPECT_EQ(count(apply::Kind::kAlarm), 3U) << "and so is another member's";
   ASSERT_TRUE(message.ParseFromString(proposed_.back().body));
@@ -121,47 +121,47 @@ TEST_F(KeeperTest, RaisesAnAlarmOnceHoweverOftenItIsAskedTo) {
   // It is on.
   state_.alarms.activate(state_.backend->writer(), {1, alarm::kNoSpace});
   answer(proposed_[1]);
-  keeper_->raise_no_space();
+  duties_->raise_no_space();
   executor_.run_until_idle();
   EXPECT_EQ(count(apply::Kind::kAlarm), 3U);
   // It is off again, and the database full again.
   state_.alarms.deactivate(state_.backend->writer(), {1, alarm::kNoSpace});
-  keeper_->raise_no_space();
+  duties_->raise_no_space();
   executor_.run_until_idle();
   EXPECT_EQ(count(apply::Kind::kAlarm), 4U);
 }
 
-TEST_F(KeeperTest, AnAlarmThatWasLostIsRaisedAtTheNextWrite) {
+TEST_F(MemberDutiesTest, AnAlarmThatWasLostIsRaisedAtTheNextWrite) {
   start();
-  keeper_->raise_no_space();
+  duties_->raise_no_space();
   executor_.run_until_idle();
   ASSERT_EQ(count(apply::Kind::kAlarm), 1U);
   executor_.advance(7000);
-  keeper_->raise_no_space();
+  duties_->raise_no_space();
   executor_.run_until_idle();
   EXPECT_EQ(count(apply::Kind::kAlarm), 2U);
 }
 
-TEST_F(KeeperTest, OnlyALeaderRevokesExpiredLeases) {
+TEST_F(MemberDutiesTest, OnlyALeaderRevokesExpiredLeases) {
   start();
   ASSERT_TRUE(state_.lessor.grant(state_.backend->writer(), 5, 10).ok());
   executor_.advance(60'000);
   EXPECT_EQ(count(apply::Kind::kLeaseRevoke), 0U);
-  keeper_->on_leading();
+  duties_->on_leading();
   executor_.advance(9'000);
   EXPECT_EQ(count(apply::Kind::kLeaseRevoke), 0U) << "a new leader gives leases their whole time";
   executor_.advance(4'000);
   EXPECT_EQ(count(apply::Kind::kLeaseRevoke), 1U);
   EXPECT_EQ(expired_, 1U);
-  keeper_->on_not_leading();
+  duties_->on_not_leading();
   executor_.advance(60'000);
   EXPECT_EQ(count(apply::Kind::kLeaseRevoke), 1U);
 }
 
-TEST_F(KeeperTest, ALeaderSettlesTheClustersVersion) {
+TEST_F(MemberDutiesTest, ALeaderSettlesTheClustersVersion) {
   lowest_.clear();
   start();
-  keeper_->on_leading();
+  duties_->on_leading();
   executor_.advance(20'000);
   EXPECT_EQ(count(apply::Kind::kClusterVersionSet), 0U) << "not all members can be asked";
   lowest_ = "3.6.0";
@@ -180,10 +180,10 @@ TEST_F(KeeperTest, ALeaderSettlesTheClustersVersion) {
   EXPECT_EQ(count(apply::Kind::kClusterVersionSet), 2U);
 }
 
-TEST_F(KeeperTest, ALeaderCarriesOutADowngradeAndUndoesNone) {
+TEST_F(MemberDutiesTest, ALeaderCarriesOutADowngradeAndUndoesNone) {
   start();
   ASSERT_TRUE(state_.cluster.set_version(state_.backend->writer(), "3.7.0").ok());
-  keeper_->on_leading();
+  duties_->on_leading();
   state_.cluster.set_downgrade(state_.backend->writer(), {.enabled = true, .target = "3.5.0"});
   executor_.advance(20'000);
   EXPECT_EQ(count(apply::Kind::kClusterVersionSet), 0U) << "one minor at a time";

@@ -1,5 +1,5 @@
-// Keeper: what a member does on its own accord: tells its name and URLs, settles the cluster's
-// version, lets leases expire, raises the alarm when its database is full.
+// MemberDuties: what a member does on its own accord: tells its name and URLs, settles the
+// cluster's version, lets leases expire, raises the alarm when its database is full.
 //
 // Each is a proposal like a client's, through a lane of its own.
 //
@@ -22,7 +22,7 @@
 
 namespace gatehouse::replica {
 
-class Keeper {
+class MemberDuties {
  public:
   struct Options {
     uint64_t member_id = 0;
@@ -32,8 +32,9 @@ class Keeper {
     bool checkpoint_leases = false;  // the LeaseCheckpoint feature
   };
 
-  Keeper(Lane& lane, const Options& options, lease::Lessor& lessor, alarm::AlarmStore& alarms,
-         membership::Cluster& cluster, const auth::Store& users, Host& host, log::Logger logger);
+  MemberDuties(Lane& lane, const Options& options, lease::Lessor& lessor, alarm::AlarmStore& alarms,
+               membership::Cluster& cluster, const auth::Store& users, Host& host,
+               log::Logger logger);
 
   // Once the pump runs.
   void start();

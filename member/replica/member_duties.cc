@@ -1,4 +1,4 @@
-#include "member/replica/keeper.h"
+#include "member/replica/member_duties.h"
 
 #include <utility>
 
@@ -9,9 +9,9 @@
 
 namespace gatehouse::replica {
 
-Keeper::Keeper(Lane& lane, const Options& options, lease::Lessor& lessor, alarm::AlarmStore& alarms,
-               membership::Cluster& cluster, const auth::Store& users, Host& host,
-               log::Logger logger)
+MemberDuties::MemberDuties(Lane& lane, const Options& options, lease::Lessor& lessor,
+                           alarm::AlarmStore& alarms, membership::Cluster& cluster,
+                           const auth::Store& users, Host& host, log::Logger logger)
     : lane_(lane),
       options_(options),
       lessor_(lessor),
@@ -24,10 +24,10 @@ Keeper::Keeper(Lane& lane, const Options& options, lease::Lessor& lessor, alarm:
       lease_timer_(lane.executor(), [this] { scan_leases(); }),
       version_timer_(lane.executor(), [this] { check_version(); }) {}
 
-void Keeper::start() { publish(); }
+void MemberDuties::start() { publish(); }
 
-void Keeper::propose(apply::Kind kind, const google::protobuf::MessageLite& message,
-                     Lane::Done done) {
+void MemberDuties::propose(apply::Kind kind, const google::protobuf::MessageLite& message,
+                           Lane::Done done) {
   const std::string body = message.SerializeAsString();
   apply::Request request;
   request.kind = kind;
@@ -35,7 +35,7 @@ void Keeper::propose(apply::Kind kind, const google::protobuf::MessageLite& mess
   lane_.propose(request, std::move(done));
 }
 
-void Keeper::publish() {
+void MemberDuties::publish() {
   membershippb::ClusterMemberAttrSetRequest message;
   message.set_member_id(options_.member_id);
   message.mutable_member_attributes()->set_name(options_.name);
@@ -50,21 +50,21 @@ void Keeper::publish() {
   });
 }
 
-void Keeper::on_leading() {
+void MemberDuties::on_leading() {
   leading_ = true;
   lessor_.promote(options_.election_timeout_ms);
   lease_timer_.arm(lease::kExpiryScanMs);
   version_timer_.arm(0);
 }
 
-void Keeper::on_not_leading() {
+void MemberDuties::on_not_leading() {
   leading_ = false;
   lessor_.demote();
   lease_timer_.cancel();
   version_timer_.cancel();
 }
 
-void Keeper::scan_leases() {
+void MemberDuties::scan_leases() {
   if (!leading_) return;
   lease_timer_.arm(lease::kExpiryScanMs);
   // What the log has not taken yet is not added to.
@@ -76,7 +76,7 @@ void Keeper::scan_leases() {
   if (options_.checkpoint_leases) checkpoint_leases();
 }
 
-void Keeper::revoke(int64_t lease) {
+void MemberDuties::revoke(int64_t lease) {
   etcdserverpb::LeaseRevokeRequest message;
   message.set_id(lease);
   const std::string body = message.SerializeAsString();
@@ -98,7 +98,7 @@ void Keeper::revoke(int64_t lease) {
   });
 }
 
-void Keeper::checkpoint_leases() {
+void MemberDuties::checkpoint_leases() {
   const auto due = lessor_.due_checkpoints(lease::kCheckpointsPerEntry);
   if (due.empty()) return;
   etcdserverpb::LeaseCheckpointRequest message;
@@ -111,7 +111,7 @@ void Keeper::checkpoint_leases() {
   propose(apply::Kind::kLeaseCheckpoint, message, [](apply::Outcome) {});
 }
 
-void Keeper::check_version() {
+void MemberDuties::check_version() {
   if (!leading_) return;
   version_timer_.arm(kVersionCheckMs);
   if (version_under_way_) return;
@@ -128,15 +128,15 @@ void Keeper::check_version() {
   });
 }
 
-void Keeper::raise_no_space() {
+void MemberDuties::raise_no_space() {
   if (!alarms_.any(alarm::kNoSpace)) raise({options_.member_id, alarm::kNoSpace});
 }
 
-void Keeper::raise_corrupt(uint64_t member) {
+void MemberDuties::raise_corrupt(uint64_t member) {
   if (alarms_.list(alarm::kCorrupt, member).empty()) raise({member, alarm::kCorrupt});
 }
 
-void Keeper::raise(const alarm::Alarm& alarm) {
+void MemberDuties::raise(const alarm::Alarm& alarm) {
   if (!raising_.insert(alarm).second) return;
   etcdserverpb::AlarmRequest message;
   message.set_action(etcdserverpb::AlarmRequest::ACTIVATE);
