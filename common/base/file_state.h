@@ -12,6 +12,9 @@ struct FileState {
   uint64_t inode = 0;
   int64_t size = -1;  // no file
   int64_t modified_ns = 0;
+  // A file that was refused for its owner or mode is read again when those are mended.
+  uint32_t owner = 0;
+  uint32_t mode = 0;
 
   bool exists() const { return size >= 0; }
   friend bool operator==(const FileState&, const FileState&) = default;

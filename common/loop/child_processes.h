@@ -1,0 +1,42 @@
+// ChildProcesses: commands as children of this process, each in a process group of its own, which a
+// timeout kills whole.
+//
+// A child gets no input, none of our descriptors, and our environment without the variables that
+// are meant for this process alone: GATEHOUSE_*, which may hold a password, and those of systemd.
+//
+// Not uv_spawn(): its fork() copies the page tables, which stalls a loop for as long as the process
+// is large.
+//
+// Thread: the loop's.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "common/env/command_runner.h"
+#include "common/loop/event_loop.h"
+
+namespace gatehouse::loop {
+
+class ChildProcesses final : public env::CommandRunner {
+ public:
+  // Killed children that have not ended, as on a dead NFS mount. With so many no more are started.
+  static constexpr size_t kMaxUnreaped = 256;
+
+  explicit ChildProcesses(EventLoop& loop);
+
+  std::unique_ptr<env::RunningCommand> run(const std::vector<std::string>& words,
+                                           uint64_t timeout_ms, Done done) override;
+
+ private:
+  class Child;
+
+  void reap();
+
+  EventLoop& loop_;
+  std::vector<int> unreaped_;  // process ids
+  env::Timer reap_timer_;
+};
+
+}  // namespace gatehouse::loop
