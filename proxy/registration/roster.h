@@ -1,19 +1,14 @@
-// Roster: the proxies that are registered below a prefix, as told by the members: a list, then a
-// watch that says when to list anew. While members are away it keeps what it had.
+// Roster: the proxies that are registered below a prefix. While members are away it keeps what it
+// had.
 //
 // Thread: the upstream's loop; addresses() on any.
 #pragma once
 
-#include <cstdint>
-#include <memory>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "common/base/mutex.h"
-#include "common/env/executor.h"
-#include "common/rpc/client.h"
-#include "proxy/upstream/upstream.h"
+#include "proxy/upstream/prefix_copy.h"
 
 namespace gatehouse::registration {
 
@@ -29,30 +24,16 @@ class Addresses {
   std::vector<std::string> addresses_ GUARDED_BY(mutex_);
 };
 
-class Roster final : private rpc::ClientHandler {
+class Roster {
  public:
-  static constexpr uint64_t kRetryMs = 1000;
-
   // Both outlive it.
-  Roster(upstream::Upstream& upstream, std::string prefix, Addresses& addresses);
+  Roster(upstream::Upstream& upstream, const std::string& prefix, Addresses& addresses);
 
  private:
-  void list();
-  void on_list(const rpc::CallResult& result, std::string_view response);
-  void watch(int64_t revision);
-  void begin_again();
+  void on_change();
 
-  // rpc::ClientHandler, of the watch
-  void on_message(std::string_view response) override;
-  void on_finish(const rpc::CallResult& result) override;
-
-  upstream::Upstream& upstream_;
-  const std::string prefix_;
   Addresses& addresses_;
-  std::unique_ptr<rpc::ClientCall> list_call_;
-  std::unique_ptr<rpc::ClientCall> watch_call_;
-  bool changed_ = false;  // while a list was under way
-  env::Timer retry_timer_;
+  upstream::PrefixCopy records_;
 };
 
 }  // namespace gatehouse::registration
