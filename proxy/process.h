@@ -14,6 +14,7 @@
 #include "common/web/browsers.h"
 #include "proxy/debug_pages.h"
 #include "proxy/limits/client_limits.h"
+#include "proxy/local_services/catalog.h"
 
 namespace gatehouse::proxy {
 
@@ -26,6 +27,7 @@ struct Process {
   debug::Pages pages{debug_pages()};
   const transcode::Transcoder transcoder;
   std::optional<limits::ClientLimits> client_limits;  // where there are any
+  std::optional<local_services::Catalog> catalog;     // there before the first request
   web::BrowserRules browsers;
   rpc::HealthService health;
   std::atomic<bool> shutting_down{false};

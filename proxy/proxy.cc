@@ -19,7 +19,6 @@
 #include "common/metrics/limits.h"
 #include "common/tls/faults.h"
 #include "proxy/entrances.h"
-#include "proxy/local_services/declared_files.h"
 #include "proxy/process.h"
 #include "proxy/reload.h"
 #include "proxy/router.h"
@@ -142,6 +141,7 @@ Status run(const Options& options, const std::function<ParsedOptions()>& parse,
       .gauge_family("gatehouse_proxy_build_info", "1 for the version that runs.", {"version"})
       .with({kVersion})
       .set(1);
+  process.catalog.emplace(loop, service_sources(options), options.data_dir + "/services", logger);
   process.browsers = options.browsers;
   if (options.client_limits.any()) {
     process.client_limits.emplace(options.client_limits, process.registry, logger);
@@ -192,7 +192,6 @@ Status run(const Options& options, const std::function<ParsedOptions()>& parse,
              {"in-flight-limit", options.drain_timeout});
     drain();
   });
-  std::optional<local_services::DeclaredFiles> services;
   if (failed.ok()) {
     LOG_INFO(logger, "started gRPC proxy", {"address", options.listen_addr},
              {"endpoints", options.nowhere() ? std::vector<std::string>()
@@ -200,12 +199,9 @@ Status run(const Options& options, const std::function<ParsedOptions()>& parse,
              {"threads", threads.size()});
     log_untold(env::notify_supervisor("READY=1"));
     threads[0].post([&] { routers.first().begin_registration(); });
-    services.emplace(loop, service_sources(options), logger,
-                     [&](std::vector<local_services::Declaration> declared) {
-                       threads[0].post([&, declared = std::move(declared)]() mutable {
-                         routers.first().declare(std::move(declared));
-                       });
-                     });
+    process.catalog->open([&](local_services::Declared declared) {
+      threads[0].post([&, declared = std::move(declared)] { routers.first().declare(declared); });
+    });
   } else {
     drain();
   }

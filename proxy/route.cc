@@ -6,7 +6,9 @@
 #include "common/net/address.h"
 #include "common/rpc/reflection.h"
 #include "common/web/answer.h"
+#include "proxy/dns/service_list.h"
 #include "proxy/key_space/confined.h"
+#include "proxy/local_services/api.h"
 
 namespace gatehouse::proxy {
 
@@ -187,8 +189,16 @@ void Route::begin_registration() {
                                                                shared_.logger);
 }
 
-void Route::declare(std::vector<local_services::Declaration> services) {
-  if (agent_) agent_->declare(std::move(services));
+void Route::declare(const local_services::Declared& declared) {
+  agent_->declare(declared.services, declared.drained);
+  if (!templates_ && !declared.templates.empty()) {
+    const auto& records = options_.local_services->services;
+    templates_.emplace(
+        upstream_,
+        templates::Templates::Options{options_.key_namespace, records.prefix, records.domain},
+        shared_.registry);
+  }
+  if (templates_) templates_->declare(declared.templates);
 }
 
 void Route::withdraw_registration(UniqueFunction<void()> done) {
@@ -219,6 +229,18 @@ std::unique_ptr<http::StreamHandler> Route::start_rest(http::ServerStream& strea
   }
   if (v2_) return v2_->start(stream);
   return web::answer_now(stream, web::text_error(404, "404 page not found"));
+}
+std::unique_ptr<http::StreamHandler> Route::start_services(http::ServerStream& stream) {
+  const std::string_view path = web::path_of(stream.request());
+  const bool list = stream.request().method == "GET" && path == "/services";
+  if (!options_.local_services || (!list && !local_services::is_api_path(path))) return nullptr;
+  const auto start = [this, list](http::ServerStream& as_user) {
+    if (list) return dns::start_service_list(as_user, loop_, local_, options_.service_prefix);
+    return local_services::start_api(
+        as_user, {loop_, local_, *shared_.process.catalog, options_.service_prefix,
+                  options_.local_services->services.domain});
+  };
+  return certificate_users_ ? certificate_users_->start(stream, start) : start(stream);
 }
 std::unique_ptr<http::StreamHandler> Route::start_plain(http::ServerStream& stream) {
   return admin_.start(stream);

@@ -30,7 +30,6 @@
 #include "proxy/admin/admin.h"
 #include "proxy/call_log.h"
 #include "proxy/dns/server.h"
-#include "proxy/dns/service_list.h"
 #include "proxy/identity/certificate_users.h"
 #include "proxy/key_space/key_space.h"
 #include "proxy/local_services/agent.h"
@@ -40,6 +39,7 @@
 #include "proxy/registration/roster.h"
 #include "proxy/rest/targets.h"
 #include "proxy/services/services.h"
+#include "proxy/templates/templates.h"
 #include "proxy/upstream/account.h"
 #include "proxy/upstream/member_sync.h"
 #include "proxy/upstream/upstream.h"
@@ -63,9 +63,9 @@ struct RouteOptions {
   std::string key_namespace;             // "": none
   std::optional<v2keys::Options> v2;     // --enable-v2
   bool ends_v2_nodes = false;            // one loop of several does
-  std::string service_prefix;  // of DNS's keys as clients see them; "": not those of this route
+  std::string service_prefix;            // of DNS's keys as clients see them
   std::optional<registration::Registration::Options> registration;  // of the loop that registers
-  std::optional<local_services::AgentOptions> local_services;       // the same
+  std::optional<local_services::AgentOptions> local_services;       // of the route without a name
 };
 
 // What the loops have in common of one route. Outlives them.
@@ -118,11 +118,8 @@ class Route {
     return admin_.start_member_statuses(stream);
   }
 
-  // For a GET of /services; null where the route has none.
-  std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream) {
-    if (options_.service_prefix.empty()) return nullptr;
-    return dns::start_service_list(stream, loop_, local_, options_.service_prefix);
-  }
+  // For /services and /local/services; null for other paths, and where the route has no services.
+  std::unique_ptr<http::StreamHandler> start_services(http::ServerStream& stream);
 
   void set_endpoints(const std::vector<std::string>& endpoints) {
     upstream_.set_endpoints(endpoints);
@@ -131,8 +128,8 @@ class Route {
   // This proxy serves: it is registered from now on, where that is wanted; or no more.
   void begin_registration();
   void withdraw_registration(UniqueFunction<void()> done);
-  // The services of this host, after begin_registration().
-  void declare(std::vector<local_services::Declaration> services);
+  // The services and templates of this host, after begin_registration().
+  void declare(const local_services::Declared& declared);
 
   // Answers DNS from now on, until it is destroyed. Once, on one loop of several.
   Result<net::Address> listen_for_dns(const net::Address& address, dns::Zones zones);
@@ -178,6 +175,7 @@ class Route {
   std::unique_ptr<registration::Registration> registration_;
   std::unique_ptr<local_services::Agent> agent_;  // of the loop that registers
   bool agent_withdrawn_ = false;
+  std::optional<templates::Templates> templates_;  // from the first one on
   std::unique_ptr<dns::Server> dns_;
   std::vector<std::unique_ptr<debug::Pages::Source>> sources_;
 };

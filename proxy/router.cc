@@ -41,10 +41,7 @@ Router::Router(loop::EventLoop& loop, size_t index, Process& process, const Rout
     options.ends_v2_nodes = index == 0;
     options.name = "loop " + std::to_string(index);
     if (!shared->name.empty()) options.name += ", " + shared->name;
-    if (index != 0) {
-      options.registration.reset();
-      options.local_services.reset();
-    }
+    if (index != 0) options.registration.reset();
     routes_.push_back(std::make_unique<Route>(loop, *shared, options,
                                               spans_ ? &spans_->tracer() : nullptr, lasting_));
     for (const std::string& host : options.hosts) by_host_.emplace(host, routes_.back().get());
@@ -59,10 +56,10 @@ void Router::begin_registration() {
 }
 
 // A package's directory of services is no reason to need a cluster; services in it are.
-void Router::declare(std::vector<local_services::Declaration> services) {
-  if (others_ != nullptr) return others_->declare(std::move(services));
+void Router::declare(const local_services::Declared& declared) {
+  if (others_ != nullptr) return others_->declare(declared);
   LOG_ERROR(process_.logger, "services of this host are not registered: that needs --endpoints",
-            {"services", services.size()});
+            {"services", declared.services.size()}, {"templates", declared.templates.size()});
 }
 
 void Router::withdraw_registration(UniqueFunction<void()> done) {
@@ -120,8 +117,8 @@ std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream,
   if (!entrance.admin && head.method == "GET" && web::path_of(head) == ui::kMembersPath) {
     return route->start_member_statuses(stream);
   }
-  if (!entrance.admin && head.method == "GET" && web::path_of(head) == "/services") {
-    if (auto handler = route->start_service_list(stream)) return handler;
+  if (!entrance.admin) {
+    if (auto handler = route->start_services(stream)) return handler;
   }
   if (auto handler = route->start_plain(stream)) return handler;
   return web::answer_now(stream, web::text_error(404, "404 page not found"));

@@ -61,7 +61,7 @@ class Router {
   // As those of the route without a name, where there is one.
   void begin_registration();
   void withdraw_registration(UniqueFunction<void()> done);
-  void declare(std::vector<local_services::Declaration> services);
+  void declare(const local_services::Declared& declared);
   // As the route without a name, which there is.
   Result<net::Address> listen_for_dns(const net::Address& address, dns::Zones zones) {
     return others_->listen_for_dns(address, std::move(zones));

@@ -154,7 +154,7 @@ size_t max_body_bytes(const Options& options) {
 }
 
 dns::Zones dns_zones(const Options& options) {
-  return {options.dns.names, options.key_namespace + options.dns.prefix};
+  return {options.dns.names, options.key_namespace + options.dns.prefix, options.dns.is_public};
 }
 
 httpio::HttpServerOptions server_options(const Options& options) {
@@ -200,8 +200,8 @@ Result<Routes> load_routes(const Options& options, Process& process) {
     if (name.empty() && !options.resolver_prefix.empty()) {
       route.registration = registration_options(options);
     }
-    if (name.empty()) route.service_prefix = options.dns.prefix;
-    if (name.empty() && service_sources(options).any()) {
+    if (name.empty()) {
+      route.service_prefix = options.dns.prefix;
       route.local_services = agent_options(options);
     }
     mirror::MirrorsOptions mirrors = mirrors_options(destination);

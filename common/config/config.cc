@@ -129,8 +129,8 @@ class Loader {
     return std::move(settings_);
   }
 
-  Result<Listed> run_items(const std::string& path) {
-    Result<FileContent> content = read_config_file(schema_, path);
+  Result<Listed> run_items(const std::string& path, const std::string& text) {
+    Result<FileContent> content = parse_config_text(schema_, path, text);
     if (!content.ok()) return content.status();
     Listed listed;
     for (Mistake& mistake : content->mistakes) listed.mistakes.push_back(std::move(mistake.text));
@@ -373,8 +373,8 @@ Result<Settings> load_text(const Schema& schema, const std::string& name, const 
   return Loader(schema).run_text(name, text);
 }
 
-Result<Listed> load_items(const Schema& schema, const std::string& path) {
-  return Loader(schema).run_items(path);
+Result<Listed> load_items(const Schema& schema, const std::string& path, const std::string& text) {
+  return Loader(schema).run_items(path, text);
 }
 
 Exit usage_error(const Schema& schema, std::string_view message) {

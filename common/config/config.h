@@ -243,8 +243,8 @@ struct Listed {
   std::vector<std::string> mistakes;      // in the order of the file, each with its place
   std::vector<std::string> unknown_keys;  // beside the items: "<file>:<line>: <key>"
 };
-// Schema::items of a file. InvalidArgument where the file as a whole cannot be read.
-Result<Listed> load_items(const Schema& schema, const std::string& path);
+// Schema::items of a file's text. InvalidArgument where that as a whole cannot be read.
+Result<Listed> load_items(const Schema& schema, const std::string& path, const std::string& text);
 
 // A mistake found after load(), told as load() tells its own: "<message>", and a hint to --help.
 Exit usage_error(const Schema& schema, std::string_view message);

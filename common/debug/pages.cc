@@ -6,26 +6,12 @@
 
 #include "common/base/check.h"
 #include "common/web/answer.h"
+#include "common/web/browsers.h"
 
 namespace gatehouse::debug {
 namespace {
 
 constexpr std::string_view kRoot = "/debug/";
-
-// Unix sockets are of this host; a peer without an address is in memory.
-bool is_local(const std::string& address) {
-  return address.starts_with("127.") || address.starts_with("[::1]:") ||
-         address.starts_with("unix:") || address == "@" || address.empty();
-}
-
-bool is_named_so(std::string_view authority) {
-  if (authority.starts_with("localhost")) {
-    const std::string_view rest = authority.substr(std::string_view("localhost").size());
-    return rest.empty() || rest.starts_with(':');
-  }
-  if (authority.starts_with('[')) return true;
-  return authority.find_first_not_of("0123456789.:") == std::string_view::npos;
-}
 
 }  // namespace
 
@@ -167,7 +153,7 @@ std::unique_ptr<http::StreamHandler> Pages::start(http::ServerStream& stream,
   if (!page.empty() && !has(page)) return nullptr;
 
   if (head.method != "GET") return web::only_get(stream, web::Cors::none());
-  if (!is_local(stream.peer().address) || !is_named_so(head.authority)) {
+  if (!web::is_from_this_host(stream)) {
     return web::answer_now(
         stream, web::text_error(403, "pages below /debug/ are for clients on this host"),
         web::Cors::none());

@@ -196,6 +196,25 @@ async function askProxy() {
       ...latencyCells(proxy, "gatehouse_proxy_upstream_request_duration_seconds", {endpoint})]};
   }));
   showMirrors();
+  await showServices();
+}
+
+async function showServices() {
+  const services = proxy.latest.get("gatehouse_proxy_service_healthy") ?? [];
+  $("services").hidden = services.length === 0;
+  // What a check says is for the proxy's own host.
+  const local = services.length > 0 && /^(localhost|127\.[\d.]+|\[::1\])$/.test(location.hostname);
+  const checks = local ? await get("/debug/services").then((page) => page.items, () => []) : [];
+  setRows($("service-list"), services.map(({labels, value}) => {
+    const {service, service_instance: instance} = labels;
+    const drained = proxy.value("gatehouse_proxy_service_drained", labels) > 0;
+    const since = new Date(1000 * proxy.value("gatehouse_proxy_service_changed_timestamp_seconds", labels));
+    const check = checks.find((each) => each.service === service && each.instance === instance);
+    const [health, className] = value > 0 ? ["healthy", "good"] : ["unhealthy", "bad"];
+    return {key: `${instance}.${service}`, cells: [
+      service, instance, drained ? `${health}, drained` : {text: health, className}, since.toLocaleString("en-GB"),
+      check?.last_check ?? "on that host: gatehousectl service list"]};
+  }));
 }
 
 function showMirrors() {

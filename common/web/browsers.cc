@@ -10,7 +10,26 @@ bool lists(const std::vector<std::string>& list, std::string_view value) {
   return std::find(list.begin(), list.end(), value) != list.end();
 }
 
+// Unix sockets are of this host; a peer without an address is in memory.
+bool is_local(const std::string& address) {
+  return address.starts_with("127.") || address.starts_with("[::1]:") ||
+         address.starts_with("unix:") || address == "@" || address.empty();
+}
+
+bool is_named_so(std::string_view authority) {
+  if (authority.starts_with("localhost")) {
+    const std::string_view rest = authority.substr(std::string_view("localhost").size());
+    return rest.empty() || rest.starts_with(':');
+  }
+  if (authority.starts_with('[')) return true;
+  return authority.find_first_not_of("0123456789.:") == std::string_view::npos;
+}
+
 }  // namespace
+
+bool is_from_this_host(const http::ServerStream& stream) {
+  return is_local(stream.peer().address) && is_named_so(stream.request().authority);
+}
 
 std::optional<Answer> BrowserRules::refuse_host(const http::ServerStream& stream) const {
   if (stream.peer().tls || hosts.empty() || lists(hosts, "*")) return std::nullopt;

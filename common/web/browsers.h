@@ -11,6 +11,10 @@
 
 namespace gatehouse::web {
 
+// Whether the client came by loopback or a Unix socket and calls this host "localhost" or by a
+// number: another name may be what led a browser here (DNS rebinding).
+bool is_from_this_host(const http::ServerStream& stream);
+
 struct BrowserRules {
   // --host-whitelist, without ports; "*" or an empty list let every Host pass. Looked at on clear
   // connections only: answers pages whose own name was made to lead to this port (DNS rebinding).

@@ -3,7 +3,7 @@ gatehouse_library(proxy_dns_message
   SOURCES message.cc name.cc
   DEPS common_base common_codec)
 gatehouse_library(proxy_dns_records
-  SOURCES directory.cc look_up.cc service.cc
+  SOURCES directory.cc look_up.cc service.cc vicinity.cc
   DEPS common_base common_log proxy_dns_message proxy_mirror
   PRIVATE_DEPS common_codec common_transcode)
 
@@ -11,4 +11,4 @@ gatehouse_library(proxy_dns_records
 gatehouse_library(proxy_dns
   SOURCES connection.cc lease_times.cc responder.cc server.cc service_list.cc
   DEPS common_env common_loop common_metrics common_net common_rpc proxy_dns_records proxy_feed proxy_upstream
-  PRIVATE_DEPS common_codec common_transcode common_web proto_etcd)
+  PRIVATE_DEPS common_codec common_gateway common_web proto_etcd)

@@ -88,11 +88,7 @@ Services Directory::find(const Name& name) {
   }
   Services services;
   const auto take = [&](const mirror::Entry& entry) {
-    if (keys_left_ == 0 || services_left_ == 0) {
-      LOG_WARN_LIMITED(logger_, "a name has more services than DNS answers with", {"below", key});
-      return false;
-    }
-    --keys_left_;
+    if (!count_key(key)) return false;
     const std::string_view behind = entry.key().substr(prefix_.size());
     if (wild && !matches(path, behind)) return true;
     --services_left_;
@@ -112,6 +108,37 @@ Services Directory::find(const Name& name) {
   if (!services.exists && !wild) tree_.visit({key, {}}, take);
   keep_group(services.all);
   return services;
+}
+
+Services Directory::find_names_of(const std::string& address, const Zones& zones) {
+  // An IPv4 address has one spelling, which saves parsing the values of other hosts.
+  const std::string spelt = address.size() == 4 ? Service{.address = address}.host_text() : "";
+  Services services;
+  const std::string below = prefix_ + '/';
+  const std::string end = prefix_end(below);
+  tree_.visit({below, end}, [&](const mirror::Entry& entry) {
+    if (!count_key(below)) return false;
+    if (entry.value().find(spelt) == std::string_view::npos) return true;
+    const Result<Service> service = parse_service(entry.value());
+    if (!service.ok() || service->address != address) return true;
+    Found found{*service, entry.key().substr(prefix_.size()), lease_of(entry)};
+    found.service = {.name = found.own_name(), .ttl_s = service->ttl_s};
+    if (!found.service.name || zones.around(*found.service.name) == nullptr) return true;
+    --services_left_;
+    services.exists = true;
+    services.all.push_back(std::move(found));
+    return true;
+  });
+  return services;
+}
+
+bool Directory::count_key(const std::string& below) {
+  if (keys_left_ == 0 || services_left_ == 0) {
+    LOG_WARN_LIMITED(logger_, "a name has more services than DNS answers with", {"below", below});
+    return false;
+  }
+  --keys_left_;
+  return true;
 }
 
 }  // namespace gatehouse::dns

@@ -21,6 +21,7 @@
 #include "common/log/log.h"
 #include "proxy/dns/name.h"
 #include "proxy/dns/service.h"
+#include "proxy/dns/zones.h"
 #include "proxy/mirror/tree.h"
 
 namespace gatehouse::dns {
@@ -55,7 +56,14 @@ class Directory {
   // In the order of their keys.
   Services find(const Name& name);
 
+  // What a reverse name without a key stands for: for each service at this address (4 or 16 bytes)
+  // one whose host is that service's name. Only of names that are in the zones.
+  Services find_names_of(const std::string& address, const Zones& zones);
+
  private:
+  // False when the question has had its share.
+  bool count_key(const std::string& below);
+
   const std::string& prefix_;
   const mirror::Tree& tree_;
   const log::Logger& logger_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <random>
 #include <unordered_set>
 #include <utility>
 
@@ -35,11 +36,20 @@ std::string text_data(std::string_view text) {
   return data;
 }
 
+// "db.cluster.local" of "_near.db.cluster.local".
+std::optional<Name> behind_near_label(const Name& name) {
+  constexpr std::string_view kNear = "\5_near";
+  size_t at = kNear.size();
+  if (fold(std::string_view(name.wire()).substr(0, at)) != kNear) return std::nullopt;
+  return Name::read(name.wire(), at);
+}
+
 class LookUp {
  public:
   LookUp(const Zones& zones, const mirror::View& view, const SecondsLeft& seconds_left,
-         const log::Logger& logger)
+         const log::Logger& logger, const Vicinity& vicinity)
       : zones_(zones),
+        vicinity_(vicinity),
         revision_(view.revision),
         seconds_left_(seconds_left),
         directory_(zones.prefix, view.tree, logger) {}
@@ -52,8 +62,11 @@ class LookUp {
     }
     response_.authoritative = true;
     Name owner = question.name;
-    Services services = directory_.find(owner);
+    const std::optional<Name> near = behind_near_label(owner);
+    Services services = directory_.find(near ? *near : owner);
+    if (!services.exists) services = find_by_address(question);
     if (question.type == Type::kA || question.type == Type::kAaaa) follow_aliases(owner, services);
+    if (near) sort_by_distance(services.all, query.id);
     const Name* const zone = zones_.around(owner);
     const size_t aliases = response_.answers.size();
     if (zone != nullptr) add_answers(question.type, owner, *zone, std::move(services.all));
@@ -63,8 +76,8 @@ class LookUp {
     if (answers.size() > aliases) {
       // Many clients take the first: let it be another each time. The id is random.
       const auto begin = answers.begin() + static_cast<ptrdiff_t>(aliases);
-      std::rotate(begin, begin + static_cast<ptrdiff_t>(query.id % (answers.size() - aliases)),
-                  answers.end());
+      const size_t first = near ? 0 : query.id % (answers.size() - aliases);
+      std::rotate(begin, begin + static_cast<ptrdiff_t>(first), answers.end());
     } else if (zone != nullptr) {
       response_.authority.push_back(soa(*zone));
       response_.ttl_s = std::min(ttl_s_, kNegativeTtlS);
@@ -74,6 +87,29 @@ class LookUp {
   }
 
  private:
+  Services find_by_address(const Question& question) {
+    const std::string address = question.name.reversed_address();
+    if (address.empty()) return {};
+    Services services = directory_.find_names_of(address, zones_);
+    if (question.type != Type::kPtr) services.all.clear();
+    return services;
+  }
+
+  // Equally near ones come in another order for each seed. Clients of SRV go by priority, not by
+  // order.
+  void sort_by_distance(std::vector<Found>& all, uint16_t seed) const {
+    const auto distance = [&](const Found& each) {
+      return vicinity_.distance(each.service.address);
+    };
+    std::shuffle(all.begin(), all.end(), std::mt19937(seed));
+    std::stable_sort(all.begin(), all.end(),
+                     [&](const Found& a, const Found& b) { return distance(a) < distance(b); });
+    for (Found& each : all) {
+      const int priority = each.service.priority * Vicinity::kDistances + distance(each);
+      each.service.priority = static_cast<uint16_t>(std::min(priority, int{UINT16_MAX}));
+    }
+  }
+
   // The service whose host the name is another name of, if it is no more than that. One is followed
   // to its end; several of other zones nobody could put together, and the first must do.
   const Found* alias_of(const Name& owner, const std::vector<Found>& all) const {
@@ -220,6 +256,7 @@ class LookUp {
   }
 
   const Zones& zones_;
+  const Vicinity& vicinity_;
   const int64_t revision_;
   const SecondsLeft& seconds_left_;
   Directory directory_;
@@ -231,8 +268,9 @@ class LookUp {
 }  // namespace
 
 Response look_up(const Query& query, const Zones& zones, const mirror::View& view,
-                 const SecondsLeft& seconds_left, const log::Logger& logger) {
-  return LookUp(zones, view, seconds_left, logger).run(query);
+                 const SecondsLeft& seconds_left, const log::Logger& logger,
+                 const Vicinity& vicinity) {
+  return LookUp(zones, view, seconds_left, logger, vicinity).run(query);
 }
 
 }  // namespace gatehouse::dns

@@ -6,8 +6,10 @@
 //   SRV         a record for each service, weighted in percent of its priority; the target of an
 //               address is the name of its key. The targets' addresses come additionally
 //   TXT CNAME   the text; what an A is answered with, where that is a CNAME
-//   MX PTR      of services with "mail"; of host names
+//   MX PTR      of services with "mail"; of host names, or of the services at that address
 //   NS SOA      of a zone: its services below ns.dns.<zone>; made up, as in each negative answer
+//
+// _near.<name> is <name> with the nearest addresses first; for SRV, first within their priority.
 //
 // Unlike those of SkyDNS answers keep to the rules that resolvers go by: a CNAME is alone (RFC
 // 1034, 3.6.2); no record comes twice, and all have one TTL, the least (RFC 2181, 5).
@@ -20,6 +22,7 @@
 
 #include "common/log/log.h"
 #include "proxy/dns/message.h"
+#include "proxy/dns/vicinity.h"
 #include "proxy/dns/zones.h"
 #include "proxy/mirror/store.h"
 
@@ -34,6 +37,7 @@ using SecondsLeft = std::function<uint32_t(int64_t lease)>;
 
 // `query` has a question and no fault. One outside of the zones is refused.
 Response look_up(const Query& query, const Zones& zones, const mirror::View& view,
-                 const SecondsLeft& seconds_left, const log::Logger& logger);
+                 const SecondsLeft& seconds_left, const log::Logger& logger,
+                 const Vicinity& vicinity = {});
 
 }  // namespace gatehouse::dns

@@ -1,5 +1,6 @@
 #include "proxy/dns/name.h"
 
+#include <charconv>
 #include <cstdint>
 #include <utility>
 
@@ -79,6 +80,30 @@ std::vector<std::string_view> Name::labels() const {
     at += size_t{length} + 1;
   }
   return labels;
+}
+
+std::string Name::text(size_t without) const {
+  const std::vector<std::string_view> all = labels();
+  std::string text;
+  for (size_t i = without; i < all.size(); ++i) text.append(i > without ? "." : "").append(all[i]);
+  return text;
+}
+
+std::string Name::reversed_address() const {
+  const std::vector<std::string_view> all = labels();
+  const bool v4 = all.size() == 4 + 2 && fold(text(4)) == "in-addr.arpa";
+  const bool v6 = all.size() == 32 + 2 && fold(text(32)) == "ip6.arpa";
+  std::string address;
+  for (size_t left = v4 || v6 ? all.size() - 2 : 0; left > 0;) {
+    std::string digits(all[--left]);
+    if (v6) digits += all[--left];
+    uint8_t byte = 0;
+    const char* const end = digits.data() + digits.size();
+    const auto [at, error] = std::from_chars(digits.data(), end, byte, v4 ? 10 : 16);
+    if (error != std::errc() || at != end) return "";
+    address += static_cast<char>(byte);
+  }
+  return address;
 }
 
 bool Name::within(const Name& zone) const {

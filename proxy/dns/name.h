@@ -37,6 +37,10 @@ class Name {
   std::string folded() const;
   // From the left, without the root; views of this name.
   std::vector<std::string_view> labels() const;
+  // With dots between the labels, of which so many on the left are left out. Nothing is escaped.
+  std::string text(size_t without = 0) const;
+  // The 4 or 16 bytes that "1.0.0.10.in-addr.arpa" or a name below ip6.arpa stands for; else "".
+  std::string reversed_address() const;
   // Whether this is `zone` or a name below it.
   bool within(const Name& zone) const;
 

@@ -54,16 +54,26 @@ Response Responder::answer(const Query& query) {
   if (query.fault != Rcode::kNoError) return response;
   const int64_t age_ms = static_cast<int64_t>(executor_.now_ms()) - mirror_->fresh_ms();
   const bool stale = max_stale_ms_ != 0 && age_ms > static_cast<int64_t>(max_stale_ms_);
-  const bool readable = mirror_->serving() || mirror_->state() == mirror::State::kFromDisk;
+  const bool readable =
+      mirror_->serving(zones_.is_public) || mirror_->state() == mirror::State::kFromDisk;
   // What is not ours is refused whatever the mirror has.
   if ((readable && !stale) || zones_.around(query.question->name) == nullptr) {
-    return look_up(query, zones_, *mirror_->store.view(), seconds_left_, logger_);
+    return look_up(query, zones_, *mirror_->store.view(), seconds_left_, logger_, vicinity());
   }
   LOG_WARN_LIMITED(logger_, "DNS is not answered: the mirror of its keys cannot be read",
                    {"prefix", mirror_->prefix()}, {"state", mirror::state_name(mirror_->state())},
                    {"stale", stale});
   response.rcode = Rcode::kServFail;
   return response;
+}
+
+const Vicinity& Responder::vicinity() {
+  constexpr uint64_t kKeepMs = 30'000;
+  if (executor_.now_ms() >= vicinity_until_ms_) {
+    vicinity_ = Vicinity::of_this_host();
+    vicinity_until_ms_ = executor_.now_ms() + kKeepMs;
+  }
+  return vicinity_;
 }
 
 void Responder::count(const Query& query, Rcode rcode) {

@@ -1,6 +1,7 @@
 // Responder: the bytes of a query in, those of the answer out. SERVFAIL while the mirror cannot be
 // read: before it has all keys, when the members have been away for longer than --max-stale, and
-// where the cluster has authentication, since a query has no credentials.
+// where the cluster has authentication, since a query has no credentials, unless the zones are
+// public.
 //
 // Thread: the executor's.
 #pragma once
@@ -38,6 +39,7 @@ class Responder {
 
  private:
   Response answer(const Query& query);
+  const Vicinity& vicinity();
   void count(const Query& query, Rcode rcode);
 
   env::Executor& executor_;
@@ -48,6 +50,8 @@ class Responder {
   const log::Logger logger_;
   LeaseTimes leases_;
   const SecondsLeft seconds_left_;
+  Vicinity vicinity_;
+  uint64_t vicinity_until_ms_ = 0;
   std::map<std::pair<std::string_view, Rcode>, metrics::Counter> counters_;  // those used so far
 };
 

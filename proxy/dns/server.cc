@@ -12,7 +12,7 @@ Server::Server(loop::EventLoop& loop, Zones zones, const mirror::Mirrors& mirror
                upstream::Upstream& upstream, metrics::Registry& registry)
     : loop_(loop),
       logger_(upstream.logger()),
-      members_(upstream, {.repeat = upstream::Repeat::kUntilAnswered}),
+      members_(upstream, {.repeat = upstream::Repeat::kUntilAnswered, .own = true}),
       responder_(loop, std::move(zones), mirrors, members_, registry, logger_) {}
 
 Result<net::Address> Server::listen(const net::Address& address) {

@@ -105,6 +105,14 @@ Status set_host(const std::string& host, Service& service) {
 
 }  // namespace
 
+std::string Service::host_text() const {
+  if (name) return name->text();
+  char digits[INET6_ADDRSTRLEN] = {};
+  const int family = address.size() == sizeof(in_addr) ? AF_INET : AF_INET6;
+  inet_ntop(family, address.data(), digits, sizeof(digits));
+  return digits;
+}
+
 Result<Service> parse_service(std::string_view value) {
   const std::string json = utf8_of_saved_text(value);
   JsonCursor cursor(json);

@@ -35,6 +35,8 @@ struct Service {
   std::vector<std::string> tags;  // no concern of DNS: for lists
 
   bool has_host() const { return name || !address.empty(); }
+  // Of one that has a host: "10.0.0.1", "fd00::1", "db.example.com".
+  std::string host_text() const;
 };
 
 // InvalidArgument names the field, or what is no JSON. The value may be as an editor saves a file

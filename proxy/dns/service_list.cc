@@ -1,7 +1,5 @@
 #include "proxy/dns/service_list.h"
 
-#include <arpa/inet.h>
-
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -9,10 +7,9 @@
 
 #include "common/base/prefix.h"
 #include "common/codec/json_string.h"
+#include "common/gateway/on_behalf.h"
 #include "common/net/address.h"
 #include "common/rpc/typed.h"
-#include "common/transcode/envelope.h"
-#include "common/transcode/headers.h"
 #include "common/web/answer.h"
 #include "proto/rpc.pb.h"
 #include "proxy/dns/directory.h"
@@ -24,22 +21,6 @@ namespace {
 constexpr std::string_view kRangePath = "/etcdserverpb.KV/Range";
 constexpr uint64_t kListTimeoutMs = 5000;
 
-std::string text_of(const Name& name, size_t without) {
-  const std::vector<std::string_view> labels = name.labels();
-  std::string text;
-  for (size_t i = without; i < labels.size(); ++i)
-    text.append(i > without ? "." : "").append(labels[i]);
-  return text;
-}
-
-std::string host_of(const Service& service) {
-  if (service.name) return text_of(*service.name, 0);
-  char text[INET6_ADDRSTRLEN] = {};
-  const int family = service.address.size() == sizeof(in_addr) ? AF_INET : AF_INET6;
-  inet_ntop(family, service.address.data(), text, sizeof(text));
-  return text;
-}
-
 class ServiceList final : public http::StreamHandler {
  public:
   ServiceList(http::ServerStream& stream, env::Executor& executor, rpc::CallTarget& target,
@@ -48,14 +29,8 @@ class ServiceList final : public http::StreamHandler {
     for (auto& [name, value] : web::query_pairs(web::query_of(stream.request()))) {
       if (name == "tag") tag_ = std::move(value);
     }
-    rpc::CallOptions options;
-    options.peer = &stream.peer();
-    options.deadline_ms = executor.now_ms() + kListTimeoutMs;
-    if (const auto credential = stream.request().headers.get("authorization")) {
-      const auto headers =
-          transcode::call_headers({{"authorization", std::string(*credential)}}, "");
-      if (headers.ok()) options.metadata = headers->metadata;
-    }
+    const rpc::CallOptions options =
+        gateway::on_behalf_of(stream, executor.now_ms() + kListTimeoutMs);
     etcdserverpb::RangeRequest request;
     request.set_key(prefix + '/');
     request.set_range_end(prefix_end(prefix + '/'));
@@ -73,12 +48,8 @@ class ServiceList final : public http::StreamHandler {
 
  private:
   void answer(const Status& status, const etcdserverpb::RangeResponse& range) {
+    if (!status.ok()) return web::send(stream_, gateway::error_answer(status), web::Cors::none());
     web::Answer answer;
-    if (!status.ok()) {
-      answer.status = transcode::http_status(status.code());
-      answer.body = transcode::error_body(status);
-      return web::send(stream_, answer, web::Cors::none());
-    }
     for (const auto& pair : range.kvs()) {
       const std::string item =
           target_item(std::string_view(pair.key()).substr(prefix_.size()), pair.value(), tag_);
@@ -101,16 +72,16 @@ std::string target_item(std::string_view path, std::string_view value, std::stri
   if (!service.ok() || !service->has_host() || service->port == 0) return "";
   const std::vector<std::string> tags = std::move(service->tags);
   if (!tag.empty() && std::find(tags.begin(), tags.end(), tag) == tags.end()) return "";
-  const net::Address address{.host = host_of(*service), .port = service->port};
+  const net::Address address{.host = service->host_text(), .port = service->port};
   service->target_strip = 0;
   const std::optional<Name> name = Found{*std::move(service), path}.own_name();
   if (!name) return "";
   std::string item = "{\"targets\":[";
   codec::append_json_string(item, address.to_string());
   item += "],\"labels\":{\"service\":";
-  codec::append_json_string(item, text_of(*name, 1));
+  codec::append_json_string(item, name->text(1));
   item += ",\"name\":";
-  codec::append_json_string(item, text_of(*name, 0));
+  codec::append_json_string(item, name->text());
   if (!tags.empty()) {
     std::string joined = ",";
     for (const std::string& each : tags) joined.append(each).append(",");

@@ -24,18 +24,19 @@ Agent::Agent(loop::EventLoop& loop, upstream::Upstream& upstream, const AgentOpt
       // What goes to members may go twice: a lease too many ends by itself.
       members_(upstream, {.repeat = upstream::Repeat::kUntilAnswered, .own = true}),
       dialer_(loop, {.timeout_ms = kDialTimeoutMs}),
-      services_(loop, members_, dialer_, options.services, metrics_, logger) {
+      commands_(loop),
+      services_(loop, members_, dialer_, commands_, options.services, metrics_, logger) {
   address_ = options.host_address;
   services_.set_host_address(address_);
 }
 
-void Agent::declare(std::vector<Declaration> services) {
+void Agent::declare(std::vector<Declaration> services, std::set<std::string> drained) {
   if (address_.empty() && !host_address_ && !services.empty()) {
     host_address_.emplace(
         loop_, [this] { return upstream_.endpoints(); },
         [this](const std::string& address) { on_address(address); });
   }
-  services_.declare(std::move(services));
+  services_.declare(std::move(services), std::move(drained));
 }
 
 void Agent::on_address(const std::string& address) {

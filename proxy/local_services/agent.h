@@ -5,12 +5,14 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "common/base/unique_function.h"
 #include "common/debug/part.h"
 #include "common/log/log.h"
+#include "common/loop/child_processes.h"
 #include "common/loop/event_loop.h"
 #include "common/metrics/metrics.h"
 #include "common/net/tcp_dialer.h"
@@ -32,7 +34,7 @@ class Agent {
         metrics::Registry& registry, const log::Logger& logger);
 
   // As LocalServices has them.
-  void declare(std::vector<Declaration> services);
+  void declare(std::vector<Declaration> services, std::set<std::string> drained);
   void withdraw(UniqueFunction<void()> done) { services_.withdraw(std::move(done)); }
   void describe(debug::Part& part) const { services_.describe(part); }
 
@@ -45,6 +47,7 @@ class Agent {
   const Metrics metrics_;
   upstream::Target members_;
   net::TcpDialer dialer_;
+  loop::ChildProcesses commands_;
   LocalServices services_;
   std::string address_;
   std::optional<HostAddress> host_address_;  // from the first service on, where it is wanted

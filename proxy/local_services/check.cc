@@ -4,7 +4,11 @@
 #include <string_view>
 #include <utility>
 
+#include "common/env/entropy.h"
 #include "common/httpio/one_request.h"
+#include "common/rpc/subchannel.h"
+#include "common/rpc/typed.h"
+#include "proto/health.pb.h"
 
 namespace gatehouse::local_services {
 
@@ -67,6 +71,49 @@ class HttpCheck final : public Check {
   httpio::OneRequest request_;
 };
 
+// By gRPC's health checking protocol, on a connection of its own.
+class GrpcCheck final : public Check {
+ public:
+  GrpcCheck(env::Executor& executor, net::Dialer& dialer, const CheckOptions& options,
+            const std::string& address, CheckDone done)
+      : channel_(executor, dialer, entropy_, address),
+        // Not from within the call's callback, where the channel must not be destroyed.
+        timer_(executor, [this, done = std::move(done)]() mutable { done(Status(verdict_)); }) {
+    grpc::health::v1::HealthCheckRequest request;
+    request.set_service(options.path);
+    call_ = rpc::call_unary_typed<Response>(
+        channel_, "/grpc.health.v1.Health/Check",
+        {.deadline_ms = executor.now_ms() + options.timeout_ms, .max_receive_bytes = 4096}, request,
+        [this, address](const rpc::CallResult& result, const Response& response) {
+          if (!result.status.ok()) {
+            verdict_ = unavailable(address + ": gRPC: " + first_words(result.status.message()));
+          } else if (response.status() != Response::SERVING) {
+            verdict_ =
+                unavailable(address + ": gRPC: " + Response::ServingStatus_Name(response.status()));
+          }
+          timer_.arm(0);
+        });
+  }
+
+ private:
+  using Response = grpc::health::v1::HealthCheckResponse;
+
+  env::SystemEntropy entropy_;
+  rpc::Subchannel channel_;
+  Status verdict_;
+  env::Timer timer_;
+  std::unique_ptr<rpc::ClientCall> call_;
+};
+
+class ExecCheck final : public Check {
+ public:
+  ExecCheck(env::CommandRunner& commands, const CheckOptions& options, CheckDone done)
+      : command_(commands.run(options.command, options.timeout_ms, std::move(done))) {}
+
+ private:
+  const std::unique_ptr<env::RunningCommand> command_;
+};
+
 class NoCheck final : public Check {
  public:
   NoCheck(env::Executor& executor, CheckDone done)
@@ -84,8 +131,8 @@ class NoCheck final : public Check {
 }  // namespace
 
 std::unique_ptr<Check> begin_check(env::Executor& executor, net::Dialer& dialer,
-                                   const CheckOptions& options, const std::string& address,
-                                   CheckDone done) {
+                                   env::CommandRunner& commands, const CheckOptions& options,
+                                   const std::string& address, CheckDone done) {
   switch (options.kind) {
     case CheckOptions::Kind::kNone:
       break;
@@ -93,6 +140,10 @@ std::unique_ptr<Check> begin_check(env::Executor& executor, net::Dialer& dialer,
       return std::make_unique<TcpCheck>(executor, dialer, options, address, std::move(done));
     case CheckOptions::Kind::kHttp:
       return std::make_unique<HttpCheck>(executor, dialer, options, address, std::move(done));
+    case CheckOptions::Kind::kGrpc:
+      return std::make_unique<GrpcCheck>(executor, dialer, options, address, std::move(done));
+    case CheckOptions::Kind::kExec:
+      return std::make_unique<ExecCheck>(commands, options, std::move(done));
   }
   return std::make_unique<NoCheck>(executor, std::move(done));
 }

@@ -1,4 +1,5 @@
-// One check of a service: a connection, or a request that is answered well.
+// One check of a service: a connection, a request that is answered well, or a command that
+// succeeds.
 #pragma once
 
 #include <memory>
@@ -6,6 +7,7 @@
 
 #include "common/base/status.h"
 #include "common/base/unique_function.h"
+#include "common/env/command_runner.h"
 #include "common/env/executor.h"
 #include "common/net/dialer.h"
 #include "proxy/local_services/declaration.h"
@@ -23,9 +25,9 @@ class Check {
 using CheckDone = UniqueFunction<void(const Status& status)>;
 
 // `address` is host:port. `done` comes once, from a later turn, within the check's timeout.
-// Executor and dialer outlive it; the dialer's own time limit is the longer one.
+// Executor, dialer and runner outlive it; the dialer's own time limit is the longer one.
 std::unique_ptr<Check> begin_check(env::Executor& executor, net::Dialer& dialer,
-                                   const CheckOptions& options, const std::string& address,
-                                   CheckDone done);
+                                   env::CommandRunner& commands, const CheckOptions& options,
+                                   const std::string& address, CheckDone done);
 
 }  // namespace gatehouse::local_services

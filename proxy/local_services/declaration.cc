@@ -3,13 +3,13 @@
 #include <arpa/inet.h>
 
 #include <algorithm>
-#include <cctype>
-#include <chrono>
-#include <string_view>
+#include <set>
 #include <utility>
 
 #include "common/config/config.h"
+#include "common/env/whole_file.h"
 #include "common/net/address.h"
+#include "proxy/dns/name.h"
 
 namespace gatehouse::local_services {
 
@@ -19,40 +19,16 @@ using config::Settings;
 using config::Type;
 using config::Value;
 
-constexpr size_t kMaxLabelBytes = 63;
-constexpr size_t kMaxNameBytes = 128;  // leaves room for the domain
 constexpr size_t kMaxTextBytes = 255;  // of one string of a TXT record
 
-char lower(char c) { return static_cast<char>(std::tolower(static_cast<unsigned char>(c))); }
-
-// Neither a separator of keys nor a wildcard of DNS gets through.
-bool fits_label(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_';
+Status needs_root(const std::string& what) {
+  return Status(StatusCode::kPermissionDenied,
+                what + " is taken only from a file that root owns and nobody else may write to");
 }
 
-Status label(std::string_view text) {
-  const bool fits =
-      !text.empty() && text.size() <= kMaxLabelBytes && text != "any" &&
-      std::all_of(text.begin(), text.end(), [](char c) { return fits_label(lower(c)); });
-  if (fits) return Status();
-  return invalid_argument("must be of letters, digits, '-' and '_', " +
-                          std::to_string(kMaxLabelBytes) + " at most, and not \"any\"");
-}
+Status service_name(const Value& value) { return check_service_name(std::get<std::string>(value)); }
 
-Status service_name(const Value& value) {
-  std::string_view rest = std::get<std::string>(value);
-  if (rest.size() > kMaxNameBytes) {
-    return invalid_argument("is longer than " + std::to_string(kMaxNameBytes) + " bytes");
-  }
-  while (true) {
-    const size_t dot = rest.find('.');
-    GATEHOUSE_RETURN_IF_ERROR(label(rest.substr(0, dot)));
-    if (dot == std::string_view::npos) return Status();
-    rest.remove_prefix(dot + 1);
-  }
-}
-
-Status instance_name(const Value& value) { return label(std::get<std::string>(value)); }
+Status instance_name(const Value& value) { return check_label(std::get<std::string>(value)); }
 
 Status host(const Value& value) { return check_host(std::get<std::string>(value)); }
 
@@ -77,18 +53,8 @@ Status number(const Value& value) {
   return invalid_argument("must be from " + std::to_string(kMin) + " to " + std::to_string(kMax));
 }
 
-// An integer in a file is nanoseconds: "interval: 5" is told what it lacks.
-Status pause(const Value& value) {
-  const auto given = std::get<std::chrono::nanoseconds>(value);
-  if (given >= std::chrono::milliseconds(100) && given <= std::chrono::hours(1)) return Status();
-  return invalid_argument("must be from 100ms to 1h, with a unit");
-}
-
-config::Schema schema() {
-  config::Schema schema;
-  schema.program = "gatehouse-proxy";
-  schema.items.key = "services";
-  schema.items.options = {
+std::vector<config::Option> service_fields() {
+  return {
       {.name = "name", .type = Type::kString, .validate = service_name},
       {.name = "instance", .type = Type::kString, .validate = instance_name},
       {.name = "address", .type = Type::kString, .validate = host},
@@ -107,10 +73,18 @@ config::Schema schema() {
       {.name = "check",
        .type = Type::kEnum,
        .default_text = "tcp",
-       .choices = {"tcp", "http", "none"}},
+       .choices = {"tcp", "http", "grpc", "none"}},
       {.name = "check.http", .type = Type::kString, .validate = path},
-      {.name = "check.interval", .type = Type::kDuration, .default_text = "2s", .validate = pause},
-      {.name = "check.timeout", .type = Type::kDuration, .default_text = "2s", .validate = pause},
+      {.name = "check.grpc", .type = Type::kString, .validate = short_text},
+      {.name = "check.exec", .type = Type::kList, .validate = check_command},
+      {.name = "check.interval",
+       .type = Type::kDuration,
+       .default_text = "2s",
+       .validate = check_pause},
+      {.name = "check.timeout",
+       .type = Type::kDuration,
+       .default_text = "2s",
+       .validate = check_pause},
       {.name = "check.rise",
        .type = Type::kUint32,
        .default_text = "2",
@@ -120,20 +94,20 @@ config::Schema schema() {
        .default_text = "3",
        .validate = number<1, 100>},
   };
-  return schema;
-}
-
-uint64_t whole_ms(std::chrono::nanoseconds duration) {
-  return static_cast<uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(duration).count());
 }
 
 CheckOptions check_of(const Settings& entry) {
   CheckOptions check;
-  check.path = entry.string("check.http");
   const std::string& kind = entry.string("check");
-  if (!check.path.empty() || kind == "http") {
+  if (entry.is_set("check.http") || kind == "http") {
     check.kind = CheckOptions::Kind::kHttp;
-    if (check.path.empty()) check.path = "/";
+    check.path = entry.is_set("check.http") ? entry.string("check.http") : "/";
+  } else if (entry.is_set("check.grpc") || kind == "grpc") {
+    check.kind = CheckOptions::Kind::kGrpc;
+    check.path = entry.string("check.grpc");
+  } else if (entry.is_set("check.exec")) {
+    check.kind = CheckOptions::Kind::kExec;
+    check.command = entry.list("check.exec");
   } else if (kind == "none") {
     check.kind = CheckOptions::Kind::kNone;
   }
@@ -144,11 +118,11 @@ CheckOptions check_of(const Settings& entry) {
   return check;
 }
 
-Result<Declaration> declaration_of(const Settings& entry, const std::string& host_name) {
+Result<Declaration> declaration_of(const Settings& entry, const std::string& host_name,
+                                   bool of_root) {
   Declaration service;
-  service.name = entry.string("name");
+  service.name = dns::fold(entry.string("name"));
   if (service.name.empty()) return invalid_argument("an entry without a name");
-  std::transform(service.name.begin(), service.name.end(), service.name.begin(), lower);
   service.instance = entry.string("instance");
   if (service.instance.empty()) service.instance = host_name;
   service.instance = host_label(service.instance);
@@ -160,10 +134,37 @@ Result<Declaration> declaration_of(const Settings& entry, const std::string& hos
   service.text = entry.string("text");
   service.tags = entry.list("tags");
   service.check = check_of(entry);
-  if (service.port == 0 && service.check.kind != CheckOptions::Kind::kNone) {
+  if (entry.is_set("check.http") + entry.is_set("check.grpc") + entry.is_set("check.exec") > 1) {
+    return invalid_argument(service.name + " may have one check: http, grpc or exec");
+  }
+  if (service.check.kind == CheckOptions::Kind::kExec) {
+    if (!of_root) return needs_root("a check by exec");
+  } else if (service.port == 0 && service.check.kind != CheckOptions::Kind::kNone) {
     return invalid_argument(service.name + " needs a port, or \"check: none\"");
   }
   return service;
+}
+
+// Appends what `declare` makes of each entry below the key, with its place, or else a mistake.
+template <typename Entry, typename Declare>
+void take_entries(const config::Listed& listed, const std::string& path, const char* key,
+                  Declare declare, std::vector<Entry>& entries,
+                  std::vector<std::string>& mistakes) {
+  // What is wrong with the file as a whole comes once for each key.
+  const std::set<std::string> known(mistakes.begin(), mistakes.end());
+  for (const std::string& mistake : listed.mistakes) {
+    if (!known.contains(mistake)) mistakes.push_back(mistake);
+  }
+  for (const Settings& entry : listed.items) {
+    std::string place = entry.first_line();
+    if (place.empty()) place = path;
+    auto declared = declare(entry);
+    if (declared.ok()) {
+      entries.push_back({*std::move(declared), std::move(place)});
+    } else {
+      mistakes.push_back(declared.status().with_context(key).with_context(place).message());
+    }
+  }
 }
 
 }  // namespace
@@ -179,31 +180,37 @@ Status check_host(const std::string& text) {
   return invalid_argument("must be an IP address or a host name, without a port");
 }
 
-std::string host_label(const std::string& host_name) {
-  std::string label = host_name.substr(0, std::min(host_name.find('.'), kMaxLabelBytes));
-  for (char& c : label) c = fits_label(lower(c)) ? lower(c) : '-';
-  return label.empty() || label == "any" ? "host" : label;
+Result<Declaration> parse_declaration(const std::string& source, const std::string& text,
+                                      const std::string& host_name) {
+  const Result<Settings> entry = config::load_text({.options = service_fields()}, source, text);
+  if (!entry.ok()) return entry.status();
+  return declaration_of(*entry, host_name, /*of_root=*/false);
 }
 
 Result<DeclaredFile> read_declarations(const std::string& path, const std::string& host_name,
                                        bool has_options) {
-  Result<config::Listed> listed = config::load_items(schema(), path);
-  if (!listed.ok()) return listed.status();
+  const Result<env::WholeFile> read = env::read_whole_file(path, config::kMaxConfigFileBytes);
+  if (!read.ok()) return read.status();
+  const Result<config::Listed> services = config::load_items(
+      {.items = {.key = "services", .options = service_fields()}, .keys_of_others = {"templates"}},
+      path, read->bytes);
+  if (!services.ok()) return services.status();
+  const Result<config::Listed> templates = config::load_items(
+      {.items = {.key = "templates", .options = template_fields()}}, path, read->bytes);
+  if (!templates.ok()) return templates.status();
+
+  const auto service = [&](const Settings& entry) {
+    return declaration_of(entry, host_name, read->only_root_writes);
+  };
+  const auto rendered = [&](const Settings& entry) {
+    return read->only_root_writes ? template_of(entry) : needs_root("a template");
+  };
   DeclaredFile file;
-  file.mistakes = std::move(listed->mistakes);
+  take_entries(*services, path, "services", service, file.entries, file.mistakes);
+  take_entries(*templates, path, "templates", rendered, file.templates, file.mistakes);
   if (!has_options) {
-    for (const std::string& place : listed->unknown_keys) {
+    for (const std::string& place : services->unknown_keys) {
       file.mistakes.push_back(place + ": unknown key; services stand below \"services:\"");
-    }
-  }
-  for (const Settings& entry : listed->items) {
-    std::string place = entry.first_line();
-    if (place.empty()) place = path;
-    Result<Declaration> service = declaration_of(entry, host_name);
-    if (service.ok()) {
-      file.entries.push_back({*std::move(service), std::move(place)});
-    } else {
-      file.mistakes.push_back(place + ": services: " + service.status().message());
     }
   }
   return file;

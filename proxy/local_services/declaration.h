@@ -11,17 +11,20 @@
 #include <vector>
 
 #include "common/base/result.h"
+#include "proxy/local_services/fields.h"
+#include "proxy/local_services/template_declaration.h"
 
 namespace gatehouse::local_services {
 
 struct CheckOptions {
-  enum class Kind : uint8_t { kNone, kTcp, kHttp };
+  enum class Kind : uint8_t { kNone, kTcp, kHttp, kGrpc, kExec };
   Kind kind = Kind::kTcp;
-  std::string path;  // kHttp
+  std::string path;  // kHttp; kGrpc: the service that is asked about, "" for the server
   uint64_t interval_ms = 2000;
   uint64_t timeout_ms = 2000;
-  uint32_t rise = 2;  // so many successes in a row make it healthy
-  uint32_t fall = 3;  // so many failures in a row make it unhealthy
+  uint32_t rise = 2;                 // so many successes in a row make it healthy
+  uint32_t fall = 3;                 // so many failures in a row make it unhealthy
+  std::vector<std::string> command;  // kExec
 
   friend bool operator==(const CheckOptions&, const CheckOptions&) = default;
 };
@@ -38,6 +41,9 @@ struct Declaration {
   std::vector<std::string> tags;
   CheckOptions check;
 
+  // Unique on a host: "web1.db".
+  std::string id() const { return instance + '.' + name; }
+
   friend bool operator==(const Declaration&, const Declaration&) = default;
 };
 
@@ -47,19 +53,26 @@ struct DeclaredFile {
     Declaration service;
     std::string place;  // "<file>:<line>"
   };
+  struct Template {
+    TemplateDeclaration file;
+    std::string place;
+  };
   std::vector<Entry> entries;
+  std::vector<Template> templates;
   std::vector<std::string> mistakes;  // each begins with its place
 };
 
 // Entries without an instance have that of `host_name`. The file may have other keys if it is the
-// proxy's own (`has_options`). InvalidArgument where it cannot be read as a whole.
+// proxy's own (`has_options`). InvalidArgument where it cannot be read as a whole. Commands
+// and templates are mistakes unless only root can write to the file.
 Result<DeclaredFile> read_declarations(const std::string& path, const std::string& host_name,
                                        bool has_options);
 
+// One entry by itself, which may not have a command. `source` is what messages call the text.
+Result<Declaration> parse_declaration(const std::string& source, const std::string& text,
+                                      const std::string& host_name);
+
 // Whether the text is an IP address or a host name.
 Status check_host(const std::string& text);
-
-// A host's name as a label: "web1" of "Web1.example.com".
-std::string host_label(const std::string& host_name);
 
 }  // namespace gatehouse::local_services

@@ -6,6 +6,8 @@
 #include <system_error>
 #include <utility>
 
+#include "proxy/dns/name.h"
+
 namespace gatehouse::local_services {
 
 namespace {
@@ -18,7 +20,7 @@ std::vector<std::string> paths_of(const Sources& sources) {
     std::filesystem::directory_iterator entry(sources.directory, error);
     for (; !error && entry != std::filesystem::directory_iterator(); entry.increment(error)) {
       const std::filesystem::path& path = entry->path();
-      const std::string ending = path.extension();
+      const std::string ending = dns::fold(path.extension().string());
       const bool hidden = path.filename().string().starts_with('.');
       if (!hidden && (ending == ".yaml" || ending == ".yml" || ending == ".json")) {
         paths.push_back(path.string());
@@ -39,27 +41,34 @@ class Union {
  public:
   void add(const DeclaredFile& file) {
     for (const DeclaredFile::Entry& entry : file.entries) {
-      const std::string key = entry.service.instance + '.' + entry.service.name;
-      const auto [first, is_new] = places_.emplace(key, entry.place);
+      const auto [first, is_new] = declared.places.emplace(entry.service.id(), entry.place);
       if (is_new) {
-        services.push_back(entry.service);
+        declared.services.push_back(entry.service);
       } else {
         mistakes.push_back(entry.place + ": services: " + entry.service.name + " is declared at " +
                            first->second + " already; another one of this host needs an instance");
       }
     }
+    for (const DeclaredFile::Template& entry : file.templates) {
+      const auto [first, is_new] = declared.places.emplace(entry.file.destination, entry.place);
+      if (is_new) {
+        declared.templates.push_back(entry.file);
+      } else {
+        mistakes.push_back(entry.place + ": templates: " + entry.file.destination +
+                           " is the destination of " + first->second + " already");
+      }
+    }
   }
 
-  std::vector<Declaration> services;
+  Declared declared;
   std::vector<std::string> mistakes;
-
- private:
-  std::map<std::string, std::string> places_;  // by key
 };
 
 }  // namespace
 
-std::vector<std::string> find_mistakes(const Sources& sources) {
+std::vector<std::string> find_mistakes(
+    const Sources& sources,
+    const std::function<Status(const TemplateDeclaration&)>& check_template) {
   std::vector<std::string> mistakes;
   Union all;
   for (const std::string& path : paths_of(sources)) {
@@ -72,6 +81,12 @@ std::vector<std::string> find_mistakes(const Sources& sources) {
     }
   }
   std::move(all.mistakes.begin(), all.mistakes.end(), std::back_inserter(mistakes));
+  for (const TemplateDeclaration& each : all.declared.templates) {
+    const Status status = check_template(each);
+    if (status.ok()) continue;
+    mistakes.push_back(all.declared.places.at(each.destination) +
+                       ": templates: " + status.message());
+  }
   return mistakes;
 }
 
@@ -115,7 +130,7 @@ void DeclaredFiles::look() {
 }
 
 bool DeclaredFiles::read(const std::string& path, File& file) {
-  const bool first = file.read == FileState();
+  const bool first = file.content.entries.empty() && file.content.templates.empty();
   file.read = file.seen;
   Result<DeclaredFile> found = read_file(path, sources_);
   DeclaredFile content;
@@ -144,9 +159,9 @@ void DeclaredFiles::report() {
   for (const std::string& mistake : all.mistakes) {
     LOG_ERROR(logger_, "an entry of a service has a mistake and is left out", {"error", mistake});
   }
-  if (all.services == reported_) return;
-  reported_ = all.services;
-  on_change_(std::move(all.services));
+  if (all.declared == reported_) return;
+  reported_ = all.declared;
+  on_change_(std::move(all.declared));
 }
 
 }  // namespace gatehouse::local_services

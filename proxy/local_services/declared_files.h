@@ -1,5 +1,5 @@
-// DeclaredFiles: the services that the proxy's configuration file and the files of a directory
-// declare, read again when one of them has changed.
+// DeclaredFiles: the services and templates that the proxy's configuration file and the files of a
+// directory declare, read again when one of them has changed.
 //
 // At the start each entry stands for itself. Later a file with a mistake changes nothing: what it
 // declared before stays, as with the proxy's other options. Each mistake is a line in the log.
@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -29,14 +30,28 @@ struct Sources {
   bool any() const { return !config_file.empty() || !directory.empty(); }
 };
 
-// What a first start would refuse, but for a configuration file that nobody can read.
-std::vector<std::string> find_mistakes(const Sources& sources);
+// All that is declared on a host.
+struct Declared {
+  std::vector<Declaration> services;
+  std::vector<TemplateDeclaration> templates;
+  // "<file>:<line>", by the id of a service or the destination of a template.
+  std::map<std::string, std::string> places;
+  std::set<std::string> drained;  // ids
+
+  friend bool operator==(const Declared&, const Declared&) = default;
+};
+
+// What a first start would refuse, but for a configuration file that nobody can read; and what
+// `check_template` says of each template.
+std::vector<std::string> find_mistakes(
+    const Sources& sources,
+    const std::function<Status(const TemplateDeclaration&)>& check_template);
 
 class DeclaredFiles {
  public:
   static constexpr uint64_t kLookMs = 1000;
 
-  using OnChange = std::function<void(std::vector<Declaration> services)>;
+  using OnChange = std::function<void(Declared declared)>;
 
   // `on_change` comes from inside the constructor if there are any, then whenever there are others.
   DeclaredFiles(env::Executor& executor, Sources sources, log::Logger logger, OnChange on_change);
@@ -57,7 +72,7 @@ class DeclaredFiles {
   const log::Logger logger_;
   const OnChange on_change_;
   std::map<std::string, File> files_;  // by path
-  std::vector<Declaration> reported_;
+  Declared reported_;
   env::Timer timer_;
 };
 

@@ -45,12 +45,18 @@ Instance::Instance(const Context& context, Declaration service, std::string host
 Instance::~Instance() {
   context_.metrics.healthy.remove({service_.name, service_.instance});
   context_.metrics.changed.remove({service_.name, service_.instance});
+  context_.metrics.drained.remove({service_.name, service_.instance});
+}
+
+void Instance::set_drained(bool drained) {
+  drained_ = drained;
+  context_.metrics.drained.with({service_.name, service_.instance}).set(drained ? 1 : 0);
 }
 
 void Instance::check() {
   began_ms_ = context_.executor.now_ms();
-  check_ = begin_check(context_.executor, context_.dialer, service_.check, address_,
-                       [this](const Status& status) { on_checked(status); });
+  check_ = begin_check(context_.executor, context_.dialer, context_.commands, service_.check,
+                       address_, [this](const Status& status) { on_checked(status); });
 }
 
 void Instance::on_checked(const Status& status) {
@@ -84,10 +90,11 @@ void Instance::report_change() {
 void Instance::describe(debug::Part& part) const {
   if (!part.item()) return;
   part.add("service", service_.name).add("instance", service_.instance).add("address", address_);
-  part.add("state", state_name(health_.state()));
+  part.add("state", state_name(health_.state())).add("drained", drained_);
   part.add("for_ms", context_.executor.now_ms() - changed_ms_);
   part.add("last_check",
-           last_.ok() ? std::string_view("passed") : std::string_view(last_.message()));
+           last_.ok() ? std::string_view(health_.state() == Health::State::kUnknown ? "" : "passed")
+                      : std::string_view(last_.message()));
 }
 
 }  // namespace gatehouse::local_services

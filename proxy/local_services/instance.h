@@ -27,6 +27,7 @@ class Instance {
   struct Context {
     env::Executor& executor;
     net::Dialer& dialer;
+    env::CommandRunner& commands;
     const Metrics& metrics;
     log::Logger logger;
   };
@@ -43,7 +44,11 @@ class Instance {
   const std::string& host() const { return host_; }
   Health::State state() const { return health_.state(); }
 
-  // One item.
+  // The checks of a drained instance go on.
+  void set_drained(bool drained);
+  bool drained() const { return drained_; }
+
+  // Begins an item.
   void describe(debug::Part& part) const;
 
  private:
@@ -57,6 +62,7 @@ class Instance {
   const std::string address_;  // host:port
   const OnChange on_change_;
   Health health_;
+  bool drained_ = false;
   Status last_;  // of the last check
   uint64_t changed_ms_;
   uint64_t began_ms_ = 0;

@@ -62,13 +62,14 @@ void LeasedRecords::call(std::string_view path, const Request& request, Done don
 }
 
 void LeasedRecords::set(const std::string& key, std::string value) {
+  const auto known = wanted_.find(key);
+  if (known != wanted_.end() && known->second == value) return;
   wanted_[key] = std::move(value);
   step();
 }
 
 void LeasedRecords::erase(const std::string& key) {
-  wanted_.erase(key);
-  step();
+  if (wanted_.erase(key) > 0) step();
 }
 
 void LeasedRecords::step() {
@@ -143,6 +144,7 @@ bool LeasedRecords::delete_one() {
     return !wanted_.contains(record.first);
   });
   if (found == written_.end()) return false;
+  found->second.reset();  // a deletion whose answer is lost may have happened
   etcdserverpb::TxnRequest request;
   add_compare(request, found->first, lease_);
   request.add_success()->mutable_request_delete_range()->set_key(found->first);

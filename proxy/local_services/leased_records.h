@@ -47,6 +47,8 @@ class LeasedRecords {
 
   void set(const std::string& key, std::string value);
   void erase(const std::string& key);
+  // Whether the cluster has the key from this process, or may have it.
+  bool written(const std::string& key) const { return written_.contains(key); }
 
   // Once, and nothing after it. `done` comes from a later turn, when all is in order or kWithdrawMs
   // have passed: then the keys stay until their lease ends.

@@ -7,12 +7,14 @@
 namespace gatehouse::local_services {
 
 LocalServices::LocalServices(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer,
-                             Options options, const Metrics& metrics, const log::Logger& logger)
+                             env::CommandRunner& commands, Options options, const Metrics& metrics,
+                             const log::Logger& logger)
     : options_(std::move(options)),
-      context_{executor, dialer, metrics, logger},
+      context_{executor, dialer, commands, metrics, logger},
       records_(executor, members, options_.lease, metrics.registered, logger) {}
 
-void LocalServices::declare(std::vector<Declaration> services) {
+void LocalServices::declare(std::vector<Declaration> services, std::set<std::string> drained) {
+  drained_ = std::move(drained);
   declared_.clear();
   for (Declaration& service : services) {
     std::string key = record_key(options_.prefix, options_.domain, service);
@@ -41,21 +43,24 @@ void LocalServices::update() {
     const std::string& host = service.address.empty() ? host_address_ : service.address;
     if (host.empty()) continue;
     std::unique_ptr<Instance>& instance = instances_[key];
-    if (instance && instance->service() == service && instance->host() == host) continue;
-    // The record stays as it is until the first check has passed, or enough have failed.
-    instance.reset();
-    instance =
-        std::make_unique<Instance>(context_, service, host, [this, key = key] { on_health(key); });
+    if (!instance || instance->service() != service || instance->host() != host) {
+      instance.reset();
+      instance =
+          std::make_unique<Instance>(context_, service, host, [this, key = key] { publish(key); });
+    }
+    instance->set_drained(drained_.contains(service.id()));
+    publish(key);
   }
 }
 
-void LocalServices::on_health(const std::string& key) {
+// The record stays as it is until the first check has passed, or enough have failed.
+void LocalServices::publish(const std::string& key) {
   if (withdrawn_) return;
   const Instance& instance = *instances_.at(key);
-  if (instance.state() == Health::State::kHealthy) {
-    records_.set(key, record_value(instance.service(), instance.host()));
-  } else {
+  if (instance.drained() || instance.state() == Health::State::kUnhealthy) {
     records_.erase(key);
+  } else if (instance.state() == Health::State::kHealthy) {
+    records_.set(key, record_value(instance.service(), instance.host()));
   }
 }
 
@@ -65,7 +70,10 @@ void LocalServices::withdraw(UniqueFunction<void()> done) {
 }
 
 void LocalServices::describe(debug::Part& part) const {
-  for (const auto& [key, instance] : instances_) instance->describe(part);
+  for (const auto& [key, instance] : instances_) {
+    instance->describe(part);
+    part.add("registered", records_.written(key));
+  }
 }
 
 }  // namespace gatehouse::local_services

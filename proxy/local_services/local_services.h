@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -34,13 +35,14 @@ class LocalServices {
     LeasedRecords::Options lease;
   };
 
-  // `members` as LeasedRecords has them, `dialer` as begin_check(). All outlive it.
+  // `members` as LeasedRecords has them, `dialer` and `commands` as begin_check(). All outlive it.
   LocalServices(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer,
-                Options options, const Metrics& metrics, const log::Logger& logger);
+                env::CommandRunner& commands, Options options, const Metrics& metrics,
+                const log::Logger& logger);
 
   // All that is declared, in place of what was before. A service that is declared as before goes on
-  // as if nothing had happened.
-  void declare(std::vector<Declaration> services);
+  // as if nothing had happened. `drained`: the ids of those that stay out of the cluster.
+  void declare(std::vector<Declaration> services, std::set<std::string> drained = {});
   // Where others reach this host. Before that, only services with an address of their own are
   // there.
   void set_host_address(const std::string& address);
@@ -53,13 +55,14 @@ class LocalServices {
 
  private:
   void update();
-  void on_health(const std::string& key);
+  void publish(const std::string& key);
 
   const Options options_;
   const Instance::Context context_;
   std::map<std::string, Declaration> declared_;                 // by the record's key
   std::map<std::string, std::unique_ptr<Instance>> instances_;  // the same
   std::string host_address_;                                    // "": not known yet
+  std::set<std::string> drained_;
   bool withdrawn_ = false;
   LeasedRecords records_;
 };

@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "common/codec/json_string.h"
+#include "common/net/address.h"
 
 namespace gatehouse::local_services {
 
@@ -22,9 +23,14 @@ std::string path_of(std::string_view name) {
 
 }  // namespace
 
+std::string service_key(const std::string& prefix, const std::string& domain,
+                        const std::string& name) {
+  return prefix + path_of(domain) + path_of(name) + '/';
+}
+
 std::string record_key(const std::string& prefix, const std::string& domain,
                        const Declaration& service) {
-  return prefix + path_of(domain) + path_of(service.name) + '/' + service.instance;
+  return service_key(prefix, domain, service.name) + service.instance;
 }
 
 std::string record_value(const Declaration& service, const std::string& address) {
@@ -48,6 +54,11 @@ std::string record_value(const Declaration& service, const std::string& address)
       codec::append_json_string(json, tag);
     }
     json += ']';
+  }
+  if (service.port != 0) {
+    json += ",\"Addr\":";
+    codec::append_json_string(json,
+                              net::Address{.host = address, .port = service.port}.to_string());
   }
   return json + '}';
 }

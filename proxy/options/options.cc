@@ -412,6 +412,7 @@ class Translator {
   }
 
   void names() {
+    options_.dns.is_public = settings_.boolean("dns-public");
     options_.dns.prefix = settings_.string("dns-prefix");
     if (options_.dns.prefix.ends_with('/')) options_.dns.prefix.pop_back();
     for (const std::string& text : settings_.list("dns-zones")) {

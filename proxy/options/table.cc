@@ -152,7 +152,8 @@ OptionList client_tls() {
        .group = group,
        .help = "years for which that certificate is valid",
        .validate = within<1, 100>},
-      {"data-dir", Type::kString, "default.proxy", group, "where that certificate is kept"},
+      {"data-dir", Type::kString, "default.proxy", group,
+       "where that certificate is kept, and services that were added or drained at run time"},
       {"listen-cipher-suites", Type::kList, "", group, "cipher suites for TLS 1.2, IANA names"},
       {.name = "tls-min-version",
        .type = Type::kEnum,
@@ -300,6 +301,8 @@ OptionList names() {
       {"dns-zones", Type::kList, "", group, "domains to answer for, several by comma"},
       {"dns-prefix", Type::kString, "/skydns", group,
        "where their keys are; they are mirrored, too"},
+      {"dns-public", Type::kBool, "", group,
+       "answer DNS also where the cluster has users: to everybody, with what --user may read"},
   };
 }
 
@@ -454,7 +457,7 @@ config::Schema option_schema(CommandLine command_line) {
   }
   schema.config_file_option = "config-file";
   schema.items = routes();
-  schema.keys_of_others = {"services"};
+  schema.keys_of_others = {"services", "templates"};
   OptionList destination = members();
   std::ranges::move(mirrors(), std::back_inserter(destination));
   for (Option& option : destination) option.in_items = true;

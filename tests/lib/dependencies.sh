@@ -13,10 +13,11 @@ build_packages=(
   cmake ninja-build g++ pkg-config ccache ca-certificates curl
   libuv1-dev libnghttp2-dev libmbedtls-dev libprotobuf-dev protobuf-compiler libspdlog-dev libfmt-dev
   libyaml-cpp-dev libc-ares-dev nettle-dev prometheus-cpp-dev zlib1g-dev libjemalloc-dev libssl-dev
+  libkainjow-mustache-dev
 )
 test_packages=(
   python3 python3-yaml openssl nghttp2-client libgrpc++-dev protobuf-compiler-grpc libgtest-dev libgmock-dev
-  libcli11-dev debootstrap dpkg-dev
+  libcli11-dev debootstrap dpkg-dev iproute2 bind9-dnsutils
 )
 # What not every release of Debian has, or not every machine can do with: a clang for the fuzz targets and what is new, a client for
 # Python, a browser and pip, which brings Playwright. Without it those tests are skipped.

@@ -6,6 +6,7 @@
 
 import base64
 import http.client
+import http.server
 import json
 import os
 import pathlib
@@ -13,6 +14,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import unittest
 
@@ -118,6 +120,26 @@ class Ui(unittest.TestCase):
                 self.assertEqual(page.errors, [])
                 outside = [url for url in page.requests if not url.startswith((page.origin, "data:"))]
                 self.assertEqual(outside, [])
+
+    def test_who_is_unhealthy_since_when_and_why(self) -> None:
+        class Failing(http.server.BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                self.wfile.write(f"HTTP/1.1 503 No\r\ncontent-length: {len(HOSTILE)}\r\n\r\n{HOSTILE}".encode())
+
+        web = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Failing))
+        threading.Thread(target=web.serve_forever, daemon=True).start()
+        self.addCleanup(web.shutdown)
+        proxy = self.enterContext(cluster.Proxy(self.etcd.endpoints, PROGRAMS["proxy"]))
+        entry = {"name": "web", "instance": "a", "port": web.server_port, "check": {"http": "/", "fall": 1}}
+        wait_for(lambda: post(proxy.port, "/local/services", entry), "the service to be added")
+        page = self.open(proxy.port)
+        page.wait("document.querySelector('#service-list').textContent.includes('HTTP 503')")
+        *who, since, why = page.page.locator("#service-list td").all_text_contents()
+        self.assertEqual(who, ["web", "a", "unhealthy"])
+        self.assertRegex(since, r"/20\d\d, \d\d:")
+        self.assertEqual(why, f"127.0.0.1:{web.server_port}: HTTP 503: {HOSTILE}")
+        self.keep_screenshot(page, "services")
+        self.assertEqual(page.errors, [])
 
     def test_nothing_but_its_own_script_runs(self):
         page = self.open(self.proxy.port)

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <map>
+#include <set>
 
 #include "tests/proxy/dns/names_for_test.h"
 #include "tests/proxy/dns/response_text.h"
@@ -28,7 +29,7 @@ class LookUp : public ::testing::Test {
     EXPECT_TRUE(query && query->fault == Rcode::kNoError);
     const Response response = look_up(
         *query, zones_, view_, [this](int64_t lease) { return seconds_left_[lease]; },
-        log::Logger());
+        log::Logger(), vicinity_);
     const Told told = read_response(encode_response(*query, response, kMaxTcpBytes));
     EXPECT_EQ(told.authoritative, told.rcode != kRefused);
     return told;
@@ -41,11 +42,50 @@ class LookUp : public ::testing::Test {
 
   Zones zones_{{*Name::parse("cluster.local"), *Name::parse("10.in-addr.arpa")}, "/skydns"};
   mirror::View view_;
+  Vicinity vicinity_;
   std::map<int64_t, uint32_t> seconds_left_;
 };
 
 const std::string kSoa =
     "cluster.local. 5 SOA ns.dns.cluster.local. hostmaster.cluster.local. 42 7200 1800 86400 5";
+
+TEST_F(LookUp, NearOnesFirstIfAsked) {
+  vicinity_.interfaces = {{"\x0a\x01\x01\x07", std::string("\xff\xff\xff\0", 4)}};
+  serve({{"/skydns/local/cluster/db/a", R"({"host":"10.1.2.1","port":1})"},
+         {"/skydns/local/cluster/db/b", R"({"host":"10.1.1.1","port":1})"},
+         {"/skydns/local/cluster/db/c", R"({"host":"10.1.1.2","port":1})"},
+         {"/skydns/local/cluster/db/d", R"({"host":"10.1.1.7","port":1})"}});
+  std::set<std::string> seconds;
+  for (uint16_t id = 0; id < 32; ++id) {
+    const std::vector<std::string> got = ask("_near.db.cluster.local", Type::kA, id).answers;
+    ASSERT_THAT(got, SizeIs(4));
+    EXPECT_EQ(got.front(), "_near.db.cluster.local. 300 A 10.1.1.7");
+    EXPECT_EQ(got.back(), "_near.db.cluster.local. 300 A 10.1.2.1");
+    seconds.insert(got[1]);
+  }
+  EXPECT_THAT(seconds, SizeIs(2)) << "equally near ones take turns";
+  EXPECT_THAT(answers("_near.db.cluster.local", Type::kSrv),
+              UnorderedElementsAre("_near.db.cluster.local. 300 SRV 30 100 1 d.db.cluster.local.",
+                                   "_near.db.cluster.local. 300 SRV 31 50 1 b.db.cluster.local.",
+                                   "_near.db.cluster.local. 300 SRV 31 50 1 c.db.cluster.local.",
+                                   "_near.db.cluster.local. 300 SRV 32 100 1 a.db.cluster.local."));
+  EXPECT_EQ(ask("_near.web.cluster.local", Type::kA).rcode, kNxDomain);
+}
+
+TEST_F(LookUp, AnAddressWithoutAKeyHasTheNamesOfItsServices) {
+  zones_.names.push_back(*Name::parse("ip6.arpa"));
+  serve({{"/skydns/com/elsewhere/a", R"({"host":"10.0.0.1"})"},
+         {"/skydns/local/cluster/db/a", R"({"host":"10.0.0.1","ttl":5})"},
+         {"/skydns/local/cluster/db/b", R"({"host":"10.0.0.11"})"},
+         {"/skydns/local/cluster/db/c", R"({"host":"FD00:0::1a"})"}});
+  EXPECT_THAT(answers("1.0.0.10.in-addr.arpa", Type::kPtr),
+              ElementsAre("1.0.0.10.in-addr.arpa. 5 PTR a.db.cluster.local."));
+  EXPECT_THAT(answers("1.0.0.10.in-addr.arpa", Type::kA), IsEmpty());
+  EXPECT_EQ(ask("2.0.0.10.in-addr.arpa", Type::kPtr).rcode, kNxDomain);
+  EXPECT_EQ(ask("257.0.0.10.in-addr.arpa", Type::kPtr).rcode, kNxDomain);
+  const std::string v6 = "a.1.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.d.f.ip6.arpa";
+  EXPECT_THAT(answers(v6, Type::kPtr), ElementsAre(v6 + ". 300 PTR c.db.cluster.local."));
+}
 
 TEST_F(LookUp, ANameStandsForAllBelowIt) {
   serve({{"/skydns/local/cluster/db/x1", R"({"host":"10.0.0.1","port":8080,"ttl":60})"},

@@ -9,6 +9,7 @@
 
 #include "common/sim/executor.h"
 #include "common/sim/memory_network.h"
+#include "tests/proxy/local_services/fake_commands.h"
 
 namespace gatehouse::local_services {
 namespace {
@@ -49,7 +50,7 @@ class CheckTest : public ::testing::Test {
   std::string check(const CheckOptions& options) {
     std::optional<Status> said;
     const uint64_t began = sim_.now_ms();
-    std::unique_ptr<Check> check = begin_check(sim_, *dialer_, options, kAddress,
+    std::unique_ptr<Check> check = begin_check(sim_, *dialer_, commands_, options, kAddress,
                                                [&](const Status& status) { said = status; });
     EXPECT_FALSE(said) << "from a later turn";
     sim_.run_until_idle();
@@ -66,6 +67,7 @@ class CheckTest : public ::testing::Test {
   }
 
   env::SimExecutor sim_;
+  testing::FakeCommands commands_{sim_};
   net::MemoryNetwork network_{1};
   std::unique_ptr<net::Dialer> dialer_ = network_.dialer("here", sim_, 3'600'000);
   std::unique_ptr<Answering> server_;
@@ -90,6 +92,14 @@ TEST_F(CheckTest, ByHttp) {
       "10.0.0.1:80: HTTP 503: no database");
   EXPECT_EQ(get("HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n"), "10.0.0.1:80: HTTP 404");
   EXPECT_EQ(get(""), "10.0.0.1:80: no answer in time");
+  EXPECT_EQ(took_ms_, 700u);
+}
+
+TEST_F(CheckTest, ByGrpcEndsInTime) {
+  const CheckOptions grpc{.kind = CheckOptions::Kind::kGrpc, .timeout_ms = 700};
+  EXPECT_NE(check(grpc).find("connection refused"), std::string::npos);
+  serve("");
+  EXPECT_NE(check(grpc).find("deadline exceeded"), std::string::npos);
   EXPECT_EQ(took_ms_, 700u);
 }
 

@@ -35,10 +35,10 @@ class DeclaredFilesTest : public ::testing::Test {
     std::ofstream(directory_ / file) << text;
   }
   void start() {
-    files_.emplace(sim_, sources_, log_.logger(), [this](const std::vector<Declaration>& services) {
+    files_.emplace(sim_, sources_, log_.logger(), [this](const Declared& declared) {
       ++changes_;
       names_.clear();
-      for (const Declaration& service : services) names_.push_back(service.name);
+      for (const Declaration& service : declared.services) names_.push_back(service.name);
     });
   }
   void look(int times) { sim_.advance(times * DeclaredFiles::kLookMs); }
@@ -103,7 +103,7 @@ TEST_F(DeclaredFilesTest, CannotDeclareOneThingTwice) {
   start();
   EXPECT_THAT(names_, ElementsAre("a", "a"));
   const std::string directory = sources_.directory;
-  EXPECT_THAT(find_mistakes(sources_),
+  EXPECT_THAT(find_mistakes(sources_, [](const TemplateDeclaration&) { return Status(); }),
               ElementsAre(directory + "/b.yaml:2: services: a is declared at " + directory +
                           "/a.yaml:1 already; another one of this host needs an instance"));
 }

@@ -75,7 +75,8 @@ class FakeCluster {
     for (auto& [id, lease] : leases_) lease.ends_ms = sim_.now_ms() + ms(lease.ttl_s);
   }
 
-  int writes = 0;  // transactions
+  int writes = 0;              // transactions
+  bool loses_answers = false;  // of transactions that it has carried out
   int renewals = 0;
   std::vector<std::string> deleted;  // keys, whyever they went
 
@@ -113,7 +114,8 @@ class FakeCluster {
 
   Status carry_out(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse& response) {
     ++writes;
-    return apply(request, response);
+    GATEHOUSE_RETURN_IF_ERROR(apply(request, response));
+    return loses_answers ? unavailable("etcdserver: request timed out") : Status();
   }
 
   Status apply(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse& response) {

@@ -51,6 +51,18 @@ TEST_F(LeasedRecordsTest, AskNothingWithoutKeys) {
   EXPECT_EQ(cluster_.leases(), 0u);
 }
 
+TEST_F(LeasedRecordsTest, ComeBackAfterADeletionWhoseAnswerWasLost) {
+  start();
+  set("a", "1");
+  cluster_.loses_answers = true;
+  records_->erase("a");
+  sim_.run_until_idle();
+  cluster_.loses_answers = false;
+  set("a", "1");
+  sim_.advance(LeasedRecords::kRetryMs);
+  EXPECT_EQ(cluster_.keys(), (Keys{{"a", "1"}}));
+}
+
 TEST_F(LeasedRecordsTest, AreKeptUnderOneLeaseWithoutFurtherWrites) {
   start();
   set("a", "1");

@@ -15,6 +15,7 @@
 #include "common/sim/memory_network.h"
 #include "proxy/dns/service.h"
 #include "tests/proxy/local_services/fake_cluster.h"
+#include "tests/proxy/local_services/fake_commands.h"
 
 namespace gatehouse::local_services {
 namespace {
@@ -37,7 +38,7 @@ class LocalServicesTest : public ::testing::Test {
   LocalServicesTest() { start(); }
 
   void start() {
-    services_.emplace(sim_, cluster_.target, *dialer_,
+    services_.emplace(sim_, cluster_.target, *dialer_, commands_,
                       LocalServices::Options{.prefix = "/skydns", .domain = "cluster.local"},
                       metrics_, log_.logger());
     services_->set_host_address("10.0.0.1");
@@ -59,6 +60,7 @@ class LocalServicesTest : public ::testing::Test {
   }
 
   env::SimExecutor sim_;
+  testing::FakeCommands commands_{sim_};
   net::MemoryNetwork network_{1};
   std::unique_ptr<net::Dialer> dialer_ = network_.dialer("here", sim_, 3'600'000);
   testing::FakeCluster cluster_{sim_};
@@ -128,6 +130,22 @@ TEST_F(LocalServicesTest, ThatStayDeclaredAreNotTouched) {
   EXPECT_THAT(registry_.serialize(), ::testing::Not(HasSubstr("service=\"a\"")));
 }
 
+TEST_F(LocalServicesTest, ThatAreDrainedStayOutWhateverTheirHealth) {
+  listen(5432);
+  declare({service("db", 5432)});
+  services_->declare({service("db", 5432)}, {"web1.db"});
+  sim_.run_until_idle();
+  EXPECT_FALSE(has(kDbKey));
+  end(5432);
+  sim_.advance(10'000);
+  listen(5432);
+  sim_.advance(10'000);
+  EXPECT_FALSE(has(kDbKey));
+  EXPECT_THAT(page(), HasSubstr(R"("state":"healthy","drained":true)"));
+  declare({service("db", 5432)});
+  EXPECT_TRUE(has(kDbKey));
+}
+
 TEST_F(LocalServicesTest, MoveWithoutAGap) {
   listen(1);
   listen(2);
@@ -159,7 +177,7 @@ TEST_F(LocalServicesTest, OutliveAnOutageAndARestart) {
 }
 
 TEST_F(LocalServicesTest, WaitForTheHostsAddress) {
-  services_.emplace(sim_, cluster_.target, *dialer_,
+  services_.emplace(sim_, cluster_.target, *dialer_, commands_,
                     LocalServices::Options{.prefix = "/ns/skydns", .domain = "example.com"},
                     metrics_, log_.logger());
   listen(5432);

@@ -1,0 +1,38 @@
+// The local API: programs of this host change its services at run time.
+//
+//   POST   /local/services                          adds the entry in the body, JSON or YAML
+//   DELETE /local/services/NAME[?instance=I]        removes an added one
+//   PUT    /local/services/NAME/drain[?instance=I]  takes it out of the cluster, whatever its
+//   health DELETE /local/services/NAME/drain[?instance=I]  ends that
+//
+// The answer is {"service":…,"instance":…}, or an error as the gateway's. Other hosts and pages in
+// browsers get 403. The members decide whether the client may write the service's key.
+//
+// Thread: the stream's.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "common/env/executor.h"
+#include "common/http/exchange.h"
+#include "common/rpc/client.h"
+#include "proxy/local_services/catalog.h"
+
+namespace gatehouse::local_services {
+
+// All that it refers to outlives the stream.
+struct ApiContext {
+  env::Executor& executor;   // the stream's
+  rpc::CallTarget& members;  // for calls with the client's credentials
+  Catalog& catalog;
+  const std::string& prefix;  // of the records' keys, as clients see them
+  const std::string& domain;
+};
+
+bool is_api_path(std::string_view path);
+std::unique_ptr<http::StreamHandler> start_api(http::ServerStream& stream,
+                                               const ApiContext& context);
+
+}  // namespace gatehouse::local_services

@@ -1,0 +1,145 @@
+#include "proxy/local_services/catalog.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/env/disk_file_system.h"
+#include "common/env/whole_file.h"
+
+namespace gatehouse::local_services {
+namespace {
+
+constexpr std::string_view kAddedEnding = ".yaml";
+constexpr std::string_view kDrainedEnding = ".drained";
+
+}  // namespace
+
+Catalog::Catalog(env::Executor& executor, Sources sources, std::string directory,
+                 log::Logger logger)
+    : executor_(executor),
+      sources_(std::move(sources)),
+      directory_(std::move(directory)),
+      logger_(std::move(logger)) {}
+
+void Catalog::open(DeclaredFiles::OnChange on_change) {
+  load();
+  files_.emplace(executor_, sources_, logger_, [this](Declared declared) {
+    from_files_ = std::move(declared);
+    if (on_change_) on_change_(all());
+  });
+  on_change_ = std::move(on_change);
+  if (Declared declared = all(); declared != Declared()) on_change_(std::move(declared));
+}
+
+void Catalog::load() {
+  const auto complain = [this](const Status& why) {
+    LOG_ERROR(logger_, "failed to read a service that was added or drained at run time",
+              {"error", why.message()});
+  };
+  if (!file_state(directory_).exists()) return;
+  const Result<std::vector<env::DirectoryEntry>> entries = env::DiskFileSystem().list(directory_);
+  if (!entries.ok()) return complain(entries.status());
+  for (const env::DirectoryEntry& entry : *entries) {
+    if (entry.name.ends_with(kDrainedEnding)) {
+      drained_.insert(entry.name.substr(0, entry.name.size() - kDrainedEnding.size()));
+    }
+    if (!entry.name.ends_with(kAddedEnding)) continue;
+    const std::string path = env::join_path(directory_, entry.name);
+    const Result<env::WholeFile> file = env::read_whole_file(path, kMaxEntryBytes);
+    const Result<Declaration> service =
+        file.ok() ? parse_declaration(path, file->bytes, host_name()) : file.status();
+    if (service.ok()) {
+      added_[service->id()] = {*service, path};
+    } else {
+      complain(service.status());
+    }
+  }
+}
+
+Status Catalog::add(const Declaration& service, const std::string& text) {
+  const std::string id = service.id();
+  GATEHOUSE_RETURN_IF_ERROR(check_not_in_files(id));
+  const auto known = added_.find(id);
+  if (known == added_.end() && added_.size() >= kMaxAdded) {
+    return resource_exhausted("this host has " + std::to_string(kMaxAdded) + " added services");
+  }
+  // The name of the file is of another id where the host has been renamed since.
+  const std::string path = known != added_.end() ? known->second.path : path_for(id, kAddedEnding);
+  GATEHOUSE_RETURN_IF_ERROR(store(path, text));
+  added_[id] = {service, path};
+  LOG_INFO(logger_, "added a service of this host", {"id", id});
+  on_change_(all());
+  return Status();
+}
+
+Status Catalog::remove(const std::string& id) {
+  GATEHOUSE_RETURN_IF_ERROR(check_known(id));
+  if (!added_.contains(id)) return check_not_in_files(id);
+  GATEHOUSE_RETURN_IF_ERROR(env::remove_durably(added_.at(id).path));
+  added_.erase(id);
+  Status status;
+  if (check_not_in_files(id).ok() && drained_.erase(id) > 0) {
+    status = env::remove_durably(path_for(id, kDrainedEnding));
+  }
+  LOG_INFO(logger_, "removed a service of this host", {"id", id});
+  on_change_(all());
+  return status;
+}
+
+Status Catalog::set_drained(const std::string& id, bool drained) {
+  GATEHOUSE_RETURN_IF_ERROR(check_known(id));
+  const std::string path = path_for(id, kDrainedEnding);
+  GATEHOUSE_RETURN_IF_ERROR(drained ? store(path, "") : env::remove_durably(path));
+  if (drained) {
+    drained_.insert(id);
+  } else {
+    drained_.erase(id);
+  }
+  LOG_INFO(logger_, drained ? "drained a service of this host" : "resumed a service of this host",
+           {"id", id});
+  on_change_(all());
+  return Status();
+}
+
+Status Catalog::store(const std::string& path, const std::string& text) {
+  env::DiskFileSystem files;
+  const std::string temporary = env::hidden_beside(path, ".new");
+  Status status = env::create_directories_durably(files, directory_);
+  if (status.ok()) status = env::write_new_file(temporary, text, 0600);
+  if (status.ok()) status = env::rename_durably(temporary, path);
+  if (status.ok()) return status;
+  return internal_error("the proxy cannot write to its --data-dir: " + status.message());
+}
+
+std::string Catalog::path_for(const std::string& id, std::string_view ending) {
+  return env::join_path(directory_, id).append(ending);
+}
+
+Status Catalog::check_not_in_files(const std::string& id) {
+  const auto place = from_files_.places.find(id);
+  if (place == from_files_.places.end()) return Status();
+  return Status(StatusCode::kFailedPrecondition,
+                id + " is declared at " + place->second + ": change that file, or drain it");
+}
+
+Status Catalog::check_known(const std::string& id) {
+  if (added_.contains(id) || from_files_.places.contains(id)) return Status();
+  const std::string name = id.substr(id.find('.') + 1);
+  std::string instances;
+  for (const Declaration& service : all().services) {
+    if (service.name == name) instances.append(" ").append(service.instance);
+  }
+  if (instances.empty()) return not_found("this host has no service " + name);
+  return not_found("name one of the instances of " + name + " on this host:" + instances);
+}
+
+Declared Catalog::all() {
+  Declared declared = from_files_;
+  for (const auto& [id, added] : added_) {
+    if (declared.places.emplace(id, added.path).second) declared.services.push_back(added.service);
+  }
+  declared.drained = drained_;
+  return declared;
+}
+
+}  // namespace gatehouse::local_services

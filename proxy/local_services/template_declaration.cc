@@ -1,0 +1,81 @@
+#include "proxy/local_services/template_declaration.h"
+
+#include <charconv>
+#include <filesystem>
+#include <optional>
+
+#include "proxy/dns/name.h"
+#include "proxy/local_services/fields.h"
+
+namespace gatehouse::local_services {
+namespace {
+
+std::optional<uint32_t> parse_mode(const std::string& text) {
+  uint32_t mode = 0;
+  const char* const end = text.data() + text.size();
+  const auto [at, error] = std::from_chars(text.data(), end, mode, 8);
+  // The proxy reads the file to see whether it has the text already.
+  if (error != std::errc() || at != end || mode > 0777 || (mode & 0400) == 0) return std::nullopt;
+  return mode;
+}
+
+Status check_mode(const config::Value& value) {
+  if (parse_mode(std::get<std::string>(value))) return Status();
+  return invalid_argument("must be octal, from 0400 to 0777");
+}
+
+Status check_file_path(const config::Value& value) {
+  const std::string& text = std::get<std::string>(value);
+  if (text.starts_with('/') && !text.ends_with('/')) return Status();
+  return invalid_argument("must be the absolute path of a file");
+}
+
+Status check_service_names(const config::Value& value) {
+  for (const std::string& name : std::get<std::vector<std::string>>(value)) {
+    GATEHOUSE_RETURN_IF_ERROR(check_service_name(name).with_context(name));
+  }
+  return Status();
+}
+
+}  // namespace
+
+std::vector<config::Option> template_fields() {
+  using config::Type;
+  return {
+      {.name = "source", .type = Type::kString, .validate = check_file_path},
+      {.name = "destination", .type = Type::kString, .validate = check_file_path},
+      {.name = "mode", .type = Type::kString, .default_text = "0644", .validate = check_mode},
+      {.name = "services", .type = Type::kList, .validate = check_service_names},
+      {.name = "keys", .type = Type::kString},
+      {.name = "check", .type = Type::kList, .validate = check_command},
+      {.name = "reload", .type = Type::kList, .validate = check_command},
+      {.name = "interval", .type = Type::kDuration, .default_text = "1s", .validate = check_pause},
+      {.name = "timeout", .type = Type::kDuration, .default_text = "30s", .validate = check_pause},
+  };
+}
+
+Result<TemplateDeclaration> template_of(const config::Settings& entry) {
+  TemplateDeclaration declared{
+      .source = std::filesystem::path(entry.string("source")).lexically_normal(),
+      .destination = std::filesystem::path(entry.string("destination")).lexically_normal(),
+      .mode = *parse_mode(entry.string("mode")),
+      .services = entry.list("services"),
+      .keys = entry.string("keys"),
+      .check = entry.list("check"),
+      .reload = entry.list("reload"),
+      .interval_ms = whole_ms(entry.duration("interval")),
+      .timeout_ms = whole_ms(entry.duration("timeout"))};
+  for (std::string& name : declared.services) name = dns::fold(name);
+  if (declared.source.empty() || declared.destination.empty()) {
+    return invalid_argument("an entry needs a source and a destination");
+  }
+  if (declared.source == declared.destination) {
+    return invalid_argument(declared.source + " is both source and destination");
+  }
+  if (declared.services.empty() && declared.keys.empty()) {
+    return invalid_argument(declared.destination + " needs services or keys to be rendered from");
+  }
+  return declared;
+}
+
+}  // namespace gatehouse::local_services

@@ -1,0 +1,38 @@
+// TemplateDeclaration: a file of this host that the proxy renders (proxy/templates), as it stands
+// beside the services:
+//
+//   templates:
+//     - source: /etc/nginx/web.mustache
+//       destination: /etc/nginx/conf.d/web.conf
+//       services: [web]
+//       reload: [nginx, -s, reload]
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "common/base/result.h"
+#include "common/config/config.h"
+
+namespace gatehouse::local_services {
+
+struct TemplateDeclaration {
+  std::string source;  // absolute paths
+  std::string destination;
+  uint32_t mode = 0644;
+  std::vector<std::string> services;  // names in lower case
+  std::string keys;                   // a prefix as clients see it; "": none
+  std::vector<std::string> check;     // commands; empty: none
+  std::vector<std::string> reload;
+  uint64_t interval_ms = 1000;
+  uint64_t timeout_ms = 30'000;  // of each command
+
+  friend bool operator==(const TemplateDeclaration&, const TemplateDeclaration&) = default;
+};
+
+// The fields of an entry, and what an entry that was read by them declares.
+std::vector<config::Option> template_fields();
+Result<TemplateDeclaration> template_of(const config::Settings& entry);
+
+}  // namespace gatehouse::local_services

@@ -1,0 +1,119 @@
+#include "proxy/templates/rendered_file.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <utility>
+
+#include "common/env/whole_file.h"
+
+namespace gatehouse::templates {
+namespace {
+
+bool has_text_and_mode(const std::string& path, const std::string& text, uint32_t mode) {
+  const Result<env::WholeFile> file = env::read_whole_file(path, text.size());
+  std::error_code error;
+  return file.ok() && file->bytes == text &&
+         std::filesystem::status(path, error).permissions() == std::filesystem::perms(mode);
+}
+
+}  // namespace
+
+RenderedFile::RenderedFile(const Context& context, TemplateDeclaration declared)
+    : context_(context),
+      declared_(std::move(declared)),
+      new_path_(env::hidden_beside(declared_.destination, ".new")),
+      reload_path_(env::hidden_beside(declared_.destination, ".reload")),
+      source_seen_(file_state(declared_.source)),
+      pass_timer_(context.executor, [this] { begin_pass(); }),
+      look_timer_(context.executor, [this] { look_at_source(); }) {
+  context_.metrics.current.with({declared_.destination}).set(0);
+  context_.metrics.replaced.with({declared_.destination});
+  look_timer_.arm(kLookMs);
+}
+
+RenderedFile::~RenderedFile() {
+  if (command_) static_cast<void>(env::remove_durably(new_path_));
+  context_.metrics.current.remove({declared_.destination});
+  context_.metrics.replaced.remove({declared_.destination});
+}
+
+void RenderedFile::set_input(Input input) {
+  input_ = std::move(input);
+  news_ = true;
+  schedule();
+}
+
+void RenderedFile::look_at_source() {
+  look_timer_.arm(kLookMs);
+  const FileState now = file_state(declared_.source);
+  const bool at_rest = std::exchange(source_seen_, now) == now;
+  if (!at_rest || now == source_read_ || !input_) return;
+  news_ = true;
+  schedule();
+}
+
+void RenderedFile::schedule() {
+  if (command_ || (!news_ && last_.ok())) return;
+  const uint64_t pause_ms = not_before_ms_ - std::min(not_before_ms_, context_.executor.now_ms());
+  pass_timer_.arm(news_ ? pause_ms : std::max(pause_ms, kRetryMs));
+}
+
+void RenderedFile::begin_pass() {
+  // An editor may be half-way through saving it.
+  if (file_state(declared_.source) != source_seen_) return pass_timer_.arm(kLookMs);
+  source_read_ = source_seen_;
+  news_ = false;
+  const Result<std::string> text = render_source(declared_, *input_);
+  if (!text.ok()) return end_pass(text.status());
+  if (has_text_and_mode(declared_.destination, *text, declared_.mode)) return reload();
+  const Status written = env::write_new_file(new_path_, *text, declared_.mode);
+  if (!written.ok()) return end_pass(written);
+  run("check", declared_.check, new_path_, &RenderedFile::replace);
+}
+
+void RenderedFile::replace() {
+  Status status;
+  if (!declared_.reload.empty()) status = env::write_new_file(reload_path_, "", 0600);
+  if (status.ok()) status = env::rename_durably(new_path_, declared_.destination);
+  if (!status.ok()) return end_pass(status);
+  context_.metrics.replaced.with({declared_.destination}).add();
+  LOG_INFO(context_.logger, "replaced a file from its template", {"file", declared_.destination});
+  reload();
+}
+
+void RenderedFile::reload() {
+  if (!file_state(reload_path_).exists()) return end_pass(Status());
+  run("reload", declared_.reload, declared_.destination, &RenderedFile::on_reloaded);
+}
+
+void RenderedFile::on_reloaded() { end_pass(env::remove_durably(reload_path_)); }
+
+void RenderedFile::end_pass(const Status& status) {
+  if (!status.ok()) static_cast<void>(env::remove_durably(new_path_));
+  if (!status.ok() && status.message() != last_.message()) {
+    LOG_ERROR(context_.logger,
+              "failed to bring a file up to date with its template; will try again",
+              {"file", declared_.destination}, {"error", status.message()});
+  } else if (status.ok() && !last_.ok()) {
+    LOG_INFO(context_.logger, "a file is up to date again", {"file", declared_.destination});
+  }
+  last_ = status;
+  context_.metrics.current.with({declared_.destination}).set(status.ok() ? 1 : 0);
+  not_before_ms_ = context_.executor.now_ms() + declared_.interval_ms;
+  schedule();
+}
+
+void RenderedFile::run(const char* what, std::vector<std::string> command, const std::string& file,
+                       void (RenderedFile::*next)()) {
+  if (command.empty()) return (this->*next)();
+  for (std::string& word : command) {
+    if (word == "{}" || word.ends_with("={}")) word.replace(word.size() - 2, 2, file);
+  }
+  command_ =
+      context_.commands.run(command, declared_.timeout_ms, [this, what, next](const Status& ended) {
+        command_.reset();
+        ended.ok() ? (this->*next)() : end_pass(ended.with_context(what));
+      });
+}
+
+}  // namespace gatehouse::templates

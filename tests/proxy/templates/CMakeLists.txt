@@ -1,0 +1,1 @@
+gatehouse_test(test_proxy_templates SOURCES render_test.cc rendered_file_test.cc DEPS proxy_templates)

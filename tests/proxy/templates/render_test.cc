@@ -1,0 +1,63 @@
+#include "proxy/templates/render.h"
+
+#include <gtest/gtest.h>
+
+namespace gatehouse::templates {
+namespace {
+
+std::string rendered(const std::string& source, const Input& input = {}) {
+  const Result<std::string> text = render(source, input);
+  return text.ok() ? *text : "error: " + text.status().message();
+}
+
+TEST(Render, Services) {
+  Input input;
+  input.services["web.eu"] = {{"a", R"({"host":"10.0.0.1","port":80,"weight":5,"tags":["x","y"]})"},
+                              {"b", R"({"host":"fd00::1","port":81})"}};
+  input.services["db"] = {};
+  EXPECT_EQ(
+      rendered("{{#services.web.eu}}\n"
+               "{{instance}} {{address}} {{weight}}{{#tags}} {{.}}{{/tags}}{{^last}},{{/last}}\n"
+               "{{/services.web.eu}}\n{{^services.db}}none{{/services.db}}",
+               input),
+      "a 10.0.0.1:80 5 x y,\nb [fd00::1]:81 100\nnone");
+}
+
+TEST(Render, Keys) {
+  const Input input{.keys = {{"db/url.main", "a&b<c>"}, {"motd", "{{keys}}"}}};
+  EXPECT_EQ(rendered("{{key.db/url.main}} {{key.port}}{{^key.port}}80{{/key.port}}", input),
+            "a&b<c> 80");
+  EXPECT_EQ(rendered("{{#keys}}{{name}}={{value}};{{/keys}}", input),
+            "db/url.main=a&b<c>;motd={{keys}};");
+}
+
+TEST(Render, WhatAServiceSaysStaysOneWord) {
+  Input input;
+  input.services["web"] = {{"a; }", R"({"host":"h","text":"\"\n$x","tags":["<b>"]})"},
+                           {"b", R"({"host":"h; include x"})"},
+                           {"c", "no JSON"}};
+  EXPECT_EQ(rendered("{{#services.web}}{{{instance}}} {{address}} {{{text}}} "
+                     "{{#tags}}{{.}}{{/tags}}{{/services.web}}",
+                     input),
+            "a%3B%20%7D h %22%0A%24x %3Cb%3E");
+}
+
+TEST(Render, LinesOfAValueOnlyWhereTheyAreExpected) {
+  const Input input{.keys = {{"pem", "a\nb"}}};
+  EXPECT_EQ(rendered("{{{key.pem}}}", input), "a\nb");
+  EXPECT_EQ(rendered("{{key.pem}}", input),
+            "error: {{key.pem}} has a line break or a control character, which only three braces "
+            "let through");
+}
+
+TEST(Render, MistakesAreNamed) {
+  EXPECT_EQ(rendered("a\n{{#keys}}"), "error: line 2: Unclosed section \"keys\"");
+  EXPECT_EQ(rendered("{{"), "error: line 1: Unclosed tag");
+  EXPECT_EQ(rendered("{{adress}}"), "error: {{adress}} is unknown");
+  EXPECT_EQ(rendered("{{#services.db}}{{/services.db}}"),
+            "error: {{services.db}} is not among the template's services");
+  EXPECT_EQ(rendered("{{>key.a}}"), "error: {{>key.a}} is a partial, and there are none");
+}
+
+}  // namespace
+}  // namespace gatehouse::templates
