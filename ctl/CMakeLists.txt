@@ -7,7 +7,7 @@ gatehouse_library(ctl
           data_directory.cc database_file.cc discovery.cc dispatch.cc endpoint.cc findings.cc flags.cc go_text.cc
           help.cc http_get.cc import_v2.cc invocation.cc json.cc key_pair.cc kv.cc lease.cc lock.cc maintenance.cc
           man.cc member.cc migrate.cc migrate_check.cc migrate_directory.cc mirror.cc network.cc output.cc process.cc
-          progress.cc restore.cc role.cc rpc.cc session.cc snapshot.cc snapshot_file.cc statistics.cc table_access.cc
+          progress.cc restore.cc role.cc rpc.cc service.cc session.cc snapshot.cc snapshot_file.cc statistics.cc table_access.cc
           table_cluster.cc table_key_value.cc table_utility.cc tls.cc txn.cc txn_language.cc user.cc utility.cc
           v2_tree.cc watch.cc watch_language.cc watcher.cc words.cc
   DEPS common_base common_tls proto_etcd

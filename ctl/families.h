@@ -73,6 +73,13 @@ Exit run_role_list(Invocation& in);
 Exit run_role_grant_permission(Invocation& in);
 Exit run_role_revoke_permission(Invocation& in);
 
+// service.cc
+Exit run_service_add(Invocation& in);
+Exit run_service_drain(Invocation& in);
+Exit run_service_list(Invocation& in);
+Exit run_service_remove(Invocation& in);
+Exit run_service_resume(Invocation& in);
+
 // check.cc, check_disk.cc, mirror.cc, import_v2.cc, utility.cc
 Exit run_check_perf(Invocation& in);
 Exit run_check_datascale(Invocation& in);

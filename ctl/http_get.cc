@@ -21,6 +21,11 @@ struct HttpAsk {
 
 Result<httpio::Response> http_get(const std::string& endpoint, const Credentials& tls,
                                   const std::string& path) {
+  return http_ask(endpoint, tls, {.path = path});
+}
+
+Result<httpio::Response> http_ask(const std::string& endpoint, const Credentials& tls,
+                                  httpio::OneRequest::Content content) {
   net::TcpDialerOptions dialing;
   dialing.timeout_ms = kHttpTimeoutMs;
   if (takes_tls(endpoint, tls)) {
@@ -35,8 +40,6 @@ Result<httpio::Response> http_get(const std::string& endpoint, const Credentials
   HttpAsk ask;  // of the network's thread until it is told to let go
   network_loop().post([&, answered] {
     ask.dialer = std::make_unique<net::TcpDialer>(network_loop(), dialing);
-    httpio::OneRequest::Content content;
-    content.path = path;
     ask.request = std::make_unique<httpio::OneRequest>(
         network_loop(), *ask.dialer, endpoint, std::move(content), kHttpTimeoutMs,
         [answered](Result<httpio::Response> response) {

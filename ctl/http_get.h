@@ -10,6 +10,8 @@
 namespace gatehouse::ctl {
 
 // Blocks, for five seconds at most. Unavailable names the endpoint.
+Result<httpio::Response> http_ask(const std::string& endpoint, const Credentials& tls,
+                                  httpio::OneRequest::Content content);
 Result<httpio::Response> http_get(const std::string& endpoint, const Credentials& tls,
                                   const std::string& path);
 

@@ -107,6 +107,11 @@ class NetworkClient final : public Client {
     return {};
   }
 
+  std::string token() override {
+    const std::lock_guard lock(mutex_);
+    return token_;
+  }
+
  protected:
   using Deadline = std::optional<steady_clock::time_point>;
 

@@ -81,6 +81,7 @@ class Client {
   }
 
   const ClientOptions& options() const { return options_; }
+  virtual std::string token() = 0;  // that its calls carry; "": none
 
  protected:
   explicit Client(ClientOptions options) : options_(std::move(options)) {}

@@ -52,6 +52,56 @@ Command check_commands() {
       }};
 }
 
+Command service_commands() {
+  const Flag instance{"instance", kString, "",
+                      "which of several of this name (default: the host's name)"};
+  return {.name = "service",
+          .summary = "The services of this host, at its proxy",
+          .shared_flags = {{"proxy", kString, "127.0.0.1:23790", "the proxy of this host"}},
+          .commands = {
+              {.name = "add",
+               .arguments = "<name>",
+               .summary = "Declares a service; it is in the cluster while its checks pass",
+               .flags = {{"port", kString, "", "where it listens"},
+                         instance,
+                         {"address", kString, "", "where clients connect (default: this host)"},
+                         {"check", kString, "tcp", "tcp, http[:PATH], grpc[:SERVICE] or none"},
+                         {"interval", kString, "", "between checks (default 2s)"},
+                         {"timeout", kString, "", "of a check (default 2s)"},
+                         {"rise", kString, "", "passed checks that make it healthy (default 2)"},
+                         {"fall", kString, "", "failed checks that make it unhealthy (default 3)"},
+                         {"priority", kString, "", "of its SRV record (default 10)"},
+                         {"weight", kString, "", "of its SRV record (default 100)"},
+                         {"ttl", kString, "", "seconds that DNS clients remember it (default 5)"},
+                         {"text", kString, "", "of its TXT record"},
+                         {"tags", kString, "", "several by comma"}},
+               .run = run_service_add,
+               .word_count = 1},
+              {.name = "drain",
+               .arguments = "<name>",
+               .summary = "Takes a service out of the cluster until it is resumed",
+               .flags = {instance},
+               .run = run_service_drain,
+               .word_count = 1},
+              {.name = "list",
+               .summary = "Lists them: registered or not, health, since when, the last check",
+               .run = run_service_list,
+               .word_count = 0},
+              {.name = "remove",
+               .arguments = "<name>",
+               .summary = "Removes a service that was added",
+               .flags = {instance},
+               .run = run_service_remove,
+               .word_count = 1},
+              {.name = "resume",
+               .arguments = "<name>",
+               .summary = "Ends a drain",
+               .flags = {instance},
+               .run = run_service_resume,
+               .word_count = 1},
+          }};
+}
+
 }  // namespace
 
 std::vector<Command> utility_commands() {
@@ -107,6 +157,7 @@ std::vector<Command> utility_commands() {
        .summary = "Prints the manual page, or writes those of all commands to a directory",
        .run = run_man},
       {.name = "options", .summary = "Prints the flags that every command has", .run = run_options},
+      service_commands(),
       {.name = "version", .summary = "Prints the version", .run = run_version},
   };
 }

@@ -48,6 +48,6 @@ if(TARGET gatehouse-member)
     e2e/mirror_truth e2e/strangers e2e/local_services
     e2e/certificate_users PROPERTIES TIMEOUT 240 LABELS e2e SKIP_RETURN_CODE 77
     ENVIRONMENT GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>)
-  set_tests_properties(e2e/strangers PROPERTIES
+  set_tests_properties(e2e/strangers e2e/local_services PROPERTIES
     ENVIRONMENT "GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>;GATEHOUSECTL=$<TARGET_FILE:gatehousectl>")
 endif()

@@ -2,6 +2,7 @@
 // code 1 at the first that is not as it should be.
 //
 //	go-client HOST:PORT
+//	go-client HOST:PORT TARGET    prints the addresses that etcd's gRPC naming finds for the target, and does no more
 package main
 
 import (
@@ -20,6 +21,7 @@ import (
 	"go.etcd.io/etcd/client/v3/leasing"
 	"go.etcd.io/etcd/client/v3/mirror"
 	"go.etcd.io/etcd/client/v3/namespace"
+	"go.etcd.io/etcd/client/v3/naming/endpoints"
 	"go.etcd.io/etcd/client/v3/ordering"
 )
 
@@ -245,6 +247,16 @@ func (s session) layers() {
 	check(copies > 3, "the mirror saw %d keys", copies)
 }
 
+func (s session) printEndpoints(target string) {
+	manager, err := endpoints.NewManager(s.client, target)
+	must(err, "manager of endpoints")
+	found, err := manager.List(s.ctx)
+	must(err, "list of endpoints")
+	for _, endpoint := range found {
+		fmt.Println(endpoint.Addr)
+	}
+}
+
 func main() {
 	endpoint := os.Args[1]
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -253,6 +265,10 @@ func main() {
 	must(err, "connect")
 	defer client.Close()
 	s := session{ctx, client}
+	if len(os.Args) > 2 {
+		s.printEndpoints(os.Args[2])
+		return
+	}
 	steps := []struct {
 		name string
 		run  func()
