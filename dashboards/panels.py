@@ -331,6 +331,16 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", "gatehouse_proxy_build
         Panel("DNS messages dropped", LINES, "ops", ((rate("gatehouse_proxy_dns_dropped_total", "instance"), "{{instance}}"),),
               "What came was no query, or the network took no answer."),
     )),
+    ("Services of the hosts", (
+        Panel("Instances that serve", LINES, "short",
+              (("sum by (service) (gatehouse_proxy_service_healthy{@} * (1 - gatehouse_proxy_service_drained{@}))",
+                "{{service}}"),), "Healthy and not drained."),
+        Panel("Unhealthy for", LINES, "s",
+              (("(time() - gatehouse_proxy_service_changed_timestamp_seconds{@}) * (1 - gatehouse_proxy_service_healthy{@})",
+                "{{service}} of {{service_instance}}"),), "On that host `gatehousectl service list` has what the last check said."),
+        Panel("Files from templates", LINES, "short", (("gatehouse_proxy_template_current{@}", "{{instance}} {{file}}"),),
+              "0: not rendered, or its check or its reload fails. The proxy's log says which."),
+    )),
     ("Clients and process", (
         Panel("Client connections", LINES, "short", (("gatehouse_proxy_client_connections{@}", "{{instance}}"),), "Open."),
         Panel("New connections, failed handshakes", LINES, "ops", (

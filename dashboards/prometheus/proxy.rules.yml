@@ -97,10 +97,18 @@ groups:
           action: >-
             The members compact before its watch is back: a longer --auto-compaction-retention, or a better network between them.
       - alert: GatehouseServiceUnhealthy
-        expr: gatehouse_proxy_service_healthy == 0
+        expr: gatehouse_proxy_service_healthy + gatehouse_proxy_service_drained == 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: A service of a host has failed its checks for five minutes.
           description: "{{ $labels.service }} of {{ $labels.service_instance }}, by {{ $labels.instance }}: nobody is sent there."
-          action: "/debug/services of that proxy has what its last check said."
+          action: "On that host `gatehousectl service list` has what its last check said."
+      - alert: GatehouseTemplateOutOfDate
+        expr: gatehouse_proxy_template_current == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A file has not followed its template for five minutes.
+          description: "{{ $labels.file }} on {{ $labels.instance }}: its program works with old keys and services."
+          action: The proxy's log names the step that fails (keys, template, check or reload), with the command's output.

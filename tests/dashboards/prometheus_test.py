@@ -4,6 +4,7 @@
     prometheus_test.py [--member PROGRAM] [--proxy PROGRAM] [TEST]
 """
 
+import os
 import time
 import unittest
 
@@ -32,6 +33,8 @@ def setUpModule():
     services = support.WORK / "services.d"
     services.mkdir()
     (services / "member.yaml").write_text(f"services: [{{name: member, port: {etcd.endpoints[0].rpartition(':')[2]}}}]\n")
+    (services / "file.yaml").write_text(f"templates: [{{source: /dev/null, destination: {support.WORK}/file, keys: /t/}}]\n")
+    (services / "file.yaml").chmod(0o644)
     proxy = cluster.Proxy(etcd.endpoints, program["proxy"], support.WORK / "proxy",
                           flags=["--mirror=k", f"--dns-addr=127.0.0.1:{dns_port}", "--dns-zones=cluster.local",
                                  f"--services-dir={services}"])
@@ -59,6 +62,8 @@ class Live(unittest.TestCase):
 
     def problem_of(self, query, families, may_be_empty=False):
         """Why the query is no good, None when it is."""
+        if "gatehouse_proxy_template_" in query and os.geteuid() != 0:
+            return None  # only root can declare a template
         for name in promql.metrics_of(query):
             if ":" in name or name in ("up", "ALERTS"):
                 continue  # made by Prometheus: by a recording rule, or by itself

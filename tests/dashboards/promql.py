@@ -10,7 +10,7 @@ _GROUPING = re.compile(r"\b(?:by|without|on|ignoring|group_left|group_right)\s*\
 _DURATION = re.compile(r"\[[^]]*\]")
 _WORDS_OF_THE_LANGUAGE = {
     "and", "or", "unless", "bool", "offset", "by", "without", "on", "ignoring", "group_left", "group_right",
-    "sum", "min", "max", "avg", "count", "topk", "bottomk", "rate", "increase", "irate", "histogram_quantile", "scalar",
+    "sum", "min", "max", "avg", "count", "topk", "bottomk", "rate", "time", "increase", "irate", "histogram_quantile", "scalar",
     "floor", "ceil", "predict_linear", "absent", "last_over_time", "max_over_time", "sort",
 }
 

@@ -126,12 +126,25 @@ tests:
         eval_time: 58m
         exp_samples: [{labels: 'ALERTS{alertname="GatehouseProxyMirrorReloads",alertstate="firing",severity="warning",job="gatehouse-proxy",instance="p"}', value: 1}]
 
-  - name: a service fails its checks, and another one passes them
+  - name: a service fails its checks, another one passes them, a third is drained
     interval: 1m
     input_series:
       - {series: 'gatehouse_proxy_service_healthy{job="gatehouse-proxy",instance="p",service="web",service_instance="web1"}', values: 0+0x20}
       - {series: 'gatehouse_proxy_service_healthy{job="gatehouse-proxy",instance="p",service="db",service_instance="web1"}', values: 1+0x20}
+      - {series: 'gatehouse_proxy_service_healthy{job="gatehouse-proxy",instance="p",service="old",service_instance="web1"}', values: 0+0x20}
+      - {series: 'gatehouse_proxy_service_drained{job="gatehouse-proxy",instance="p",service="web",service_instance="web1"}', values: 0+0x20}
+      - {series: 'gatehouse_proxy_service_drained{job="gatehouse-proxy",instance="p",service="db",service_instance="web1"}', values: 0+0x20}
+      - {series: 'gatehouse_proxy_service_drained{job="gatehouse-proxy",instance="p",service="old",service_instance="web1"}', values: 1+0x20}
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 15m
         exp_samples: [{labels: 'ALERTS{alertname="GatehouseServiceUnhealthy",alertstate="firing",severity="warning",job="gatehouse-proxy",instance="p",service="web",service_instance="web1"}', value: 1}]
+  - name: the reload of a file fails
+    interval: 1m
+    input_series:
+      - {series: 'gatehouse_proxy_template_current{job="gatehouse-proxy",instance="p",file="/a"}', values: 0+0x20}
+      - {series: 'gatehouse_proxy_template_current{job="gatehouse-proxy",instance="p",file="/b"}', values: 1+0x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 15m
+        exp_samples: [{labels: 'ALERTS{alertname="GatehouseTemplateOutOfDate",alertstate="firing",severity="warning",job="gatehouse-proxy",instance="p",file="/a"}', value: 1}]
