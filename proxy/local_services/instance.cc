@@ -34,7 +34,8 @@ Instance::Instance(const Context& context, Declaration service, std::string host
     : context_(context),
       service_(std::move(service)),
       host_(std::move(host)),
-      address_(net::Address{.host = host_, .port = service_.port}.to_string()),
+      address_(service_.port == 0 ? host_
+                                  : net::Address{.host = host_, .port = service_.port}.to_string()),
       on_change_(std::move(on_change)),
       health_(service_.check.rise, service_.check.fall),
       changed_ms_(context.executor.now_ms()),
