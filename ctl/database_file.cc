@@ -106,7 +106,7 @@ Result<bool> check_saved_hash(env::FileSystem& files, const std::string& path) {
 Status wait_for_lock(env::File& database, std::chrono::nanoseconds timeout) {
   const auto start = std::chrono::steady_clock::now();
   while (true) {
-    const Status locked = database.try_lock(env::File::LockKind::kFlock);
+    Status locked = database.try_lock(env::File::LockKind::kFlock);
     if (locked.code() != StatusCode::kFailedPrecondition) return locked;
     if (timeout.count() > 0 && std::chrono::steady_clock::now() - start >= timeout) {
       return Status(locked.code(), locked.message() + " (a member that runs? see --timeout)");

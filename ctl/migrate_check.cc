@@ -236,7 +236,7 @@ class ClusterCheck {
       return add(Verdict::kNote, "flags", state.name + " does not tell its flags",
                  "--environment-file or --config-file names what it is started with");
     }
-    judge_flags(state.name, std::move(words), {});
+    judge_flags(state.name, words, {});
   }
 
   void look_at_files() {
@@ -262,11 +262,13 @@ class ClusterCheck {
   }
 
   // As gatehouse-member would take them at its start.
-  void judge_flags(const std::string& whose, std::vector<std::string> words,
+  void judge_flags(const std::string& whose, const std::vector<std::string>& words,
                    const std::vector<std::string>& variables) {
     std::vector<const char*> argv;
+    argv.reserve(words.size());
     for (const std::string& word : words) argv.push_back(word.c_str());
     std::vector<const char*> environment;
+    environment.reserve(variables.size() + 1);
     for (const std::string& variable : variables) environment.push_back(variable.c_str());
     environment.push_back(nullptr);
     const member::ParsedOptions parsed =
@@ -277,7 +279,7 @@ class ClusterCheck {
     const auto& options = std::get<member::Options>(parsed);
     std::vector<std::string> odd = options.warnings;
     odd.insert(odd.end(), options.not_effective.begin(), options.not_effective.end());
-    for (const std::string& line : odd) add(Verdict::kNote, "flags", whose + ": " + line);
+    for (const std::string& line : odd) add(Verdict::kNote, "flags", (whose + ": ").append(line));
     if (odd.empty()) add(Verdict::kOk, "flags", whose + ": all have their effect");
   }
 

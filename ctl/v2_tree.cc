@@ -53,7 +53,7 @@ int64_t unix_ns(const std::string& text) {
   int minutes = 0;
   int64_t offset_s = 0;
   if ((*at == '+' || *at == '-') && std::sscanf(at + 1, "%2d:%2d", &hours, &minutes) == 2) {
-    offset_s = (*at == '-' ? -1 : 1) * (hours * 3600 + minutes * 60);
+    offset_s = (*at == '-' ? -1 : 1) * (int64_t{hours} * 3600 + int64_t{minutes} * 60);
   }
   return (int64_t{timegm(&parts)} - offset_s) * 1'000'000'000 + fraction;
 }
@@ -246,7 +246,7 @@ void V2Tree::put(const Request& request) {
   create(request, std::string(request.path), /*replace=*/true);
 }
 
-void V2Tree::create(const Request& request, std::string path, bool replace) {
+void V2Tree::create(const Request& request, const std::string& path, bool replace) {
   Node* const there = find(path);
   if (there != nullptr && (!replace || there->directory)) return;
   if (request.refresh && there == nullptr) return;

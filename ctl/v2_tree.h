@@ -45,7 +45,7 @@ class V2Tree {
 
   void apply(const Request& request);
   void put(const Request& request);
-  void create(const Request& request, std::string path, bool replace);
+  void create(const Request& request, const std::string& path, bool replace);
   void update(const Request& request);
   void remove(const Request& request);
   void expire(int64_t now_ns);

@@ -117,7 +117,7 @@ void Operations::hand_over(std::function<void()> done) {
     auto hand_over = std::make_shared<HandOver>();
     hand_over->done = done;
     if (!replica_->progress().is_leader || !ask_next_heir(*hand_over)) return done();
-    watch_hand_over(std::move(hand_over));
+    watch_hand_over(hand_over);
   });
 }
 
@@ -141,7 +141,7 @@ bool Operations::ask_next_heir(HandOver& hand_over) {
 
 // The core gives a transfer up by itself after an election timeout. Before that another member may
 // be asked: the first may be about to end, too.
-void Operations::watch_hand_over(std::shared_ptr<HandOver> hand_over) {
+void Operations::watch_hand_over(const std::shared_ptr<HandOver>& hand_over) {
   constexpr uint64_t kLookMs = 5;
   hand_over->timer.emplace(executor_, [this, hand_over] {
     if (replica_->pump().core().transfer_target() != raft::kNoNode) {

@@ -63,7 +63,7 @@ class Operations final : public api::Operator {
   struct HandOver;
   // False: there is none that was not asked.
   bool ask_next_heir(HandOver& hand_over);
-  void watch_hand_over(std::shared_ptr<HandOver> hand_over);
+  void watch_hand_over(const std::shared_ptr<HandOver>& hand_over);
 
   env::Executor& executor_;
   membership::Cluster& cluster_;

@@ -31,7 +31,7 @@ Exit flag_failure(const Schema& schema, const FlagError& error) {
 struct Given {
   Value value;
   std::string place;
-  std::string line = "";  // "<file>:<line>"
+  std::string line;  // "<file>:<line>"
 };
 using GivenValues = std::vector<std::optional<Given>>;  // as Schema::options
 
@@ -238,8 +238,8 @@ class Loader {
       std::optional<FileValue>& value = content.values[i];
       if (!value.has_value() || is_config_file(i)) continue;
       const std::string line = path + ":" + std::to_string(value->line);
-      (*given)[i] =
-          Given{std::move(value->value), line + ": " + prefix + file_key(option(i)), line};
+      (*given)[i] = Given{std::move(value->value),
+                          (line + ": ").append(prefix).append(file_key(option(i))), line};
     }
   }
 

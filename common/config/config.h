@@ -194,7 +194,7 @@ class Settings {
     Value value;
     Source source = Source::kDefault;
     bool secret = false;
-    std::string line = "";  // "<file>:<line>"
+    std::string line;  // "<file>:<line>"
   };
   const Entry& find(std::string_view name) const;
 

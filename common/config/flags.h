@@ -16,7 +16,7 @@ struct FlagError {
   int exit_code;
   std::string message;
   bool show_usage;
-  std::string option = "";  // whose value does not parse
+  std::string option;  // whose value does not parse
 };
 
 struct Flags {

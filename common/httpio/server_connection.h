@@ -61,8 +61,8 @@ class ServerConnection final : private http::SessionHost,
  public:
   // Bytes asked of the session in a turn. What there is beyond is bulk: it goes out after what all
   // connections have that is small, so many bytes of each connection by turns (ServerWorker).
-  static constexpr size_t kWriteBytes = 32 * 1024;
-  static constexpr size_t kBulkWriteBytes = 256 * 1024;
+  static constexpr size_t kWriteBytes = size_t{32} * 1024;
+  static constexpr size_t kBulkWriteBytes = size_t{256} * 1024;
   // For what comes up while it is written.
   static constexpr int kMaxWritesPerTurn = 4;
   // Bytes the stream has not got rid of, above which the session keeps its output: what a client

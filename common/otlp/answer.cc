@@ -10,7 +10,7 @@ namespace gatehouse::otlp {
 
 namespace {
 
-constexpr uint64_t kMaxWaitMs = 60 * 60 * 1000;
+constexpr uint64_t kMaxWaitMs = uint64_t{60} * 60 * 1000;
 constexpr std::string_view kRetryInfo = "/google.rpc.RetryInfo";
 
 uint64_t in_ms(int64_t seconds, int64_t nanos) {

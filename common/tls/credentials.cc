@@ -62,8 +62,10 @@ Status load_certificates(std::string_view option, const std::string& path, Certi
                               why);
     }
     for (const std::string& name : unread.foreign) {
-      warnings->push_back(place(option, path) + "passed over the certificate " + name + ": it" +
-                          why);
+      warnings->push_back(place(option, path)
+                              .append("passed over the certificate " + name)
+                              .append(": it")
+                              .append(why));
     }
     return Status();
   }

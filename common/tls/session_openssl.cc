@@ -31,7 +31,7 @@ constexpr size_t kMaxRecordBytes = 16384;
 // A fatal "unexpected message", for who did not begin with TLS.
 constexpr std::string_view kUnexpectedMessage("\x15\x03\x03\x00\x02\x02\x0a", 7);
 // Of a private key in DER: RSA with 16384 bits.
-constexpr size_t kMaxKeyBytes = 16 * 1024;
+constexpr size_t kMaxKeyBytes = size_t{16} * 1024;
 
 std::string library_error() {
   const char* text = ERR_reason_error_string(ERR_peek_error());

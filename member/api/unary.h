@@ -61,8 +61,9 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   // Finds out who calls, as whom what follows is done.
   Status identify() {
     Result<Identity> who = context_.callers.identify(call_);
-    if (who.ok()) caller_ = *std::move(who);
-    return who.status();
+    if (!who.ok()) return who.status();
+    caller_ = *std::move(who);
+    return Status();
   }
   const Identity& caller() const { return caller_; }
   // Users and roles are what they were when the caller was identified, and nothing was read since

@@ -18,7 +18,7 @@ class GoSort {
  public:
   explicit GoSort(std::vector<std::string_view> keys) : keys_(std::move(keys)) {
     for (size_t i = 0; i < keys_.size(); ++i) order_.push_back(i);
-    sort(0, size(), std::bit_width(keys_.size()));
+    sort(0, size(), static_cast<int>(std::bit_width(keys_.size())));
   }
 
   // Which of the given keys comes first, second, …

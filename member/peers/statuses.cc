@@ -9,7 +9,8 @@ namespace gatehouse::member {
 namespace {
 
 constexpr int kNotFound = 404;
-constexpr transport::FetchOptions kSoon = {.timeout_ms = 1'000, .max_body_bytes = 64 * 1024};
+constexpr transport::FetchOptions kSoon = {.timeout_ms = 1'000,
+                                           .max_body_bytes = size_t{64} * 1024};
 
 }  // namespace
 

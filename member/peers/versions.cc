@@ -69,7 +69,7 @@ void PeerVersions::begin_round() {
     const transport::Question question{.path = "/version", .to = {cluster_.id(), id}};
     asking_[id] = transport::fetch(
         executor_, dialer_, member.peer_urls, question, {},
-        [this, id = id](Result<transport::Fetched> answer) { on_answer(id, answer); });
+        [this, id = id](const Result<transport::Fetched>& answer) { on_answer(id, answer); });
   }
   // Alone: from a later turn all the same.
   if (asking_.empty()) {

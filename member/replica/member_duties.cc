@@ -89,7 +89,7 @@ void MemberDuties::revoke(int64_t lease) {
     request.auth_revision = users_.revision();
   }
   ++revokes_under_way_;
-  lane_.propose(request, [this, lease](apply::Outcome outcome) {
+  lane_.propose(request, [this, lease](const apply::Outcome& outcome) {
     --revokes_under_way_;
     if (!outcome.status.ok() && outcome.status.code() != StatusCode::kNotFound) {
       LOG_WARN_LIMITED(logger_, "failed to revoke an expired lease", {"lease", lease},

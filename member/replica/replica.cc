@@ -331,8 +331,8 @@ void Replica::compact(int64_t revision, std::function<void(const Status&)> done)
   apply::Request request;
   request.kind = apply::Kind::kCompaction;
   request.body = body;
-  own_lane_->propose(request,
-                     [done = std::move(done)](apply::Outcome outcome) { done(outcome.status); });
+  own_lane_->propose(
+      request, [done = std::move(done)](const apply::Outcome& outcome) { done(outcome.status); });
 }
 
 // From the snapshotter's thread, or its caller's.

@@ -45,7 +45,7 @@ struct WatchRequest {
 class WatchStream {
  public:
   // What the watchers of one stream may hold: a million of them, where keys are short.
-  static constexpr size_t kMaxWatcherBytes = 256 * 1024 * 1024;
+  static constexpr size_t kMaxWatcherBytes = size_t{256} * 1024 * 1024;
   static constexpr size_t kWatcherBytes = 256;  // of each, beside its range
 
   // Both outlive the stream.

@@ -141,7 +141,7 @@ Options translate(const Settings& settings, config::Mistakes* mistakes) {
   Options options;
   Result<net::Address> listen = tcp_address("listen-addr", settings.string("listen-addr"));
   mistakes->add("listen-addr", listen.status());
-  if (listen.ok()) options.listen_address = *std::move(listen);
+  if (listen.ok()) options.listen_address = *listen;
   for (const std::string& text : settings.list("endpoints")) {
     const Result<net::Address> address = tcp_address("endpoints", text);
     if (!address.ok()) {

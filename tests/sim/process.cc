@@ -56,7 +56,8 @@ class HostEntropy final : public env::Entropy {
 // once, as ThreadWriter does when its thread is idle.
 class Process::Writer final : public wal::LogWriter {
  public:
-  Writer(sim::Host& host, wal::Log& log, env::Executor& executor, wal::WriterCallbacks callbacks)
+  Writer(sim::Host& host, wal::Log& log, env::Executor& executor,
+         const wal::WriterCallbacks& callbacks)
       : host_(host),
         log_(log),
         on_failed_(callbacks.on_failed),
@@ -133,7 +134,7 @@ Status Process::open(const Identity& identity, const Plan& plan, const log::Logg
   wal::WriterCallbacks callbacks;
   callbacks.on_durable = [this](uint64_t sequence) { replica_->on_durable(sequence); };
   callbacks.on_failed = [this](const Status& why) { host_.on_fatal(why); };
-  writer_ = std::make_unique<Writer>(host_, *storage_.log, disk_executor_, std::move(callbacks));
+  writer_ = std::make_unique<Writer>(host_, *storage_.log, disk_executor_, callbacks);
 
   auto made = replica::Replica::create(executor_, files_, replica_options(identity, plan), storage_,
                                        *writer_, *this, background_, state(), /*lanes=*/1,

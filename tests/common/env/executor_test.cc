@@ -24,6 +24,8 @@ class Hook final : public TurnEndHook {
 };
 
 struct NoteOnDestruction {
+  NoteOnDestruction(std::vector<std::string>& the_log, std::string the_name)
+      : log(the_log), name(std::move(the_name)) {}
   std::vector<std::string>& log;
   std::string name;
   ~NoteOnDestruction() { log.push_back(name); }
@@ -198,6 +200,7 @@ TEST(TurnEnd, DestroyLaterComesAfterHooksAndMayCascade) {
   SimExecutor sim;
   std::vector<std::string> log;
   struct Parent {
+    Parent(SimExecutor& the_sim, std::vector<std::string>& the_log) : sim(the_sim), log(the_log) {}
     SimExecutor& sim;
     std::vector<std::string>& log;
     ~Parent() {

@@ -260,7 +260,7 @@ TEST(Http1Server, APieceIsOneChunkHoweverLargeItIs) {
   std::string all;
   for (std::string some = "."; !some.empty(); all += some) {
     some.clear();
-    server.session->take_output(some, 64 * 1024);
+    server.session->take_output(some, size_t{64} * 1024);
   }
   EXPECT_TRUE(all == "f4240\r\n" + large + "\r\n1\r\ny\r\n0\r\n\r\n") << all.substr(0, 20);
 }
@@ -450,7 +450,7 @@ TEST(Http1Server, PausesForAHandlerThatDoesNotRead) {
 
 TEST(Http1Server, BudgetAndWritable) {
   Server server;
-  const std::string big(300 * 1024, 'x');
+  const std::string big(size_t{300} * 1024, 'x');
   server.requests.on_end = [&](Served& served) {
     served.stream->send_head(200, {});
     served.stream->send_body(big);

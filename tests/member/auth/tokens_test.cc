@@ -46,13 +46,13 @@ class WebTokensTest : public ::testing::Test {
   ~WebTokensTest() override { std::filesystem::remove_all(directory_); }
 
   std::string file(const std::string& name, const std::string& text) const {
-    const std::string path = directory_ + "/" + name;
+    std::string path = directory_ + "/" + name;
     std::ofstream(path, std::ios::binary) << text;
     return path;
   }
   // What openssl writes.
   std::string key(const std::string& name, const std::string& how) const {
-    const std::string path = directory_ + "/" + name;
+    std::string path = directory_ + "/" + name;
     EXPECT_EQ(std::system(("openssl " + how + " -out " + path + " 2>/dev/null").c_str()), 0) << how;
     return path;
   }

@@ -65,8 +65,9 @@ TEST_F(FetchTest, NobodyAnswers) {
 TEST_F(FetchTest, WhoIsNotMeantDoesNotAnswer) {
   const auto ask_for = [this](Addressee to, const std::string& path) {
     std::optional<Result<Fetched>> result;
-    const auto under_way = fetch(net.sim, *dialer, {url_of(1)}, Question{.path = path, .to = to},
-                                 {}, [&](Result<Fetched> fetched) { result.emplace(fetched); });
+    const auto under_way =
+        fetch(net.sim, *dialer, {url_of(1)}, Question{.path = path, .to = to}, {},
+              [&](const Result<Fetched>& fetched) { result.emplace(fetched); });
     net.sim.advance(10'000);
     return result->ok() ? "" : result->status().message();
   };
