@@ -16,7 +16,7 @@
 #else
 #define GATEHOUSE_THREAD_SAFETY(attribute)
 #endif
-
+#undef GUARDED_BY  // Abseil, which gRPC brings into tests, defines it with the same meaning
 #define GUARDED_BY(mutex) GATEHOUSE_THREAD_SAFETY(guarded_by(mutex))
 // The caller of the function holds the mutex.
 #define REQUIRES(mutex) GATEHOUSE_THREAD_SAFETY(requires_capability(mutex))
