@@ -2,7 +2,7 @@
 """What is newer than release 0.1.0 is written as the project's tools want it. Older lines change where work takes one.
 
     lint.py format               the lines of C++, by clang-format
-    lint.py tidy [--all]         the lines of C++ in CLEAN_ROOMS, or in all, which takes more than an hour, by clang-tidy
+    lint.py tidy [--all]         the lines of C++ since TIDIED, or all, which takes half an hour, by clang-tidy
     lint.py python               new files of Python, by ruff and mypy
 """
 
@@ -14,14 +14,14 @@ import re
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterable
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RELEASE = "ea38c88"
 VERSION = 14  # others lay out code in other ways
 SKIPPED = 77
-# Rooms of which clang-tidy has nothing to say. Add those that you clean.
-CLEAN_ROOMS = ("common/v2keys/", "proxy/local_services/")
+# The lines from RELEASE up to this commit have passed clang-tidy. It takes ten seconds for each unit that has changed since:
+# move this on to a commit at which lint/tidy has passed.
+TIDIED = "6b9db71"
 SOURCES = ("*.cc", "*.h")
 
 
@@ -40,30 +40,31 @@ def git(*words: str) -> str:
     return subprocess.run(["git", "-C", ROOT, *words], capture_output=True, text=True, check=True).stdout
 
 
-def check_history() -> None:
-    known = subprocess.run(["git", "-C", ROOT, "cat-file", "-e", f"{RELEASE}^{{commit}}"], capture_output=True, check=False)
+def check_history(commit: str) -> None:
+    known = subprocess.run(["git", "-C", ROOT, "cat-file", "-e", f"{commit}^{{commit}}"], capture_output=True, check=False)
     if known.returncode != 0:
-        raise NotHereError(f"the history does not reach back to {RELEASE}")
+        raise NotHereError(f"the history does not reach back to {commit}")
 
 
-def changes(pattern: Iterable[str]) -> str:
-    return git("diff", "-U0", RELEASE, "--", *pattern)
+def changes(since: str) -> str:
+    check_history(since)
+    return git("diff", "-U0", since, "--", *SOURCES)
 
 
 def format_lines() -> int:
     command = [tool("clang-format-diff"), "-p1", "-style=file", "-binary", tool("clang-format")]
-    done = subprocess.run(command, input=changes(SOURCES), capture_output=True, text=True, cwd=ROOT, check=True)
+    done = subprocess.run(command, input=changes(RELEASE), capture_output=True, text=True, cwd=ROOT, check=True)
     print(done.stdout)
     if done.stdout:
         print("Mend it: git diff -U0 " + RELEASE + " -- '*.cc' '*.h' | " + f"clang-format-diff-{VERSION} -p1 -i")
     return 1 if done.stdout else 0
 
 
-def new_lines() -> dict[str, list[list[int]]]:
+def new_lines(since: str) -> dict[str, list[list[int]]]:
     """{file: [[first, last], ...]}"""
     lines: dict[str, list[list[int]]] = {}
     path = ""
-    for line in changes(SOURCES).splitlines():
+    for line in changes(since).splitlines():
         if line.startswith("+++ "):
             path = line[6:]
         elif found := re.match(r"@@ -\S+ \+(\d+)(?:,(\d+))? @@", line):
@@ -88,11 +89,13 @@ def sources_by_unit(build: pathlib.Path) -> dict[pathlib.Path, set[str]]:
 def tidy(build: pathlib.Path, everything: bool) -> int:
     """Sources that one unit has together are looked at together."""
     program = tool("clang-tidy")
-    lines = {name: spans for name, spans in new_lines().items() if everything or name.startswith(CLEAN_ROOMS)}
-    only = json.dumps([{"name": name, "lines": spans} for name, spans in lines.items()])
+    lines = new_lines(RELEASE if everything else TIDIED)
+    # A header is looked at with the source beside it.
+    wanted = {re.sub(r"\.h$", ".cc", name) for name in lines}
+    only = json.dumps([{"name": name, "lines": spans} for name, spans in lines.items()], separators=(",", ":"))
     wrong = 0
     for unit, sources in sources_by_unit(build).items():
-        if not sources & lines.keys():
+        if not sources & wanted:
             continue
         done = subprocess.run([program, "-p", build, "--quiet", f"--line-filter={only}", "--warnings-as-errors=*",
                                "--extra-arg=-Wno-unknown-warning-option", unit], capture_output=True, text=True, check=False)
@@ -131,7 +134,7 @@ def main() -> int:
     parser.add_argument("--all", action="store_true")
     options = parser.parse_args()
     try:
-        check_history()
+        check_history(RELEASE)
         if options.what == "format":
             return format_lines()
         return tidy(options.build.resolve(), options.all) if options.what == "tidy" else python()

@@ -12,6 +12,7 @@ namespace {
 std::string shown(std::vector<std::string> words) {
   const std::vector<std::string> given = words;
   std::vector<char*> argv;
+  argv.reserve(words.size() + 1);
   for (std::string& word : words) argv.push_back(word.data());
   const CommandLine line(static_cast<int>(argv.size()), argv.data());
   EXPECT_EQ(line.words(), given);
