@@ -1,6 +1,7 @@
 #include "ctl/families.h"
 #include "ctl/invocation.h"
 #include "ctl/methods.h"
+#include "etcd/errors.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -18,7 +19,7 @@ Exit give_root_its_role(Client& client) {
   add.set_name("root");
   pb::AuthRoleAddResponse added;
   const Status status = client.call(rpc::kRoleAdd, add, &added);
-  if (!status.ok() && status.message() != "etcdserver: role name already exists") {
+  if (!status.ok() && !etcd::errors::kRoleExists.matches(status)) {
     return failed(status);
   }
   pb::AuthUserGrantRoleRequest grant;
@@ -36,7 +37,7 @@ Exit run_auth_enable(Invocation& in) {
   CTL_RETURN_IF_FAILED(in.connect());
   pb::AuthEnableResponse response;
   Status status = in.client().call(rpc::kAuthEnable, {}, &response);
-  if (status.message() == "etcdserver: root user does not have root role") {
+  if (etcd::errors::kNoRootRole.matches(status)) {
     CTL_RETURN_IF_FAILED(give_root_its_role(in.client()));
     status = in.client().call(rpc::kAuthEnable, {}, &response);
   }

@@ -10,6 +10,7 @@
 #include "ctl/json.h"
 #include "ctl/network.h"
 #include "ctl/tls.h"
+#include "etcd/errors.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -137,7 +138,7 @@ class Connections::Loop::Running final : private wire::ClientHandler {
     const Status status = result.status;
     const bool lost =
         result.executed == wire::Executed::kNo && status.code() == StatusCode::kUnavailable;
-    const bool learner = status.message() == "etcdserver: rpc not supported for learner";
+    const bool learner = etcd::errors::kNotForLearner.matches(status);
     if (learner) learners_.push_back(endpoint_);
     if (!answered_ && (lost || (learner && learners_.size() < loop_.endpoints_.size()))) {
       inner_.reset();

@@ -10,6 +10,7 @@
 #include "ctl/json.h"
 #include "ctl/member_list.h"
 #include "ctl/methods.h"
+#include "etcd/errors.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -129,7 +130,7 @@ Health ask_health(const ClientOptions& common, const std::string& endpoint) {
   const Status status = (*client)->call(rpc::kRange, request, &response);
   health.took = format_duration(std::chrono::steady_clock::now() - start);
   // Who may not read this key has been answered by a quorum all the same.
-  if (!status.ok() && status.message() != "etcdserver: permission denied") {
+  if (!status.ok() && !etcd::errors::kPermissionDenied.matches(status)) {
     health.error = status.message();
     return health;
   }

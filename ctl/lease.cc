@@ -6,6 +6,7 @@
 #include "ctl/json.h"
 #include "ctl/kv.h"
 #include "ctl/methods.h"
+#include "etcd/errors.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -200,7 +201,7 @@ Exit run_lease_keep_alive(Invocation& in) {
   pb::LeaseKeepAliveResponse response;
   while (stream->write(request) && stream->read(&response)) {
     if (response.ttl() <= 0) {
-      if (once) return {kExitBadConnection, "etcdserver: requested lease not found"};
+      if (once) return {kExitBadConnection, std::string(etcd::errors::kLeaseNotFound.text)};
       break;
     }
     CTL_RETURN_IF_FAILED(print_keep_alive(in.out, response));

@@ -10,6 +10,7 @@
 #include "ctl/kv.h"
 #include "ctl/methods.h"
 #include "ctl/watcher.h"
+#include "etcd/errors.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -146,7 +147,7 @@ class Mirror {
   Exit apply(const pb::WatchResponse& response) {
     if (response.canceled()) {
       return {kExitInterrupted, response.compact_revision() != 0
-                                    ? "etcdserver: mvcc: required revision has been compacted"
+                                    ? std::string(etcd::errors::kCompacted.text)
                                     : response.cancel_reason()};
     }
     pb::TxnRequest txn;

@@ -8,6 +8,7 @@
 #include "common/rpc/typed.h"
 #include "ctl/connections.h"
 #include "ctl/methods.h"
+#include "etcd/errors.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -26,7 +27,9 @@ uint64_t milliseconds_of(std::chrono::nanoseconds time) {
 
 Status translated(const Status& status) {
   const std::string& text = status.message();
-  if (status.ok() || text.starts_with("etcdserver: ") || text.starts_with("auth: ")) return status;
+  if (status.ok() || text.starts_with(etcd::errors::kPrefix) || text.starts_with("auth: ")) {
+    return status;
+  }
   if (status.code() == StatusCode::kDeadlineExceeded) {
     return text.starts_with(kDeadlineText) ? status
                                            : Status(status.code(), std::string(kDeadlineText));
@@ -38,9 +41,8 @@ Status translated(const Status& status) {
 
 // The token was made before users or roles changed, or is not known to this member.
 bool is_stale_token(const Status& status) {
-  const std::string& text = status.message();
-  return text == "etcdserver: invalid auth token" || text == "etcdserver: user name is empty" ||
-         text == "etcdserver: revision of auth store is old";
+  return etcd::errors::kInvalidToken.matches(status) || etcd::errors::kUserEmpty.matches(status) ||
+         etcd::errors::kOldAuthRevision.matches(status);
 }
 
 class NetworkStream final : public Stream {
@@ -192,7 +194,7 @@ Result<std::unique_ptr<Client>> Client::connect(ClientOptions options) {
   if (!client->options().user.empty()) {
     const Status status = client->authenticate();
     // A cluster without authentication serves everyone.
-    if (!status.ok() && status.message() != "etcdserver: authentication is not enabled") {
+    if (!status.ok() && !etcd::errors::kAuthNotEnabled.matches(status)) {
       return Status(StatusCode::kUnauthenticated, status.message());
     }
   }

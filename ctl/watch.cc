@@ -12,6 +12,7 @@
 #include "ctl/process.h"
 #include "ctl/watch_language.h"
 #include "ctl/watcher.h"
+#include "etcd/errors.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -62,10 +63,10 @@ std::string as_json(const pb::WatchResponse& response) {
 
 std::string why_cancelled(const pb::WatchResponse& response) {
   if (response.compact_revision() != 0) {
-    return "etcdserver: mvcc: required revision has been compacted";
+    return std::string(etcd::errors::kCompacted.text);
   }
   if (response.cancel_reason().empty()) {
-    return "etcdserver: mvcc: required revision is a future revision";
+    return std::string(etcd::errors::kFutureRevision.text);
   }
   return response.cancel_reason();
 }

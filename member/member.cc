@@ -23,7 +23,7 @@
 #include "common/loop/signals.h"
 #include "common/metrics/limits.h"
 #include "common/tls/faults.h"
-#include "member/api/errors.h"
+#include "etcd/errors.h"
 #include "member/debug_pages.h"
 #include "member/metrics.h"
 #include "member/mvcc/metrics.h"
@@ -441,7 +441,7 @@ void Member::drain() {
 }
 
 void Member::drain_servers() {
-  const Status stopped = api::stopped();
+  const Status stopped = etcd::errors::kStopped.status();
   for (size_t i = 0; i < workers_.size(); ++i) {
     (*loops_)[i].post([worker = workers_[i].get(), stopped] { worker->end_streams(stopped); });
   }
@@ -463,7 +463,8 @@ void Member::tear_down() {
   }
   servers_.clear();
   for (size_t i = 0; i < workers_.size(); ++i) {
-    if (workers_[i]) run_on((*loops_)[i], [&] { workers_[i]->stop(api::stopped()); });
+    if (workers_[i])
+      run_on((*loops_)[i], [&] { workers_[i]->stop(etcd::errors::kStopped.status()); });
   }
   replica_seen_ = nullptr;
   if (loops_ && peers_) {

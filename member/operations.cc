@@ -6,6 +6,7 @@
 
 #include "common/codec/proto_fields.h"
 #include "common/rpc/typed.h"
+#include "etcd/errors.h"
 #include "proto/lease.pb.h"
 #include "proto/rpc.pb.h"
 
@@ -26,10 +27,6 @@ constexpr uint64_t kHealthyMs = 5'000;
 // An heir that has not begun to lead by then, though a heartbeat is as long as messages take.
 constexpr uint64_t kPatienceHeartbeats = 3;
 
-Status unhealthy() { return unavailable("etcdserver: unhealthy cluster"); }
-
-Status lease_not_found() { return not_found("etcdserver: requested lease not found"); }
-
 transport::Question lease_question(std::string path, std::string body) {
   return {.path = std::move(path),
           .method = "POST",
@@ -41,7 +38,7 @@ transport::Question lease_question(std::string path, std::string body) {
 Result<int64_t> renewed(const Result<transport::Fetched>& answer) {
   if (!answer.ok()) return answer.status();
   etcdserverpb::LeaseKeepAliveResponse response;
-  if (answer->status == 404) return lease_not_found();
+  if (answer->status == 404) return etcd::errors::kLeaseNotFound.status();
   GATEHOUSE_RETURN_IF_ERROR(rpc::parse_message(answer->body, response));
   return response.ttl();
 }
@@ -49,7 +46,7 @@ Result<int64_t> renewed(const Result<transport::Fetched>& answer) {
 Result<std::string> time_left(const Result<transport::Fetched>& answer) {
   if (!answer.ok()) return answer.status();
   leasepb::LeaseInternalResponse response;
-  if (answer->status == 404) return lease_not_found();
+  if (answer->status == 404) return etcd::errors::kLeaseNotFound.status();
   GATEHOUSE_RETURN_IF_ERROR(rpc::parse_message(answer->body, response));
   etcdserverpb::LeaseTimeToLiveResponse* told = response.mutable_leasetimetoliveresponse();
   told->clear_header();  // the asked member's own goes before
@@ -91,8 +88,7 @@ void Operations::watch_transfer(std::shared_ptr<Transfer> transfer) {
     if (replica_->progress().leader == transfer->target) {
       transfer->done(Status());
     } else if (executor_.now_ms() >= transfer->deadline_ms) {
-      transfer->done(Status(StatusCode::kUnknown,
-                            "etcdserver: request timed out, leader transfer took too long"));
+      transfer->done(etcd::errors::kTransferTimedOut.status());
     } else {
       transfer->timer->arm(kLookMs);
       return;
@@ -205,7 +201,7 @@ Status Operations::check_connected_to_add() const {
   const size_t voters = cluster_.members()->voters();
   // The new one counts as down. A cluster of one may always grow.
   if (voters == 1 || connected_voters() >= (voters + 1) / 2 + 1) return Status();
-  return unhealthy();
+  return etcd::errors::kUnhealthy.status();
 }
 
 Status Operations::check_connected_to_remove(uint64_t id) const {
@@ -214,7 +210,7 @@ Status Operations::check_connected_to_remove(uint64_t id) const {
   // One that is down is no part of what works.
   if (id != cluster_.local_id() && !peers_->active_since(id)) return Status();
   if (connected_voters() >= 2 + (members->voters() - 1) / 2) return Status();
-  return unhealthy();
+  return etcd::errors::kUnhealthy.status();
 }
 
 // Only the leader knows how far a learner has come.
@@ -235,10 +231,11 @@ void Operations::promote(uint64_t id, std::string token, Done done) {
         std::string text = answer->body;
         while (text.ends_with('\n')) text.pop_back();
         // 404 and 412 are told apart there by the errors they stand for, whose texts go along.
-        done(answer->status == 404
-                 ? not_found("etcdserver: member not found")
-                 : Status(StatusCode::kFailedPrecondition,
-                          text.starts_with("etcdserver: ") ? text : "etcdserver: " + text));
+        done(answer->status == 404 ? etcd::errors::kMemberNotFound.status()
+                                   : Status(StatusCode::kFailedPrecondition,
+                                            text.starts_with(etcd::errors::kPrefix)
+                                                ? text
+                                                : std::string(etcd::errors::kPrefix) + text));
       });
 }
 

@@ -18,6 +18,7 @@
 #include "common/loop/signals.h"
 #include "common/metrics/limits.h"
 #include "common/tls/faults.h"
+#include "etcd/errors.h"
 #include "proxy/entrances.h"
 #include "proxy/process.h"
 #include "proxy/reload.h"
@@ -169,7 +170,7 @@ Status run(const Options& options, const std::function<ParsedOptions()>& parse,
     log_untold(env::notify_supervisor("STOPPING=1"));
     process.shutting_down = true;
     process.health.shut_down();
-    routers.end_lasting_calls(unavailable("etcdserver: server stopped"));
+    routers.end_lasting_calls(etcd::errors::kStopped.status());
     entrances.drain(static_cast<uint64_t>(options.drain_timeout.count()), stopped);
     threads[0].post([&] {
       routers.first().withdraw_registration([&] { loop.post(stopped); });

@@ -7,6 +7,7 @@
 #include "common/codec/base64.h"
 #include "common/codec/proto_fields.h"
 #include "common/env/entropy.h"
+#include "etcd/errors.h"
 #include "member/api/services.h"
 #include "member/api/unary.h"
 #include "member/auth/password.h"
@@ -32,7 +33,8 @@ class LoggedCall final : public Unary {
   }
   void run() override {
     Message message;
-    if (!rpc::parse_message(request(), message).ok()) return fail(undecodable());
+    if (!rpc::parse_message(request(), message).ok())
+      return fail(etcd::errors::kUndecodable.status());
     propose(kKind, request());
   }
 };
@@ -45,8 +47,10 @@ class RoleAdd final : public Unary {
   Access access() const override { return Access::kLater; }
   void run() override {
     etcdserverpb::AuthRoleAddRequest message;
-    if (!rpc::parse_message(request(), message).ok()) return fail(undecodable());
-    if (message.name().size() > auth::kMaxNameBytes) return fail(auth::name_too_long());
+    if (!rpc::parse_message(request(), message).ok())
+      return fail(etcd::errors::kUndecodable.status());
+    if (message.name().size() > auth::kMaxNameBytes)
+      return fail(etcd::errors::kNameTooLong.status());
     propose(apply::Kind::kAuthRoleAdd, request());
   }
 };
@@ -64,7 +68,7 @@ class WithPassword : public Unary {
   bool parse() {
     const bool parsed = rpc::parse_message(request(), message_).ok();
     wipe_request();
-    if (!parsed) fail(undecodable());
+    if (!parsed) fail(etcd::errors::kUndecodable.status());
     return parsed;
   }
 
@@ -75,7 +79,8 @@ class WithPassword : public Unary {
     };
     const auto work = std::make_shared<Work>();
     work->password.swap(*message_.mutable_password());
-    if (work->password.size() > auth::kMaxPasswordBytes) return fail(auth::password_too_long());
+    if (work->password.size() > auth::kMaxPasswordBytes)
+      return fail(etcd::errors::kPasswordTooLong.status());
     // The entry's applying asks again; before that nobody else makes this member work.
     const Status allowed = context().callers.check(call(), Access::kAdmin);
     if (!allowed.ok()) return fail(allowed);
@@ -94,7 +99,7 @@ class WithPassword : public Unary {
           message_.set_hashedpassword(codec::base64_encode(*work->hash));
           propose(kKind, message_.SerializeAsString());
         });
-    if (!begun) fail(too_many_requests());
+    if (!begun) fail(etcd::errors::kTooManyRequests.status());
   }
 
   Message message_;
@@ -108,7 +113,8 @@ class UserAdd final
  private:
   void run() override {
     if (!parse()) return;
-    if (message_.name().size() > auth::kMaxNameBytes) return fail(auth::name_too_long());
+    if (message_.name().size() > auth::kMaxNameBytes)
+      return fail(etcd::errors::kNameTooLong.status());
     if (!message_.options().no_password()) return propose_hashed();
     // Whatever came with it is of no use, and no business of the log's.
     message_.clear_password();
@@ -141,7 +147,7 @@ class Authenticate final : public Unary {
     etcdserverpb::AuthenticateRequest message;
     const bool parsed = rpc::parse_message(request(), message).ok();
     wipe_request();
-    if (!parsed) return fail(undecodable());
+    if (!parsed) return fail(etcd::errors::kUndecodable.status());
     attempt_->name = message.name();
     attempt_->password.swap(*message.mutable_password());
     read_index();
@@ -152,7 +158,7 @@ class Authenticate final : public Unary {
   void compare() {
     const Result<auth::Store::Login> login = context().callers.users().login(attempt_->name);
     if (!login.ok()) return refuse(login.status());
-    if (!context().callers.take_passwords()) return refuse(auth::login_failed());
+    if (!context().callers.take_passwords()) return refuse(etcd::errors::kLoginFailed.status());
     revision_ = login->revision;
     // A name that is not there takes as long as one that is, so that nobody learns names that way.
     attempt_->hash =
@@ -164,9 +170,9 @@ class Authenticate final : public Unary {
         },
         [this, alive = alive()] {
           if (alive.expired()) return;
-          attempt_->matches ? log_in() : refuse(auth::login_failed());
+          attempt_->matches ? log_in() : refuse(etcd::errors::kLoginFailed.status());
         });
-    if (!begun) fail(too_many_requests());
+    if (!begun) fail(etcd::errors::kTooManyRequests.status());
   }
 
   void log_in() {
@@ -198,7 +204,7 @@ class Authenticate final : public Unary {
           codec::append_bytes_field(fields, 2, **token);
           answer(revision, fields);
         });
-    if (!begun) fail(too_many_requests());
+    if (!begun) fail(etcd::errors::kTooManyRequests.status());
   }
 
   void refuse(const Status& why) {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "member/auth/errors.h"
+#include "etcd/errors.h"
 
 namespace gatehouse::api {
 
@@ -21,12 +21,12 @@ Result<Identity> Callers::identify(const rpc::ServerCall& call) const {
   if (const std::optional<std::string_view> token = token_of(call)) {
     if (options_.web_tokens != nullptr) {
       std::optional<auth::WebTokens::Login> login = options_.web_tokens->find(*token);
-      if (!login) return auth::invalid_token();
+      if (!login) return etcd::errors::kInvalidToken.status();
       return Identity{true, std::move(login->user), login->revision};
     }
     std::optional<std::string> user;
     if (options_.simple_tokens) user = users_.tokens().find(*token);
-    if (!user) return auth::invalid_token();
+    if (!user) return etcd::errors::kInvalidToken.status();
     return Identity{true, *std::move(user), revision};
   }
   const env::PeerInfo& peer = call.peer();
@@ -39,10 +39,10 @@ Result<Identity> Callers::identify(const rpc::ServerCall& call) const {
 
 Status Callers::check(const Identity& who, Access access) const {
   if (access == Access::kOpen || !users_.enabled()) return Status();
-  if (outdated(who)) return auth::old_revision();
+  if (outdated(who)) return etcd::errors::kOldAuthRevision.status();
   if (access == Access::kLater) return Status();
   if (access == Access::kAdmin) return users_.check_admin(who.caller());
-  return who.known ? Status() : auth::user_empty();
+  return who.known ? Status() : etcd::errors::kUserEmpty.status();
 }
 
 bool Callers::outdated(const Identity& who) const {

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "member/api/services.h"
 #include "member/api/unary.h"
@@ -51,7 +52,8 @@ class MemberList final : public Unary {
   Access access() const override { return Access::kUser; }
   void run() override {
     etcdserverpb::MemberListRequest message;
-    if (!rpc::parse_message(request(), message).ok()) return fail(undecodable());
+    if (!rpc::parse_message(request(), message).ok())
+      return fail(etcd::errors::kUndecodable.status());
     message.linearizable() ? read_index() : on_readable();
   }
   void on_readable() override {
@@ -93,7 +95,8 @@ class MemberAdd final : public Change {
  private:
   void run() override {
     etcdserverpb::MemberAddRequest message;
-    if (!rpc::parse_message(request(), message).ok()) return fail(undecodable());
+    if (!rpc::parse_message(request(), message).ok())
+      return fail(etcd::errors::kUndecodable.status());
     Result<std::vector<std::string>> urls = requested_urls(message.peerurls());
     if (!urls.ok()) return fail(urls.status());
     const auto now = std::chrono::system_clock::now().time_since_epoch();
@@ -119,7 +122,8 @@ class MemberRemove final : public Change {
  private:
   void run() override {
     etcdserverpb::MemberRemoveRequest message;
-    if (!rpc::parse_message(request(), message).ok()) return fail(undecodable());
+    if (!rpc::parse_message(request(), message).ok())
+      return fail(etcd::errors::kUndecodable.status());
     change(membership::remove_change(0, message.id()));
   }
 };
@@ -131,7 +135,8 @@ class MemberUpdate final : public Change {
  private:
   void run() override {
     etcdserverpb::MemberUpdateRequest message;
-    if (!rpc::parse_message(request(), message).ok()) return fail(undecodable());
+    if (!rpc::parse_message(request(), message).ok())
+      return fail(etcd::errors::kUndecodable.status());
     // etcd keeps what it is given, and other members fall over it.
     const Result<std::vector<std::string>> urls = requested_urls(message.peerurls());
     if (!urls.ok()) return fail(urls.status());
@@ -146,7 +151,8 @@ class MemberPromote final : public Change {
  private:
   void run() override {
     etcdserverpb::MemberPromoteRequest message;
-    if (!rpc::parse_message(request(), message).ok()) return fail(undecodable());
+    if (!rpc::parse_message(request(), message).ok())
+      return fail(etcd::errors::kUndecodable.status());
     change(membership::promote_change(0, message.id()));
   }
 };

@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "common/env/byte_stream.h"
+#include "etcd/errors.h"
 
 namespace gatehouse::api::concurrency {
 
@@ -52,9 +53,9 @@ rpc::CallOptions options_for(const rpc::ServerCall& call) {
 Status as_told(const Status& inner) {
   // The client library knows a member's errors by their texts and makes values of them that have
   // no gRPC code; these two it does not know.
-  constexpr std::string_view kUnknownToClients[] = {"etcdserver: request canceled",
-                                                    "etcdserver: context deadline exceeded"};
-  if (!inner.message().starts_with("etcdserver: ")) return inner;
+  constexpr std::string_view kUnknownToClients[] = {etcd::errors::kCanceled.text,
+                                                    etcd::errors::kDeadlineExceeded.text};
+  if (!inner.message().starts_with(etcd::errors::kPrefix)) return inner;
   for (const std::string_view text : kUnknownToClients) {
     if (inner.message() == text) return inner;
   }
@@ -138,14 +139,12 @@ void Watch::on_message(std::string_view message) {
   const Status parsed = rpc::parse_message(message, response);
   if (!parsed.ok()) return end(parsed);
   if (response.compact_revision() != 0) {
-    return end(Status(StatusCode::kUnknown,
-                      "etcdserver: mvcc: required revision has been compacted"));
+    return end(etcd::errors::kCompacted.with_code(StatusCode::kUnknown));
   }
   if (response.canceled()) {
     // As the client library has it, which knows no reason but this one.
     return end(response.cancel_reason().empty()
-                   ? Status(StatusCode::kUnknown,
-                            "etcdserver: mvcc: required revision is a future revision")
+                   ? etcd::errors::kFutureRevision.with_code(StatusCode::kUnknown)
                    : as_told(Status(StatusCode::kFailedPrecondition, response.cancel_reason())));
   }
   if (!response.created() || response.events_size() > 0) {

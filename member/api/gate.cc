@@ -7,7 +7,7 @@
 #include "common/base/check.h"
 #include "common/rpc/metadata.h"
 #include "common/rpc/typed.h"
-#include "member/api/errors.h"
+#include "etcd/errors.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::api {
@@ -32,7 +32,7 @@ class IfSerializable final : public rpc::ServerHandler {
     const bool parsed = rpc::parse_message(message, request).ok();
     if (parsed && !request.serializable()) {
       refused_ = true;
-      return call_.finish(learner());
+      return call_.finish(etcd::errors::kNotForLearner.status());
     }
     range_->on_message(message);
   }
@@ -83,9 +83,9 @@ class WithLeader final : public rpc::ServerHandler {
     if (leaderless_ < kLeaderlessTimeouts) return timer_.arm(timeout_ms_);
     if (stream_ == nullptr) return;
     // It must say nothing more, which it might on its way out.
-    stream_->on_cancel(no_leader());
+    stream_->on_cancel(etcd::errors::kNoLeader.status());
     stream_.reset();
-    call_.finish(no_leader());
+    call_.finish(etcd::errors::kNoLeader.status());
   }
 
   static constexpr int kLeaderlessTimeouts = 3;
@@ -163,9 +163,10 @@ Gate::OnLearner Gate::on_learner(const rpc::Method& method) {
 }
 
 Status Gate::refusal(const rpc::ServerCall& call, OnLearner on_learner) {
-  if (progress_.is_learner && on_learner == OnLearner::kRefused) return learner();
+  if (progress_.is_learner && on_learner == OnLearner::kRefused)
+    return etcd::errors::kNotForLearner.status();
   if (progress_.leader == 0 && rpc::find(call.metadata(), "hasleader") == "true") {
-    return no_leader();
+    return etcd::errors::kNoLeader.status();
   }
   return Status();
 }

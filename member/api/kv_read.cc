@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "etcd/range_query.h"
 #include "member/api/long_read.h"
@@ -27,7 +28,8 @@ class Range final : public Unary, private env::PacedWork::Item {
  private:
   void run() override {
     began_us_ = context().lane.executor().now_us();
-    if (!etcd::parse_range_request(request(), query_)) return fail(undecodable());
+    if (!etcd::parse_range_request(request(), query_))
+      return fail(etcd::errors::kUndecodable.status());
     const Status valid = validate(query_);
     if (!valid.ok()) return fail(valid);
     query_.serializable ? look(began_us_) : read_index();
@@ -132,7 +134,8 @@ class RangeStream final : public rpc::ServerHandler {
   void on_message(std::string_view message) override { request_.assign(message); }
 
   void on_half_close() override {
-    if (!etcd::parse_range_request(request_, query_)) return call_.finish(undecodable());
+    if (!etcd::parse_range_request(request_, query_))
+      return call_.finish(etcd::errors::kUndecodable.status());
     Status valid = validate(query_);
     if (valid.ok()) valid = check_streamable();
     if (!valid.ok()) return call_.finish(valid);
@@ -278,7 +281,7 @@ class RangeStream final : public rpc::ServerHandler {
     view_.reset();
     const bool current =
         caller_revision_ == 0 || caller_revision_ == context_.callers.users().revision();
-    call_.finish(current ? status : auth::old_revision());
+    call_.finish(current ? status : etcd::errors::kOldAuthRevision.status());
   }
   void abandon() {
     waits_.reset();

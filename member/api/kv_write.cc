@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/codec/proto_fields.h"
+#include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "member/api/long_read.h"
 #include "member/api/services.h"
@@ -11,7 +12,6 @@
 #include "member/api/validate.h"
 #include "member/apply/cost.h"
 #include "member/apply/describe.h"
-#include "member/apply/errors.h"
 #include "member/apply/permissions.h"
 #include "member/apply/reach.h"
 #include "member/apply/txn.h"
@@ -28,7 +28,7 @@ Status check_quota(Context& context, int64_t cost) {
   if (quota == 0 || cost == 0) return Status();
   if (context.backend.expected_size_bytes() + static_cast<uint64_t>(cost) < quota) return Status();
   context.operations.raise_no_space();
-  return apply::no_space();
+  return etcd::errors::kNoSpace.status();
 }
 
 class Put final : public Unary {
@@ -38,7 +38,7 @@ class Put final : public Unary {
  private:
   void run() override {
     apply::PutView put;
-    if (!apply::parse_put(request(), put)) return fail(undecodable());
+    if (!apply::parse_put(request(), put)) return fail(etcd::errors::kUndecodable.status());
     Status status = check_quota(context(), apply::put_cost(put));
     if (status.ok()) status = validate(put);
     if (!status.ok()) return fail(status);
@@ -59,7 +59,7 @@ class DeleteRange final : public Unary {
  private:
   void run() override {
     apply::DeleteView del;
-    if (!apply::parse_delete(request(), del)) return fail(undecodable());
+    if (!apply::parse_delete(request(), del)) return fail(etcd::errors::kUndecodable.status());
     const Status status = validate(del);
     if (!status.ok()) return fail(status);
     propose(apply::Kind::kDeleteRange, request());
@@ -88,7 +88,7 @@ class Txn final : public Unary {
 
  private:
   void run() override {
-    if (!rpc::parse_message(request(), txn_).ok()) return fail(undecodable());
+    if (!rpc::parse_message(request(), txn_).ok()) return fail(etcd::errors::kUndecodable.status());
     Status status = check_quota(context(), apply::txn_cost(txn_));
     if (status.ok()) status = validate(txn_, context().limits.max_txn_ops);
     if (!status.ok()) return fail(status);
@@ -177,7 +177,8 @@ class Compact final : public Unary {
   Access access() const override { return Access::kAdmin; }
   void run() override {
     etcdserverpb::CompactionRequest message;
-    if (!rpc::parse_message(request(), message).ok()) return fail(undecodable());
+    if (!rpc::parse_message(request(), message).ok())
+      return fail(etcd::errors::kUndecodable.status());
     propose(apply::Kind::kCompaction, request());
   }
 };

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "member/api/services.h"
 #include "member/api/unary.h"
@@ -53,7 +54,8 @@ class LeaseGrant final : public Unary {
   Access access() const override { return Access::kUser; }
   void run() override {
     etcdserverpb::LeaseGrantRequest message;
-    if (!rpc::parse_message(request(), message).ok()) return fail(undecodable());
+    if (!rpc::parse_message(request(), message).ok())
+      return fail(etcd::errors::kUndecodable.status());
     if (message.id() != 0) return propose(apply::Kind::kLeaseGrant, request());
     message.set_id(context().lane.next_lease_id());
     propose(apply::Kind::kLeaseGrant, message.SerializeAsString());
@@ -68,7 +70,8 @@ class LeaseRevoke final : public Unary {
   Access access() const override { return Access::kUser; }
   void run() override {
     etcdserverpb::LeaseRevokeRequest message;
-    if (!rpc::parse_message(request(), message).ok()) return fail(undecodable());
+    if (!rpc::parse_message(request(), message).ok())
+      return fail(etcd::errors::kUndecodable.status());
     propose(apply::Kind::kLeaseRevoke, request());
   }
 };
@@ -92,7 +95,8 @@ class LeaseTimeToLive final : public Unary {
  private:
   Access access() const override { return Access::kUser; }
   void run() override {
-    if (!rpc::parse_message(request(), message_).ok()) return fail(undecodable());
+    if (!rpc::parse_message(request(), message_).ok())
+      return fail(etcd::errors::kUndecodable.status());
     // As of everything acknowledged before.
     read_index();
   }
@@ -101,7 +105,7 @@ class LeaseTimeToLive final : public Unary {
   void look() {
     if (!context().lessor.primary()) {
       if (!context().lane.progress().is_leader) return ask_leader();
-      if (!wait_.wait()) fail(timed_out());
+      if (!wait_.wait()) fail(etcd::errors::kTimedOut.status());
       return;
     }
     const Result<lease::Lessor::TimeToLive> lease =
@@ -192,7 +196,8 @@ class KeepAlive final : public rpc::ServerHandler {
 
   void on_message(std::string_view message) override {
     etcdserverpb::LeaseKeepAliveRequest request;
-    if (!rpc::parse_message(message, request).ok()) return finish(undecodable());
+    if (!rpc::parse_message(message, request).ok())
+      return finish(etcd::errors::kUndecodable.status());
     waiting_.push_back(request.id());
     answer_waiting();
   }
@@ -222,7 +227,7 @@ class KeepAlive final : public rpc::ServerHandler {
       switch (renewed.state) {
         case lease::Lessor::Renewal::kNotPrimary:
           if (!progress.is_leader) return ask_leader(id);
-          if (!wait_.wait()) finish(timed_out());
+          if (!wait_.wait()) finish(etcd::errors::kTimedOut.status());
           return;
         case lease::Lessor::Renewal::kExpired:
           under_way_ = true;  // when_over() tells

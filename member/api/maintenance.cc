@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/codec/crc32c.h"
+#include "etcd/errors.h"
 #include "member/api/services.h"
 #include "member/api/snapshot_stream.h"
 #include "member/api/unary.h"
@@ -27,7 +28,8 @@ class Alarm final : public Unary {
  private:
   void run() override {
     etcdserverpb::AlarmRequest message;
-    if (!rpc::parse_message(request(), message).ok()) return fail(undecodable());
+    if (!rpc::parse_message(request(), message).ok())
+      return fail(etcd::errors::kUndecodable.status());
     const bool asks = message.action() == etcdserverpb::AlarmRequest::GET;
     const Status allowed = context().callers.check(call(), asks ? Access::kUser : Access::kAdmin);
     allowed.ok() ? propose(apply::Kind::kAlarm, request()) : fail(allowed);
@@ -125,7 +127,8 @@ class HashKv final : public Unary {
   Access access() const override { return Access::kAdmin; }
   void run() override {
     etcdserverpb::HashKVRequest message;
-    if (!rpc::parse_message(request(), message).ok()) return fail(undecodable());
+    if (!rpc::parse_message(request(), message).ok())
+      return fail(etcd::errors::kUndecodable.status());
     const auto result =
         std::make_shared<Result<mvcc::HashResult>>(internal_error("the hash was not computed"));
     run_in_background([&store = context().store, revision = message.revision(),
@@ -149,8 +152,9 @@ class MoveLeader final : public Unary {
   Access access() const override { return Access::kAdmin; }
   void run() override {
     etcdserverpb::MoveLeaderRequest message;
-    if (!rpc::parse_message(request(), message).ok()) return fail(undecodable());
-    if (!context().lane.progress().is_leader) return fail(not_leader());
+    if (!rpc::parse_message(request(), message).ok())
+      return fail(etcd::errors::kUndecodable.status());
+    if (!context().lane.progress().is_leader) return fail(etcd::errors::kNotLeader.status());
     const Status allowed = context().cluster.check_transferee(message.targetid());
     if (!allowed.ok()) return fail(allowed);
     context().operations.move_leader(
@@ -170,14 +174,15 @@ class Downgrade final : public Unary {
  private:
   Access access() const override { return Access::kAdmin; }
   void run() override {
-    if (!rpc::parse_message(request(), message_).ok()) return fail(undecodable());
+    if (!rpc::parse_message(request(), message_).ok())
+      return fail(etcd::errors::kUndecodable.status());
     switch (message_.action()) {
       case etcdserverpb::DowngradeRequest::VALIDATE:
       case etcdserverpb::DowngradeRequest::ENABLE:
       case etcdserverpb::DowngradeRequest::CANCEL:
         return read_index();
       default:
-        return fail(Status(StatusCode::kUnknown, "etcdserver: unknown method"));
+        return fail(etcd::errors::kUnknownMethod.status());
     }
   }
 

@@ -9,10 +9,9 @@
 
 #include "common/rpc/server.h"
 #include "common/rpc/typed.h"
+#include "etcd/errors.h"
 #include "member/api/context.h"
-#include "member/api/errors.h"
 #include "member/apply/outcome.h"
-#include "member/auth/errors.h"
 #include "member/auth/password.h"
 
 namespace gatehouse::api {
@@ -27,7 +26,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
     allowed.ok() ? run() : fail(allowed);
   }
   Status too_late() const final {
-    return proposal_ != 0 ? timed_out() : rpc::ServerHandler::too_late();
+    return proposal_ != 0 ? etcd::errors::kTimedOut.status() : rpc::ServerHandler::too_late();
   }
   void on_cancel(const Status&) final { abandon(); }
   ~Unary() override { abandon(); }
@@ -71,7 +70,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   Status check_still_current() const {
     const bool current =
         caller_.revision == 0 || caller_.revision == context_.callers.users().revision();
-    return current ? Status() : auth::old_revision();
+    return current ? Status() : etcd::errors::kOldAuthRevision.status();
   }
 
   // Proposes in the caller's name; the outcome is the answer.

@@ -6,8 +6,7 @@
 #include <vector>
 
 #include "common/base/limit.h"
-#include "member/api/errors.h"
-#include "member/apply/errors.h"
+#include "etcd/errors.h"
 
 namespace gatehouse::api {
 
@@ -34,10 +33,10 @@ Status validate_shape(const TxnRequest& txn, uint64_t max_ops) {
       std::max({txn.compare_size(), txn.success_size(), txn.failure_size()}));
   if (ops > max_ops) {
     count_reached(Limit::kOperations);
-    return too_many_ops();
+    return etcd::errors::kTooManyOps.status();
   }
   for (const etcdserverpb::Compare& compare : txn.compare()) {
-    if (compare.key().empty()) return empty_key();
+    if (compare.key().empty()) return etcd::errors::kEmptyKey.status();
   }
   // What is nested shares what this level has left.
   for (const Ops* branch : {&txn.success(), &txn.failure()}) {
@@ -62,7 +61,7 @@ Status validate_op(const RequestOp& op, uint64_t max_ops) {
     case RequestOp::REQUEST_NOT_SET:
       break;
   }
-  return apply::key_not_found();
+  return etcd::errors::kKeyNotFound.status();
 }
 
 // What a branch writes. The rule, and its peculiarities, are etcd's: clients have come to rely on
@@ -100,7 +99,8 @@ Status collect(const Ops& ops, Writes& out) {
     GATEHOUSE_RETURN_IF_ERROR(collect(op.request_txn().failure(), otherwise));
     for (const Writes* nested : {&then, &otherwise}) {
       for (std::string_view key : nested->puts) {
-        if (out.puts.contains(key) || out.deletes_key(key)) return duplicate_key();
+        if (out.puts.contains(key) || out.deletes_key(key))
+          return etcd::errors::kDuplicateKey.status();
       }
     }
     for (const Writes* nested : {&then, &otherwise}) {
@@ -111,7 +111,8 @@ Status collect(const Ops& ops, Writes& out) {
   for (const RequestOp& op : ops) {
     if (!op.has_request_put()) continue;
     const std::string_view key = op.request_put().key();
-    if (!out.puts.insert(key).second || out.deletes_key(key)) return duplicate_key();
+    if (!out.puts.insert(key).second || out.deletes_key(key))
+      return etcd::errors::kDuplicateKey.status();
   }
   return Status();
 }
@@ -119,19 +120,21 @@ Status collect(const Ops& ops, Writes& out) {
 }  // namespace
 
 Status validate(const etcd::RangeQuery& range) {
-  if (range.key.empty()) return empty_key();
-  if (!range.sort_options_valid()) return invalid_sort_option();
+  if (range.key.empty()) return etcd::errors::kEmptyKey.status();
+  if (!range.sort_options_valid()) return etcd::errors::kInvalidSortOption.status();
   return Status();
 }
 
 Status validate(const apply::PutView& put) {
-  if (put.key.empty()) return empty_key();
-  if (put.ignore_value && !put.value.empty()) return value_provided();
-  if (put.ignore_lease && put.lease != 0) return lease_provided();
+  if (put.key.empty()) return etcd::errors::kEmptyKey.status();
+  if (put.ignore_value && !put.value.empty()) return etcd::errors::kValueProvided.status();
+  if (put.ignore_lease && put.lease != 0) return etcd::errors::kLeaseProvided.status();
   return Status();
 }
 
-Status validate(const apply::DeleteView& del) { return del.key.empty() ? empty_key() : Status(); }
+Status validate(const apply::DeleteView& del) {
+  return del.key.empty() ? etcd::errors::kEmptyKey.status() : Status();
+}
 
 Status validate(const TxnRequest& txn, uint64_t max_ops) {
   GATEHOUSE_RETURN_IF_ERROR(validate_shape(txn, max_ops));

@@ -8,6 +8,7 @@
 
 #include "common/base/check.h"
 #include "common/rpc/typed.h"
+#include "etcd/errors.h"
 #include "member/watch/stream.h"
 #include "proto/rpc.pb.h"
 
@@ -15,9 +16,6 @@ namespace gatehouse::api {
 namespace {
 
 namespace pb = etcdserverpb;
-
-Status no_leader() { return unavailable("etcdserver: no leader"); }
-Status stopped() { return unavailable("etcdserver: server stopped"); }
 
 // As Go prints a gRPC status.
 std::string long_form(const Status& status) {
@@ -52,9 +50,9 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
         wants_leader_(rpc::find(call.metadata(), "hasleader") == "true"),
         place_(service.streams_.insert(service.streams_.end(), this)) {
     if (service_.stopped_) {
-      finish(stopped());
+      finish(etcd::errors::kStopped.status());
     } else if (wants_leader_ && service_.context_.has_leader && !service_.context_.has_leader()) {
-      finish(no_leader());
+      finish(etcd::errors::kNoLeader.status());
     } else {
       stream_.emplace(service_.group_, static_cast<watch::WatchSink&>(*this));
       if (wants_leader_) service_.watch_leader();
@@ -186,7 +184,7 @@ void WatchService::shut_down() {
   stopped_ = true;
   leader_timer_.cancel();
   for (WatchCall* call : streams_) {
-    if (call->open()) call->finish(stopped());
+    if (call->open()) call->finish(etcd::errors::kStopped.status());
   }
 }
 
@@ -202,7 +200,7 @@ void WatchService::look_at_leader() {
   for (WatchCall* call : streams_) {
     if (!call->wants_leader()) continue;
     if (leaderless_ >= kLeaderlessTimeouts) {
-      call->finish(no_leader());
+      call->finish(etcd::errors::kNoLeader.status());
     } else {
       any = true;
     }

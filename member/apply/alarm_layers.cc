@@ -1,8 +1,8 @@
 // The layers that alarms and the quota put over the backend.
 #include <utility>
 
+#include "etcd/errors.h"
 #include "member/apply/cost.h"
-#include "member/apply/errors.h"
 #include "member/apply/layers.h"
 
 namespace gatehouse::apply {
@@ -44,7 +44,7 @@ class Corrupt final : public Applier {
         case Kind::kCompaction:
         case Kind::kLeaseGrant:
         case Kind::kLeaseRevoke:
-          return corrupt();
+          return etcd::errors::kCorrupt.status();
         default:
           break;
       }
@@ -63,7 +63,8 @@ class Capped final : public Applier {
       : alarms_(parts.alarms), next_(std::move(next)) {}
 
   Outcome apply(const Request& request) override {
-    if (alarms_.any(alarm::kNoSpace) && cost_of(request) > 0) return no_space();
+    if (alarms_.any(alarm::kNoSpace) && cost_of(request) > 0)
+      return etcd::errors::kNoSpace.status();
     return next_->apply(request);
   }
 
@@ -83,7 +84,7 @@ class Quota final : public Applier {
     const bool over = quota_bytes_ != 0 && used + request.body.size() + kMargin >= quota_bytes_ &&
                       is_over(request, used);
     Outcome outcome = next_->apply(request);
-    if (over && outcome.status.ok()) outcome.status = no_space();
+    if (over && outcome.status.ok()) outcome.status = etcd::errors::kNoSpace.status();
     return outcome;
   }
 

@@ -8,7 +8,7 @@
 #include "common/codec/base64.h"
 #include "common/codec/proto_fields.h"
 #include "common/env/entropy.h"
-#include "member/auth/errors.h"
+#include "etcd/errors.h"
 #include "member/auth/password.h"
 #include "proto/raft_internal.pb.h"
 #include "proto/rpc.pb.h"
@@ -79,7 +79,7 @@ class AuthRequest {
       case Kind::kAuthRoleRevokePermission:
         return with(&AuthRequest::revoke_permission);
       default:
-        return Status(StatusCode::kUnimplemented, "etcdserver: unknown method");
+        return etcd::errors::kUnknownMethod.with_code(StatusCode::kUnimplemented);
     }
   }
 
@@ -88,7 +88,7 @@ class AuthRequest {
   Outcome with(Outcome (AuthRequest::*then)(const Message&)) {
     Message message;
     if (!message.ParseFromArray(request_.body.data(), static_cast<int>(request_.body.size()))) {
-      return internal_error("etcdserver: the log has a request that is none");
+      return etcd::errors::kUndecodableEntry.status();
     }
     return (this->*then)(message);
   }
@@ -104,7 +104,7 @@ class AuthRequest {
   Outcome authenticate(const etcdserverpb::InternalAuthenticateRequest& message) {
     const Result<auth::Store::Login> login = users_.login(message.name());
     if (!login.ok()) return login.status();
-    if (!login->exists) return auth::login_failed();
+    if (!login->exists) return etcd::errors::kLoginFailed.status();
     Outcome outcome;
     if (message.simple_token().empty()) return outcome;  // tokens are signed, not kept
     std::string token = message.simple_token() + "." + std::to_string(request_.index - 1);
@@ -119,16 +119,16 @@ class AuthRequest {
     const bool no_password = message.options().no_password();
     if (!no_password) hash = chosen_hash(message.password(), message.hashedpassword());
     if (hash.ok()) return users_.add_user(writer_, message.name(), *std::move(hash), no_password);
-    if (message.name().empty()) return auth::user_empty();
-    return users_.roles_of(message.name()).ok() ? auth::user_already_exists()
-                                                : auth::no_password_user();
+    if (message.name().empty()) return etcd::errors::kUserEmpty.status();
+    return users_.roles_of(message.name()).ok() ? etcd::errors::kUserExists.status()
+                                                : etcd::errors::kNoPasswordUser.status();
   }
 
   Outcome change_password(const etcdserverpb::AuthUserChangePasswordRequest& message) {
     Result<std::string> hash = std::string();
     if (users_.takes_password(message.name())) {
       hash = chosen_hash(message.password(), message.hashedpassword());
-      if (!hash.ok()) return auth::no_password_user();
+      if (!hash.ok()) return etcd::errors::kNoPasswordUser.status();
     }
     return users_.change_password(writer_, message.name(), *std::move(hash));
   }
@@ -170,7 +170,7 @@ class AuthRequest {
   }
 
   Outcome grant_permission(const etcdserverpb::AuthRoleGrantPermissionRequest& message) {
-    if (!message.has_perm()) return auth::permission_not_given();
+    if (!message.has_perm()) return etcd::errors::kPermissionNotGiven.status();
     return users_.grant_permission(writer_, message.name(), message.perm());
   }
 

@@ -5,11 +5,11 @@
 
 #include "common/base/check.h"
 #include "common/codec/proto_fields.h"
+#include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "etcd/range_query.h"
 #include "member/apply/auth_request.h"
 #include "member/apply/cost.h"
-#include "member/apply/errors.h"
 #include "member/apply/layers.h"
 #include "member/apply/put.h"
 #include "member/apply/txn.h"
@@ -27,8 +27,6 @@ template <typename Message>
 bool parse(const Request& request, Message& message) {
   return message.ParseFromArray(request.body.data(), static_cast<int>(request.body.size()));
 }
-
-Status undecodable() { return internal_error("etcdserver: the log has a request that is none"); }
 
 class BackendLayer final : public Applier {
  public:
@@ -76,7 +74,7 @@ class BackendLayer final : public Applier {
 
   Outcome put(const Request& request) {
     PutView put;
-    if (!parse_put(request.body, put)) return undecodable();
+    if (!parse_put(request.body, put)) return etcd::errors::kUndecodableEntry.status();
     const mvcc::ReadTxn& state = parts_.store.read();
     GATEHOUSE_RETURN_IF_ERROR(check_put(state, put, exists()));
     Outcome outcome;
@@ -88,7 +86,7 @@ class BackendLayer final : public Applier {
 
   Outcome delete_range(const Request& request) {
     DeleteView del;
-    if (!parse_delete(request.body, del)) return undecodable();
+    if (!parse_delete(request.body, del)) return etcd::errors::kUndecodableEntry.status();
     Outcome outcome;
     const std::unique_ptr<mvcc::WriteTxn> txn = parts_.store.write();
     execute_delete(*txn, del, outcome.fields);
@@ -98,7 +96,7 @@ class BackendLayer final : public Applier {
 
   Outcome txn(const Request& request) {
     etcdserverpb::TxnRequest message;
-    if (!parse(request, message)) return undecodable();
+    if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
     TxnRun run(message);
     run.decide(parts_.store.read());
     GATEHOUSE_RETURN_IF_ERROR(run.check(parts_.store.read(), exists()));
@@ -113,7 +111,8 @@ class BackendLayer final : public Applier {
   // Not proposed by us; by an etcd that shares the cluster.
   Outcome range(const Request& request) {
     etcd::RangeQuery query;
-    if (!etcd::parse_range_request(request.body, query)) return undecodable();
+    if (!etcd::parse_range_request(request.body, query))
+      return etcd::errors::kUndecodableEntry.status();
     mvcc::RangeOutcome result;
     parts_.store.count_ranges(1);
     GATEHOUSE_RETURN_IF_ERROR(mvcc::range(parts_.store.read(), query, result));
@@ -124,7 +123,7 @@ class BackendLayer final : public Applier {
 
   Outcome compact(const Request& request) {
     etcdserverpb::CompactionRequest message;
-    if (!parse(request, message)) return undecodable();
+    if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
     Outcome outcome;
     UniqueFunction<void()> done = [] {};
     if (message.physical() && parts_.complete_later) {
@@ -141,7 +140,7 @@ class BackendLayer final : public Applier {
 
   Outcome lease_grant(const Request& request) {
     etcdserverpb::LeaseGrantRequest message;
-    if (!parse(request, message)) return undecodable();
+    if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
     Result<int64_t> ttl =
         parts_.lessor.grant(parts_.backend.writer(), message.id(), message.ttl());
     if (!ttl.ok()) return ttl.status();
@@ -155,8 +154,8 @@ class BackendLayer final : public Applier {
   // revision.
   Outcome lease_revoke(const Request& request) {
     etcdserverpb::LeaseRevokeRequest message;
-    if (!parse(request, message)) return undecodable();
-    if (!parts_.lessor.exists(message.id())) return lease_not_found();
+    if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
+    if (!parts_.lessor.exists(message.id())) return etcd::errors::kLeaseNotFound.status();
     const std::vector<std::string> keys = parts_.lessor.keys(message.id());
     if (!keys.empty()) {
       const std::unique_ptr<mvcc::WriteTxn> txn = parts_.store.write();
@@ -169,7 +168,7 @@ class BackendLayer final : public Applier {
 
   Outcome lease_checkpoint(const Request& request) {
     etcdserverpb::LeaseCheckpointRequest message;
-    if (!parse(request, message)) return undecodable();
+    if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
     const bool durable = parts_.durable_checkpoints || cluster_keeps_checkpoints();
     for (const etcdserverpb::LeaseCheckpoint& checkpoint : message.checkpoints()) {
       // A lease that went meanwhile needs none.
@@ -188,7 +187,7 @@ class BackendLayer final : public Applier {
 
   Outcome alarm(const Request& request) {
     etcdserverpb::AlarmRequest message;
-    if (!parse(request, message)) return undecodable();
+    if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
     const alarm::Alarm wanted{message.memberid(), static_cast<int32_t>(message.alarm())};
     std::vector<alarm::Alarm> alarms;
     switch (message.action()) {
@@ -218,7 +217,7 @@ class BackendLayer final : public Applier {
     backend::Writer& writer = parts_.backend.writer();
     if (request.kind == Kind::kClusterVersionSet) {
       membershippb::ClusterVersionSetRequest message;
-      if (!parse(request, message)) return undecodable();
+      if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
       GATEHOUSE_RETURN_IF_ERROR(parts_.cluster.set_version(writer, message.ver()));
       // The storage follows the cluster: nothing of ours depends on it, other versions ask for it.
       // Not to the version that a cluster has until all its members have answered.
@@ -228,14 +227,14 @@ class BackendLayer final : public Applier {
       }
     } else if (request.kind == Kind::kClusterMemberAttrSet) {
       membershippb::ClusterMemberAttrSetRequest message;
-      if (!parse(request, message)) return undecodable();
+      if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
       parts_.cluster.set_attributes(writer, message.member_id(),
                                     message.member_attributes().name(),
                                     {message.member_attributes().client_urls().begin(),
                                      message.member_attributes().client_urls().end()});
     } else {
       membershippb::DowngradeInfoSetRequest message;
-      if (!parse(request, message)) return undecodable();
+      if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
       parts_.cluster.set_downgrade(
           writer, {message.enabled(), message.enabled() ? message.ver() : std::string()});
     }

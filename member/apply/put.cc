@@ -3,8 +3,8 @@
 #include <vector>
 
 #include "common/codec/proto_fields.h"
+#include "etcd/errors.h"
 #include "etcd/fields.h"
-#include "member/apply/errors.h"
 #include "member/apply/record.h"
 
 namespace gatehouse::apply {
@@ -22,9 +22,9 @@ std::string_view find_record(const mvcc::ReadTxn& state, std::string_view key) {
 }  // namespace
 
 Status check_put(const mvcc::ReadTxn& state, const PutView& put, const LeaseExists& exists) {
-  if (put.lease != 0 && !exists(put.lease)) return lease_not_found();
+  if (put.lease != 0 && !exists(put.lease)) return etcd::errors::kLeaseNotFound.status();
   if ((put.ignore_value || put.ignore_lease) && state.count(put.key, {}, 0) == 0) {
-    return key_not_found();
+    return etcd::errors::kKeyNotFound.status();
   }
   return Status();
 }

@@ -5,6 +5,7 @@
 
 #include "common/base/check.h"
 #include "common/codec/proto_fields.h"
+#include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "etcd/range_query.h"
 #include "etcd/response_header.h"
@@ -101,7 +102,7 @@ PutView view_of(const etcdserverpb::PutRequest& put) {
 
 // Stricter than a range of its own, to which any revision below 0 is the newest.
 Status check_range(const mvcc::ReadTxn& state, int64_t revision) {
-  if (revision < 0 && revision < state.compacted()) return mvcc::compacted_error();
+  if (revision < 0 && revision < state.compacted()) return etcd::errors::kCompacted.status();
   return state.check_revision(revision);
 }
 

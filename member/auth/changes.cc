@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "member/auth/errors.h"
+#include "etcd/errors.h"
 #include "member/auth/permission_order.h"
 #include "member/auth/store.h"
 #include "member/schema/meta.h"
@@ -48,8 +48,8 @@ Status Store::enable(backend::Writer& writer) {
   const WriterLock lock(mutex_);
   if (enabled()) return Status();
   const User* root = find(kRoot);
-  if (root == nullptr) return root_user_not_exist();
-  if (!root->is_root) return root_role_not_exist();
+  if (root == nullptr) return etcd::errors::kNoRootUser.status();
+  if (!root->is_root) return etcd::errors::kNoRootRole.status();
   writer.put(Bucket::kAuth, schema::kAuthEnabled, schema::kAuthIsEnabled);
   enabled_.store(true, std::memory_order_release);
   return Status();
@@ -68,9 +68,9 @@ Status Store::disable(backend::Writer& writer) {
 Status Store::add_user(backend::Writer& writer, const std::string& name, std::string hash,
                        bool no_password) {
   const WriterLock lock(mutex_);
-  if (name.empty()) return user_empty();
-  if (name.size() > kMaxNameBytes) return name_too_long();
-  if (find(name) != nullptr) return user_already_exists();
+  if (name.empty()) return etcd::errors::kUserEmpty.status();
+  if (name.size() > kMaxNameBytes) return etcd::errors::kNameTooLong.status();
+  if (find(name) != nullptr) return etcd::errors::kUserExists.status();
   User user;
   user.row.set_name(name);
   user.row.mutable_options()->set_no_password(no_password);  // written also where it says nothing
@@ -83,9 +83,9 @@ Status Store::add_user(backend::Writer& writer, const std::string& name, std::st
 
 Status Store::delete_user(backend::Writer& writer, std::string_view name) {
   const WriterLock lock(mutex_);
-  if (enabled() && name == kRoot) return invalid_management();
+  if (enabled() && name == kRoot) return etcd::errors::kInvalidAuthManagement.status();
   const auto found = users_.find(name);
-  if (found == users_.end()) return user_not_found();
+  if (found == users_.end()) return etcd::errors::kUserNotFound.status();
   writer.remove(Bucket::kAuthUsers, name);
   tokens_.drop(name);
   users_.erase(found);
@@ -96,7 +96,7 @@ Status Store::delete_user(backend::Writer& writer, std::string_view name) {
 Status Store::change_password(backend::Writer& writer, std::string_view name, std::string hash) {
   const WriterLock lock(mutex_);
   const auto found = users_.find(name);
-  if (found == users_.end()) return user_not_found();
+  if (found == users_.end()) return etcd::errors::kUserNotFound.status();
   authpb::User& user = found->second.row;
   if (user.options().no_password()) hash.clear();
   user.set_password(std::move(hash));
@@ -109,9 +109,9 @@ Status Store::change_password(backend::Writer& writer, std::string_view name, st
 Status Store::grant_role(backend::Writer& writer, std::string_view name, const std::string& role) {
   const WriterLock lock(mutex_);
   const auto found = users_.find(name);
-  if (found == users_.end()) return user_not_found();
+  if (found == users_.end()) return etcd::errors::kUserNotFound.status();
   // The role root means something without a row.
-  if (role != kRoot && !roles_.contains(role)) return role_not_found();
+  if (role != kRoot && !roles_.contains(role)) return etcd::errors::kRoleNotFound.status();
   const auto& held = found->second.row.roles();
   if (std::find(held.begin(), held.end(), role) != held.end()) return Status();
   auto& roles = *found->second.row.mutable_roles();
@@ -125,10 +125,11 @@ Status Store::grant_role(backend::Writer& writer, std::string_view name, const s
 
 Status Store::revoke_role(backend::Writer& writer, std::string_view name, std::string_view role) {
   const WriterLock lock(mutex_);
-  if (enabled() && name == kRoot && role == kRoot) return invalid_management();
+  if (enabled() && name == kRoot && role == kRoot)
+    return etcd::errors::kInvalidAuthManagement.status();
   const auto found = users_.find(name);
-  if (found == users_.end()) return user_not_found();
-  if (!remove_role(found->second.row, role)) return role_not_granted();
+  if (found == users_.end()) return etcd::errors::kUserNotFound.status();
+  if (!remove_role(found->second.row, role)) return etcd::errors::kRoleNotGranted.status();
   merge(found->second);
   write(writer, found->second.row);
   next_revision(writer);
@@ -137,9 +138,9 @@ Status Store::revoke_role(backend::Writer& writer, std::string_view name, std::s
 
 Status Store::add_role(backend::Writer& writer, const std::string& name) {
   const WriterLock lock(mutex_);
-  if (name.empty()) return role_empty();
-  if (name.size() > kMaxNameBytes) return name_too_long();
-  if (roles_.contains(name)) return role_already_exists();
+  if (name.empty()) return etcd::errors::kRoleEmpty.status();
+  if (name.size() > kMaxNameBytes) return etcd::errors::kNameTooLong.status();
+  if (roles_.contains(name)) return etcd::errors::kRoleExists.status();
   authpb::Role role;
   role.set_name(name);
   write(writer, role);
@@ -150,9 +151,9 @@ Status Store::add_role(backend::Writer& writer, const std::string& name) {
 
 Status Store::delete_role(backend::Writer& writer, std::string_view name) {
   const WriterLock lock(mutex_);
-  if (enabled() && name == kRoot) return invalid_management();
+  if (enabled() && name == kRoot) return etcd::errors::kInvalidAuthManagement.status();
   const auto found = roles_.find(name);
-  if (found == roles_.end()) return role_not_found();
+  if (found == roles_.end()) return etcd::errors::kRoleNotFound.status();
   writer.remove(Bucket::kAuthRoles, name);
   roles_.erase(found);
   for (auto& [user_name, user] : users_) {
@@ -167,9 +168,9 @@ Status Store::delete_role(backend::Writer& writer, std::string_view name) {
 Status Store::grant_permission(backend::Writer& writer, std::string_view name,
                                const authpb::Permission& permission) {
   const WriterLock lock(mutex_);
-  if (!is_valid_range(permission)) return invalid_management();
+  if (!is_valid_range(permission)) return etcd::errors::kInvalidAuthManagement.status();
   const auto role = roles_.find(name);
-  if (role == roles_.end()) return role_not_found();
+  if (role == roles_.end()) return etcd::errors::kRoleNotFound.status();
   auto& all = *role->second.mutable_keypermission();
   // Only the first of a key's entries is looked at: another with the same range_end is a second
   // one, and both count.
@@ -196,7 +197,7 @@ Status Store::revoke_permission(backend::Writer& writer, std::string_view name,
                                 std::string_view key, std::string_view range_end) {
   const WriterLock lock(mutex_);
   const auto role = roles_.find(name);
-  if (role == roles_.end()) return role_not_found();
+  if (role == roles_.end()) return etcd::errors::kRoleNotFound.status();
   auto& all = *role->second.mutable_keypermission();
   const int before = all.size();
   all.erase(std::remove_if(all.begin(), all.end(),
@@ -204,7 +205,7 @@ Status Store::revoke_permission(backend::Writer& writer, std::string_view name,
                              return each.key() == key && each.range_end() == range_end;
                            }),
             all.end());
-  if (all.size() == before) return permission_not_granted();
+  if (all.size() == before) return etcd::errors::kPermissionNotGranted.status();
   write(writer, role->second);
   merge_holders_of(name);
   next_revision(writer);

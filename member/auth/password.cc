@@ -7,7 +7,7 @@
 #include <array>
 
 #include "common/base/check.h"
-#include "member/auth/errors.h"
+#include "etcd/errors.h"
 
 namespace gatehouse::auth {
 
@@ -64,7 +64,7 @@ bool read_salt(std::string_view letters, std::array<uint8_t, kSaltBytes>& salt) 
 
 Result<std::string> hash_password(std::string_view password, uint32_t cost, std::string_view salt) {
   CHECK(cost >= 4 && cost <= 31 && salt.size() == kSaltBytes);
-  if (password.size() > kMaxPasswordBytes) return password_too_long();
+  if (password.size() > kMaxPasswordBytes) return etcd::errors::kPasswordTooLong.status();
   Hash hash;
   CHECK(compute(password, cost, reinterpret_cast<const uint8_t*>(salt.data()), hash));
   std::string text(reinterpret_cast<const char*>(hash.data()), kHashBytes);

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "member/auth/errors.h"
+#include "etcd/errors.h"
 #include "member/schema/meta.h"
 
 namespace gatehouse::auth {
@@ -96,22 +96,24 @@ void Store::merge_holders_of(std::string_view role) {
 
 Status Store::check_admin(Caller caller) const {
   if (!enabled()) return Status();
-  if (caller.name.empty()) return user_empty();
+  if (caller.name.empty()) return etcd::errors::kUserEmpty.status();
   const ReaderLock lock(mutex_);
   const User* user = find(caller.name);
-  if (user == nullptr) return user_not_found();
-  return user->is_root ? Status() : permission_denied();
+  if (user == nullptr) return etcd::errors::kUserNotFound.status();
+  return user->is_root ? Status() : etcd::errors::kPermissionDenied.status();
 }
 
 Status Store::check_keys(Caller caller, std::string_view key, std::string_view range_end,
                          KeyRanges User::*allowed) const {
   if (!enabled()) return Status();
-  if (caller.revision == 0) return user_empty();
+  if (caller.revision == 0) return etcd::errors::kUserEmpty.status();
   const ReaderLock lock(mutex_);
-  if (caller.revision < revision()) return old_revision();
+  if (caller.revision < revision()) return etcd::errors::kOldAuthRevision.status();
   const User* user = find(caller.name);
-  if (user == nullptr) return permission_denied();
-  return user->is_root || (user->*allowed).allow(key, range_end) ? Status() : permission_denied();
+  if (user == nullptr) return etcd::errors::kPermissionDenied.status();
+  return user->is_root || (user->*allowed).allow(key, range_end)
+             ? Status()
+             : etcd::errors::kPermissionDenied.status();
 }
 
 Status Store::check_read(Caller caller, std::string_view key, std::string_view range_end) const {
@@ -130,10 +132,10 @@ bool Store::has_role(std::string_view user, std::string_view role) const {
 
 Result<Store::Login> Store::login(std::string_view user) const {
   const ReaderLock lock(mutex_);
-  if (!enabled()) return not_enabled();
+  if (!enabled()) return etcd::errors::kAuthNotEnabled.status();
   const User* found = find(user);
   if (found == nullptr) return Login{false, {}, revision()};
-  if (found->row.options().no_password()) return no_password_user();
+  if (found->row.options().no_password()) return etcd::errors::kNoPasswordUser.status();
   return Login{true, found->row.password(), revision()};
 }
 
@@ -146,14 +148,14 @@ bool Store::takes_password(std::string_view user) const {
 Result<std::vector<std::string>> Store::roles_of(std::string_view user) const {
   const ReaderLock lock(mutex_);
   const User* found = find(user);
-  if (found == nullptr) return user_not_found();
+  if (found == nullptr) return etcd::errors::kUserNotFound.status();
   return std::vector<std::string>(found->row.roles().begin(), found->row.roles().end());
 }
 
 Result<std::vector<authpb::Permission>> Store::permissions_of(std::string_view role) const {
   const ReaderLock lock(mutex_);
   const auto found = roles_.find(role);
-  if (found == roles_.end()) return role_not_found();
+  if (found == roles_.end()) return etcd::errors::kRoleNotFound.status();
   if (role == kRoot) {
     authpb::Permission everything;
     everything.set_permtype(authpb::Permission::READWRITE);

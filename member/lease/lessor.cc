@@ -4,14 +4,13 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "etcd/errors.h"
 #include "member/schema/lease.h"
 
 namespace gatehouse::lease {
 namespace {
 
 using backend::Bucket;
-
-Status lease_not_found() { return not_found("etcdserver: requested lease not found"); }
 
 uint64_t to_ms(int64_t seconds) { return static_cast<uint64_t>(seconds) * 1000; }
 
@@ -58,14 +57,14 @@ Status Lessor::restore(const backend::Reader& reader) {
 }
 
 Result<int64_t> Lessor::grant(backend::Writer& writer, LeaseId id, int64_t ttl) {
-  if (id == kNoLease) return lease_not_found();
-  if (ttl > kMaxTtl) return Status(StatusCode::kOutOfRange, "etcdserver: too large lease TTL");
+  if (id == kNoLease) return etcd::errors::kLeaseNotFound.status();
+  if (ttl > kMaxTtl) return etcd::errors::kLeaseTtlTooLarge.status();
   ttl = std::max(ttl, options_.minimum_ttl);
   {
     const MutexLock lock(mutex_);
     const auto [at, added] = leases_.try_emplace(id);
     if (!added) {
-      return Status(StatusCode::kFailedPrecondition, "etcdserver: lease already exists");
+      return etcd::errors::kLeaseExists.status();
     }
     Lease& lease = at->second;
     lease.id = id;
@@ -88,7 +87,7 @@ Status Lessor::revoke(backend::Writer& writer, LeaseId id) {
   {
     const MutexLock lock(mutex_);
     const auto at = leases_.find(id);
-    if (at == leases_.end()) return lease_not_found();
+    if (at == leases_.end()) return etcd::errors::kLeaseNotFound.status();
     Lease& lease = at->second;
     for (const KeyNode* node : nodes_of(lease)) keys_.erase(keys_.find(node->first));
     attached_.store(keys_.size(), std::memory_order_relaxed);
@@ -220,7 +219,7 @@ Result<Lessor::TimeToLive> Lessor::time_to_live(LeaseId id, bool want_keys) cons
   {
     const MutexLock lock(mutex_);
     const auto at = leases_.find(id);
-    if (at == leases_.end()) return lease_not_found();
+    if (at == leases_.end()) return etcd::errors::kLeaseNotFound.status();
     const Lease& lease = at->second;
     answer.granted = lease.ttl;
     answer.remaining =

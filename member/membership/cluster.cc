@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "etcd/errors.h"
 #include "member/membership/version.h"
 #include "member/schema/meta.h"
 
@@ -15,12 +16,6 @@ using Kind = ParsedChange::Kind;
 constexpr std::string_view kClusterVersion = "clusterVersion";
 constexpr std::string_view kDowngrade = "downgrade";
 constexpr std::string_view kRemoved = "removed";
-
-Status member_not_found() { return not_found("etcdserver: member not found"); }
-Status refused(std::string_view text) {
-  return Status(StatusCode::kFailedPrecondition, std::string(text));
-}
-Status not_learner() { return refused("etcdserver: can only promote a learner member"); }
 
 Status bad_row(std::string_view bucket, std::string_view key, const Status& why) {
   return Status(StatusCode::kDataLoss, "bucket \"" + std::string(bucket) + "\", row \"" +
@@ -49,8 +44,7 @@ struct Voters {
 
   Status check() const {
     if (started >= all / 2 + 1) return Status();
-    return Status(StatusCode::kUnknown,
-                  "etcdserver: re-configuration failed due to not enough started members");
+    return etcd::errors::kTooFewStarted.status();
   }
 };
 
@@ -189,27 +183,27 @@ Status Cluster::validate(const raftpb::ConfChange& change) const {
 Status Cluster::validate(const Members& members, const raftpb::ConfChange& change,
                          const ParsedChange& parsed) const {
   const uint64_t id = change.node_id();
-  if (members.removed.contains(id)) return member_not_found();
+  if (members.removed.contains(id)) return etcd::errors::kMemberNotFound.status();
   const Member* const present = members.find(id);
   switch (parsed.kind) {
     case Kind::kAdd:
-      if (present != nullptr) return refused("etcdserver: member ID already exist");
+      if (present != nullptr) return etcd::errors::kMemberExists.status();
       if (url_taken(members, parsed.member.peer_urls, id)) {
-        return refused("etcdserver: Peer URLs already exists");
+        return etcd::errors::kPeerUrlExists.status();
       }
       if (parsed.member.is_learner && members.learners() + 1 > max_learners_) {
-        return refused("etcdserver: too many learner members in cluster");
+        return etcd::errors::kTooManyLearners.status();
       }
       return Status();
     case Kind::kPromote:
-      if (present == nullptr) return member_not_found();
-      return present->is_learner ? Status() : not_learner();
+      if (present == nullptr) return etcd::errors::kMemberNotFound.status();
+      return present->is_learner ? Status() : etcd::errors::kNotLearner.status();
     case Kind::kRemove:
-      return present == nullptr ? member_not_found() : Status();
+      return present == nullptr ? etcd::errors::kMemberNotFound.status() : Status();
     case Kind::kUpdate:
-      if (present == nullptr) return member_not_found();
+      if (present == nullptr) return etcd::errors::kMemberNotFound.status();
       if (url_taken(members, parsed.member.peer_urls, id)) {
-        return refused("etcdserver: Peer URLs already exists");
+        return etcd::errors::kPeerUrlExists.status();
       }
       return Status();
   }
@@ -299,15 +293,15 @@ Status Cluster::check_add_voter() const {
 Status Cluster::check_remove(uint64_t id) const {
   const std::shared_ptr<const Members> members = this->members();
   const Member* const member = members->find(id);
-  if (member == nullptr) return member_not_found();
+  if (member == nullptr) return etcd::errors::kMemberNotFound.status();
   return member->is_learner ? Status() : count_voters(*members, id).check();
 }
 
 Status Cluster::check_promote(uint64_t id) const {
   const std::shared_ptr<const Members> members = this->members();
   const Member* const member = members->find(id);
-  if (member == nullptr) return member_not_found();
-  if (!member->is_learner) return not_learner();
+  if (member == nullptr) return etcd::errors::kMemberNotFound.status();
+  if (!member->is_learner) return etcd::errors::kNotLearner.status();
   Voters voters = count_voters(*members);
   // It counts as started: it runs, or it would not be in sync with the leader.
   ++voters.all;
@@ -319,7 +313,7 @@ Status Cluster::check_transferee(uint64_t id) const {
   const std::shared_ptr<const Members> members = this->members();
   const Member* const member = members->find(id);
   if (member == nullptr || member->is_learner) {
-    return refused("etcdserver: bad leader transferee");
+    return etcd::errors::kBadTransferee.status();
   }
   return Status();
 }

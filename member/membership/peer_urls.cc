@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "etcd/errors.h"
+
 namespace gatehouse::membership {
 namespace {
 
@@ -96,7 +98,7 @@ Result<std::vector<std::string>> parse_urls(const std::vector<std::string>& text
 
 Result<std::vector<std::string>> parse_requested_urls(const std::vector<std::string>& texts) {
   Result<std::vector<std::string>> urls = parse_urls(texts);
-  if (!urls.ok()) return invalid_argument("etcdserver: given member URLs are invalid");
+  if (!urls.ok()) return etcd::errors::kBadMemberUrls.status();
   return urls;
 }
 

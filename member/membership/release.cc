@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "common/base/check.h"
+#include "etcd/errors.h"
 #include "member/schema/meta.h"
 
 namespace gatehouse::membership {
@@ -74,18 +75,16 @@ bool is_lowered(const Members& members) {
 
 Result<std::string> check_downgrade(const Members& members, std::string_view target) {
   const std::optional<Release> wanted = parse_release(target, /*short_form=*/true);
-  if (!wanted) return invalid_argument("etcdserver: wrong downgrade target version format");
+  if (!wanted) return etcd::errors::kBadVersionFormat.status();
   const std::optional<Release> present = parse_release(members.version);
   if (!present) {
-    return Status(StatusCode::kFailedPrecondition,
-                  "etcdserver: cluster version not found during downgrade");
+    return etcd::errors::kNoClusterVersion.status();
   }
   if (!is_one_minor_below(*wanted, *present)) {
-    return invalid_argument("etcdserver: invalid downgrade target version");
+    return etcd::errors::kBadDowngradeTarget.status();
   }
   if (members.downgrade.enabled) {
-    return Status(StatusCode::kFailedPrecondition,
-                  "etcdserver: cluster has a downgrade job in progress");
+    return etcd::errors::kDowngradeInProgress.status();
   }
   return wanted->without_patch().text();
 }

@@ -1,5 +1,6 @@
 #include "member/mvcc/store.h"
 
+#include "etcd/errors.h"
 #include "member/mvcc/metrics.h"
 #include "member/mvcc/store_impl.h"
 #include "member/schema/meta.h"
@@ -9,19 +10,9 @@ namespace gatehouse::mvcc {
 using backend::Bucket;
 using schema::RevisionKey;
 
-Status compacted_error() {
-  return Status(StatusCode::kOutOfRange,
-                "etcdserver: mvcc: required revision has been compacted");
-}
-
-Status future_revision_error() {
-  return Status(StatusCode::kOutOfRange,
-                "etcdserver: mvcc: required revision is a future revision");
-}
-
 Status ReadTxn::check_revision(int64_t at) const {
-  if (at > revision()) return future_revision_error();
-  if (at > 0 && at < compacted()) return compacted_error();
+  if (at > revision()) return etcd::errors::kFutureRevision.status();
+  if (at > 0 && at < compacted()) return etcd::errors::kCompacted.status();
   return Status();
 }
 
@@ -131,8 +122,8 @@ std::vector<Change> MvccStore::publish() {
 
 Status MvccStore::compact(int64_t revision, UniqueFunction<void()> done) {
   CHECK(!in_txn_);
-  if (revision <= compacted_) return compacted_error();
-  if (revision > revision_) return future_revision_error();
+  if (revision <= compacted_) return etcd::errors::kCompacted.status();
+  if (revision > revision_) return etcd::errors::kFutureRevision.status();
   jobs_.push_back({revision, compacted_, scheduled_ == finished_, std::move(done)});
   compacted_ = scheduled_ = revision;
   backend_->writer().put(Bucket::kMeta, schema::kScheduledCompaction,

@@ -182,8 +182,4 @@ class Store {
   virtual void count_ranges(uint64_t) const {}
 };
 
-// Status objects of this room, with etcd's texts.
-Status compacted_error();        // kOutOfRange
-Status future_revision_error();  // kOutOfRange
-
 }  // namespace gatehouse::mvcc

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "etcd/errors.h"
+
 namespace gatehouse::member {
 
 namespace {
@@ -42,7 +44,7 @@ void LeaderCalls::ask(transport::Question question, uint64_t timeout_ms, Done do
 
 void LeaderCalls::attempt(Call& call) {
   const uint64_t now = executor_.now_ms();
-  if (now >= call.deadline_ms) return finish(call, unavailable("etcdserver: request timed out"));
+  if (now >= call.deadline_ms) return finish(call, etcd::errors::kTimedOut.status());
   const uint64_t leader = progress_.leader;
   if (leader == cluster_.local_id()) {
     return finish(call, Status(StatusCode::kAborted, "this member leads"));

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/limit.h"
+#include "etcd/errors.h"
 
 namespace gatehouse::replica {
 
@@ -12,16 +13,12 @@ namespace {
 Status too_many_requests() {
   count_reached(Limit::kWaiting);
   // Without a code, as etcd's own answer has none; clients know it by its text.
-  return Status(StatusCode::kUnknown, "etcdserver: too many requests");
-}
-
-Status leader_failed() {
-  return unavailable("etcdserver: request timed out, possibly due to previous leader failure");
+  return etcd::errors::kTooManyRequests.status();
 }
 
 Status too_large() {
   count_reached(Limit::kRequestBytes);
-  return invalid_argument("etcdserver: request is too large");
+  return etcd::errors::kRequestTooLarge.status();
 }
 
 }  // namespace
@@ -139,15 +136,17 @@ void Lane::refuse_later(uint64_t id, Status why) {
   refuse_timer_.arm(0);
 }
 
-void Lane::on_lost(uint64_t up_to_id) { fail_proposals(up_to_id, leader_failed()); }
+void Lane::on_lost(uint64_t up_to_id) {
+  fail_proposals(up_to_id, etcd::errors::kLeaderFailed.status());
+}
 
 // etcd tells a client whether it was likely the loss of the leader.
 Status Lane::timed_out(uint64_t since_ms) const {
   const uint64_t lost = progress_.leader_lost_ms.load(std::memory_order_relaxed);
   if (lost != 0 && lost + 2 * options_.election_timeout_ms >= since_ms) {
-    return leader_failed();
+    return etcd::errors::kLeaderFailed.status();
   }
-  return unavailable("etcdserver: request timed out");
+  return etcd::errors::kTimedOut.status();
 }
 
 void Lane::on_timer() {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "etcd/errors.h"
 #include "member/membership/conf_change.h"
 #include "member/membership/release.h"
 #include "member/membership/v2.h"
@@ -17,11 +18,6 @@ namespace {
 
 constexpr std::string_view kRemovedText =
     "the member has been permanently removed from the cluster";
-
-Status learner_not_ready() {
-  return Status(StatusCode::kFailedPrecondition,
-                "etcdserver: can only promote a learner member which is in sync with leader");
-}
 
 // From the entry that removes this member to its end. As etcd.
 constexpr uint64_t kStopAfterRemovalMs = 1'000;
@@ -367,8 +363,9 @@ void Replica::end_removed(std::string_view reason) {
 void Replica::promote(uint64_t id, std::function<void(const Status&)> done) {
   const raftpb::ConfChange change = membership::promote_change(0, id);
   Status status = state_.cluster.validate(change);
-  if (status.ok() && !progress_.is_leader) status = unavailable("etcdserver: not leader");
-  if (status.ok() && !learner_ready(id)) status = learner_not_ready();
+  if (status.ok() && !progress_.is_leader)
+    status = etcd::errors::kNotLeader.with_code(StatusCode::kUnavailable);
+  if (status.ok() && !learner_ready(id)) status = etcd::errors::kLearnerNotReady.status();
   if (status.ok() && options_.strict_reconfiguration) status = state_.cluster.check_promote(id);
   const auto told = [metrics = options_.metrics, done = std::move(done)](const Status& outcome) {
     if (outcome.ok()) {
@@ -431,7 +428,7 @@ void Replica::expire_conf_changes() {
     late.push_back(std::move(each.second.done));
     return true;
   });
-  for (const auto& done : late) done(unavailable("etcdserver: request timed out"));
+  for (const auto& done : late) done(etcd::errors::kTimedOut.status());
 }
 
 }  // namespace gatehouse::replica

@@ -1,5 +1,6 @@
 #include "member/replica/status.h"
 
+#include "etcd/errors.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::replica {
@@ -20,7 +21,7 @@ std::string status_fields(const StatusFacts& facts) {
   response.set_storageversion(members->version);
   response.mutable_downgradeinfo()->set_enabled(members->downgrade.enabled);
   response.mutable_downgradeinfo()->set_targetversion(members->downgrade.target);
-  if (progress.leader == 0) response.add_errors("etcdserver: no leader");
+  if (progress.leader == 0) response.add_errors(std::string(etcd::errors::kNoLeader.text));
   for (const alarm::Alarm& each : facts.alarms.list()) {
     response.add_errors(
         "memberID:" + std::to_string(each.member) +

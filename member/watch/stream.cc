@@ -4,14 +4,13 @@
 #include <utility>
 
 #include "common/base/limit.h"
+#include "etcd/errors.h"
 
 namespace gatehouse::watch {
 namespace {
 
 constexpr uint64_t kMinProgressIntervalMs = 100;
 
-constexpr std::string_view kCompactedReason =
-    "etcdserver: mvcc: required revision has been compacted";
 constexpr std::string_view kEmptyRangeReason = "mvcc: watcher range is empty";
 constexpr std::string_view kDuplicateReason =
     "mvcc: duplicate watch ID provided on the WatchStream";
@@ -43,7 +42,7 @@ void WatchStream::create(WatchRequest request) {
   auto range = std::make_shared<etcd::WatchedRange>();
   range->key = std::move(request.key);
   range->end = std::move(request.end);
-  if (request.start < 0) return refuse(kCompactedReason);
+  if (request.start < 0) return refuse(etcd::errors::kCompacted.text);
   if (range->view().empty()) return refuse(kEmptyRangeReason);
   if (watcher_bytes_ + bytes_of(*range) > kMaxWatcherBytes) {
     count_reached(Limit::kWatchers);

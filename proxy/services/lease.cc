@@ -5,6 +5,7 @@
 
 #include "common/base/check.h"
 #include "common/codec/proto_fields.h"
+#include "etcd/errors.h"
 #include "proxy/services/authorizer.h"
 
 namespace gatehouse::services {
@@ -40,10 +41,7 @@ class KeepAliveCall final : public rpc::ServerHandler {
   void on_message(std::string_view message) override {
     int64_t lease = 0;
     if (!parse_lease(message, 1, lease)) {
-      return finish(internal_error(
-                        "grpc: error unmarshalling request: proto: cannot parse invalid "
-                        "wire-format data"),
-                    {});
+      return finish(etcd::errors::kUndecodable.status(), {});
     }
     lease_ = lease;
     waiting_ = true;

@@ -3,6 +3,8 @@
 #include <memory>
 #include <utility>
 
+#include "etcd/errors.h"
+
 namespace gatehouse::services {
 
 namespace {
@@ -105,7 +107,7 @@ class Passthrough final : public rpc::ServerHandler {
 
 }  // namespace
 
-Status timed_out() { return unavailable("etcdserver: request timed out"); }
+Status timed_out() { return etcd::errors::kTimedOut.status(); }
 
 void add_passthrough(rpc::Server& server, upstream::Upstream& upstream, const Rpc& rpc,
                      UpstreamLimits limits, Transform transform, Observer observer) {

@@ -4,13 +4,13 @@
 #include <string_view>
 #include <utility>
 
+#include "etcd/errors.h"
+
 namespace gatehouse::services {
 
 namespace {
 
-constexpr std::string_view kNoLeader = "etcdserver: no leader";
-
-bool is_leaderless(const Status& status) { return status.message() == kNoLeader; }
+bool is_leaderless(const Status& status) { return etcd::errors::kNoLeader.matches(status); }
 
 // What a stream ends with whose member is lost or stops, and not for what the client has asked.
 bool is_loss(const Status& status) {
@@ -58,7 +58,7 @@ void Resumption::cancel() {
 void Resumption::on_patience_over() {
   rpc::CallResult result = *end_;
   cancel();
-  if (wants_leader_) result = {unavailable(std::string(kNoLeader)), {}, rpc::Executed::kMaybe};
+  if (wants_leader_) result = {etcd::errors::kNoLeader.status(), {}, rpc::Executed::kMaybe};
   fail_(result);
 }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "etcd/errors.h"
 #include "proxy/services/member_watches.h"
 #include "proxy/services/watch_wire.h"
 
@@ -93,8 +94,7 @@ class WatchCall final : public rpc::ServerHandler,
   void on_message(std::string_view bytes) override {
     request_ = parse_watch_request(bytes);
     if (!request_) {
-      return finish(internal_error(
-          "grpc: error unmarshalling request: proto: cannot parse invalid wire-format data"));
+      return finish(etcd::errors::kUndecodable.status());
     }
     // No header of ours is older than what this client has seen.
     Mirror* const mirror = mirror_of(*request_);
@@ -497,7 +497,7 @@ void WatchService::look_for_leader() {
     any = true;
     if (leaderless && call->has_mirror_watchers()) ended.push_back(call);
   }
-  for (WatchCall* call : ended) call->finish(unavailable("etcdserver: no leader"));
+  for (WatchCall* call : ended) call->finish(etcd::errors::kNoLeader.status());
   if (any) leader_timer_.arm(kLeaderLookMs);
 }
 

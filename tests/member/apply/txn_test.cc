@@ -6,6 +6,7 @@
 
 #include <string>
 
+#include "etcd/errors.h"
 #include "tests/member/mvcc/store_for_test.h"
 
 namespace gatehouse::apply {
@@ -48,7 +49,7 @@ TEST_F(TxnTest, ARangeBelowZeroIsCompactedOnceAnythingIs) {
   store_.compact(2);
   EXPECT_TRUE(check(0).ok());
   EXPECT_TRUE(check(2).ok());
-  EXPECT_EQ(check(-1), mvcc::compacted_error());
+  EXPECT_EQ(check(-1), etcd::errors::kCompacted.status());
 }
 
 TEST_F(TxnTest, WhatIsComparedWithAnUnknownTargetIsEqual) {

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "common/sim/file_system.h"
-#include "member/auth/errors.h"
+#include "etcd/errors.h"
 #include "member/schema/meta.h"
 
 namespace gatehouse::auth {
@@ -101,27 +101,33 @@ TEST_F(StoreTest, ARefusalSaysWhatIsWrongFirst) {
   make_users();
   EXPECT_TRUE(store_.check_read({}, "a", "").ok()) << "authentication is off";
   ASSERT_TRUE(store_.enable(writer()).ok());
-  EXPECT_EQ(store_.check_read({}, "a", "").message(), user_empty().message());
+  EXPECT_EQ(store_.check_read({}, "a", "").message(), etcd::errors::kUserEmpty.status().message());
   EXPECT_EQ(store_.check_read({"u", store_.revision() - 1}, "z", "").message(),
-            old_revision().message());
-  EXPECT_EQ(store_.check_read(now("nobody"), "a", "").message(), permission_denied().message());
-  EXPECT_EQ(store_.check_admin({}).message(), user_empty().message());
-  EXPECT_EQ(store_.check_admin(now("nobody")).message(), user_not_found().message());
-  EXPECT_EQ(store_.check_admin(now("u")).message(), permission_denied().message());
+            etcd::errors::kOldAuthRevision.status().message());
+  EXPECT_EQ(store_.check_read(now("nobody"), "a", "").message(),
+            etcd::errors::kPermissionDenied.status().message());
+  EXPECT_EQ(store_.check_admin({}).message(), etcd::errors::kUserEmpty.status().message());
+  EXPECT_EQ(store_.check_admin(now("nobody")).message(),
+            etcd::errors::kUserNotFound.status().message());
+  EXPECT_EQ(store_.check_admin(now("u")).message(),
+            etcd::errors::kPermissionDenied.status().message());
   EXPECT_TRUE(store_.check_admin({"root", 1}).ok()) << "of whatever revision";
 }
 
 TEST_F(StoreTest, TheLockNeedsItsKey) {
-  EXPECT_EQ(store_.enable(writer()).message(), root_user_not_exist().message());
+  EXPECT_EQ(store_.enable(writer()).message(), etcd::errors::kNoRootUser.status().message());
   ASSERT_TRUE(store_.add_user(writer(), "root", "$hash", false).ok());
-  EXPECT_EQ(store_.enable(writer()).message(), root_role_not_exist().message());
+  EXPECT_EQ(store_.enable(writer()).message(), etcd::errors::kNoRootRole.status().message());
   ASSERT_TRUE(store_.grant_role(writer(), "root", "root").ok());
   const uint64_t revision = store_.revision();
   ASSERT_TRUE(store_.enable(writer()).ok());
   EXPECT_EQ(store_.revision(), revision);
-  EXPECT_EQ(store_.delete_user(writer(), "root").message(), invalid_management().message());
-  EXPECT_EQ(store_.delete_role(writer(), "root").message(), invalid_management().message());
-  EXPECT_EQ(store_.revoke_role(writer(), "root", "root").message(), invalid_management().message());
+  EXPECT_EQ(store_.delete_user(writer(), "root").message(),
+            etcd::errors::kInvalidAuthManagement.status().message());
+  EXPECT_EQ(store_.delete_role(writer(), "root").message(),
+            etcd::errors::kInvalidAuthManagement.status().message());
+  EXPECT_EQ(store_.revoke_role(writer(), "root", "root").message(),
+            etcd::errors::kInvalidAuthManagement.status().message());
 }
 
 TEST_F(StoreTest, AnErrorChangesNothing) {
@@ -141,7 +147,7 @@ TEST_F(StoreTest, AnErrorChangesNothing) {
        {std::pair{"a"sv, "a"sv}, {"b"sv, "a"sv}, {"a"sv, "\0\0"sv}, {""sv, ""sv}}) {
     const auto odd = permission(authpb::Permission::READ, key, end);
     EXPECT_EQ(store_.grant_permission(writer(), "ru", odd).message(),
-              invalid_management().message());
+              etcd::errors::kInvalidAuthManagement.status().message());
   }
   EXPECT_FALSE(store_.revoke_permission(writer(), "ru", "a", "").ok());
   EXPECT_TRUE(store_.grant_role(writer(), "u", "ru").ok()) << "which it holds: no error, no change";

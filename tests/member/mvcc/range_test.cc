@@ -8,6 +8,7 @@
 #include <random>
 #include <string>
 
+#include "etcd/errors.h"
 #include "proto/rpc.pb.h"
 #include "tests/member/mvcc/store_for_test.h"
 
@@ -171,9 +172,9 @@ TEST(Range, RefusesRevisionsThatCannotBeRead) {
   query.key = "a";
   RangeOutcome outcome;
   query.revision = 3;
-  EXPECT_EQ(range(*store->view(), query, outcome), compacted_error());
+  EXPECT_EQ(range(*store->view(), query, outcome), etcd::errors::kCompacted.status());
   query.revision = 7;
-  EXPECT_EQ(range(*store->view(), query, outcome), future_revision_error());
+  EXPECT_EQ(range(*store->view(), query, outcome), etcd::errors::kFutureRevision.status());
   query.revision = 4;
   EXPECT_TRUE(range(*store->view(), query, outcome).ok());
   ASSERT_EQ(outcome.items.size(), 1u);

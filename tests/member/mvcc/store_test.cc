@@ -13,6 +13,7 @@
 
 #include "common/codec/crc32c.h"
 #include "common/codec/fixed.h"
+#include "etcd/errors.h"
 #include "member/schema/meta.h"
 #include "tests/member/mvcc/store_for_test.h"
 
@@ -155,19 +156,19 @@ TEST(Store, HasEtcdsErrorsForRevisions) {
   StoreForTest store(disk);
   EXPECT_EQ(store->view()->revision(), 1);
   EXPECT_EQ(store->view()->compacted(), -1);
-  EXPECT_EQ(store->compact(-1, nullptr), compacted_error());
-  EXPECT_EQ(store->compact(2, nullptr), future_revision_error());
+  EXPECT_EQ(store->compact(-1, nullptr), etcd::errors::kCompacted.status());
+  EXPECT_EQ(store->compact(2, nullptr), etcd::errors::kFutureRevision.status());
   store.compact(0);  // once
-  EXPECT_EQ(store->compact(0, nullptr), compacted_error());
+  EXPECT_EQ(store->compact(0, nullptr), etcd::errors::kCompacted.status());
   for (int i = 0; i < 9; ++i) store.put("a", "1");
-  EXPECT_EQ(store->compact(11, nullptr), future_revision_error());
+  EXPECT_EQ(store->compact(11, nullptr), etcd::errors::kFutureRevision.status());
   store.compact(5);
-  EXPECT_EQ(store->compact(5, nullptr), compacted_error());
-  EXPECT_EQ(store->compact(4, nullptr), compacted_error());
+  EXPECT_EQ(store->compact(5, nullptr), etcd::errors::kCompacted.status());
+  EXPECT_EQ(store->compact(4, nullptr), etcd::errors::kCompacted.status());
   const std::shared_ptr<const View> view = store->view();
-  EXPECT_EQ(view->check_revision(4), compacted_error());
-  EXPECT_EQ(view->check_revision(1), compacted_error());
-  EXPECT_EQ(view->check_revision(11), future_revision_error());
+  EXPECT_EQ(view->check_revision(4), etcd::errors::kCompacted.status());
+  EXPECT_EQ(view->check_revision(1), etcd::errors::kCompacted.status());
+  EXPECT_EQ(view->check_revision(11), etcd::errors::kFutureRevision.status());
   EXPECT_EQ(view->check_revision(11).message(),
             "etcdserver: mvcc: required revision is a future revision");
   EXPECT_EQ(view->check_revision(4).message(),
@@ -177,8 +178,8 @@ TEST(Store, HasEtcdsErrorsForRevisions) {
   EXPECT_TRUE(view->check_revision(10).ok());
   EXPECT_TRUE(view->check_revision(0).ok());
   EXPECT_TRUE(view->check_revision(-7).ok());
-  EXPECT_EQ(store->hash_kv(3).status(), compacted_error());
-  EXPECT_EQ(store->hash_kv(11).status(), future_revision_error());
+  EXPECT_EQ(store->hash_kv(3).status(), etcd::errors::kCompacted.status());
+  EXPECT_EQ(store->hash_kv(11).status(), etcd::errors::kFutureRevision.status());
 }
 
 // A transaction reads what it wrote; others see it at publish().

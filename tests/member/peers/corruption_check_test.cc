@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/sim/executor.h"
+#include "etcd/errors.h"
 
 namespace gatehouse::member {
 namespace {
@@ -139,7 +140,7 @@ TEST_F(CorruptionCheckTest, AtStartTheStateIsReadTwiceAtOneRevision) {
   EXPECT_EQ(asked_, (std::vector<int64_t>{0, 5}));
   EXPECT_EQ(at_start({hash(7), hash(8)}), StatusCode::kDataLoss);
   EXPECT_EQ(at_start({hash(7, 1), hash(8, 2)}), StatusCode::kOk) << "a compaction came in between";
-  EXPECT_EQ(at_start({hash(7), mvcc::compacted_error()}), StatusCode::kOk);
+  EXPECT_EQ(at_start({hash(7), etcd::errors::kCompacted.status()}), StatusCode::kOk);
   EXPECT_EQ(at_start({internal_error("no")}), StatusCode::kInternal);
   EXPECT_EQ(at_start({hash(7), hash(7)}, {peer(2, hash(7)), silent(3)}), StatusCode::kOk);
   EXPECT_EQ(at_start({hash(7), hash(7)}, {peer(2, hash(8))}), StatusCode::kDataLoss);
