@@ -170,7 +170,13 @@ void Cluster::replace(backend::Writer& writer, Members members) {
   } else {
     writer.put(Bucket::kCluster, kDowngrade, schema::downgrade_json(members.downgrade));
   }
-  put_conf_state(writer, members);
+  // A restore leaves the row of the backup's cluster, and etcd does not touch it until the next
+  // change. The hash of the database covers it, so it stays here as well.
+  std::string_view row;
+  if (!writer.get(Bucket::kMeta, schema::kConfState, row) ||
+      schema::conf_state_json(old->conf_state()) != schema::conf_state_json(members.conf_state())) {
+    put_conf_state(writer, members);
+  }
   publish(std::move(members));
 }
 

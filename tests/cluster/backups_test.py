@@ -21,6 +21,8 @@ class Backups(Case):
         done = subprocess.run(list(map(str, words)), stdin=subprocess.DEVNULL, capture_output=True, text=True,
                               timeout=support.CALL_TIMEOUT_S, check=False)
         self.assertEqual(done.returncode, 0, f"{words}: {done.stderr}")
+        if "restore" in words:
+            self.assertEqual(done.stderr.count("added member"), 3, done.stderr)
         return done.stdout
 
     def setUp(self) -> None:

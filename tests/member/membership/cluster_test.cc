@@ -286,6 +286,15 @@ TEST_F(ClusterTest, ReplacesAllRows) {
   EXPECT_EQ(rows(Bucket::kMeta)["confState"], R"({"voters":[8],"auto_leave":false})");
 }
 
+TEST_F(ClusterTest, TheSameMembersLeaveTheVotersOfARestoredBackup) {
+  add(voter(1));
+  const std::string of_backup = R"({"voters":[77],"auto_leave":false})";
+  backend_->writer().put(Bucket::kMeta, "confState", of_backup);
+  cluster_.replace(backend_->writer(), *cluster_.members());
+  backend_->writer().end();
+  EXPECT_EQ(rows(Bucket::kMeta)["confState"], of_backup);
+}
+
 // For the thread sanitizer.
 TEST_F(ClusterTest, IsReadWhileItChanges) {
   add(voter(1));
