@@ -1,7 +1,6 @@
 // Base64, RFC 4648 sections 4 (standard alphabet) and 5 (URL-safe alphabet). Pure; any thread.
 //
-// Not mbed TLS's, which is made for keys: its constant time costs a factor of 5 to 30, which the
-// REST gateway would pay for every key and value, and it knows one alphabet only.
+// By Nettle. That of mbed TLS is made for keys: its constant time costs a factor of 5 to 30.
 #pragma once
 
 #include <cstdint>

@@ -1,31 +1,22 @@
 #include "common/codec/sha256.h"
 
-#include <mbedtls/md.h>
-
-#include "common/base/check.h"
+// Nettle's, because it uses the processor's instructions for it and that of mbed TLS 2.28 does not.
+#include <nettle/sha2.h>
 
 namespace gatehouse::codec {
 
-// The calls fail for a wrong use and for want of memory only.
-Sha256::Sha256() : context_(new mbedtls_md_context_t) {
-  mbedtls_md_init(context_.get());
-  CHECK(mbedtls_md_setup(context_.get(), mbedtls_md_info_from_type(MBEDTLS_MD_SHA256), 0) == 0);
-  CHECK(mbedtls_md_starts(context_.get()) == 0);
-}
+Sha256::Sha256() : context_(new sha256_ctx) { sha256_init(context_.get()); }
 
-void Sha256::Free::operator()(mbedtls_md_context_t* context) const {
-  mbedtls_md_free(context);
-  delete context;
-}
+void Sha256::Free::operator()(sha256_ctx* context) const { delete context; }
 
 void Sha256::update(std::string_view bytes) {
-  CHECK(mbedtls_md_update(context_.get(), reinterpret_cast<const unsigned char*>(bytes.data()),
-                          bytes.size()) == 0);
+  if (bytes.empty()) return;
+  sha256_update(context_.get(), bytes.size(), reinterpret_cast<const uint8_t*>(bytes.data()));
 }
 
 Sha256::Digest Sha256::finish() {
   Digest digest;
-  CHECK(mbedtls_md_finish(context_.get(), digest.data()) == 0);
+  sha256_digest(context_.get(), digest.size(), digest.data());
   return digest;
 }
 

@@ -8,7 +8,7 @@
 #include <memory>
 #include <string_view>
 
-struct mbedtls_md_context_t;
+struct sha256_ctx;
 
 namespace gatehouse::codec {
 
@@ -25,9 +25,9 @@ class Sha256 {
 
  private:
   struct Free {
-    void operator()(mbedtls_md_context_t* context) const;
+    void operator()(sha256_ctx* context) const;
   };
-  std::unique_ptr<mbedtls_md_context_t, Free> context_;
+  std::unique_ptr<sha256_ctx, Free> context_;
 };
 
 inline Sha256::Digest sha256(std::string_view bytes) {
