@@ -58,18 +58,21 @@ size_t EventFrames::index_from(int64_t revision) const {
 }
 
 std::string_view EventFrames::response(int64_t watch_id, int64_t from) {
-  head_ = header_;
-  codec::append_int64_field(head_, WatchResponse::kWatchId, watch_id);
-  if (from <= first_revision()) {
-    // The head goes right in front of the events, which stay where they are.
-    CHECK(head_.size() <= kRoom);
-    const size_t begin = kRoom - head_.size();
-    std::copy(head_.begin(), head_.end(), bytes_.begin() + static_cast<ptrdiff_t>(begin));
-    return std::string_view(bytes_).substr(begin);
+  // The head goes right in front of the events, which stay where they are.
+  constexpr char kIdTag = WatchResponse::kWatchId << 3;
+  const auto id = static_cast<uint64_t>(watch_id);
+  const size_t head_bytes = header_.size() + (id == 0 ? 0 : 1 + codec::varint_size(id));
+  CHECK(head_bytes <= kRoom);
+  char* to = std::copy(header_.begin(), header_.end(), bytes_.data() + kRoom - head_bytes);
+  if (id != 0) {
+    *to++ = kIdTag;
+    codec::put_varint(to, id);
   }
+  const std::string_view whole = std::string_view(bytes_).substr(kRoom - head_bytes);
+  if (from <= first_revision()) return whole;
   const size_t index = index_from(from);
   CHECK(index < marks_.size());
-  partial_ = head_;
+  partial_ = whole.substr(0, head_bytes);
   partial_ += std::string_view(bytes_).substr(begin_of(index));
   return partial_;
 }

@@ -77,7 +77,6 @@ class EventFrames {
   std::string bytes_ = std::string(kRoom, '\0');
   std::vector<Mark> marks_;
   std::string header_;
-  std::string head_;  // of the response at hand: the header and the watch id
   std::string partial_;
 };
 

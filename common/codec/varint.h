@@ -29,6 +29,13 @@ inline void append_varint(std::string& out, uint64_t value) {
   out += static_cast<char>(value);
 }
 
+// The same into memory that has room for it. Returns the end.
+inline char* put_varint(char* to, uint64_t value) {
+  for (; value >= 0x80; value >>= 7) *to++ = static_cast<char>(value | 0x80);
+  *to++ = static_cast<char>(value);
+  return to;
+}
+
 enum class VarintParse : uint8_t {
   kOk,
   kTruncated,  // `in` ends within the varint: more bytes may make it whole

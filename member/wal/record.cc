@@ -21,14 +21,7 @@ constexpr size_t kKeptBytes = size_t{4} << 20;
 constexpr size_t kFirstBytes = size_t{64} << 10;
 constexpr uint64_t kSizeBits = 56;
 
-char* put_varint(char* to, uint64_t value) {
-  while (value >= 0x80) {
-    *to++ = static_cast<char>(value | 0x80);
-    value >>= 7;
-  }
-  *to++ = static_cast<char>(value);
-  return to;
-}
+using codec::put_varint;
 
 char* put_field(char* to, char tag, uint64_t value) {
   *to++ = tag;
