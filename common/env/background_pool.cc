@@ -1,36 +1,71 @@
 #include "common/env/background_pool.h"
 
-#include <thread>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <chrono>
 #include <utility>
 
+#include "common/base/thread_name.h"
+
 namespace gatehouse::env {
+namespace {
+
+// The allocator returns a thread's memory to the system when the thread ends.
+constexpr std::chrono::seconds kIdleThreadLife{1};
+
+}  // namespace
+
+void lower_thread_priority() {
+  // A tenth of a contested core: not less, or a busy host would never finish such work.
+  constexpr int kNicer = 10;
+  // On Linux niceness belongs to the thread. The main thread's is the base, as a new thread
+  // inherits that of its creator.
+  static_cast<void>(
+      setpriority(PRIO_PROCESS, gettid(), getpriority(PRIO_PROCESS, getpid()) + kNicer));
+}
 
 void BackgroundThreads::wait() {
   MutexLock lock(mutex_);
-  changed_.wait(lock, [this]() REQUIRES(mutex_) { return started_ == 0; });
+  ++waiters_;
+  queued_.notify_all();
+  ended_one_.wait(lock, [this]() REQUIRES(mutex_) { return threads_.empty(); });
+  --waiters_;
+  if (ended_.joinable()) ended_.join();
 }
 
 void BackgroundThreads::run(Executor& executor, std::function<void()> work,
                             std::function<void()> then) {
-  {
-    const MutexLock lock(mutex_);
-    ++started_;
+  const MutexLock lock(mutex_);
+  queue_.push_back({&executor, std::move(work), std::move(then)});
+  queued_.notify_one();
+  if (queue_.size() <= idle_ || threads_.size() == max_threads_) return;
+  const auto place = threads_.emplace(threads_.end());
+  *place = std::thread([this, place] { serve(place); });
+}
+
+void BackgroundThreads::serve(std::list<std::thread>::iterator self) {
+  name_this_thread(name_);
+  lower_thread_priority();
+  MutexLock lock(mutex_);
+  for (;;) {
+    ++idle_;
+    queued_.wait_for(lock, kIdleThreadLife,
+                     [this]() REQUIRES(mutex_) { return !queue_.empty() || waiters_ > 0; });
+    --idle_;
+    if (queue_.empty()) break;
+    Job job = std::move(queue_.front());
+    queue_.pop_front();
+    lock.unlock();
+    std::exchange(job.work, nullptr)();
+    job.executor->post(std::move(job.then));
+    lock.lock();
   }
-  std::thread([this, &executor, work = std::move(work), then = std::move(then)]() mutable {
-    {
-      MutexLock lock(mutex_);
-      changed_.wait(lock, [this]() REQUIRES(mutex_) { return running_ < kMaxThreads; });
-      ++running_;
-    }
-    work();
-    work = nullptr;
-    executor.post(std::move(then));
-    // The last touch of this object: with the lock, so that the destructor cannot be past it.
-    const MutexLock lock(mutex_);
-    --running_;
-    --started_;
-    changed_.notify_all();
-  }).detach();
+  std::thread before = std::exchange(ended_, std::move(*self));
+  threads_.erase(self);
+  ended_one_.notify_all();
+  lock.unlock();
+  if (before.joinable()) before.join();
 }
 
 }  // namespace gatehouse::env

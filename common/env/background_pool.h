@@ -4,7 +4,10 @@
 
 #include <condition_variable>
 #include <cstddef>
+#include <deque>
 #include <functional>
+#include <list>
+#include <thread>
 
 #include "common/base/mutex.h"
 #include "common/env/executor.h"
@@ -18,28 +21,46 @@ class BackgroundPool {
   virtual void run(Executor& executor, std::function<void()> work, std::function<void()> then) = 0;
 };
 
-// A thread for each piece of work; a program does little of it, and a bound keeps clients from
-// doing much.
+// Lets event loops go before the calling thread where they compete for a core. For good.
+void lower_thread_priority();
+
+// Threads of lower priority, which start when there is work and end when there has been none for a
+// while. Beyond `max_threads` work waits, in order of arrival.
 class BackgroundThreads final : public BackgroundPool {
  public:
   static constexpr size_t kMaxThreads = 16;
 
   BackgroundThreads() = default;
+  BackgroundThreads(const char* name, size_t max_threads)
+      : name_(name), max_threads_(max_threads) {}
   ~BackgroundThreads() override { wait(); }
   BackgroundThreads(const BackgroundThreads&) = delete;
   BackgroundThreads& operator=(const BackgroundThreads&) = delete;
 
-  // Beyond kMaxThreads work waits for its turn.
   void run(Executor& executor, std::function<void()> work, std::function<void()> then) override;
 
-  // Until nothing is under way.
+  // Until all work is done and all threads have ended.
   void wait();
 
  private:
+  struct Job {
+    Executor* executor;
+    std::function<void()> work;
+    std::function<void()> then;
+  };
+
+  void serve(std::list<std::thread>::iterator self);
+
+  const char* const name_ = "background";
+  const size_t max_threads_ = kMaxThreads;
   Mutex mutex_;
-  std::condition_variable changed_;
-  size_t started_ GUARDED_BY(mutex_) = 0;  // threads that have not ended
-  size_t running_ GUARDED_BY(mutex_) = 0;  // of them, those at work
+  std::condition_variable queued_;
+  std::condition_variable ended_one_;
+  std::deque<Job> queue_ GUARDED_BY(mutex_);
+  std::list<std::thread> threads_ GUARDED_BY(mutex_);
+  std::thread ended_ GUARDED_BY(mutex_);  // the last; it joins the one before it
+  size_t idle_ GUARDED_BY(mutex_) = 0;
+  size_t waiters_ GUARDED_BY(mutex_) = 0;  // in wait()
 };
 
 }  // namespace gatehouse::env

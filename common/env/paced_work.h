@@ -1,4 +1,4 @@
-// PacedWork: work that takes a while, done in order of arrival, for some milliseconds of each turn.
+// PacedWork: work that takes a while, done in order of arrival, for a short part of each turn.
 // A hundred lists that arrive together would else hold up all else that their loop has to do: what
 // watchers are to be told, others' small requests.
 //
@@ -15,7 +15,7 @@ namespace gatehouse::env {
 class PacedWork final : private TurnEndHook {
  public:
   // Of a turn, from the first piece on. One that was begun goes to its end.
-  static constexpr uint64_t kTurnUs = 4'000;
+  static constexpr uint64_t kTurnUs = 500;
 
   class Item {
    public:

@@ -42,11 +42,13 @@ HttpServer::HttpServer(loop::EventLoop& loop, const std::vector<loop::EventLoop*
                        HandlerFactory factory, const HttpServerOptions& options,
                        ServerObserver* observer)
     : loop_(loop),
+      handshakes_("tls-handshake", workers.size()),
       options_(options),
       observer_(observer),
       drain_timer_(loop, [this] { force_close(); }),
       tls_timer_(loop, [this] { check_certificates(); }) {
   CHECK_MSG(!workers.empty(), "a server without workers");
+  options_.connection.handshakes = &handshakes_;
   for (loop::EventLoop* worker_loop : workers) {
     auto worker = std::shared_ptr<Worker>(new Worker{*worker_loop});
     const std::string name = "loop " + std::to_string(workers_.size());

@@ -76,7 +76,8 @@ class HttpServer {
   void check_certificates();
 
   loop::EventLoop& loop_;
-  const HttpServerOptions options_;
+  env::BackgroundThreads handshakes_;
+  HttpServerOptions options_;
   ServerObserver* const observer_;
   std::vector<std::shared_ptr<Worker>> workers_;  // shared with tasks on their way
   std::vector<std::unique_ptr<Port>> ports_;

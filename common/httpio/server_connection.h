@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "common/debug/part.h"
+#include "common/env/background_pool.h"
 #include "common/env/byte_stream.h"
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
@@ -28,6 +29,7 @@ namespace gatehouse::httpio {
 struct ServerConnectionOptions {
   Admission* admission = nullptr;  // null: everybody may; outlives the server
   CertificateCheck* certificate_check = nullptr;  // the same
+  env::BackgroundPool* handshakes = nullptr;      // null: on the loop; HttpServer brings its own
   http::Http2ServerOptions http2;
   http::Http1Options http1;
 

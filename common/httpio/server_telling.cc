@@ -78,9 +78,10 @@ void ServerConnection::begin_handshake() {
   const uint64_t left = state_deadline_ms_ > now ? state_deadline_ms_ - now : 0;
   // The stream keeps that deadline itself.
   state_deadline_ms_ = kNever;
-  tls_stream->handshake(left, [this, tls_stream](const Status& status) {
-    on_handshake(status, tls_stream->certificate());
-  });
+  tls_stream->handshake(
+      left,
+      [this, tls_stream](const Status& status) { on_handshake(status, tls_stream->certificate()); },
+      options_.handshakes);
 }
 
 void ServerConnection::on_handshake(const Status& status, const tls::PeerCertificate* certificate) {

@@ -53,7 +53,7 @@ class ServerWorker final : private env::TurnEndHook {
   friend class ServerConnection;
 
   // For bulk in one turn: encryption is most of it, and all others wait for it.
-  static constexpr uint64_t kBulkUs = 4'000;
+  static constexpr uint64_t kBulkUs = 500;
   static constexpr int kMaxBulkWrites = 64;
 
   // It has more to write than its share of the turn.

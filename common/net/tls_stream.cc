@@ -19,7 +19,8 @@ void empty(std::string& buffer) {
 
 TlsStream::TlsStream(env::Executor& executor, std::unique_ptr<env::ByteStream> lower,
                      std::unique_ptr<tls::Engine> session, std::string received)
-    : lower_(std::move(lower)),
+    : executor_(executor),
+      lower_(std::move(lower)),
       session_(std::move(session)),
       received_(std::move(received)),
       timer_(executor, [this] { on_timer(); }) {
@@ -29,14 +30,17 @@ TlsStream::TlsStream(env::Executor& executor, std::unique_ptr<env::ByteStream> l
 
 TlsStream::~TlsStream() = default;
 
-void TlsStream::handshake(uint64_t timeout_ms, UniqueFunction<void(const Status&)> done) {
+void TlsStream::handshake(uint64_t timeout_ms, UniqueFunction<void(const Status&)> done,
+                          env::BackgroundPool* pool) {
   CHECK(state_ == State::kNew);
   state_ = State::kHandshaking;
   done_ = std::move(done);
+  pool_ = pool;
   timer_.arm(timeout_ms);
   lower_->start(*this);
   send_output();
   if (received_.empty()) return;
+  if (pool_ != nullptr) return feed_in_background();
   const Status status = session_->feed(received_);
   std::string().swap(received_);
   send_output();
@@ -75,6 +79,7 @@ void TlsStream::fail(const Status& why) {
   if (state_ == State::kFailed) return;
   state_ = State::kFailed;
   failure_ = why;
+  awaits_pool_.reset();
   lower_->pause_reading();
   timer_.arm(0);
 }
@@ -87,26 +92,59 @@ void TlsStream::send_output() {
 
 void TlsStream::on_bytes(std::string_view bytes) {
   if (state_ == State::kFailed) return;
-  const Status status = session_->feed(bytes);
-  send_output();
   if (state_ == State::kHandshaking) {
-    if (!status.ok()) return fail(status);
-    if (!session_->handshake_done()) return;
-    state_ = State::kReady;
-    timer_.cancel();
-    peer_.alpn = std::string(session_->alpn());
-    if (const tls::PeerCertificate* certificate = session_->peer_certificate()) {
-      peer_.certificate_verified = certificate->verified;
-      peer_.certificate_common_name = certificate->common_name;
-    }
-    // Until somebody listens; start() resumes.
-    lower_->pause_reading();
-    UniqueFunction<void(const Status&)> done = std::move(done_);
-    done(Status());
+    if (pool_ == nullptr) return on_handshake_fed(session_->feed(bytes));
+    received_.append(bytes);
+    if (session_ != nullptr) feed_in_background();
     return;
   }
+  const Status status = session_->feed(bytes);
+  send_output();
   deliver();
   if (!status.ok()) fail(status);
+}
+
+void TlsStream::feed_in_background() {
+  struct Step {
+    std::unique_ptr<tls::Engine> session;
+    std::string bytes;
+    std::weak_ptr<bool> awaited;
+    Status status;
+  };
+  lower_->pause_reading();
+  awaits_pool_ = std::make_shared<bool>();
+  const auto step = std::make_shared<Step>(
+      Step{std::move(session_), std::exchange(received_, {}), awaits_pool_, {}});
+  pool_->run(
+      executor_,
+      [step] {
+        if (!step->awaited.expired()) step->status = step->session->feed(step->bytes);
+      },
+      [this, step] {
+        if (step->awaited.expired()) return;
+        session_ = std::move(step->session);
+        if (step->status.ok() && !received_.empty()) return feed_in_background();
+        lower_->resume_reading();
+        on_handshake_fed(step->status);
+        if (end_deferred_) on_end();
+      });
+}
+
+void TlsStream::on_handshake_fed(const Status& status) {
+  send_output();
+  if (!status.ok()) return fail(status);
+  if (!session_->handshake_done()) return;
+  state_ = State::kReady;
+  timer_.cancel();
+  peer_.alpn = std::string(session_->alpn());
+  if (const tls::PeerCertificate* certificate = session_->peer_certificate()) {
+    peer_.certificate_verified = certificate->verified;
+    peer_.certificate_common_name = certificate->common_name;
+  }
+  // Until somebody listens; start() resumes.
+  lower_->pause_reading();
+  UniqueFunction<void(const Status&)> done = std::move(done_);
+  done(Status());
 }
 
 void TlsStream::deliver() {
@@ -119,6 +157,10 @@ void TlsStream::deliver() {
 }
 
 void TlsStream::on_end() {
+  if (session_ == nullptr) {
+    end_deferred_ = true;
+    return;
+  }
   const Status status = session_->end_of_input();
   if (!status.ok()) return fail(status);
   if (state_ == State::kHandshaking) fail(unavailable("tls: closed during the handshake"));

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "common/base/unique_function.h"
+#include "common/env/background_pool.h"
 #include "common/env/byte_stream.h"
 #include "common/env/executor.h"
 #include "common/tls/engine.h"
@@ -27,8 +28,9 @@ class TlsStream final : public env::ByteStream, private env::ByteStream::Sink {
   // complete. Errors: the session's ("tls: …", "remote error: tls: …"), those of the lower stream,
   // or DeadlineExceeded "tls: handshake timed out". After an error the stream is only good for
   // destruction; the alert that tells the peer has been written. `done` may give the stream to
-  // destroy_later().
-  void handshake(uint64_t timeout_ms, UniqueFunction<void(const Status&)> done);
+  // destroy_later(). With a pool the arithmetic, which takes milliseconds, is done there.
+  void handshake(uint64_t timeout_ms, UniqueFunction<void(const Status&)> done,
+                 env::BackgroundPool* pool = nullptr);
 
   // After a successful handshake. A peer that ends the transport without close_notify may have been
   // cut short: that is told by on_broken, not on_end.
@@ -41,7 +43,9 @@ class TlsStream final : public env::ByteStream, private env::ByteStream::Sink {
   void finish_writing() override;
   const env::PeerInfo& peer() const override { return peer_; }
   // After the handshake; null if the peer presented none.
-  const tls::PeerCertificate* certificate() const { return session_->peer_certificate(); }
+  const tls::PeerCertificate* certificate() const {
+    return session_ != nullptr ? session_->peer_certificate() : nullptr;
+  }
 
  private:
   enum class State : uint8_t { kNew, kHandshaking, kReady, kFailed };
@@ -51,17 +55,23 @@ class TlsStream final : public env::ByteStream, private env::ByteStream::Sink {
   void on_drained() override;
   void on_broken(const Status& why) override;
 
+  void feed_in_background();
+  void on_handshake_fed(const Status& status);
   void deliver();
   void send_output();
   void fail(const Status& why);
   void on_timer();
 
+  env::Executor& executor_;
+  env::BackgroundPool* pool_ = nullptr;
   std::unique_ptr<env::ByteStream> lower_;
-  std::unique_ptr<tls::Engine> session_;
-  std::string received_;
+  std::unique_ptr<tls::Engine> session_;  // null while the pool has it
+  std::shared_ptr<bool> awaits_pool_;     // work in the pool is void once this has gone
+  std::string received_;                  // of the handshake, and not fed yet
   env::PeerInfo peer_;
   State state_ = State::kNew;
   bool finishing_ = false;
+  bool end_deferred_ = false;  // the lower stream ended while the pool had the session
   bool ended_ = false;  // on_end was told
   bool told_ = false;   // failure_ was told
   Status failure_;      // once kFailed

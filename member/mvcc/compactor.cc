@@ -3,6 +3,7 @@
 #include <chrono>
 
 #include "common/base/thread_name.h"
+#include "common/env/background_pool.h"
 #include "etcd/key_value.h"
 #include "member/mvcc/metrics.h"
 
@@ -118,6 +119,7 @@ std::vector<HashResult> Compactor::hashes() const {
 
 void Compactor::run() {
   name_this_thread("compactor");
+  env::lower_thread_priority();
   MutexLock lock(mutex_);
   while (true) {
     changed_.wait(lock, [this]() REQUIRES(mutex_) { return stopping_ || !jobs_.empty(); });

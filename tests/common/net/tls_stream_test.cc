@@ -5,6 +5,7 @@
 
 #include <optional>
 
+#include "common/sim/background_pool.h"
 #include "common/sim/executor.h"
 #include "common/sim/memory_network.h"
 #include "tests/common/loop/support.h"
@@ -45,12 +46,15 @@ class TlsStreams : public ::testing::Test {
         *tls::Session::create(tls::must(tls::Context::client(client_options))));
   }
 
-  void shake_hands() {
+  void shake_hands(env::BackgroundPool* pool = nullptr) {
     std::optional<Status> server, client;
-    server_->handshake(10'000, [&](const Status& status) {
-      server = status;
-      if (status.ok()) server_->start(server_sink_);
-    });
+    server_->handshake(
+        10'000,
+        [&](const Status& status) {
+          server = status;
+          if (status.ok()) server_->start(server_sink_);
+        },
+        pool);
     client_->handshake(10'000, [&](const Status& status) {
       client = status;
       if (status.ok()) client_->start(client_sink_);
@@ -85,6 +89,37 @@ TEST_F(TlsStreams, CarryBytesBothWays) {
   sim_.run_until_idle();
   EXPECT_EQ(server_sink_.bytes, "hello");
   EXPECT_TRUE(client_sink_.bytes == big);
+}
+
+TEST_F(TlsStreams, ShakeHandsInAPool) {
+  env::SimBackgroundPool pool;
+  connect({}, true);
+  shake_hands(&pool);
+  EXPECT_EQ(server_->peer().certificate_common_name, "root");
+  client_->write("hello");
+  sim_.run_until_idle();
+  EXPECT_EQ(server_sink_.bytes, "hello");
+}
+
+TEST_F(TlsStreams, TimeOutAndGoWhileThePoolHasTheSession) {
+  struct BusyPool final : env::BackgroundPool {
+    void run(env::Executor& /*executor*/, std::function<void()> work,
+             std::function<void()> then) override {
+      waiting = {std::move(work), std::move(then)};
+    }
+    std::vector<std::function<void()>> waiting;
+  } pool;
+  connect();
+  std::vector<StatusCode> told;
+  server_->handshake(
+      100, [&](const Status& status) { told.push_back(status.code()); }, &pool);
+  client_->handshake(10'000, [](const Status&) {});
+  sim_.advance(200);
+  EXPECT_EQ(server_->certificate(), nullptr);
+  server_.reset();
+  ASSERT_EQ(pool.waiting.size(), 2U);
+  for (const auto& step : pool.waiting) step();
+  EXPECT_EQ(told, std::vector{StatusCode::kDeadlineExceeded});
 }
 
 TEST_F(TlsStreams, OneByteAtATime) {
