@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <csignal>
 #include <cstdio>
 
 #include "common/env/file_error.h"
@@ -60,6 +61,14 @@ class DiskFile final : public File {
       return error("stat");
     }
     return mine.st_dev == named.st_dev && mine.st_ino == named.st_ino;
+  }
+
+  bool is_orphan() const override {
+    struct stat mine {};
+    if (::fstat(fd_, &mine) != 0 || mine.st_nlink != 0) return false;
+    // Only the sole opener gets a write lease. One that is broken raises a signal: a harmless one.
+    if (::fcntl(fd_, F_SETSIG, SIGURG) != 0 || ::fcntl(fd_, F_SETLEASE, F_WRLCK) != 0) return false;
+    return ::fcntl(fd_, F_SETLEASE, F_UNLCK) == 0;
   }
 
   Result<size_t> read_at(uint64_t offset, std::span<std::byte> to) const override {

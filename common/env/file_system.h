@@ -41,6 +41,8 @@ class File {
   // False once another file was renamed over path(), or it was removed. Who waited for a lock asks
   // it: the lock may be of a file that is nobody's any more.
   virtual Result<bool> has_its_name() const = 0;
+  // It has no name left and nobody else has it open. False where that cannot be known.
+  virtual bool is_orphan() const { return false; }
 
   // Fills as much of `to` as the file has from there; fewer only at its end.
   virtual Result<size_t> read_at(uint64_t offset, std::span<std::byte> to) const = 0;

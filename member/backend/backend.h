@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -72,6 +73,15 @@ struct Options {
   std::function<void(std::chrono::nanoseconds)> on_defragment;
 };
 
+// One key of Reader::get_all(), and the answer.
+struct Lookup {
+  static constexpr size_t kBatch = 16;
+
+  std::string_view key;
+  std::string_view value;
+  bool found = false;
+};
+
 // A consistent view: everything up to one Writer::end(), nothing later. Cheap to make; keeps pages
 // of the file from reuse, so it should not live for seconds. Immutable: any threads at once.
 class Reader {
@@ -80,6 +90,8 @@ class Reader {
 
   // Bytes valid as long as the reader. False when there is none.
   virtual bool get(Bucket bucket, std::string_view key, std::string_view& value) const = 0;
+  // The same for at most Lookup::kBatch keys, faster than one by one.
+  virtual void get_all(Bucket bucket, std::span<Lookup> lookups) const = 0;
 
   // Pairs with begin <= key < end ("" end: to the last) in order, until `visit` returns false.
   // Views are valid as long as the reader.
@@ -172,8 +184,9 @@ class Backend {
   // either under its own name still, or in place.
   virtual Status take_over(const std::string& path) = 0;
 
-  // Rewrites the file without its free pages and swaps it in. Reads and writes go on throughout,
-  // commits wait. After an error the old file goes on, unless health() says otherwise.
+  // Rewrites the file without its free pages and swaps it in. Reads, writes and commits go on; only
+  // for the last step, in which the copy catches up and takes the name, commits wait. After an
+  // error the old file goes on, unless health() says otherwise.
   virtual Status defragment() = 0;
   virtual bool defragmenting() const = 0;
 };

@@ -12,6 +12,7 @@ namespace gatehouse::backend {
 namespace {
 
 constexpr size_t kPieceBytes = 256 << 10;
+constexpr uint64_t kUnsyncedBytes = 2 << 20;
 
 std::string meta_page(PageId id, const Meta& meta) {
   std::string page(meta.page_bytes, '\0');
@@ -23,7 +24,8 @@ std::string meta_page(PageId id, const Meta& meta) {
 // Pages one after the other, from page 2 on.
 class Output {
  public:
-  Output(env::File& file, size_t page_bytes) : file_(file), page_bytes_(page_bytes) {}
+  Output(env::File& file, size_t page_bytes, bool paced)
+      : file_(file), page_bytes_(page_bytes), paced_(paced) {}
 
   // Room for a run that is not zeroed beyond what the caller writes: returns its first byte.
   Result<char*> add(uint64_t pages, PageId& id) {
@@ -38,10 +40,13 @@ class Output {
   }
 
   Status flush() {
-    const Status written = file_.write_at(written_, pending_);
+    GATEHOUSE_RETURN_IF_ERROR(file_.write_at(written_, pending_));
+    if (paced_) file_.start_writeback(written_, pending_.size());
     written_ += pending_.size();
     pending_.clear();
-    return written;
+    if (!paced_ || written_ - synced_ < kUnsyncedBytes) return {};
+    synced_ = written_;
+    return file_.sync_data();
   }
 
   PageId next() const { return next_; }
@@ -49,9 +54,11 @@ class Output {
  private:
   env::File& file_;
   const size_t page_bytes_;
+  const bool paced_;
   PageId next_ = 2;
   std::string pending_;
   uint64_t written_ = 2 * page_bytes_;
+  uint64_t synced_ = 0;
 };
 
 // Builds one tree from pairs in order, each level cut as soon as a page is full.
@@ -197,9 +204,9 @@ Status stream_state(std::shared_ptr<const TreeState> state,
   return Status();
 }
 
-Status copy_compactly(const TreeState& state, env::File& to) {
+Status copy_compactly(const TreeState& state, env::File& to, bool paced) {
   const size_t page_bytes = state.image().page_bytes;
-  Output output(to, page_bytes);
+  Output output(to, page_bytes, paced);
   Loader roots(output, page_bytes);
   std::vector<std::string> values;  // of `roots`
   BucketRoot all;

@@ -18,7 +18,6 @@ void Cursor::descend(PageView page, std::string_view key) {
     page = state_->image().page(page.child(index));
   }
   leaf_ = page;
-  at_leaf_ = true;
 }
 
 void Cursor::seek(std::string_view key) {
@@ -46,22 +45,19 @@ void Cursor::next_leaf() {
     --depth_;
   }
   valid_ = false;
-  at_leaf_ = false;
 }
 
-bool Cursor::find(std::string_view key, std::string_view& value) {
-  if (state_ == nullptr) return false;
-  // Inside the first and last key of the leaf at hand there is no other leaf to look at.
-  const uint32_t held = at_leaf_ ? leaf_.count() : 0;
-  if (held == 0 || compare_keys(key, leaf_.key(0)) < 0 ||
-      compare_keys(leaf_.key(held - 1), key) < 0) {
-    depth_ = 0;
-    descend(root_, key);
+bool Cursor::skip_shared(Cursor& other) {
+  // A leaf without a branch above it may be inline, and has no number then.
+  if (depth_ == 0 || other.depth_ == 0) return false;
+  if (leaf_.id() != other.leaf_.id() || index_ != other.index_) return false;
+  while (depth_ > 0 && other.depth_ > 0 &&
+         branches_[depth_ - 1].page.id() == other.branches_[other.depth_ - 1].page.id()) {
+    --depth_;
+    --other.depth_;
   }
-  valid_ = false;  // find() leaves no position
-  const uint32_t i = leaf_.lower_bound(key);
-  if (i == leaf_.count() || leaf_.key(i) != key) return false;
-  value = leaf_.value(i);
+  next_leaf();
+  other.next_leaf();
   return true;
 }
 

@@ -21,8 +21,9 @@ class Cursor {
   std::string_view value() const { return leaf_.value(index_); }
   uint32_t flags() const { return leaf_.pair_flags(index_); }
 
-  // The pair with exactly this key. Quick for keys of the leaf that was looked at last.
-  bool find(std::string_view key, std::string_view& value);
+  // Both valid, in states of one file that are both kept. If they stand at the same place of the
+  // same page, moves both past the largest subtree that they share there.
+  bool skip_shared(Cursor& other);
 
  private:
   static constexpr size_t kMaxDepth = 40;  // more than validate() lets through
@@ -42,7 +43,6 @@ class Cursor {
   PageView leaf_;
   uint32_t index_ = 0;
   bool valid_ = false;
-  bool at_leaf_ = false;
 };
 
 }  // namespace gatehouse::backend

@@ -6,6 +6,7 @@
 
 #include "common/base/check.h"
 #include "common/base/thread_name.h"
+#include "member/backend/catch_up.h"
 #include "member/backend/copy.h"
 
 namespace gatehouse::backend {
@@ -269,6 +270,7 @@ Status DurableBackend::take_over(const std::string& path) {
   CHECK_MSG(writing_ == nullptr, "a change is under way");
   // Afterwards nothing waits for the thread that commits, so that it touches neither file.
   GATEHOUSE_RETURN_IF_ERROR(commit());
+  const MutexLock replacing(replace_mutex_);
   const MutexLock store_lock(store_mutex_);
   GATEHOUSE_RETURN_IF_ERROR(health());
   Result<std::unique_ptr<env::File>> file = files_.open(path, env::OpenMode::kReadWrite);
@@ -277,30 +279,46 @@ Status DurableBackend::take_over(const std::string& path) {
   Result<std::unique_ptr<Store>> store = Store::open(std::move(*file), store_options(options_));
   GATEHOUSE_RETURN_IF_ERROR(store.status());
   GATEHOUSE_RETURN_IF_ERROR((*store)->make_buckets());
+  {
+    const MutexLock lock(mutex_);
+    CHECK_MSG(view_->sealed == nullptr && active_empty(), "written to while it was replaced");
+  }
+  GATEHOUSE_RETURN_IF_ERROR(swap_in(*store, path));
+  own_reader_.reset();
+  retire(std::move(*store));
+  return {};
+}
+
+// Gives the file at `path` the database's name. When OK, `store` is the one that was replaced.
+Status DurableBackend::swap_in(std::unique_ptr<Store>& store, const std::string& path) {
   GATEHOUSE_RETURN_IF_ERROR(files_.rename(path, path_));
-  Status status;
-  if (!options_.no_sync) status = files_.sync_directory(directory_of(path_));
+  Status status = options_.no_sync ? Status() : files_.sync_directory(directory_of(path_));
   const MutexLock lock(mutex_);
   if (!status.ok()) {
-    // As in defragment(): which of the two is there after a power loss is not known.
+    // Which of the two files a power loss would leave is not known: commits to neither are safe.
     health_ = status;
     done_.notify_all();
     return status;
   }
-  CHECK_MSG(view_->sealed == nullptr && active_empty(), "written to while it was replaced");
-  own_reader_.reset();
-  std::swap(store_, *store);
-  view_ = std::make_shared<View>(View{view_->active, nullptr, store_->state()});
+  std::swap(store_, store);
+  view_ = std::make_shared<View>(View{view_->active, view_->sealed, store_->state()});
   note_sizes();
-  return status;
+  return {};
 }
 
-Result<std::unique_ptr<Store>> DurableBackend::packed_copy(const std::string& temporary) {
+void DurableBackend::retire(std::unique_ptr<Store> store) {
+  Image image = store->state()->image();
+  store.reset();
+  retired_.add(std::move(image));
+}
+
+Result<std::unique_ptr<Store>> DurableBackend::packed_copy(const TreeState& state,
+                                                           const std::string& temporary) {
   Result<std::unique_ptr<env::File>> file = files_.open(temporary, env::OpenMode::kCreateExclusive);
   GATEHOUSE_RETURN_IF_ERROR(file.status());
   // Before it has the name, so that nobody else gets it in between.
   GATEHOUSE_RETURN_IF_ERROR((*file)->try_lock(env::File::LockKind::kFlock));
-  GATEHOUSE_RETURN_IF_ERROR(copy_compactly(*store_->state(), **file));
+  GATEHOUSE_RETURN_IF_ERROR(copy_compactly(state, **file, !options_.no_sync));
   if (!options_.no_sync) GATEHOUSE_RETURN_IF_ERROR((*file)->sync_data());
   return Store::open(std::move(*file), store_options(options_));
 }
@@ -315,30 +333,37 @@ Status DurableBackend::defragment() {
 }
 
 Status DurableBackend::pack() {
+  const MutexLock replacing(replace_mutex_);
   GATEHOUSE_RETURN_IF_ERROR(commit());
-  const MutexLock store_lock(store_mutex_);
-  GATEHOUSE_RETURN_IF_ERROR(health());
   const std::string temporary = path_ + ".tmp." + std::to_string(++copies_);
-  Result<std::unique_ptr<Store>> copy = packed_copy(temporary);
-  Status status = copy.status();
-  if (status.ok()) status = files_.rename(temporary, path_);
-  if (!status.ok()) {
-    // Of no use to anyone, and removed at the next start if not now.
-    static_cast<void>(files_.remove_file(temporary));
-    return status;
+  Status status = pack_into(temporary);
+  // Of no use to anyone, and removed at the next start if not now.
+  if (!status.ok()) static_cast<void>(files_.remove_file(temporary));
+  return status;
+}
+
+Status DurableBackend::pack_into(const std::string& temporary) {
+  std::shared_ptr<const TreeState> copied = view()->tree;
+  Result<std::unique_ptr<Store>> copy = packed_copy(*copied, temporary);
+  GATEHOUSE_RETURN_IF_ERROR(copy.status());
+  // Until little is left, or the writer turns out to be the faster one.
+  for (uint64_t last_round = UINT64_MAX;;) {
+    std::shared_ptr<const TreeState> now = view()->tree;
+    const Result<uint64_t> bytes = catch_up(**copy, *copied, *now);
+    GATEHOUSE_RETURN_IF_ERROR(bytes.status());
+    copied = std::move(now);
+    if (*bytes < kCatchUpStepBytes || *bytes >= last_round) break;
+    last_round = *bytes;
   }
-  if (!options_.no_sync) status = files_.sync_directory(directory_of(path_));
-  const MutexLock lock(mutex_);
-  if (!status.ok()) {
-    // Which of the two files a power loss would leave is not known: commits to neither are safe.
-    health_ = status;
-    done_.notify_all();
-    return status;
+  {
+    const MutexLock store_lock(store_mutex_);
+    GATEHOUSE_RETURN_IF_ERROR(health());
+    GATEHOUSE_RETURN_IF_ERROR(catch_up(**copy, *copied, *store_->state()).status());
+    GATEHOUSE_RETURN_IF_ERROR(swap_in(*copy, temporary));
   }
-  std::swap(store_, *copy);  // the old one goes after the lock
-  view_ = std::make_shared<View>(View{view_->active, view_->sealed, store_->state()});
-  note_sizes();
-  return Status();
+  copied.reset();
+  retire(std::move(*copy));
+  return {};
 }
 
 }  // namespace gatehouse::backend

@@ -16,6 +16,7 @@
 
 #include "common/base/mutex.h"
 #include "member/backend/backend.h"
+#include "member/backend/retired_files.h"
 #include "member/backend/store.h"
 #include "member/backend/view.h"
 
@@ -62,7 +63,10 @@ class DurableBackend final : public Backend, private Writer {
   void note_sizes() REQUIRES(store_mutex_);
   Status pack();
   Status commit_sealed(const WriteBuffer& sealed);
-  Result<std::unique_ptr<Store>> packed_copy(const std::string& temporary) REQUIRES(store_mutex_);
+  Result<std::unique_ptr<Store>> packed_copy(const TreeState& state, const std::string& temporary);
+  Status pack_into(const std::string& temporary) REQUIRES(replace_mutex_);
+  Status swap_in(std::unique_ptr<Store>& store, const std::string& path) REQUIRES(store_mutex_);
+  void retire(std::unique_ptr<Store> store);
 
   env::FileSystem& files_;
   const std::string path_;
@@ -91,12 +95,14 @@ class DurableBackend final : public Backend, private Writer {
   bool much_ = false;             // more than much() in buffer_, at the last end()
   mutable std::optional<ViewReader> own_reader_;
 
+  Mutex replace_mutex_;  // one replacement of the file at a time; taken before store_mutex_
+  RetiredFiles retired_;
   Mutex store_mutex_;  // taken before mutex_
   std::unique_ptr<Store> store_ GUARDED_BY(store_mutex_);
   std::atomic<uint64_t> size_{0};
   std::atomic<uint64_t> size_in_use_{0};
   std::atomic<uint64_t> waiting_{0};  // estimate of what is published and not committed
-  uint64_t copies_ = 0;
+  uint64_t copies_ GUARDED_BY(replace_mutex_) = 0;
   std::atomic<int> defragmenting_{0};
 
   std::thread thread_;

@@ -54,6 +54,12 @@ inline int compare_keys(std::string_view a, std::string_view b) {
     const uint64_t y = __builtin_bswap64(load<uint64_t>(b.data()));
     if (x != y) return x < y ? -1 : 1;
   }
+  // Nearly all keys are revisions, of 8 + 1 + 8 bytes: without a call of memcmp.
+  if (a.size() == 17 && b.size() == 17 && a[8] == b[8]) {
+    const uint64_t x = __builtin_bswap64(load<uint64_t>(a.data() + 9));
+    const uint64_t y = __builtin_bswap64(load<uint64_t>(b.data() + 9));
+    return static_cast<int>(x > y) - static_cast<int>(x < y);
+  }
   return a.compare(b);
 }
 

@@ -2,6 +2,8 @@
 
 #include <array>
 
+#include "member/backend/finder.h"
+
 namespace gatehouse::backend {
 namespace {
 
@@ -55,14 +57,22 @@ class BufferCursor {
 };
 
 // Where this thread read last: runs of reads mostly stay in one bucket of one state and near each
-// other. The serial says whether the state is still the one that the cursor is in; the cursor is
+// other. The serial says whether the state is still the one that the finder is in; the finder is
 // not touched when it is not, for that state may be gone.
 struct LastRead {
   uint64_t serial = 0;
   Bucket bucket = Bucket::kMeta;
-  Cursor cursor;
+  Finder finder;
 };
 thread_local LastRead t_last_read;
+
+Finder& finder_of(const TreeState& tree, Bucket bucket) {
+  LastRead& last = t_last_read;
+  if (last.serial != tree.serial() || last.bucket != bucket) {
+    last = {tree.serial(), bucket, Finder(tree, tree.bucket(bucket))};
+  }
+  return last.finder;
+}
 
 bool before(std::string_view key, std::string_view end) {
   return end.empty() || compare_keys(key, end) < 0;
@@ -75,19 +85,27 @@ ViewReader::ViewReader(std::shared_ptr<const View> view, Moment moment)
   if (view_->sealed != nullptr) sealed_ = view_->sealed->moment();
 }
 
+Known ViewReader::get_buffered(Bucket bucket, std::string_view key, std::string_view& value) const {
+  const Known known = view_->active->get(bucket, key, active_, value);
+  if (known != Known::kNothing || view_->sealed == nullptr) return known;
+  return view_->sealed->get(bucket, key, sealed_, value);
+}
+
 bool ViewReader::get(Bucket bucket, std::string_view key, std::string_view& value) const {
-  Known known = view_->active->get(bucket, key, active_, value);
-  if (known == Known::kNothing && view_->sealed != nullptr) {
-    known = view_->sealed->get(bucket, key, sealed_, value);
-  }
+  const Known known = get_buffered(bucket, key, value);
   if (known != Known::kNothing) return known == Known::kValue;
-  LastRead& last = t_last_read;
-  if (last.serial != view_->tree->serial() || last.bucket != bucket) {
-    last.serial = view_->tree->serial();
-    last.bucket = bucket;
-    last.cursor = Cursor(*view_->tree, view_->tree->bucket(bucket));
+  return finder_of(*view_->tree, bucket).find(key, value);
+}
+
+void ViewReader::get_all(Bucket bucket, std::span<Lookup> lookups) const {
+  std::array<Lookup*, Lookup::kBatch> in_tree{};
+  size_t count = 0;
+  for (Lookup& lookup : lookups) {
+    const Known known = get_buffered(bucket, lookup.key, lookup.value);
+    lookup.found = known == Known::kValue;
+    if (known == Known::kNothing) in_tree.at(count++) = &lookup;
   }
-  return last.cursor.find(key, value);
+  finder_of(*view_->tree, bucket).find_all({in_tree.data(), count});
 }
 
 void ViewReader::scan(Bucket bucket, std::string_view begin, std::string_view end,

@@ -26,10 +26,13 @@ class ViewReader {
   ViewReader(std::shared_ptr<const View> view, Moment moment);
 
   bool get(Bucket bucket, std::string_view key, std::string_view& value) const;
+  void get_all(Bucket bucket, std::span<Lookup> lookups) const;
   void scan(Bucket bucket, std::string_view begin, std::string_view end,
             const Reader::Visit& visit) const;
 
  private:
+  Known get_buffered(Bucket bucket, std::string_view key, std::string_view& value) const;
+
   std::shared_ptr<const View> view_;
   Moment active_;
   Moment sealed_;
@@ -42,6 +45,9 @@ class CountedReader final : public Reader {
 
   bool get(Bucket bucket, std::string_view key, std::string_view& value) const override {
     return reader_.get(bucket, key, value);
+  }
+  void get_all(Bucket bucket, std::span<Lookup> lookups) const override {
+    reader_.get_all(bucket, lookups);
   }
   void scan(Bucket bucket, std::string_view begin, std::string_view end,
             const Visit& visit) const override {

@@ -63,6 +63,16 @@ TEST_P(FileSystemTest, WritesPiecesAndReadsUpToTheEnd) {
   EXPECT_TRUE(file->sync_data().ok());
 }
 
+TEST_P(FileSystemTest, AFileWithANameOrAReaderIsNoOrphan) {
+  const auto file = open("f");
+  EXPECT_FALSE(file->is_orphan());
+  auto reader = open("f", OpenMode::kRead);
+  ASSERT_TRUE(files_->remove_file(in("f")).ok());
+  EXPECT_FALSE(file->is_orphan());
+  reader.reset();
+  EXPECT_EQ(file->is_orphan(), GetParam());  // the simulation does not know
+}
+
 TEST_P(FileSystemTest, WritesMorePiecesThanOneCallTakes) {
   auto file = open("f");
   std::string whole;

@@ -1,5 +1,5 @@
 gatehouse_test(test_member_backend
-  SOURCES backend_test.cc crash_test.cc damage_test.cc freelist_test.cc lockstep_test.cc readers_test.cc
+  SOURCES backend_test.cc crash_test.cc damage_test.cc deep_tree_test.cc freelist_test.cc lockstep_test.cc readers_test.cc
   DEPS member_backend
   TIMEOUT 300)
 

@@ -1,0 +1,130 @@
+#include "member/backend/finder.h"
+
+#include <algorithm>
+#include <array>
+
+#include "common/base/check.h"
+
+namespace gatehouse::backend {
+namespace {
+
+constexpr size_t kCacheLineBytes = 64;
+// A leaf's header and elements, or a usual pair. The processor follows longer ones by itself.
+constexpr size_t kPrefetchBytes = 4 * kCacheLineBytes;
+
+void prefetch(const char* bytes) {
+  for (size_t at = 0; at < kPrefetchBytes; at += kCacheLineBytes) __builtin_prefetch(bytes + at);
+}
+
+// Where schema::RevisionKey has its numbers. For other keys the guess is merely worse.
+constexpr size_t kMainOffset = 0;
+constexpr size_t kSubOffset = 9;
+
+uint64_t counter_at(size_t offset, std::string_view key) {
+  if (key.size() < offset + sizeof(uint64_t)) return 0;
+  return __builtin_bswap64(load<uint64_t>(key.data() + offset));
+}
+
+}  // namespace
+
+bool Finder::Subtree::covers(std::string_view key) const {
+  return compare_keys(low, key) <= 0 && (high.empty() || compare_keys(key, high) < 0);
+}
+
+// Exact for revisions without gaps.
+uint32_t Finder::Subtree::likely_index(std::string_view key) const {
+  const bool one_main = counter_at(kMainOffset, low) == counter_at(kMainOffset, high);
+  const size_t offset = one_main ? kSubOffset : kMainOffset;
+  const uint64_t first = counter_at(offset, low);
+  const uint64_t end = counter_at(offset, high);
+  const uint64_t wanted = counter_at(offset, key);
+  if (wanted <= first || wanted >= end || end - first > UINT32_MAX) return 0;
+  return static_cast<uint32_t>((wanted - first) * page.count() / (end - first));
+}
+
+Finder::Finder(const TreeState& state, const BucketRoot& bucket) {
+  if (!bucket.exists) return;
+  state_ = &state;
+  root_ = state.root_of(bucket);
+  for (leaf_.page = root_; !leaf_.page.is_leaf(); ++height_) {
+    parent_ = leaf_;
+    descend(leaf_, {});
+  }
+}
+
+// One level, without touching the child.
+void Finder::descend(Subtree& subtree, std::string_view key) const {
+  const PageView branch = subtree.page;
+  const uint32_t last = branch.count() - 1;
+  uint32_t index = subtree.likely_index(key);
+  if ((index > 0 && compare_keys(key, branch.separator(index)) < 0) ||
+      (index < last && compare_keys(key, branch.separator(index + 1)) >= 0)) {
+    index = branch.child_index(key);
+  }
+  if (index > 0) subtree.low = branch.separator(index);
+  if (index < last) subtree.high = branch.separator(index + 1);
+  subtree.page = state_->image().page(branch.child(index));
+}
+
+const Finder::Subtree& Finder::locate(std::string_view key) {
+  if (leaf_.covers(key)) return leaf_;
+  if (!parent_.covers(key)) {
+    parent_ = {root_, {}, {}};
+    for (size_t level = 1; level < height_ && !parent_.page.is_leaf(); ++level) {
+      descend(parent_, key);
+    }
+  }
+  leaf_ = parent_;
+  if (!leaf_.page.is_leaf()) descend(leaf_, key);
+  return leaf_;
+}
+
+// Tries the pair at `index` first, and leaves in it where the key belongs.
+bool Finder::search(PageView page, uint32_t& index, std::string_view key,
+                    std::string_view& value) const {
+  // The format does not promise that all leaves are equally deep.
+  while (!page.is_leaf()) page = state_->image().page(page.child(page.child_index(key)));
+  const auto is_there = [&] {
+    return index < page.count() && compare_keys(page.key(index), key) == 0;
+  };
+  if (!is_there()) {
+    index = page.lower_bound(key);
+    if (!is_there()) return false;
+  }
+  value = page.value(index);
+  return true;
+}
+
+bool Finder::find(std::string_view key, std::string_view& value) {
+  if (state_ == nullptr) return false;
+  const Subtree& leaf = locate(key);
+  prefetch(leaf.page.base());
+  uint32_t index = leaf.likely_index(key);
+  return search(leaf.page, index, key, value);
+}
+
+void Finder::find_all(std::span<Lookup* const> lookups) {
+  CHECK(lookups.size() <= Lookup::kBatch);
+  if (state_ == nullptr) return;
+  std::array<Subtree, Lookup::kBatch> leaves;
+  std::array<uint32_t, Lookup::kBatch> indexes{};
+  // Keys that were written in order are neighbours.
+  const auto follows = [&](size_t i) {
+    return i > 0 && leaves[i].page.base() == leaves[i - 1].page.base();
+  };
+  for (size_t i = 0; i < lookups.size(); ++i) {
+    leaves[i] = locate(lookups[i]->key);
+    if (!follows(i)) prefetch(leaves[i].page.base());
+  }
+  for (size_t i = 0; i < lookups.size(); ++i) {
+    const PageView page = leaves[i].page;
+    indexes[i] = follows(i) ? indexes[i - 1] + 1 : leaves[i].likely_index(lookups[i]->key);
+    if (page.is_leaf() && indexes[i] < page.count()) prefetch(page.key(indexes[i]).data());
+  }
+  for (size_t i = 0; i < lookups.size(); ++i) {
+    if (follows(i)) indexes[i] = indexes[i - 1] + 1;
+    lookups[i]->found = search(leaves[i].page, indexes[i], lookups[i]->key, lookups[i]->value);
+  }
+}
+
+}  // namespace gatehouse::backend

@@ -1,0 +1,47 @@
+// Finder: lookups of exact keys in one tree. The state must outlive its use. For one thread.
+//
+// What a lookup costs is cache misses in its leaf. So the branches alone say which leaf it is and
+// about where in it the key lies, and find_all() has the misses of several keys under way at once.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string_view>
+
+#include "member/backend/image.h"
+
+namespace gatehouse::backend {
+
+class Finder {
+ public:
+  Finder() = default;  // of nothing
+  Finder(const TreeState& state, const BucketRoot& bucket);
+
+  bool find(std::string_view key, std::string_view& value);
+  // Fills in `found` and `value` of each. At most Lookup::kBatch.
+  void find_all(std::span<Lookup* const> lookups);
+
+ private:
+  // The page below which all keys of [low, high) are. An empty bound is none.
+  struct Subtree {
+    PageView page;
+    std::string_view low;
+    std::string_view high;
+
+    bool covers(std::string_view key) const;
+    uint32_t likely_index(std::string_view key) const;
+  };
+
+  void descend(Subtree& subtree, std::string_view key) const;
+  const Subtree& locate(std::string_view key);
+  bool search(PageView page, uint32_t& index, std::string_view key, std::string_view& value) const;
+
+  const TreeState* state_ = nullptr;
+  PageView root_;
+  size_t height_ = 0;  // branches above the first leaf
+  Subtree parent_;     // of leaf_
+  Subtree leaf_;       // of the last key
+};
+
+}  // namespace gatehouse::backend

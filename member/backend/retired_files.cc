@@ -1,0 +1,69 @@
+#include "member/backend/retired_files.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "common/base/thread_name.h"
+
+namespace gatehouse::backend {
+namespace {
+
+constexpr std::chrono::milliseconds kRetiredPoll{20};
+constexpr uint64_t kFreedAtOnce = uint64_t{4} << 20;
+
+bool has_no_reader(const Image& image) { return image.file.use_count() == 1; }
+
+}  // namespace
+
+RetiredFiles::~RetiredFiles() {
+  {
+    const MutexLock lock(mutex_);
+    stopping_ = true;
+  }
+  changed_.notify_one();
+  if (thread_.joinable()) thread_.join();
+}
+
+void RetiredFiles::add(Image image) {
+  if (has_no_reader(image) && !image.file->is_orphan()) return;  // closing frees nothing
+  const MutexLock lock(mutex_);
+  images_.push_back(std::move(image));
+  if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
+  changed_.notify_one();
+}
+
+// While a file system frees blocks the log's syncs wait: 100 ms for a gigabyte on ext4. A file that
+// somebody has linked or is copying stays whole.
+void RetiredFiles::close_gently(Image image) {
+  image.mapping.reset();
+  const Result<uint64_t> size = image.file->size();
+  if (!size.ok() || !image.file->is_orphan()) return;
+  for (uint64_t left = *size; left > kFreedAtOnce;) {
+    left -= kFreedAtOnce;
+    if (!image.file->truncate(left).ok() || !image.file->sync_data().ok()) return;
+    const MutexLock lock(mutex_);
+    if (stopping_) return;
+  }
+}
+
+void RetiredFiles::run() {
+  name_this_thread("retired-files");
+  MutexLock lock(mutex_);
+  while (!stopping_) {
+    const auto unread = std::ranges::find_if(images_, has_no_reader);
+    if (unread != images_.end()) {
+      Image image = std::move(*unread);
+      images_.erase(unread);
+      lock.unlock();
+      close_gently(std::move(image));
+      lock.lock();
+    } else if (images_.empty()) {
+      changed_.wait(lock, [this]() REQUIRES(mutex_) { return stopping_ || !images_.empty(); });
+    } else {
+      changed_.wait_for(lock, kRetiredPoll, [this]() REQUIRES(mutex_) { return stopping_; });
+    }
+  }
+}
+
+}  // namespace gatehouse::backend
