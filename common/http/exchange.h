@@ -90,6 +90,8 @@ class ServerStream {
   // connection, and the peer's end comes as on_abort.
   virtual void send_head(int status, const Headers& headers) = 0;
   virtual void send_body(std::string_view bytes) = 0;
+  // The same, without a copy where the stream can keep the string.
+  virtual void give_body(std::string&& bytes) { send_body(bytes); }
   virtual void send_end(const Headers& trailers = {}) = 0;
 
   // Body bytes accepted by send_body that wait for the peer's flow control or the socket.

@@ -24,6 +24,7 @@ class Http2ServerStream final : public Http2Stream, public ServerStream {
 
   void send_head(int status, const Headers& headers) override;
   void send_body(std::string_view bytes) override;
+  void give_body(std::string&& bytes) override;
   void send_end(const Headers& trailers) override;
   size_t unsent() const override { return waiting(); }
   void consumed(size_t bytes) override { give_back(bytes); }
@@ -117,6 +118,12 @@ void Http2ServerStream::send_body(std::string_view bytes) {
   if (!open_for_sending() || bodyless_) return;
   CHECK_MSG(head_given_, "send_body() before send_head()");
   append_body(bytes);
+}
+
+void Http2ServerStream::give_body(std::string&& bytes) {
+  if (!open_for_sending() || bodyless_) return;
+  CHECK_MSG(head_given_, "give_body() before send_head()");
+  adopt_body(std::move(bytes));
 }
 
 void Http2ServerStream::send_end(const Headers& trailers) {

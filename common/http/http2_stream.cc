@@ -19,6 +19,13 @@ void Http2Stream::append_body(std::string_view bytes) {
   core_.enqueue(*this);
 }
 
+void Http2Stream::adopt_body(std::string bytes) {
+  if (bytes.empty()) return;
+  out_.adopt(std::move(bytes));
+  if (out_.size() > kLowWater) above_low_water_ = true;
+  core_.enqueue(*this);
+}
+
 void Http2Stream::end_body() {
   ended_ = true;
   core_.enqueue(*this);

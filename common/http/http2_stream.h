@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
+#include "common/http/body_queue.h"
 #include "common/http/exchange.h"
 #include "common/http/nghttp2_api.h"
-#include "common/http/send_buffer.h"
 
 namespace gatehouse::http {
 
@@ -33,6 +33,7 @@ class Http2Stream {
 
   bool open_for_sending() const { return !closed_ && !silent_ && !ended_; }
   void append_body(std::string_view bytes);
+  void adopt_body(std::string bytes);
   void end_body();
   size_t waiting() const { return out_.size(); }
   void give_back(size_t bytes);
@@ -78,7 +79,7 @@ class Http2Stream {
   size_t unconsumed_ = 0;       // received, not yet given back
   size_t consumed_unsaid_ = 0;  // given back, not yet told to nghttp2
 
-  SendBuffer out_;
+  BodyQueue out_;
   Headers trailers_out_;
   Status failure_;                 // why fail() was called
   const char* invalid_ = nullptr;  // what nghttp2 reset the stream for

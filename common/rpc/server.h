@@ -57,6 +57,9 @@ class ServerCall {
 
   // Sends one message. Compressed when the client's request was and it accepts that.
   virtual void send(std::string_view message) = 0;
+  // The same for a large message that was written in pieces, which are not copied if the transport
+  // can keep them.
+  virtual void send_pieces(std::vector<std::string>&& pieces);
 
   // False while more than kSendWindow bytes wait for the client; on_can_send tells when that is
   // over.

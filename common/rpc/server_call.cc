@@ -25,6 +25,12 @@ http::Headers& scratch_headers() {
 const http::Headers kPlainHead{{"content-type", "application/grpc"}};
 const http::Headers kOkTrailers{{"grpc-status", "0"}};
 
+size_t size_of(const std::vector<std::string>& pieces) {
+  size_t size = 0;
+  for (const std::string& piece : pieces) size += piece.size();
+  return size;
+}
+
 }  // namespace
 
 void set_response_head(http::Headers& headers, std::string_view subtype) {
@@ -189,6 +195,26 @@ void ServerStreamCall::send(std::string_view message) {
     stream_.send_body({prefix.data(), prefix.size()});
     stream_.send_body(message);
   }
+  if (!can_send()) blocked_ = true;
+}
+
+void ServerCall::send_pieces(std::vector<std::string>&& pieces) {
+  if (pieces.size() == 1) return send(pieces.front());
+  std::string message;
+  message.reserve(size_of(pieces));
+  for (std::string& piece : pieces) message += std::exchange(piece, {});
+  send(message);
+}
+
+void ServerStreamCall::send_pieces(std::vector<std::string>&& pieces) {
+  if (reply_gzip_) return ServerCall::send_pieces(std::move(pieces));
+  if (state_ == State::kFinished) return;
+  if (state_ == State::kOpen) send_head(nullptr);
+  const size_t size = size_of(pieces);
+  if (observer_ != nullptr) observer_->on_message_sent(method_, size);
+  const auto prefix = message_prefix(size, false);
+  stream_.send_body({prefix.data(), prefix.size()});
+  for (std::string& piece : pieces) stream_.give_body(std::move(piece));
   if (!can_send()) blocked_ = true;
 }
 

@@ -61,6 +61,7 @@ class ServerStreamCall final : public http::StreamHandler,
   std::optional<uint64_t> deadline_ms() const override { return deadline_ms_; }
   void send_initial_metadata(const Metadata& metadata) override;
   void send(std::string_view message) override;
+  void send_pieces(std::vector<std::string>&& pieces) override;
   bool can_send() const override { return stream_.unsent() <= kSendWindow; }
   void finish(const Status& status, const Metadata& trailing) override;
   void want_message() override;

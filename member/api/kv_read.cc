@@ -3,6 +3,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "common/base/check.h"
 #include "etcd/errors.h"
@@ -41,7 +42,9 @@ class Range final : public Unary, private env::PacedWork::Item {
 
   struct Found {
     Status status;
-    std::string response;
+    std::string response;             // of few keys
+    std::vector<std::string> pieces;  // of more
+    size_t bytes = 0;
     int64_t count = 0;
     size_t items = 0;
   };
@@ -51,8 +54,16 @@ class Range final : public Unary, private env::PacedWork::Item {
     Found found;
     found.status = mvcc::range(view, query, outcome);
     if (!found.status.ok()) return found;
+    const size_t first = outcome.records.size() == 1 ? outcome.records.front().size() : 0;
+    found.response.reserve(2 * HeaderWriter::kMaxBytes + first);  // one allocation for a get
     header.append(found.response, view.revision());
-    mvcc::append_range_fields(outcome, found.response);
+    if (std::ssize(outcome.items) <= kFewKeys) {
+      mvcc::append_range_fields(outcome, found.response);
+      found.bytes = found.response.size();
+    } else {
+      found.pieces = mvcc::range_pieces(outcome, found.response);
+      for (const std::string& piece : found.pieces) found.bytes += piece.size();
+    }
     found.count = outcome.count;
     found.items = outcome.items.size();
     return found;
@@ -85,7 +96,7 @@ class Range final : public Unary, private env::PacedWork::Item {
           work->found = find(*work->view, query, header);
           work->view.reset();
         },
-        [this, work, now_us] { tell(work->found, now_us); });
+        [this, work, now_us] { tell(std::move(work->found), now_us); });
   }
 
   void on_turn() override {
@@ -93,19 +104,20 @@ class Range final : public Unary, private env::PacedWork::Item {
     tell(find(*context().views.get(), query_, context().header), now_us);
   }
 
-  void tell(const Found& found, uint64_t now_us) {
+  void tell(Found&& found, uint64_t now_us) {
     const uint64_t end_us = context().lane.executor().now_us();
     keys_ = found.count;
     context().read_times.range(
         end_us - now_us, found.status, [&] { return content(); },
         [&] {
           return "range_response_count:" + std::to_string(found.items) +
-                 " size:" + std::to_string(found.response.size());
+                 " size:" + std::to_string(found.bytes);
         });
     Status status = check_still_current();
     if (status.ok()) status = found.status;
     context().read_times.range_request(end_us - began_us_, status.ok());
-    status.ok() ? respond(found.response) : fail(status);
+    if (!status.ok()) return fail(status);
+    found.pieces.empty() ? respond(found.response) : respond(std::move(found.pieces), found.bytes);
   }
 
   std::string content() const {

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "common/rpc/server.h"
 #include "common/rpc/typed.h"
@@ -51,6 +52,11 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   void respond(std::string_view response) {
     response_bytes_ = response.size();
     call_.send(response);
+    finish(Status());
+  }
+  void respond(std::vector<std::string>&& pieces, size_t bytes) {
+    response_bytes_ = bytes;
+    call_.send_pieces(std::move(pieces));
     finish(Status());
   }
   size_t response_bytes() const { return response_bytes_; }

@@ -112,6 +112,17 @@ void append_bare(const RangeOutcome& outcome, size_t i, std::string* out, size_t
   etcd::append_key_value(*out, pair);
 }
 
+size_t range_fields_size(const RangeOutcome& outcome) {
+  size_t size = 2 + 1 + codec::varint_size(static_cast<uint64_t>(outcome.count));
+  for (size_t i = 0; i < outcome.items.size(); ++i) size += range_item_size(outcome, i);
+  return size;
+}
+
+void append_range_end(const RangeOutcome& outcome, std::string& out) {
+  codec::append_bool_field(out, RangeResponse::kMore, outcome.more);
+  codec::append_int64_field(out, RangeResponse::kCount, outcome.count);
+}
+
 }  // namespace
 
 Status range(const ReadTxn& txn, const RangeQuery& query, RangeOutcome& outcome) {
@@ -130,8 +141,7 @@ Status range(const ReadTxn& txn, const RangeQuery& query, RangeOutcome& outcome)
     fetch_all(txn, query, outcome);
   }
   if (query.keys_only || outcome.records.size() == outcome.items.size()) return Status();
-  outcome.records.reserve(outcome.items.size());
-  for (const Item& item : outcome.items) outcome.records.push_back(txn.record(item.modified));
+  txn.records(outcome.items, outcome.records);
   return Status();
 }
 
@@ -158,12 +168,28 @@ void append_range_item(const RangeOutcome& outcome, size_t i, std::string& out) 
 }
 
 void append_range_fields(const RangeOutcome& outcome, std::string& out) {
-  size_t size = 2 + 1 + codec::varint_size(static_cast<uint64_t>(outcome.count));
-  for (size_t i = 0; i < outcome.items.size(); ++i) size += range_item_size(outcome, i);
-  out.reserve(out.size() + size);
+  out.reserve(out.size() + range_fields_size(outcome));
   for (size_t i = 0; i < outcome.items.size(); ++i) append_range_item(outcome, i, out);
-  codec::append_bool_field(out, RangeResponse::kMore, outcome.more);
-  codec::append_int64_field(out, RangeResponse::kCount, outcome.count);
+  append_range_end(outcome, out);
+}
+
+std::vector<std::string> range_pieces(const RangeOutcome& outcome, std::string_view header) {
+  constexpr size_t kPieceBytes = size_t{32} * 1024 - 1;  // a size class, with the string's zero
+  constexpr size_t kAhead = 4;
+  std::vector<std::string> pieces{std::string(header)};
+  size_t left = range_fields_size(outcome);
+  for (size_t i = 0; i < outcome.items.size(); ++i) {
+    const size_t size = range_item_size(outcome, i);
+    if (pieces.back().size() + size > pieces.back().capacity()) {
+      pieces.emplace_back().reserve(std::max(size, std::min(left, kPieceBytes)));
+    }
+    // The lookup has fetched only the beginning of a record.
+    if (i + kAhead < outcome.records.size()) __builtin_prefetch(outcome.records[i + kAhead].end());
+    append_range_item(outcome, i, pieces.back());
+    left -= size;
+  }
+  append_range_end(outcome, pieces.back());
+  return pieces;
 }
 
 }  // namespace gatehouse::mvcc

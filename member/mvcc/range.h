@@ -39,6 +39,10 @@ int64_t reach(const ReadTxn& txn, const etcd::RangeQuery& query);
 // kvs, more and count of a RangeResponse, with at most one growth of `out`.
 void append_range_fields(const RangeOutcome& outcome, std::string& out);
 
+// `header` and the same bytes, in pieces that the allocator recycles. One string of megabytes would
+// be fresh pages from the kernel each time.
+std::vector<std::string> range_pieces(const RangeOutcome& outcome, std::string_view header);
+
 // One kvs field of it: what a chunk of RangeStream is made of. i < items.size().
 size_t range_item_size(const RangeOutcome& outcome, size_t i);
 void append_range_item(const RangeOutcome& outcome, size_t i, std::string& out);

@@ -1,5 +1,7 @@
 #include "member/mvcc/reading.h"
 
+#include <algorithm>
+
 namespace gatehouse::mvcc {
 namespace {
 
@@ -36,8 +38,9 @@ void list_keys(const Tree& tree, const KeyRange& range, int64_t moment, int64_t 
   }
   int64_t left = limit > 0 ? limit : INT64_MAX;
   if (moment == kNow) {
+    if (out.empty()) out.reserve(static_cast<size_t>(std::min(left, tree.count(range))));
     tree.walk_living(range, [&](const KeyVersion& newest) {
-      out.push_back(item_of(newest));
+      out.emplace_back() = item_of(newest);
       return --left > 0;
     });
   } else {

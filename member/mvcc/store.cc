@@ -1,5 +1,9 @@
 #include "member/mvcc/store.h"
 
+#include <algorithm>
+#include <array>
+#include <span>
+
 #include "etcd/errors.h"
 #include "member/mvcc/metrics.h"
 #include "member/mvcc/store_impl.h"
@@ -14,6 +18,31 @@ Status ReadTxn::check_revision(int64_t at) const {
   if (at > revision()) return etcd::errors::kFutureRevision.status();
   if (at > 0 && at < compacted()) return etcd::errors::kCompacted.status();
   return Status();
+}
+
+void ReadTxn::records(const std::vector<Item>& items, std::vector<std::string_view>& out) const {
+  out.reserve(out.size() + items.size());
+  for (const Item& item : items) out.push_back(record(item.modified));
+}
+
+void StoreView::records(const std::vector<Item>& items, std::vector<std::string_view>& out) const {
+  if (items.size() <= 1) return ReadTxn::records(items, out);
+  out.reserve(out.size() + items.size());
+  std::vector<schema::RevisionKey> keys;
+  keys.reserve(backend::Lookup::kBatch);  // lookups point into it
+  std::array<backend::Lookup, backend::Lookup::kBatch> lookups;
+  for (size_t first = 0; first < items.size(); first += lookups.size()) {
+    const std::span batch(lookups.data(), std::min(lookups.size(), items.size() - first));
+    keys.clear();
+    for (size_t i = 0; i < batch.size(); ++i) {
+      batch[i].key = keys.emplace_back(items[first + i].modified);
+    }
+    rows_->get_all(backend::Bucket::kKey, batch);
+    for (const backend::Lookup& lookup : batch) {
+      CHECK_MSG(lookup.found, "a revision of the index has no row");
+      out.push_back(lookup.value);
+    }
+  }
 }
 
 void StoreView::history(int64_t first, int64_t last,

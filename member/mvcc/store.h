@@ -61,6 +61,8 @@ class ReadTxn {
                      std::vector<Item>& out) const = 0;
   // The encoded mvccpb.KeyValue of a put that items() has told of; valid as long as keys are.
   virtual std::string_view record(Revision put) const = 0;
+  // Appends those of many.
+  virtual void records(const std::vector<Item>& items, std::vector<std::string_view>& out) const;
 
  protected:
   ~ReadTxn() = default;

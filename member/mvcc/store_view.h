@@ -34,6 +34,7 @@ class StoreView final : public View {
               "a revision of the index has no row");
     return record;
   }
+  void records(const std::vector<Item>& items, std::vector<std::string_view>& out) const override;
   void history(int64_t first, int64_t last,
                const std::function<bool(const Row&)>& visit) const override;
 

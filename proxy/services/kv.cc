@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "common/base/duration.h"
 #include "common/codec/proto_fields.h"
@@ -85,7 +86,15 @@ class Range : public rpc::ServerHandler,
     response.clear();
     etcd::append_header(response, mirror_->header(revision));
     mirror::append_range_fields(tree, query_, mirror_->keys_only_with_lease(), response);
-    call_.send(response);
+    // A list is given away rather than copied, if it fills the memory that would go with it.
+    if (response.size() > kCopiedBytes && 2 * response.size() >= response.capacity()) {
+      std::vector<std::string> whole(1);
+      whole.front().swap(response);
+      response.reserve(std::min(whole.front().size(), kKeptBytes));
+      call_.send_pieces(std::move(whole));
+    } else {
+      call_.send(response);
+    }
     call_.finish(Status());
     if (response.capacity() > kKeptBytes) std::string().swap(response);
   }
@@ -109,6 +118,7 @@ class Range : public rpc::ServerHandler,
 
  private:
   static constexpr size_t kKeptBytes = 1024 * 1024;
+  static constexpr size_t kCopiedBytes = size_t{32} * 1024;
   static constexpr size_t kFewKeys = 16;
 
   void abandon() {

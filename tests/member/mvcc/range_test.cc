@@ -29,6 +29,9 @@ RangeResponse answer(const ReadTxn& txn, const RangeRequest& request) {
   RangeResponse response;
   EXPECT_TRUE(response.ParseFromString(fields));
   EXPECT_EQ(response.SerializeAsString(), fields);
+  std::string joined;
+  for (const std::string& piece : range_pieces(outcome, "header")) joined += piece;
+  EXPECT_EQ(joined, "header" + fields);
   RangeOutcome same;
   EXPECT_TRUE(range(txn, etcd::range_query(request), same).ok());
   std::string again;
