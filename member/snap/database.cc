@@ -10,7 +10,7 @@ namespace gatehouse::snap {
 namespace {
 
 constexpr std::string_view kDatabaseSuffix = ".snap.db";
-constexpr uint64_t kWritebackBytes = uint64_t{8} << 20;
+constexpr uint64_t kWritebackBytes = uint64_t{1} << 20;
 
 template <typename Wanted>
 Result<std::vector<std::string>> remove_those(env::FileSystem& files, const std::string& directory,
