@@ -6,6 +6,9 @@ if(CCACHE_PROGRAM)
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CCACHE_PROGRAM})
 endif()
 
+# GCC's garbage collector takes a sixth of the time when it starts at its default of 128 MB.
+add_compile_options(-pipe $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=600000>)
+
 if(GATEHOUSE_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all)
   add_link_options(-fsanitize=address,undefined)
@@ -60,12 +63,17 @@ function(gatehouse_units variable name)
   set(${variable} ${units} ${others} PARENT_SCOPE)
 endfunction()
 
-# gatehouse_library(name SOURCES ... DEPS ... PRIVATE_DEPS ...)
+# gatehouse_library(name [COLD] SOURCES ... DEPS ... PRIVATE_DEPS ...)
 # One static library for one directory. DEPS are visible in its headers, PRIVATE_DEPS only in its sources.
+# COLD: no request runs its code, so it is optimised less, which saves a fifth of the compiler's time. (Not less than
+# -O1: the linker may take this library's copy of an inline function for all.)
 function(gatehouse_library name)
-  cmake_parse_arguments(arg "" "" "SOURCES;DEPS;PRIVATE_DEPS" ${ARGN})
+  cmake_parse_arguments(arg "COLD" "" "SOURCES;DEPS;PRIVATE_DEPS" ${ARGN})
   gatehouse_units(units ${name} ${arg_SOURCES})
   add_library(${name} STATIC ${units})
+  if(arg_COLD)
+    target_compile_options(${name} PRIVATE -O1)
+  endif()
   set_target_properties(${name} PROPERTIES GATEHOUSE_SOURCES "${arg_SOURCES}")
   target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR})
   target_link_libraries(${name} PUBLIC ${arg_DEPS}

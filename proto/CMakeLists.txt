@@ -7,6 +7,20 @@ file(MAKE_DIRECTORY ${generated_root})
 set(messages)
 set(stubs)
 
+# generated_unit(FILE SOURCE...): generated sources as one, because nearly all of each is the same headers.
+function(generated_unit unit)
+  set(text "")
+  foreach(source ${ARGN})
+    file(RELATIVE_PATH name ${generated_root} ${source})
+    string(MAKE_C_IDENTIFIER ${name} suffix)
+    # protoc gives two static tables the same name in every file.
+    string(APPEND text "#define schemas schemas_${suffix}\n#define file_default_instances defaults_${suffix}\n"
+                       "#include \"${name}\"\n#undef schemas\n#undef file_default_instances\n")
+  endforeach()
+  file(CONFIGURE OUTPUT ${unit} CONTENT "${text}" @ONLY)
+  set_source_files_properties(${unit} PROPERTIES OBJECT_DEPENDS "${ARGN}")
+endfunction()
+
 foreach(name rpc kv auth v3lock v3election health reflection_v1alpha reflection_v1)
   set(base ${generated_root}/proto/${name})
   add_custom_command(
@@ -29,21 +43,18 @@ foreach(name rpc kv auth v3lock v3election health reflection_v1alpha reflection_
 endforeach()
 
 # Generated code is not ours to warn about: neither library links gatehouse_warnings, both are system includes.
-add_library(proto_etcd STATIC ${messages})
+generated_unit(${CMAKE_CURRENT_BINARY_DIR}/messages.cc ${messages})
+add_library(proto_etcd STATIC ${CMAKE_CURRENT_BINARY_DIR}/messages.cc)
 target_include_directories(proto_etcd SYSTEM PUBLIC ${generated_root})
+# A program may name a build of the library that goes before the shared one.
+target_link_libraries(proto_etcd INTERFACE $<TARGET_PROPERTY:GATEHOUSE_PROTOBUF>)
 target_link_libraries(proto_etcd PUBLIC protobuf::libprotobuf)
 
 if(GATEHOUSE_TESTS)
-  # As one source: nearly all of each is gRPC's headers.
-  set(text "")
-  foreach(stub ${stubs})
-    file(RELATIVE_PATH name ${generated_root} ${stub})
-    string(APPEND text "#include \"${name}\"\n")
-  endforeach()
-  file(CONFIGURE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/stubs.cc CONTENT "${text}" @ONLY)
-  set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/stubs.cc PROPERTIES OBJECT_DEPENDS "${stubs}")
+  generated_unit(${CMAKE_CURRENT_BINARY_DIR}/stubs.cc ${stubs})
   add_library(proto_etcd_grpc STATIC ${CMAKE_CURRENT_BINARY_DIR}/stubs.cc)
   target_link_libraries(proto_etcd_grpc PUBLIC proto_etcd grpcpp)
+  target_compile_options(proto_etcd_grpc PRIVATE -O0)
 endif()
 
 set(internal)
@@ -58,7 +69,8 @@ foreach(name raft raft_internal membership lease record snap etcdserver)
   list(APPEND internal ${base}.pb.cc)
 endforeach()
 
-add_library(proto_internal STATIC ${internal})
+generated_unit(${CMAKE_CURRENT_BINARY_DIR}/internal.cc ${internal})
+add_library(proto_internal STATIC ${CMAKE_CURRENT_BINARY_DIR}/internal.cc)
 target_include_directories(proto_internal SYSTEM PUBLIC ${generated_root})
 target_link_libraries(proto_internal PUBLIC proto_etcd)
 

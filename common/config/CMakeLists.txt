@@ -1,5 +1,5 @@
 # Options from flags, environment and file. yaml-cpp stays inside.
-gatehouse_library(common_config
+gatehouse_library(common_config COLD
   SOURCES command.cc config.cc file.cc flags.cc help.cc manual.cc mistakes.cc option_value.cc values.cc
           yaml_documents.cc
   DEPS common_base

@@ -1,5 +1,5 @@
 # What the configuration says of the services of this host.
-gatehouse_library(proxy_local_services_declared
+gatehouse_library(proxy_local_services_declared COLD
   SOURCES catalog.cc declaration.cc declared_files.cc fields.cc template_declaration.cc
   DEPS common_base common_config common_env common_log
   PRIVATE_DEPS common_net proxy_dns_message)

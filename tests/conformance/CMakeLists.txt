@@ -7,6 +7,9 @@ endif()
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
+# These clients wait for servers: optimising them would only cost the compiler's time.
+add_compile_options(-O0)
+
 add_executable(conformance-grpc-client
   grpc_client/auth.cc
   grpc_client/cluster_maintenance.cc

@@ -98,7 +98,8 @@ def tidy(build: pathlib.Path, everything: bool) -> int:
         if not sources & wanted:
             continue
         done = subprocess.run([program, "-p", build, "--quiet", f"--line-filter={only}", "--warnings-as-errors=*",
-                               "--extra-arg=-Wno-unknown-warning-option", unit], capture_output=True, text=True, check=False)
+                               "--extra-arg=-Wno-unknown-warning-option", "--extra-arg=-Qunused-arguments", unit],
+                              capture_output=True, text=True, check=False)
         wrong += done.returncode != 0
         print(done.stdout, flush=True)
     return 1 if wrong else 0
