@@ -12,9 +12,19 @@ gatehouse_library(ctl
           v2_tree.cc watch.cc watch_language.cc watcher.cc words.cc
   DEPS common_base common_tls proto_etcd
   PRIVATE_DEPS common_codec common_env common_httpio common_log common_loop common_net common_rpc common_transcode
-               common_v2keys_layout member_apply member_backend member_membership member_mvcc member_options
+               common_v2keys_layout etcd member_apply member_backend member_membership member_mvcc member_options
                member_replica member_schema member_snap member_wal resolv PkgConfig::openssl Threads::Threads)
 gatehouse_program(gatehousectl SOURCES main.cc DEPS common_env ctl COMPONENT tools)
+
+# A command is over in milliseconds, of which the dynamic loader took a third. It looks each symbol up in one library after the
+# other: so those with most symbols come first, and protobuf, which is thousands of them, is linked in where it can be.
+if(NOT GATEHOUSE_SANITIZE AND NOT GATEHOUSE_FUZZ)
+  find_library(PROTOBUF_ARCHIVE libprotobuf.a)
+  if(PROTOBUF_ARCHIVE)
+    set_target_properties(gatehousectl PROPERTIES GATEHOUSE_PROTOBUF ${PROTOBUF_ARCHIVE})
+  endif()
+  target_link_options(gatehousectl PRIVATE "LINKER:--gc-sections,--no-as-needed,-lcrypto,-lstdc++,-lc,-lssl,--as-needed")
+endif()
 
 # The completion scripts and manual pages come out of the program itself.
 set(pages ${CMAKE_CURRENT_BINARY_DIR}/man)

@@ -1,8 +1,28 @@
 #include "ctl/key_pair.h"
 
+#include <openssl/decoder.h>
+
 #include "ctl/openssl.h"
 
 namespace gatehouse::ctl {
+namespace {
+
+// Tries the certificate's algorithm first: to set up the decoders of all takes a millisecond.
+EVP_PKEY* read_private_key(const std::string& pem, const X509* certificate) {
+  EVP_PKEY* key = nullptr;
+  const EVP_PKEY* const public_key = X509_get0_pubkey(certificate);
+  if (public_key != nullptr && pem.starts_with("-----BEGIN PRIVATE KEY-----")) {
+    OSSL_DECODER_CTX* const decoder =
+        OSSL_DECODER_CTX_new_for_pkey(&key, "PEM", nullptr, EVP_PKEY_get0_type_name(public_key),
+                                      EVP_PKEY_KEYPAIR, nullptr, nullptr);
+    if (decoder != nullptr) OSSL_DECODER_from_bio(decoder, openssl::text_reader(pem).get());
+    OSSL_DECODER_CTX_free(decoder);
+  }
+  if (key != nullptr) return key;
+  return PEM_read_bio_PrivateKey(openssl::text_reader(pem).get(), nullptr, nullptr, nullptr);
+}
+
+}  // namespace
 
 Result<std::shared_ptr<const KeyPair>> KeyPair::parse(const std::string& certificate,
                                                       const std::string& key) {
@@ -15,8 +35,7 @@ Result<std::shared_ptr<const KeyPair>> KeyPair::parse(const std::string& certifi
   if (pair->chain_.empty()) {
     return invalid_argument("tls: failed to find any PEM data in certificate input");
   }
-  const openssl::OwnedBio reader = openssl::text_reader(key);
-  pair->key_ = PEM_read_bio_PrivateKey(reader.get(), nullptr, nullptr, nullptr);
+  pair->key_ = read_private_key(key, pair->chain_.front());
   if (pair->key_ == nullptr) {
     return invalid_argument("tls: failed to find any PEM data in key input");
   }

@@ -20,8 +20,11 @@ using gatehouse::openssl::OwnedSsl;
 using gatehouse::openssl::OwnedX509;
 
 // Before anything else of the library. It leaves openssl.cnf alone, as programs in Go do: reading
-// it takes a command some 2 ms.
-inline void start() { OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, nullptr); }
+// it takes a command some 2 ms. Nor does TLS need the table of all legacy ciphers.
+inline void start() {
+  OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG | OPENSSL_INIT_NO_ADD_ALL_CIPHERS, nullptr);
+  OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, nullptr);
+}
 
 inline OwnedBio text_reader(const std::string& pem) {
   return OwnedBio(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));

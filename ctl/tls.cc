@@ -33,10 +33,14 @@ std::string library_error() {
 bool add_authorities(SSL_CTX* context, const std::string& pem) {
   const OwnedBio reader = text_reader(pem);
   size_t count = 0;
+  bool only_roots = true;
   while (const OwnedX509 certificate = next_certificate(reader.get())) {
     X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate.get());
+    only_roots = only_roots && X509_self_signed(certificate.get(), 0) == 1;
     ++count;
   }
+  // Then none of them is needed in the client's own chain, which takes a verification to build.
+  if (only_roots) SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN);
   return count > 0;
 }
 
