@@ -12,8 +12,8 @@ foreach(theme failover snapshot membership lease corruption many_keys mixed auth
   set_tests_properties(cluster/${theme} PROPERTIES TIMEOUT 240 LABELS cluster SKIP_RETURN_CODE 77)
 endforeach()
 
-# By itself it goes on for as long as --seconds says.
+# By itself it goes on for as long as --seconds says. It begins first, beside the unit tests.
 add_test(NAME cluster/mixed_for_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/mixed_for_long_test.py --member $<TARGET_FILE:gatehouse-member>
-          --traffic $<TARGET_FILE:conformance-odd-traffic> --seconds 60)
-set_tests_properties(cluster/mixed_for_long PROPERTIES TIMEOUT 300 LABELS cluster SKIP_RETURN_CODE 77)
+          --traffic $<TARGET_FILE:conformance-odd-traffic> --seconds 600)
+set_tests_properties(cluster/mixed_for_long PROPERTIES TIMEOUT 1000 COST 2000 LABELS cluster SKIP_RETURN_CODE 77)
