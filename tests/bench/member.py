@@ -24,7 +24,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import cluster  # noqa: E402
 import side_by_side as bench  # noqa: E402
 
-TITLE = "One member beside stock etcd"
+TITLE = "One member"
 KEYS = 10000
 VALUE_BYTES = 256
 PROBES = 500
@@ -85,7 +85,8 @@ def resident_mb(member):
 
 def run_bench(options, directory, arguments):
     report = directory / "report.json"
-    command = [str(options.bin / "gatehouse-bench"), *arguments, "--value-size", str(VALUE_BYTES), "--json", str(report)]
+    command = [str(options.bin / "gatehouse-bench"), *arguments, bench.WARM_UP, "--value-size", str(VALUE_BYTES),
+               "--json", str(report)]
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     if done.returncode != 0:
         raise RuntimeError(f"gatehouse-bench failed: {' '.join(command)}\n{done.stdout}")
@@ -141,6 +142,8 @@ class Report:
         if load.operation == "put" and load.shape == "1 x 1":
             disk_us = statistics.median(self.disk_us[-2:])  # before and after this very row
             self.verdicts.append(bench.verdict("put, 1 x 1, p50 to the disk's fdatasync", ours["p50_us"] / disk_us, 1.3, False))
+        if load.operation == "range":
+            self.verdicts.append(bench.verdict(f"{load.name}, CPU us", ours["server_cpu_us_each"], 300, False))
         if load.operation == "count":
             self.verdicts.append(bench.verdict(f"{load.name}, requests/s", ours["requests_per_s"], 50000, True))
 
@@ -161,12 +164,17 @@ class Report:
                 "|---|---|---|---:|---:|---:|---:|---:|"]
         return [*head, *self.rows, *self.tables, "", *self.verdicts]
 
+    def finish(self, title: str) -> None:
+        """Beside an earlier build only the ratios are told: our own figures and the targets stand beside etcd."""
+        stock = self.names[1].startswith("etcd")
+        if not stock:
+            self.rows, self.verdicts = [row for row in self.rows if "| ratio |" in row], []
+        bench.finish(f"{title} beside {'stock etcd' if stock else self.names[1]}", self.facts(), self.lines(), self.options.record)
+
 
 def report_of_members(options):
-    kinds = [cluster.kind_of(kind) for kind in (options.member, options.vs)]
-    names = ["gatehouse-member" if kind == cluster.OURS else kind for kind in kinds]
-    if kinds[0] == kinds[1]:
-        names = [f"{name} ({number + 1})" for number, name in enumerate(names)]
+    peer, options.vs = bench.peer(options.vs)
+    names = ["gatehouse-member", peer]
     return Report(options, names, [cluster.server_binary(kind) for kind in (options.member, options.vs)])
 
 
@@ -222,7 +230,7 @@ def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     bench.add_options(parser)
     parser.add_argument("--member", default=cluster.OURS, help="a kind (tests/lib/cluster.py) or a program")
-    parser.add_argument("--vs", default=cluster.ETCD_34, help="what to compare with (default: %(default)s)")
+    bench.add_peer_option(parser)
     parser.add_argument("--only", default="", help="a regular expression: rows whose name and shape it finds, 'large store' and 'growth'")
     parser.add_argument("--many", type=int, default=1_000_000, help="keys counted and kept over a restart")
     parser.add_argument("--most", type=int, default=10_000_000, help="keys among which a put is measured")
@@ -248,7 +256,7 @@ def main():
         if report.wants("growth"):
             growth(report, options, directory)
     bench.show_progress(None)
-    bench.finish(TITLE, report.facts(), report.lines(), options.record)
+    report.finish(TITLE)
 
 
 if __name__ == "__main__":

@@ -34,7 +34,7 @@ def measure(options, load, servers, directory):
     command = [str(options.bin / "gatehouse-bench"), "get", "--endpoint", ours.endpoint, "--vs", theirs.endpoint,
                "-c", str(load.connections), "-s", str(load.streams), "--keys", str(KEYS),
                "--value-size", str(VALUE_BYTES), "--rounds", str(options.rounds),
-               "--duration", f"{options.seconds:g}s", "--json", str(report)]
+               bench.WARM_UP, "--duration", f"{options.seconds:g}s", "--json", str(report)]
     pids = ["--pid", str(ours.process.pid), "--vs-pid", str(theirs.process.pid)]
     if subprocess.run([*command, *pids], stdout=subprocess.DEVNULL, check=False).returncode != 0:
         raise RuntimeError("gatehouse-bench failed: " + " ".join(command))
@@ -72,10 +72,10 @@ def main():
         if not (options.bin / program).exists():
             sys.exit(f"{options.bin / program} is missing: cmake --build build/release --target {program}")
     os.environ.pop("GATEHOUSE_PROXY", None)  # it would take the place of both
-    etcd = cluster.oracle_bin() / "etcd"
+    etcd = cluster.oracle_go_bin("newest") / "etcd"
     with contextlib.ExitStack() as stack:
         directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="gatehouse-bench-")))
-        member = stack.enter_context(cluster.EtcdCluster(1, directory / "member", flags=["--log-level", "error"]))
+        member = stack.enter_context(cluster.EtcdCluster(1, directory / "member", flags=["--log-level", "error"], kind=str(etcd)))
         ours = stack.enter_context(cluster.Proxy(member.endpoints, options.bin / "gatehouse-proxy", directory / "ours"))
         theirs = stack.enter_context(cluster.Proxy(member.endpoints, etcd, directory / "theirs"))
         results = [(load, measure(options, load, (ours, theirs), directory)) for load in bench.SHAPES]

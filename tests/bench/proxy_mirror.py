@@ -20,7 +20,7 @@ import cluster  # noqa: E402
 import member as one_member  # noqa: E402
 import side_by_side as bench  # noqa: E402
 
-TITLE = "Mirrors beside etcd grpc-proxy"
+TITLE = "Mirrors"
 PREFIX = "gatehouse-bench/"
 KEY_BYTES = 32
 LEASES = 50_000
@@ -53,7 +53,7 @@ def linearizable_to_cached(report, results):
         rates = [results.get((f"get, {kind}", shape)) for kind in ("linearizable", "serializable")]
         if all(rates):
             report.verdicts.append(bench.verdict(f"linearizable get to cached get of gatehouse-proxy, {shape}",
-                                                 rates[0] / rates[1], 0.8, True))
+                                                 rates[0] / rates[1], 0.9, True))
 
 
 def leases(report, options, directory, proxy):
@@ -118,7 +118,7 @@ def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     bench.add_options(parser)
     parser.add_argument("--member", default=cluster.OURS, help="before which both stand: a kind (tests/lib/cluster.py) or a program")
-    parser.add_argument("--vs", type=pathlib.Path, default=cluster.oracle_bin() / "etcd", help="whose grpc-proxy (default: stock 3.4)")
+    bench.add_peer_option(parser)
     parser.add_argument("--only", default="", help="a regular expression: rows whose name and shape it finds, 'leases', 'memory', 'relief'")
     parser.add_argument("--many", type=int, default=1_000_000, help="keys of the large mirror")
     return parser.parse_args()
@@ -128,12 +128,15 @@ def main():
     options = parse_arguments()
     bench.require_program(options.bin / "gatehouse-bench")
     program = options.bin / "gatehouse-proxy"
-    report = Report(options, ["gatehouse-proxy", "etcd grpc-proxy"], [program, options.vs])
+    peer, options.vs = bench.peer(options.vs)
+    stock = peer.startswith("etcd")
+    report = Report(options, ["gatehouse-proxy", "etcd grpc-proxy" if stock else peer], [program, options.vs])
     with contextlib.ExitStack() as stack:
         directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-", dir=bench.ROOT / "build")))
         server = stack.enter_context(cluster.EtcdCluster(1, directory / "member", one_member.FLAGS, kind=options.member)).members[0]
         ours = stack.enter_context(cluster.Proxy([server.endpoint], program, directory / "ours", [f"--mirror={PREFIX}"]))
-        theirs = stack.enter_context(cluster.Proxy([server.endpoint], options.vs, directory / "theirs"))
+        theirs = stack.enter_context(cluster.Proxy([server.endpoint], options.vs, directory / "theirs",
+                                                   [] if stock else [f"--mirror={PREFIX}"]))
         ours.member = server
         rates = {}
         for load in loads():
@@ -150,7 +153,7 @@ def main():
             ours.stop()
             memory(report, options, directory, server)
     bench.show_progress(None)
-    bench.finish(TITLE, report.facts(), report.lines(), options.record)
+    report.finish(TITLE)
 
 
 if __name__ == "__main__":

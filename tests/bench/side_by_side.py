@@ -4,7 +4,9 @@ A round measures every server once, one right after the other, so that what else
 numbers are medians over rounds, ratios the medians of the ratios within a round.
 """
 
+import argparse
 import datetime
+import json
 import os
 import pathlib
 import re
@@ -13,6 +15,9 @@ import shutil
 import statistics
 import subprocess
 import sys
+import tempfile
+
+import cluster
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
@@ -21,6 +26,8 @@ LOAD_WHEN_BEGUN = os.getloadavg()[0]
 BUSY_LOAD = 0.5
 CLOCK_TICKS = os.sysconf("SC_CLK_TCK")
 MIN_ROUNDS = 5
+WARM_UP = "--warm-up=300ms"
+OURS = "Gatehouse"
 
 
 class Load:
@@ -94,6 +101,41 @@ def alternate(servers, shapes, body, rounds, seconds, progress):
                     h2load(load, requests[server.name], server.url, body, server.pids))
     progress(None)
     return samples
+
+
+def load_at(options: argparse.Namespace, url: str, pid: int, *words: str) -> dict[str, float]:
+    """The medians of a run of gatehouse-bench, in which every request has to succeed."""
+    given = {word.partition("=")[0] for word in words}
+    defaults = [word for word in (WARM_UP, f"--duration={options.seconds:g}s") if word.partition("=")[0] not in given]
+    with tempfile.NamedTemporaryFile() as report:
+        subprocess.run([options.bin / "gatehouse-bench", *words, *defaults, f"--endpoint={url}", f"--pid={pid}", f"--json={report.name}"],
+                       stdout=subprocess.DEVNULL, check=True)
+        target = json.load(report)["targets"][0]
+    if target["errors"]:
+        raise RuntimeError(f"not every request of {shlex.join(words)} succeeded: {target['errors']}")
+    return target["median"]
+
+
+def load(options: argparse.Namespace, member: cluster.Member, *words: str) -> dict[str, float]:
+    return load_at(options, member.client_url, member.process.pid, *words)
+
+
+def peer(given: str | None) -> tuple[str, str]:
+    """Name and program of what --vs says. An earlier build of ours is named by the commit of the work tree that it lies in."""
+    program = cluster.server_binary(given) if given else cluster.oracle_go_bin("newest") / "etcd"
+    if program.name == "etcd":
+        return "etcd " + first_line(program, "--version").rpartition(" ")[2], str(program)
+    commit = subprocess.run(["git", "-C", program.parent, "describe", "--always"], capture_output=True, text=True, check=False)
+    return commit.stdout.strip() or program.name, str(program)
+
+
+def contestants(options: argparse.Namespace) -> dict[str, str]:
+    """Programs by name, ours first."""
+    return dict([(OURS, str(options.bin / "gatehouse-member")), peer(options.vs)])
+
+
+def row(names: list[str], figures: list[float]) -> str:
+    return "| " + " | ".join([*names, *(f"{figure:,.{2 if figure < 1 else 1}f}" for figure in figures)]) + " |"
 
 
 def show_progress(text):
@@ -195,3 +237,7 @@ def add_options(parser, build=True):
     parser.add_argument("--rounds", type=int, default=MIN_ROUNDS, help=f"alternating rounds (default: {MIN_ROUNDS})")
     parser.add_argument("--seconds", type=float, default=2.0, help="about how long each measurement takes (default: 2)")
     parser.add_argument("--record", action="store_true", help="put the table into docs/performance.md")
+
+
+def add_peer_option(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--vs", help="what to compare with: a kind (tests/lib/cluster.py) or a program (default: the newest etcd)")

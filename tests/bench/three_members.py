@@ -28,7 +28,7 @@ import failover  # noqa: E402
 import member as one_member  # noqa: E402
 import side_by_side as bench  # noqa: E402
 
-TITLE = "Three members beside stock etcd"
+TITLE = "Three members"
 FLAGS = [*one_member.FLAGS, "--snapshot-count=10000", "--snapshot-catchup-entries=100"]
 ELECTION_S = 1.0
 MEGABYTE = 1 << 20
@@ -122,7 +122,7 @@ def snapshot(options, directory, kind):
         meanwhile = []
         load = threading.Thread(target=lambda: meanwhile.append(put_p99_ms(options, directory, leader, QUIET_S)))
         load.start()
-        time.sleep(1.5)  # its warm-up
+        time.sleep(0.8)  # its warm-up
         bench.show_progress(f"{kind}: a new member")
         began = time.perf_counter()
         try:
@@ -160,7 +160,7 @@ def snapshots(report, options, directory):
     medians = {name: [statistics.median(one[name] for one in column) for column in columns] for name in names}
     report.table(f"A new member gets a large database, median of {options.snapshots}; this disk writes {speed:.0f} MB/s", medians)
     report.verdicts += [
-        bench.verdict("snapshot, MB/s to the disk's", medians["MB/s"][0] / speed, 0.5, True),
+        bench.verdict("snapshot, MB/s to the disk's", medians["MB/s"][0] / speed, 0.8, True),
         bench.verdict("snapshot, put p99 meanwhile to before", medians["p99 meanwhile to before"][0], 3, False)]
 
 
@@ -168,7 +168,7 @@ def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     bench.add_options(parser)
     parser.add_argument("--member", default=cluster.OURS, help="a kind (tests/lib/cluster.py) or a program")
-    parser.add_argument("--vs", default=cluster.ETCD_34, help="what to compare with (default: %(default)s)")
+    bench.add_peer_option(parser)
     parser.add_argument("--only", default="", help="a regular expression: rows whose name and shape it finds, 'failover' and 'snapshot'")
     parser.add_argument("--times", type=int, default=10, help="failovers of each")
     parser.add_argument("--large-mb", type=int, default=1024, help="the database of a new member")
@@ -196,7 +196,7 @@ def main():
         if report.wants("snapshot"):
             snapshots(report, options, directory)
     bench.show_progress(None)
-    bench.finish(TITLE, report.facts(), report.lines(), options.record)
+    report.finish(TITLE)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What TLS costs a member: with mbed TLS, with OpenSSL (GATEHOUSE_TLS, docs/install.md), and etcd 3.7.
+"""What TLS costs a member: with mbed TLS, with OpenSSL (GATEHOUSE_TLS, docs/install.md), and the newest etcd.
 
     cmake --preset release -B build/release-openssl -DGATEHOUSE_TLS=openssl && cmake --build build/release-openssl -t gatehouse-member
     tests/bench/tls.py [--record]
@@ -10,13 +10,11 @@ clients do; none is resumed.
 
 import argparse
 import contextlib
-import json
 import os
 import pathlib
 import socket
 import ssl
 import statistics
-import subprocess
 import sys
 import tempfile
 
@@ -47,21 +45,18 @@ def handshake_us(member: cluster.Member, tls: certificates.Certificates) -> floa
     return (bench.cpu_seconds([member.process.pid]) - began) / HANDSHAKES * 1e6
 
 
-def load_us(member: cluster.Member, tls: certificates.Certificates, words: list[str], options: argparse.Namespace,
-            report: pathlib.Path) -> float:
-    subprocess.run([options.bin / "gatehouse-bench", *words, "--endpoint", f"https://{member.endpoint}", "--cacert", tls.ca,
-                    "--cert", tls.cert, "--key", tls.key, "--pid", str(member.process.pid), "--duration", f"{options.seconds:g}s", "--json", report],
-                   stdout=subprocess.DEVNULL, check=True)
-    return json.loads(report.read_text())["targets"][0]["median"]["server_cpu_us_each"]
+def load_us(member: cluster.Member, tls: certificates.Certificates, words: list[str], options: argparse.Namespace) -> float:
+    return bench.load(options, member, *words, f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}")["server_cpu_us_each"]
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     bench.add_options(parser)
+    bench.add_peer_option(parser)
     parser.add_argument("--openssl", type=pathlib.Path, default=bench.ROOT / "build/release-openssl/bin/gatehouse-member",
                         help="the member that was built with GATEHOUSE_TLS=openssl")
     options = parser.parse_args()
-    kinds = {"mbed TLS": options.bin / "gatehouse-member", "OpenSSL": options.openssl, "etcd 3.7": cluster.ETCD_37}
+    kinds = {"mbed TLS": options.bin / "gatehouse-member", "OpenSSL": options.openssl, **dict([bench.peer(options.vs)])}
     samples: dict[str, dict[str, list[float]]] = {name: {kind: [] for kind in kinds} for name in ("handshake", *LOADS)}
     with contextlib.ExitStack() as stack:
         directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="gatehouse-bench-")))
@@ -73,7 +68,7 @@ def main() -> None:
                 bench.show_progress(f"round {round_ + 1}, {name}")
                 samples["handshake"][name].append(handshake_us(member, tls))
                 for load, words in LOADS.items():
-                    samples[load][name].append(load_us(member, tls, words, options, directory / "report.json"))
+                    samples[load][name].append(load_us(member, tls, words, options))
     lines = [f"| CPU us of the server for a | {' | '.join(kinds)} |", "|---|" + "---:|" * len(kinds)]
     for name, by_kind in samples.items():
         lines.append(f"| {name} | " + " | ".join(f"{statistics.median(values):,.0f}" for values in by_kind.values()) + " |")

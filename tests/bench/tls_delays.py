@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""How long clients wait over TLS, beside etcd 3.7: for a watch's events while others list, and for a command of the tool."""
+"""How long clients wait over TLS, beside etcd: for a watch's events while others list, and for a command of the tool."""
 
 import argparse
 import contextlib
@@ -48,16 +48,18 @@ def one_round(member: cluster.Member, tool: list[str], tls: certificates.Certifi
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     bench.add_options(parser)
+    bench.add_peer_option(parser)
     options = parser.parse_args()
+    programs = bench.contestants(options)
     with contextlib.ExitStack() as stack:
         tls = certificates.make(pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory())))
         members = [stack.enter_context(cluster.EtcdCluster(1, None, ["--log-level=error"], tls, kind)).members[0]
-                   for kind in (str(options.bin / "gatehouse-member"), cluster.ETCD_37)]
+                   for kind in programs.values()]
         tools = [[str(program), f"--endpoints={members[0].client_url}"]
                  for program in (options.bin / "gatehousectl", cluster.oracle_go_bin() / "etcdctl")]
         rounds = [[one_round(member, tool, tls, options) for member, tool in zip(members, tools, strict=True)]
                   for _ in range(options.rounds)]
-    lines = ["| ms | Gatehouse | etcd 3.7 |", "|---|---:|---:|"]
+    lines = [f"| ms | {' | '.join(programs)} |", "|---|---:|---:|"]
     for row, name in enumerate(ROWS):
         ours, theirs = (statistics.median(each[side][row] for each in rounds) for side in (0, 1))
         lines.append(f"| {name} | {ours:,.1f} | {theirs:,.1f} |")

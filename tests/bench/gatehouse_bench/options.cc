@@ -126,9 +126,11 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   app.add_option("--lease-ttl", options.lease_ttl_s, "seconds")->capture_default_str();
   app.add_option("--seed", options.seed, "of the order of keys and of values")
       ->capture_default_str();
+  app.add_option("--fill-from", options.fill_from, "so many of the keys are there already");
   app.add_flag("!--no-fill", options.fill, "the keys are there already");
   app.add_option("--duration", duration, "of a round")->capture_default_str();
   app.add_option("--requests", options.requests, "a round ends after so many instead");
+  app.add_option("--pause-ms", options.pause_ms, "between an answer and the next request");
   app.add_option("--warm-up", warm_up, "before each round, not counted")->capture_default_str();
   app.add_option("--rounds", rounds, "default: 1, with --vs 5");
   app.add_option("--cacert", options.ca_file, "roots for https endpoints (default: the system's)");

@@ -75,11 +75,13 @@ struct Options {
   size_t writers = 1;  // puts under way in a watch run
   uint64_t lease_ttl_s = 60;
   uint64_t seed = 1;
+  uint64_t fill_from = 0;
   bool fill = true;  // write the keys first where the operation reads them
 
   uint64_t duration_ms = 5000;
   uint64_t requests = 0;  // when not 0, a round ends after about this many instead
   uint64_t warm_up_ms = 1000;
+  uint64_t pause_ms = 0;
   size_t rounds = 1;
 
   std::string ca_file, cert_file, key_file;  // TLS for https endpoints

@@ -67,6 +67,10 @@ void UnaryLane::judge(const http::Headers& trailers) {
 
 void UnaryLane::finish() {
   stream_ = nullptr;
+  load_.pause_ms == 0 ? go_on() : pause_.arm(load_.pause_ms);
+}
+
+void UnaryLane::go_on() {
   --load_.under_way;
   client_.done(*this);
 }

@@ -21,11 +21,13 @@ struct UnaryLoad {
   Recorder& recorder;
   bool rest = false;
   size_t under_way = 0;
+  uint64_t pause_ms = 0;  // between an answer and the lane's next request
 };
 
 class UnaryLane final : public Lane, private http::ClientStreamHandler {
  public:
-  UnaryLane(Client& client, UnaryLoad& load) : client_(client), load_(load) {}
+  UnaryLane(Client& client, UnaryLoad& load)
+      : client_(client), load_(load), pause_(load.executor, [this] { go_on(); }) {}
 
   bool start(httpio::ClientConnection& connection) override;
 
@@ -37,11 +39,13 @@ class UnaryLane final : public Lane, private http::ClientStreamHandler {
 
   void judge(const http::Headers& trailers);
   void finish();
+  void go_on();
 
   static constexpr size_t kKeptErrorBytes = 300;  // of a REST error's body
 
   Client& client_;
   UnaryLoad& load_;
+  env::Timer pause_;
   http::ClientStream* stream_ = nullptr;
   uint64_t started_us_ = 0;
   size_t answer_bytes_ = 0;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/base/raise.h"
 #include "tests/bench/gatehouse_bench/load_session.h"
 
 namespace gatehouse::bench {
@@ -26,6 +27,7 @@ Worker::Worker(env::Executor& executor, net::Dialer& dialer, Round& round, size_
   if (!load ||
       (options.operation != Operation::kWatch && options.operation != Operation::kKeepalive)) {
     RequestPlan plan = make_plan();
+    if (round_.job == Job::kFill) raise(round_.filled, options.fill_from / plan.stride);
     if (!load) {
       keys_ = std::make_unique<EachKeyOnce>(round_.filled, plan.numbers);
     } else {
@@ -33,6 +35,7 @@ Worker::Worker(env::Executor& executor, net::Dialer& dialer, Round& round, size_
     }
     unary_ = std::make_unique<UnaryLoad>(UnaryLoad{executor_, phase_, std::move(plan), *keys_,
                                                    recorder_, load && is_rest(options.operation)});
+    if (load) unary_->pause_ms = options.pause_ms;
   } else if (options.operation == Operation::kKeepalive) {
     keepalive_ = std::make_unique<KeepaliveLoad>(
         KeepaliveLoad{executor_, phase_, options, round_.origin, recorder_});
@@ -96,6 +99,7 @@ void Worker::add_writer() {
   paced_keys_ = std::make_unique<PacedKeys>(*keys_, round_.delivered, options.watchers);
   writer_ = std::make_unique<UnaryLoad>(UnaryLoad{
       executor_, phase_, plan_stamped_put(options, round_.origin), *paced_keys_, writes_});
+  writer_->pause_ms = options.pause_ms;
   auto client = std::make_unique<Client>(executor_, dialer_, round_.endpoint,
                                          grpc_connection(), writes_);
   writer_client_ = client.get();

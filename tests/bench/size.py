@@ -1,0 +1,133 @@
+#!/usr/bin/env python3
+"""What size costs a member, beside etcd: `size.py database` for gigabytes and keys, `size.py clients` for watchers and connections.
+
+One data directory grows step by step, and at each step both programs run on it by turns. It takes twice the largest size of
+disk, and a quarter of an hour.
+"""
+
+import argparse
+import concurrent.futures
+import contextlib
+import json
+import pathlib
+import re
+import resource
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+
+import side_by_side as bench
+
+import cluster
+
+FLAGS = ["--log-level=error", f"--quota-backend-bytes={200 << 30}"]
+VALUE = "--value-size=1700"  # two keys a page
+KEYS_PER_GB = 500_000
+PUTS = 10_000  # of a round: a number, so that both have as much to compact
+PATIENCE_S = 1800
+CPU = "server_cpu_us_each"
+CLIENTS = {
+    **{f"an event, {count:,} watchers": ["watch", "-c16", "-s1", f"--watchers={count}"] for count in (1000, 10_000, 100_000)},
+    **{f"a get, {count:,} connections": ["get", f"-c{count}", "-s1"] for count in (100, 1000, 10_000)},
+    **{f"an event, {count:,} proxies": ["watch", f"-c{count}", "-s1", f"--watchers={count}"] for count in (10, 100, 1000)},
+}
+
+
+def ctl(member: cluster.Member, *words: str) -> bytes:
+    return subprocess.run([cluster.oracle_go_bin() / "etcdctl", f"--endpoints={member.endpoint}", f"--command-timeout={PATIENCE_S}s",
+                           *words], capture_output=True, check=True).stdout
+
+
+def memory(member: cluster.Member, field: str) -> int:
+    """Bytes, by proc(5)."""
+    return 1024 * int(re.findall(rf"{field}:\s+(\d+) kB", pathlib.Path(f"/proc/{member.process.pid}/status").read_text())[0])
+
+
+def start_as(member: cluster.Member, program: str) -> float:
+    member.stop(PATIENCE_S)
+    member.argv[0] = program
+    began = time.monotonic()
+    member.spawn()
+    cluster.wait_for(member.healthy, f"{program} to serve", PATIENCE_S)
+    return time.monotonic() - began
+
+
+def costs(options: argparse.Namespace, member: cluster.Member, program: str, keys: int) -> list[float]:
+    start_s = start_as(member, program)
+    heap = memory(member, "RssAnon") / keys
+    among = [f"--keys={keys}", VALUE, "--no-fill", f"--rounds={options.rounds}"]
+    get_us = bench.load(options, member, "get", *among)[CPU]
+    put_us = bench.load(options, member, "put", *among, f"--requests={PUTS}", "--warm-up=0s")[CPU]
+    revision = json.loads(ctl(member, "get", "a", "-w", "json"))["header"]["revision"]
+    began = time.monotonic()
+    ctl(member, "compact", "--physical", str(revision))
+    return [put_us, get_us, start_s, time.monotonic() - began, heap]
+
+
+def defragmentation(options: argparse.Namespace, member: cluster.Member) -> list[float]:
+    """Its seconds, and the longest wait of a put meanwhile in ms."""
+    began, longest = time.monotonic(), 0.0
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        done = pool.submit(ctl, member, "defrag")
+        while not done.done():
+            puts = bench.load(options, member, "put", "-c1", "-s1", "--prefix=meanwhile/", "--no-fill", "--pause-ms=1",
+                              "--warm-up=0s", "--requests=300")
+            longest = max(longest, puts["max_us"] / 1000)
+        done.result()
+    return [time.monotonic() - began, longest]
+
+
+def database(options: argparse.Namespace, directory: pathlib.Path, programs: dict[str, str]) -> None:
+    lines = ["| GB | keys | member | put, CPU us | get, CPU us | start, s | compaction, s | heap a key, bytes |",
+             "|---:|---:|---|---:|---:|---:|---:|---:|"]
+    packed = ["| Gatehouse defragments GB | s | longest put meanwhile, ms |", "|---:|---:|---:|"]
+    ours, written = programs[bench.OURS], 0
+    with cluster.EtcdCluster(1, directory, FLAGS, kind=ours) as running:
+        member = running.members[0]
+        for keys in sorted(int(gigabytes * KEYS_PER_GB) for gigabytes in options.gigabytes):
+            bench.show_progress(f"{keys:,} keys")
+            bench.load(options, member, "get", f"--keys={keys}", f"--fill-from={written}", VALUE, "--requests=1")
+            written, size = keys, f"{(member.data_dir / 'member/snap/db').stat().st_size / 1e9:.1f}"
+            lines += [bench.row([size, f"{keys:,}", name], costs(options, member, program, keys))
+                      for name, program in reversed(programs.items())]
+            packed.append(bench.row([size], defragmentation(options, member)))
+    facts = [(f"both on one data directory; puts and gets 16 x 16 over all keys, medians of {options.rounds} rounds in a row; "
+              f"one start and one compaction of about {options.rounds * PUTS:,} old revisions each")]
+    bench.finish("Large databases", facts, [*lines, "", *packed], options.record)
+
+
+def clients(options: argparse.Namespace, directory: pathlib.Path, programs: dict[str, str]) -> None:
+    lines = ["| | member | CPU us each | p99 ms | most resident, MB |", "|---|---|---:|---:|---:|"]
+    for what, words in CLIENTS.items():
+        bench.show_progress(what)
+        with contextlib.ExitStack() as stack:
+            members = [stack.enter_context(cluster.EtcdCluster(1, directory / what / name, FLAGS, kind=program)).members[0]
+                       for name, program in programs.items()]
+            rounds = [[bench.load(options, member, *words, "--keys=1000") for member in members] for _ in range(options.rounds)]
+            for name, member, side in zip(programs, members, zip(*rounds)):
+                cpu_us, p99_us = (statistics.median(each[field] for each in side) for field in (CPU, "p99_us"))
+                lines.append(bench.row([what, name], [cpu_us, p99_us / 1000, memory(member, "VmHWM") / 1e6]))
+    facts = [f"medians of {options.rounds} alternating rounds; a proxy is simulated by a connection with one watch of all keys"]
+    bench.finish("Many clients", facts, lines, options.record)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("of", choices=("database", "clients"))
+    parser.add_argument("--gigabytes", type=float, nargs="+", default=[1, 10, 20])
+    bench.add_options(parser)
+    bench.add_peer_option(parser)
+    options = parser.parse_args()
+    most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
+    with tempfile.TemporaryDirectory(prefix="bench-", dir=bench.ROOT / "build") as directory:
+        (database if options.of == "database" else clients)(options, pathlib.Path(directory), bench.contestants(options))
+
+
+if __name__ == "__main__":
+    main()
