@@ -7,6 +7,7 @@
 """
 
 import argparse
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -21,7 +22,7 @@ VERSION = 14  # others lay out code in other ways
 SKIPPED = 77
 # The lines from RELEASE up to this commit have passed clang-tidy. It takes ten seconds for each unit that has changed since:
 # move this on to a commit at which lint/tidy has passed.
-TIDIED = "6b9db71"
+TIDIED = "544c4f5"
 SOURCES = ("*.cc", "*.h")
 
 
@@ -93,16 +94,16 @@ def tidy(build: pathlib.Path, everything: bool) -> int:
     # A header is looked at with the source beside it.
     wanted = {re.sub(r"\.h$", ".cc", name) for name in lines}
     only = json.dumps([{"name": name, "lines": spans} for name, spans in lines.items()], separators=(",", ":"))
-    wrong = 0
-    for unit, sources in sources_by_unit(build).items():
-        if not sources & wanted:
-            continue
+
+    def passes(unit: pathlib.Path) -> bool:
         done = subprocess.run([program, "-p", build, "--quiet", f"--line-filter={only}", "--warnings-as-errors=*",
                                "--extra-arg=-Wno-unknown-warning-option", "--extra-arg=-Qunused-arguments", unit],
                               capture_output=True, text=True, check=False)
-        wrong += done.returncode != 0
-        print(done.stdout, flush=True)
-    return 1 if wrong else 0
+        print(done.stdout, end="", flush=True)
+        return done.returncode == 0
+    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+        verdicts = list(pool.map(passes, [unit for unit, sources in sources_by_unit(build).items() if sources & wanted]))
+    return 0 if all(verdicts) else 1
 
 
 def python() -> int:
