@@ -16,6 +16,7 @@ import random
 import subprocess
 import sys
 import tempfile
+import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
@@ -165,6 +166,7 @@ class Grpc:
         self.channel = grpc.insecure_channel(endpoint, options=[("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0)])
 
     def __call__(self, name, body, token=None):
+        began = time.monotonic()
         method = self.protocol.methods[name]
         asked, answered = self.protocol.classes(name)
         message = json_format.ParseDict(body, asked())
@@ -190,6 +192,9 @@ class Grpc:
                 return "OK, and no message"
             return json_format.MessageToDict(first, preserving_proto_field_name=True)
         except grpc.RpcError as error:
+            # When etcd's timer for the deadline fires before the client's, it resets the stream.
+            if error.code() == grpc.StatusCode.CANCELLED and time.monotonic() - began >= WAIT_S:
+                return "DEADLINE_EXCEEDED"
             late = error.code() == grpc.StatusCode.DEADLINE_EXCEEDED  # the words are those of whose clock is ahead
             return error.code().name + ("" if late else f": {error.details()}")
 
