@@ -1,7 +1,10 @@
 #include "tests/conformance/odd_values/requests.h"
 
 #include <array>
+#include <functional>
 #include <string_view>
+
+#include "etcd/key_range.h"
 
 namespace gatehouse::conformance {
 
@@ -11,6 +14,26 @@ using namespace std::string_view_literals;
 
 constexpr int64_t kFirstLease = 9001;
 constexpr int64_t kLeases = 5;
+
+// Whether it holds for an operation of any branch at any depth.
+bool any_op(const pb::TxnRequest& txn, const std::function<bool(const pb::RequestOp&)>& holds) {
+  const auto here_or_below = [&](const pb::RequestOp& op) {
+    return op.has_request_txn() ? any_op(op.request_txn(), holds) : holds(op);
+  };
+  return std::any_of(txn.success().begin(), txn.success().end(), here_or_below) ||
+         std::any_of(txn.failure().begin(), txn.failure().end(), here_or_below);
+}
+
+bool may_delete_and_put_one_key(const pb::TxnRequest& txn) {
+  return any_op(txn, [&](const pb::RequestOp& one) {
+    if (!one.has_request_delete_range()) return false;
+    const etcd::KeyRange deleted{one.request_delete_range().key(),
+                                 one.request_delete_range().range_end()};
+    return any_op(txn, [&](const pb::RequestOp& other) {
+      return other.has_request_put() && deleted.contains(other.request_put().key());
+    });
+  });
+}
 
 }  // namespace
 
@@ -183,12 +206,17 @@ pb::TxnRequest OddRequests::txn() {
   puts_may_keep_ = one_in(3);
   pb::TxnRequest request = txn(2);
   puts_may_keep_ = true;
+  if (may_delete_and_put_one_key(request)) {
+    if (!sole_client_) return txn();
+    spared_revisions_.insert(revision_ + 1);
+  }
   return request;
 }
 
 pb::CompactionRequest OddRequests::compaction() {
   pb::CompactionRequest request;
   request.set_revision(one_in(3) ? number() : revision_ - below(60));
+  if (spared_revisions_.contains(request.revision())) return compaction();
   request.set_physical(true);
   return request;
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <random>
+#include <set>
 #include <string>
 
 #include "proto/rpc.pb.h"
@@ -21,6 +22,11 @@ class OddRequests {
   // a transaction reads where nobody waits for the answer: they make its writes where the member
   // that was asked refused all of it for a revision that cannot be read.
   void let_transactions_read_the_present() { transactions_read_the_past_ = false; }
+
+  // etcd loses a key that one revision deletes and puts again when it compacts to exactly that
+  // revision, and ends at the next read of it. A sole client knows these revisions and spares
+  // them. One of several does not, and so sends no such transaction.
+  void share_the_store() { sole_client_ = false; }
 
   // The store's newest revision, which many of the numbers are near.
   void at_revision(int64_t revision) { revision_ = std::max(revision_, revision); }
@@ -57,6 +63,8 @@ class OddRequests {
   // deleted, where the check for that overlooks the delete: a transaction has one or the other.
   bool puts_may_keep_ = true;
   bool transactions_read_the_past_ = true;
+  bool sole_client_ = true;
+  std::set<int64_t> spared_revisions_;
 };
 
 }  // namespace gatehouse::conformance

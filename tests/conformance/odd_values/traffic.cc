@@ -37,6 +37,7 @@ class Client {
  public:
   Client(uint64_t seed, bool with_36, const std::vector<std::string>& endpoints, Counts& counts)
       : draw_(seed), counts_(counts) {
+    draw_.share_the_store();
     if (with_36) draw_.let_transactions_read_the_present();
     for (const std::string& each : endpoints) {
       members_.push_back(std::make_unique<Member>(each, kTimeout, kRetry));
