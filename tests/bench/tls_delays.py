@@ -19,19 +19,18 @@ import side_by_side as bench
 import certificates
 import cluster
 
-ROWS = ("watch event, p50", "watch event, p99", "`get` by gatehousectl or etcdctl, both at our member")
+ROWS = ("watch event, p50", "watch event, p99", "`get` by gatehousectl or etcdctl 3.7.1, both at our member")
 COMMANDS = 20
 
 
-def one_round(member: cluster.Member, tool: list[str], tls: certificates.Certificates,
-              options: argparse.Namespace) -> list[float]:
-    """As ROWS, in ms."""
-    files = [f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}"]
+def command_ms(program: pathlib.Path, member: cluster.Member, files: list[str]) -> float:
     began = time.monotonic()
-    for _ in range(COMMANDS):
-        subprocess.run([*tool, "get", "a", *files], check=True)
-    command_ms = (time.monotonic() - began) * 1000 / COMMANDS
+    subprocess.run([program, f"--endpoints={member.client_url}", "get", "a", *files], check=True)
+    return (time.monotonic() - began) * 1000
 
+
+def event_ms(member: cluster.Member, files: list[str], options: argparse.Namespace) -> list[float]:
+    """p50 and p99."""
     load = [options.bin / "gatehouse-bench", f"--endpoint={member.client_url}", *files]
     report = member.directory / "report.json"
     lists = ["range", "-c", "16", "-s", "4", "--keys=1000", "--range-keys=1000", f"--duration={options.seconds + 3:g}s"]
@@ -42,7 +41,7 @@ def one_round(member: cluster.Member, tool: list[str], tls: certificates.Certifi
     if readers.returncode != 0:
         sys.exit("the lists failed")
     events = json.loads(report.read_text())["targets"][0]["median"]
-    return [events["p50_us"] / 1000, events["p99_us"] / 1000, command_ms]
+    return [events["p50_us"] / 1000, events["p99_us"] / 1000]
 
 
 def main() -> None:
@@ -55,14 +54,15 @@ def main() -> None:
         tls = certificates.make(pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory())))
         members = [stack.enter_context(cluster.EtcdCluster(1, None, ["--log-level=error"], tls, kind)).members[0]
                    for kind in programs.values()]
-        tools = [[str(program), f"--endpoints={members[0].client_url}"]
-                 for program in (options.bin / "gatehousectl", cluster.oracle_go_bin() / "etcdctl")]
-        rounds = [[one_round(member, tool, tls, options) for member, tool in zip(members, tools, strict=True)]
-                  for _ in range(options.rounds)]
+        files = [f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}"]
+        # By turns, and before the loads, after which a server is busy for a while.
+        tools = (options.bin / "gatehousectl", cluster.oracle_go_bin() / "etcdctl")
+        commands = [[command_ms(tool, members[0], files) for tool in tools] for _ in range(COMMANDS * options.rounds)]
+        events = [[event_ms(member, files, options) for member in members] for _ in range(options.rounds)]
     lines = [f"| ms | {' | '.join(programs)} |", "|---|---:|---:|"]
-    for row, name in enumerate(ROWS):
-        ours, theirs = (statistics.median(each[side][row] for each in rounds) for side in (0, 1))
-        lines.append(f"| {name} | {ours:,.1f} | {theirs:,.1f} |")
+    percentiles = [[[side[row] for side in each] for each in events] for row in (0, 1)]
+    for name, rounds in zip(ROWS, [*percentiles, commands], strict=True):
+        lines.append(bench.row([name], [statistics.median(side) for side in zip(*rounds)]))
     facts = [f"medians of {options.rounds} alternating rounds; events from the put on, while 16 x 4 clients list 1,000 keys"]
     bench.finish("Delays over TLS", facts, lines, options.record)
 
