@@ -10,12 +10,10 @@ a large store; what a put costs when the store is very large. Each row of loads(
 
 import argparse
 import contextlib
-import json
 import os
 import pathlib
 import re
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
@@ -83,23 +81,13 @@ def resident_mb(member):
     return int(re.search(r"VmRSS:\s+(\d+) kB", status)[1]) / 1024
 
 
-def run_bench(options, directory, arguments):
-    report = directory / "report.json"
-    command = [str(options.bin / "gatehouse-bench"), *arguments, bench.WARM_UP, "--value-size", str(VALUE_BYTES),
-               "--json", str(report)]
-    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-    if done.returncode != 0:
-        raise RuntimeError(f"gatehouse-bench failed: {' '.join(command)}\n{done.stdout}")
-    result = json.loads(report.read_text())
-    for target in result["targets"]:
-        if target["errors"]:
-            raise RuntimeError(f"not every request succeeded: {' '.join(command)}: {target['errors']}")
-    return result
+def run_bench(options, arguments):
+    return bench.run(options, *arguments, "--value-size", str(VALUE_BYTES))
 
 
-def measure(options, directory, load, ours, theirs):
+def measure(options, load, ours, theirs):
     bench.show_progress(f"{load.name}, {load.shape}")
-    return run_bench(options, directory, [
+    return run_bench(options, [
         load.operation, "--endpoint", ours.endpoint, "--vs", theirs.endpoint, "--pid", str(ours.process.pid), "--vs-pid",
         str(theirs.process.pid), *load.flags, "--keys", str(load.keys), "--rounds", str(options.rounds), "--duration",
         f"{options.seconds * load.longer:g}s"])
@@ -191,7 +179,7 @@ def large_store(report, options, directory):
     # etcd takes a second or more for one of 16 at a time.
     load = Load(f"count of {options.many:,} keys", "count", (16, 1), keys=options.many, longer=4)
     with pair(options, directory) as members:
-        report.add(load, measure(options, directory, load, *members))
+        report.add(load, measure(options, load, *members))
         memory = [resident_mb(member) for member in members]
         times = [[], []]
         for number in range(options.rounds):
@@ -216,9 +204,9 @@ def growth(report, options, directory):
             bench.show_progress(f"put among {keys:,} keys, {kind}")
             with tempfile.TemporaryDirectory(dir=directory) as own, cluster.EtcdCluster(1, own, FLAGS, kind=kind) as server:
                 member = server.members[0]
-                result = run_bench(options, directory, ["put", "--endpoint", member.endpoint, "--pid", str(member.process.pid),
-                                                        "-c", "16", "-s", "16", "--keys", str(keys), "--rounds",
-                                                        str(options.rounds), "--duration", f"{options.seconds:g}s"])
+                result = run_bench(options, ["put", "--endpoint", member.endpoint, "--pid", str(member.process.pid),
+                                             "-c", "16", "-s", "16", "--keys", str(keys), "--rounds",
+                                             str(options.rounds), "--duration", f"{options.seconds:g}s"])
                 row.append(result["targets"][0]["median"]["server_cpu_us_each"])
     report.table("CPU us a put, 16 x 16", costs)
     few, most = costs.values()
@@ -248,7 +236,7 @@ def main():
         with pair(options, directory) as members:
             for load in chosen:
                 report.probe(directory)
-                result = measure(options, directory, load, *members)
+                result = measure(options, load, *members)
                 report.probe(directory)
                 report.add(load, result)
         if report.wants("large store"):

@@ -10,10 +10,8 @@ Both run at the same time in front of the same member, with the same keys. Targe
 
 import argparse
 import contextlib
-import json
 import os
 import pathlib
-import subprocess
 import sys
 import tempfile
 
@@ -27,22 +25,11 @@ VALUE_BYTES = 256
 OURS, THEIRS = "gatehouse-proxy", "etcd grpc-proxy"
 
 
-def measure(options, load, servers, directory):
-    """The JSON that gatehouse-bench writes for one shape of load, and the command that made it."""
-    ours, theirs = servers
-    report = directory / "report.json"
-    command = [str(options.bin / "gatehouse-bench"), "get", "--endpoint", ours.endpoint, "--vs", theirs.endpoint,
-               "-c", str(load.connections), "-s", str(load.streams), "--keys", str(KEYS),
-               "--value-size", str(VALUE_BYTES), "--rounds", str(options.rounds),
-               bench.WARM_UP, "--duration", f"{options.seconds:g}s", "--json", str(report)]
-    pids = ["--pid", str(ours.process.pid), "--vs-pid", str(theirs.process.pid)]
-    if subprocess.run([*command, *pids], stdout=subprocess.DEVNULL, check=False).returncode != 0:
-        raise RuntimeError("gatehouse-bench failed: " + " ".join(command))
-    result = json.loads(report.read_text())
-    errors = [target["errors"] for target in result["targets"] if target["errors"]]
-    if errors:
-        raise RuntimeError(f"not every get succeeded: {errors}")
-    return result
+def measure(options, load, ours, theirs):
+    """The JSON that gatehouse-bench writes for one shape of load."""
+    return bench.run(options, "get", "--endpoint", ours.endpoint, "--pid", str(ours.process.pid), "--vs", theirs.endpoint,
+                     "--vs-pid", str(theirs.process.pid), "-c", str(load.connections), "-s", str(load.streams),
+                     "--keys", str(KEYS), "--value-size", str(VALUE_BYTES), "--rounds", str(options.rounds))
 
 
 def table(results):
@@ -78,7 +65,7 @@ def main():
         member = stack.enter_context(cluster.EtcdCluster(1, directory / "member", flags=["--log-level", "error"], kind=str(etcd)))
         ours = stack.enter_context(cluster.Proxy(member.endpoints, options.bin / "gatehouse-proxy", directory / "ours"))
         theirs = stack.enter_context(cluster.Proxy(member.endpoints, etcd, directory / "theirs"))
-        results = [(load, measure(options, load, (ours, theirs), directory)) for load in bench.SHAPES]
+        results = [(load, measure(options, load, ours, theirs)) for load in bench.SHAPES]
     facts = [f"{options.rounds} alternating rounds of {options.seconds:g} s each, {KEYS:,} keys of {VALUE_BYTES} bytes "
              "in one stock etcd; load by gatehouse-bench, one thread, C x S: connections x streams",
              f"etcd {bench.first_line(etcd, '--version').rpartition(' ')[2]}"]

@@ -56,12 +56,12 @@ def linearizable_to_cached(report, results):
                                                  rates[0] / rates[1], 0.9, True))
 
 
-def leases(report, options, directory, proxy):
+def leases(report, options, proxy):
     """All of them kept alive at once, each on a stream of its own; the member sees one stream."""
     bench.show_progress(f"{LEASES:,} leases")
     streams = 'grpc_server_started_total{.*"LeaseKeepAlive".*}'
     before = metric(proxy.member, streams)
-    result = one_member.run_bench(options, directory, [
+    result = one_member.run_bench(options, [
         "lease-keepalive", "--endpoint", proxy.endpoint, "--pid", str(proxy.process.pid), "-c", "50", "-s",
         str(LEASES // 50), "--lease-ttl", "120", "--rounds", "1", "--duration", "10s"])
     rate = result["targets"][0]["median"]["requests_per_s"]
@@ -73,8 +73,8 @@ def leases(report, options, directory, proxy):
 def memory(report, options, directory, server):
     """Of a proxy that has nothing to do, and of one that mirrors very many keys."""
     bench.show_progress(f"{options.many:,} keys")
-    one_member.run_bench(options, directory, ["count", "--endpoint", server.endpoint, "-c", "16", "-s", "1", "--keys",
-                                              str(options.many), "--rounds", "1", "--duration", "0.1s"])
+    one_member.run_bench(options, ["count", "--endpoint", server.endpoint, "-c", "16", "-s", "1", "--keys",
+                                   str(options.many), "--rounds", "1", "--duration", "0.1s"])
     program = options.bin / "gatehouse-proxy"
     with cluster.Proxy([server.endpoint], program, directory / "idle", ["--log-level=info"]) as idle:
         resting_mb = one_member.resident_mb(idle)
@@ -90,12 +90,12 @@ def memory(report, options, directory, server):
                         bench.verdict("bytes a mirrored key beside its own", overhead, 400, False)]
 
 
-def relief(report, options, directory, proxy):
+def relief(report, options, proxy):
     """The member's CPU a request of 50 clients, through the proxy and without it."""
     bench.show_progress("the member's part")
     pid = str(proxy.member.process.pid)
     for name, flags in (("serializable", ["--serializable"]), ("linearizable", [])):
-        result = one_member.run_bench(options, directory, [
+        result = one_member.run_bench(options, [
             "get", "--endpoint", proxy.endpoint, "--pid", pid, "--vs", proxy.member.endpoint, "--vs-pid", pid, "-c", str(CLIENTS),
             "-s", "1", *flags, "--rounds", str(options.rounds), "--duration", f"{options.seconds:g}s"])
         behind, direct = (target["median"]["server_cpu_us_each"] for target in result["targets"])
@@ -141,14 +141,14 @@ def main():
         rates = {}
         for load in loads():
             if report.wants(f"{load.name}, {load.shape}"):
-                result = one_member.measure(options, directory, load, ours, theirs)
+                result = one_member.measure(options, load, ours, theirs)
                 report.add(load, result)
                 rates[load.name, load.shape] = result["targets"][0]["median"].get("requests_per_s")
         linearizable_to_cached(report, rates)
         theirs.stop()
         for name, part in (("leases", leases), ("relief", relief)):
             if report.wants(name):
-                part(report, options, directory, ours)
+                part(report, options, ours)
         if report.wants("memory"):
             ours.stop()
             memory(report, options, directory, server)

@@ -17,6 +17,7 @@ import subprocess
 import sys
 import tempfile
 
+import certificates
 import cluster
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -103,17 +104,25 @@ def alternate(servers, shapes, body, rounds, seconds, progress):
     return samples
 
 
-def load_at(options: argparse.Namespace, url: str, pid: int, *words: str) -> dict[str, float]:
-    """The medians of a run of gatehouse-bench, in which every request has to succeed."""
+def run(options: argparse.Namespace, *words: str) -> dict:
+    """The report of a run of gatehouse-bench, in which every request has to succeed."""
     given = {word.partition("=")[0] for word in words}
     defaults = [word for word in (WARM_UP, f"--duration={options.seconds:g}s") if word.partition("=")[0] not in given]
-    with tempfile.NamedTemporaryFile() as report:
-        subprocess.run([options.bin / "gatehouse-bench", *words, *defaults, f"--endpoint={url}", f"--pid={pid}", f"--json={report.name}"],
-                       stdout=subprocess.DEVNULL, check=True)
-        target = json.load(report)["targets"][0]
-    if target["errors"]:
-        raise RuntimeError(f"not every request of {shlex.join(words)} succeeded: {target['errors']}")
-    return target["median"]
+    with tempfile.NamedTemporaryFile() as file:
+        subprocess.run([options.bin / "gatehouse-bench", *words, *defaults, f"--json={file.name}"], stdout=subprocess.DEVNULL, check=True)
+        report = json.load(file)
+    if errors := [target["errors"] for target in report["targets"] if target["errors"]]:
+        raise RuntimeError(f"not every request of {shlex.join(words)} succeeded: {errors}")
+    return report
+
+
+def tls_flags(tls: certificates.Certificates) -> list[str]:
+    return [f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}"]
+
+
+def load_at(options: argparse.Namespace, url: str, pid: int, *words: str) -> dict[str, float]:
+    """The medians of a run at one server."""
+    return run(options, *words, f"--endpoint={url}", f"--pid={pid}")["targets"][0]["median"]
 
 
 def load(options: argparse.Namespace, member: cluster.Member, *words: str) -> dict[str, float]:

@@ -38,7 +38,7 @@ class Subject:
 
     def __init__(self, member: cluster.Member, tls: certificates.Certificates, options: argparse.Namespace) -> None:
         self.member, self.options = member, options
-        self.files = [f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}"]
+        self.files = bench.tls_flags(tls)
         self.etcdctl = cluster.oracle_go_bin() / "etcdctl"
         self.tls = ssl.create_default_context(cafile=str(tls.ca))
         self.tls.load_cert_chain(tls.cert, tls.key)

@@ -64,9 +64,9 @@ def pids(option, running):
     return [word for member in running.members for word in (option, str(member.process.pid))]
 
 
-def measure(options, directory, load, ours, theirs):
+def measure(options, load, ours, theirs):
     bench.show_progress(f"{load.name}, {load.shape}")
-    return one_member.run_bench(options, directory, [
+    return one_member.run_bench(options, [
         load.operation, "--endpoint", load.pick(ours).endpoint, *pids("--pid", ours), "--vs", load.pick(theirs).endpoint,
         *pids("--vs-pid", theirs), *load.flags, "--keys", str(load.keys), "--rounds", str(options.rounds), "--duration",
         f"{options.seconds:g}s"])
@@ -86,9 +86,9 @@ def write_speed(directory):
     return statistics.median(speeds)
 
 
-def put_p99_ms(options, directory, member, seconds):
-    result = one_member.run_bench(options, directory, ["put", "--endpoint", member.endpoint, "-c", "4", "-s", "1", "--keys", "1000",
-                                                        "--prefix", "quiet/", "--rounds", "1", "--duration", f"{seconds:g}s"])
+def put_p99_ms(options, member, seconds):
+    result = one_member.run_bench(options, ["put", "--endpoint", member.endpoint, "-c", "4", "-s", "1", "--keys", "1000",
+                                             "--prefix", "quiet/", "--rounds", "1", "--duration", f"{seconds:g}s"])
     return result["targets"][0]["median"]["p99_us"] / 1000
 
 
@@ -117,10 +117,10 @@ def snapshot(options, directory, kind):
                 "--value-size", str(MEGABYTE // 16), "-c", "4", "-s", "4", "--requests", "100"]
         subprocess.run(fill, check=True, stdout=subprocess.DEVNULL)
         time.sleep(2)
-        quiet = put_p99_ms(options, directory, leader, QUIET_S)
+        quiet = put_p99_ms(options, leader, QUIET_S)
         leader, new = join(running, 0, kind)
         meanwhile = []
-        load = threading.Thread(target=lambda: meanwhile.append(put_p99_ms(options, directory, leader, QUIET_S)))
+        load = threading.Thread(target=lambda: meanwhile.append(put_p99_ms(options, leader, QUIET_S)))
         load.start()
         time.sleep(0.8)  # its warm-up
         bench.show_progress(f"{kind}: a new member")
@@ -190,7 +190,7 @@ def main():
                     3, stack.enter_context(tempfile.TemporaryDirectory(dir=directory)), flags_for(kind), kind=kind))
                     for kind in (options.member, options.vs)]
                 for load in chosen:
-                    report.add(load, measure(options, directory, load, *clusters))
+                    report.add(load, measure(options, load, *clusters))
         if report.wants("failover"):
             failovers(report, options, directory)
         if report.wants("snapshot"):

@@ -46,7 +46,7 @@ def handshake_us(member: cluster.Member, tls: certificates.Certificates) -> floa
 
 
 def load_us(member: cluster.Member, tls: certificates.Certificates, words: list[str], options: argparse.Namespace) -> float:
-    return bench.load(options, member, *words, f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}")["server_cpu_us_each"]
+    return bench.load(options, member, *words, *bench.tls_flags(tls))["server_cpu_us_each"]
 
 
 def main() -> None:

@@ -3,7 +3,6 @@
 
 import argparse
 import contextlib
-import json
 import pathlib
 import statistics
 import subprocess
@@ -32,15 +31,12 @@ def command_ms(program: pathlib.Path, member: cluster.Member, files: list[str]) 
 def event_ms(member: cluster.Member, files: list[str], options: argparse.Namespace) -> list[float]:
     """p50 and p99."""
     load = [options.bin / "gatehouse-bench", f"--endpoint={member.client_url}", *files]
-    report = member.directory / "report.json"
     lists = ["range", "-c", "16", "-s", "4", "--keys=1000", "--range-keys=1000", f"--duration={options.seconds + 3:g}s"]
     with subprocess.Popen([*load, *lists], stdout=subprocess.DEVNULL) as readers:
         time.sleep(1)
-        subprocess.run([*load, "watch", "-c", "1", "-s", "1", "--watchers=1", "--prefix=watched/",
-                        f"--duration={options.seconds:g}s", f"--json={report}"], stdout=subprocess.DEVNULL, check=True)
+        events = bench.load(options, member, "watch", "-c1", "-s1", "--watchers=1", "--prefix=watched/", "--warm-up=1s", *files)
     if readers.returncode != 0:
         sys.exit("the lists failed")
-    events = json.loads(report.read_text())["targets"][0]["median"]
     return [events["p50_us"] / 1000, events["p99_us"] / 1000]
 
 
@@ -54,7 +50,7 @@ def main() -> None:
         tls = certificates.make(pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory())))
         members = [stack.enter_context(cluster.EtcdCluster(1, None, ["--log-level=error"], tls, kind)).members[0]
                    for kind in programs.values()]
-        files = [f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}"]
+        files = bench.tls_flags(tls)
         # By turns, and before the loads, after which a server is busy for a while.
         tools = (options.bin / "gatehousectl", cluster.oracle_go_bin() / "etcdctl")
         commands = [[command_ms(tool, members[0], files) for tool in tools] for _ in range(COMMANDS * options.rounds)]
