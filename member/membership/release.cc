@@ -10,6 +10,8 @@ namespace gatehouse::membership {
 
 namespace {
 
+constexpr Release kFirstWithStorageVersion{3, 6, 0};
+
 bool is_one_minor_below(const Release& lower, const Release& release) {
   return lower.major == release.major && lower.minor + 1 == release.minor;
 }
@@ -48,12 +50,21 @@ Status check_not_newer(std::string_view what, std::string_view agreed, std::stri
 }
 
 void put_storage_version(backend::Writer& writer, const Release& release) {
-  constexpr Release kFirstWithRow{3, 6, 0};
-  if (release < kFirstWithRow) {
+  if (release < kFirstWithStorageVersion) {
     writer.remove(backend::Bucket::kMeta, schema::kStorageVersion);
   } else {
     writer.put(backend::Bucket::kMeta, schema::kStorageVersion, release.text());
   }
+}
+
+void add_missing_storage_version(backend::Writer& writer, const Members& members) {
+  const std::optional<Release> version = parse_release(members.version);
+  if (!version || *version < kFirstWithStorageVersion) return;
+  std::string_view row;
+  if (!writer.get(backend::Bucket::kMeta, schema::kStorageVersion, row)) {
+    put_storage_version(writer, *version);
+  }
+  writer.end();
 }
 
 std::string next_version(const Members& members, std::string_view lowest) {

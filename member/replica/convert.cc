@@ -90,8 +90,13 @@ Status convert_membership(env::FileSystem& files, Storage& storage, membership::
     return Status();
   }
   const std::shared_ptr<const membership::Members> rows = cluster.members();
+  membership::Members& members = **base;
+  // The dump of a restore has no version, and no dump has the downgrade. An etcd that leads goes by
+  // its rows and would not announce either again.
+  if (members.version.empty()) members.version = rows->version;
+  members.downgrade = rows->downgrade;
   backend::Writer& writer = storage.backend->writer();
-  cluster.replace(writer, std::move(**base));
+  cluster.replace(writer, std::move(members));
   for (const raft::Entry& entry : storage.restored.entries) {
     if (entry.index > storage.restored.applied) break;
     roll_forward(entry, writer, cluster);

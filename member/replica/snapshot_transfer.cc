@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "member/membership/release.h"
 #include "member/membership/v2.h"
 #include "member/schema/meta.h"
 
@@ -93,6 +94,7 @@ Status install_snapshot(env::FileSystem& files, const std::string& snap_director
   GATEHOUSE_RETURN_IF_ERROR(state.store.restore(state.backend));
   GATEHOUSE_RETURN_IF_ERROR(state.alarms.restore(*rows));
   GATEHOUSE_RETURN_IF_ERROR(state.cluster.restore(*rows));
+  membership::add_missing_storage_version(state.backend.writer(), *state.cluster.members());
   return snap::remove_databases_before(files, snap_directory, snapshot.index).status();
 }
 

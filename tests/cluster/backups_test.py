@@ -11,7 +11,8 @@ import support
 from support import MEMBER_BINARY, SHORT_LOG, Case, Members, cluster, wait_for
 
 # isort: split
-import member_rows  # found by way of support
+import bolt  # found by way of support
+import member_rows
 
 BUMP = 1000
 
@@ -54,10 +55,10 @@ class Backups(Case):
                           f"--initial-advertise-peer-urls={member.peer_url}", f"--initial-memory-map-size={(i + 1) << 30}",
                           "--timeout=5s", *flags)
             member.argv += [f"--wal-dir={wal}"]
-        members.start()
         return members
 
     def check(self, members: Members, revision: int) -> None:
+        members.start()
         wait_for(lambda: "\nk3\n" in "\n" + self.ctl(members[1], "get", "k", "--prefix", "--keys-only") + "\n", "the keys")
         self.assertEqual(self.ctl(members[0], "get", "k1"), "")
         self.assertEqual(self.ctl(members[0], "user", "list"), "someone")
@@ -97,6 +98,21 @@ class Backups(Case):
                 self.run_tool(tool, "defrag", f"--data-dir={member.data_dir}")
             shutil.copy(member.data_dir / "member/snap/db", copy)
             self.check(self.restored(copy, number, ["--skip-hash-check"]), revision)
+
+    def test_a_backup_from_before_the_storage_version(self) -> None:
+        """etcd writes that row up to four seconds after the cluster's version, and as a leader announces neither again."""
+        member = self.source(self.stock)
+        member.stop()
+        self.run_tool(self.utils[0], "migrate", f"--data-dir={member.data_dir}", "--target-version=3.5", "--force")
+        early = member.data_dir / "member/snap/db"
+        self.assertNotIn(b"storageVersion", bolt.read(early)[b"meta"])
+        alone = self.restored(early, 0, ["--skip-hash-check"])[0]  # without a quorum nothing comes by the log
+        alone.spawn()
+        wait_for(lambda: "now serving peer" in alone.log(), "the member to listen")
+        alone.stop()
+        rows = bolt.read(alone.data_dir / "member/snap/db")
+        self.assertEqual(rows[b"cluster"].get(b"clusterVersion"), b"3.7.0")
+        self.assertEqual(rows[b"meta"].get(b"storageVersion"), b"3.7.0")
 
 
 if __name__ == "__main__":

@@ -212,6 +212,20 @@ TEST_F(SnapshotTransferTest, ReplacesTheStateMachine) {
   ASSERT_TRUE(follower.storage.backend->commit().ok());
 }
 
+TEST_F(SnapshotTransferTest, OneFromBeforeTheStorageVersionGetsIt) {
+  env::SimFileSystem disk;
+  Machine follower(disk, member(2, "b"));
+  const std::string& directory = follower.storage.snap_directory;
+  OutgoingSnapshot out = take();
+  std::string_view version;
+  ASSERT_FALSE(out.database->rows().get(Bucket::kMeta, schema::kStorageVersion, version));
+  ASSERT_TRUE(receive(disk, directory, out).ok());
+  ASSERT_TRUE(install_snapshot(disk, directory, *out.snapshot, follower.parts()).ok());
+  const auto rows = follower.storage.backend->read();
+  ASSERT_TRUE(rows->get(Bucket::kMeta, schema::kStorageVersion, version));
+  EXPECT_EQ(version, "3.7.0");
+}
+
 TEST_F(SnapshotTransferTest, UsersAndTheLockComeAlong) {
   backend::Writer& writer = source_.storage.backend->writer();
   ASSERT_TRUE(source_.users.add_user(writer, "root", "", /*no_password=*/true).ok());
