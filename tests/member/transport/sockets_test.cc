@@ -88,9 +88,8 @@ TEST_P(OverSockets, MessagesAndASnapshot) {
     SocketMember one(loop, 1, tls ? &*tls : nullptr), two(loop, 2, tls ? &*tls : nullptr);
     one.transport->add_peer(2, {two.url});
     two.transport->add_peer(1, {one.url});
-    ASSERT_TRUE(loop::run_until(loop, [&] {
-      return one.transport->active_since(2) && two.transport->active_since(1);
-    }));
+    // A peer is active with its first connection, but without the stream a burst is dropped.
+    ASSERT_TRUE(loop::run_until(loop, [&] { return one.transport->peers()[0].append_stream; }));
     MessageMaker random(5);
     std::vector<raft::Message> appends;
     for (int i = 0; i < 2'000; ++i) appends.push_back(random.append(1, 2));
