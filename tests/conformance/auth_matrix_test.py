@@ -174,7 +174,7 @@ class Grpc:
         metadata = [("token", token)] if token else []
         streams = name in ("Watch.Watch", "Lease.LeaseKeepAlive")
         streamed = streams or name in ("KV.RangeStream", "Maintenance.Snapshot", "Election.Observe")
-        waits = name in ("Election.Observe", "Lock.Lock", "Election.Campaign")
+        waits = name == "Election.Observe"
         try:
             if streams:
                 answers = self.channel.stream_stream(path, asked.SerializeToString, answered.FromString)(
@@ -210,7 +210,7 @@ class Rest:
         path = CASES[name][0]
         if path is None:
             return "no route"
-        waits = name in ("Election.Observe", "Lock.Lock", "Election.Campaign")
+        waits = name == "Election.Observe"
         connection = http.client.HTTPConnection(self.endpoint, timeout=WAIT_S if waits else ANSWER_S)
         try:
             connection.request("POST", f"/v3/{path}", json.dumps(body), {"Authorization": token} if token else {})
@@ -281,6 +281,9 @@ def answers(protocol, member, endpoint, road):
                 answer = tidy(call(name, filled(body, caller), tokens.get(caller)))
                 if name.startswith(("Lock.", "Election.")) and not isinstance(answer, str):
                     answer = "OK"  # and a key with the lease's number
+                if name == "Cluster.MemberAdd" and isinstance(answer, str):
+                    # An id is made of the URLs and the second, so the clock decides which of the two is found taken.
+                    answer = answer.replace("member ID already exist", "Peer URLs already exists")
                 found[caller, name, json.dumps(body)] = answer
     call.close()
     direct.close()

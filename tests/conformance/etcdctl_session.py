@@ -235,10 +235,11 @@ def locks_and_elections(ctl):
     def without_ids(lines):
         return [re.sub(r"/[0-9a-f]{12,16}", "/<session>", line) for line in lines]
 
-    ctl("lock", "door", "--", "sh", "-c", "echo $ETCD_LOCK_KEY; exit 7", tidy=lambda output: without_ids(output.splitlines()))
-    holder = ctl.background("lock", "door")
+    lock = ("lock", "--ttl=3600", "door")  # the lease stays behind, and a snapshot counts it later
+    ctl(*lock, "--", "sh", "-c", "echo $ETCD_LOCK_KEY; exit 7", tidy=lambda output: without_ids(output.splitlines()))
+    holder = ctl.background(*lock)
     held = holder.wait_lines(bool)
-    waiter = ctl.background("lock", "door")
+    waiter = ctl.background(*lock)
     # The waiter stands in line as soon as its key is there.
     cluster.wait_for(lambda: ctl_quiet(ctl, "get", "door/", "--prefix", "--keys-only").count("door/") == 2,
                      "the second lock's key", STEP_TIMEOUT_S)
