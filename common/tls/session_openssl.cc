@@ -438,6 +438,9 @@ Status prepare_sessions(Context::Impl& context) {
   if (to == nullptr) return cannot("start");
   SSL_CTX_set_options(to, SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE);
   SSL_CTX_set_mode(to, SSL_MODE_RELEASE_BUFFERS);  // 34 KiB that an idle connection does not need
+  // The chain is that of the file. Otherwise every handshake builds and verifies one from the
+  // roots.
+  SSL_CTX_set_mode(to, SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_set_min_proto_version(to, context.min_tls13 ? TLS1_3_VERSION : TLS1_2_VERSION);
   SSL_CTX_set_max_proto_version(to, context.max_tls13 ? TLS1_3_VERSION : TLS1_2_VERSION);
   SSL_CTX_set1_groups_list(to, "X25519:P-256:P-384:P-521");
