@@ -33,8 +33,7 @@ class LoggedCall final : public Unary {
   }
   void run() override {
     Message message;
-    if (!rpc::parse_message(request(), message).ok())
-      return fail(etcd::errors::kUndecodable.status());
+    if (!parse_or_fail(message)) return;
     propose(kKind, request());
   }
 };
@@ -47,8 +46,7 @@ class RoleAdd final : public Unary {
   Access access() const override { return Access::kLater; }
   void run() override {
     etcdserverpb::AuthRoleAddRequest message;
-    if (!rpc::parse_message(request(), message).ok())
-      return fail(etcd::errors::kUndecodable.status());
+    if (!parse_or_fail(message)) return;
     if (message.name().size() > auth::kMaxNameBytes)
       return fail(etcd::errors::kNameTooLong.status());
     propose(apply::Kind::kAuthRoleAdd, request());

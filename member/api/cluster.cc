@@ -52,8 +52,7 @@ class MemberList final : public Unary {
   Access access() const override { return Access::kUser; }
   void run() override {
     etcdserverpb::MemberListRequest message;
-    if (!rpc::parse_message(request(), message).ok())
-      return fail(etcd::errors::kUndecodable.status());
+    if (!parse_or_fail(message)) return;
     message.linearizable() ? read_index() : on_readable();
   }
   void on_readable() override {
@@ -95,8 +94,7 @@ class MemberAdd final : public Change {
  private:
   void run() override {
     etcdserverpb::MemberAddRequest message;
-    if (!rpc::parse_message(request(), message).ok())
-      return fail(etcd::errors::kUndecodable.status());
+    if (!parse_or_fail(message)) return;
     Result<std::vector<std::string>> urls = requested_urls(message.peerurls());
     if (!urls.ok()) return fail(urls.status());
     const auto now = std::chrono::system_clock::now().time_since_epoch();
@@ -122,8 +120,7 @@ class MemberRemove final : public Change {
  private:
   void run() override {
     etcdserverpb::MemberRemoveRequest message;
-    if (!rpc::parse_message(request(), message).ok())
-      return fail(etcd::errors::kUndecodable.status());
+    if (!parse_or_fail(message)) return;
     change(membership::remove_change(0, message.id()));
   }
 };
@@ -135,8 +132,7 @@ class MemberUpdate final : public Change {
  private:
   void run() override {
     etcdserverpb::MemberUpdateRequest message;
-    if (!rpc::parse_message(request(), message).ok())
-      return fail(etcd::errors::kUndecodable.status());
+    if (!parse_or_fail(message)) return;
     // etcd keeps what it is given, and other members fall over it.
     const Result<std::vector<std::string>> urls = requested_urls(message.peerurls());
     if (!urls.ok()) return fail(urls.status());
@@ -151,8 +147,7 @@ class MemberPromote final : public Change {
  private:
   void run() override {
     etcdserverpb::MemberPromoteRequest message;
-    if (!rpc::parse_message(request(), message).ok())
-      return fail(etcd::errors::kUndecodable.status());
+    if (!parse_or_fail(message)) return;
     change(membership::promote_change(0, message.id()));
   }
 };

@@ -29,8 +29,9 @@ class Range final : public Unary, private env::PacedWork::Item {
  private:
   void run() override {
     began_us_ = context().lane.executor().now_us();
-    if (!etcd::parse_range_request(request(), query_))
+    if (!etcd::parse_range_request(request(), query_)) {
       return fail(etcd::errors::kUndecodable.status());
+    }
     const Status valid = validate(query_);
     if (!valid.ok()) return fail(valid);
     query_.serializable ? look(began_us_) : read_index();
@@ -146,8 +147,9 @@ class RangeStream final : public rpc::ServerHandler {
   void on_message(std::string_view message) override { request_.assign(message); }
 
   void on_half_close() override {
-    if (!etcd::parse_range_request(request_, query_))
+    if (!etcd::parse_range_request(request_, query_)) {
       return call_.finish(etcd::errors::kUndecodable.status());
+    }
     Status valid = validate(query_);
     if (valid.ok()) valid = check_streamable();
     if (!valid.ok()) return call_.finish(valid);

@@ -88,7 +88,7 @@ class Txn final : public Unary {
 
  private:
   void run() override {
-    if (!rpc::parse_message(request(), txn_).ok()) return fail(etcd::errors::kUndecodable.status());
+    if (!parse_or_fail(txn_)) return;
     Status status = check_quota(context(), apply::txn_cost(txn_));
     if (status.ok()) status = validate(txn_, context().limits.max_txn_ops);
     if (!status.ok()) return fail(status);
@@ -177,8 +177,7 @@ class Compact final : public Unary {
   Access access() const override { return Access::kAdmin; }
   void run() override {
     etcdserverpb::CompactionRequest message;
-    if (!rpc::parse_message(request(), message).ok())
-      return fail(etcd::errors::kUndecodable.status());
+    if (!parse_or_fail(message)) return;
     propose(apply::Kind::kCompaction, request());
   }
 };

@@ -54,8 +54,7 @@ class LeaseGrant final : public Unary {
   Access access() const override { return Access::kUser; }
   void run() override {
     etcdserverpb::LeaseGrantRequest message;
-    if (!rpc::parse_message(request(), message).ok())
-      return fail(etcd::errors::kUndecodable.status());
+    if (!parse_or_fail(message)) return;
     if (message.id() != 0) return propose(apply::Kind::kLeaseGrant, request());
     message.set_id(context().lane.next_lease_id());
     propose(apply::Kind::kLeaseGrant, message.SerializeAsString());
@@ -70,8 +69,7 @@ class LeaseRevoke final : public Unary {
   Access access() const override { return Access::kUser; }
   void run() override {
     etcdserverpb::LeaseRevokeRequest message;
-    if (!rpc::parse_message(request(), message).ok())
-      return fail(etcd::errors::kUndecodable.status());
+    if (!parse_or_fail(message)) return;
     propose(apply::Kind::kLeaseRevoke, request());
   }
 };
@@ -95,8 +93,7 @@ class LeaseTimeToLive final : public Unary {
  private:
   Access access() const override { return Access::kUser; }
   void run() override {
-    if (!rpc::parse_message(request(), message_).ok())
-      return fail(etcd::errors::kUndecodable.status());
+    if (!parse_or_fail(message_)) return;
     // As of everything acknowledged before.
     read_index();
   }
@@ -196,8 +193,9 @@ class KeepAlive final : public rpc::ServerHandler {
 
   void on_message(std::string_view message) override {
     etcdserverpb::LeaseKeepAliveRequest request;
-    if (!rpc::parse_message(message, request).ok())
+    if (!rpc::parse_message(message, request).ok()) {
       return finish(etcd::errors::kUndecodable.status());
+    }
     waiting_.push_back(request.id());
     answer_waiting();
   }

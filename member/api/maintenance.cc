@@ -28,8 +28,7 @@ class Alarm final : public Unary {
  private:
   void run() override {
     etcdserverpb::AlarmRequest message;
-    if (!rpc::parse_message(request(), message).ok())
-      return fail(etcd::errors::kUndecodable.status());
+    if (!parse_or_fail(message)) return;
     const bool asks = message.action() == etcdserverpb::AlarmRequest::GET;
     const Status allowed = context().callers.check(call(), asks ? Access::kUser : Access::kAdmin);
     allowed.ok() ? propose(apply::Kind::kAlarm, request()) : fail(allowed);
@@ -127,8 +126,7 @@ class HashKv final : public Unary {
   Access access() const override { return Access::kAdmin; }
   void run() override {
     etcdserverpb::HashKVRequest message;
-    if (!rpc::parse_message(request(), message).ok())
-      return fail(etcd::errors::kUndecodable.status());
+    if (!parse_or_fail(message)) return;
     const auto result =
         std::make_shared<Result<mvcc::HashResult>>(internal_error("the hash was not computed"));
     run_in_background([&store = context().store, revision = message.revision(),
@@ -152,8 +150,7 @@ class MoveLeader final : public Unary {
   Access access() const override { return Access::kAdmin; }
   void run() override {
     etcdserverpb::MoveLeaderRequest message;
-    if (!rpc::parse_message(request(), message).ok())
-      return fail(etcd::errors::kUndecodable.status());
+    if (!parse_or_fail(message)) return;
     if (!context().lane.progress().is_leader) return fail(etcd::errors::kNotLeader.status());
     const Status allowed = context().cluster.check_transferee(message.targetid());
     if (!allowed.ok()) return fail(allowed);
@@ -174,8 +171,7 @@ class Downgrade final : public Unary {
  private:
   Access access() const override { return Access::kAdmin; }
   void run() override {
-    if (!rpc::parse_message(request(), message_).ok())
-      return fail(etcd::errors::kUndecodable.status());
+    if (!parse_or_fail(message_)) return;
     switch (message_.action()) {
       case etcdserverpb::DowngradeRequest::VALIDATE:
       case etcdserverpb::DowngradeRequest::ENABLE:

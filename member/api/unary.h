@@ -39,6 +39,12 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   virtual Access access() const { return Access::kOpen; }
 
   const std::string& request() const { return request_; }
+  // False when the request is no such message: the call has then failed.
+  bool parse_or_fail(google::protobuf::MessageLite& message) {
+    if (rpc::parse_message(request_, message).ok()) return true;
+    fail(etcd::errors::kUndecodable.status());
+    return false;
+  }
   // It has a secret.
   void wipe_request() { auth::wipe(request_); }
   rpc::ServerCall& call() { return call_; }
