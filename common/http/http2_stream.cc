@@ -15,13 +15,16 @@ constexpr size_t kLowWater = ServerStream::kLowWater;
 void Http2Stream::append_body(std::string_view bytes) {
   if (bytes.empty()) return;
   out_.append(bytes);
-  if (out_.size() > kLowWater) above_low_water_ = true;
-  core_.enqueue(*this);
+  body_grew();
 }
 
 void Http2Stream::adopt_body(std::string bytes) {
   if (bytes.empty()) return;
   out_.adopt(std::move(bytes));
+  body_grew();
+}
+
+void Http2Stream::body_grew() {
   if (out_.size() > kLowWater) above_low_water_ = true;
   core_.enqueue(*this);
 }

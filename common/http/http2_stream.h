@@ -61,6 +61,7 @@ class Http2Stream {
   // Back to how it was made, keeping memory.
   virtual void recycle();
 
+  void body_grew();
   void submit_body();
   void submit_trailers();
   ng::DataProvider body_provider();

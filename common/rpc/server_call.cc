@@ -181,18 +181,21 @@ void ServerStreamCall::send_initial_metadata(const Metadata& metadata) {
   if (state_ == State::kOpen) send_head(&metadata);
 }
 
+inline void ServerStreamCall::begin_message(size_t size, size_t wire_size, bool compressed) {
+  if (state_ == State::kOpen) send_head(nullptr);
+  if (observer_ != nullptr) observer_->on_message_sent(method_, size);
+  const auto prefix = message_prefix(wire_size, compressed);
+  stream_.send_body({prefix.data(), prefix.size()});
+}
+
 void ServerStreamCall::send(std::string_view message) {
   if (state_ == State::kFinished) return;
-  if (state_ == State::kOpen) send_head(nullptr);
-  if (observer_ != nullptr) observer_->on_message_sent(method_, message.size());
   if (reply_gzip_ && message.size() >= kCompressFrom) {
     const std::string packed = gzip_compress(message);
-    const auto prefix = message_prefix(packed.size(), true);
-    stream_.send_body({prefix.data(), prefix.size()});
+    begin_message(message.size(), packed.size(), /*compressed=*/true);
     stream_.send_body(packed);
   } else {
-    const auto prefix = message_prefix(message.size(), false);
-    stream_.send_body({prefix.data(), prefix.size()});
+    begin_message(message.size(), message.size(), /*compressed=*/false);
     stream_.send_body(message);
   }
   if (!can_send()) blocked_ = true;
@@ -209,11 +212,8 @@ void ServerCall::send_pieces(std::vector<std::string>&& pieces) {
 void ServerStreamCall::send_pieces(std::vector<std::string>&& pieces) {
   if (reply_gzip_) return ServerCall::send_pieces(std::move(pieces));
   if (state_ == State::kFinished) return;
-  if (state_ == State::kOpen) send_head(nullptr);
   const size_t size = size_of(pieces);
-  if (observer_ != nullptr) observer_->on_message_sent(method_, size);
-  const auto prefix = message_prefix(size, false);
-  stream_.send_body({prefix.data(), prefix.size()});
+  begin_message(size, size, /*compressed=*/false);
   for (std::string& piece : pieces) stream_.give_body(std::move(piece));
   if (!can_send()) blocked_ = true;
 }

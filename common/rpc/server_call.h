@@ -75,6 +75,7 @@ class ServerStreamCall final : public http::StreamHandler,
     return method_.kind == MethodKind::kUnary || method_.kind == MethodKind::kServerStream;
   }
   void send_head(const Metadata* metadata);
+  void begin_message(size_t size, size_t wire_size, bool compressed);
   void pump(std::string_view bytes);
   void half_close_when_drained();
   void deadline_passed();
