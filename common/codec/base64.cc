@@ -17,6 +17,21 @@ Status illegal_character(std::string_view text, Base64Alphabet alphabet) {
                           std::to_string(found - text.begin()));
 }
 
+// The leading groups of four digits, by Nettle's table: its own loop makes a call for each digit,
+// which is 6 % of a put by REST. Returns how many groups.
+size_t decode_whole_groups(const signed char* table, std::string_view text, uint8_t* out) {
+  size_t groups = 0;
+  for (; text.size() >= 4; text.remove_prefix(4), ++groups) {
+    const auto digit = [&](size_t at) { return table[static_cast<uint8_t>(text[at])]; };
+    const int bits = digit(0) << 18 | digit(1) << 12 | digit(2) << 6 | digit(3);
+    if (bits < 0) break;  // what is no digit is negative in the table
+    *out++ = static_cast<uint8_t>(bits >> 16);
+    *out++ = static_cast<uint8_t>(bits >> 8);
+    *out++ = static_cast<uint8_t>(bits);
+  }
+  return groups;
+}
+
 }  // namespace
 
 std::string base64_encode(std::string_view bytes, Base64Alphabet alphabet, Base64Padding padding) {
@@ -42,11 +57,15 @@ Result<std::string> base64_decode(std::string_view text, Base64Alphabet alphabet
   alphabet == Base64Alphabet::kStandard ? base64_decode_init(&state)
                                         : base64url_decode_init(&state);
   std::string bytes(text.size() * 3 / 4, '\0');
-  size_t written = bytes.size();
-  const int taken = base64_decode_update(&state, &written, reinterpret_cast<uint8_t*>(bytes.data()),
-                                         text.size(), text.data());
+  auto* const out = reinterpret_cast<uint8_t*>(bytes.data());
+  const size_t groups = decode_whole_groups(state.table, text, out);
+  const std::string_view rest = text.substr(4 * groups);
+  const size_t expected = bytes.size() - 3 * groups;
+  size_t written = expected;
+  const int taken =
+      base64_decode_update(&state, &written, out + 3 * groups, rest.size(), rest.data());
   // Nettle skips white space, which shows in the length.
-  if (taken == 0 || written != bytes.size()) return illegal_character(text, alphabet);
+  if (taken == 0 || written != expected) return illegal_character(text, alphabet);
   uint8_t unused = 0;
   if (text.size() % 4 != 0 && base64_decode_single(&state, &unused, '=') < 0) {
     return invalid_argument("base64: last bits are not zero");

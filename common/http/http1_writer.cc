@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <span>
 
 #include "common/http/fields.h"
 
@@ -11,11 +12,11 @@ namespace {
 
 // "content-type" as "Content-Type", as HTTP/1 is usually written.
 void append_name(std::string& out, std::string_view name) {
-  size_t word = out.size();
   out.append(name);
-  for (size_t i = word; i < out.size(); ++i) {
-    if (i == word && out[i] >= 'a' && out[i] <= 'z') out[i] -= 'a' - 'A';
-    if (out[i] == '-') word = i + 1;
+  bool begins_word = true;
+  for (char& c : std::span(out).last(name.size())) {
+    if (begins_word && c >= 'a' && c <= 'z') c -= 'a' - 'A';
+    begins_word = c == '-';
   }
 }
 
