@@ -108,6 +108,7 @@ class Report:
     def __init__(self, options, names, binaries):
         self.options, self.names, self.binaries = options, names, binaries
         self.rows, self.tables, self.verdicts, self.disk_us = [], [], [], []
+        self.ratios = []
 
     def wants(self, name):
         return re.search(self.options.only, name) is not None
@@ -125,6 +126,8 @@ class Report:
         ratio, ours = result["median_ratio"], result["targets"][0]["median"]
         self.rows.append(f"| {load.name} | {load.shape} | ratio | {ratio[unit]:.2f} | | {ratio['p50_us']:.2f} | "
                          f"{ratio['p99_us']:.2f} | {ratio['server_cpu_us_each']:.3f} |")
+        figures = (f"{ratio[field]:.2f}" for field in (unit, "p50_us", "p99_us", "server_cpu_us_each"))
+        self.ratios.append(f"| {load.name} | {load.shape} | {' | '.join(figures)} |")
         for field, wanted, at_least in load.targets:
             self.verdicts.append(bench.verdict(f"{load.name}, {load.shape}, {field} to etcd's", ratio[field], wanted, at_least))
         if load.operation == "put" and load.shape == "1 x 1":
@@ -154,10 +157,11 @@ class Report:
 
     def finish(self, title: str) -> None:
         """Beside an earlier build only the ratios are told: our own figures and the targets stand beside etcd."""
-        stock = self.names[1].startswith("etcd")
-        if not stock:
-            self.rows, self.verdicts = [row for row in self.rows if "| ratio |" in row], []
-        bench.finish(f"{title} beside {'stock etcd' if stock else self.names[1]}", self.facts(), self.lines(), self.options.record)
+        if self.names[1].startswith("etcd"):
+            bench.finish(f"{title} beside stock etcd", self.facts(), self.lines(), self.options.record)
+            return
+        head = [f"| times that of {self.names[1]} | C x S | per s | p50 | p99 | server CPU each |", "|---|---|---:|---:|---:|---:|"]
+        bench.finish(f"{title} beside {self.names[1]}", self.facts(), [*head, *self.ratios, *self.tables], self.options.record)
 
 
 def report_of_members(options):

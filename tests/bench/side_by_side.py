@@ -16,6 +16,7 @@ import statistics
 import subprocess
 import sys
 import tempfile
+import time
 
 import certificates
 import cluster
@@ -23,12 +24,24 @@ import cluster
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 RESULTS = ROOT / "docs/performance.md"
-LOAD_WHEN_BEGUN = os.getloadavg()[0]
-BUSY_LOAD = 0.5
+BUSY_CORES = 0.25
 CLOCK_TICKS = os.sysconf("SC_CLK_TCK")
 MIN_ROUNDS = 5
 WARM_UP = "--warm-up=300ms"
 OURS = "Gatehouse"
+
+
+def cores_in_use(seconds: float = 0.5) -> float:
+    """Now. The load average would still tell of the measurement before."""
+    def ticks() -> int:
+        user, nice, system, _, _, irq, softirq = map(int, pathlib.Path("/proc/stat").read_text().split()[1:8])
+        return user + nice + system + irq + softirq
+    before = ticks()
+    time.sleep(seconds)
+    return (ticks() - before) / CLOCK_TICKS / seconds
+
+
+IN_USE_WHEN_BEGUN = cores_in_use()
 
 
 class Load:
@@ -204,8 +217,8 @@ def section(title, facts, lines):
     """The text of a section of docs/performance.md."""
     command = shlex.join([os.path.relpath(sys.argv[0], ROOT), *sys.argv[1:]])
     head = [f"## {title}", "", f"- `{command}`, {datetime.date.today().isoformat()}, Gatehouse {revision()}",
-            f"- {machine()}; load average when it began: {LOAD_WHEN_BEGUN:.2f}"]
-    if LOAD_WHEN_BEGUN > BUSY_LOAD:
+            f"- {machine()}; cores in use when it began: {IN_USE_WHEN_BEGUN:.2f}"]
+    if IN_USE_WHEN_BEGUN > BUSY_CORES:
         head.append("- the machine was busy with other things: of these figures only the CPU a request is worth something")
     return "\n".join([*head, *(f"- {fact}" for fact in facts), "", *lines]) + "\n"
 

@@ -112,7 +112,8 @@ def clients(options: argparse.Namespace, directory: pathlib.Path, programs: dict
             for name, member, side in zip(programs, members, zip(*rounds)):
                 cpu_us, p99_us = (statistics.median(each[field] for each in side) for field in (CPU, "p99_us"))
                 lines.append(bench.row([what, name], [cpu_us, p99_us / 1000, memory(member, "VmHWM") / 1e6]))
-    facts = [f"medians of {options.rounds} alternating rounds; a proxy is simulated by a connection with one watch of all keys"]
+    facts = [f"medians of {options.rounds} alternating rounds; a proxy is simulated by a connection with one watch of all keys",
+             "the writer runs up to 64 puts ahead of the watchers: where they cannot follow, p99 is the length of that queue"]
     bench.finish("Many clients", facts, lines, options.record)
 
 

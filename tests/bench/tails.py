@@ -30,6 +30,7 @@ import cluster
 KEYS = 100_000
 PROBES = {"put": ["put"], "get": ["get"], "event": ["watch", "--watchers=1"]}
 QUIET = "nothing"
+CONTROL = "busy cores, no request"  # what the machine adds by itself
 WANTED = 3
 
 
@@ -68,6 +69,9 @@ class Subject:
         host, _, port = self.member.endpoint.rpartition(":")
         self.tls.wrap_socket(socket.create_connection((host, int(port))), server_hostname="localhost").close()
 
+    def spin(self) -> None:
+        subprocess.run(["timeout", "0.2", "sh", "-c", "while :; do :; done"], check=False)
+
     def probe(self, name: str) -> float:
         return self.load(*PROBES[name], "-c1", "-s1", "--keys=100", f"--prefix={name}/", "--pause-ms=1")["p99_9_us"] / 1000
 
@@ -92,7 +96,8 @@ class Subject:
 
 
 WORK: dict[str, tuple[Callable[[Subject], None], int]] = {
-    QUIET: (lambda _: None, 0), f"lists of {KEYS:,} keys": (Subject.list_all, 2), "compaction": (Subject.compact, 1),
+    QUIET: (lambda _: None, 0), CONTROL: (Subject.spin, os.cpu_count() or 1),
+    f"lists of {KEYS:,} keys": (Subject.list_all, 2), "compaction": (Subject.compact, 1),
     "defragmentation": (Subject.defragment, 1), "backups": (Subject.back_up, 1), "handshakes, 32 at a time": (Subject.shake_hands, 32)}
 
 
@@ -116,6 +121,7 @@ def main() -> None:
             lines += [bench.row([during, name], tails) for name, tails in zip(kinds, medians)]
             ours[during] = medians[0]
     quiet = ours.pop(QUIET)
+    del ours[CONTROL]
     lines += ["", *(bench.verdict(f"{during}, the worst of the three to its quiet one", max(a / b for a, b in zip(tails, quiet)),
                                   WANTED, False) for during, tails in ours.items())]
     facts = [f"medians of {options.rounds} alternating rounds of {options.seconds:g} s; one member, {KEYS:,} keys of 256 bytes, TLS"]

@@ -155,7 +155,8 @@ def failovers(report, options, directory):
 
 def snapshots(report, options, directory):
     speed = write_speed(directory)
-    columns = [[snapshot(options, directory, kind) for _ in range(options.snapshots)] for kind in (options.member, options.vs)]
+    rounds = [[snapshot(options, directory, kind) for kind in (options.member, options.vs)] for _ in range(options.snapshots)]
+    columns = list(zip(*rounds))
     names = columns[0][0]
     medians = {name: [statistics.median(one[name] for one in column) for column in columns] for name in names}
     report.table(f"A new member gets a large database, median of {options.snapshots}; this disk writes {speed:.0f} MB/s", medians)

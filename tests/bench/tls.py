@@ -4,8 +4,8 @@
     cmake --preset release -B build/release-openssl -DGATEHOUSE_TLS=openssl && cmake --build build/release-openssl -t gatehouse-member
     tests/bench/tls.py [--record]
 
-All three ask for a client's certificate, have the same of their own (ECDSA, P-256), and take turns. Handshakes are those of a client that offers X25519, as Go's
-clients do; none is resumed.
+All three have the same certificate (ECDSA, P-256), and take turns. Handshakes are those of a client that offers X25519 and sends
+no root along, as Go's clients do; none is resumed.
 """
 
 import argparse
@@ -26,15 +26,19 @@ import cluster
 
 TITLE = "TLS"
 HANDSHAKES = 300
+ONE_SIDED, MUTUAL = "handshake", "handshake with a client's certificate"
+LIST = "list of 1,000 keys of 256 bytes, 4 x 1"
+WANTED_US = {ONE_SIDED: 860, MUTUAL: 860, LIST: 600}
 LOADS = {
     "get, 16 x 4": ["get", "-c", "16", "-s", "4"],
     "put, 16 x 4": ["put", "-c", "16", "-s", "4"],
-    "list of 1,000 keys of 256 bytes, 4 x 1": ["range", "-c", "4", "-s", "1", "--keys", "1000", "--range-keys", "1000"],
+    LIST: ["range", "-c", "4", "-s", "1", "--keys", "1000", "--range-keys", "1000"],
 }
 
 
 def handshake_us(member: cluster.Member, tls: certificates.Certificates) -> float:
-    context = ssl.create_default_context(cafile=str(tls.ca))
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # a root that it knew it would add to its own chain
     context.load_cert_chain(tls.cert, tls.key)
     context.set_alpn_protocols(["h2"])
     host, _, port = member.endpoint.rpartition(":")
@@ -43,6 +47,14 @@ def handshake_us(member: cluster.Member, tls: certificates.Certificates) -> floa
         with context.wrap_socket(socket.create_connection((host, int(port))), server_hostname="localhost"):
             pass
     return (bench.cpu_seconds([member.process.pid]) - began) / HANDSHAKES * 1e6
+
+
+def ask_for_no_certificate(member: cluster.Member) -> None:
+    member.stop()
+    member.argv.remove("--client-cert-auth")
+    at = member.argv.index("--trusted-ca-file")
+    del member.argv[at:at + 2]
+    member.start()
 
 
 def load_us(member: cluster.Member, tls: certificates.Certificates, words: list[str], options: argparse.Namespace) -> float:
@@ -56,8 +68,9 @@ def main() -> None:
     parser.add_argument("--openssl", type=pathlib.Path, default=bench.ROOT / "build/release-openssl/bin/gatehouse-member",
                         help="the member that was built with GATEHOUSE_TLS=openssl")
     options = parser.parse_args()
-    kinds = {"mbed TLS": options.bin / "gatehouse-member", "OpenSSL": options.openssl, **dict([bench.peer(options.vs)])}
-    samples: dict[str, dict[str, list[float]]] = {name: {kind: [] for kind in kinds} for name in ("handshake", *LOADS)}
+    ours = {"mbed TLS": options.bin / "gatehouse-member", "OpenSSL": options.openssl}
+    kinds = ours | dict(bench.peer(given) for given in (None, options.vs))  # etcd, and --vs in a further column
+    samples: dict[str, dict[str, list[float]]] = {name: {kind: [] for kind in kinds} for name in (ONE_SIDED, MUTUAL, *LOADS)}
     with contextlib.ExitStack() as stack:
         directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="gatehouse-bench-")))
         tls = certificates.make(directory)
@@ -66,12 +79,19 @@ def main() -> None:
         for round_ in range(options.rounds):
             for name, member in members.items():
                 bench.show_progress(f"round {round_ + 1}, {name}")
-                samples["handshake"][name].append(handshake_us(member, tls))
+                samples[MUTUAL][name].append(handshake_us(member, tls))
                 for load, words in LOADS.items():
                     samples[load][name].append(load_us(member, tls, words, options))
+        for member in members.values():
+            ask_for_no_certificate(member)
+        for _ in range(options.rounds):
+            for name, member in members.items():
+                samples[ONE_SIDED][name].append(handshake_us(member, tls))
     lines = [f"| CPU us of the server for a | {' | '.join(kinds)} |", "|---|" + "---:|" * len(kinds)]
     for name, by_kind in samples.items():
         lines.append(f"| {name} | " + " | ".join(f"{statistics.median(values):,.0f}" for values in by_kind.values()) + " |")
+    lines += ["", *(bench.verdict(f"{kind}, {name}", statistics.median(samples[name][kind]), wanted, False)
+                    for kind in ours for name, wanted in WANTED_US.items())]
     facts = [f"medians of {options.rounds} alternating rounds; load by gatehouse-bench, C x S: connections x streams"]
     bench.finish(TITLE, facts, lines, options.record)
 
