@@ -218,6 +218,9 @@ size_t lower_slot(const Tree::Node& node, std::string_view key) {
   size_t high = node.used;
   while (low < high) {
     const size_t middle = (low + high) / 2;
+    // Each entry is a miss of the cache: both that may come next load while this one is compared.
+    __builtin_prefetch(node.least[(low + middle) / 2].get());
+    __builtin_prefetch(node.least[std::min((middle + 1 + high) / 2, high - 1)].get());
     if (node.least[middle]->key() < key) {
       low = middle + 1;
     } else {
