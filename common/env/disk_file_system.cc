@@ -52,6 +52,16 @@ class DiskFile final : public File {
     return static_cast<uint64_t>(about.st_size);
   }
 
+  Result<uint64_t> end_of_data() const override {
+    for (off_t end = 0;;) {
+      const off_t data = ::lseek(fd_, end, SEEK_DATA);
+      if (data < 0 && errno == ENXIO) return static_cast<uint64_t>(end);
+      const off_t hole = data < 0 ? -1 : ::lseek(fd_, data, SEEK_HOLE);
+      if (hole <= end) return size();  // the file system cannot tell
+      end = hole;
+    }
+  }
+
   Result<bool> has_its_name() const override {
     struct stat mine;
     struct stat named;

@@ -38,6 +38,9 @@ class File {
 
   virtual const std::string& path() const = 0;
   virtual Result<uint64_t> size() const = 0;
+  // From here to size() nothing was ever written, so all reads as zeros. May be later than the last
+  // write, never earlier.
+  virtual Result<uint64_t> end_of_data() const { return size(); }
   // False once another file was renamed over path(), or it was removed. Who waited for a lock asks
   // it: the lock may be of a file that is nobody's any more.
   virtual Result<bool> has_its_name() const = 0;

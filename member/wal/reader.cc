@@ -115,7 +115,10 @@ Result<LogReader::Outcome> LogReader::at_zero_header() {
   const Result<bool> sector_clean = all_zeros(offset_, sector_end(offset_));
   GATEHOUSE_RETURN_IF_ERROR(sector_clean.status());
   if (!*sector_clean) return damage_at(offset_, "a record without a length");
-  const Result<bool> clean = all_zeros(sector_end(offset_), size_);
+  // The preallocated tail is not read: it would slow the start and fill the page cache.
+  const Result<uint64_t> written = segments_[position_]->end_of_data();
+  GATEHOUSE_RETURN_IF_ERROR(written.status());
+  const Result<bool> clean = all_zeros(sector_end(offset_), *written);
   GATEHOUSE_RETURN_IF_ERROR(clean.status());
   if (*clean) return Outcome::kEnd;
   return torn_or_damaged(true, "a sector was not written, but one after it was");

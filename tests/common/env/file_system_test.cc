@@ -63,6 +63,20 @@ TEST_P(FileSystemTest, WritesPiecesAndReadsUpToTheEnd) {
   EXPECT_TRUE(file->sync_data().ok());
 }
 
+TEST_P(FileSystemTest, NothingWrittenLiesBeyondTheEndOfData) {
+  constexpr uint64_t kBytes = uint64_t{8} << 20;
+  const auto file = open("f");
+  EXPECT_EQ(*file->end_of_data(), 0U);
+  ASSERT_TRUE(file->allocate(0, kBytes).ok());
+  for (const uint64_t offset : {uint64_t{0}, kBytes / 2, kBytes - 1}) {
+    ASSERT_TRUE(file->write_at(offset, "x").ok());
+    EXPECT_GT(*file->end_of_data(), offset);
+    ASSERT_TRUE(file->sync_data().ok());
+    EXPECT_GT(*file->end_of_data(), offset);
+  }
+  EXPECT_EQ(*file->end_of_data(), kBytes);
+}
+
 TEST_P(FileSystemTest, AFileWithANameOrAReaderIsNoOrphan) {
   const auto file = open("f");
   EXPECT_FALSE(file->is_orphan());

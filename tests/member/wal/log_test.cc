@@ -236,6 +236,17 @@ TEST(Log, ASecondOpenerFails) {
   std::filesystem::remove_all(directory);
 }
 
+TEST(Log, ASectorBeyondAHoleIsFoundOnARealDisk) {
+  const std::string wal = testing::TempDir() + "/gatehouse-hole-" + std::to_string(::getpid());
+  env::DiskFileSystem disk;
+  const Options options = small_options(64'000'000);
+  ASSERT_TRUE(create(disk, wal, kIdentity, options).ok());
+  const std::string segment = wal + "/0000000000000000-0000000000000000.wal";
+  ASSERT_TRUE(disk.open(segment, env::OpenMode::kCreate).value()->write_at(60'000'000, "x").ok());
+  EXPECT_THAT(open(disk, wal, {}, options).value().repaired, HasSubstr("one after it was"));
+  std::filesystem::remove_all(wal);
+}
+
 TEST(Log, OrderOfSyncs) {
   auto disk = small_disk();
   disk->record();
