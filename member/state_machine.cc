@@ -113,7 +113,7 @@ Status StateMachine::open(const tls::ReloadingContext* dialing,
       membership::check_not_newer("cluster", cluster->members()->version, kEtcdVersion));
   GATEHOUSE_RETURN_IF_ERROR(
       membership::check_not_newer("storage", storage.storage_version, kEtcdVersion));
-  membership::add_missing_storage_version(storage.backend->writer(), *cluster->members());
+  membership::align_storage_version(storage.backend->writer(), *cluster->members());
   replica::set_configuration(storage, *cluster->members());
   if (options_.force_new_cluster && !storage.first_start) {
     GATEHOUSE_RETURN_IF_ERROR(replica::force_new_cluster(storage, *cluster->members(), logger_));

@@ -57,11 +57,11 @@ void put_storage_version(backend::Writer& writer, const Release& release) {
   }
 }
 
-void add_missing_storage_version(backend::Writer& writer, const Members& members) {
+void align_storage_version(backend::Writer& writer, const Members& members) {
   const std::optional<Release> version = parse_release(members.version);
   if (!version || *version < kFirstWithStorageVersion) return;
   std::string_view row;
-  if (!writer.get(backend::Bucket::kMeta, schema::kStorageVersion, row)) {
+  if (!writer.get(backend::Bucket::kMeta, schema::kStorageVersion, row) || row != version->text()) {
     put_storage_version(writer, *version);
   }
   writer.end();

@@ -40,9 +40,9 @@ Status check_not_newer(std::string_view what, std::string_view agreed, std::stri
 // do not start where it names one of those.
 void put_storage_version(backend::Writer& writer, const Release& release);
 
-// Adds that row to a database which has a cluster version and lacks it. etcd writes the row outside
-// the log, seconds after the version: a backup or snapshot from in between would never get it.
-void add_missing_storage_version(backend::Writer& writer, const Members& members);
+// Makes that row the cluster's version, from 3.6 on. etcd writes it outside the log, up to seconds
+// after the version: a directory, backup or snapshot from in between would stay behind for good.
+void align_storage_version(backend::Writer& writer, const Members& members);
 
 // What the cluster's version has to become where `lowest` is that of the member which can do least:
 // a later one, but while a downgrade is enabled its target and nothing else. "" leaves it.

@@ -94,7 +94,7 @@ Status install_snapshot(env::FileSystem& files, const std::string& snap_director
   GATEHOUSE_RETURN_IF_ERROR(state.store.restore(state.backend));
   GATEHOUSE_RETURN_IF_ERROR(state.alarms.restore(*rows));
   GATEHOUSE_RETURN_IF_ERROR(state.cluster.restore(*rows));
-  membership::add_missing_storage_version(state.backend.writer(), *state.cluster.members());
+  membership::align_storage_version(state.backend.writer(), *state.cluster.members());
   return snap::remove_databases_before(files, snap_directory, snapshot.index).status();
 }
 

@@ -212,16 +212,17 @@ TEST_F(SnapshotTransferTest, ReplacesTheStateMachine) {
   ASSERT_TRUE(follower.storage.backend->commit().ok());
 }
 
-TEST_F(SnapshotTransferTest, OneFromBeforeTheStorageVersionGetsIt) {
+TEST_F(SnapshotTransferTest, AStorageVersionThatLagsFollowsTheClusters) {
+  source_.storage.backend->writer().put(Bucket::kMeta, schema::kStorageVersion, "3.6.0");
+  source_.apply_to(501, 3);
   env::SimFileSystem disk;
   Machine follower(disk, member(2, "b"));
   const std::string& directory = follower.storage.snap_directory;
   OutgoingSnapshot out = take();
-  std::string_view version;
-  ASSERT_FALSE(out.database->rows().get(Bucket::kMeta, schema::kStorageVersion, version));
   ASSERT_TRUE(receive(disk, directory, out).ok());
   ASSERT_TRUE(install_snapshot(disk, directory, *out.snapshot, follower.parts()).ok());
   const auto rows = follower.storage.backend->read();
+  std::string_view version;
   ASSERT_TRUE(rows->get(Bucket::kMeta, schema::kStorageVersion, version));
   EXPECT_EQ(version, "3.7.0");
 }
