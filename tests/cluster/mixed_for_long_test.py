@@ -23,7 +23,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
@@ -84,6 +84,23 @@ class Mixed:
     def id_of(self, member: network.Member) -> str:
         answer = cluster.wait_for(lambda: self.ask(member, "/v3/maintenance/status", {}), f"the state of {member.name}")
         return answer["header"]["member_id"]
+
+    def peer_urls(self, member: network.Member) -> list[str]:
+        return [f"http://{self.net.peer_address(member.number)}:2380"]
+
+    def change_member(self, member: network.Member, verb: str, body: dict, done: Callable[[dict], bool]) -> dict:
+        """Asks until its entry ({} for none) is `done` in the lists of all others, and returns it. An answer can be lost, and a
+        new etcd ends when the first whom it asks does not know of it yet."""
+        others = [each for each in self.members if each is not member]
+
+        def entries() -> list[dict]:
+            lists = [self.ask(each, "/v3/cluster/member/list", {"linearizable": True}) for each in others]
+            found: list[dict] = [next((each for each in told["members"] if each["peerURLs"] == self.peer_urls(member)), {})
+                                 for told in lists if told]
+            if not any(map(done, found)):
+                self.ask(others[0], f"/v3/cluster/member/{verb}", body)
+            return found if all(lists) and all(map(done, found)) else []
+        return cluster.wait_for(entries, f"`member {verb}` of {member.name}")[0]
 
     def heal(self) -> None:
         self.net.heal()
@@ -147,19 +164,15 @@ class Mixed:
         """A member goes for good, and another, with nothing, comes in its place."""
         last_older = [each for each in self.members if self.older in each.argv]
         victim = self.draw.choice([each for each in self.members if [each] != last_older])
-        through = next(each for each in self.members if each is not victim)
-        cluster.wait_for(lambda: self.ask(through, "/v3/cluster/member/remove", {"ID": self.id_of(victim)}), "a removal")
+        self.change_member(victim, "remove", {"ID": self.id_of(victim)}, lambda entry: not entry)
         victim.kill()
         shutil.rmtree(victim.data_dir)
         learner = self.draw.random() < 0.5
-        peer = [f"http://{self.net.peer_address(victim.number)}:2380"]
-        added = cluster.wait_for(
-            lambda: self.ask(through, "/v3/cluster/member/add", {"peerURLs": peer, "isLearner": learner}), "an addition")
+        added = self.change_member(victim, "add", {"peerURLs": self.peer_urls(victim), "isLearner": learner}, bool)
         victim.argv[victim.argv.index("--initial-cluster-state") + 1] = "existing"
         victim.spawn()
         if learner:
-            cluster.wait_for(lambda: self.ask(through, "/v3/cluster/member/promote", {"ID": added["member"]["ID"]}),
-                             "a promotion")
+            self.change_member(victim, "promote", {"ID": added["ID"]}, lambda entry: not entry.get("isLearner"))
         return f"{victim.name} replaced by a new {'learner' if learner else 'voter'}"
 
     def defragment(self) -> str:
