@@ -141,7 +141,6 @@ void ApplyLoop::apply_in_background(const raft::Entry& entry, const apply::Reque
 void ApplyLoop::settle(const apply::Request& request, apply::Outcome outcome) {
   times_.done(request, outcome);
   if (outcome.status.code() == StatusCode::kResourceExhausted) handler_.on_no_space();
-  if (outcome.deferred) return;
   if (const std::optional<size_t> lane = ids_.lane_of(request.id)) {
     answers_[*lane].push_back({request.id, std::move(outcome)});
   }

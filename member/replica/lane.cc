@@ -112,7 +112,11 @@ void Lane::settle(std::vector<Answer> answers, bool applied) {
   for (Answer& answer : answers) {
     const auto found = proposals_.find(answer.id);
     if (found == proposals_.end()) continue;  // timed out, cancelled, or of an earlier start
-    const Proposal& proposal = found->second;
+    Proposal& proposal = found->second;
+    if (answer.outcome.deferred) {
+      proposal.deferred = true;
+      continue;
+    }
     durations_.observe(proposal.kind, applied,
                        std::chrono::microseconds(now_us - proposal.since_us));
     Done done = std::move(found->second.done);
@@ -174,6 +178,7 @@ void Lane::end_late(uint64_t now, bool all) {
     since = deadlines_.front().ms - options_.timeout_ms;
     deadlines_.pop_front();
   }
+  if (all) last = last_proposed_;  // deferred ones outlive their deadlines
   if (last != 0) fail_proposals(last, all ? stopped_ : timed_out(since));
 }
 
@@ -181,6 +186,7 @@ void Lane::fail_proposals(uint64_t last_id, const Status& why) {
   // Rare, hence a look at all that waits; ids of a lane rise.
   std::vector<Answer> late;
   for (const auto& [id, proposal] : proposals_) {
+    if (proposal.deferred && stopped_.ok()) continue;
     if (id <= last_id) late.push_back({id, apply::Outcome(why)});
   }
   failed_.fetch_add(late.size(), std::memory_order_relaxed);

@@ -116,6 +116,7 @@ class Lane final : private env::TurnEndHook {
     apply::Kind kind;
     uint64_t since_us;
     Done done;
+    bool deferred = false;  // applied, so neither late nor lost, however long its work takes
   };
   struct Deadline {
     uint64_t ms;
@@ -126,7 +127,7 @@ class Lane final : private env::TurnEndHook {
   void settle(std::vector<Answer> answers, bool applied);
   void on_timer();
   void end_late(uint64_t now, bool all);
-  // All up to this id.
+  // All up to this id; deferred ones only once stopped.
   void fail_proposals(uint64_t last_id, const Status& why);
   void arm_timer();
   Status timed_out(uint64_t since_ms) const;

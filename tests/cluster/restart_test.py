@@ -2,6 +2,7 @@
 """What a member that was stopped owes the others, and what they owe it, when it ends and when it is started again."""
 
 import signal
+import threading
 import time
 
 import support
@@ -24,6 +25,25 @@ class Restart(Case):
             self.assertNotIn(finished, member.log())
             member.start()
             wait_for(lambda finished=finished: finished in member.log(), "the compaction to end")
+
+    def test_a_physical_compaction_is_awaited_until_its_end_or_the_members(self):
+        """It may take longer than a request may, here 5.8 s."""
+        members = self.members(1, "--compaction-batch-limit=10", "--compaction-sleep-interval=150ms")
+        member = members[0]
+
+        def compact():
+            return etcdctl(member, "--command-timeout=25s", "compact", "--physical", members.status(member)["header"]["revision"])
+        support.put_many(member, 1000, size=10)  # 50 batches with something to remove
+        began = time.monotonic()
+        code, _, said = compact()
+        self.assertEqual(code, 0, said)
+        self.assertGreater(time.monotonic() - began, 7)
+        support.put_many(member, 3000, size=10)
+        stopping = threading.Timer(7, member.stop)
+        stopping.start()
+        self.assertIn("code = Unavailable", compact()[2])
+        stopping.join()
+        self.assertIn(member.process.returncode, (0, -signal.SIGTERM))
 
     def test_peers_with_tls_need_no_flags_of_a_first_start(self):
         """Which of the peers speak TLS is in the data directory."""
