@@ -4,7 +4,7 @@
     cmake --build build/release --target gatehouse-bench gatehouse-proxy
     tests/bench/proxy_get.py [--record]
 
-etcd's proxy answers only serializable reads from its cache, so each of these gets goes through to the member in both.
+etcd's proxy answers only serializable reads from its cache, and ours has no mirror here: each get goes through to the member.
 Both run at the same time in front of the same member, with the same keys. Target: <= 1/4 of the CPU a request.
 """
 
@@ -63,7 +63,8 @@ def main():
     with contextlib.ExitStack() as stack:
         directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="gatehouse-bench-")))
         member = stack.enter_context(cluster.EtcdCluster(1, directory / "member", flags=["--log-level", "error"], kind=str(etcd)))
-        ours = stack.enter_context(cluster.Proxy(member.endpoints, options.bin / "gatehouse-proxy", directory / "ours"))
+        ours = stack.enter_context(cluster.Proxy(member.endpoints, options.bin / "gatehouse-proxy", directory / "ours",
+                                                 ["--mirror-by-use=false"]))
         theirs = stack.enter_context(cluster.Proxy(member.endpoints, etcd, directory / "theirs"))
         results = [(load, measure(options, load, ours, theirs)) for load in bench.SHAPES]
     facts = [f"{options.rounds} alternating rounds of {options.seconds:g} s each, {KEYS:,} keys of {VALUE_BYTES} bytes "

@@ -40,7 +40,7 @@ CLIENTS = {
 
 def ctl(member: cluster.Member, *words: str) -> bytes:
     return subprocess.run([cluster.oracle_go_bin() / "etcdctl", f"--endpoints={member.endpoint}", f"--command-timeout={PATIENCE_S}s",
-                           *words], capture_output=True, check=True).stdout
+                           *words], stdout=subprocess.PIPE, check=True).stdout
 
 
 def memory(member: cluster.Member, field: str) -> int:
