@@ -108,7 +108,8 @@ class Backups(Case):
         self.assertNotIn(b"storageVersion", bolt.read(early)[b"meta"])
         alone = self.restored(early, 0, ["--skip-hash-check"])[0]  # without a quorum nothing comes by the log
         alone.spawn()
-        wait_for(lambda: "now serving peer" in alone.log(), "the member to listen")
+        # Not by its log: before its loop runs, a signal ends it without a commit.
+        wait_for(lambda: cluster.http_get(alone.health_port, "/metrics"), "the member to answer")
         alone.stop()
         rows = bolt.read(alone.data_dir / "member/snap/db")
         self.assertEqual(rows[b"cluster"].get(b"clusterVersion"), b"3.7.0")
