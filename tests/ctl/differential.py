@@ -58,6 +58,10 @@ class Pair:
             meanwhile()
         for side, process in zip(self.sides, running):
             side.last = side.end(process, until, STEP_TIMEOUT_S)
+            lines = side.last["stdout"].decode("utf-8", "replace").splitlines(keepends=True)
+            # The stock tool writes a line at a time, and a signal that it does not catch cuts it short.
+            if side.last["exit"] < 0 and lines and "protobuf" not in words and until("".join(lines[:-1])):
+                raise AssertionError(f"{' '.join(words)}: ended before the last of its {len(lines)} lines was awaited")
         self.compare(" ".join(words) + " (held)", tidy)
 
     def compare(self, step, tidy):

@@ -155,7 +155,7 @@ def watch(pair):
     pair.hold(*everything, until=lines(12))
     pair.hold(*everything, "--prev-kv", until=lines(16))
     pair.hold(*everything, "--prev-kv", "-w", "json", until=lines(1))
-    pair.hold(*everything, "--prev-kv", "-w", "fields", until=lines(36))
+    pair.hold(*everything, "--prev-kv", "-w", "fields", until=lines(44))
     pair.hold(*everything, "--hex", until=lines(12))
     pair.hold(*everything, "-w", "protobuf", until=lambda output: "3" in output and "w2" in output)
     pair.hold(*everything, "-w", "table", until=lines(99))
