@@ -4,6 +4,7 @@
 //
 // Input: records of a path, a line feed, a byte that says how the call goes, a byte of length and
 // the message.
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -11,6 +12,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 
 #include "common/base/check.h"
@@ -214,6 +216,19 @@ struct Call {
   }
 };
 
+// A physical compaction is answered when the compactor is done, which has a thread of its own and
+// does not go by simulated time. One that never ends is found by libFuzzer's -timeout.
+void await_compactions(sim::Process& process, const std::list<Call>& calls) {
+  for (const Call& call : calls) {
+    if (call.handler == nullptr || call.stream.head.path != "/etcdserverpb.KV/Compact") continue;
+    while (!call.stream.ended) {
+      std::this_thread::sleep_for(std::chrono::microseconds(200));
+      process.replica().wake_writer();
+      run(process);
+    }
+  }
+}
+
 std::string_view take(std::string_view& in, size_t bytes) {
   const std::string_view part = in.substr(0, bytes);
   in.remove_prefix(part.size());
@@ -267,6 +282,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     }
     // A request's time is 7 s; locks, campaigns, observers and watches go on as long as they must.
     pass(*process, 10'000);
+    await_compactions(*process, calls);
     for (Call& call : calls) {
       CHECK(call.stream.heads <= 1);
       if (call.handler == nullptr) continue;
