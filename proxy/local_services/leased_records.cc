@@ -65,6 +65,7 @@ void LeasedRecords::set(const std::string& key, std::string value) {
   const auto known = wanted_.find(key);
   if (known != wanted_.end() && known->second == value) return;
   wanted_[key] = std::move(value);
+  inherited_.erase(key);
   step();
 }
 
@@ -72,16 +73,25 @@ void LeasedRecords::erase(const std::string& key) {
   if (wanted_.erase(key) > 0) step();
 }
 
+void LeasedRecords::erase_inherited(const std::string& key, std::string value) {
+  wanted_.erase(key);
+  const auto known = written_.find(key);
+  const bool overwritten = known != written_.end() && known->second.has_value();
+  if (!overwritten) inherited_[key] = std::move(value);
+  step();
+}
+
 void LeasedRecords::step() {
   if (call_ || withdrawn_) return;
   const uint64_t now = executor_.now_ms();
   if (now < retry_at_ms_) return timer_.arm(retry_at_ms_ - now);
   if (lease_ == 0) {
-    if (!wanted_.empty()) grant();
+    if (!wanted_.empty()) return grant();
+    delete_inherited();
     return;
   }
   if (now >= renew_at_ms_) return renew();
-  if (write_some() || delete_one()) return;
+  if (write_some() || delete_one() || delete_inherited()) return;
   timer_.arm(renew_at_ms_ - now);
 }
 
@@ -155,6 +165,25 @@ bool LeasedRecords::delete_one() {
         written_.erase(key);
         LOG_INFO(logger_, "took a service of this host out of the cluster", {"key", key});
         count();
+        step();
+      });
+  return true;
+}
+
+bool LeasedRecords::delete_inherited() {
+  if (inherited_.empty()) return false;
+  const auto& [key, value] = *inherited_.begin();
+  etcdserverpb::TxnRequest request;
+  etcdserverpb::Compare* const same = request.add_compare();
+  same->set_target(etcdserverpb::Compare::VALUE);
+  same->set_result(etcdserverpb::Compare::EQUAL);
+  same->set_key(key);
+  same->set_value(value);
+  request.add_success()->mutable_request_delete_range()->set_key(key);
+  call<etcdserverpb::TxnResponse>(
+      kTxnPath, request, [this, key = key](const Status& status, const etcdserverpb::TxnResponse&) {
+        if (!status.ok()) return on_failure("a record was not deleted", status);
+        inherited_.erase(key);
         step();
       });
   return true;

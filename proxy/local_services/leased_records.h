@@ -47,8 +47,12 @@ class LeasedRecords {
 
   void set(const std::string& key, std::string value);
   void erase(const std::string& key);
-  // Whether the cluster has the key from this process, or may have it.
-  bool written(const std::string& key) const { return written_.contains(key); }
+  // As erase(), and also where an earlier process has left the key behind with this very value.
+  void erase_inherited(const std::string& key, std::string value);
+  // Whether the cluster has the key, or may have it: from this process, or inherited.
+  bool written(const std::string& key) const {
+    return written_.contains(key) || inherited_.contains(key);
+  }
 
   // Once, and nothing after it. `done` comes from a later turn, when all is in order or kWithdrawMs
   // have passed: then the keys stay until their lease ends.
@@ -63,6 +67,7 @@ class LeasedRecords {
   void renew();
   bool write_some();
   bool delete_one();
+  bool delete_inherited();
   void on_lease_lost();
   void on_failure(std::string_view what, const Status& why);
   void count();
@@ -82,6 +87,7 @@ class LeasedRecords {
   const log::Logger logger_;
 
   std::map<std::string, std::string> wanted_;
+  std::map<std::string, std::string> inherited_;  // to be deleted; none of wanted_
   // Under lease_. Nothing for a value: it is not known what became of the last write.
   std::map<std::string, std::optional<std::string>> written_;
   int64_t lease_ = 0;  // 0: none

@@ -48,7 +48,9 @@ void LocalServices::update() {
       instance =
           std::make_unique<Instance>(context_, service, host, [this, key = key] { publish(key); });
     }
-    instance->set_drained(drained_.contains(service.id()));
+    const bool drained = drained_.contains(service.id());
+    if (drained && !instance->drained()) records_.erase_inherited(key, record_value(service, host));
+    instance->set_drained(drained);
     publish(key);
   }
 }

@@ -122,8 +122,11 @@ class FakeCluster {
     response.set_succeeded(true);
     for (const auto& compare : request.compare()) {
       const auto found = records_.find(compare.key());
-      const int64_t lease = found == records_.end() ? 0 : found->second.lease;
-      if (lease != compare.lease()) response.set_succeeded(false);
+      const Record record = found == records_.end() ? Record{} : found->second;
+      const bool holds = compare.target() == etcdserverpb::Compare::VALUE
+                             ? record.value == compare.value()
+                             : record.lease == compare.lease();
+      if (!holds) response.set_succeeded(false);
     }
     if (!response.succeeded()) return Status();
     for (const auto& operation : request.success()) {

@@ -146,6 +146,28 @@ TEST_F(LocalServicesTest, ThatAreDrainedStayOutWhateverTheirHealth) {
   EXPECT_TRUE(has(kDbKey));
 }
 
+TEST_F(LocalServicesTest, ThatAreDrainedJustAfterARestartGoAtOnce) {
+  listen(5432);
+  declare({service("db", 5432)});
+  start();
+  cluster_.set_away(true);
+  services_->declare({service("db", 5432)}, {"web1.db"});
+  sim_.run_until_idle();
+  EXPECT_THAT(page(), HasSubstr(R"("registered":true)"));
+  cluster_.set_away(false);
+  sim_.advance(LeasedRecords::kRetryMs);
+  EXPECT_FALSE(has(kDbKey));
+  EXPECT_THAT(page(), HasSubstr(R"("registered":false)"));
+}
+
+TEST_F(LocalServicesTest, ThatAreDrainedLeaveTheRecordOfAnotherHost) {
+  cluster_.put(kDbKey, R"({"host":"10.0.0.2"})");
+  services_->declare({service("db", 5432)}, {"web1.db"});
+  sim_.run_until_idle();
+  EXPECT_TRUE(has(kDbKey));
+  EXPECT_THAT(page(), HasSubstr(R"("registered":false)"));
+}
+
 TEST_F(LocalServicesTest, MoveWithoutAGap) {
   listen(1);
   listen(2);
