@@ -40,6 +40,10 @@ void Cursor::next_leaf() {
     if (++level.index < level.page.count()) {
       descend(state_->image().page(level.page.child(level.index)), {});
       index_ = 0;
+      leaf_.prefetch_pairs();
+      if (level.index + 1 < level.page.count()) {
+        prefetch(state_->image().page(level.page.child(level.index + 1)).base());
+      }
       return;
     }
     --depth_;

@@ -8,14 +8,6 @@
 namespace gatehouse::backend {
 namespace {
 
-constexpr size_t kCacheLineBytes = 64;
-// A leaf's header and elements, or a usual pair. The processor follows longer ones by itself.
-constexpr size_t kPrefetchBytes = 4 * kCacheLineBytes;
-
-void prefetch(const char* bytes) {
-  for (size_t at = 0; at < kPrefetchBytes; at += kCacheLineBytes) __builtin_prefetch(bytes + at);
-}
-
 // Where schema::RevisionKey has its numbers. For other keys the guess is merely worse.
 constexpr size_t kMainOffset = 0;
 constexpr size_t kSubOffset = 9;

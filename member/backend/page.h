@@ -47,6 +47,14 @@ inline void store(char* to, T value) {
   std::memcpy(to, &value, sizeof(T));
 }
 
+inline constexpr size_t kCacheLineBytes = 64;
+// A leaf's header and elements, or a usual pair. The processor follows longer ones by itself.
+inline constexpr size_t kPrefetchBytes = 4 * kCacheLineBytes;
+
+inline void prefetch(const char* bytes) {
+  for (size_t at = 0; at < kPrefetchBytes; at += kCacheLineBytes) __builtin_prefetch(bytes + at);
+}
+
 // The order of keys: bytes, as unsigned. <0, 0, >0.
 inline int compare_keys(std::string_view a, std::string_view b) {
   if (a.size() >= 8 && b.size() >= 8) {
@@ -99,6 +107,14 @@ class PageView {
   std::string_view value(uint32_t i) const {
     const char* e = element(i);
     return {e + load<uint32_t>(e + 4) + load<uint32_t>(e + 8), load<uint32_t>(e + 12)};
+  }
+  // For a walk through all pairs: their misses of the cache then overlap. Reads the elements only.
+  // Inlined, or GCC takes the call for one without effect and drops it.
+  [[gnu::always_inline]] void prefetch_pairs() const {
+    for (uint32_t i = 0; i < count(); ++i) {
+      __builtin_prefetch(key(i).data());
+      __builtin_prefetch(key(i).data() + kCacheLineBytes);
+    }
   }
 
   // Of a branch.

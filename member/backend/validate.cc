@@ -79,6 +79,7 @@ class Walk {
     if (kHeaderBytes + uint64_t{kElementBytes} * count > bytes) {
       return wrong(id, std::to_string(count) + " elements do not fit");
     }
+    page.prefetch_pairs();
     for (uint32_t i = 0; i < count; ++i) {
       const char* e = page.element(i);
       const uint64_t room = bytes - static_cast<uint64_t>(e - page.base());
@@ -128,11 +129,11 @@ class Walk {
                 const Bounds& bounds) {
     if (key.empty() || key.size() > kMaxKeyBytes) {
       wrong(id, element_text(i) + ": a key of " + std::to_string(key.size()) + " bytes");
-    } else if (i > 0 && key <= before) {
+    } else if (i > 0 && compare_keys(key, before) <= 0) {
       wrong(id, element_text(i) + ": key not above the one before");
-    } else if (key < bounds.low) {
+    } else if (compare_keys(key, bounds.low) < 0) {
       wrong(id, element_text(i) + ": key below the parent's");
-    } else if (bounds.high && key >= *bounds.high) {
+    } else if (bounds.high && compare_keys(key, *bounds.high) >= 0) {
       wrong(id, element_text(i) + ": key not below the next page's");
     } else {
       return true;

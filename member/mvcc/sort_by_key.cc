@@ -40,12 +40,14 @@ void sort(Sorted* begin, Sorted* end, size_t skip, int splits) {
     if (begin == end) return;
     bool same = true;
     bool in_order = true;
+    std::string_view shared = begin->version->key().substr(skip);
     for (Sorted* s = begin; s != end; ++s) {
       s->chunk = chunk_of(s->version->key(), skip);
       same = same && s->chunk == begin->chunk;
+      if (same) shared = shared.substr(0, common_prefix(shared, s->version->key().substr(skip)));
       in_order = in_order && (s == begin || s[-1].chunk <= s->chunk);
     }
-    skip += 8;
+    skip += same ? std::max<size_t>(shared.size(), 8) : 8;
     if (same) continue;
     if (!in_order) {
       std::sort(begin, end, [](const Sorted& a, const Sorted& b) { return a.chunk < b.chunk; });
