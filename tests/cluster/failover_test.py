@@ -52,10 +52,11 @@ class Failover(Case):
         members = self.members(3)
         leader = members.leader()
         term = members.status(leader)["raftTerm"]
+        follower = next(member for member in members if member is not leader)
         leader.process.send_signal(signal.SIGTERM)
         begun = time.monotonic()
-        follower = next(member for member in members if member is not leader)
-        self.ctl(follower, "put", "after", "1")
+        wait_for(lambda: support.Rest(follower)("/v3/maintenance/status", {})["raftTerm"] != str(term), "the next term")
+        support.put_many(follower, 1)  # not by etcdctl, whose start would count
         # An election would have taken an election timeout, and then some.
         self.assertLess(time.monotonic() - begun, 0.4)
         leader.process.wait(support.CALL_TIMEOUT_S)

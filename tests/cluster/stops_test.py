@@ -254,7 +254,8 @@ class Stops(Case):
             tool = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
             time.sleep(moment)
             tool.send_signal(signal.SIGKILL if "kill" in self.combination[1] else signal.SIGTERM)
-            if tool.wait(support.CALL_TIMEOUT_S) == 0:
+            # The signal may come between its last rename and its exit.
+            if tool.wait(support.CALL_TIMEOUT_S) == 0 or (member.data_dir / "member").exists():
                 break
         else:
             done = subprocess.run(command, capture_output=True, text=True, check=False)

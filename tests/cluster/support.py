@@ -183,13 +183,13 @@ class Members:
         return member
 
     def hashes(self):
-        """Waits until all members that run are at one revision; their HashKV there."""
+        """Waits until all members that run are at one revision and one compaction; their HashKV there."""
         def same():
             code, out, _ = etcdctl(",".join(m.endpoint for m in self.running()), "endpoint", "hashkv", "-w", "json")
             if code != 0:
                 return None
             told = [each["HashKV"] for each in json.loads(out)]
-            if len({each["header"]["revision"] for each in told}) != 1:
+            if len({(each["header"]["revision"], each.get("compact_revision", 0)) for each in told}) != 1:
                 return None
             return [(each["hash"], each.get("compact_revision", 0)) for each in told]
         return wait_for(same, "the members to be at one revision")

@@ -145,8 +145,7 @@ def check_waits(client: Client, ours: bool) -> list[str]:
             writes = [each for each in lines[0].removeprefix("then:").strip().split("; ") if each]
             for each in writes:
                 client.ask(each)
-            # Without writes it is the time that brings something.
-            events, end = read_events(connection, response, QUIET_S if writes else cluster.START_TIMEOUT_S)
+            events, end = read_events(connection, response, cluster.START_TIMEOUT_S if lines[1].endswith("(ends)") else QUIET_S)
         got = f"{'; '.join(answer_text(line, base) for line in events) or 'nothing'} ({end})"
         wanted = wanted_text(lines, ours)
         wanted = f"{wanted} ({lines[1].rpartition(' (')[2]}" if wanted else lines[1]

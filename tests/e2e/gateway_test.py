@@ -159,14 +159,14 @@ class Gateway(Case):
     def test_sigterm_lets_connections_end(self):
         server = AfterTheEnd()
         content = os.urandom(100000)
-        gateway = self.gateway([server.endpoint])
+        gateway = self.gateway([server.endpoint], "--drain-timeout=15s")
         with connect(gateway.port) as client:
             client.sendall(content[:1000])
             wait_for(lambda: self.ask(gateway.port, b"y"), "the gateway to have joined connections")
             gateway.process.send_signal(signal.SIGTERM)
             wait_for(lambda: "received signal; shutting down" in gateway.log(), "the signal")
-            with self.assertRaises(OSError):
-                connect(gateway.port).close()
+            with self.assertRaises(ConnectionError):  # the line is logged before the listener closes
+                wait_for(lambda: connect(gateway.port).close(), "connections to be refused", 5)
             client.sendall(content[1000:])
             client.shutdown(socket.SHUT_WR)
             self.assertEqual(read_all(client), self.answer_to(content))

@@ -260,7 +260,7 @@ class Lifecycle(Case):
         try:
             support.connect(port).close()
             return False
-        except ConnectionRefusedError:
+        except ConnectionError:  # reset, when the listener closes meanwhile
             return True
 
     def test_streams_end_at_once(self):

@@ -12,7 +12,6 @@ import re
 import resource
 import struct
 import subprocess
-import time
 
 import h2
 
@@ -137,7 +136,7 @@ class Strangers(Case):
 
             def fill(server=server, held=held):
                 held += [connect(server.port) for _ in range(40)]
-                time.sleep(0.1)
+                self.assert_logs(server.daemon, "not accepting connections for a moment")
                 for sock in held:
                     sock.close()
             self.assert_counts(server, "connections", fill)
@@ -258,6 +257,7 @@ class Strangers(Case):
         self.addCleanup(ctl.stdout.close)
         self.addCleanup(ctl.wait)
         self.addCleanup(ctl.kill)
+        wait_for(lambda: "root:xxx" in pathlib.Path(f"/proc/{ctl.pid}/cmdline").read_text(), "the tool to hide its password", 10)
         tokens = []
         for each in (port, proxy.port):
             status, answer = support.rest(each, "/v3/auth/authenticate", {"name": "root", "password": "s3cret-root"})
