@@ -1,5 +1,5 @@
 gatehouse_test(test_member_mvcc
-  SOURCES lockstep_test.cc range_test.cc readers_test.cc store_test.cc
+  SOURCES lockstep_test.cc range_test.cc readers_test.cc sort_by_key_test.cc store_test.cc
   DEPS member_mvcc proto_etcd
   TIMEOUT 300)
 
