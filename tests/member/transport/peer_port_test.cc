@@ -219,8 +219,7 @@ TEST_F(PeerPortTest, SnapshotsByTheTable) {
   removed.from = 7;
   misdirected.to = 3;
   member.removed.insert(7);
-  std::string database;
-  for (uint64_t i = 0; i < 5000; ++i) database += PatternSource::at(i);
+  const std::string database = PatternSource::bytes_at(0, 5000);
   std::string absurd;
   codec::append_big_endian<uint64_t>(absurd, uint64_t{1} << 60);
   std::string above_limit;

@@ -37,14 +37,29 @@ class PatternSource final : public SnapshotSource {
       if (*alive) done(next());
     });
   }
-  static char at(uint64_t offset) { return static_cast<char>((offset * 2654435761u) >> 13); }
+  // Copied from one period: byte by byte, megabytes take a sanitized build seconds. The period is a
+  // prime, so that a piece in the wrong place shows.
+  static std::string bytes_at(uint64_t offset, size_t size) {
+    static const std::string kPeriod = [] {
+      std::string period(65'521, '\0');
+      uint64_t i = 0;
+      for (char& c : period) c = static_cast<char>((i++ * 2654435761U) >> 13);
+      return period;
+    }();
+    std::string bytes;
+    bytes.reserve(size);
+    while (bytes.size() < size) {
+      bytes.append(kPeriod, (offset + bytes.size()) % kPeriod.size(), size - bytes.size());
+    }
+    return bytes;
+  }
   uint64_t offset() const { return offset_; }
 
  private:
   Piece next() {
     if (offset_ >= fail_after_) return internal_error("a bad sector");
-    std::string piece(std::min<uint64_t>(128 * 1024, bytes_ - offset_), '\0');
-    for (char& c : piece) c = at(offset_++);
+    std::string piece = bytes_at(offset_, std::min(uint64_t{128} * 1024, bytes_ - offset_));
+    offset_ += piece.size();
     return piece;
   }
   env::Executor& executor_;
@@ -75,9 +90,8 @@ class PatternSink final : public SnapshotSink {
   void write(std::string bytes, Done done) override {
     EXPECT_FALSE(done_) << "a write before the one before was done";
     received_.largest_write = std::max(received_.largest_write, bytes.size());
-    for (const char c : bytes) {
-      if (c != PatternSource::at(received_.bytes++)) received_.intact = false;
-    }
+    if (bytes != PatternSource::bytes_at(received_.bytes, bytes.size())) received_.intact = false;
+    received_.bytes += bytes.size();
     done_ = std::move(done);
     timer_.arm(write_ms_);
   }
