@@ -19,7 +19,7 @@ void append_bytes(std::string& out, uint32_t field, std::string_view bytes) {
 
 }  // namespace
 
-// Flattened: it runs for every row of a start or a compaction, and a call a field doubles its cost.
+// Flattened: it runs for every row of a start or a compaction.
 [[gnu::flatten]] bool parse_key_value(std::string_view record, KeyValue& out) {
   out = KeyValue();
   codec::ProtoFields field(record);
