@@ -76,35 +76,32 @@ Scan scan_headers(const http::Headers& headers, const ServerLimits& limits) {
   size_t metadata_bytes = 0;
   for (const http::Headers::Field field : headers) {
     const std::string_view name = field.name;
-    if (name.starts_with("grpc-")) {
-      if (name == "grpc-timeout") {
-        Result<uint64_t> timeout = parse_timeout(field.value);
-        if (!timeout.ok()) {
-          scan.status = internal_error("malformed grpc-timeout: " + timeout.status().message());
-          scan.http_status = 400;
-        } else {
-          scan.head.timeout_ms = *timeout;
-        }
-      } else if (name == "grpc-encoding") {
-        if (field.value == "gzip") {
-          scan.head.request_gzip = true;
-        } else if (field.value != "identity" && !field.value.empty()) {
-          scan.status = Status(
-              StatusCode::kUnimplemented,
-              "grpc: Decompressor is not installed for grpc-encoding " + quoted(field.value));
-          scan.bad_encoding = true;
-        }
-      } else if (name == "grpc-accept-encoding") {
-        scan.head.accepts_gzip = scan.head.accepts_gzip || lists_gzip(field.value);
+    // The test that metadata_from() makes: it must decode nothing that was not seen here.
+    if (!is_reserved_header(name)) {
+      metadata_bytes += name.size() + field.value.size() + kFieldOverhead;
+      if (is_binary_key(name)) scan.head.has_binary_metadata = true;
+    } else if (name == "content-type") {
+      scan.content_type = field.value;
+    } else if (name == "grpc-timeout") {
+      Result<uint64_t> timeout = parse_timeout(field.value);
+      if (!timeout.ok()) {
+        scan.status = internal_error("malformed grpc-timeout: " + timeout.status().message());
+        scan.http_status = 400;
+      } else {
+        scan.head.timeout_ms = *timeout;
       }
-      continue;
+    } else if (name == "grpc-encoding") {
+      if (field.value == "gzip") {
+        scan.head.request_gzip = true;
+      } else if (field.value != "identity" && !field.value.empty()) {
+        scan.status =
+            Status(StatusCode::kUnimplemented,
+                   "grpc: Decompressor is not installed for grpc-encoding " + quoted(field.value));
+        scan.bad_encoding = true;
+      }
+    } else if (name == "grpc-accept-encoding") {
+      scan.head.accepts_gzip = scan.head.accepts_gzip || lists_gzip(field.value);
     }
-    if (is_reserved_header(name)) {
-      if (name == "content-type") scan.content_type = field.value;
-      continue;
-    }
-    metadata_bytes += name.size() + field.value.size() + kFieldOverhead;
-    if (is_binary_key(name)) scan.head.has_binary_metadata = true;
   }
   if (scan.status.ok() && metadata_bytes > limits.max_metadata_bytes) {
     scan.status =

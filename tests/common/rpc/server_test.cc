@@ -231,6 +231,10 @@ TEST_F(ServerTest, RequestsThatStartNoCall) {
       {"encoding", [](auto& h) { h.headers.add("grpc-encoding", "snappy"); }, 200, "12",
        "grpc: Decompressor is not installed for grpc-encoding \"snappy\""},
       {"base64", [](auto& h) { h.headers.add("x-bin", "%%"); }, 400, "13", nullptr},
+      {"details", [](auto& h) { h.headers.add("grpc-status-details-bin", "%%"); }, 400, "13",
+       nullptr},
+      {"long details", [&big](auto& h) { h.headers.add("grpc-status-details-bin", big); }, 200, "8",
+       nullptr},
       {"metadata", [&big](auto& h) { h.headers.add("x", big); }, 200, "8",
        "received metadata larger than max (2133 vs. 2000)"},
   };
