@@ -1,4 +1,5 @@
 // gatehouse-member: options, a logger, run.
+#include <google/protobuf/stubs/logging.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -19,6 +20,8 @@ int main(int argc, char** argv) {
   using namespace gatehouse;
   const env::CommandLine command(argc, argv);
   env::forbid_core_files();
+  // It would write a raw line between ours for each string of a client that is not UTF-8.
+  const google::protobuf::LogSilencer quiet_protobuf;
   const member::ParsedOptions parsed =
       member::parse_options(command.argc(), command.argv(), environ);
   if (const auto* exit = std::get_if<config::Exit>(&parsed)) return member::report(*exit);

@@ -1,4 +1,5 @@
 // gatehouse-proxy: options, a logger, run.
+#include <google/protobuf/stubs/logging.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -52,6 +53,8 @@ int serve(const std::variant<Options, config::Exit>& parsed, std::string_view st
 int main(int argc, char** argv) {
   const env::CommandLine command(argc, argv);
   env::forbid_core_files();
+  // It would write a raw line between ours for each string of a client that is not UTF-8.
+  const google::protobuf::LogSilencer quiet_protobuf;
   const std::vector<std::string>& words = command.words();
   if (words.size() > 1 && words[1] == "gateway") {
     return serve(layer4::parse_options({words.begin() + 2, words.end()}),
