@@ -206,7 +206,10 @@ Status Operations::check_connected_to_add() const {
 
 Status Operations::check_connected_to_remove(uint64_t id) const {
   const auto members = cluster_.members();
-  if (members->find(id)->is_learner) return Status();
+  const membership::Member* const member = members->find(id);
+  // The writer's thread may have removed it since the check before this one.
+  if (member == nullptr) return etcd::errors::kMemberNotFound.status();
+  if (member->is_learner) return Status();
   // One that is down is no part of what works.
   if (id != cluster_.local_id() && !peers_->active_since(id)) return Status();
   if (connected_voters() >= 2 + (members->voters() - 1) / 2) return Status();
