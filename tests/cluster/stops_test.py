@@ -145,8 +145,8 @@ class Stops(Case):
         members = self.begin(3, "--compaction-batch-limit=20", "--compaction-sleep-interval=20ms")
         support.put_many(members[0], 2000, size=10)
         revision = members.status(members[0])["header"]["revision"]
-        members.hashes()
         victim = self.any_member()
+        wait_for(lambda: members.status(victim)["header"]["revision"] > revision, "the victim to be past that revision")
         self.ctl(victim, "compact", revision)
         stop(victim)
         wait_for(victim.healthy, "the victim to be healthy")
