@@ -17,9 +17,10 @@ set(sources
 
 # common_tls_mbedtls, common_tls_openssl: the same but for the library that runs the sessions. A program has one of them,
 # by the name common_tls.
-gatehouse_library(common_tls_mbedtls SOURCES ${sources} session_mbedtls.cc
+gatehouse_library(common_tls_mbedtls
+  SOURCES ${sources} record_cipher.cc session_mbedtls.cc traffic_secrets.cc
   DEPS common_base
-  PRIVATE_DEPS common_codec mbedtls PkgConfig::hogweed)
+  PRIVATE_DEPS common_codec mbedtls PkgConfig::hogweed PkgConfig::nettle)
 if(TARGET PkgConfig::openssl)
   gatehouse_library(common_tls_openssl SOURCES ${sources} session_openssl.cc
     DEPS common_base

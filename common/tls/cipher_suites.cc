@@ -1,7 +1,9 @@
 #include "common/tls/cipher_suites.h"
 
+#include <sys/auxv.h>
+
 #include <algorithm>
-#include <array>
+#include <span>
 
 #include "common/tls/error_text.h"
 #include "common/tls/mbedtls_compat.h"
@@ -15,20 +17,15 @@ constexpr std::string_view kAes[] = {
     "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
     "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"};
 
-// The fastest first. In mbed TLS that is ChaCha20, on processors with AES instructions too: 200
-// MB/s a core where AES-GCM has 110, in 2.28 and in 3.6. Go's servers follow a client that puts it
-// first.
-std::vector<std::string_view> default_suites() {
-  std::vector<std::string_view> all(std::begin(kAes), std::end(kAes));
-  all.insert(kAesIsFastest ? all.end() : all.begin(), std::begin(kChaCha), std::end(kChaCha));
+constexpr std::string_view kTls13ChaCha[] = {"TLS_CHACHA20_POLY1305_SHA256"};
+constexpr std::string_view kTls13Aes[] = {"TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384"};
+
+std::vector<std::string_view> fastest_first(std::span<const std::string_view> aes,
+                                            std::span<const std::string_view> chacha) {
+  std::vector<std::string_view> all(aes.begin(), aes.end());
+  all.insert(aes_is_fastest() ? all.end() : all.begin(), chacha.begin(), chacha.end());
   return all;
 }
-
-constexpr std::string_view kTls13[] = {
-    "TLS_CHACHA20_POLY1305_SHA256",
-    "TLS_AES_128_GCM_SHA256",
-    "TLS_AES_256_GCM_SHA384",
-};
 
 // The library writes dashes, and TLS1-3- for the suites of TLS 1.3.
 int library_id(std::string_view iana) {
@@ -49,19 +46,30 @@ bool is_usable(std::string_view iana) {
 
 }  // namespace
 
+bool aes_is_fastest() {
+#if defined(__x86_64__)
+  return __builtin_cpu_supports("aes") && __builtin_cpu_supports("pclmul");
+#elif defined(__aarch64__)
+  return (getauxval(AT_HWCAP) & HWCAP_AES) != 0 && (getauxval(AT_HWCAP) & HWCAP_PMULL) != 0;
+#else
+  return false;
+#endif
+}
+
 Result<std::vector<int>> cipher_suite_list(const std::vector<std::string>& names) {
   std::vector<int> list;
-  for (std::string_view name : kTls13) {
+  const std::vector<std::string_view> of_tls13 = fastest_first(kTls13Aes, kTls13ChaCha);
+  for (std::string_view name : of_tls13) {
     if (const int id = kHasTls13 ? library_id(name) : 0; id != 0) list.push_back(id);
   }
   const size_t tls13 = list.size();
   if (names.empty()) {
-    for (const std::string_view name : default_suites()) {
+    for (const std::string_view name : fastest_first(kAes, kChaCha)) {
       if (const int id = library_id(name); id != 0) list.push_back(id);
     }
   }
   for (std::string_view name : names) {
-    if (std::find(std::begin(kTls13), std::end(kTls13), name) != std::end(kTls13)) continue;
+    if (std::find(of_tls13.begin(), of_tls13.end(), name) != of_tls13.end()) continue;
     std::string whole(name);
     // Go's names for these two lack the hash, and etcd takes both forms.
     if (name.ends_with("_CHACHA20_POLY1305")) whole += "_SHA256";

@@ -19,4 +19,8 @@ Result<std::vector<int>> cipher_suite_list(const std::vector<std::string>& names
 // "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256" for the library's name of it.
 std::string iana_name(std::string_view library_name);
 
+// The processor has instructions for AES-GCM. Without them ChaCha20 is faster, and takes the same
+// time whatever the key.
+bool aes_is_fastest();
+
 }  // namespace gatehouse::tls

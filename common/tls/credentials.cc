@@ -8,6 +8,7 @@
 #include "common/tls/error_text.h"
 #include "common/tls/files.h"
 #include "common/tls/names.h"
+#include "common/tls/octets.h"
 #include "common/tls/unread.h"
 
 namespace gatehouse::tls {
@@ -20,10 +21,6 @@ constexpr const char* kSystemBundles[] = {
     "/etc/ssl/ca-bundle.pem",
     "/etc/ssl/cert.pem",
 };
-
-const unsigned char* bytes_of(const std::string& text) {
-  return reinterpret_cast<const unsigned char*>(text.c_str());
-}
 
 // The library wants the size of PEM to count the terminating zero, and that of DER not to.
 size_t size_for_parser(const std::string& text) {
@@ -52,7 +49,7 @@ Status load_certificates(std::string_view option, const std::string& path, Certi
                          std::vector<std::string>* warnings) {
   Result<std::string> file = read_file(option, path);
   if (!file.ok()) return file.status();
-  const int error = mbedtls_x509_crt_parse(to.get(), bytes_of(*file), size_for_parser(*file));
+  const int error = mbedtls_x509_crt_parse(to.get(), octets(*file), size_for_parser(*file));
   const Unread unread = error == 0 ? Unread() : find_unread(*file);
   if (unread.broken == 0 && !unread.foreign.empty()) {
     const std::string why = " has a kind of key or signature that " + library_name() +
@@ -87,7 +84,7 @@ Status load_system_roots(std::string_view option, Certificates& to) {
   for (const std::string& path : places) {
     Result<std::string> file = read_file("SSL_CERT_FILE", path);
     if (!file.ok()) continue;
-    if (mbedtls_x509_crt_parse(to.get(), bytes_of(*file), size_for_parser(*file)) >= 0) {
+    if (mbedtls_x509_crt_parse(to.get(), octets(*file), size_for_parser(*file)) >= 0) {
       return Status();
     }
   }
@@ -99,7 +96,7 @@ Status load_system_roots(std::string_view option, Certificates& to) {
 Status load_revocation_lists(const std::string& path, RevocationLists& to) {
   Result<std::string> file = read_file("crl_file", path);
   if (!file.ok()) return file.status();
-  const int error = mbedtls_x509_crl_parse(to.get(), bytes_of(*file), size_for_parser(*file));
+  const int error = mbedtls_x509_crl_parse(to.get(), octets(*file), size_for_parser(*file));
   if (error != 0) {
     return invalid_argument(place("crl_file", path) +
                             "not a certificate revocation list: " + error_text(error));
@@ -112,7 +109,7 @@ Status load_identity(const std::string& cert_file, const std::string& key_file, 
   GATEHOUSE_RETURN_IF_ERROR(load_certificates("cert_file", cert_file, chain));
   Result<std::string> file = read_file("key_file", key_file);
   if (!file.ok()) return file.status();
-  const int error = parse_key(key.get(), bytes_of(*file), size_for_parser(*file));
+  const int error = parse_key(key.get(), octets(*file), size_for_parser(*file));
   wipe(*file);
   if (error == MBEDTLS_ERR_PK_PASSWORD_REQUIRED) {
     return invalid_argument(place("key_file", key_file) +

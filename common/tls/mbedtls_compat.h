@@ -19,6 +19,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string_view>
 
 #if MBEDTLS_VERSION_NUMBER < 0x021c0000
 #error "mbed TLS 2.28 or later is needed"
@@ -45,11 +46,6 @@ namespace gatehouse::tls {
 inline constexpr bool kHasTls13 = true;
 #else
 inline constexpr bool kHasTls13 = false;
-#endif
-#if defined(GATEHOUSE_TLS_OPENSSL)
-inline constexpr bool kAesIsFastest = true;
-#else
-inline constexpr bool kAesIsFastest = false;
 #endif
 
 // The kernel's generator as mbed TLS wants it; `state` is not used. A thread-local or per-session
@@ -205,6 +201,78 @@ inline void* bio_of(const mbedtls_ssl_context* ssl) {
 inline uint8_t received_alert(const mbedtls_ssl_context* ssl) {
   return ssl->GATEHOUSE_MBEDTLS_PRIVATE(in_msg)[1];
 }
+
+// The sequence numbers of the next record each way: 8 bytes, big-endian. Who reads or writes a
+// record in the library's place counts it here.
+inline char* next_read_sequence(mbedtls_ssl_context* ssl) {
+  return reinterpret_cast<char*>(ssl->GATEHOUSE_MBEDTLS_PRIVATE(in_ctr));
+}
+inline char* next_write_sequence(mbedtls_ssl_context* ssl) {
+  return reinterpret_cast<char*>(ssl->GATEHOUSE_MBEDTLS_PRIVATE(cur_out_ctr));
+}
+
+// Is told the secrets of a handshake. The views last for the call.
+class SecretsReceiver {
+ public:
+  virtual ~SecretsReceiver() = default;
+  virtual void on_master_secret(std::string_view secret, std::string_view client_random,
+                                std::string_view server_random, mbedtls_tls_prf_types prf) = 0;
+  virtual void on_application_secret(bool of_client, std::string_view secret) = 0;  // TLS 1.3
+};
+
+inline constexpr size_t kMasterSecretBytes = 48;
+inline constexpr size_t kHelloRandomBytes = 32;
+inline std::string_view view_of(const unsigned char* bytes, size_t size) {
+  return {reinterpret_cast<const char*>(bytes), size};
+}
+
+// One step of a handshake, with a config that has been through export_secrets().
+#if MBEDTLS_VERSION_MAJOR >= 3
+inline void export_secrets(mbedtls_ssl_config* /*config*/) {}
+
+inline int handshake_step(mbedtls_ssl_context* ssl, SecretsReceiver& receiver) {
+  const auto on_secret = [](void* to, mbedtls_ssl_key_export_type type, const unsigned char* secret,
+                            size_t size, const unsigned char* client, const unsigned char* server,
+                            mbedtls_tls_prf_types prf) {
+    auto& self = *static_cast<SecretsReceiver*>(to);
+    if (type == MBEDTLS_SSL_KEY_EXPORT_TLS12_MASTER_SECRET) {
+      self.on_master_secret(view_of(secret, size), view_of(client, kHelloRandomBytes),
+                            view_of(server, kHelloRandomBytes), prf);
+    }
+#if defined(MBEDTLS_SSL_PROTO_TLS1_3)
+    const bool of_client = type == MBEDTLS_SSL_KEY_EXPORT_TLS1_3_CLIENT_APPLICATION_TRAFFIC_SECRET;
+    if (of_client || type == MBEDTLS_SSL_KEY_EXPORT_TLS1_3_SERVER_APPLICATION_TRAFFIC_SECRET) {
+      self.on_application_secret(of_client, view_of(secret, size));
+    }
+#endif
+  };
+  mbedtls_ssl_set_export_keys_cb(ssl, on_secret, &receiver);
+  return mbedtls_ssl_handshake_step(ssl);
+}
+#else
+// 2.28 has one callback for all sessions of a config, and does not tell it which one calls.
+inline thread_local SecretsReceiver* receiver_of_this_step = nullptr;
+
+inline void export_secrets(mbedtls_ssl_config* config) {
+  const auto on_secret = [](void*, const unsigned char* secret, const unsigned char*, size_t,
+                            size_t, size_t, const unsigned char* client,
+                            const unsigned char* server, mbedtls_tls_prf_types prf) {
+    if (receiver_of_this_step == nullptr) return 0;
+    receiver_of_this_step->on_master_secret(view_of(secret, kMasterSecretBytes),
+                                            view_of(client, kHelloRandomBytes),
+                                            view_of(server, kHelloRandomBytes), prf);
+    return 0;
+  };
+  mbedtls_ssl_conf_export_keys_ext_cb(config, on_secret, nullptr);
+}
+
+inline int handshake_step(mbedtls_ssl_context* ssl, SecretsReceiver& receiver) {
+  receiver_of_this_step = &receiver;
+  const int error = mbedtls_ssl_handshake_step(ssl);
+  receiver_of_this_step = nullptr;
+  return error;
+}
+#endif
 
 // Post-handshake messages of TLS 1.3 that are no error: a ticket, which we do not use.
 inline bool is_new_session_ticket(int error) {

@@ -1,14 +1,17 @@
-// Sessions by mbed TLS.
+// Sessions by mbed TLS. With AES-GCM, application data takes a faster way beside the library
+// (record_cipher.h), under the library's sequence numbers. The library gets every other record.
 
 #include <algorithm>
 #include <cstring>
 #include <optional>
 #include <utility>
 
+#include "common/codec/fixed.h"
 #include "common/tls/cipher_suites.h"
 #include "common/tls/error_text.h"
 #include "common/tls/names.h"
 #include "common/tls/session_impl.h"
+#include "common/tls/traffic_secrets.h"
 
 namespace gatehouse::tls {
 namespace {
@@ -32,7 +35,12 @@ struct MbedTlsSession final : Session::Impl {
   Status handshake() override;
   Status finish_handshake();
   Status read_records() override;
+  std::string_view take_record();
+  bool gather(size_t bytes);
+  bool open_record(std::string_view record);
+  Status read_by_library();
   Status write_records(std::string_view bytes) override;
+  Status seal_records(std::string_view bytes);
   void write_close_notify() override;
   Status refuse(Status why) override;
   Status fail(Status status, uint8_t alert);
@@ -47,6 +55,11 @@ struct MbedTlsSession final : Session::Impl {
 
   size_t idle_input = 0;  // input.size() when it last asked for more
   bool idle = false;
+
+  TrafficSecrets secrets;
+  std::unique_ptr<RecordCipher> sealer;  // null: the library writes all
+  std::unique_ptr<RecordCipher> opener;  // null: the library reads all
+  std::string partial;                   // of a record that comes in several feeds
   SslContext ssl;
 };
 
@@ -104,7 +117,7 @@ Status MbedTlsSession::handshake() {
   idle = false;
   while (!handshake_over(ssl.get())) {
     sent_before = sent_records;
-    const int error = mbedtls_ssl_handshake_step(ssl.get());
+    const int error = handshake_step(ssl.get(), secrets);
     const uint32_t result = mbedtls_ssl_get_verify_result(ssl.get());
     if (verifier.has_judged() && !verifier.accepts(result)) {
       return fail(verifier.refusal(result), alert_for_verification(result));
@@ -133,11 +146,63 @@ Status MbedTlsSession::finish_handshake() {
   version = is_tls13(ssl.get()) ? "TLS1.3" : "TLS1.2";
   const char* protocol = mbedtls_ssl_get_alpn_protocol(ssl.get());
   if (protocol != nullptr) alpn = protocol;
+  TrafficSecrets::Ciphers ciphers = secrets.take_ciphers(cipher_suite);
+  const bool server = context->impl().server;
+  sealer = std::move(server ? ciphers.server : ciphers.client);
+  opener = std::move(server ? ciphers.client : ciphers.server);
   state = State::kOpen;
   return Status();
 }
 
 Status MbedTlsSession::read_records() {
+  while (opener != nullptr && !peer_closed) {
+    const std::string_view record = take_record();
+    if (record.empty()) break;
+    if (!open_record(record)) {
+      // The library reads the rest of this one, and only it knows where the next begins.
+      if (record.size() == RecordCipher::kHeaderBytes) opener.reset();
+      const std::string_view rest = std::exchange(input, record);
+      GATEHOUSE_RETURN_IF_ERROR(read_by_library());
+      input = rest;
+    }
+    std::string().swap(partial);
+  }
+  // Without input, too: that is when a server of TLS 1.3 sends its ticket.
+  return peer_closed ? Status() : read_by_library();
+}
+
+// The next record, or only its header if it is none for the opener; "" until there is that much.
+std::string_view MbedTlsSession::take_record() {
+  const auto wanted = [](std::string_view header) {
+    return std::max(RecordCipher::record_bytes(header), RecordCipher::kHeaderBytes);
+  };
+  if (partial.empty() && input.size() >= RecordCipher::kHeaderBytes &&
+      input.size() >= wanted(input)) {
+    const std::string_view record = input.substr(0, wanted(input));
+    input.remove_prefix(record.size());
+    return record;
+  }
+  if (!gather(RecordCipher::kHeaderBytes) || !gather(wanted(partial))) return {};
+  return partial;
+}
+
+// From the input, until `partial` has that many. False: the input ends before.
+bool MbedTlsSession::gather(size_t bytes) {
+  const std::string_view more = input.substr(0, bytes - std::min(bytes, partial.size()));
+  partial += more;
+  input.remove_prefix(more.size());
+  return partial.size() >= bytes;
+}
+
+bool MbedTlsSession::open_record(std::string_view record) {
+  char* const counter = next_read_sequence(ssl.get());
+  const auto sequence = codec::load_big_endian<uint64_t>(counter);
+  if (!opener->open(sequence, record, plaintext)) return false;
+  codec::store_big_endian(counter, sequence + 1);
+  return true;
+}
+
+Status MbedTlsSession::read_by_library() {
   idle = false;
   for (;;) {
     unsigned char first[kFirstPieceBytes];
@@ -209,12 +274,28 @@ bool MbedTlsSession::has_sent_alert() const {
 
 Status MbedTlsSession::write_records(std::string_view bytes) {
   sent_before = sent_records;
+  if (sealer != nullptr) return seal_records(bytes);
   while (!bytes.empty()) {
     // One record a call; on_send always takes all, so there is no "want write".
     const int written = mbedtls_ssl_write(
         ssl.get(), reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size());
     if (written <= 0) return fail_with(written);
     bytes.remove_prefix(static_cast<size_t>(written));
+  }
+  return Status();
+}
+
+Status MbedTlsSession::seal_records(std::string_view bytes) {
+  const int limit = mbedtls_ssl_get_max_out_record_payload(ssl.get());  // a peer may have set one
+  if (limit <= 0) return fail_with(limit);
+  const size_t most = std::min(static_cast<size_t>(limit), RecordCipher::kMaxDataBytes);
+  output.reserve(output.size() + bytes.size() +
+                 (bytes.size() / most + 1) * RecordCipher::kMaxOverheadBytes);
+  char* const counter = next_write_sequence(ssl.get());
+  for (size_t at = 0; at < bytes.size(); at += most) {
+    const auto sequence = codec::load_big_endian<uint64_t>(counter);
+    codec::store_big_endian(counter, sequence + 1);
+    sealer->seal(sequence, bytes.substr(at, most), output);
   }
   return Status();
 }
@@ -233,6 +314,7 @@ Status MbedTlsSession::refuse(Status why) {
 }  // namespace
 
 Status prepare_sessions(Context::Impl& context) {
+  export_secrets(context.config.get());
   if (context.server) {
     mbedtls_ssl_conf_sni(context.config.get(), MbedTlsSession::on_server_name, nullptr);
   }

@@ -16,6 +16,7 @@
 #include "common/tls/error_text.h"
 #include "common/tls/files.h"
 #include "common/tls/mbedtls_compat.h"
+#include "common/tls/octets.h"
 
 namespace gatehouse::tls {
 
@@ -26,9 +27,6 @@ constexpr std::string_view kPrivate = "priv-key";
 
 using Hash = std::array<unsigned char, 64>;  // the longest
 
-const unsigned char* octets(std::string_view text) {
-  return reinterpret_cast<const unsigned char*>(text.data());
-}
 std::string text_of(const unsigned char* bytes, size_t size) {
   return std::string(reinterpret_cast<const char*>(bytes), size);
 }

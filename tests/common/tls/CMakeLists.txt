@@ -5,7 +5,8 @@ set(sources interop_test.cc names_test.cc options_test.cc reloading_context_test
 gatehouse_library(tls_test_certificates_mbedtls SOURCES test_certificates.cc
   DEPS common_tls_mbedtls
   PRIVATE_DEPS mbedtls)
-gatehouse_test(test_common_tls SOURCES ${sources} DEPS common_tls_mbedtls tls_test_certificates_mbedtls mbedtls)
+gatehouse_test(test_common_tls SOURCES ${sources} record_cipher_test.cc
+  DEPS common_codec common_tls_mbedtls tls_test_certificates_mbedtls mbedtls)
 
 if(TARGET common_tls_openssl)
   gatehouse_library(tls_test_certificates_openssl SOURCES test_certificates.cc

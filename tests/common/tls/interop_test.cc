@@ -15,6 +15,7 @@
 #include <chrono>
 #include <functional>
 
+#include "common/tls/mbedtls_compat.h"
 #include "tests/common/tls/session_pair.h"
 
 extern char** environ;
@@ -206,6 +207,62 @@ INSTANTIATE_TEST_SUITE_P(Keys, OpenSslServerTest,
                            return kind.param == KeyKind::kRsa2048 ? "Rsa" : "Ecdsa";
                          });
 
+struct Suite {
+  const char* version;  // as flags of the openssl command
+  const char* flag;
+  const char* name;
+};
+
+class OpenSslSuiteTest : public InteropTest, public ::testing::WithParamInterface<Suite> {};
+
+// Records of 512 bytes, so that reads end in the middle of one; the close comes after hundreds.
+TEST_P(OpenSslSuiteTest, ManyRecordsEachWayAndThenTheClose) {
+  const Suite& suite = GetParam();
+  const TestCertificates::Files files = authority_.server();
+  Process server({"openssl", "s_server", "-accept", "127.0.0.1:0", "-cert", files.cert_file, "-key",
+                  files.key_file, suite.version, suite.flag, suite.name, "-max_send_frag", "512",
+                  "-rev"});
+  Result<std::unique_ptr<Session>> session =
+      Session::create(must(Context::client(client_options(authority_))));
+  ASSERT_TRUE(session.ok());
+  Session& client = **session;
+  const Fd socket(connect_to(port_of(server)));
+  std::string plaintext;
+  ASSERT_TRUE(drive(client, socket.get(), plaintext, [&] { return client.handshake_done(); }).ok());
+  std::string lines;
+  std::string reversed;
+  for (size_t i = 0; i < 60; ++i) {
+    const std::string line = std::to_string(i) + std::string(20 * i, 'x');
+    lines += line + '\n';
+    reversed.append(line.rbegin(), line.rend()) += '\n';
+  }
+  for (size_t round = 1; round <= 3; ++round) {
+    ASSERT_TRUE(client.write(lines).ok());
+    const Status status =
+        drive(client, socket.get(), plaintext, [&] { return plaintext.size() >= lines.size(); });
+    ASSERT_TRUE(status.ok()) << status.to_string();
+    EXPECT_TRUE(std::exchange(plaintext, {}) == reversed);
+  }
+  client.close_notify();
+  EXPECT_TRUE(drive(client, socket.get(), plaintext, [&] { return client.peer_closed(); }).ok());
+}
+
+std::vector<Suite> suites() {
+  std::vector<Suite> all = {{"-tls1_2", "-cipher", "ECDHE-ECDSA-AES128-GCM-SHA256"},
+                            {"-tls1_2", "-cipher", "ECDHE-ECDSA-AES256-GCM-SHA384"},
+                            {"-tls1_2", "-cipher", "ECDHE-ECDSA-CHACHA20-POLY1305"}};
+  if (!kHasTls13) return all;
+  for (const char* name :
+       {"TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"}) {
+    all.push_back({"-tls1_3", "-ciphersuites", name});
+  }
+  return all;
+}
+
+std::ostream& operator<<(std::ostream& out, const Suite& suite) { return out << suite.name; }
+
+INSTANTIATE_TEST_SUITE_P(Suites, OpenSslSuiteTest, ::testing::ValuesIn(suites()));
+
 class OpenSslClientTest : public InteropTest {
  protected:
   void SetUp() override {
@@ -282,6 +339,20 @@ TEST_F(OpenSslClientTest, ItSpeaksWithOurServer) {
   EXPECT_THAT(client.wait_for("hello from gatehouse"), HasSubstr("hello from gatehouse"));
   client.close_input();
   EXPECT_TRUE(drive(*server, socket.get(), plaintext, [&] { return server->peer_closed(); }).ok());
+}
+
+// OpenSSL ends a connection on which a record is larger than it has asked for.
+TEST_F(OpenSslClientTest, ItGetsRecordsAsSmallAsItAsksFor) {
+  const std::unique_ptr<Session> server = server_session(server_options(authority_.server()));
+  Process client(client_command({"-tls1_2", "-maxfraglen", "2048"}));
+  const Fd socket(accept());
+  std::string plaintext;
+  client.say("ready\n");
+  ASSERT_TRUE(drive(*server, socket.get(), plaintext, [&] { return plaintext == "ready\n"; }).ok());
+  const std::string text = std::string(10'000, 'x') + "the end\n";
+  ASSERT_TRUE(server->write(text).ok());
+  ASSERT_TRUE(drive(*server, socket.get(), plaintext, [] { return true; }).ok());
+  EXPECT_THAT(client.wait_for("the end"), HasSubstr(text));
 }
 
 TEST_F(OpenSslClientTest, ItIsToldThatItNeedsACertificate) {

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 
+#include "common/tls/cipher_suites.h"
 #include "common/tls/faults.h"
 #include "common/tls/mbedtls_compat.h"
 #include "tests/common/tls/session_pair.h"
@@ -66,7 +67,7 @@ TEST_F(OptionsTest, TheServersCipherListIsHonoured) {
 // The library's fastest, whatever a client puts first.
 TEST_F(OptionsTest, TheDefaultIsTheFastest) {
   const char* const fastest =
-      kAesIsFastest ? "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256" : kEcdsaChaCha;
+      aes_is_fastest() ? "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256" : kEcdsaChaCha;
   ServerOptions server = server_options(*server_files_);
   server.max_version = "TLS1.2";
   ClientOptions client = client_options(*authority_);

@@ -216,6 +216,30 @@ TEST_F(SessionTest, AFlippedBitIsFoundAndThePeerIsTold) {
             "remote error: tls: bad record MAC");
 }
 
+TEST_F(SessionTest, RecordsInAnotherOrderAreRefused) {
+  SessionPair pair = connected();
+  ASSERT_TRUE(pair.client->write("first").ok());
+  const std::string first = taken_output(*pair.client);
+  ASSERT_TRUE(pair.client->write("second").ok());
+  EXPECT_FALSE(pair.server->feed(taken_output(*pair.client) + first).ok());
+  EXPECT_EQ(taken_plaintext(*pair.server), "");
+}
+
+TEST_F(SessionTest, NothingIsReadAfterTheCloseWhereverTheBytesAreCut) {
+  for (const size_t piece : {1, 2, 5, 6, 30, 1000}) {
+    SessionPair pair = connected();
+    ASSERT_TRUE(pair.client->write("before").ok());
+    std::string bytes = taken_output(*pair.client);
+    const std::string again = bytes;
+    pair.client->close_notify();
+    bytes += taken_output(*pair.client) + again;
+    SessionPair::feed(*pair.server, bytes, piece, pair.server_status);
+    EXPECT_TRUE(pair.server_status.ok()) << piece << ": " << pair.server_status.to_string();
+    EXPECT_TRUE(pair.server->peer_closed()) << piece;
+    EXPECT_EQ(taken_plaintext(*pair.server), "before") << piece;
+  }
+}
+
 TEST_F(SessionTest, ARecordIsNotAcceptedTwice) {
   SessionPair pair = connected();
   ASSERT_TRUE(pair.client->write("pay once").ok());
