@@ -7,6 +7,7 @@
 #pragma once
 
 #include <algorithm>
+#include <bit>
 #include <cstdint>
 #include <cstdlib>
 #include <cstring>
@@ -81,13 +82,22 @@ class KeyVersion {
     return reinterpret_cast<const char*>(this) +
            (depth_ == 0 ? kFieldBytes : kHeadBytes + sizeof(Links));
   }
-  const KeyVersion* jump() const { return depth_ == 0 ? this : links()->jump; }
+
+  // Whether the next two jumps from that depth are equally long. They are the last terms of the
+  // depth as a sum of numbers 2^k - 1, so no version far back is fetched from memory to tell.
+  static bool jumps_alike(uint32_t depth) {
+    while (depth > 0) {
+      const uint64_t term = std::bit_floor(uint64_t{depth} + 1) - 1;
+      if (depth == 2 * term) return true;
+      depth -= static_cast<uint32_t>(term);
+    }
+    return false;
+  }
 
   void link(const KeyVersion* older) {
     depth_ = older->depth_ + 1;
-    const KeyVersion* jump = older->jump();
-    const bool equal = older->depth_ - jump->depth_ == jump->depth_ - jump->jump()->depth_;
-    *const_cast<Links*>(links()) = {older, equal && older->depth_ > 0 ? jump->jump() : older};
+    *const_cast<Links*>(links()) = {
+        older, jumps_alike(older->depth_) ? older->links()->jump->links()->jump : older};
   }
 
   int64_t main_;
