@@ -26,13 +26,13 @@ MemberDuties::MemberDuties(Lane& lane, const Options& options, lease::Lessor& le
 
 void MemberDuties::start() { publish(); }
 
-void MemberDuties::propose(apply::Kind kind, const google::protobuf::MessageLite& message,
-                           Lane::Done done) {
+uint64_t MemberDuties::propose(apply::Kind kind, const google::protobuf::MessageLite& message,
+                               Lane::Done done) {
   const std::string body = message.SerializeAsString();
   apply::Request request;
   request.kind = kind;
   request.body = body;
-  lane_.propose(request, std::move(done));
+  return lane_.propose(request, std::move(done));
 }
 
 void MemberDuties::publish() {
@@ -42,12 +42,20 @@ void MemberDuties::publish() {
   for (const std::string& url : options_.client_urls) {
     message.mutable_member_attributes()->add_client_urls(url);
   }
-  propose(apply::Kind::kClusterMemberAttrSet, message, [this](apply::Outcome outcome) {
-    if (outcome.status.ok()) return host_.on_ready();
-    LOG_WARN(logger_, "failed to publish local member to cluster through raft",
-             {"error", outcome.status.message()});
-    publish_timer_.arm(options_.election_timeout_ms);
-  });
+  publishing_ =
+      propose(apply::Kind::kClusterMemberAttrSet, message, [this](const apply::Outcome& outcome) {
+        publishing_ = 0;
+        if (outcome.status.ok()) return host_.on_ready();
+        LOG_WARN(logger_, "failed to publish local member to cluster through raft",
+                 {"error", outcome.status.message()});
+        publish_timer_.arm(options_.election_timeout_ms);
+      });
+}
+
+void MemberDuties::on_restored() {
+  if (publishing_ == 0) return;
+  lane_.cancel(publishing_);
+  publish();
 }
 
 void MemberDuties::on_leading() {

@@ -41,6 +41,8 @@ class MemberDuties {
   // This member leads from now on (the first entry of its term was applied), or no more.
   void on_leading();
   void on_not_leading();
+  // A snapshot has replaced the state. What was proposed may be part of it, and is never answered.
+  void on_restored();
 
   // This member's database is full. Nothing while the alarm is on for any member.
   void raise_no_space();
@@ -57,7 +59,7 @@ class MemberDuties {
   void scan_leases();
   void revoke(int64_t lease);
   void checkpoint_leases();
-  void propose(apply::Kind kind, const google::protobuf::MessageLite& message, Lane::Done done);
+  uint64_t propose(apply::Kind kind, const google::protobuf::MessageLite& message, Lane::Done done);
 
   Lane& lane_;
   const Options options_;
@@ -68,6 +70,7 @@ class MemberDuties {
   Host& host_;
   const log::Logger logger_;
 
+  uint64_t publishing_ = 0;  // the proposal that waits for its answer
   bool leading_ = false;
   std::set<alarm::Alarm> raising_;
   bool version_under_way_ = false;

@@ -185,6 +185,7 @@ void Replica::restore(std::shared_ptr<const raft::Snapshot> snapshot, std::funct
     LOG_INFO(logger_, "applied snapshot", {"incoming-leader-snapshot-index", snapshot->index});
     snapshotter_->on_restored(snapshot->index);
     done();
+    if (duties_ != nullptr) duties_->on_restored();
     host_.on_members_changed();
     // Removed by a change that this member never saw.
     if (state_.cluster.members()->removed.contains(member_id_)) end_removed(kRemovedText);

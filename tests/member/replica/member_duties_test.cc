@@ -99,6 +99,19 @@ TEST_F(MemberDutiesTest, PublishesUntilItIsHeard) {
   EXPECT_EQ(proposed_.size(), 2U);
 }
 
+TEST_F(MemberDutiesTest, PublishesAgainAtOnceAfterASnapshotThatMayHoldTheAnswer) {
+  start();
+  duties_->on_restored();
+  executor_.run_until_idle();
+  ASSERT_EQ(proposed_.size(), 2U);
+  answer(proposed_[0]);  // it came after the snapshot, after all
+  answer(proposed_[1]);
+  EXPECT_EQ(published_, 1);
+  duties_->on_restored();
+  executor_.advance(20'000);
+  EXPECT_EQ(proposed_.size(), 2U);
+}
+
 TEST_F(MemberDutiesTest, RaisesAnAlarmOnceHoweverOftenItIsAskedTo) {
   start();
   for (int i = 0; i < 10; ++i) duties_->raise_no_space();
