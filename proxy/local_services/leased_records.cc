@@ -91,7 +91,7 @@ void LeasedRecords::step() {
     return;
   }
   if (now >= renew_at_ms_) return renew();
-  if (write_some() || delete_one() || delete_inherited()) return;
+  if (write_some() || delete_one() || delete_inherited() || audit()) return;
   timer_.arm(renew_at_ms_ - now);
 }
 
@@ -103,6 +103,7 @@ void LeasedRecords::grant() {
       [this](const Status& status, const etcdserverpb::LeaseGrantResponse& granted) {
         if (!status.ok()) return on_failure("no lease was granted", status);
         lease_ = granted.id();
+        audited_ms_ = executor_.now_ms();
         renew_at_ms_ = executor_.now_ms() + static_cast<uint64_t>(options_.ttl_s) * 1000 / 3;
         step();
       });
@@ -184,6 +185,37 @@ bool LeasedRecords::delete_inherited() {
       kTxnPath, request, [this, key = key](const Status& status, const etcdserverpb::TxnResponse&) {
         if (!status.ok()) return on_failure("a record was not deleted", status);
         inherited_.erase(key);
+        step();
+      });
+  return true;
+}
+
+// A key that has another value stays: two hosts of one name would overwrite each other for ever.
+bool LeasedRecords::audit() {
+  const uint64_t period_ms = 2 * static_cast<uint64_t>(options_.ttl_s) * 1000;
+  if (audited_key_.empty() && executor_.now_ms() < audited_ms_ + period_ms) return false;
+  audited_ms_ = executor_.now_ms();
+  etcdserverpb::TxnRequest request;
+  std::vector<std::string> keys;
+  auto next = written_.upper_bound(audited_key_);
+  for (; next != written_.end() && keys.size() < kMaxOperations; ++next) {
+    etcdserverpb::RangeRequest* const range = request.add_success()->mutable_request_range();
+    range->set_key(keys.emplace_back(next->first));
+    range->set_count_only(true);
+  }
+  audited_key_ = next == written_.end() ? std::string() : keys.back();
+  if (keys.empty()) return false;
+  call<etcdserverpb::TxnResponse>(
+      kTxnPath, request,
+      [this, keys = std::move(keys)](const Status& status, const etcdserverpb::TxnResponse& read) {
+        if (!status.ok()) return on_failure("the records were not read back", status);
+        for (int i = 0; i < std::min(read.responses_size(), static_cast<int>(keys.size())); ++i) {
+          if (read.responses(i).response_range().count() > 0) continue;
+          LOG_WARN(logger_, "somebody has deleted the record of a service of this host",
+                   {"key", keys[i]}, {"advice", "to take it out, run gatehousectl service drain"});
+          written_.erase(keys[i]);
+        }
+        count();
         step();
       });
   return true;

@@ -3,6 +3,7 @@
 //
 //   wanted ── set(), erase() ──> a transaction ──> written        one call at a time
 //   lease  ── a third of the TTL ──> kept alive
+//   written ── twice the TTL ──> read back: what somebody has deleted is written again
 //
 // Members that do not answer are asked again each second; meanwhile the keys stay: members end no
 // lease while they have no leader, and begin its time anew when they have one. A lease that has
@@ -68,6 +69,7 @@ class LeasedRecords {
   bool write_some();
   bool delete_one();
   bool delete_inherited();
+  bool audit();
   void on_lease_lost();
   void on_failure(std::string_view what, const Status& why);
   void count();
@@ -93,6 +95,8 @@ class LeasedRecords {
   int64_t lease_ = 0;  // 0: none
   uint64_t renew_at_ms_ = 0;
   uint64_t retry_at_ms_ = 0;
+  uint64_t audited_ms_ = 0;
+  std::string audited_key_;  // the last one, while an audit takes several transactions
   std::unique_ptr<rpc::ClientCall> call_;
   env::Timer timer_;
   std::optional<UniqueFunction<void()>> withdrawn_;  // who waits for the withdrawal

@@ -373,6 +373,14 @@ class LocalServices(Case):
         self.assertTrue(self.has("web"))
         wait_for(lambda: not self.has("web"), "the service to be gone", LINGER_S + 3)
 
+    def test_a_record_that_is_deleted_by_hand_comes_back(self) -> None:
+        self.declare("services.d/web.yaml", f"services: [{{name: web, port: {self.port}}}]\n")
+        proxy = self.host_proxy("--services-ttl=5s")
+        wait_for(lambda: self.has("web"), "the service")
+        rest(self.member, "/v3/kv/deleterange", {"key": b64("/skydns/"), "range_end": b64("/skydns0")})
+        self.assert_logs(proxy, "somebody has deleted the record", 30)
+        wait_for(lambda: self.has("web"), "the service to be back")
+
     def test_it_outlives_members_that_are_away(self) -> None:
         self.declare("services.d/web.yaml", f"services: [{{name: web, port: {self.port}}}]\n")
         self.host_proxy("--services-ttl=5s")

@@ -67,6 +67,7 @@ class FakeCluster {
   }
   // As another client does.
   void put(const std::string& key, const std::string& value) { records_[key] = {value, 0}; }
+  void remove(const std::string& key) { records_.erase(key); }
   // No leader: nothing is answered and no lease ends; when there is one again, their time begins
   // anew.
   void set_away(bool away) {
@@ -75,7 +76,8 @@ class FakeCluster {
     for (auto& [id, lease] : leases_) lease.ends_ms = sim_.now_ms() + ms(lease.ttl_s);
   }
 
-  int writes = 0;              // transactions
+  int writes = 0;              // transactions that do more than read
+  int reads = 0;               // the others
   bool loses_answers = false;  // of transactions that it has carried out
   int renewals = 0;
   std::vector<std::string> deleted;  // keys, whyever they went
@@ -113,7 +115,7 @@ class FakeCluster {
   }
 
   Status carry_out(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse& response) {
-    ++writes;
+    ++(request.success(0).has_request_range() ? reads : writes);
     GATEHOUSE_RETURN_IF_ERROR(apply(request, response));
     return loses_answers ? unavailable("etcdserver: request timed out") : Status();
   }
@@ -138,6 +140,9 @@ class FakeCluster {
       if (operation.has_request_txn()) {
         etcdserverpb::TxnResponse inner;
         GATEHOUSE_RETURN_IF_ERROR(apply(operation.request_txn(), inner));
+      } else if (operation.has_request_range()) {
+        const bool there = records_.contains(operation.request_range().key());
+        response.add_responses()->mutable_response_range()->set_count(there ? 1 : 0);
       } else if (operation.has_request_put()) {
         const auto& put = operation.request_put();
         records_[put.key()] = {put.value(), put.lease()};

@@ -108,6 +108,19 @@ TEST_F(LeasedRecordsTest, ThatOthersWroteMeanwhileStay) {
   EXPECT_EQ(cluster_.keys().size(), 1u);
 }
 
+TEST_F(LeasedRecordsTest, ThatOthersDeleteComeBack) {
+  start();
+  Keys all;
+  for (int i = 100; i < 300; ++i) set(std::to_string(i), all[std::to_string(i)] = "x");
+  sim_.advance(1'000);
+  for (const char* key : {"100", "163", "164", "299"}) cluster_.remove(key);
+  cluster_.put("200", all["200"] = "of another host with this name");
+  sim_.advance(30'000);
+  EXPECT_EQ(cluster_.keys(), all);
+  EXPECT_EQ(log_.count("somebody has deleted the record"), 4u);
+  EXPECT_EQ(cluster_.reads, 4) << "200 keys, once";
+}
+
 TEST_F(LeasedRecordsTest, OutliveMembersThatAreAway) {
   start();
   set("a", "1");
