@@ -137,6 +137,7 @@ bool is_revoked(const mbedtls_x509_crt& certificate, const RevocationLists& list
 }
 
 Status warm_up(PrivateKey& key) {
+  keep_multiples(key.get());
   const std::array<unsigned char, 32> hash{1};
   std::array<unsigned char, MBEDTLS_PK_SIGNATURE_MAX_SIZE> signature;
   size_t size = 0;
@@ -153,6 +154,7 @@ void warm_up(Certificates& certificates) {
   hash.fill(0x5a);
   for (mbedtls_x509_crt* each = certificates.get(); each != nullptr; each = each->next) {
     if (mbedtls_pk_can_do(&each->pk, MBEDTLS_PK_ECDSA) == 0) continue;
+    keep_multiples(&each->pk);
     static_cast<void>(mbedtls_pk_verify(&each->pk, MBEDTLS_MD_SHA256, hash.data(), hash.size(),
                                         kSignature.data(), kSignature.size()));
   }

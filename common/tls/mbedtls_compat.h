@@ -20,6 +20,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
+#include <utility>
 
 #if MBEDTLS_VERSION_NUMBER < 0x021c0000
 #error "mbed TLS 2.28 or later is needed"
@@ -106,6 +107,21 @@ inline int sign_sha256(mbedtls_pk_context* key, const unsigned char* hash, unsig
                          size, system_random, nullptr);
 #else
   return mbedtls_pk_sign(key, MBEDTLS_MD_SHA256, hash, 32, signature, size, system_random, nullptr);
+#endif
+}
+
+// 2.28 signs and verifies with a copy of an elliptic-curve key, and so computes the multiples of
+// the base point each time: half a millisecond. A key of the type ECDSA is used in place and keeps
+// them, but cannot be written out any more, which the sessions of OpenSSL need. 3.6 has fixed
+// tables.
+inline void keep_multiples([[maybe_unused]] mbedtls_pk_context* key) {
+#if MBEDTLS_VERSION_MAJOR < 3 && !defined(GATEHOUSE_TLS_OPENSSL)
+  if (mbedtls_pk_get_type(key) != MBEDTLS_PK_ECKEY) return;
+  PrivateKey typed;
+  if (mbedtls_pk_setup(typed.get(), mbedtls_pk_info_from_type(MBEDTLS_PK_ECDSA)) == 0 &&
+      mbedtls_ecdsa_from_keypair(mbedtls_pk_ec(*typed.get()), mbedtls_pk_ec(*key)) == 0) {
+    std::swap(*key, *typed.get());
+  }
 #endif
 }
 

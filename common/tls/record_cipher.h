@@ -1,5 +1,5 @@
 // RecordCipher: AES-GCM on the application data of one direction of a connection, by Nettle. mbed
-// TLS does the same block by block, at a twentieth of the speed. Private to this room.
+// TLS does the same block by block, at a tenth of the speed. Private to this room.
 //
 //   TLS 1.2 (RFC 5288)       17 03 03 length | sequence number | data    | tag
 //   TLS 1.3 (RFC 8446, 5.2)  17 03 03 length |                   data 17 | tag
