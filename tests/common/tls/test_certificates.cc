@@ -127,7 +127,9 @@ TestCertificates::Files TestCertificates::server(KeyKind kind) {
 }
 
 TestCertificates::Files TestCertificates::client(std::string common_name) {
-  return issue(client_spec(std::move(common_name)));
+  CertificateSpec spec = client_spec(std::move(common_name));
+  if (spec.common_name.empty()) spec.organization = "nameless";  // 3.6 writes no empty subject
+  return issue(spec);
 }
 
 TestCertificates::Files TestCertificates::issue(const CertificateSpec& spec, KeyKind kind) {
