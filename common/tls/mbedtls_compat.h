@@ -227,6 +227,12 @@ inline char* next_write_sequence(mbedtls_ssl_context* ssl) {
   return reinterpret_cast<char*>(ssl->GATEHOUSE_MBEDTLS_PRIVATE(cur_out_ctr));
 }
 
+// The library ends a session after four empty records in a row. One with data, read in its place,
+// ends the row.
+inline void forget_empty_records(mbedtls_ssl_context* ssl) {
+  ssl->GATEHOUSE_MBEDTLS_PRIVATE(nb_zero) = 0;
+}
+
 // Is told the secrets of a handshake. The views last for the call.
 class SecretsReceiver {
  public:

@@ -199,6 +199,7 @@ bool MbedTlsSession::open_record(std::string_view record) {
   const auto sequence = codec::load_big_endian<uint64_t>(counter);
   if (!opener->open(sequence, record, plaintext)) return false;
   codec::store_big_endian(counter, sequence + 1);
+  forget_empty_records(ssl.get());
   return true;
 }
 

@@ -8,8 +8,10 @@
 #include <string_view>
 
 #include "common/codec/fixed.h"
+#include "common/tls/context_impl.h"
 #include "common/tls/octets.h"
 #include "common/tls/traffic_secrets.h"
+#include "tests/common/tls/session_pair.h"
 
 namespace gatehouse::tls {
 namespace {
@@ -142,6 +144,57 @@ TEST(TrafficSecrets, GiveTheKeysOfTls13AndOnlyOnce) {
   ciphers.server->seal(kSequence, "data", out);
   EXPECT_EQ(out, keys.record("data"));
   EXPECT_EQ(secrets.take_ciphers("TLS_AES_128_GCM_SHA256").server, nullptr);
+}
+
+// A client that is mbed TLS alone, which writes empty records if asked to.
+class BareClient {
+ public:
+  BareClient(const Context& context, Session& server) : server_(server) {
+    EXPECT_EQ(mbedtls_ssl_setup(ssl_.get(), context.impl().config.get()), 0);
+    EXPECT_EQ(mbedtls_ssl_set_hostname(ssl_.get(), "localhost"), 0);
+    mbedtls_ssl_set_bio(ssl_.get(), this, on_send, on_receive, nullptr);
+    EXPECT_EQ(mbedtls_ssl_handshake(ssl_.get()), 0);
+  }
+
+  // What the server says to it.
+  Status write(std::string_view data) {
+    EXPECT_EQ(mbedtls_ssl_write(ssl_.get(), octets(data), data.size()), std::ssize(data));
+    return status_;
+  }
+
+ private:
+  static int on_send(void* client, const unsigned char* bytes, size_t size) {
+    auto& self = *static_cast<BareClient*>(client);
+    self.status_ = self.server_.feed(view_of(bytes, size));
+    return static_cast<int>(size);
+  }
+  static int on_receive(void* client, unsigned char* to, size_t size) {
+    auto& self = *static_cast<BareClient*>(client);
+    self.server_.take_output(self.received_);
+    const size_t taken = self.received_.copy(reinterpret_cast<char*>(to), size);
+    self.received_.erase(0, taken);
+    return static_cast<int>(taken);
+  }
+
+  Session& server_;
+  Status status_;
+  std::string received_;
+  SslContext ssl_;
+};
+
+TEST(RecordsBesideTheLibrary, EmptyOnesEndASessionOnlyWhenTheyComeInARow) {
+  TestCertificates authority;
+  const auto server = Session::create(must(Context::server(server_options(authority.server()))));
+  ASSERT_TRUE(server.ok());
+  const auto context = must(Context::client(client_options(authority)));
+  BareClient client(*context, **server);
+  for (const char* data : {"a", "b", "c", "d", "e", "f"}) {
+    ASSERT_TRUE(client.write("").ok());
+    ASSERT_TRUE(client.write(data).ok());
+  }
+  EXPECT_EQ(taken_plaintext(**server), "abcdef");
+  for (int i = 0; i < 3; ++i) EXPECT_TRUE(client.write("").ok());
+  EXPECT_FALSE(client.write("").ok());
 }
 
 }  // namespace
