@@ -33,8 +33,8 @@ _CHECKED_FIRST = ("3.7 checks leases and revisions of a whole transaction before
 # Frames that say "all is told up to here" before it is so. A mirror tells progress for itself, and by one rule.
 _PROGRESS = [
     _any("3.4 reports progress to a stream without a watcher", "progress without a watcher: .*", r"items\..*"),
-    _any("3.4 reports progress to a stream that waits for a revision to come", "progress with a start to come: .*",
-         r"items\..*"),
+    _any("3.4 reports progress to a stream that waits for a revision to come",
+         "progress with a start to come: nothing but the one created behind", "items"),
 ]
 
 FROM_34 = {

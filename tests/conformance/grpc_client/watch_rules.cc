@@ -193,9 +193,10 @@ void progress(Session& session, Writer& writer) {
     watch.create(watch_of("wp/marker"));
     watch.expect("created the marker", 1);
     watch.ask_progress();
-    // On the same stream, so that a report of progress would come before its answer.
+    // On the same stream, so that a report of progress would come before its answer. etcd 3.4 sends
+    // one; the answer must be there before the put, whose event could overtake it.
     watch.create(watch_of("wp/behind"));
-    watch.expect("nothing but the one created behind", 1);
+    watch.expect_until_created("nothing but the one created behind");
     writer.put("wp/marker", "1");
     watch.expect("nothing but the marker", 1);
     watch.end();

@@ -66,6 +66,16 @@ class WatchStream {
     session_.record(name_ + ": " + std::string(step), jsons);
   }
 
+  // Reads and records all up to the next answer to a creation, and that.
+  void expect_until_created(std::string_view step) {
+    std::vector<std::string> jsons;
+    for (pb::WatchResponse response; stream_->Read(&response);) {
+      jsons.push_back(to_json(response));
+      if (response.created()) break;
+    }
+    session_.record(name_ + ": " + std::string(step), jsons);
+  }
+
   // Reads all events of watch 0 up to one of `key`. History comes in as many responses as etcd
   // likes.
   void expect_events_until(std::string_view step, const std::string& key) {
