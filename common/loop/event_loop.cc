@@ -1,6 +1,10 @@
 #include "common/loop/event_loop.h"
 
+#include <sys/eventfd.h>
+
+#include <cerrno>
 #include <csignal>
+#include <thread>
 #include <utility>
 
 #include "common/base/check.h"
@@ -35,11 +39,17 @@ EventLoop::EventLoop() : internals_(std::make_unique<Internals>()) {
   uv.loop.data = this;
   uv.read_buffer = std::make_unique<char[]>(Internals::kReadBufferBytes);
 
-  check_uv(uv_async_init(&uv.loop, &uv.wake,
-                         [](uv_async_t* handle) {
-                           static_cast<EventLoop*>(handle->loop->data)->run_tasks();
+  uv.wake_fd.reset(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+  check_uv(uv.wake_fd.valid() ? 0 : -errno, "eventfd");
+  check_uv(uv_poll_init(&uv.loop, &uv.wake, uv.wake_fd.get()), "uv_poll_init");
+  check_uv(uv_poll_start(&uv.wake, UV_READABLE,
+                         [](uv_poll_t* handle, int /*status*/, int /*events*/) {
+                           auto* loop = static_cast<EventLoop*>(handle->loop->data);
+                           eventfd_t wakes = 0;
+                           eventfd_read(loop->internals_->wake_fd.get(), &wakes);
+                           loop->run_tasks();
                          }),
-           "uv_async_init");
+           "uv_poll_start");
   check_uv(uv_idle_init(&uv.loop, &uv.tasks_ready), "uv_idle_init");
   check_uv(uv_timer_init(&uv.loop, &uv.timer), "uv_timer_init");
   check_uv(uv_prepare_init(&uv.loop, &uv.prepare), "uv_prepare_init");
@@ -72,6 +82,7 @@ EventLoop::~EventLoop() {
     tasks.clear();
     finish_turn();
   }
+  while (wakers_ != 0) std::this_thread::yield();
   Internals& uv = *internals_;
   uv_handle_t* const own[] = {as_handle(uv.wake), as_handle(uv.tasks_ready), as_handle(uv.prepare),
                               as_handle(uv.check), as_handle(uv.timer)};
@@ -102,14 +113,22 @@ void EventLoop::run() {
 }
 
 void EventLoop::stop() {
-  const MutexLock lock(mutex_);
-  stop_ = true;
-  // Under the lock: the loop's owner may tear it down as soon as it sees the stop.
-  uv_async_send(&internals_->wake);
+  {
+    const MutexLock lock(mutex_);
+    stop_ = true;
+    ++wakers_;
+  }
+  wake();
+}
+
+// Without the lock, which the woken loop takes first thing. The destructor waits for who is here.
+void EventLoop::wake() {
+  CHECK(eventfd_write(internals_->wake_fd.get(), 1) == 0);
+  --wakers_;
 }
 
 void EventLoop::post(UniqueFunction<void()> task) {
-  const MutexLock lock(mutex_);
+  MutexLock lock(mutex_);
   tasks_.push_back(std::move(task));
   if (std::exchange(woken_, true)) return;
   if (runs_here()) {
@@ -117,7 +136,9 @@ void EventLoop::post(UniqueFunction<void()> task) {
       static_cast<EventLoop*>(handle->loop->data)->run_tasks();
     });
   } else {
-    uv_async_send(&internals_->wake);
+    ++wakers_;
+    lock.unlock();
+    wake();
   }
 }
 

@@ -13,6 +13,7 @@
 // error of that connection.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <vector>
@@ -49,6 +50,7 @@ class EventLoop final : public env::Executor {
   Internals& internals() { return *internals_; }
 
  private:
+  void wake();
   void run_tasks();
   void set_wake_timer();
 
@@ -56,6 +58,7 @@ class EventLoop final : public env::Executor {
   std::vector<UniqueFunction<void()>> running_;
   uint64_t wake_timer_due_ms_ = kNever;
   bool runs_ = false;
+  std::atomic<int> wakers_{0};  // counted under the lock until they have left wake()
 
   Mutex mutex_;
   std::vector<UniqueFunction<void()>> tasks_ GUARDED_BY(mutex_);

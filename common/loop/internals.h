@@ -13,6 +13,7 @@
 #include "common/base/unique_function.h"
 #include "common/loop/event_loop.h"
 #include "common/loop/socket_address.h"
+#include "common/loop/unique_fd.h"
 
 namespace gatehouse::loop {
 
@@ -22,7 +23,10 @@ struct EventLoop::Internals {
   static constexpr size_t kReadBufferBytes = 256 * 1024;
 
   uv_loop_t loop;
-  uv_async_t wake;        // post() and stop() from other threads
+  // post() and stop() from other threads. Not uv_async_t: its loop spins until the sender has left
+  // uv_async_send(), and a sender of low priority loses its core to the very thread that it wakes.
+  UniqueFd wake_fd;
+  uv_poll_t wake;
   uv_idle_t tasks_ready;  // post() from the loop's own thread: no system call
   uv_prepare_t prepare;   // before blocking
   uv_check_t check;       // after I/O

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <memory>
 #include <string>
 #include <thread>
 #include <vector>
@@ -137,6 +138,25 @@ TEST(EventLoop, StopBeforeRunIsKept) {
   EventLoop loop;
   loop.stop();
   loop.run();  // returns
+}
+
+// Under a sanitizer: the other thread may still be waking it.
+TEST(EventLoop, MayGoAsSoonAsItHasHeardOfAnotherThread) {
+  for (int i = 0; i < 200; ++i) {
+    auto loop = std::make_unique<EventLoop>();
+    bool ran = false;
+    std::thread other([&ran, i, it = loop.get()] {
+      if (i % 2 == 0) return it->stop();
+      it->post([&ran, it] {
+        ran = true;
+        it->stop();
+      });
+    });
+    loop->run();
+    loop.reset();
+    other.join();
+    EXPECT_EQ(ran, i % 2 != 0);
+  }
 }
 
 TEST(EventLoop, DestroysTasksThatNeverRan) {
