@@ -115,6 +115,7 @@ class Worker final : private admin::State {
   const WorkerOptions options_;
   const std::unique_ptr<replica::Lane> lane_;
   api::ViewCache views_;
+  api::PointReads points_;
   env::PacedWork lists_;
   api::RequestLog request_log_;
   const api::ReadTimes read_times_;

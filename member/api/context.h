@@ -12,6 +12,7 @@
 #include "member/alarm/alarm_store.h"
 #include "member/api/callers.h"
 #include "member/api/header.h"
+#include "member/api/point_reads.h"
 #include "member/api/read_times.h"
 #include "member/api/request_log.h"
 #include "member/api/view_cache.h"
@@ -72,6 +73,7 @@ struct Context {
   env::BackgroundPool& background;
   HeaderWriter header;
   ViewCache& views;
+  PointReads& points;
   env::PacedWork& lists;  // reads of many keys
   RequestLog& request_log;
   const ReadTimes& read_times;

@@ -183,7 +183,7 @@ std::unique_ptr<rpc::ServerHandler> Gate::pass(rpc::ServerCall& call,
 std::unique_ptr<rpc::ServerHandler> Gate::pass_now(rpc::ServerCall& call,
                                                    const rpc::Server::HandlerFactory& factory) {
   const rpc::Method& method = call.method();
-  const OnLearner on_learner = Gate::on_learner(method);
+  const OnLearner on_learner = progress_.is_learner ? Gate::on_learner(method) : OnLearner::kServed;
   const Status refused = refusal(call, on_learner);
   if (!refused.ok()) {
     call.finish(refused);

@@ -22,7 +22,7 @@ namespace {
 
 constexpr const char* kReadKvService = "etcdserverpb.KV";
 
-class Range final : public Unary, private env::PacedWork::Item {
+class Range final : public Unary, private PointReads::Read, private env::PacedWork::Item {
  public:
   using Unary::Unary;
 
@@ -34,12 +34,12 @@ class Range final : public Unary, private env::PacedWork::Item {
     }
     const Status valid = validate(query_);
     if (!valid.ok()) return fail(valid);
-    query_.serializable ? look(began_us_) : read_index();
+    query_.serializable ? look() : read_index();
   }
   void on_unreadable() override {
     context().read_times.range_request(context().lane.executor().now_us() - began_us_, false);
   }
-  void on_readable() override { look(context().lane.executor().now_us()); }
+  void on_readable() override { look(); }
 
   struct Found {
     Status status;
@@ -55,8 +55,7 @@ class Range final : public Unary, private env::PacedWork::Item {
     Found found;
     found.status = mvcc::range(view, query, outcome);
     if (!found.status.ok()) return found;
-    const size_t first = outcome.records.size() == 1 ? outcome.records.front().size() : 0;
-    found.response.reserve(2 * HeaderWriter::kMaxBytes + first);  // one allocation for a get
+    found.response.reserve(HeaderWriter::kMaxBytes);
     header.append(found.response, view.revision());
     if (std::ssize(outcome.items) <= kFewKeys) {
       mvcc::append_range_fields(outcome, found.response);
@@ -70,15 +69,17 @@ class Range final : public Unary, private env::PacedWork::Item {
     return found;
   }
 
-  void look(uint64_t now_us) {
+  void look() {
     Status allowed = identify();
     if (allowed.ok()) {
       allowed =
           context().callers.users().check_read(caller().caller(), query_.key, query_.range_end);
     }
     if (!allowed.ok()) return fail(allowed);
-    const std::shared_ptr<const mvcc::View>& view = context().views.get();
     context().store.count_ranges(1);
+    if (mvcc::is_point(query_)) return context().points.add(*this, query_.key);
+    const uint64_t now_us = context().lane.executor().now_us();
+    const std::shared_ptr<const mvcc::View>& view = context().views.get();
     const int64_t keys = mvcc::reach(*view, query_);
     if (!takes_long(context(), *view, keys)) {
       if (keys > kFewKeys && !context().lists.begin(*this)) return;
@@ -105,11 +106,28 @@ class Range final : public Unary, private env::PacedWork::Item {
     tell(find(*context().views.get(), query_, context().header), now_us);
   }
 
-  void tell(Found&& found, uint64_t now_us) {
-    const uint64_t end_us = context().lane.executor().now_us();
+  void on_read(const PointReads::Outcome& outcome) override {
+    std::string& response = outcome.scratch;
+    context().header.append(response, outcome.revision);
+    mvcc::append_point_fields(outcome.record, response);
+    const size_t items = outcome.record.empty() ? 0 : 1;
+    const Found found{
+        .bytes = response.size(), .count = static_cast<int64_t>(items), .items = items};
+    const Status status = account(found, outcome.began_us, outcome.ended_us);
+    status.ok() ? respond(response) : fail(status);
+  }
+
+  void tell(Found&& found, uint64_t began_us) {
+    const Status status = account(found, began_us, context().lane.executor().now_us());
+    if (!status.ok()) return fail(status);
+    found.pieces.empty() ? respond(found.response) : respond(std::move(found.pieces), found.bytes);
+  }
+
+  // Of a read that took from `began_us` to `end_us`. Returns how the call ends.
+  Status account(const Found& found, uint64_t began_us, uint64_t end_us) {
     keys_ = found.count;
     context().read_times.range(
-        end_us - now_us, found.status, [&] { return content(); },
+        end_us - began_us, found.status, [&] { return content(); },
         [&] {
           return "range_response_count:" + std::to_string(found.items) +
                  " size:" + std::to_string(found.bytes);
@@ -117,8 +135,7 @@ class Range final : public Unary, private env::PacedWork::Item {
     Status status = check_still_current();
     if (status.ok()) status = found.status;
     context().read_times.range_request(end_us - began_us_, status.ok());
-    if (!status.ok()) return fail(status);
-    found.pieces.empty() ? respond(found.response) : respond(std::move(found.pieces), found.bytes);
+    return status;
   }
 
   std::string content() const {

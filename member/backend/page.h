@@ -12,6 +12,8 @@
 #include <string>
 #include <string_view>
 
+#include "common/base/prefetch.h"
+
 namespace gatehouse::backend {
 
 static_assert(std::endian::native == std::endian::little, "pages are read in place");
@@ -47,12 +49,11 @@ inline void store(char* to, T value) {
   std::memcpy(to, &value, sizeof(T));
 }
 
-inline constexpr size_t kCacheLineBytes = 64;
 // A leaf's header and elements, or a usual pair. The processor follows longer ones by itself.
 inline constexpr size_t kPrefetchBytes = 4 * kCacheLineBytes;
 
-inline void prefetch(const char* bytes) {
-  for (size_t at = 0; at < kPrefetchBytes; at += kCacheLineBytes) __builtin_prefetch(bytes + at);
+[[gnu::always_inline]] inline void prefetch(const char* bytes) {
+  prefetch_lines(bytes, kPrefetchBytes);
 }
 
 // The order of keys: bytes, as unsigned. <0, 0, >0.

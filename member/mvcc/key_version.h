@@ -15,6 +15,7 @@
 #include <string_view>
 
 #include "common/base/check.h"
+#include "common/base/prefetch.h"
 #include "member/schema/revision.h"
 
 namespace gatehouse::mvcc {
@@ -51,6 +52,9 @@ class KeyVersion {
   int64_t version() const { return version_; }
   bool deleted() const { return version_ == 0; }
   const KeyVersion* older() const { return depth_ == 0 ? nullptr : links()->older; }
+
+  // Its fields and a key of usual length.
+  [[gnu::always_inline]] void prefetch() const { prefetch_lines(this, 2 * kCacheLineBytes); }
 
   // The newest of this and the older ones with main <= `at`; null when all are above. O(log n).
   const KeyVersion* at(int64_t at) const {

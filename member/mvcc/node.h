@@ -79,6 +79,11 @@ inline const Inner* as_inner(const Node* node) { return static_cast<const Inner*
 inline Leaf* as_leaf(Node* node) { return static_cast<Leaf*>(node); }
 inline Inner* as_inner(Node* node) { return static_cast<Inner*>(node); }
 
+// Of a leaf or an inner node, what a search reads. It would fetch them one after the other.
+[[gnu::always_inline]] inline void prefetch_chunks(const Node* node) {
+  prefetch_lines(node, sizeof(Leaf) - sizeof(Leaf::newest));
+}
+
 inline uint64_t bits_below(uint32_t i) { return i >= 64 ? ~uint64_t{0} : (uint64_t{1} << i) - 1; }
 
 inline int64_t living_keys(const Node* node) {

@@ -173,6 +173,17 @@ void append_range_fields(const RangeOutcome& outcome, std::string& out) {
   append_range_end(outcome, out);
 }
 
+bool is_point(const RangeQuery& query) {
+  return query.range_end.empty() && query.revision <= 0 && !query.keys_only && !query.count_only &&
+         !query.filtered();
+}
+
+void append_point_fields(std::string_view record, std::string& out) {
+  if (record.empty()) return;
+  codec::append_bytes_field(out, RangeResponse::kKvs, record);
+  codec::append_int64_field(out, RangeResponse::kCount, 1);
+}
+
 std::vector<std::string> range_pieces(const RangeOutcome& outcome, std::string_view header) {
   constexpr size_t kPieceBytes = size_t{32} * 1024 - 1;  // a size class, with the string's zero
   constexpr size_t kAhead = 4;

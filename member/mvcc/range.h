@@ -39,6 +39,11 @@ int64_t reach(const ReadTxn& txn, const etcd::RangeQuery& query);
 // kvs, more and count of a RangeResponse, with at most one growth of `out`.
 void append_range_fields(const RangeOutcome& outcome, std::string& out);
 
+// Whether the query is for the newest record of one key and no more: View::newest_records() has
+// it, and append_point_fields() writes what append_range_fields() would.
+bool is_point(const etcd::RangeQuery& query);
+void append_point_fields(std::string_view record, std::string& out);
+
 // `header` and the same bytes, in pieces that the allocator recycles. One string of megabytes would
 // be fresh pages from the kernel each time.
 std::vector<std::string> range_pieces(const RangeOutcome& outcome, std::string_view header);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
 #include <span>
 
 #include "etcd/errors.h"
@@ -42,6 +43,41 @@ void StoreView::records(const std::vector<Item>& items, std::vector<std::string_
       CHECK_MSG(lookup.found, "a revision of the index has no row");
       out.push_back(lookup.value);
     }
+  }
+}
+
+void View::newest_records(std::span<const std::string_view> keys,
+                          std::span<std::string_view> records) const {
+  for (size_t i = 0; i < keys.size(); ++i) {
+    std::vector<Item> found;
+    items(keys[i], {}, 0, 1, found);
+    records[i] = found.empty() ? std::string_view() : record(found.front().modified);
+  }
+}
+
+void StoreView::newest_records(std::span<const std::string_view> keys,
+                               std::span<std::string_view> records) const {
+  CHECK(keys.size() <= kKeysAtOnce && records.size() == keys.size());
+  std::array<const KeyVersion*, kKeysAtOnce> newest{};
+  tree().find_all(keys, std::span(newest).first(keys.size()));
+  const auto lives = [&](size_t i) { return newest[i] != nullptr && !newest[i]->deleted(); };
+
+  std::array<std::optional<schema::RevisionKey>, kKeysAtOnce> row_keys;
+  std::array<backend::Lookup, kKeysAtOnce> lookups;
+  size_t living = 0;
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (lives(i)) lookups[living++].key = row_keys[i].emplace(newest[i]->modified());
+  }
+  rows_->get_all(backend::Bucket::kKey, std::span(lookups).first(living));
+
+  const backend::Lookup* row = lookups.data();
+  for (size_t i = 0; i < keys.size(); ++i) {
+    records[i] = {};
+    if (!lives(i)) continue;
+    CHECK_MSG(row->found, "a revision of the index has no row");
+    records[i] = (row++)->value;
+    // The lookup has fetched only the beginning.
+    if (!records[i].empty()) __builtin_prefetch(&records[i].back());
   }
 }
 

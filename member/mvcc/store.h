@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -73,6 +74,12 @@ class ReadTxn {
 class View : public ReadTxn {
  public:
   virtual ~View() = default;
+
+  // Of each key its record as of revision(), empty where there is no such key. At most kKeysAtOnce,
+  // faster than one by one.
+  static constexpr size_t kKeysAtOnce = backend::Lookup::kBatch;
+  virtual void newest_records(std::span<const std::string_view> keys,
+                              std::span<std::string_view> records) const;
 
   // Rows with first <= revision <= last in order, deletions too, until `visit` returns false. What
   // a watcher that is behind catches up from. Rows that compaction has removed are not there.

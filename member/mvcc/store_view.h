@@ -35,6 +35,8 @@ class StoreView final : public View {
     return record;
   }
   void records(const std::vector<Item>& items, std::vector<std::string_view>& out) const override;
+  void newest_records(std::span<const std::string_view> keys,
+                      std::span<std::string_view> records) const override;
   void history(int64_t first, int64_t last,
                const std::function<bool(const Row&)>& visit) const override;
 

@@ -3,6 +3,7 @@
 
 #include <array>
 #include <cstdint>
+#include <span>
 #include <string_view>
 
 #include "etcd/key_range.h"
@@ -18,6 +19,9 @@ class Tree {
 
   // The key's newest version, a deletion, too. Null when the index does not know the key.
   const KeyVersion* find(std::string_view key) const;
+  // The same for at most kKeysAtOnce, with their cache misses under way together.
+  static constexpr size_t kKeysAtOnce = 16;
+  void find_all(std::span<const std::string_view> keys, std::span<const KeyVersion*> newest) const;
 
   // Living keys now. O(log n).
   int64_t count(const KeyRange& range) const;

@@ -132,6 +132,7 @@ class Services {
                  background_,
                  api::HeaderWriter(1, 0xab, process.lane().progress().term),
                  views_,
+                 points_,
                  lists_,
                  request_log_,
                  read_times_,
@@ -173,6 +174,7 @@ class Services {
   const replica::Replica::State state_;
   env::SimExecutor& executor_;
   api::ViewCache views_;
+  api::PointReads points_{executor_, views_};
   env::PacedWork lists_{executor_};
   api::RequestLog request_log_{log::Logger(), 300};
   const api::ReadTimes read_times_;

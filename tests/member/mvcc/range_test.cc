@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <iostream>
 #include <random>
 #include <string>
 
@@ -37,6 +38,12 @@ RangeResponse answer(const ReadTxn& txn, const RangeRequest& request) {
   std::string again;
   append_range_fields(same, again);
   EXPECT_EQ(fields, again);
+  if (is_point(query)) {
+    const std::vector<std::string> records = records_of(txn, query.key, "", 0);
+    std::string point;
+    append_point_fields(records.empty() ? "" : records.front(), point);
+    EXPECT_EQ(point, fields);
+  }
   return response;
 }
 
@@ -163,6 +170,40 @@ TEST(Range, AgreesWithAPlainEvaluation) {
     if (random() % 5 == 0) request.set_max_create_revision(revision());
     EXPECT_EQ(answer(*view, request).DebugString(), expected(*view, request, keys).DebugString())
         << request.DebugString();
+  }
+}
+
+// In an index of three levels, of keys that differ early, late or only in their length; of rows in
+// the file and in the buffer.
+TEST(Range, ManyKeysAtOnceAreWhatEachIsAlone) {
+  const uint64_t seed = std::random_device{}();
+  std::cout << "seed " << seed << "\n";
+  std::mt19937_64 random(seed);
+  const auto any_key = [&] {
+    std::string key = std::to_string(random() % 2000);
+    key.append(random() % 2 * 12, '/');
+    key.append(random() % 4, '\0');
+    return key;
+  };
+  env::SimFileSystem disk;
+  StoreForTest store(disk);
+  for (const int changes : {0, 10, 9000, 500}) {
+    ASSERT_TRUE(store.backend().commit().ok());
+    for (int i = 0; i < changes; ++i) {
+      random() % 4 == 0 ? store.remove(any_key()) : store.put(any_key(), std::to_string(i));
+    }
+    const std::shared_ptr<const View> view = store->view();
+    for (int round = 0; round < 300; ++round) {
+      std::vector<std::string> keys(random() % (View::kKeysAtOnce + 1));
+      std::ranges::generate(keys, any_key);
+      const std::vector<std::string_view> views(keys.begin(), keys.end());
+      std::vector<std::string_view> records(keys.size(), "stale");
+      view->newest_records(views, records);
+      for (size_t i = 0; i < keys.size(); ++i) {
+        const std::vector<std::string> alone = records_of(*view, keys[i], "", 0);
+        ASSERT_EQ(records[i], alone.empty() ? "" : alone.front());
+      }
+    }
   }
 }
 
