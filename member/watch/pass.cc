@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/prefetch.h"
 #include "member/watch/group.h"
 #include "member/watch/stream.h"
 
@@ -47,6 +48,7 @@ void WatchPass::add(etcd::WatchIndex& index, const mvcc::View::Row& row) {
 }
 
 void WatchPass::deliver(etcd::WatchIndex& index, int64_t header_revision, ViewSource view) {
+  constexpr size_t kAhead = 8;  // watchers: thousands of them are in no cache
   if (events_.empty()) return;
   etcd::ResponseHeader header = options_.identity;
   header.raft_term = options_.term();
@@ -58,8 +60,12 @@ void WatchPass::deliver(etcd::WatchIndex& index, int64_t header_revision, ViewSo
       if (frames_.empty()) continue;
       header.revision = header_revision != 0 ? header_revision : frames_.last_revision();
       frames_.set_header(header);
-      for (etcd::IndexedWatcher* each : shaped.watchers) {
-        Watcher* const watcher = static_cast<Watcher*>(each);
+      for (size_t i = 0; i < shaped.watchers.size(); ++i) {
+        if (i + kAhead < shaped.watchers.size()) {
+          prefetch_lines(&static_cast<Watcher*>(shaped.watchers[i + kAhead])->stream,
+                         2 * kCacheLineBytes);
+        }
+        auto* const watcher = static_cast<Watcher*>(shaped.watchers[i]);
         if (watcher->next > frames_.last_revision()) continue;
         if (watcher->stream->can_send()) {
           send(*watcher);
