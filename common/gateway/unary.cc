@@ -72,9 +72,8 @@ class Unary final : public http::StreamHandler {
       fail(status);
       return;
     }
-    for (const auto& [name, value] : transcode::response_headers({})) {
-      answer.headers.add(name, value);
-    }
+    static const transcode::Headers good = transcode::response_headers({});
+    for (const auto& [name, value] : good) answer.headers.add(name, value);
     web::send(context_.stream, answer, context_.cors);
     count(answer.status);
   }

@@ -47,14 +47,16 @@ class Writer {
   Writer(std::string& out, BytesAs bytes) : out_(out), bytes_(bytes) {}
 
   void object(const Message& message) {
+    const Reflection& of = *message.GetReflection();  // not cheap: it goes through std::call_once
     std::vector<const FieldDescriptor*> fields;
-    message.GetReflection()->ListFields(message, &fields);
+    of.ListFields(message, &fields);
     char before = '{';
     for (const FieldDescriptor* field : fields) {
       out_ += before;
       before = ',';
-      out_.append(1, '"').append(field->name()).append("\":");
-      field->is_repeated() ? list(message, *field) : value(message, *field, kSingle);
+      quote(field->name());
+      out_ += ':';
+      field->is_repeated() ? list(of, message, *field) : value(of, message, *field, kSingle);
     }
     if (fields.empty()) out_ += '{';
     out_ += '}';
@@ -63,18 +65,17 @@ class Writer {
  private:
   static constexpr int kSingle = -1;
 
-  void list(const Message& message, const FieldDescriptor& field) {
-    const int size = message.GetReflection()->FieldSize(message, &field);
+  void list(const Reflection& of, const Message& message, const FieldDescriptor& field) {
+    const int size = of.FieldSize(message, &field);
     for (int i = 0; i < size; ++i) {
       out_ += i == 0 ? '[' : ',';
-      value(message, field, i);
+      value(of, message, field, i);
     }
     out_ += ']';
   }
 
   // The field's only value, or that at `i` of its list.
-  void value(const Message& message, const FieldDescriptor& field, int i) {
-    const Reflection& of = *message.GetReflection();
+  void value(const Reflection& of, const Message& message, const FieldDescriptor& field, int i) {
     const bool single = i == kSingle;
     switch (field.cpp_type()) {
       case FieldDescriptor::CPPTYPE_MESSAGE:
@@ -127,7 +128,11 @@ class Writer {
     out_ += '}';
   }
 
-  void quote(std::string_view text) { out_.append(1, '"').append(text).append(1, '"'); }
+  void quote(std::string_view text) {
+    out_ += '"';
+    out_ += text;
+    out_ += '"';
+  }
 
   template <typename Number>
   void append_number(Number number) {

@@ -16,6 +16,7 @@ using google::protobuf::Arena;
 using google::protobuf::Message;
 
 constexpr size_t kArenaBytes = 4096;  // a small answer needs no allocation
+constexpr size_t kNamesBytes = 256;   // of the fields of a small answer
 
 }  // namespace
 
@@ -46,6 +47,7 @@ Status Transcoder::proto_to_json(const Message& type, std::string_view bytes,
     return internal_error("no valid " + type.GetDescriptor()->full_name() +
                           ": malformed, or a string in it is not UTF-8");
   }
+  out.reserve(out.size() + bytes.size() / 3 * 4 + kNamesBytes);  // most is bytes, in base64
   append_json(*message, out, form);
   return Status();
 }

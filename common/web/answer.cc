@@ -13,14 +13,19 @@ namespace gatehouse::web {
 
 namespace {
 
-// An answer as it goes out.
+void add_head(http::Headers& headers, const http::RequestHead& request, const Answer& answer,
+              const Cors& cors) {
+  cors.add_to(headers, request);
+  if (!answer.content_type.empty()) headers.add("content-type", answer.content_type);
+  for (const auto field : answer.headers) headers.add(field.name, field.value);
+  headers.add("content-length", std::to_string(answer.body.size()));
+}
+
+// An answer that is kept until it goes out.
 struct Ready {
   Ready(const http::RequestHead& request, const Answer& answer, const Cors& cors)
       : status(answer.status), body(answer.body) {
-    cors.add_to(headers, request);
-    if (!answer.content_type.empty()) headers.add("content-type", answer.content_type);
-    for (const auto field : answer.headers) headers.add(field.name, field.value);
-    headers.add("content-length", std::to_string(body.size()));
+    add_head(headers, request, answer, cors);
   }
 
   void send_all_but_end(http::ServerStream& stream) const {
@@ -174,7 +179,11 @@ void Cors::add_to(http::Headers& headers, const http::RequestHead& request) cons
 }
 
 void send(http::ServerStream& stream, const Answer& answer, const Cors& cors) {
-  Ready(stream.request(), answer, cors).send_all_but_end(stream);
+  thread_local http::Headers headers;  // for its memory: the stream makes a copy
+  headers.clear();
+  add_head(headers, stream.request(), answer, cors);
+  stream.send_head(answer.status, headers);
+  if (!answer.body.empty()) stream.send_body(answer.body);
   stream.send_end();
 }
 
