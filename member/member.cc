@@ -205,8 +205,9 @@ Status Member::start_replica() {
   callbacks.on_failed = [this](const Status& why) {
     fail(why.with_context("the write-ahead log"));
   };
-  log_writer_ =
-      std::make_unique<wal::ThreadWriter>(std::move(state_.storage.log), std::move(callbacks));
+  log_writer_ = std::make_unique<wal::ThreadWriter>(
+      std::move(state_.storage.log), std::move(callbacks),
+      [&backend = *state_.storage.backend] { return backend.uses_disk(); });
   Status status;
   run_on(loop, [&] {
     const Peers::Deps deps{

@@ -136,6 +136,15 @@ class DiskFile final : public File {
                                         SYNC_FILE_RANGE_WRITE));
   }
 
+  Status write_back() override {
+    constexpr unsigned kAll =
+        SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+    if (uninterrupted([&] { return ::sync_file_range(fd_, 0, 0, kAll); }) == 0) return Status();
+    // Sandboxes may not have the call. A failed write is told once: here, or to fdatasync.
+    const bool refused = errno == ENOSYS || errno == EPERM || errno == EOPNOTSUPP;
+    return refused ? Status() : error("sync_file_range");
+  }
+
   Status truncate(uint64_t size) override {
     if (uninterrupted([&] { return ::ftruncate(fd_, static_cast<off_t>(size)); }) != 0) {
       return error("truncate");

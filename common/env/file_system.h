@@ -61,6 +61,9 @@ class File {
   // A hint, which promises nothing: these bytes may go to the disk now, so that sync_data() finds
   // less to do. Does not wait for them.
   virtual void start_writeback(uint64_t offset, uint64_t bytes) = 0;
+  // Hands all that was written to the disk and waits for it. Not durable: the disk's cache and the
+  // file's metadata are left as they are. An error counts as one of sync_data().
+  virtual Status write_back() = 0;
 
   // Cuts, or extends by zeros (sparse).
   virtual Status truncate(uint64_t size) = 0;

@@ -127,6 +127,10 @@ class SimFile final : public File {
 
   // What is not synced may reach the disk at any time as it is.
   void start_writeback(uint64_t, uint64_t) override {}
+  Status write_back() override {
+    const int failure = begin_operation(*disk_, Operation::kSync, "write back " + path_);
+    return failure != 0 ? file_error("sync_file_range", path_, failure) : Status();
+  }
 
   Status truncate(uint64_t size) override {
     if (const int failure = begin_operation(*disk_, Operation::kTruncate,

@@ -39,7 +39,7 @@ class SimFileSystem final : public FileSystem {
     kOpen,
     kRead,
     kWrite,  // write_at and write_pieces_at
-    kSync,
+    kSync,   // sync_data and write_back
     kTruncate,
     kAllocate,
     kMap,

@@ -179,7 +179,9 @@ void DurableBackend::run() {
     const std::function<void()> room = std::exchange(room_, nullptr);
     lock.unlock();
     if (room) room();
+    committing_ = true;
     const Status status = commit_sealed(*sealed);
+    committing_ = false;
     sealed.reset();  // not under the lock, for which readers wait
     lock.lock();
     if (status.ok()) {
@@ -221,11 +223,14 @@ Status DurableBackend::commit() {
   // What is published is in the active buffer or in the sealed one.
   const uint64_t wanted = active_empty() ? generation_ - 1 : generation_;
   while (health_.ok() && committed_generation_ < wanted) {
-    if (generation_ == wanted) {
-      commit_wanted_ = true;
+    if (generation_ == wanted && !std::exchange(commit_wanted_, true)) {
+      // Not under the lock, for which readers wait: the woken thread may take this one's core.
+      lock.unlock();
       work_.notify_one();
+      lock.lock();
+    } else {
+      done_.wait(lock);
     }
-    done_.wait(lock);
   }
   return health_;
 }

@@ -11,6 +11,8 @@ namespace gatehouse::backend {
 namespace {
 
 constexpr uint64_t kGrowBytes = 16 << 20;  // beyond what is needed, so that few commits extend
+constexpr size_t kStepBytes = size_t{256} * 1024;
+constexpr size_t kMaxSteps = 16;  // each leaves the disk idle for a moment
 
 }  // namespace
 
@@ -176,18 +178,7 @@ Status Store::write(TreeUpdate& update, std::string freelist, const Meta& meta) 
   if (!freelist.empty()) runs.push_back({meta.freelist, freelist});
   std::sort(runs.begin(), runs.end(),
             [](const DirtyRun& a, const DirtyRun& b) { return a.first < b.first; });
-  // Neighbouring runs go down in one write.
-  std::vector<std::string_view> pieces;
-  for (size_t i = 0; i < runs.size();) {
-    const PageId first = runs[i].first;
-    PageId next = first;
-    pieces.clear();
-    for (; i < runs.size() && runs[i].first == next; ++i) {
-      pieces.push_back(runs[i].bytes);
-      next += runs[i].bytes.size() / image_.page_bytes;
-    }
-    GATEHOUSE_RETURN_IF_ERROR(image_.file->write_pieces_at(first * image_.page_bytes, pieces));
-  }
+  GATEHOUSE_RETURN_IF_ERROR(write_runs(runs));
   GATEHOUSE_RETURN_IF_ERROR(sync());
 
   std::string page(image_.page_bytes, '\0');
@@ -196,6 +187,32 @@ Status Store::write(TreeUpdate& update, std::string freelist, const Meta& meta) 
   encode_meta(meta, page.data() + kHeaderBytes);
   GATEHOUSE_RETURN_IF_ERROR(image_.file->write_at(id * image_.page_bytes, page));
   return sync();
+}
+
+// In steps: a sync of the write-ahead log waits for what the disk was given before it. Neighbouring
+// runs go down in one write.
+Status Store::write_runs(std::span<const DirtyRun> runs) {
+  size_t all = 0;
+  for (const DirtyRun& run : runs) all += run.bytes.size();
+  const size_t step = options_.no_sync ? SIZE_MAX : std::max(kStepBytes, all / kMaxSteps);
+  size_t in_step = 0;
+  std::vector<std::string_view> pieces;
+  for (size_t i = 0; i < runs.size();) {
+    if (in_step >= step) {
+      GATEHOUSE_RETURN_IF_ERROR(image_.file->write_back());
+      in_step = 0;
+    }
+    const PageId first = runs[i].first;
+    PageId next = first;
+    pieces.clear();
+    for (; i < runs.size() && runs[i].first == next && in_step < step; ++i) {
+      pieces.push_back(runs[i].bytes);
+      next += runs[i].bytes.size() / image_.page_bytes;
+      in_step += runs[i].bytes.size();
+    }
+    GATEHOUSE_RETURN_IF_ERROR(image_.file->write_pieces_at(first * image_.page_bytes, pieces));
+  }
+  return Status();
 }
 
 Status Store::sync() { return options_.no_sync ? Status() : image_.file->sync_data(); }

@@ -54,6 +54,7 @@ class Store {
   std::string update_freelist(TreeUpdate& update, Meta& meta);
   Status write(TreeUpdate& update, std::string freelist, const Meta& meta);
   Status grow(PageId high_water);
+  Status write_runs(std::span<const DirtyRun> runs);
   Status sync();
 
   Image image_;

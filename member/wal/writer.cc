@@ -29,8 +29,11 @@ Status write_together(Log& log, std::span<const Batch> batches) {
 
 }  // namespace
 
-ThreadWriter::ThreadWriter(std::unique_ptr<Log> log, WriterCallbacks callbacks)
-    : log_(std::move(log)), callbacks_(std::move(callbacks)) {
+ThreadWriter::ThreadWriter(std::unique_ptr<Log> log, WriterCallbacks callbacks,
+                           std::function<bool()> disk_is_busy)
+    : log_(std::move(log)),
+      callbacks_(std::move(callbacks)),
+      disk_is_busy_(std::move(disk_is_busy)) {
   CHECK(log_ != nullptr);
   thread_ = std::thread([this] { run(); });
 }
@@ -74,6 +77,7 @@ bool ThreadWriter::may_write_directly(const Batch& batch) const {
   if (!batch.must_sync || batch.owner_sends) return false;
   if (!batch.snapshots.empty() || batch.release_before != 0) return false;
   if (batch.entries.size() > kDirectEntries) return false;
+  if (disk_is_busy_ && disk_is_busy_()) return false;
   size_t bytes = 0;
   for (const raft::Entry& entry : batch.entries) bytes += entry.data.size();
   const int64_t usual = usual_sync_us_.load(std::memory_order_relaxed);

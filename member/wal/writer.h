@@ -68,7 +68,9 @@ class ThreadWriter final : public LogWriter {
   static constexpr size_t kDirectBytes = 16 * 1024;
   static constexpr int64_t kDirectSyncUs = 500;
 
-  ThreadWriter(std::unique_ptr<Log> log, WriterCallbacks callbacks);
+  // `disk_is_busy` is asked in append(): while it is, no batch is written there.
+  ThreadWriter(std::unique_ptr<Log> log, WriterCallbacks callbacks,
+               std::function<bool()> disk_is_busy = nullptr);
   // Writes what waits, then ends; callbacks may still come until it returns.
   ~ThreadWriter() override;
 
@@ -82,6 +84,7 @@ class ThreadWriter final : public LogWriter {
 
   const std::unique_ptr<Log> log_;  // the thread's while it is busy, else the owner's
   const WriterCallbacks callbacks_;
+  const std::function<bool()> disk_is_busy_;
 
   Mutex mutex_;
   std::vector<Batch> waiting_ GUARDED_BY(mutex_);

@@ -57,6 +57,7 @@ TEST_P(FileSystemTest, WritesPiecesAndReadsUpToTheEnd) {
   const std::string_view pieces[] = {"a", "", "bc"};
   ASSERT_TRUE(file->write_pieces_at(0, pieces).ok());
   EXPECT_EQ(*file->size(), 7u);
+  EXPECT_TRUE(file->write_back().ok());
   EXPECT_EQ(text_of(*file, 0, 100), "abcdefg");
   EXPECT_EQ(text_of(*file, 5, 1), "f");
   EXPECT_EQ(text_of(*file, 7, 1), "");

@@ -79,6 +79,36 @@ TEST(BackendOrder, ACommitWritesPagesSyncsThenMetaSyncs) {
   EXPECT_EQ(disk.take_record(), "") << "nothing to commit, nothing written";
 }
 
+TEST(BackendOrder, ALargeCommitGoesToTheDiskInStepsOfWhichNoneMayFail) {
+  env::SimFileSystem disk;
+  auto backend = open_backend(disk);
+  uint64_t revision = 0;
+  const auto commit = [&](int kilobytes) {
+    Writer& writer = backend->writer();
+    for (int i = 0; i < kilobytes; ++i) {
+      writer.append(Bucket::kKey, revision_key(++revision), std::string(1000, 'v'));
+    }
+    writer.end();
+    return backend->commit();
+  };
+  const auto steps = [&] {
+    const std::string record = disk.take_record();
+    int count = 1;
+    for (size_t at = 0; (at = record.find("write back db", at)) != std::string::npos; ++at) ++count;
+    return count;
+  };
+  disk.record();
+  ASSERT_TRUE(commit(800).ok());
+  EXPECT_THAT(steps(), ::testing::AllOf(::testing::Ge(4), ::testing::Le(5)));
+  ASSERT_TRUE(commit(8000).ok());
+  EXPECT_EQ(steps(), 16);
+
+  // Linux would not tell the sync at the end of it again.
+  disk.fail(Operation::kSync, 1, EIO);
+  EXPECT_THAT(commit(800).message(), ::testing::HasSubstr("sync_file_range"));
+  EXPECT_FALSE(backend->health().ok());
+}
+
 TEST(BackendOrder, DefragmentingSyncsTheCopyBeforeItTakesTheName) {
   env::SimFileSystem disk;
   auto backend = open_backend(disk);

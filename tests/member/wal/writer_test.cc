@@ -144,6 +144,27 @@ TEST(ThreadWriter, ALoneSmallBatchIsDurableWhenItIsAppended) {
   EXPECT_EQ(told.failures().size(), 1u);
 }
 
+TEST(ThreadWriter, NobodyWaitsInAppendForADiskThatOthersKeepBusy) {
+  auto disk = small_disk();
+  Told told;
+  bool busy = true;
+  ThreadWriter writer(new_log(*disk, small_options(1 << 20)), told.callbacks(),
+                      [&busy] { return busy; });
+  uint64_t last = 0;
+  const auto durable_at_once = [&] {
+    ++last;
+    const bool at_once = told.append(writer, batch_of(last), last);
+    told.wait_for(last);
+    return at_once;
+  };
+  for (int round = 0; round < 50; ++round) {
+    busy = false;
+    while (!durable_at_once()) ASSERT_LT(last, 100'000U);
+    busy = true;
+    EXPECT_FALSE(durable_at_once());
+  }
+}
+
 TEST(ThreadWriter, AFailureIsToldOnce) {
   for (const auto kind : {Operation::kWrite, Operation::kSync}) {
     auto disk = small_disk();
