@@ -93,7 +93,8 @@ void TlsStream::send_output() {
 void TlsStream::on_bytes(std::string_view bytes) {
   if (state_ == State::kFailed) return;
   if (state_ == State::kHandshaking) {
-    if (pool_ == nullptr) return on_handshake_fed(session_->feed(bytes));
+    const bool light = session_ != nullptr && session_->rest_is_light();
+    if (pool_ == nullptr || light) return on_handshake_fed(session_->feed(bytes));
     received_.append(bytes);
     if (session_ != nullptr) feed_in_background();
     return;

@@ -37,6 +37,8 @@ class Engine {
   virtual void take_output(std::string& to) = 0;
 
   virtual bool handshake_done() const = 0;
+  // What is left of the handshake takes no arithmetic on keys: less time than a change of threads.
+  virtual bool rest_is_light() const { return false; }
   virtual bool peer_closed() const = 0;
   virtual std::string_view alpn() const = 0;
   virtual const PeerCertificate* peer_certificate() const = 0;

@@ -75,6 +75,7 @@ void Session::take_output(std::string& to) { take(impl_->output, to); }
 size_t Session::plaintext_size() const { return impl_->plaintext.size(); }
 size_t Session::output_size() const { return impl_->output.size(); }
 bool Session::handshake_done() const { return !impl_->version.empty(); }
+bool Session::rest_is_light() const { return impl_->rest_is_light(); }
 bool Session::peer_closed() const { return impl_->peer_closed; }
 std::string_view Session::alpn() const { return impl_->alpn; }
 

@@ -70,6 +70,7 @@ class Session final : public Engine {
   size_t output_size() const;     // bytes waiting for take_output
 
   bool handshake_done() const override;
+  bool rest_is_light() const override;
   // The peer's close_notify has arrived. Writing may go on.
   bool peer_closed() const override;
 

@@ -37,6 +37,7 @@ struct Session::Impl {
   virtual void write_close_notify() = 0;
   // Ends the session with this error, and tells a peer that does not speak TLS.
   virtual Status refuse(Status why) = 0;
+  virtual bool rest_is_light() const { return false; }
 
   const std::shared_ptr<const Context> context;
   const std::string host;  // clients: what is verified

@@ -215,6 +215,7 @@ struct OpenSslSession final : Session::Impl {
   Status write_records(std::string_view bytes) override;
   void write_close_notify() override;
   Status refuse(Status why) override;
+  bool rest_is_light() const override;
   uint32_t judge(X509_STORE_CTX* chain);
   Status fail_by_library();
 
@@ -357,6 +358,14 @@ Status OpenSslSession::handshake() {
   return SSL_get_error(ssl.get(), result) == SSL_ERROR_WANT_READ ? Status() : fail_by_library();
 }
 
+// A server that has sent its Finished, as in TLS 1.3, and waits for no certificate.
+bool OpenSslSession::rest_is_light() const {
+  const Context::Impl& shared = context->impl();
+  char first = 0;
+  return shared.server && shared.client_auth == ClientAuth::kNone &&
+         SSL_get_finished(ssl.get(), &first, 1) > 0;
+}
+
 void OpenSslSession::finish_handshake() {
   const char* suite = SSL_CIPHER_standard_name(SSL_get_current_cipher(ssl.get()));
   if (suite != nullptr) cipher_suite = suite;
@@ -455,6 +464,8 @@ Status prepare_sessions(Context::Impl& context) {
   if (!context.server || context.client_auth != ClientAuth::kNone) {
     SSL_CTX_set_options(to, SSL_OP_NO_TICKET);
     SSL_CTX_set_num_tickets(to, 0);
+  } else {
+    SSL_CTX_set_num_tickets(to, 1);  // the second is for browsers, which connect twice at once
   }
   SSL_CTX_set_session_cache_mode(to, SSL_SESS_CACHE_OFF);
   context.sessions = made;

@@ -41,6 +41,27 @@ class SessionTest : public ::testing::Test {
 TestCertificates* SessionTest::authority_ = nullptr;
 TestCertificates::Files* SessionTest::server_files_ = nullptr;
 
+TEST_F(SessionTest, TheRestOfAHandshakeIsLightOnlyWhereNoKeyIsLeftToWorkWith) {
+  const auto light_after_hello = [](const ServerOptions& options) {
+    SessionPair pair(must(Context::client(client_options(*authority_))),
+                     must(Context::server(options)));
+    EXPECT_FALSE(pair.server->rest_is_light());
+    EXPECT_TRUE(pair.server->feed(taken_output(*pair.client)).ok());
+    EXPECT_FALSE(pair.client->rest_is_light());
+    return pair.server->rest_is_light();
+  };
+  ServerOptions options = server_options(*server_files_);
+#if defined(GATEHOUSE_TLS_OPENSSL)
+  EXPECT_TRUE(light_after_hello(options));
+#endif
+  options.max_version = "TLS1.2";  // the client's share of the key is still to come
+  EXPECT_FALSE(light_after_hello(options));
+  options.max_version.clear();
+  options.client_auth = ClientAuth::kRequest;
+  options.trusted_ca_file = authority_->ca_file();
+  EXPECT_FALSE(light_after_hello(options));
+}
+
 std::string random_bytes(size_t size, uint64_t seed) {
   std::mt19937_64 random(seed);
   std::string bytes(size, '\0');
