@@ -133,7 +133,9 @@ def snapshot(options, directory, kind):
             size = (new.data_dir / "member/snap/db").stat().st_size / 1e6
         finally:
             new.kill()
+        disk = write_speed(own)  # in the same minute: that of a virtual disk varies by half
     return {"database, MB": size, "start of a new member to its first linearizable answer, s": took, "MB/s": size / took,
+            "the disk alone, MB/s": disk, "MB/s to the disk's": size / took / disk,
             "put p99 of the leader before, ms": quiet, "put p99 meanwhile, ms": meanwhile[0],
             "p99 meanwhile to before": meanwhile[0] / quiet}
 
@@ -154,14 +156,13 @@ def failovers(report, options, directory):
 
 
 def snapshots(report, options, directory):
-    speed = write_speed(directory)
     rounds = [[snapshot(options, directory, kind) for kind in (options.member, options.vs)] for _ in range(options.snapshots)]
     columns = list(zip(*rounds))
     names = columns[0][0]
     medians = {name: [statistics.median(one[name] for one in column) for column in columns] for name in names}
-    report.table(f"A new member gets a large database, median of {options.snapshots}; this disk writes {speed:.0f} MB/s", medians)
+    report.table(f"A new member gets a large database, median of {options.snapshots}", medians)
     report.verdicts += [
-        bench.verdict("snapshot, MB/s to the disk's", medians["MB/s"][0] / speed, 0.8, True),
+        bench.verdict("snapshot, MB/s to the disk's", medians["MB/s to the disk's"][0], 0.8, True),
         bench.verdict("snapshot, put p99 meanwhile to before", medians["p99 meanwhile to before"][0], 3, False)]
 
 
