@@ -26,11 +26,7 @@ Reader::Reader(Mirrors& mirrors, upstream::Upstream& upstream, const Metrics& me
       metrics_(metrics),
       wake_(std::make_shared<Wake>(executor_, [this] { on_changed(); })),
       lists_(executor_),
-      gathering_(executor_,
-                 [this] {
-                   company_ = 0;
-                   executor_.at_turn_end(*this);
-                 }),
+      gathering_(executor_, [this] { on_gathered(); }),
       patience_(executor_, [this] { look_at_times(); }) {
   mirrors_.listeners.add(wake_);
   list_ = std::make_shared<const MirrorList>();
@@ -93,7 +89,9 @@ void Reader::cancel(Waiter& waiter) {
 }
 
 void Reader::on_turn_end() {
-  if (!probe_call_ && !next_probe_.empty() && next_probe_.size() >= company_) probe();
+  if (!probe_call_ && !next_probe_.empty()) {
+    next_probe_.size() >= company_ ? probe() : gathering_.arm(0);
+  }
   forget_views();
 }
 
@@ -108,7 +106,7 @@ void Reader::forget_views() {
 
 void Reader::probe() {
   metrics_.probes.add();
-  company_ = 0;
+  gathered_ = 0;
   gathering_.cancel();
   for (Waiter* waiter : next_probe_) waiter->list_ = &in_probe_;
   in_probe_.splice(in_probe_.end(), next_probe_);
@@ -134,10 +132,9 @@ void Reader::probe() {
                                 });
 }
 
-// Not for all: where clients ask at their own pace, each probe would wait for more than the last.
-void Reader::gather() {
-  company_ = (in_probe_.size() + next_probe_.size()) * 3 / 4;
-  if (company_ > 1) gathering_.arm(kGatherMs);
+void Reader::on_gathered() {
+  if (std::exchange(gathered_, next_probe_.size()) == next_probe_.size()) company_ = 0;
+  executor_.at_turn_end(*this);
 }
 
 void Reader::on_probed(const rpc::CallResult& result, std::string_view response) {
@@ -154,7 +151,8 @@ void Reader::on_probed(const rpc::CallResult& result, std::string_view response)
     finish(in_probe_, status);
     return;
   }
-  gather();
+  // Not all: where clients ask at their own pace, each probe would wait for more than the last.
+  company_ = (in_probe_.size() + next_probe_.size()) * 7 / 8;
   for (const auto& mirror : *list_) mirror->confirm(revision, probe_asked_ms_);
   while (!in_probe_.empty()) {
     Waiter& waiter = *in_probe_.front();

@@ -7,8 +7,7 @@
 // A linearizable read waits for a probe - one read of a member's revision, begun after the read
 // arrived and shared by all that wait by then - and then for its mirror to have that revision.
 // While a probe is under way those who come wait for the next. After a probe for many, the next
-// waits a moment for most of them to ask again: else it would leave with the first few, and a
-// member would be asked twice as often.
+// is put off while turn after turn brings more of them back, but never while the loop is idle.
 //
 // Thread: the upstream's loop.
 #pragma once
@@ -35,8 +34,6 @@ class Reader final : private env::TurnEndHook {
  public:
   // For a probe, and again for the mirror to get to what it found.
   static constexpr uint64_t kPatienceMs = 3000;
-  // From the answer to a probe, the longest that the next is put off.
-  static constexpr uint64_t kGatherMs = 1;
 
   class Waiter {
    public:
@@ -107,7 +104,7 @@ class Reader final : private env::TurnEndHook {
   void on_turn_end() override;
   void put(Waiter& waiter, std::list<Waiter*>& list);
   void probe();
-  void gather();
+  void on_gathered();
   void on_probed(const rpc::CallResult& result, std::string_view response);
   void without_history(const Status& why);
   void reach(Waiter& waiter);
@@ -142,8 +139,9 @@ class Reader final : private env::TurnEndHook {
   std::list<Waiter*> ready_;
   std::unique_ptr<rpc::ClientCall> probe_call_;
   uint64_t probe_asked_ms_ = 0;
-  size_t company_ = 0;    // so many wait before the next probe goes
-  env::Timer gathering_;  // or this has come
+  size_t company_ = 0;    // for so many the next probe is not put off
+  size_t gathered_ = 0;   // how many waited for it a turn ago
+  env::Timer gathering_;  // of the next turn
   env::Timer patience_;
 
   std::unordered_map<std::string, int64_t> floors_;

@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "proxy/mirror/reader.h"
 #include "tests/proxy/services/fake_member.h"
 #include "tests/proxy/services/small_proxy.h"
 
@@ -21,7 +20,7 @@ struct Probes : ::testing::Test {
     member.revisions_asked = 0;
   }
 
-  // So many reads in one turn, and all that follows without time passing.
+  // So many reads in one turn.
   void ask(int reads) {
     etcdserverpb::RangeRequest request;
     request.set_key("/k");
@@ -32,7 +31,6 @@ struct Probes : ::testing::Test {
             values.push_back(result.status.ok() ? response.kvs(0).value() : "failed");
           }));
     }
-    rig.sim.run_until_idle();
   }
 
   testing::FakeMember member;
@@ -42,37 +40,32 @@ struct Probes : ::testing::Test {
   std::vector<std::string> values;
 };
 
-TEST_F(Probes, ALoneReaderNeverWaits) {
-  for (int i = 1; i <= 5; ++i) {
-    ask(1);
-    EXPECT_EQ(std::ssize(values), i);
-    EXPECT_EQ(member.revisions_asked, i);
+TEST_F(Probes, NobodyWaitsForCompanyThatDoesNotCome) {
+  for (const int reads : {1, 1, 16, 1, 16, 2}) {
+    values.clear();
+    member.revisions_asked = 0;
+    ask(reads);
+    rig.sim.run_until_idle();  // no time passes
+    EXPECT_EQ(values, std::vector<std::string>(static_cast<size_t>(reads), "old"));
+    EXPECT_EQ(member.revisions_asked, 1);
   }
 }
 
-TEST_F(Probes, AfterOneForManyTheNextWaitsForMostOfThem) {
-  ask(8);
-  EXPECT_EQ(values.size(), 8U);
-  for (int i = 0; i < 5; ++i) ask(1);
+TEST_F(Probes, ManyThatComeBackTurnByTurnShareOne) {
+  ask(16);
+  rig.sim.run_until_idle();
+  values.clear();
+  member.revisions_asked = 0;
+  int left = 14;
+  env::Timer next_turn(rig.sim, [&] {
+    if (left == 1) member.put("/k", "new");
+    ask(1);
+    if (--left > 0) next_turn.arm(0);
+  });
+  next_turn.arm(0);
+  rig.sim.run_until_idle();
   EXPECT_EQ(member.revisions_asked, 1);
-  member.put("/k", "new");
-  ask(1);
-  EXPECT_EQ(member.revisions_asked, 2);
-  ASSERT_EQ(values.size(), 14U);
-  EXPECT_EQ(values.back(), "new");
-}
-
-TEST_F(Probes, ButOnlyForAMoment) {
-  ask(8);
-  ask(1);
-  EXPECT_EQ(values.size(), 8U);
-  rig.sim.advance(mirror::Reader::kGatherMs);
-  EXPECT_EQ(values.size(), 9U);
-
-  ask(8);
-  rig.sim.advance(mirror::Reader::kGatherMs);
-  ask(1);
-  EXPECT_EQ(values, std::vector<std::string>(18, "old"));
+  EXPECT_EQ(values, std::vector<std::string>(14, "new"));
 }
 
 }  // namespace
