@@ -174,6 +174,10 @@ class Session {
 
   // Appends what is to be sent now, until `out` holds about `budget` bytes.
   virtual void take_output(std::string& out, size_t budget) = 0;
+  // In place of take_output(). True when exchanges have sent since the last one, and each of them
+  // has more than `bytes` waiting: the driver may come for that later, and is woken anew when
+  // another exchange sends. False also where that is not known.
+  virtual bool put_off_bulk(size_t /*bytes*/) { return false; }
 
   // The peer ended its direction (FIN) in order.
   virtual void peer_finished() = 0;

@@ -130,6 +130,15 @@ void Http2Core::take_bytes(std::string& out, size_t budget) {
   goodbye_.clear();
 }
 
+bool Http2Core::rest_on_bulk(size_t bytes) {
+  const auto is_bulk = [bytes](const Http2Stream* stream) {
+    return stream != nullptr && stream->out_.size() > bytes;
+  };
+  if (queued_.empty() || !std::ranges::all_of(queued_, is_bulk)) return false;
+  awake_ = false;
+  return true;
+}
+
 void Http2Core::flush_queued() {
   // Streams may queue themselves again meanwhile, at the back. None closes: that takes mem_send.
   for (size_t i = 0; i < queued_.size(); ++i) {

@@ -47,6 +47,7 @@ class Http2Core {
 
   void feed_bytes(std::string_view bytes);
   void take_bytes(std::string& out, size_t budget);
+  bool rest_on_bulk(size_t bytes);  // put_off_bulk
   void end_by(const Status& why);  // connection_lost
   void peer_ended();
   void start_drain();
@@ -170,6 +171,7 @@ class Http2SessionOf : public Interface, public Http2Core {
 
   void feed(std::string_view bytes) final { feed_bytes(bytes); }
   void take_output(std::string& out, size_t budget) final { take_bytes(out, budget); }
+  bool put_off_bulk(size_t bytes) final { return rest_on_bulk(bytes); }
   void peer_finished() final { peer_ended(); }
   void connection_lost(const Status& why) final { end_by(why); }
   void drain() final { start_drain(); }

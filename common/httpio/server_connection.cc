@@ -151,7 +151,12 @@ void ServerConnection::set_pause() {
 }
 
 void ServerConnection::on_turn_end() {
-  if (state_ == State::kServing) flush(kWriteBytes);
+  if (state_ != State::kServing) return;
+  // A first slice of bulk would serve nobody, and cost both ends a system call.
+  if (!worker_.has_bulk_left() && session_->put_off_bulk(kWriteBytes)) {
+    return worker_.add_bulk(*this);
+  }
+  flush(kWriteBytes);
 }
 
 void ServerConnection::flush(size_t bytes) {

@@ -57,6 +57,7 @@ class ServerWorker final : private env::TurnEndHook {
   static constexpr int kMaxBulkWrites = 64;
 
   // It has more to write than its share of the turn.
+  bool has_bulk_left() const { return bulk_timer_.armed(); }  // of an earlier turn
   void add_bulk(ServerConnection& connection);
   void write_bulk();
   void on_turn_end() override { write_bulk(); }

@@ -369,6 +369,35 @@ TEST(ServerWorker, BulkLeavesAfterWhatIsSmall) {
   for (const auto& list : lists) EXPECT_GT(list->sink.bytes.size(), kBulk);
 }
 
+TEST(ServerWorker, Http2WithNothingButBulkMakesNoSmallWriteFirst) {
+  constexpr size_t kBulk = 3 * ServerConnection::kWriteBytes;
+  SimServer server;
+  server.handler.on_end = [](Served& served) {
+    served.stream->send_head(200, {});
+    served.stream->send_body(std::string(served.request.path == "/bulk" ? kBulk : 1, 'x'));
+    served.stream->send_end();
+  };
+  Http2Peer lister(server.sim, server.connect());
+  Http2Peer other(server.sim, server.connect());
+  // The sizes of the writes that answer a list and a small request of that peer.
+  const auto writes = [&](Http2Peer& asker) {
+    server.sim.run_until_idle();
+    server.numbers.sizes.clear();
+    TestCall list;
+    TestCall small;
+    server.sim.post([&] { EXPECT_TRUE(lister.get(list, "/bulk") && asker.get(small, "/")); });
+    server.sim.run_until_idle();
+    EXPECT_TRUE(list.ended && small.ended);
+    EXPECT_EQ(list.body.size(), kBulk);
+    return server.numbers.sizes;
+  };
+  using ::testing::ElementsAre;
+  using ::testing::Gt;
+  using ::testing::Lt;
+  EXPECT_THAT(writes(other), ElementsAre(Lt(1'000U), Gt(kBulk)));
+  EXPECT_THAT(writes(lister), ElementsAre(Lt(2 * ServerConnection::kWriteBytes), Lt(kBulk)));
+}
+
 TEST(ServerWorker, DrainLetsRequestsFinish) {
   SimServer server;
   server.handler.on_end = {};
