@@ -1,5 +1,6 @@
 #include "member/operations.h"
 
+#include <algorithm>
 #include <optional>
 #include <set>
 #include <utility>
@@ -112,7 +113,8 @@ void Operations::hand_over(std::function<void()> done) {
     replica_->pump().decline_leadership();
     auto hand_over = std::make_shared<HandOver>();
     hand_over->done = done;
-    if (!replica_->progress().is_leader || !ask_next_heir(*hand_over)) return done();
+    hand_over->asked_ms = executor_.now_ms();
+    if (!go_on(*hand_over)) return done();
     watch_hand_over(hand_over);
   });
 }
@@ -135,17 +137,31 @@ bool Operations::ask_next_heir(HandOver& hand_over) {
   return true;
 }
 
-// The core gives a transfer up by itself after an election timeout. Before that another member may
-// be asked: the first may be about to end, too.
+bool Operations::go_on(HandOver& hand_over) {
+  const raft::Core& core = replica_->pump().core();
+  const bool late = executor_.now_ms() >= hand_over.asked_ms + heir_patience_ms_;
+  if (hand_over.heir == raft::kNoNode) {
+    const bool leads = core.role() == raft::Role::kLeader;
+    if (leads && ask_next_heir(hand_over)) return true;
+    // A candidate, or a leader that nobody has answered yet: those who voted for it would wait an
+    // election timeout if it left now.
+    const auto connected = [&](const raft::Progress& member) {
+      return member.id != core.id() && !member.is_learner && peers_->active_since(member.id);
+    };
+    return !late && (leads || core.role() == raft::Role::kCandidate) &&
+           std::ranges::any_of(core.tracker().members(), connected);
+  }
+  // The core gives a transfer up by itself after an election timeout. Before that another member
+  // may be asked: the first may be about to end, too.
+  if (core.transfer_target() == raft::kNoNode) return false;
+  const bool gone = !peers_->active_since(hand_over.heir);
+  return ((gone || late) && ask_next_heir(hand_over)) || !gone;
+}
+
 void Operations::watch_hand_over(const std::shared_ptr<HandOver>& hand_over) {
   constexpr uint64_t kLookMs = 5;
   hand_over->timer.emplace(executor_, [this, hand_over] {
-    if (replica_->pump().core().transfer_target() != raft::kNoNode) {
-      const bool gone = !peers_->active_since(hand_over->heir);
-      const bool late = executor_.now_ms() >= hand_over->asked_ms + heir_patience_ms_;
-      const bool asked = (gone || late) && ask_next_heir(*hand_over);
-      if (asked || !gone) return hand_over->timer->arm(kLookMs);
-    }
+    if (go_on(*hand_over)) return hand_over->timer->arm(kLookMs);
     hand_over->done();
     // The timer holds the transfer and is part of it: let go from outside of its callback.
     executor_.post([hand_over] { hand_over->timer.reset(); });

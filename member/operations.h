@@ -36,7 +36,7 @@ class Operations final : public api::Operator {
   // The member is about to end: nobody hands leadership over to it any more. If it leads others,
   // the voter that has most of its log is asked to lead, then the next. `done` comes on the
   // replica's thread, when one of them leads, and after an election timeout in any case; at once
-  // when there is nobody to hand over to. Any thread.
+  // when there is nobody to hand over to. A candidate first waits for its election. Any thread.
   void hand_over(std::function<void()> done);
   void renew_at_leader(replica::Lane& lane, int64_t id,
                        std::function<void(Result<int64_t>)> done) override;
@@ -63,6 +63,8 @@ class Operations final : public api::Operator {
   struct HandOver;
   // False: there is none that was not asked.
   bool ask_next_heir(HandOver& hand_over);
+  // False: it is over.
+  bool go_on(HandOver& hand_over);
   void watch_hand_over(const std::shared_ptr<HandOver>& hand_over);
 
   env::Executor& executor_;

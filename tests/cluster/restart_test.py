@@ -77,6 +77,22 @@ class Restart(Case):
                 member.stop()
                 member.start()
 
+    def test_an_heir_that_is_stopped_during_its_election_passes_leadership_on(self) -> None:
+        members = self.members(5, "--election-timeout=4000")
+        for delay_ms in (0.2, 0.4, 0.6, 0.8, 1, 1.3, 1.6, 2):  # some are before its election, some after
+            leader = members.leader()
+            heir = min(members.followers(), key=lambda member: int(members.id_of(member), 16))
+            through = next(member for member in members if member not in (leader, heir))
+            leader.process.send_signal(signal.SIGTERM)
+            time.sleep(delay_ms / 1000)
+            heir.process.send_signal(signal.SIGTERM)
+            began = time.monotonic()
+            wait_for(lambda through=through: etcdctl(through, "put", "a", "b")[0] == 0, "a write")
+            self.assertLess(time.monotonic() - began, 2, f"an election, {delay_ms} ms")
+            for member in (heir, leader):
+                member.stop()
+                member.start()
+
     def test_a_check_for_corruption_asks_members_only(self):
         """Another cluster has come to listen at the URL of a member."""
         members = self.members(3, "--corrupt-check-time=50ms", "--compact-hash-check-time=50ms",
