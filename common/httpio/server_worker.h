@@ -56,8 +56,8 @@ class ServerWorker final : private env::TurnEndHook {
   static constexpr uint64_t kBulkUs = 500;
   static constexpr int kMaxBulkWrites = 64;
 
-  // It has more to write than its share of the turn.
   bool has_bulk_left() const { return bulk_timer_.armed(); }  // of an earlier turn
+  // It has more to write than its share of the turn.
   void add_bulk(ServerConnection& connection);
   void write_bulk();
   void on_turn_end() override { write_bulk(); }
