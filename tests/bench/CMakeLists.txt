@@ -18,4 +18,6 @@ if(NOT GATEHOUSE_FUZZ AND NOT GATEHOUSE_SANITIZE)
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/operations_test.py
             $<TARGET_FILE:gatehouse-bench> $<TARGET_FILE:echo_bare>)
   set_tests_properties(bench/operations PROPERTIES TIMEOUT 180 LABELS bench)
+  add_test(NAME bench/paired COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/paired_test.py)
+  set_tests_properties(bench/paired PROPERTIES TIMEOUT 30 LABELS bench)
 endif()

@@ -17,15 +17,18 @@ import statistics
 import sys
 import tempfile
 import time
+from collections.abc import Sequence
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import cluster  # noqa: E402
+import paired  # noqa: E402
 import side_by_side as bench  # noqa: E402
 
 TITLE = "One member"
 KEYS = 10000
 VALUE_BYTES = 256
 PROBES = 500
+RESTARTS = 5
 FLAGS = ["--log-level=error", "--quota-backend-bytes=17179869184"]
 
 
@@ -37,6 +40,7 @@ class Load:
         connections, streams = shape
         self.flags = ["-c", str(connections), *([] if operation.startswith("rest") else ["-s", str(streams)]), *flags]
         self.shape = f"{connections} x {streams}"
+        self.waits_for_disk = operation == "put" and shape == (1, 1)
 
 
 def faster(times, cpu=None):
@@ -109,6 +113,8 @@ class Report:
         self.options, self.names, self.binaries = options, names, binaries
         self.rows, self.tables, self.verdicts, self.disk_us = [], [], [], []
         self.ratios = []
+        self.judged: dict[int, list[str]] = {-1: [], 0: [], 1: []}  # worse, not told apart, better
+        self.runs: dict[Load, list[paired.Report]] = {}
 
     def wants(self, name):
         return re.search(self.options.only, name) is not None
@@ -116,22 +122,35 @@ class Report:
     def probe(self, directory):
         self.disk_us.append(fdatasync_us(directory))
 
-    def add(self, load, result):
+    def judge(self, name: str, ratio: paired.Ratio, more_is_better: bool) -> str:
+        self.judged[ratio.side() * (1 if more_is_better else -1)].append(name)
+        return str(ratio)
+
+    def add(self, load: Load, result: paired.Report) -> None:
+        """The row is made when the load has run at every start."""
+        runs = self.runs.setdefault(load, [])
+        runs.append(result)
+        if len(runs) == self.options.starts:
+            self.add_row(load, paired.pooled(runs))
+
+    def add_row(self, load, result):
         unit = "events_per_s" if load.operation == "watch" else "requests_per_s"
         for name, target in zip(self.names, result["targets"]):
             middle = target["median"]
             rates = [one[unit] for one in target["rounds"]]
             self.rows.append(f"| {load.name} | {load.shape} | {name} | {middle[unit]:,.0f} | {min(rates):,.0f}..{max(rates):,.0f} | "
                              f"{middle['p50_us']:,.0f} | {middle['p99_us']:,.0f} | {middle['server_cpu_us_each']:.2f} |")
-        ratio, ours = result["median_ratio"], result["targets"][0]["median"]
+        columns = {unit: "per s", "p50_us": "p50", "p99_us": "p99", "server_cpu_us_each": "CPU"}
+        ratios = {field: paired.ratio_in(result, field) for field in columns}
+        ratio, ours = {field: ratios[field].median for field in columns}, result["targets"][0]["median"]
         self.rows.append(f"| {load.name} | {load.shape} | ratio | {ratio[unit]:.2f} | | {ratio['p50_us']:.2f} | "
                          f"{ratio['p99_us']:.2f} | {ratio['server_cpu_us_each']:.3f} |")
-        figures = (f"{ratio[field]:.2f}" for field in (unit, "p50_us", "p99_us", "server_cpu_us_each"))
+        figures = (self.judge(f"{load.name}, {load.shape}, {column}", ratios[field], field == unit) for field, column in columns.items())
         self.ratios.append(f"| {load.name} | {load.shape} | {' | '.join(figures)} |")
         for field, wanted, at_least in load.targets:
             self.verdicts.append(bench.verdict(f"{load.name}, {load.shape}, {field} to etcd's", ratio[field], wanted, at_least))
-        if load.operation == "put" and load.shape == "1 x 1":
-            disk_us = statistics.median(self.disk_us[-2:])  # before and after this very row
+        if load.waits_for_disk:
+            disk_us = statistics.median(self.disk_us)
             self.verdicts.append(bench.verdict("put, 1 x 1, p50 to the disk's fdatasync", ours["p50_us"] / disk_us, 1.3, False))
         if load.operation == "range":
             self.verdicts.append(bench.verdict(f"{load.name}, CPU us", ours["server_cpu_us_each"], 300, False))
@@ -143,8 +162,18 @@ class Report:
         for name, values in rows.items():
             self.tables.append(f"| {name} | " + " | ".join(f"{value:,.2f}" for value in values) + " |")
 
+    def compare(self, title: str, rows: dict[str, Sequence[Sequence[float]]], more_is_better: Sequence[str] = ()) -> None:
+        """A table of what both have done by turns: {row: (our rounds, theirs)}."""
+        self.tables += ["", f"| {title} | {' | '.join(self.names)} | ratio |", "|---|---:|---:|---:|"]
+        for name, (ours, theirs) in rows.items():
+            ratio = self.judge(name, paired.ratio(ours, theirs), name in more_is_better)
+            self.tables.append(f"| {name} | {statistics.median(ours):,.2f} | {statistics.median(theirs):,.2f} | {ratio} |")
+
     def facts(self):
-        facts = [f"{self.options.rounds} alternating rounds of {self.options.seconds:g} s each, {KEYS:,} keys of {VALUE_BYTES} "
+        rounds = f"{self.options.rounds} alternating rounds"
+        if self.options.starts > 1:
+            rounds = f"{self.options.starts} starts with {rounds}"
+        facts = [f"{rounds} of {self.options.seconds:g} s each, {KEYS:,} keys of {VALUE_BYTES} "
                  "bytes where nothing else is said; load by gatehouse-bench, one thread, C x S: connections x streams"]
         if self.disk_us:
             facts.append(f"fdatasync of 512 bytes on this disk: {statistics.median(self.disk_us):.0f} us")
@@ -161,7 +190,10 @@ class Report:
             bench.finish(f"{title} beside stock etcd", self.facts(), self.lines(), self.options.record)
             return
         head = [f"| times that of {self.names[1]} | C x S | per s | p50 | p99 | server CPU each |", "|---|---|---:|---:|---:|---:|"]
-        bench.finish(f"{title} beside {self.names[1]}", self.facts(), [*head, *self.ratios, *self.tables], self.options.record)
+        worse, alike, better = self.judged.values()
+        verdict = f"- better: {len(better)} figures; not told apart: {len(alike)}; worse: {'; '.join(worse) or 'none'}"
+        facts = [*self.facts(), f"in parentheses: where the median of the ratios lies with {paired.CONFIDENCE:.0%} confidence"]
+        bench.finish(f"{title} beside {self.names[1]}", facts, [*head, *self.ratios, *self.tables, "", verdict], self.options.record)
 
 
 def report_of_members(options):
@@ -182,21 +214,23 @@ def large_store(report, options, directory):
     """Counting many keys, then the memory and the restart with them: on members that hold nothing else."""
     # etcd takes a second or more for one of 16 at a time.
     load = Load(f"count of {options.many:,} keys", "count", (16, 1), keys=options.many, longer=4)
-    with pair(options, directory) as members:
-        report.add(load, measure(options, load, *members))
-        memory = [resident_mb(member) for member in members]
-        times = [[], []]
-        for number in range(options.rounds):
-            bench.show_progress(f"restart {number + 1} of {options.rounds}")
-            for which in (0, 1) if number % 2 == 0 else (1, 0):
-                times[which].append(restart_seconds(members[which]))
-        seconds = [statistics.median(each) for each in times]
-        after = [resident_mb(member) for member in members]
-    report.table(f"{options.many:,} keys of {VALUE_BYTES} bytes", {
+    memory, seconds, after = ([], []), ([], []), ([], [])
+    for _ in range(options.starts):
+        with pair(options, directory) as members:
+            report.add(load, measure(options, load, *members))
+            for which in (0, 1):
+                memory[which].append(resident_mb(members[which]))
+            for number in range(RESTARTS):
+                bench.show_progress(f"restart {number + 1} of {RESTARTS}")
+                for which in (0, 1) if number % 2 == 0 else (1, 0):
+                    seconds[which].append(restart_seconds(members[which]))
+            for which in (0, 1):
+                after[which].append(resident_mb(members[which]))
+    report.compare(f"{options.many:,} keys of {VALUE_BYTES} bytes", {
         "resident after the load, MB": memory, "restart to the first linearizable answer, s": seconds,
         "resident after the restart, MB": after})
-    report.verdicts += [bench.verdict("resident, MB", memory[0], 512 * options.many / 1e6, False),
-                        bench.verdict("restart, s", seconds[0], 0.7, False)]
+    report.verdicts += [bench.verdict("resident, MB", statistics.median(memory[0]), 512 * options.many / 1e6, False),
+                        bench.verdict("restart, s", statistics.median(seconds[0]), 0.7, False)]
 
 
 def growth(report, options, directory):
@@ -223,6 +257,7 @@ def parse_arguments():
     bench.add_options(parser)
     parser.add_argument("--member", default=cluster.OURS, help="a kind (tests/lib/cluster.py) or a program")
     bench.add_peer_option(parser)
+    bench.add_starts_option(parser)
     parser.add_argument("--only", default="", help="a regular expression: rows whose name and shape it finds, 'large store' and 'growth'")
     parser.add_argument("--many", type=int, default=1_000_000, help="keys counted and kept over a restart")
     parser.add_argument("--most", type=int, default=10_000_000, help="keys among which a put is measured")
@@ -237,12 +272,15 @@ def main():
     with tempfile.TemporaryDirectory(prefix="bench-", dir=options.directory) as scratch:
         directory = pathlib.Path(scratch)
         chosen = [load for load in loads() if report.wants(f"{load.name}, {load.shape}")]
-        with pair(options, directory) as members:
-            for load in chosen:
-                report.probe(directory)
-                result = measure(options, load, *members)
-                report.probe(directory)
-                report.add(load, result)
+        for _ in range(options.starts):
+            with pair(options, directory) as members:
+                for load in chosen:
+                    if load.waits_for_disk:
+                        report.probe(directory)
+                    result = measure(options, load, *members)
+                    if load.waits_for_disk:
+                        report.probe(directory)
+                    report.add(load, result)
         if report.wants("large store"):
             large_store(report, options, directory)
         if report.wants("growth"):

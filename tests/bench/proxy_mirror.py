@@ -18,6 +18,7 @@ import tempfile
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import cluster  # noqa: E402
 import member as one_member  # noqa: E402
+import paired  # noqa: E402
 import side_by_side as bench  # noqa: E402
 
 TITLE = "Mirrors"
@@ -48,12 +49,17 @@ def metric(server, name, path="/metrics"):
     return sum(float(value) for value in re.findall(rf"(?m)^{name} (\S+)$", text.decode()))
 
 
-def linearizable_to_cached(report, results):
-    for shape in ("64 x 1", "16 x 16"):
-        rates = [results.get((f"get, {kind}", shape)) for kind in ("linearizable", "serializable")]
-        if all(rates):
-            report.verdicts.append(bench.verdict(f"linearizable get to cached get of gatehouse-proxy, {shape}",
-                                                 rates[0] / rates[1], 0.9, True))
+def linearizable_to_cached(report: one_member.Report, options: argparse.Namespace, proxy: cluster.Proxy) -> None:
+    """By turns: the rows of the two lie too far apart in time for a ratio."""
+    for connections, streams in ((64, 1), (16, 16)):
+        words = ["get", "--endpoint", proxy.endpoint, "-c", str(connections), "-s", str(streams)]
+        one_member.run_bench(options, words)  # writes the keys
+        linearizable, cached = [], []
+        for _ in range(options.rounds):
+            for rates, flags in ((linearizable, []), (cached, ["--serializable"])):
+                rates.append(one_member.run_bench(options, [*words, "--no-fill", *flags])["targets"][0]["median"]["requests_per_s"])
+        report.verdicts.append(bench.verdict(f"linearizable get to cached get of gatehouse-proxy, {connections} x {streams}",
+                                             paired.ratio(linearizable, cached).median, 0.9, True))
 
 
 def leases(report, options, proxy):
@@ -119,7 +125,8 @@ def parse_arguments():
     bench.add_options(parser)
     parser.add_argument("--member", default=cluster.OURS, help="before which both stand: a kind (tests/lib/cluster.py) or a program")
     bench.add_peer_option(parser)
-    parser.add_argument("--only", default="", help="a regular expression: rows whose name and shape it finds, 'leases', 'memory', 'relief'")
+    bench.add_starts_option(parser)
+    parser.add_argument("--only", default="", help="a regular expression: rows whose name and shape it finds, 'cached', 'leases', 'memory', 'relief'")
     parser.add_argument("--many", type=int, default=1_000_000, help="keys of the large mirror")
     return parser.parse_args()
 
@@ -134,23 +141,19 @@ def main():
     with contextlib.ExitStack() as stack:
         directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-", dir=bench.ROOT / "build")))
         server = stack.enter_context(cluster.EtcdCluster(1, directory / "member", one_member.FLAGS, kind=options.member)).members[0]
-        ours = stack.enter_context(cluster.Proxy([server.endpoint], program, directory / "ours", [f"--mirror={PREFIX}"]))
-        theirs = stack.enter_context(cluster.Proxy([server.endpoint], options.vs, directory / "theirs",
-                                                   [] if stock else [f"--mirror={PREFIX}"]))
-        ours.member = server
-        rates = {}
-        for load in loads():
-            if report.wants(f"{load.name}, {load.shape}"):
-                result = one_member.measure(options, load, ours, theirs)
-                report.add(load, result)
-                rates[load.name, load.shape] = result["targets"][0]["median"].get("requests_per_s")
-        linearizable_to_cached(report, rates)
-        theirs.stop()
-        for name, part in (("leases", leases), ("relief", relief)):
-            if report.wants(name):
-                part(report, options, ours)
+        mirror = [f"--mirror={PREFIX}"]
+        chosen = [load for load in loads() if report.wants(f"{load.name}, {load.shape}")]
+        for _ in range(options.starts):
+            with (cluster.Proxy([server.endpoint], program, directory / "ours", mirror) as ours,
+                  cluster.Proxy([server.endpoint], options.vs, directory / "theirs", [] if stock else mirror) as theirs):
+                for load in chosen:
+                    report.add(load, one_member.measure(options, load, ours, theirs))
+        with cluster.Proxy([server.endpoint], program, directory / "ours", mirror) as ours:
+            ours.member = server
+            for name, part in (("cached", linearizable_to_cached), ("leases", leases), ("relief", relief)):
+                if report.wants(name):
+                    part(report, options, ours)
         if report.wants("memory"):
-            ours.stop()
             memory(report, options, directory, server)
     bench.show_progress(None)
     report.finish(TITLE)

@@ -27,7 +27,7 @@ RESULTS = ROOT / "docs/performance.md"
 BUSY_CORES = 0.25
 CLOCK_TICKS = os.sysconf("SC_CLK_TCK")
 MIN_ROUNDS = 5
-WARM_UP = "--warm-up=300ms"
+WARM_UP_MS = 300
 OURS = "Gatehouse"
 
 
@@ -120,11 +120,12 @@ def alternate(servers, shapes, body, rounds, seconds, progress):
 def run(options: argparse.Namespace, *words: str) -> dict:
     """The report of a run of gatehouse-bench, in which every request has to succeed."""
     given = {word.partition("=")[0] for word in words}
-    defaults = [word for word in (WARM_UP, f"--duration={options.seconds:g}s") if word.partition("=")[0] not in given]
+    warm_up = f"--warm-up={min(WARM_UP_MS, round(options.seconds * 500))}ms"
+    defaults = [word for word in (warm_up, f"--duration={options.seconds:g}s") if word.partition("=")[0] not in given]
     with tempfile.NamedTemporaryFile() as file:
         subprocess.run([options.bin / "gatehouse-bench", *words, *defaults, f"--json={file.name}"], stdout=subprocess.DEVNULL, check=True)
         report = json.load(file)
-    if errors := [target["errors"] for target in report["targets"] if target["errors"]]:
+    if errors := {target["endpoint"]: target["errors"] for target in report["targets"] if target["errors"]}:
         raise RuntimeError(f"not every request of {shlex.join(words)} succeeded: {errors}")
     return report
 
@@ -259,6 +260,11 @@ def add_options(parser, build=True):
     parser.add_argument("--rounds", type=int, default=MIN_ROUNDS, help=f"alternating rounds (default: {MIN_ROUNDS})")
     parser.add_argument("--seconds", type=float, default=2.0, help="about how long each measurement takes (default: 2)")
     parser.add_argument("--record", action="store_true", help="put the table into docs/performance.md")
+
+
+def add_starts_option(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--starts", type=int, default=1, help="how often both are started anew for --rounds more: where a "
+                        "process's memory and threads land makes it faster or slower for as long as it lives (default: 1)")
 
 
 def add_peer_option(parser: argparse.ArgumentParser) -> None:

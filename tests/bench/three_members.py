@@ -171,6 +171,7 @@ def parse_arguments():
     bench.add_options(parser)
     parser.add_argument("--member", default=cluster.OURS, help="a kind (tests/lib/cluster.py) or a program")
     bench.add_peer_option(parser)
+    bench.add_starts_option(parser)
     parser.add_argument("--only", default="", help="a regular expression: rows whose name and shape it finds, 'failover' and 'snapshot'")
     parser.add_argument("--times", type=int, default=10, help="failovers of each")
     parser.add_argument("--large-mb", type=int, default=1024, help="the database of a new member")
@@ -186,7 +187,7 @@ def main():
     with tempfile.TemporaryDirectory(prefix="bench-", dir=options.directory) as scratch:
         directory = pathlib.Path(scratch)
         chosen = [load for load in loads() if report.wants(f"{load.name}, {load.shape}")]
-        if chosen:
+        for _ in range(options.starts if chosen else 0):
             with contextlib.ExitStack() as stack:
                 clusters = [stack.enter_context(cluster.EtcdCluster(
                     3, stack.enter_context(tempfile.TemporaryDirectory(dir=directory)), flags_for(kind), kind=kind))

@@ -125,26 +125,16 @@ TEST(StatisticsTest, RatioIsTakenWithinARoundBeforeTheMedian) {
   EXPECT_DOUBLE_EQ(median_ratio({1}, {0}), 0);
 }
 
-TEST(CpuTimeTest, ReadsTheFieldsBehindAnyName) {
-  const Result<uint64_t> cpu_us = cpu_us_from_stat(
-      "4242 (a) R (b 1 2) S 1 4242 4242 0 -1 4194560 100 0 0 0 150 50 7 8 20 0 1 0 9 10 11\n", 100);
-  ASSERT_TRUE(cpu_us.ok()) << cpu_us.status().to_string();
-  EXPECT_EQ(*cpu_us, 2'000'000u);
-  EXPECT_FALSE(cpu_us_from_stat("", 100).ok());
-  EXPECT_FALSE(cpu_us_from_stat("1 (x) S 1 2", 100).ok());
-  EXPECT_FALSE(cpu_us_from_stat("1 (x) S 1 1 1 0 -1 0 0 0 0 0 fifty 50 0", 100).ok());
-}
-
 TEST(CpuTimeTest, FollowsThisProcess) {
   const Result<uint64_t> before = process_cpu_us(getpid());
   ASSERT_TRUE(before.ok()) << before.status().to_string();
   const uint64_t own_before = own_cpu_us();
-  while (own_cpu_us() - own_before < 100'000) {
+  while (own_cpu_us() - own_before < 3'000) {
   }
   const Result<uint64_t> after = process_cpu_us({getpid(), getpid()});
   ASSERT_TRUE(after.ok());
-  // Twice this process, in steps of 10 ms.
-  EXPECT_GE(*after - 2 * *before, 2 * 80'000u);
+  // Twice this process, and finer than the 10 ms of /proc.
+  EXPECT_GE(*after - 2 * *before, 2 * 2'900u);
 }
 
 TEST(CpuTimeTest, NamesAProcessThatIsNotThere) {

@@ -1,0 +1,53 @@
+"""Two servers measured by turns: the ratios within the rounds, and whether they tell one from the other."""
+
+import dataclasses
+import math
+import statistics
+from collections.abc import Sequence
+from typing import Any
+
+CONFIDENCE = 0.99
+
+Report = dict[str, Any]  # what gatehouse-bench writes for --json
+
+
+@dataclasses.dataclass(frozen=True)
+class Ratio:
+    """The median of ratios, and the interval that holds the true median with CONFIDENCE."""
+
+    median: float
+    low: float
+    high: float
+
+    def __str__(self) -> str:
+        return f"{self.median:.2f}" + (f" ({self.low:.2f}..{self.high:.2f})" if math.isfinite(self.high) else "")
+
+    def side(self) -> int:
+        """1 if it is shown to be above 1, -1 if below, 0 if the rounds do not tell."""
+        return (self.low > 1) - (self.high < 1)
+
+
+def ratio(ours: Sequence[float], theirs: Sequence[float]) -> Ratio:
+    """By the sign test, which assumes nothing of how the machine's noise is distributed. Fewer than 8 rounds bound nothing."""
+    ratios = sorted(a / b if b else 1.0 if a == b else math.inf for a, b in zip(ours, theirs, strict=True))
+    count = len(ratios)
+    rank = 0  # of the bounds, from either end
+    while 2 * sum(math.comb(count, below) for below in range(rank + 1)) / 2**count <= 1 - CONFIDENCE:
+        rank += 1
+    low, high = (ratios[rank - 1], ratios[-rank]) if rank else (0, math.inf)
+    return Ratio(statistics.median(ratios), low, high)
+
+
+def ratio_in(report: Report, field: str) -> Ratio:
+    ours, theirs = ([one[field] for one in target["rounds"]] for target in report["targets"])
+    return ratio(ours, theirs)
+
+
+def pooled(reports: Sequence[Report]) -> Report:
+    """Reports of one load at two servers as if their rounds had been one run."""
+    targets = []
+    for side in (0, 1):
+        rounds = [one for report in reports for one in report["targets"][side]["rounds"]]
+        fields = reports[0]["targets"][side]["median"]
+        targets.append({"rounds": rounds, "median": {field: statistics.median(one[field] for one in rounds) for field in fields}})
+    return {"targets": targets}
