@@ -10,7 +10,9 @@ namespace gatehouse::backend {
 namespace {
 
 constexpr std::chrono::milliseconds kRetiredPoll{20};
-constexpr uint64_t kFreedAtOnce = uint64_t{4} << 20;
+constexpr uint64_t kSmallStep = uint64_t{512} << 10;
+constexpr uint64_t kLargeStep = uint64_t{4} << 20;
+constexpr uint64_t kManySteps = 4096;  // each is a sync, which a slow disk takes long for
 
 bool has_no_reader(const Image& image) { return image.file.use_count() == 1; }
 
@@ -33,16 +35,23 @@ void RetiredFiles::add(Image image) {
   changed_.notify_one();
 }
 
-// While a file system frees blocks the log's syncs wait: 100 ms for a gigabyte on ext4. A file that
-// somebody has linked or is copying stays whole.
+// While a file system frees blocks the log's syncs wait: 100 ms for a gigabyte on ext4, 1 ms
+// for each megabyte where the disk is told of them (discard). A file that somebody has linked or is
+// copying stays whole.
 void RetiredFiles::close_gently(Image image) {
   image.mapping.reset();
   const Result<uint64_t> size = image.file->size();
   if (!size.ok() || !image.file->is_orphan()) return;
-  for (uint64_t left = *size; left > kFreedAtOnce;) {
-    left -= kFreedAtOnce;
+  const uint64_t step = std::clamp(*size / kManySteps, kSmallStep, kLargeStep);
+  for (uint64_t left = *size; left > step;) {
+    left -= step;
+    const auto began = std::chrono::steady_clock::now();
     if (!image.file->truncate(left).ok() || !image.file->sync_data().ok()) return;
-    const MutexLock lock(mutex_);
+    // A sync of the log is several requests to the disk; without a rest each would find a step
+    // ahead of it. But files must not pile up.
+    MutexLock lock(mutex_);
+    changed_.wait_for(lock, std::chrono::steady_clock::now() - began,
+                      [this]() REQUIRES(mutex_) { return stopping_ || !images_.empty(); });
     if (stopping_) return;
   }
 }
