@@ -169,6 +169,10 @@ class Report:
             ratio = self.judge(name, paired.ratio(ours, theirs), name in more_is_better)
             self.tables.append(f"| {name} | {statistics.median(ours):,.2f} | {statistics.median(theirs):,.2f} | {ratio} |")
 
+    def tell(self, name: str, values: Sequence[float]) -> None:
+        """One more row of the last compare(), which has no rounds to be judged by."""
+        self.tables.append(f"| {name} | {values[0]:,.2f} | {values[1]:,.2f} | |")
+
     def facts(self):
         rounds = f"{self.options.rounds} alternating rounds"
         if self.options.starts > 1:

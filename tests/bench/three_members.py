@@ -32,7 +32,6 @@ TITLE = "Three members"
 FLAGS = [*one_member.FLAGS, "--snapshot-count=10000", "--snapshot-catchup-entries=100"]
 ELECTION_S = 1.0
 MEGABYTE = 1 << 20
-QUIET_S = 8
 
 
 class Load(one_member.Load):
@@ -117,10 +116,10 @@ def snapshot(options, directory, kind):
                 "--value-size", str(MEGABYTE // 16), "-c", "4", "-s", "4", "--requests", "100"]
         subprocess.run(fill, check=True, stdout=subprocess.DEVNULL)
         time.sleep(2)
-        quiet = put_p99_ms(options, leader, QUIET_S)
+        quiet = put_p99_ms(options, leader, options.window)
         leader, new = join(running, 0, kind)
         meanwhile = []
-        load = threading.Thread(target=lambda: meanwhile.append(put_p99_ms(options, leader, QUIET_S)))
+        load = threading.Thread(target=lambda: meanwhile.append(put_p99_ms(options, leader, options.window)))
         load.start()
         time.sleep(0.8)  # its warm-up
         bench.show_progress(f"{kind}: a new member")
@@ -149,18 +148,24 @@ def failovers(report, options, directory):
             bench.show_progress(f"failover {number + 1} of {options.times}")
             for row, running in zip(rows, clusters):
                 row.append(failover.failover_s(running))
-    report.table(f"kill -9 of the leader, {options.times} times, election timeout {ELECTION_S:g} s", {
-        "to the first accepted write, median, s": [statistics.median(row) for row in rows],
-        "at worst, s": [max(row) for row in rows]})
+    report.compare(f"kill -9 of the leader, {options.times} times, election timeout {ELECTION_S:g} s",
+                   {"to the first accepted write, median, s": rows})
+    report.tell("at worst, s", [max(row) for row in rows])
     report.verdicts.append(bench.verdict("failover, median, election timeouts", statistics.median(rows[0]) / ELECTION_S, 1.2, False))
 
 
 def snapshots(report, options, directory):
-    rounds = [[snapshot(options, directory, kind) for kind in (options.member, options.vs)] for _ in range(options.snapshots)]
-    columns = list(zip(*rounds))
-    names = columns[0][0]
-    medians = {name: [statistics.median(one[name] for one in column) for column in columns] for name in names}
-    report.table(f"A new member gets a large database, median of {options.snapshots}", medians)
+    columns = ([], [])
+    for number in range(options.snapshots):
+        for which in (0, 1) if number % 2 == 0 else (1, 0):
+            columns[which].append(snapshot(options, directory, (options.member, options.vs)[which]))
+    rows = {name: [[one[name] for one in column] for column in columns] for name in columns[0][0]}
+    medians = {name: [statistics.median(side) for side in sides] for name, sides in rows.items()}
+    circumstances = ("database, MB", "the disk alone, MB/s")
+    report.compare(f"A new member gets a large database, median of {options.snapshots}",
+                   {name: sides for name, sides in rows.items() if name not in circumstances}, ("MB/s", "MB/s to the disk's"))
+    for name in circumstances:
+        report.tell(name, medians[name])
     report.verdicts += [
         bench.verdict("snapshot, MB/s to the disk's", medians["MB/s to the disk's"][0], 0.8, True),
         bench.verdict("snapshot, put p99 meanwhile to before", medians["p99 meanwhile to before"][0], 3, False)]
@@ -176,6 +181,7 @@ def parse_arguments():
     parser.add_argument("--times", type=int, default=10, help="failovers of each")
     parser.add_argument("--large-mb", type=int, default=1024, help="the database of a new member")
     parser.add_argument("--snapshots", type=int, default=5, help="new members of each")
+    parser.add_argument("--window", type=float, default=8, help="seconds of puts before a new member, and from its start on")
     parser.add_argument("--directory", default=bench.ROOT / "build", help="on the disk to measure (default: build)")
     return parser.parse_args()
 
