@@ -26,32 +26,46 @@ void ReadTxn::records(const std::vector<Item>& items, std::vector<std::string_vi
   for (const Item& item : items) out.push_back(record(item.modified));
 }
 
+namespace {
+
+static_assert(View::kKeysAtOnce <= Tree::kKeysAtOnce);
+
+// The rows of up to kKeysAtOnce puts, looked up together.
+class RowBatch {
+ public:
+  // `record` is set by the next fetch().
+  void add(Revision put, std::string_view& record) {
+    lookups_[count_].key = keys_[count_].emplace(put);
+    records_[count_++] = &record;
+  }
+  bool full() const { return count_ == View::kKeysAtOnce; }
+
+  void fetch(const backend::Reader& rows) {
+    rows.get_all(Bucket::kKey, std::span(lookups_).first(count_));
+    for (size_t i = 0; i < count_; ++i) {
+      CHECK_MSG(lookups_[i].found, "a revision of the index has no row");
+      *records_[i] = lookups_[i].value;
+    }
+    count_ = 0;
+  }
+
+ private:
+  std::array<std::optional<RevisionKey>, View::kKeysAtOnce> keys_;
+  std::array<backend::Lookup, View::kKeysAtOnce> lookups_;
+  std::array<std::string_view*, View::kKeysAtOnce> records_{};
+  size_t count_ = 0;
+};
+
+}  // namespace
+
 void StoreView::records(const std::vector<Item>& items, std::vector<std::string_view>& out) const {
   if (items.size() <= 1) return ReadTxn::records(items, out);
-  out.reserve(out.size() + items.size());
-  std::vector<schema::RevisionKey> keys;
-  keys.reserve(backend::Lookup::kBatch);  // lookups point into it
-  std::array<backend::Lookup, backend::Lookup::kBatch> lookups;
-  for (size_t first = 0; first < items.size(); first += lookups.size()) {
-    const std::span batch(lookups.data(), std::min(lookups.size(), items.size() - first));
-    keys.clear();
-    for (size_t i = 0; i < batch.size(); ++i) {
-      batch[i].key = keys.emplace_back(items[first + i].modified);
-    }
-    rows_->get_all(backend::Bucket::kKey, batch);
-    for (const backend::Lookup& lookup : batch) {
-      CHECK_MSG(lookup.found, "a revision of the index has no row");
-      out.push_back(lookup.value);
-    }
-  }
-}
-
-void View::newest_records(std::span<const std::string_view> keys,
-                          std::span<std::string_view> records) const {
-  for (size_t i = 0; i < keys.size(); ++i) {
-    std::vector<Item> found;
-    items(keys[i], {}, 0, 1, found);
-    records[i] = found.empty() ? std::string_view() : record(found.front().modified);
+  size_t next = out.size();
+  out.resize(next + items.size());
+  RowBatch batch;
+  for (const Item& item : items) {
+    batch.add(item.modified, out[next++]);
+    if (batch.full() || next == out.size()) batch.fetch(*rows_);
   }
 }
 
@@ -60,24 +74,15 @@ void StoreView::newest_records(std::span<const std::string_view> keys,
   CHECK(keys.size() <= kKeysAtOnce && records.size() == keys.size());
   std::array<const KeyVersion*, kKeysAtOnce> newest{};
   tree().find_all(keys, std::span(newest).first(keys.size()));
-  const auto lives = [&](size_t i) { return newest[i] != nullptr && !newest[i]->deleted(); };
-
-  std::array<std::optional<schema::RevisionKey>, kKeysAtOnce> row_keys;
-  std::array<backend::Lookup, kKeysAtOnce> lookups;
-  size_t living = 0;
-  for (size_t i = 0; i < keys.size(); ++i) {
-    if (lives(i)) lookups[living++].key = row_keys[i].emplace(newest[i]->modified());
-  }
-  rows_->get_all(backend::Bucket::kKey, std::span(lookups).first(living));
-
-  const backend::Lookup* row = lookups.data();
+  RowBatch batch;
   for (size_t i = 0; i < keys.size(); ++i) {
     records[i] = {};
-    if (!lives(i)) continue;
-    CHECK_MSG(row->found, "a revision of the index has no row");
-    records[i] = (row++)->value;
-    // The lookup has fetched only the beginning.
-    if (!records[i].empty()) __builtin_prefetch(&records[i].back());
+    if (newest[i] != nullptr && !newest[i]->deleted()) batch.add(newest[i]->modified(), records[i]);
+  }
+  batch.fetch(*rows_);
+  // The lookup has fetched only the beginning.
+  for (const std::string_view record : records) {
+    if (!record.empty()) __builtin_prefetch(&record.back());
   }
 }
 

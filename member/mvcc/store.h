@@ -79,7 +79,7 @@ class View : public ReadTxn {
   // faster than one by one.
   static constexpr size_t kKeysAtOnce = backend::Lookup::kBatch;
   virtual void newest_records(std::span<const std::string_view> keys,
-                              std::span<std::string_view> records) const;
+                              std::span<std::string_view> records) const = 0;
 
   // Rows with first <= revision <= last in order, deletions too, until `visit` returns false. What
   // a watcher that is behind catches up from. Rows that compaction has removed are not there.

@@ -70,6 +70,10 @@ class FakeView final : public View {
     }
     CHECK(false);
   }
+  void newest_records(std::span<const std::string_view> /*keys*/,
+                      std::span<std::string_view> /*records*/) const override {
+    CHECK_MSG(false, "watches do not ask for it");
+  }
   void history(int64_t first, int64_t last,
                const std::function<bool(const Row&)>& visit) const override {
     CHECK(last <= revision_ && first >= compacted_);

@@ -26,6 +26,10 @@ class EndlessView final : public View {
   void items(std::string_view, std::string_view, int64_t, int64_t,
              std::vector<Item>&) const override {}
   std::string_view record(Revision) const override { return {}; }
+  void newest_records(std::span<const std::string_view> /*keys*/,
+                      std::span<std::string_view> /*records*/) const override {
+    CHECK_MSG(false, "watches do not ask for it");
+  }
   void history(int64_t first, int64_t last,
                const std::function<bool(const Row&)>& visit) const override {
     CHECK(last <= revision_);
