@@ -121,12 +121,17 @@ void Operations::hand_over(std::function<void()> done) {
 
 // The voter that has most of the log, of those that are connected now: one that has answered lately
 // may have ended since.
+bool Operations::could_inherit(const raft::Progress& member) const {
+  return member.id != replica_->pump().core().id() && !member.is_learner &&
+         peers_->active_since(member.id);
+}
+
 bool Operations::ask_next_heir(HandOver& hand_over) {
   replica::Pump& pump = replica_->pump();
   const raft::Progress* heir = nullptr;
   for (const raft::Progress& member : pump.core().tracker().members()) {
-    const bool able = member.id != pump.core().id() && !member.is_learner && member.recent_active &&
-                      peers_->active_since(member.id) && !hand_over.asked.contains(member.id);
+    const bool able =
+        could_inherit(member) && member.recent_active && !hand_over.asked.contains(member.id);
     if (able && (heir == nullptr || member.match > heir->match)) heir = &member;
   }
   if (heir == nullptr) return false;
@@ -145,9 +150,7 @@ bool Operations::go_on(HandOver& hand_over) {
     if (leads && ask_next_heir(hand_over)) return true;
     // A candidate, or a leader that nobody has answered yet: those who voted for it would wait an
     // election timeout if it left now.
-    const auto connected = [&](const raft::Progress& member) {
-      return member.id != core.id() && !member.is_learner && peers_->active_since(member.id);
-    };
+    const auto connected = [this](const raft::Progress& member) { return could_inherit(member); };
     return !late && (leads || core.role() == raft::Role::kCandidate) &&
            std::ranges::any_of(core.tracker().members(), connected);
   }

@@ -36,7 +36,8 @@ class Operations final : public api::Operator {
   // The member is about to end: nobody hands leadership over to it any more. If it leads others,
   // the voter that has most of its log is asked to lead, then the next. `done` comes on the
   // replica's thread, when one of them leads, and after an election timeout in any case; at once
-  // when there is nobody to hand over to. A candidate first waits for its election. Any thread.
+  // when no other voter is connected. A candidate, or a leader that has had no answer yet, first
+  // waits a few heartbeats for one. Any thread.
   void hand_over(std::function<void()> done);
   void renew_at_leader(replica::Lane& lane, int64_t id,
                        std::function<void(Result<int64_t>)> done) override;
@@ -61,6 +62,7 @@ class Operations final : public api::Operator {
   void watch_transfer(std::shared_ptr<Transfer> transfer);
 
   struct HandOver;
+  bool could_inherit(const raft::Progress& member) const;  // another voter that is connected
   // False: there is none that was not asked.
   bool ask_next_heir(HandOver& hand_over);
   // False: it is over.
