@@ -16,7 +16,7 @@
 
 namespace gatehouse::mvcc {
 
-inline constexpr uint32_t kWidth = 64;
+inline constexpr uint32_t kWidth = 62;
 inline constexpr int kMaxDepth = 16;  // of inner nodes
 
 // 8 bytes of the key from `skip` on as a number that orders as they do; zeros behind its end.
@@ -63,6 +63,9 @@ struct Leaf : Node {
 
   std::string_view key(uint32_t i) const { return newest[i]->key(); }
 };
+
+// With two keys more the allocator would give each leaf 1,280 bytes.
+static_assert(sizeof(Leaf) <= 1024);
 
 // Keys below bounds[1] are in children[0], those below bounds[i + 1] in children[i]. [0] is unused.
 struct Inner : Node {
