@@ -59,6 +59,8 @@ def loads():
         Load("get, serializable", "get", one, "--serializable"),
         Load("get, serializable", "get", wide, "--serializable", targets=faster(4, 1 / 10)),
         Load("get, serializable", "get", deep, "--serializable", targets=faster(12, 1 / 10)),
+        # Without pauses the tool takes a core for itself, and the tail is mostly a loop's wait for that core.
+        Load("get, serializable, pauses of 2 ms", "get", wide, "--serializable", "--pause-ms", "2"),
         Load("range of 1,000 keys", "range", (16, 1), "--range-keys", "1000", targets=faster(4)),
         Load("put, REST", "rest-put", wide, targets=faster(5)),
         Load("get, REST", "rest-get", wide, targets=faster(5)),
