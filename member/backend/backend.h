@@ -189,7 +189,7 @@ class Backend {
   // error the old file goes on, unless health() says otherwise.
   virtual Status defragment() = 0;
   virtual bool defragmenting() const = 0;
-  // It commits or defragments right now: another file's sync would wait for that. Any thread.
+  // It commits much or defragments right now: another file's sync would wait long. Any thread.
   virtual bool uses_disk() const = 0;
 };
 

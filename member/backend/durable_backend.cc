@@ -167,7 +167,7 @@ void DurableBackend::run() {
       done_.notify_all();
       continue;
     }
-    commit_wanted_ = false;
+    const bool asked_for = std::exchange(commit_wanted_, false);
     if (in_change_) {
       seal_wanted_ = true;
       done_.wait(lock, [this]() REQUIRES(mutex_) { return !seal_wanted_; });
@@ -179,9 +179,11 @@ void DurableBackend::run() {
     const std::function<void()> room = std::exchange(room_, nullptr);
     lock.unlock();
     if (room) room();
-    committing_ = true;
+    // What a trickle of writes leaves for the interval is over in a millisecond or two.
+    constexpr uint64_t kLittleBytes = 512 << 10;
+    committing_much_ = asked_for || sealed->estimated_bytes() > kLittleBytes;
     const Status status = commit_sealed(*sealed);
-    committing_ = false;
+    committing_much_ = false;
     sealed.reset();  // not under the lock, for which readers wait
     lock.lock();
     if (status.ok()) {

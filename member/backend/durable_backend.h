@@ -45,7 +45,7 @@ class DurableBackend final : public Backend, private Writer {
   Status take_over(const std::string& path) override;
   Status defragment() override;
   bool defragmenting() const override { return defragmenting_ > 0; }
-  bool uses_disk() const override { return committing_ || defragmenting(); }
+  bool uses_disk() const override { return committing_much_ || defragmenting(); }
 
  private:
   void put(Bucket bucket, std::string_view key, std::string_view value) override;
@@ -105,7 +105,7 @@ class DurableBackend final : public Backend, private Writer {
   std::atomic<uint64_t> waiting_{0};  // estimate of what is published and not committed
   uint64_t copies_ GUARDED_BY(replace_mutex_) = 0;
   std::atomic<int> defragmenting_{0};
-  std::atomic<bool> committing_{false};
+  std::atomic<bool> committing_much_{false};
 
   std::thread thread_;
 };
