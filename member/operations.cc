@@ -119,13 +119,13 @@ void Operations::hand_over(std::function<void()> done) {
   });
 }
 
-// The voter that has most of the log, of those that are connected now: one that has answered lately
-// may have ended since.
 bool Operations::could_inherit(const raft::Progress& member) const {
   return member.id != replica_->pump().core().id() && !member.is_learner &&
          peers_->active_since(member.id);
 }
 
+// The voter that has most of the log, of those that are connected now: one that has answered lately
+// may have ended since.
 bool Operations::ask_next_heir(HandOver& hand_over) {
   replica::Pump& pump = replica_->pump();
   const raft::Progress* heir = nullptr;
