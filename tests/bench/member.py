@@ -192,13 +192,13 @@ class Report:
 
     def finish(self, title: str) -> None:
         """Beside an earlier build only the ratios are told: our own figures and the targets stand beside etcd."""
+        facts = [*self.facts(), f"in parentheses: where the median of the ratios lies with {paired.CONFIDENCE:.0%} confidence"]
         if self.names[1].startswith("etcd"):
-            bench.finish(f"{title} beside stock etcd", self.facts(), self.lines(), self.options.record)
+            bench.finish(f"{title} beside stock etcd", facts, self.lines(), self.options.record)
             return
         head = [f"| times that of {self.names[1]} | C x S | per s | p50 | p99 | server CPU each |", "|---|---|---:|---:|---:|---:|"]
         worse, alike, better = self.judged.values()
         verdict = f"- better: {len(better)} figures; not told apart: {len(alike)}; worse: {'; '.join(worse) or 'none'}"
-        facts = [*self.facts(), f"in parentheses: where the median of the ratios lies with {paired.CONFIDENCE:.0%} confidence"]
         bench.finish(f"{title} beside {self.names[1]}", facts, [*head, *self.ratios, *self.tables, "", verdict], self.options.record)
 
 
