@@ -9,6 +9,7 @@
 #include <mutex>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "member/backend/cursor.h"
 #include "member/backend/page.h"
@@ -382,6 +383,35 @@ TEST(Backend, CommitsByTheBatchLimitAndTellsHowLongItTook) {
   }
   std::unique_lock lock(mutex);
   EXPECT_TRUE(told.wait_for(lock, std::chrono::seconds(60), [&] { return commits == 1; }));
+}
+
+// The log's writer asks, to know whether a loop may wait for a sync itself.
+TEST(Backend, UsesTheDiskOnlyForACommitThatIsLargeOrAskedFor) {
+  env::SimFileSystem disk;
+  Options options = manual_options();
+  options.batch_limit = 2;
+  std::vector<std::promise<bool>> used(3);
+  std::unique_ptr<Backend> backend;
+  options.on_commit = [&, commits = size_t{0}](const CommitTimes&) mutable {
+    used.at(commits++).set_value(backend->uses_disk());
+  };
+  backend = open_backend(disk, options);
+  uint64_t revision = 0;
+  const auto write = [&](int values, size_t bytes) {
+    for (int i = 0; i < values; ++i) {
+      backend->writer().append(Bucket::kKey, revision_key(++revision), std::string(bytes, 'v'));
+    }
+    backend->writer().end();
+  };
+
+  write(2, 100 << 10);
+  EXPECT_FALSE(used[0].get_future().get());
+  write(2, 300 << 10);
+  EXPECT_TRUE(used[1].get_future().get());
+  write(1, 1);
+  ASSERT_TRUE(backend->commit().ok());
+  EXPECT_TRUE(used[2].get_future().get());
+  EXPECT_FALSE(backend->uses_disk());
 }
 
 // The disk stands still in the first commit; the writer runs ahead of it up to a bound.
