@@ -210,6 +210,7 @@ def report_of_members(options):
 
 def restart_seconds(member):
     """From its start to its first linearizable answer."""
+    bench.show_progress(f"restart of {member.endpoint}")
     member.stop(timeout_s=120)
     began = time.perf_counter()
     member.start()
@@ -226,11 +227,8 @@ def large_store(report, options, directory):
             report.add(load, measure(options, load, *members))
             for which in (0, 1):
                 memory[which].append(resident_mb(members[which]))
-            for number in range(RESTARTS):
-                bench.show_progress(f"restart {number + 1} of {RESTARTS}")
-                for which in (0, 1) if number % 2 == 0 else (1, 0):
-                    seconds[which].append(restart_seconds(members[which]))
-            for which in (0, 1):
+            for which, took in enumerate(paired.by_turns(members, RESTARTS, restart_seconds)):
+                seconds[which].extend(took)
                 after[which].append(resident_mb(members[which]))
     report.compare(f"{options.many:,} keys of {VALUE_BYTES} bytes", {
         "resident after the load, MB": memory, "restart to the first linearizable answer, s": seconds,

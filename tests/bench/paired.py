@@ -3,12 +3,14 @@
 import dataclasses
 import math
 import statistics
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import Any, TypeVar
 
 CONFIDENCE = 0.99
 
 Report = dict[str, Any]  # what gatehouse-bench writes for --json
+Side = TypeVar("Side")
+Figure = TypeVar("Figure")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -25,6 +27,17 @@ class Ratio:
     def side(self) -> int:
         """1 if it is shown to be above 1, -1 if below, 0 if the rounds do not tell."""
         return (self.low > 1) - (self.high < 1)
+
+
+def by_turns(sides: Sequence[Side], rounds: int, measure: Callable[[Side], Figure]) -> list[list[Figure]]:
+    """The figures of each side, round by round. Every other round goes in reverse: who comes first finds another machine."""
+    figures: list[list[Figure]] = [[] for _ in sides]
+    order = list(range(len(sides)))
+    for _ in range(rounds):
+        for which in order:
+            figures[which].append(measure(sides[which]))
+        order.reverse()
+    return figures
 
 
 def ratio(ours: Sequence[float], theirs: Sequence[float]) -> Ratio:

@@ -30,6 +30,11 @@ class RatioTest(unittest.TestCase):
     def test_noise_is_no_difference(self) -> None:
         self.assertEqual(paired.ratio([0.8, 0.9, 1.1] * 7, [1] * 21).side(), 0)
 
+    def test_each_side_is_first_as_often_as_the_other(self) -> None:
+        turn = iter(range(8))
+        self.assertEqual(paired.by_turns("ab", 4, lambda side: f"{side}{next(turn)}"),
+                         [["a0", "a3", "a4", "a7"], ["b1", "b2", "b5", "b6"]])
+
     def test_pooled_rounds_keep_their_partners(self) -> None:
         both = paired.pooled([report([2], [1]), report([20, 60], [10, 20])])
         self.assertEqual([target["median"]["rate"] for target in both["targets"]], [20, 10])

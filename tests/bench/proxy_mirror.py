@@ -51,13 +51,13 @@ def metric(server, name, path="/metrics"):
 
 def linearizable_to_cached(report: one_member.Report, options: argparse.Namespace, proxy: cluster.Proxy) -> None:
     """By turns: the rows of the two lie too far apart in time for a ratio."""
+    def rate(words: list[str]) -> float:
+        return one_member.run_bench(options, [*words, "--no-fill"])["targets"][0]["median"]["requests_per_s"]
+
     for connections, streams in ((64, 1), (16, 16)):
         words = ["get", "--endpoint", proxy.endpoint, "-c", str(connections), "-s", str(streams)]
         one_member.run_bench(options, words)  # writes the keys
-        linearizable, cached = [], []
-        for _ in range(options.rounds):
-            for rates, flags in ((linearizable, []), (cached, ["--serializable"])):
-                rates.append(one_member.run_bench(options, [*words, "--no-fill", *flags])["targets"][0]["median"]["requests_per_s"])
+        linearizable, cached = paired.by_turns([words, [*words, "--serializable"]], options.rounds, rate)
         report.verdicts.append(bench.verdict(f"linearizable get to cached get of gatehouse-proxy, {connections} x {streams}",
                                              paired.ratio(linearizable, cached).median, 0.9, True))
 

@@ -1,10 +1,11 @@
-"""What the comparisons of this directory share: rounds that alternate between servers, CPU from /proc, medians, docs/performance.md.
+"""What the comparisons of this directory share: rounds that alternate between servers, their CPU time, medians, docs/performance.md.
 
 A round measures every server once, one right after the other, so that what else the machine does falls on all alike;
 numbers are medians over rounds, ratios the medians of the ratios within a round.
 """
 
 import argparse
+import ctypes
 import datetime
 import json
 import os
@@ -20,6 +21,7 @@ import time
 
 import certificates
 import cluster
+import paired
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
@@ -64,12 +66,14 @@ class Sample:
 
 
 def cpu_seconds(pids):
-    """User and system time that the processes have used so far (proc(5): fields 14 and 15 of stat)."""
-    total = 0
+    """User and system time that the processes have used so far, by their clocks: /proc counts in steps of 10 ms."""
+    total = 0.0
     for pid in pids:
-        fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-        total += int(fields[11]) + int(fields[12])
-    return total / CLOCK_TICKS
+        clock = ctypes.c_int()
+        if error := ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)):
+            raise OSError(error, f"the CPU clock of process {pid}: {os.strerror(error)}")
+        total += time.clock_gettime(clock.value)
+    return total
 
 
 def h2load_command(load, requests, url, body):
@@ -171,7 +175,7 @@ def median_of(samples, field):
 
 
 def median_ratio(ours, theirs, field):
-    return statistics.median(getattr(a, field) / getattr(b, field) for a, b in zip(ours, theirs))
+    return paired.ratio([getattr(one, field) for one in ours], [getattr(one, field) for one in theirs]).median
 
 
 def table(samples, shapes, servers, base):

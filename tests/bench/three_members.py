@@ -26,6 +26,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "crash"))
 import cluster  # noqa: E402
 import failover  # noqa: E402
 import member as one_member  # noqa: E402
+import paired  # noqa: E402
 import side_by_side as bench  # noqa: E402
 
 TITLE = "Three members"
@@ -155,10 +156,7 @@ def failovers(report, options, directory):
 
 
 def snapshots(report, options, directory):
-    columns = ([], [])
-    for number in range(options.snapshots):
-        for which in (0, 1) if number % 2 == 0 else (1, 0):
-            columns[which].append(snapshot(options, directory, (options.member, options.vs)[which]))
+    columns = paired.by_turns((options.member, options.vs), options.snapshots, lambda kind: snapshot(options, directory, kind))
     rows = {name: [[one[name] for one in column] for column in columns] for name in columns[0][0]}
     medians = {name: [statistics.median(side) for side in sides] for name, sides in rows.items()}
     circumstances = ("database, MB", "the disk alone, MB/s")

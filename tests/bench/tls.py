@@ -25,7 +25,7 @@ import certificates
 import cluster
 
 TITLE = "TLS"
-HANDSHAKES = 600  # CPU time comes in ticks of 10 ms
+HANDSHAKES = 600
 ONE_SIDED, MUTUAL = "handshake", "handshake with a client's certificate"
 LIST = "list of 1,000 keys of 256 bytes, 4 x 1"
 WANTED_US = {ONE_SIDED: 860, MUTUAL: 860, LIST: 600}
