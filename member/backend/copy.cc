@@ -41,10 +41,10 @@ class Output {
 
   Status flush() {
     GATEHOUSE_RETURN_IF_ERROR(file_.write_at(written_, pending_));
+    if (paced_) file_.start_writeback(written_, pending_.size());
     written_ += pending_.size();
     pending_.clear();
-    if (!paced_) return {};
-    if (written_ - synced_ < kUnsyncedBytes) return file_.write_back();
+    if (!paced_ || written_ - synced_ < kUnsyncedBytes) return {};
     synced_ = written_;
     return file_.sync_data();
   }

@@ -36,8 +36,8 @@ Status stream_state(std::shared_ptr<const TreeState> state,
                     const std::function<Status(uint64_t total, std::string_view piece)>& sink);
 
 // Writes a database of the same buckets and pairs, packed, freelist not persisted, to an empty
-// file. With `paced` it waits for each piece to be written and syncs every few megabytes, so that
-// the log's syncs never queue behind more. The end is not synced.
+// file. With `paced` it syncs every few megabytes, so that the log's syncs never queue behind more
+// than that. The end is not synced.
 Status copy_compactly(const TreeState& state, env::File& to, bool paced);
 
 }  // namespace gatehouse::backend

@@ -121,7 +121,6 @@ TEST(BackendOrder, DefragmentingSyncsTheCopyBeforeItTakesTheName) {
   EXPECT_EQ(disk.take_record(),
             "create db.tmp.1\n"
             "write db.tmp.1 8192+4096\n"
-            "write back db.tmp.1\n"
             "write db.tmp.1 0+4096\n"
             "write db.tmp.1 4096+4096\n"
             "sync db.tmp.1\n"
