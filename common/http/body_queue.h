@@ -54,8 +54,9 @@ class BodyQueue {
   // A watch keeps no memory of its largest answer.
   static constexpr size_t kKeptByOpenStream = size_t{1024} * 1024;
 
+  // A backlog grows in pieces of one size: a string that doubles leaves its earlier homes resident.
   std::string& room_for(size_t bytes) {
-    if (later_.empty() && taken_ < kPieceBytes && first_.size() < kKeptByOpenStream) return first_;
+    if (later_.empty() && first_.size() < kPieceBytes) return first_;
     if (later_.empty() || later_.back().size() + bytes > later_.back().capacity()) {
       later_.emplace_back().reserve(std::max(bytes, kPieceBytes));
     }
