@@ -94,7 +94,7 @@ void WatchStream::cancel_compacted(Watcher& watcher, int64_t compacted) {
 }
 
 void WatchStream::drop(Watcher& watcher) {
-  if (watcher.index == nullptr) parked_.erase(watcher.parked);
+  if (watcher.index == nullptr) parked_.erase(watcher);
   group_.remove(watcher);
   watcher_bytes_ -= bytes_of(*watcher.range);
   watchers_.erase(watcher.id);
@@ -106,15 +106,13 @@ void WatchStream::drop(Watcher& watcher) {
 
 // ---- a client that takes no more
 
-void WatchStream::park(Watcher& watcher) {
-  watcher.parked = parked_.insert(parked_.end(), &watcher);
-}
+void WatchStream::park(Watcher& watcher) { parked_.push_back(watcher); }
 
 bool WatchStream::resume(size_t limit) {
   for (; limit > 0 && !parked_.empty(); --limit) {
-    Watcher* const watcher = parked_.front();
-    parked_.pop_front();
-    group_.unpark(*watcher);
+    Watcher& watcher = parked_.front();
+    parked_.erase(watcher);
+    group_.unpark(watcher);
   }
   return !parked_.empty();
 }

@@ -7,7 +7,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -17,6 +16,7 @@
 #include "common/env/executor.h"
 #include "etcd/watch_frames.h"
 #include "member/watch/group.h"
+#include "member/watch/parked_watchers.h"
 
 namespace gatehouse::watch {
 
@@ -94,7 +94,7 @@ class WatchStream {
   std::map<int64_t, std::unique_ptr<Watcher>> watchers_;
   size_t watcher_bytes_ = 0;  // of watchers_
   int64_t next_id_ = 0;
-  std::list<Watcher*> parked_;  // those longest there first
+  ParkedWatchers parked_;
   bool progress_awaited_ = false;
   std::optional<env::Timer> progress_timer_;  // from the first watcher on that wants it
 };

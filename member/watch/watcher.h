@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <list>
 
 #include "etcd/watch_index.h"
 
@@ -11,17 +10,20 @@ namespace gatehouse::watch {
 class WatchStream;
 
 struct Watcher : etcd::IndexedWatcher {
+  // First, where the base leaves room for them.
+  bool fragment = false;
+  bool progress_notify = false;
+  bool got_events = false;  // since the last tick of the progress timer
+
   WatchStream* stream = nullptr;
   int64_t id = 0;
   int64_t start = 0;  // start_revision as asked for; 0: from now on
   // Sees no event below. Where the index it is in has got further, that counts.
   int64_t next = 0;
-  bool fragment = false;
-  bool progress_notify = false;
-  bool got_events = false;  // since the last tick of the progress timer
 
-  // With its stream until the client takes more, while it is in no index.
-  std::list<Watcher*>::iterator parked;
+  // With its stream until the client takes more, while it is in no index (ParkedWatchers).
+  Watcher* parked_before = nullptr;
+  Watcher* parked_after = nullptr;
 };
 
 }  // namespace gatehouse::watch
