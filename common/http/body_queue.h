@@ -44,12 +44,14 @@ class BodyQueue {
   // For reuse: empty, and without the memory of an unusually large body.
   void reset() {
     later_.clear();
+    spare_.clear();
     size_ = 0;
     clear_first(kKeptForNextStream);
   }
 
  private:
   static constexpr size_t kPieceBytes = size_t{64} * 1024;
+  static constexpr size_t kSparePieces = 4;
   static constexpr size_t kKeptForNextStream = size_t{16} * 1024;
   // A watch keeps no memory of its largest answer.
   static constexpr size_t kKeptByOpenStream = size_t{1024} * 1024;
@@ -58,7 +60,9 @@ class BodyQueue {
   std::string& room_for(size_t bytes) {
     if (later_.empty() && first_.size() < kPieceBytes) return first_;
     if (later_.empty() || later_.back().size() + bytes > later_.back().capacity()) {
-      later_.emplace_back().reserve(std::max(bytes, kPieceBytes));
+      if (spare_.empty()) spare_.emplace_back();
+      later_.splice(later_.end(), spare_, spare_.begin());
+      later_.back().reserve(std::max(bytes, kPieceBytes));
     }
     return later_.back();
   }
@@ -67,7 +71,12 @@ class BodyQueue {
     clear_first(kKeptByOpenStream);
     if (later_.empty()) return;
     first_.swap(later_.front());
-    later_.pop_front();
+    const size_t freed = later_.front().capacity();
+    if (spare_.size() < kSparePieces && freed >= kPieceBytes && freed < 2 * kPieceBytes) {
+      spare_.splice(spare_.begin(), later_, later_.begin());
+    } else {
+      later_.pop_front();
+    }
   }
 
   void clear_first(size_t kept_bytes) {
@@ -79,6 +88,7 @@ class BodyQueue {
   std::string first_;  // all there is of most bodies
   size_t taken_ = 0;   // of first_
   std::list<std::string> later_;
+  std::list<std::string> spare_;  // empty pieces: the allocator is slow with this size
   size_t size_ = 0;
 };
 
