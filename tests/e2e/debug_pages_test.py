@@ -71,7 +71,10 @@ class DebugPages(Case):
             watch = self.client(endpoint).watch()
             watch.create("/held/", "/held0")
             watch.create("/far", start=revision + 1000)
-            found = {item.get("key", item.get("from")): item for item in items(port, "watchers")}
+            # At the member the mirror watches /held/ too, and the page has the order in which the threads answer.
+            listed = items(port, "watchers")
+            (ours,) = (item["client"] for item in listed if item["watch_id"] == 1)
+            found = {item.get("key", item.get("from")): item for item in listed if item["client"] == ours}
             held = found["/held/"]
             self.assertEqual((held["range_end"], held["state"]), ("/held0", "synced"))
             self.assertGreater(held["next_revision"], revision)
@@ -80,7 +83,7 @@ class DebugPages(Case):
             else:
                 self.assertEqual(found["/far"]["next_revision"], revision + 1000)
             watch.close()
-            wait_for(lambda at=port, client=held["client"]: all(item["client"] != client for item in items(at, "watchers")),
+            wait_for(lambda at=port, client=ours: all(item["client"] != client for item in items(at, "watchers")),
                      "the watchers to go")
 
     def test_more_than_fit(self):
