@@ -117,6 +117,7 @@ def failures(program, member, report):
     fails(["put", "--endpoint", member.endpoint, "--json", str(report / "no")], "--json: cannot write")
     # Nothing to read: the answers lack what was asked for.
     fails(["get", "--no-fill", "--prefix", "nobody/", "--endpoint", member.endpoint], "short answer")
+    fails(["get", "--no-fill", "--prefix", "nobody/", "--endpoint", member.endpoint], f"{member.endpoint}: nothing was completed")
 
 
 def main():

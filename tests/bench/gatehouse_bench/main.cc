@@ -58,7 +58,12 @@ int main_with(const Options& options) {
   // Scripts must not take a run for good in which nothing worked.
   for (const TargetResult& result : results.value()) {
     for (const Measurement& round : result.rounds) {
-      if (round.tally.completed() == 0) return 1;
+      if (round.tally.completed() > 0) continue;
+      std::fprintf(stderr,
+                   "gatehouse-bench: %s: nothing was completed in a round; if the report names no "
+                   "errors, give a longer --duration\n",
+                   result.target.endpoint.c_str());
+      return 1;
     }
   }
   return 0;
