@@ -3,6 +3,7 @@
 
 import argparse
 import contextlib
+import functools
 import pathlib
 import statistics
 import sys
@@ -12,6 +13,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 
 import echo
+import paired
 import side_by_side as bench
 
 import cluster
@@ -35,12 +37,12 @@ def main() -> None:
                                                          kind=str(options.bin / "gatehouse-member"))).members[0]
         for connections, streams, wanted in SHAPES:
             name, shape = f"{connections} x {streams}", (f"-c{connections}", f"-s{streams}")
-            rounds = [(bench.load_at(options, bare.url.removesuffix(echo.PATH), bare.pids[0], "echo", *shape)[CPU],
-                       bench.load(options, member, "get", *shape)[CPU], bench.load(options, member, "put", *shape)[CPU])
-                      for _ in range(options.rounds)]
-            lines.append(bench.row([name], [statistics.median(column) for column in zip(*rounds)]))
-            verdicts += [bench.verdict(f"{name}, get to echo", statistics.median(get / least for least, get, _ in rounds), wanted, False),
-                         bench.verdict(f"{name}, put to get", statistics.median(put / get for _, get, put in rounds), PUT_TO_GET, False)]
+            loads = [functools.partial(bench.load_at, options, bare.url.removesuffix(echo.PATH), bare.pids[0], "echo", *shape),
+                     *(functools.partial(bench.load, options, member, operation, *shape) for operation in ("get", "put"))]
+            echoes, gets, puts = paired.by_turns(loads, options.rounds, lambda load: load()[CPU])
+            lines.append(bench.row([name], [statistics.median(column) for column in (echoes, gets, puts)]))
+            verdicts += [bench.verdict(f"{name}, get to echo", paired.ratio(gets, echoes).median, wanted, False),
+                         bench.verdict(f"{name}, put to get", paired.ratio(puts, gets).median, PUT_TO_GET, False)]
     facts = [f"medians of {options.rounds} alternating rounds of {options.seconds:g} s; 10,000 keys of 256 bytes"]
     bench.finish("One member beside the bare echo", facts, [*lines, "", *verdicts], options.record)
 

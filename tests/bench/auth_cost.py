@@ -20,6 +20,7 @@ from collections.abc import Callable
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 
+from paired import turns
 from side_by_side import cpu_seconds
 
 import cluster
@@ -69,13 +70,12 @@ def main() -> int:
                 call()
             figures.setdefault((what, name), []).append((cpu_seconds([pid]) - before) / count)
 
-        for _ in range(options.rounds):
-            for name, kind, pid, client, token in clients:
-                put, get = etcd_grpc.message(f1="key", f2="value"), etcd_grpc.message(f1="key")
-                measure(f"put, {kind}", name, pid, REQUESTS, functools.partial(client.call, "/etcdserverpb.KV/Put", put, token))
-                measure(f"get, {kind}", name, pid, REQUESTS, functools.partial(client.call, "/etcdserverpb.KV/Range", get, token))
-                if token:
-                    measure(f"login, {kind}", name, pid, LOGINS, functools.partial(log_in, client))
+        for _, (name, kind, pid, client, token) in turns(clients, options.rounds):
+            put, get = etcd_grpc.message(f1="key", f2="value"), etcd_grpc.message(f1="key")
+            measure(f"put, {kind}", name, pid, REQUESTS, functools.partial(client.call, "/etcdserverpb.KV/Put", put, token))
+            measure(f"get, {kind}", name, pid, REQUESTS, functools.partial(client.call, "/etcdserverpb.KV/Range", get, token))
+            if token:
+                measure(f"login, {kind}", name, pid, LOGINS, functools.partial(log_in, client))
     print("| processor time of the member | etcd 3.7 | Gatehouse |\n|---|---|---|")
     for what in sorted({what for what, _ in figures}):
         cells = [statistics.median(figures[what, name]) for name in ("etcd 3.7", "Gatehouse")]

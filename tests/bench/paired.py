@@ -3,7 +3,7 @@
 import dataclasses
 import math
 import statistics
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
 CONFIDENCE = 0.99
@@ -29,14 +29,18 @@ class Ratio:
         return (self.low > 1) - (self.high < 1)
 
 
+def turns(sides: Sequence[Side], rounds: int) -> Iterator[tuple[int, Side]]:
+    """The round, from 1, and whose turn it is. Every other round goes in reverse: who comes first finds another machine."""
+    for number in range(1, rounds + 1):
+        for side in sides if number % 2 == 1 else reversed(sides):
+            yield number, side
+
+
 def by_turns(sides: Sequence[Side], rounds: int, measure: Callable[[Side], Figure]) -> list[list[Figure]]:
-    """The figures of each side, round by round. Every other round goes in reverse: who comes first finds another machine."""
+    """The figures of each side, round by round."""
     figures: list[list[Figure]] = [[] for _ in sides]
-    order = list(range(len(sides)))
-    for _ in range(rounds):
-        for which in order:
-            figures[which].append(measure(sides[which]))
-        order.reverse()
+    for _, which in turns(range(len(sides)), rounds):
+        figures[which].append(measure(sides[which]))
     return figures
 
 

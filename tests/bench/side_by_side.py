@@ -111,12 +111,10 @@ def alternate(servers, shapes, body, rounds, seconds, progress):
             warm_up = h2load(load, 20 * load.connections * load.streams, server.url, body, server.pids)
             warm_up = h2load(load, max(2000, int(warm_up.rate / 2)), server.url, body, server.pids)
             requests[server.name] = max(2000, int(warm_up.rate * seconds))
-        for number in range(rounds):
-            # Every other round in reverse, so that nobody always follows the same neighbour.
-            for server in servers if number % 2 == 0 else reversed(servers):
-                progress(f"{load.name}: round {number + 1} of {rounds}, {server.name}")
-                samples.setdefault((load.name, server.name), []).append(
-                    h2load(load, requests[server.name], server.url, body, server.pids))
+        for number, server in paired.turns(servers, rounds):
+            progress(f"{load.name}: round {number} of {rounds}, {server.name}")
+            samples.setdefault((load.name, server.name), []).append(
+                h2load(load, requests[server.name], server.url, body, server.pids))
     progress(None)
     return samples
 

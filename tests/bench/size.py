@@ -8,6 +8,7 @@ disk, and a quarter of an hour.
 import argparse
 import concurrent.futures
 import contextlib
+import functools
 import json
 import pathlib
 import re
@@ -21,6 +22,7 @@ import time
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 
+import paired
 import side_by_side as bench
 
 import cluster
@@ -108,8 +110,8 @@ def clients(options: argparse.Namespace, directory: pathlib.Path, programs: dict
         with contextlib.ExitStack() as stack:
             members = [stack.enter_context(cluster.EtcdCluster(1, directory / what / name, FLAGS, kind=program)).members[0]
                        for name, program in programs.items()]
-            rounds = [[bench.load(options, member, *words, "--keys=1000") for member in members] for _ in range(options.rounds)]
-            for name, member, side in zip(programs, members, zip(*rounds)):
+            loads = [functools.partial(bench.load, options, member, *words, "--keys=1000") for member in members]
+            for name, member, side in zip(programs, members, paired.by_turns(loads, options.rounds, lambda load: load())):
                 cpu_us, p99_us = (statistics.median(each[field] for each in side) for field in (CPU, "p99_us"))
                 lines.append(bench.row([what, name], [cpu_us, p99_us / 1000, memory(member, "VmHWM") / 1e6]))
     facts = [f"medians of {options.rounds} alternating rounds; a proxy is simulated by a connection with one watch of all keys",

@@ -8,6 +8,7 @@ import argparse
 import concurrent.futures
 import contextlib
 import json
+import operator
 import os
 import pathlib
 import socket
@@ -22,6 +23,7 @@ from collections.abc import Callable
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 
+import paired
 import side_by_side as bench
 
 import certificates
@@ -116,8 +118,8 @@ def main() -> None:
                             tls, options) for name, kind in kinds.items()]
         for during, work in WORK.items():
             bench.show_progress(during)
-            rounds = [[subject.tails(*work) for subject in subjects] for _ in range(options.rounds)]
-            medians = [[statistics.median(probe) for probe in zip(*side)] for side in zip(*rounds)]
+            sides = paired.by_turns(subjects, options.rounds, operator.methodcaller("tails", *work))
+            medians = [[statistics.median(probe) for probe in zip(*side)] for side in sides]
             lines += [bench.row([during, name], tails) for name, tails in zip(kinds, medians)]
             ours[during] = medians[0]
     quiet = ours.pop(QUIET)

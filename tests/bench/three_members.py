@@ -145,10 +145,9 @@ def failovers(report, options, directory):
     with contextlib.ExitStack() as stack:
         clusters = [stack.enter_context(cluster.EtcdCluster(3, stack.enter_context(tempfile.TemporaryDirectory(dir=directory)),
                                                             kind=kind)) for kind in (options.member, options.vs)]
-        for number in range(options.times):
-            bench.show_progress(f"failover {number + 1} of {options.times}")
-            for row, running in zip(rows, clusters):
-                row.append(failover.failover_s(running))
+        for number, (row, running) in paired.turns(list(zip(rows, clusters)), options.times):
+            bench.show_progress(f"failover {number} of {options.times}")
+            row.append(failover.failover_s(running))
     report.compare(f"kill -9 of the leader, {options.times} times, election timeout {ELECTION_S:g} s",
                    {"to the first accepted write, median, s": rows})
     report.tell("at worst, s", [max(row) for row in rows])

@@ -19,6 +19,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+import paired
 import side_by_side as bench
 
 import certificates
@@ -76,17 +77,15 @@ def main() -> None:
         tls = certificates.make(directory)
         members = {name: stack.enter_context(cluster.EtcdCluster(1, directory / name.replace(" ", ""), ["--log-level=error"], tls,
                                                                  str(kind))).members[0] for name, kind in kinds.items()}
-        for round_ in range(options.rounds):
-            for name, member in members.items():
-                bench.show_progress(f"round {round_ + 1}, {name}")
-                samples[MUTUAL][name].append(handshake_us(member, tls))
-                for load, words in LOADS.items():
-                    samples[load][name].append(load_us(member, tls, words, options))
+        for number, name in paired.turns(list(members), options.rounds):
+            bench.show_progress(f"round {number}, {name}")
+            samples[MUTUAL][name].append(handshake_us(members[name], tls))
+            for load, words in LOADS.items():
+                samples[load][name].append(load_us(members[name], tls, words, options))
         for member in members.values():
             ask_for_no_certificate(member)
-        for _ in range(options.rounds):
-            for name, member in members.items():
-                samples[ONE_SIDED][name].append(handshake_us(member, tls))
+        for _, name in paired.turns(list(members), options.rounds):
+            samples[ONE_SIDED][name].append(handshake_us(members[name], tls))
     lines = [f"| CPU us of the server for a | {' | '.join(kinds)} |", "|---|" + "---:|" * len(kinds)]
     for name, by_kind in samples.items():
         lines.append(f"| {name} | " + " | ".join(f"{statistics.median(values):,.0f}" for values in by_kind.values()) + " |")

@@ -13,6 +13,7 @@ import time
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 
+import paired
 import side_by_side as bench
 
 import certificates
@@ -53,12 +54,12 @@ def main() -> None:
         files = bench.tls_flags(tls)
         # By turns, and before the loads, after which a server is busy for a while.
         tools = (options.bin / "gatehousectl", cluster.oracle_go_bin() / "etcdctl")
-        commands = [[command_ms(tool, members[0], files) for tool in tools] for _ in range(COMMANDS * options.rounds)]
-        events = [[event_ms(member, files, options) for member in members] for _ in range(options.rounds)]
+        commands = paired.by_turns(tools, COMMANDS * options.rounds, lambda tool: command_ms(tool, members[0], files))
+        events = paired.by_turns(members, options.rounds, lambda member: event_ms(member, files, options))
     lines = [f"| ms | {' | '.join(programs)} |", "|---|---:|---:|"]
-    percentiles = [[[side[row] for side in each] for each in events] for row in (0, 1)]
-    for name, rounds in zip(ROWS, [*percentiles, commands], strict=True):
-        lines.append(bench.row([name], [statistics.median(side) for side in zip(*rounds)]))
+    percentiles = [[[each[row] for each in side] for side in events] for row in (0, 1)]
+    for name, sides in zip(ROWS, [*percentiles, commands], strict=True):
+        lines.append(bench.row([name], [statistics.median(side) for side in sides]))
     facts = [f"medians of {options.rounds} alternating rounds; events from the put on, while 16 x 4 clients list 1,000 keys"]
     bench.finish("Delays over TLS", facts, lines, options.record)
 
