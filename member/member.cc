@@ -341,11 +341,11 @@ Status Member::start() {
   auto peer_tls = listener_tls(options_, options_.peer_tls, options_.listen_peer_urls, "peer");
   if (!peer_tls.ok()) return peer_tls.status();
   peer_tls_ = std::move(*peer_tls);
-  auto dialing = dialing_tls(options_);
+  auto dialing = dialing_tls(options_, logger_);
   if (!dialing.ok()) return dialing.status();
   dialing_tls_ = std::move(*dialing);
   for (const auto* files : {client_tls_.get(), peer_tls_.get(), dialing_tls_.get()}) {
-    if (files == nullptr) continue;
+    if (files == nullptr || files->current() == nullptr) continue;
     for (const std::string& warning : tls::warnings(*files->current())) LOG_WARN(logger_, warning);
   }
 

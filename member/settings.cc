@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/tls/reload_log.h"
 #include "common/tls/self_signed.h"
 
 namespace gatehouse::member {
@@ -131,7 +132,8 @@ Result<std::unique_ptr<tls::ReloadingContext>> listener_tls(const Options& optio
   return tls::ReloadingContext::server(std::move(server));
 }
 
-Result<std::unique_ptr<tls::ReloadingContext>> dialing_tls(const Options& options) {
+Result<std::unique_ptr<tls::ReloadingContext>> dialing_tls(const Options& options,
+                                                           const log::Logger& logger) {
   bool stated = false;
   const auto look_at = [&](const std::vector<Url>& urls) {
     stated =
@@ -142,11 +144,13 @@ Result<std::unique_ptr<tls::ReloadingContext>> dialing_tls(const Options& option
   for (const auto& [name, urls] : options.initial_members) look_at(urls);
   tls::ClientOptions client = options.peer_dialing;
   client.alpn = {"http/1.1"};
-  auto made = tls::ReloadingContext::client(std::move(client));
+  const auto on_reload = [logger](const Status& result) {
+    tls::log_reload(logger, "dialing", result);
+  };
   // Who the peers are is in the data directory, and can change. As long as nothing says that one
   // speaks TLS, a machine without any roots is as good.
-  if (!made.ok() && !stated) return std::unique_ptr<tls::ReloadingContext>();
-  return made;
+  if (!stated) return tls::ReloadingContext::deferred_client(std::move(client), on_reload);
+  return tls::ReloadingContext::client(std::move(client), on_reload);
 }
 
 }  // namespace gatehouse::member

@@ -5,6 +5,7 @@
 
 #include "common/base/result.h"
 #include "common/httpio/server.h"
+#include "common/log/log.h"
 #include "common/tls/reloading_context.h"
 #include "member/options/options.h"
 #include "member/replica/replica.h"
@@ -24,8 +25,9 @@ Result<std::unique_ptr<tls::ReloadingContext>> listener_tls(const Options& optio
                                                             const std::vector<Url>& urls,
                                                             const std::string& fixtures);
 
-// The TLS to dial peers with, whatever the flags say of their URLs; null on a machine that has no
-// roots to trust, where no flag asks for it.
-Result<std::unique_ptr<tls::ReloadingContext>> dialing_tls(const Options& options);
+// The TLS to dial peers with, whatever the flags say of their URLs; deferred where none asks for
+// it.
+Result<std::unique_ptr<tls::ReloadingContext>> dialing_tls(const Options& options,
+                                                           const log::Logger& logger);
 
 }  // namespace gatehouse::member

@@ -9,6 +9,7 @@
 
 #include "common/net/address.h"
 #include "common/tls/faults.h"
+#include "common/tls/reload_log.h"
 #include "common/tls/self_signed.h"
 #include "proxy/discovery/discovery.h"
 
@@ -118,12 +119,15 @@ Status load_member_tls(const Destination& destination, const std::vector<std::st
                        Shared& shared) {
   if (!destination.tls_unless_stated && !want_tls(endpoints)) return Status();
 
+  const auto on_reload = [logger = shared.logger](const Status& result) {
+    tls::log_reload(logger, "dialing", result);
+  };
   tls::ClientOptions client = destination.member_tls;
   client.alpn = {"h2"};
-  auto for_calls = tls::ReloadingContext::client(client);
+  auto for_calls = tls::ReloadingContext::client(client, on_reload);
   if (!for_calls.ok()) return for_calls.status();
   client.alpn = {"http/1.1"};
-  auto for_http = tls::ReloadingContext::client(client);
+  auto for_http = tls::ReloadingContext::client(client, on_reload);
   if (!for_http.ok()) return for_http.status();
   for (const std::string& warning : tls::warnings(*(*for_calls)->current())) {
     LOG_WARN(shared.logger, warning);

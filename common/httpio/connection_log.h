@@ -8,6 +8,7 @@
 
 #include "common/httpio/server_observer.h"
 #include "common/log/log.h"
+#include "common/tls/reload_log.h"
 
 namespace gatehouse::httpio {
 
@@ -30,12 +31,7 @@ class ConnectionLog final : public ServerObserver {
     LOG_WARN_LIMITED(logger_, "not accepting connections for a moment", {"error", why.message()});
   }
   void on_tls_reloaded(const Status& result) override {
-    if (result.ok()) {
-      LOG_INFO(logger_, "certificate files changed and were loaded");
-    } else {
-      LOG_ERROR(logger_, "certificate files changed and cannot be loaded, the old ones stay",
-                {"error", result.message()});
-    }
+    tls::log_reload(logger_, "listening", result);
   }
 
  private:

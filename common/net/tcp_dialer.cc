@@ -57,8 +57,15 @@ class TcpDial final : public Dial {
   bool choose_tls(const TcpDialerOptions& options, const Address& address) {
     if (address.security == Address::Security::kClear) return true;
     make_tls_ = options.make_tls;
-    const std::shared_ptr<const tls::Context> context =
-        options.reloading_tls != nullptr ? options.reloading_tls->current() : options.tls;
+    std::shared_ptr<const tls::Context> context = options.tls;
+    if (options.reloading_tls != nullptr) {
+      Result<std::shared_ptr<const tls::Context>> fresh = options.reloading_tls->fresh();
+      if (!fresh.ok()) {
+        finish(unavailable(fresh.status().message()));
+        return false;
+      }
+      context = *std::move(fresh);
+    }
     if (context != nullptr) {
       make_tls_ = [context](const std::string& name) -> Result<std::unique_ptr<tls::Engine>> {
         Result<std::unique_ptr<tls::Session>> session = tls::Session::create(context, name);

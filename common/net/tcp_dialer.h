@@ -17,8 +17,8 @@ namespace gatehouse::net {
 struct TcpDialerOptions {
   // For the whole dial: name, connection and handshake.
   uint64_t timeout_ms = 5'000;
-  // A client's context, asked for at each dial; null: no TLS, and an https:// address is refused.
-  // Must outlive the dialer.
+  // A client's context, whose files are looked at before each dial with TLS; null: no TLS, and an
+  // https:// address is refused. Must outlive the dialer.
   const tls::ReloadingContext* reloading_tls = nullptr;
   // The same for a context that never changes; at most one of the two.
   std::shared_ptr<const tls::Context> tls;

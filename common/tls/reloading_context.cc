@@ -29,28 +29,31 @@ Result<std::shared_ptr<const Context>> make(const ClientOptions& options) {
 
 }  // namespace
 
-ReloadingContext::ReloadingContext(Options options)
+ReloadingContext::ReloadingContext(Options options, OnReload on_reload)
     : options_(std::move(options)),
-      files_(std::visit([](const auto& chosen) { return files_of(chosen); }, options_)) {}
+      files_(std::visit([](const auto& chosen) { return files_of(chosen); }, options_)),
+      on_reload_(std::move(on_reload)) {}
 
 Result<std::unique_ptr<ReloadingContext>> ReloadingContext::server(ServerOptions options) {
-  return open(std::move(options));
+  return open(std::move(options), nullptr);
 }
 
-Result<std::unique_ptr<ReloadingContext>> ReloadingContext::client(ClientOptions options) {
-  return open(std::move(options));
+Result<std::unique_ptr<ReloadingContext>> ReloadingContext::client(ClientOptions options,
+                                                                   OnReload on_reload) {
+  return open(std::move(options), std::move(on_reload));
 }
 
-Result<std::unique_ptr<ReloadingContext>> ReloadingContext::open(Options options) {
-  std::unique_ptr<ReloadingContext> self(new ReloadingContext(std::move(options)));
-  const MutexLock checking(self->check_mutex_);
-  // Looked at before they are read, here and in check_files: a file that changes in between is read
-  // once too often, never once too seldom.
-  self->seen_ = self->look();
-  Result<std::shared_ptr<const Context>> context = self->load();
-  if (!context.ok()) return context.status();
-  const MutexLock lock(self->current_mutex_);
-  self->current_ = *std::move(context);
+std::unique_ptr<ReloadingContext> ReloadingContext::deferred_client(ClientOptions options,
+                                                                    OnReload on_reload) {
+  return std::unique_ptr<ReloadingContext>(
+      new ReloadingContext(std::move(options), std::move(on_reload)));
+}
+
+Result<std::unique_ptr<ReloadingContext>> ReloadingContext::open(Options options,
+                                                                 OnReload on_reload) {
+  std::unique_ptr<ReloadingContext> self(
+      new ReloadingContext(std::move(options), std::move(on_reload)));
+  GATEHOUSE_RETURN_IF_ERROR(self->check_files().status());
   return self;
 }
 
@@ -59,10 +62,20 @@ std::shared_ptr<const Context> ReloadingContext::current() const {
   return current_;
 }
 
-Result<bool> ReloadingContext::check_files() {
+Result<std::shared_ptr<const Context>> ReloadingContext::fresh() const {
+  const bool had_one = current() != nullptr;
+  const Result<bool> changed = check_files();
+  if (!had_one && !changed.ok()) return changed.status();
+  if (had_one && on_reload_ && (!changed.ok() || *changed)) on_reload_(changed.status());
+  return current();
+}
+
+Result<bool> ReloadingContext::check_files() const {
   const MutexLock one_at_a_time(check_mutex_);
+  // Looked at before they are read: a file that changes in between is read once too often, never
+  // once too seldom.
   std::vector<FileState> now = look();
-  if (now == seen_) return false;
+  if (now == seen_ && current() != nullptr) return false;
   seen_ = std::move(now);
   Result<std::shared_ptr<const Context>> context = load();
   if (!context.ok()) return context.status();

@@ -109,6 +109,38 @@ TEST_F(ReloadingContextTest, BrokenAndMissingFilesKeepTheOld) {
   EXPECT_EQ(served_name(reloading->current()), "server");
 }
 
+TEST_F(ReloadingContextTest, AClientIsToldOfEachChangeOnce) {
+  ClientOptions client = client_options(authority_);
+  client.cert_file = options_.cert_file;
+  client.key_file = options_.key_file;
+  std::vector<bool> told;
+  const auto made =
+      ReloadingContext::client(client, [&](const Status& result) { told.push_back(result.ok()); });
+  const ReloadingContext& reloading = *made.value();
+  const auto before = must(reloading.fresh());
+  const TestCertificates::Files next = renewed("renewed");
+  replace(options_.cert_file, next.cert_file);
+  for (int dial = 0; dial < 2; ++dial) EXPECT_EQ(must(reloading.fresh()), before);
+  replace(options_.key_file, next.key_file);
+  for (int dial = 0; dial < 2; ++dial) EXPECT_NE(must(reloading.fresh()), before);
+  EXPECT_THAT(told, ::testing::ElementsAre(false, true));
+}
+
+TEST_F(ReloadingContextTest, ADeferredClientNamesWhatItLacksUntilItIsThere) {
+  ClientOptions client = client_options(authority_);
+  client.ca_file = authority_.write("late-ca.pem", "rubbish");
+  const auto reloading = ReloadingContext::deferred_client(
+      client, [](const Status&) { ADD_FAILURE() << "nothing is reloaded"; });
+  EXPECT_EQ(reloading->current(), nullptr);
+  for (int dial = 0; dial < 2; ++dial) {
+    EXPECT_THAT(reloading->fresh().status().message(), HasSubstr(client.ca_file));
+  }
+  replace(client.ca_file, authority_.ca_file());
+  SessionPair pair(must(reloading->fresh()), open(options_)->current());
+  pair.pump();
+  EXPECT_NE(pair.client->peer_certificate(), nullptr) << pair.client_status.message();
+}
+
 TEST_F(ReloadingContextTest, ANewRevocationListTakesEffect) {
   CertificateSpec spec = TestCertificates::client_spec("root");
   spec.serial = 42;
