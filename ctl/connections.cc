@@ -66,13 +66,14 @@ class Connections::Loop final : public wire::Subchannel::Listener {
   void try_other_way(Endpoint& endpoint);
   // The next that is connected; none.
   std::optional<size_t> choose(const std::vector<size_t>& avoid);
+  void renew_certificate();
   void route_waiting();
   std::string reason(const Endpoint& endpoint) const;
   std::string reasons() const;
   void warn();
 
   const ClientOptions options_;
-  const std::shared_ptr<const TlsContext> tls_;  // null where no endpoint takes it
+  std::shared_ptr<const TlsContext> tls_;  // null where no endpoint takes it
   const uint64_t dial_ms_;
   std::vector<Endpoint> endpoints_;
   size_t turn_ = 0;
@@ -214,11 +215,23 @@ Connections::Loop::Endpoint Connections::Loop::make_endpoint(const std::string& 
   net::TcpDialerOptions dialing;
   dialing.timeout_ms = dial_ms_;
   if (endpoint.tls) {
-    dialing.make_tls = [tls = tls_](const std::string& name) { return tls->connect(name); };
+    dialing.make_tls = [this, again = std::make_shared<bool>()](const std::string& name) {
+      if (std::exchange(*again, true)) renew_certificate();
+      return tls_->connect(name);
+    };
   }
   endpoint.dialer = std::make_unique<net::TcpDialer>(network_loop(), std::move(dialing));
   endpoint.channel = connect(text, *endpoint.dialer);
   return endpoint;
+}
+
+// A watch or a mirror outlives certificates. Files that are half replaced leave the old one.
+void Connections::Loop::renew_certificate() {
+  if (!options_.tls.reread_own) return;
+  Credentials renewed = options_.tls;
+  renewed.own = renewed.reread_own();
+  if (renewed.own == nullptr) return;
+  if (auto context = TlsContext::create(renewed); context.ok()) tls_ = *std::move(context);
 }
 
 std::unique_ptr<wire::Subchannel> Connections::Loop::connect(const std::string& address,

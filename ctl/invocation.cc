@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <iostream>
 #include <map>
@@ -70,6 +71,16 @@ Exit read_key_pair(const std::string& certificate, const std::string& key, Crede
   Result<std::shared_ptr<const KeyPair>> pair = KeyPair::parse(certificate_text, key_text);
   if (!pair.ok()) return bad_arguments(pair.status().message());
   tls.own = *std::move(pair);
+  tls.reread_own = [certificate, key] {
+    Credentials now;
+    std::error_code ignored;
+    // A pipe has said what it had to say.
+    if (std::filesystem::is_regular_file(certificate, ignored) &&
+        std::filesystem::is_regular_file(key, ignored)) {
+      (void)read_key_pair(certificate, key, now);
+    }
+    return now.own;
+  };
   return {};
 }
 

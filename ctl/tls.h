@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -17,6 +18,8 @@ struct Credentials {
   bool use = false;     // TLS for endpoints without a scheme
   std::string ca = {};  // PEM; "": the system's
   std::shared_ptr<const KeyPair> own = nullptr;
+  // What the files of `own` hold by now; null where that is no pair.
+  std::function<std::shared_ptr<const KeyPair>()> reread_own = nullptr;
   bool verify = true;
   std::string server_name = {};  // that certificates must be for; "": the endpoint's host
 };

@@ -120,6 +120,26 @@ def tls(tool, made, directory, plain, secure):
         tool.expect("certificate has expired or is not yet valid: not after ", endpoint, ca, "get", "a")
 
 
+def renewal(tool, made, directory, secure):
+    """A command that lasts connects again with what its files hold by then; the member comes to trust another authority."""
+    new = certificates.make(directory)
+    (directory / "both.pem").write_text(made.ca.read_text() + new.ca.read_text())
+    flags = [f"--cacert={directory / 'both.pem'}", f"--cert={made.cert}", f"--key={made.key}"]
+    with subprocess.Popen(["timeout", str(TIMEOUT_S), tool.program, f"--endpoints={secure.endpoint}", *flags, "watch", "--rev=1", "r"],
+                          stdout=subprocess.PIPE, text=True) as watch:
+        def sees(value):
+            tool.run(secure.endpoint, *flags, "put", "r", value)
+            return [watch.stdout.readline() for _ in range(3)] == ["PUT\n", "r\n", f"{value}\n"]
+
+        check(sees("old"), "a watch over TLS sees nothing")
+        for source, target in ((new.ca, made.ca), (new.cert, made.cert), (new.key, made.key)):
+            source.replace(target)
+        secure.kill()
+        secure.start()
+        check(sees("new"), "a watch does not go on with a renewed certificate")
+        watch.terminate()
+
+
 def lock(tool, member):
     """The caller of a lock whose lease is lost, or that is asked to end, goes on; the command ends with what it has started,
     which would else hold the pipe open, and the tool says why."""
@@ -153,6 +173,7 @@ def main():
         nobody_listens(tool)
         hosts(tool)
         tls(tool, made, work / "certificates", plain, secure)
+        renewal(tool, made, work / "renewed", secure)
         lock(tool, plain)
     return 1 if failures else 0
 
