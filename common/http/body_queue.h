@@ -58,7 +58,8 @@ class BodyQueue {
 
   // A backlog grows in pieces of one size: a string that doubles leaves its earlier homes resident.
   std::string& room_for(size_t bytes) {
-    if (later_.empty() && first_.size() < kPieceBytes) return first_;
+    const bool fits = first_.size() + bytes <= std::max(first_.capacity(), kPieceBytes);
+    if (later_.empty() && (fits || first_.empty())) return first_;
     if (later_.empty() || later_.back().size() + bytes > later_.back().capacity()) {
       if (spare_.empty()) spare_.emplace_back();
       later_.splice(later_.end(), spare_, spare_.begin());
