@@ -62,7 +62,9 @@ Status check_options(const Options& options) {
     return invalid_argument("--prefix: must end with an ASCII character");
   }
   GATEHOUSE_RETURN_IF_ERROR(within("--keys", options.keys.count, 1, uint64_t{1} << 40));
-  GATEHOUSE_RETURN_IF_ERROR(within("--range-keys", options.range_keys, 1, options.keys.count));
+  if (options.operation == Operation::kRange) {
+    GATEHOUSE_RETURN_IF_ERROR(within("--range-keys", options.range_keys, 1, options.keys.count));
+  }
   const size_t digits = digits_of(options.keys.count + options.range_keys);
   GATEHOUSE_RETURN_IF_ERROR(within("--key-size", options.keys.key_bytes,
                                    options.keys.prefix.size() + digits, kMaxKeyBytes));

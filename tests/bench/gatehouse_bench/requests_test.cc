@@ -97,7 +97,7 @@ TEST(RequestsTest, TxnComparesAndPuts) {
 
 TEST(RequestsTest, FillWritesEachKeyAndNoOther) {
   for (const char* count : {"1", "99", "100", "101", "250"}) {
-    const Options options = options_of({"get", "--keys", count, "--range-keys", "1"});
+    const Options options = options_of({"get", "--keys", count});
     RequestPlan plan = plan_fill(options, {});
     std::set<std::string> keys;
     for (uint64_t number = 0; number < plan.numbers; ++number) {
