@@ -107,17 +107,17 @@ def echo(program, echo_bare, directory, report):
 
 
 def failures(program, member, report):
-    def fails(arguments, words):
+    def fails(arguments, *texts):
         done = subprocess.run([program, *arguments, *SMALL], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                               timeout=60, check=False)
-        check(done.returncode == 1 and words in done.stdout, f"{arguments}: {done.returncode} {done.stdout}")
+        check(done.returncode == 1 and all(text in done.stdout for text in texts), f"{arguments}: {done.returncode} {done.stdout}")
 
     fails(["get", "--endpoint", f"127.0.0.1:{cluster.free_port()}"], "connection refused")
     fails(["put", "--endpoint", member.endpoint, "--pid", str(2**31 - 1)], "process 2147483647 is not running")
     fails(["put", "--endpoint", member.endpoint, "--json", str(report / "no")], "--json: cannot write")
     # Nothing to read: the answers lack what was asked for.
-    fails(["get", "--no-fill", "--prefix", "nobody/", "--endpoint", member.endpoint], "short answer")
-    fails(["get", "--no-fill", "--prefix", "nobody/", "--endpoint", member.endpoint], f"{member.endpoint}: nothing was completed")
+    fails(["get", "--no-fill", "--prefix", "nobody/", "--endpoint", member.endpoint], "short answer",
+          f"{member.endpoint}: nothing was completed")
 
 
 def main():

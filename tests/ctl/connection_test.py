@@ -132,8 +132,7 @@ def renewal(tool, made, directory, secure):
             return [watch.stdout.readline() for _ in range(3)] == ["PUT\n", "r\n", f"{value}\n"]
 
         check(sees("old"), "a watch over TLS sees nothing")
-        for source, target in ((new.ca, made.ca), (new.cert, made.cert), (new.key, made.key)):
-            source.replace(target)
+        made.replace_with(new)
         secure.kill()
         secure.start()
         check(sees("new"), "a watch does not go on with a renewed certificate")

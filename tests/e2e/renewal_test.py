@@ -4,7 +4,6 @@
 The new files are of another authority: nobody takes the old ones any more, as if they had expired.
 """
 
-import dataclasses
 import json
 
 import support
@@ -23,11 +22,6 @@ def reaches_all(member: cluster.Member) -> bool:
 
 
 class Renewal(Case):
-    def renew(self, live: certificates.Certificates) -> None:
-        new = certificates.make(self.scratch())
-        for source, target in zip(dataclasses.astuple(new), dataclasses.astuple(live), strict=True):
-            source.replace(target)
-
     def test_members_dial_each_other_with_the_new_files(self) -> None:
         tls = certificates.make(self.scratch())
         flags = [f"--peer-cert-file={tls.cert}", f"--peer-key-file={tls.key}", f"--peer-trusted-ca-file={tls.ca}",
@@ -42,7 +36,7 @@ class Renewal(Case):
             self.keep(member)
             member.spawn()
         wait_for(lambda: all(map(reaches_all, members)), "the cluster")
-        self.renew(tls)
+        tls.replace_with(certificates.make(self.scratch()))
         members[0].kill()
         members[0].spawn()
         wait_for(lambda: reaches_all(members[0]), "the others to reach the one that has restarted")
@@ -56,7 +50,7 @@ class Renewal(Case):
         (member,) = members.start().members
         proxy = self.proxy([member.client_url], f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}")
         self.assertEqual(support.put(proxy.port, "k", "1")[0], 200)
-        self.renew(tls)
+        tls.replace_with(certificates.make(self.scratch()))
         member.kill()
         member.start()
         wait_for(lambda: support.put(proxy.port, "k", "2")[0] == 200, "the proxy to reach the member")

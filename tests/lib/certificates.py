@@ -20,6 +20,11 @@ class Certificates:
         context.load_cert_chain(self.cert, self.key)
         return context
 
+    def replace_with(self, new):
+        """As tools that renew certificates do it: the files of `new` take the names of these."""
+        for source, target in zip(dataclasses.astuple(new), dataclasses.astuple(self)):
+            source.replace(target)
+
 
 def make(directory, names="IP:127.0.0.1,DNS:localhost", authority=None, subject="/O=gatehouse"):
     """`names` are the certificate's; `authority` are certificates whose authority signs it, else there is a new one."""
