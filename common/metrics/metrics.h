@@ -88,9 +88,12 @@ class Histogram {
   Histogram() = default;
   void observe(double value) const {
     if (bounds_ == nullptr) return;
-    // Without a branch per bucket: latencies jump between buckets, which no predictor learns.
+    // By halves, without a branch on the value: latencies jump between buckets, which no predictor
+    // learns. The bucket is one of the `left` from `bucket` on.
     size_t bucket = 0;
-    for (size_t i = 0; i < bound_count_; ++i) bucket += value > bounds_[i] ? 1 : 0;
+    for (size_t left = bound_count_ + 1; left > 1; left -= left / 2) {
+      bucket += left / 2 * static_cast<size_t>(value > bounds_[bucket + left / 2 - 1]);
+    }
     cells_.add(1 + bucket, 1);
     cells_.add_double(0, value);
   }

@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 
 #include <cmath>
+#include <string>
+#include <vector>
 
 #include "common/metrics/metrics.h"
 
@@ -52,6 +54,25 @@ TEST(Exposition, HistogramBucketsAreCumulativeAndIncludeTheirBound) {
             "h_seconds_bucket{le=\"+Inf\"} 3\n"
             "h_seconds_sum 101.505\n"
             "h_seconds_count 3\n");
+}
+
+TEST(Exposition, EachValueFindsItsBucketAmongAnyNumberOfThem) {
+  std::vector<double> bounds;
+  while (bounds.size() < kMaxBuckets) {
+    bounds.push_back(static_cast<double>(bounds.size() + 1));
+    Registry registry;
+    const auto h = registry.histogram("h", "Values.", bounds);
+    std::string buckets;
+    for (size_t bound = 1; bound <= bounds.size(); ++bound) {
+      h.observe(static_cast<double>(bound) - 0.5);
+      h.observe(static_cast<double>(bound));
+      buckets +=
+          "h_bucket{le=\"" + std::to_string(bound) + "\"} " + std::to_string(2 * bound) + "\n";
+    }
+    h.observe(bounds.back() + 0.5);
+    buckets += "h_bucket{le=\"+Inf\"} " + std::to_string(2 * bounds.size() + 1) + "\n";
+    EXPECT_THAT(registry.serialize(), HasSubstr(buckets));
+  }
 }
 
 TEST(Exposition, WritesGosBucketBoundsAsGoDoes) {
