@@ -72,6 +72,12 @@ void StoreView::records(const std::vector<Item>& items, std::vector<std::string_
 void StoreView::newest_records(std::span<const std::string_view> keys,
                                std::span<std::string_view> records) const {
   CHECK(keys.size() <= kKeysAtOnce && records.size() == keys.size());
+  // One key has no other whose cache misses it could overlap with.
+  if (keys.size() == 1) {
+    const KeyVersion* version = tree().find(keys[0]);
+    records[0] = version != nullptr && !version->deleted() ? record(version->modified()) : "";
+    return;
+  }
   std::array<const KeyVersion*, kKeysAtOnce> newest{};
   tree().find_all(keys, std::span(newest).first(keys.size()));
   RowBatch batch;
