@@ -150,7 +150,7 @@ class Backend {
   // False while there is room. Else the disk is slower than the writer, who should do no more than
   // it must until `room` is called: once, on the backend's thread, also when nothing will be
   // committed any more. The writer's thread, after end(); a later call replaces `room`.
-  virtual bool rest_until(std::function<void()> room) = 0;
+  virtual bool rest_until(const std::function<void()>& room) = 0;
   virtual std::unique_ptr<Reader> read() const = 0;
 
   // Commits what was published; returns when it is durable. Any thread, but not the writer's

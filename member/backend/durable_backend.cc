@@ -124,7 +124,7 @@ void DurableBackend::end() {
   if (wake) work_.notify_one();
 }
 
-bool DurableBackend::rest_until(std::function<void()> room) {
+bool DurableBackend::rest_until(const std::function<void()>& room) {
   if (!much_) return false;
   bool rests = false;
   {
@@ -133,7 +133,7 @@ bool DurableBackend::rest_until(std::function<void()> room) {
     if (bytes <= much() || !health_.ok()) return false;
     const bool large_under_way = view_->sealed != nullptr && view_->sealed->bytes() > much();
     rests = large_under_way || bytes > options_.max_buffered_bytes;
-    room_ = rests ? std::move(room) : nullptr;
+    room_ = rests ? room : nullptr;
     commit_wanted_ = true;
   }
   work_.notify_one();

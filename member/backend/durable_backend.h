@@ -31,7 +31,7 @@ class DurableBackend final : public Backend, private Writer {
   ~DurableBackend() override;
 
   Writer& writer() override { return *this; }
-  bool rest_until(std::function<void()> room) override;
+  bool rest_until(const std::function<void()>& room) override;
   std::unique_ptr<Reader> read() const override;
   Status commit() override;
   Status health() const override;

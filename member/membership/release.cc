@@ -80,8 +80,9 @@ std::string next_version(const Members& members, std::string_view lowest) {
 }
 
 bool is_lowered(const Members& members) {
+  if (!members.downgrade.enabled) return false;
   const std::optional<Release> target = parse_release(members.downgrade.target, true);
-  return members.downgrade.enabled && target && parse_release(members.version) == target;
+  return target && parse_release(members.version) == target;
 }
 
 Result<std::string> check_downgrade(const Members& members, std::string_view target) {

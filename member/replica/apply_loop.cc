@@ -29,6 +29,14 @@ ApplyLoop::ApplyLoop(env::Executor& executor, env::BackgroundPool& background,
       term_(applied.term),
       answers_(lanes) {
   progress_.applied = applied.index;
+  // From the backend's thread, which outlives this.
+  end_rest_ = [this, &executor, alive = std::weak_ptr<bool>(alive_)] {
+    executor.post([this, alive] {
+      if (alive.expired()) return;
+      resting_ = false;
+      run();
+    });
+  };
 }
 
 void ApplyLoop::on_committed(std::shared_ptr<const raft::Snapshot> snapshot,
@@ -64,6 +72,7 @@ void ApplyLoop::run() {
 void ApplyLoop::restored(const raft::Snapshot& snapshot) {
   index_ = snapshot.index;
   term_ = snapshot.term;
+  written_term_ = 0;
   conf_state_ = snapshot.conf_state;
   waiting_ = away_ = false;
   // Watchers read from the new store what they have not had.
@@ -198,8 +207,10 @@ std::vector<mvcc::Change> ApplyLoop::publish() {
     char number[8];
     codec::store_big_endian(number, index_);
     writer.put(backend::Bucket::kMeta, schema::kConsistentIndex, {number, sizeof(number)});
-    codec::store_big_endian(number, term_);
-    writer.put(backend::Bucket::kMeta, schema::kTerm, {number, sizeof(number)});
+    if (std::exchange(written_term_, term_) != term_) {
+      codec::store_big_endian(number, term_);
+      writer.put(backend::Bucket::kMeta, schema::kTerm, {number, sizeof(number)});
+    }
   }
   return parts_.store.publish();
 }
@@ -212,19 +223,7 @@ void ApplyLoop::tell(std::vector<mvcc::Change> changes) {
   }
   handler_.on_applied(index_);
   handler_.on_batch(index_, term_);
-  rest_if_full();
-}
-
-void ApplyLoop::rest_if_full() {
-  // From the backend's thread, which outlives this.
-  resting_ = parts_.backend.rest_until(
-      [this, &executor = executor_, alive = std::weak_ptr<bool>(alive_)] {
-        executor.post([this, alive] {
-          if (alive.expired()) return;
-          resting_ = false;
-          run();
-        });
-      });
+  resting_ = parts_.backend.rest_until(end_rest_);
 }
 
 void ApplyLoop::complete_later(uint64_t id, apply::Outcome outcome) {

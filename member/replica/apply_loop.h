@@ -115,7 +115,6 @@ class ApplyLoop final : public CommitSink {
   void finish_batch() { tell(publish()); }
   std::vector<mvcc::Change> publish();  // on whichever thread is the writer
   void tell(std::vector<mvcc::Change> changes);
-  void rest_if_full();
 
   env::Executor& executor_;
   env::BackgroundPool& background_;
@@ -136,9 +135,11 @@ class ApplyLoop final : public CommitSink {
   bool running_ = false;
   uint64_t index_;
   uint64_t term_;
+  uint64_t written_term_ = 0;  // to this database; one that came from elsewhere may have none
   bool dirty_ = false;  // something since the last finish_batch()
   raftpb::ConfState conf_state_;
   std::vector<std::vector<Answer>> answers_;  // by lane
+  std::function<void()> end_rest_;
   // What comes back from the backend's thread finds here whether this is still there.
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

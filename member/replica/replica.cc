@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <utility>
 
 #include "common/base/check.h"
@@ -155,14 +156,16 @@ void Replica::on_batch(uint64_t index, uint64_t term) {
   const bool lowered = membership::is_lowered(*state_.cluster.members());
   if (lowered && !lowered_) snapshotter_->force();
   lowered_ = lowered;
-  snapshotter_->on_batch(index, pump_->core().log().applied_bytes(), [&] {
+  const auto describe = [&] {
     raft::Snapshot snapshot;
     snapshot.index = index;
     snapshot.term = term;
     snapshot.conf_state = apply_->conf_state();
     snapshot.data = raft::Payload(membership::v2_snapshot(*state_.cluster.members(), index));
     return snapshot;
-  });
+  };
+  // By reference: a std::function would allocate for its copy, at every batch.
+  snapshotter_->on_batch(index, pump_->core().log().applied_bytes(), std::cref(describe));
 }
 
 void Replica::restore(std::shared_ptr<const raft::Snapshot> snapshot, std::function<void()> done) {

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "member/apply/reach.h"
+#include "member/replica/snapshot_transfer.h"
 #include "member/schema/meta.h"
 #include "proto/rpc.pb.h"
 #include "tests/member/replica/state_for_test.h"
@@ -50,7 +51,12 @@ class ApplyLoopTest : public ::testing::Test, public ApplyHandler, public env::B
       answers_.push_back(std::move(each));
     }
   }
-  void restore(std::shared_ptr<const raft::Snapshot>, std::function<void()>) override {}
+  void restore(std::shared_ptr<const raft::Snapshot> /*snapshot*/,
+               std::function<void()> done) override {
+    // As a database of etcd 3.4 has none.
+    state_.backend->writer().remove(backend::Bucket::kMeta, schema::kTerm);
+    done();
+  }
 
   void run(env::Executor&, std::function<void()> work, std::function<void()> then) override {
     background_work_ = std::move(work);
@@ -85,12 +91,7 @@ class ApplyLoopTest : public ::testing::Test, public ApplyHandler, public env::B
     made.data = std::move(data);
     return made;
   }
-  uint64_t durable_index() const {
-    std::string_view bytes;
-    return state_.backend->read()->get(backend::Bucket::kMeta, schema::kConsistentIndex, bytes)
-               ? schema::decode_number(bytes)
-               : 0;
-  }
+  AppliedPosition stored() const { return applied_position(*state_.backend->read()); }
 
   env::SimExecutor executor_;
   StateForTest state_;
@@ -114,7 +115,26 @@ TEST_F(ApplyLoopTest, ABatchIsOneChangeAndIsAnsweredWhenItCanBeRead) {
   EXPECT_EQ(answers_[1].outcome.revision, 3);
   EXPECT_EQ(progress_.applied, 3U);
   EXPECT_EQ(state_.store->view()->revision(), 3);
-  EXPECT_EQ(durable_index(), 3U) << "together with what it is the index of";
+  EXPECT_EQ(stored().index, 3U) << "together with what it is the index of";
+}
+
+TEST_F(ApplyLoopTest, TheDatabaseHasTheTermOfItsIndex) {
+  const auto term_stored_after = [&](uint64_t term) {
+    raft::Entry next = put("a", "1");
+    next.term = term;
+    loop_->on_committed(nullptr, {next});
+    return stored().term;
+  };
+  start(0, {.term = 2});
+  EXPECT_EQ(term_stored_after(2), 2U) << "though the log alone knew it at the start";
+  EXPECT_EQ(term_stored_after(2), 2U);
+  EXPECT_EQ(term_stored_after(3), 3U);
+
+  auto snapshot = std::make_shared<raft::Snapshot>();
+  snapshot->index = last_index_ = 10;
+  snapshot->term = 3;
+  loop_->on_committed(snapshot, {});
+  EXPECT_EQ(term_stored_after(3), 3U) << "in a database that came without";
 }
 
 TEST_F(ApplyLoopTest, RequestsOfOthersAreCarriedOutAndAnsweredByNobody) {
@@ -137,7 +157,7 @@ TEST_F(ApplyLoopTest, AMembershipChangeIsAppliedInItsPlace) {
   loop_->on_committed(nullptr, {put("b", "2")});
   EXPECT_EQ(order_, "change 77 refused\nanswer 0\napplied 2\nanswer 0\napplied 3\n")
       << "member 5 was none";
-  EXPECT_EQ(durable_index(), 3U);
+  EXPECT_EQ(stored().index, 3U);
 }
 
 // Others, and the pump, have their thread meanwhile.
@@ -167,7 +187,7 @@ TEST_F(ApplyLoopTest, ManyKeysAreDeletedInTheBackground) {
       << "what comes before it does not wait";
   background_work_();
   EXPECT_EQ(progress_.applied, before + 1);
-  EXPECT_EQ(durable_index(), before + 2) << "whatever becomes of this thread";
+  EXPECT_EQ(stored().index, before + 2) << "whatever becomes of this thread";
   order_.clear();
   then_();
   EXPECT_EQ(order_, "answer 0\napplied " + std::to_string(before + 2) + "\nanswer 0\napplied " +
@@ -295,7 +315,7 @@ TEST_F(ApplyLoopTest, NothingIsAppliedFromAnEntryOnThatThisVersionDoesNotKnow) {
     EXPECT_TRUE(order_.starts_with("answer 0\napplied 1\nthe log's entry 2: a request of a kind"))
         << order_;
     EXPECT_EQ(progress_.applied, 1U);
-    EXPECT_EQ(durable_index(), 1U) << "a version that knows it begins there";
+    EXPECT_EQ(stored().index, 1U) << "a version that knows it begins there";
   }
 }
 
@@ -303,7 +323,7 @@ TEST_F(ApplyLoopTest, WhatIsNotKnownIsNotPassedOver) {
   start();
   loop_->on_committed(nullptr, {put("a", "1"), of_kind(apply::Kind::kNone), put("a", "2")});
   EXPECT_TRUE(order_.find("the log's entry 2: a request of a kind") != std::string::npos) << order_;
-  EXPECT_EQ(durable_index(), 1U);
+  EXPECT_EQ(stored().index, 1U);
   EXPECT_EQ(state_.store->view()->revision(), 2);
 }
 
