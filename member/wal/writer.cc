@@ -39,9 +39,11 @@ ThreadWriter::ThreadWriter(std::unique_ptr<Log> log, WriterCallbacks callbacks,
 }
 
 ThreadWriter::~ThreadWriter() {
-  stopping_.store(true);
-  signal_.fetch_add(1);
-  signal_.notify_one();
+  {
+    const MutexLock lock(mutex_);
+    stopping_ = true;
+  }
+  work_.notify_one();
   thread_.join();
 }
 
@@ -61,10 +63,7 @@ bool ThreadWriter::append(Batch batch, uint64_t sequence) {
     waiting_sequence_ = sequence;
   }
   // Who finds something waiting has been preceded by one that woke the thread up.
-  if (first) {
-    signal_.fetch_add(1);
-    signal_.notify_one();
-  }
+  if (first) work_.notify_one();
   return false;
 }
 
@@ -102,20 +101,15 @@ void ThreadWriter::run() {
   std::vector<Batch> batches;
   bool told_of_failure = false;
   for (;;) {
-    // The order matters: whatever is appended after this load changes the signal.
-    const int seen = signal_.load();
-    const bool stopping = stopping_.load();
-    uint64_t sequence;
+    uint64_t sequence = 0;
     {
-      const MutexLock lock(mutex_);
+      MutexLock lock(mutex_);
+      busy_ = false;
+      work_.wait(lock, [this]() REQUIRES(mutex_) { return stopping_ || !waiting_.empty(); });
+      if (waiting_.empty()) return;
       batches.swap(waiting_);
       sequence = waiting_sequence_;
-      busy_ = !batches.empty();
-    }
-    if (batches.empty()) {
-      if (stopping) return;
-      signal_.wait(seen);
-      continue;
+      busy_ = true;
     }
     const Status status = write(batches);
     // Payloads go before the owner is told, which may wait for just that.
