@@ -95,8 +95,14 @@ class DiskFile final : public File {
   }
 
   Status write_at(uint64_t offset, std::string_view bytes) override {
-    const std::string_view pieces[] = {bytes};
-    return write_pieces_at(offset, pieces);
+    while (!bytes.empty()) {
+      const ssize_t n = uninterrupted(
+          [&] { return ::pwrite(fd_, bytes.data(), bytes.size(), static_cast<off_t>(offset)); });
+      if (n < 0) return error("write");
+      offset += static_cast<uint64_t>(n);
+      bytes.remove_prefix(static_cast<size_t>(n));
+    }
+    return Status();
   }
 
   Status write_pieces_at(uint64_t offset, std::span<const std::string_view> pieces) override {

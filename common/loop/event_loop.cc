@@ -4,6 +4,7 @@
 
 #include <cerrno>
 #include <csignal>
+#include <ctime>
 #include <thread>
 #include <utility>
 
@@ -182,7 +183,13 @@ uint64_t EventLoop::now_ms() const {
   return uv_now(&internals_->loop);
 }
 
-uint64_t EventLoop::now_us() const { return uv_hrtime() / 1'000; }
+uint64_t EventLoop::now_us() const {
+  // The clock of uv_hrtime(), two calls nearer: a request reads it several times.
+  timespec now{};
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  return static_cast<uint64_t>(now.tv_sec) * 1'000'000 + static_cast<uint64_t>(now.tv_nsec) / 1'000;
+}
+
 bool EventLoop::runs_here() const { return running_here == this; }
 
 }  // namespace gatehouse::loop
