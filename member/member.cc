@@ -9,7 +9,6 @@
 #include <optional>
 #include <string>
 #include <system_error>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -43,12 +42,6 @@ namespace {
 
 // How long calls under way may take once the member is to end; watches are ended at once.
 constexpr uint64_t kDrainMs = 2'000;
-
-// Event loops, one of which is the replica's: a request that comes in there reaches the log without
-// a thread being woken, which on small machines is most of what it costs.
-size_t loop_count() {
-  return std::max(1u, std::thread::hardware_concurrency());
-}
 
 // Runs on the loop's thread, and waits for it.
 template <typename F>
@@ -192,12 +185,14 @@ void Member::read_revisions(Read then) {
 }
 
 Status Member::start_replica() {
-  loops_ = std::make_unique<loop::LoopThreads>("member", loop_count());
+  // One of the loops is the replica's: a request that comes in there reaches the log without a
+  // thread being woken, which on small machines is most of what it costs.
+  loops_ = std::make_unique<loop::LoopThreads>("member", loop::usable_cores());
   loop::EventLoop& loop = replica_loop();
   operations_ =
       std::make_unique<Operations>(loop, *state_.cluster, options_.strict_reconfig_check,
                                    static_cast<uint64_t>(options_.heartbeat_interval.count()));
-  const size_t lanes = loop_count();
+  const size_t lanes = loops_->size();
   wal::WriterCallbacks callbacks;
   callbacks.on_durable = [this](uint64_t sequence) {
     if (replica::Replica* replica = replica_seen_.load()) replica->on_durable(sequence);

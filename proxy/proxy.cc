@@ -6,7 +6,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -92,8 +91,7 @@ class Routers {
 };
 
 size_t thread_count(const Options& options) {
-  if (options.threads > 0) return options.threads;
-  return std::max(1u, std::thread::hardware_concurrency());
+  return options.threads > 0 ? options.threads : loop::usable_cores();
 }
 
 // Other members for the running route of this name.

@@ -1,12 +1,23 @@
 #include "common/loop/loop_threads.h"
 
 #include <pthread.h>
+#include <sched.h>
 
+#include <algorithm>
 #include <csignal>
 
 #include "common/base/thread_name.h"
 
 namespace gatehouse::loop {
+
+size_t usable_cores() {
+  cpu_set_t allowed{};
+  // Fails on a machine with more cores than the set has room for.
+  if (sched_getaffinity(0, sizeof(allowed), &allowed) != 0) {
+    return std::max(1U, std::thread::hardware_concurrency());
+  }
+  return static_cast<size_t>(CPU_COUNT(&allowed));
+}
 
 LoopThreads::LoopThreads(const std::string& name, size_t count) {
   loops_.reserve(count);

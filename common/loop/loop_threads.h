@@ -11,6 +11,10 @@
 
 namespace gatehouse::loop {
 
+// How many cores this thread may run on, which taskset, a cpuset or systemd's CPUAffinity= make
+// fewer than the machine has. At least 1. Loops beyond them wait for each other, a tick at a time.
+size_t usable_cores();
+
 class LoopThreads {
  public:
   // The threads are named "<name>-0", "<name>-1", … (cut to the kernel's 15 bytes) and block all

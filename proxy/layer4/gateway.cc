@@ -1,11 +1,9 @@
 #include "proxy/layer4/gateway.h"
 
-#include <algorithm>
 #include <csignal>
 #include <future>
 #include <memory>
 #include <random>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -223,8 +221,8 @@ Status run(const Options& options, const log::Logger& logger) {
   metrics::Registry registry;
   const Metrics metrics(registry);
   add_endpoint_metrics(registry, endpoints);
-  const size_t cores = std::max(1u, std::thread::hardware_concurrency());
-  loop::LoopThreads threads("gateway", options.threads > 0 ? options.threads : cores);
+  loop::LoopThreads threads("gateway",
+                            options.threads > 0 ? options.threads : loop::usable_cores());
   Forwarders forwarders(threads, endpoints, metrics, options, logger);
   httpio::HttpServer admin(loop, {&loop}, [&](env::Executor&) {
     return std::make_unique<Admin>(registry, endpoints);

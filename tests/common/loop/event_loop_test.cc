@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 #include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -190,6 +191,18 @@ TEST(EventLoop, TasksOfEachThreadKeepTheirOrder) {
     ASSERT_EQ(numbers.size(), static_cast<size_t>(kTasks));
     for (int i = 0; i < kTasks; ++i) ASSERT_EQ(numbers[i], i);
   }
+}
+
+TEST(UsableCores, AreThoseThatTheThreadMayRunOn) {
+  std::thread([] {
+    cpu_set_t cores{};
+    ASSERT_EQ(sched_getaffinity(0, sizeof(cores), &cores), 0);
+    EXPECT_EQ(usable_cores(), static_cast<size_t>(CPU_COUNT(&cores)));
+    CPU_ZERO(&cores);
+    CPU_SET(sched_getcpu(), &cores);
+    ASSERT_EQ(sched_setaffinity(0, sizeof(cores), &cores), 0);
+    EXPECT_EQ(usable_cores(), 1U);
+  }).join();
 }
 
 TEST(LoopThreads, RunsNamesAndJoins) {
