@@ -19,5 +19,7 @@ if(NOT GATEHOUSE_FUZZ AND NOT GATEHOUSE_SANITIZE)
             $<TARGET_FILE:gatehouse-bench> $<TARGET_FILE:echo_bare>)
   set_tests_properties(bench/operations PROPERTIES TIMEOUT 180 LABELS bench)
   add_test(NAME bench/paired COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/paired_test.py)
-  set_tests_properties(bench/paired PROPERTIES TIMEOUT 30 LABELS bench)
+  add_test(NAME bench/side_by_side
+    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/side_by_side_test.py)
+  set_tests_properties(bench/paired bench/side_by_side PROPERTIES TIMEOUT 30 LABELS bench)
 endif()

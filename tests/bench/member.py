@@ -181,6 +181,8 @@ class Report:
             rounds = f"{self.options.starts} starts with {rounds}"
         facts = [f"{rounds} of {self.options.seconds:g} s each, {KEYS:,} keys of {VALUE_BYTES} "
                  "bytes where nothing else is said; load by gatehouse-bench, one thread, C x S: connections x streams"]
+        if self.options.idle_load:
+            facts.append("the load at idle priority: it gives its core to a server that has work")
         if self.disk_us:
             facts.append(f"fdatasync of 512 bytes on this disk: {statistics.median(self.disk_us):.0f} us")
         return facts + [f"{name}: {bench.first_line(binary, '--version')}" for name, binary in zip(self.names, self.binaries)]
@@ -262,6 +264,7 @@ def parse_arguments():
     parser.add_argument("--member", default=cluster.OURS, help="a kind (tests/lib/cluster.py) or a program")
     bench.add_peer_option(parser)
     bench.add_starts_option(parser)
+    bench.add_idle_load_option(parser)
     parser.add_argument("--only", default="", help="a regular expression: rows whose name and shape it finds, 'large store' and 'growth'")
     parser.add_argument("--many", type=int, default=1_000_000, help="keys counted and kept over a restart")
     parser.add_argument("--most", type=int, default=10_000_000, help="keys among which a put is measured")

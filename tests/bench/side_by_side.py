@@ -124,8 +124,9 @@ def run(options: argparse.Namespace, *words: str) -> dict:
     given = {word.partition("=")[0] for word in words}
     warm_up = f"--warm-up={min(WARM_UP_MS, round(options.seconds * 500))}ms"
     defaults = [word for word in (warm_up, f"--duration={options.seconds:g}s") if word.partition("=")[0] not in given]
+    tool = [*(["chrt", "--idle", "0"] if options.idle_load else []), options.bin / "gatehouse-bench"]
     with tempfile.NamedTemporaryFile() as file:
-        subprocess.run([options.bin / "gatehouse-bench", *words, *defaults, f"--json={file.name}"], stdout=subprocess.DEVNULL, check=True)
+        subprocess.run([*tool, *words, *defaults, f"--json={file.name}"], stdout=subprocess.DEVNULL, check=True)
         report = json.load(file)
     if errors := {target["endpoint"]: target["errors"] for target in report["targets"] if target["errors"]}:
         raise RuntimeError(f"not every request of {shlex.join(words)} succeeded: {errors}")
@@ -262,6 +263,12 @@ def add_options(parser, build=True):
     parser.add_argument("--rounds", type=int, default=MIN_ROUNDS, help=f"alternating rounds (default: {MIN_ROUNDS})")
     parser.add_argument("--seconds", type=float, default=2.0, help="about how long each measurement takes (default: 2)")
     parser.add_argument("--record", action="store_true", help="put the table into docs/performance.md")
+    parser.set_defaults(idle_load=False)
+
+
+def add_idle_load_option(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--idle-load", action="store_true", help="run gatehouse-bench at idle priority, so that no server waits "
+                        "for the core that the load has: for comparing tails on few cores (tests/bench/README.md)")
 
 
 def add_starts_option(parser: argparse.ArgumentParser) -> None:
