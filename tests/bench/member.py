@@ -293,7 +293,7 @@ def main():
         if report.wants("growth"):
             growth(report, options, directory)
     bench.show_progress(None)
-    report.finish(TITLE)
+    report.finish(f"{TITLE} under a load of idle priority" if options.idle_load else TITLE)
 
 
 if __name__ == "__main__":
