@@ -39,11 +39,9 @@ ThreadWriter::ThreadWriter(std::unique_ptr<Log> log, WriterCallbacks callbacks,
 }
 
 ThreadWriter::~ThreadWriter() {
-  {
-    const MutexLock lock(mutex_);
-    stopping_ = true;
-  }
-  work_.notify_one();
+  stopping_.store(true);
+  signal_.fetch_add(1);
+  signal_.notify_one();
   thread_.join();
 }
 
@@ -63,7 +61,10 @@ bool ThreadWriter::append(Batch batch, uint64_t sequence) {
     waiting_sequence_ = sequence;
   }
   // Who finds something waiting has been preceded by one that woke the thread up.
-  if (first) work_.notify_one();
+  if (first) {
+    signal_.fetch_add(1);
+    signal_.notify_one();
+  }
   return false;
 }
 
@@ -101,15 +102,23 @@ void ThreadWriter::run() {
   std::vector<Batch> batches;
   bool told_of_failure = false;
   for (;;) {
-    uint64_t sequence = 0;
+    // The order matters: whatever is appended after this load changes the signal.
+    const int seen = signal_.load();
+    const bool stopping = stopping_.load();
+    uint64_t sequence;
     {
-      MutexLock lock(mutex_);
-      busy_ = false;
-      work_.wait(lock, [this]() REQUIRES(mutex_) { return stopping_ || !waiting_.empty(); });
-      if (waiting_.empty()) return;
+      const MutexLock lock(mutex_);
       batches.swap(waiting_);
       sequence = waiting_sequence_;
-      busy_ = true;
+      busy_ = !batches.empty();
+    }
+    if (batches.empty()) {
+      if (stopping) return;
+      // Not a condition variable: this wait yields before it sleeps, so on busy cores the loops
+      // gather a larger group. A thread that sleeps at once is woken for the first entry, and three
+      // members then sync a third more often.
+      signal_.wait(seen);
+      continue;
     }
     const Status status = write(batches);
     // Payloads go before the owner is told, which may wait for just that.

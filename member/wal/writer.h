@@ -11,7 +11,6 @@
 #pragma once
 
 #include <atomic>
-#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -93,9 +92,9 @@ class ThreadWriter final : public LogWriter {
   bool busy_ GUARDED_BY(mutex_) = false;  // the thread has batches; else the log is the owner's
   uint64_t appended_sequence_ = 0;  // the owner's
   std::atomic<int64_t> usual_sync_us_{0};  // of the last ones, the newest counting an eighth
-  bool stopping_ GUARDED_BY(mutex_) = false;
-  // Not std::atomic::wait(), which gives the core away four times before it sleeps.
-  std::condition_variable work_;
+  // Changes with each append into an empty queue, and at the end: the thread waits on it.
+  std::atomic<int> signal_{0};
+  std::atomic<bool> stopping_{false};
 
   std::thread thread_;
 };
