@@ -9,7 +9,7 @@ import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import side_by_side  # noqa: E402
+import side_by_side
 
 # In the place of gatehouse-bench: reports the scheduling policy that it was started with.
 TOOL = f"""#!{sys.executable}
