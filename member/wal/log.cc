@@ -1,6 +1,7 @@
 #include "member/wal/log.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "common/base/check.h"
@@ -53,12 +54,26 @@ void Log::stage_snapshot(const SnapshotRecord& snapshot) {
   last_index_ = std::max(last_index_, snapshot.index);
 }
 
+Status Log::write_frames(std::string_view frames) {
+  // Zeros put each byte on the disk twice: worth it only where they serve several syncs.
+  constexpr size_t kLeastWritesServed = 8;
+  const uint64_t end = offset_ + frames.size();
+  if (end <= zeroed_to_ || end >= options_.segment_bytes ||
+      frames.size() > options_.zeros_ahead_bytes / kLeastWritesServed) {
+    return tail().write_at(offset_, frames);
+  }
+  zeroed_to_ = std::min(end + options_.zeros_ahead_bytes, options_.segment_bytes);
+  const std::string zeros(zeroed_to_ - end, '\0');
+  const std::array<std::string_view, 2> pieces{frames, zeros};
+  return tail().write_pieces_at(offset_, pieces);
+}
+
 Status Log::write(bool must_sync) {
   GATEHOUSE_RETURN_IF_ERROR(health_);
   const std::string_view frames = encoder_.frames();
   if (!frames.empty()) {
     const auto start = std::chrono::steady_clock::now();
-    const Status written = tail().write_at(offset_, frames);
+    const Status written = write_frames(frames);
     if (!written.ok()) {
       // A part of it may be there and, if it ends within a sector, would not look unfinished.
       static_cast<void>(tail().truncate(offset_));
@@ -122,6 +137,7 @@ Status Log::cut() {
   next.file = *std::move(file);
   segments_.push_back(std::move(next));
   offset_ = head_bytes;
+  zeroed_to_ = 0;
   return Status();
 }
 

@@ -17,6 +17,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "common/base/result.h"
@@ -35,6 +36,10 @@ struct Options {
   // A thread makes the next segment ahead, so that a cut need not wait for its blocks. Without it
   // the segment is made in the cut.
   bool prepare_ahead = true;
+  // A short write that passes what was written before is followed by this many zeros. The first
+  // write to a preallocated block changes the file's metadata, which its sync must write too; with
+  // the zeros one sync does that for many. 0: none.
+  size_t zeros_ahead_bytes = size_t{256} * 1024;
   // Told on the thread that writes: how long each sync took (etcd_disk_wal_fsync_duration_seconds),
   // and how many bytes each write had and how long it took (etcd_disk_wal_write_bytes_total,
   // etcd_disk_wal_write_duration_seconds). May be empty.
@@ -85,6 +90,7 @@ class Log {
       uint64_t last_index);
 
   Status failed(Status status);
+  Status write_frames(std::string_view frames);
   Status sync_file(env::File& file);
   Status cut();
   env::File& tail() { return *segments_.back().file; }
@@ -95,6 +101,7 @@ class Log {
   const std::string metadata_;
   std::deque<Segment> segments_;  // the last is written to
   uint64_t offset_;               // in it, where the next frame goes
+  uint64_t zeroed_to_ = 0;        // in it, the end of the zeros written ahead
   FrameEncoder encoder_;
   raft::HardState state_;  // the last staged
   bool unsynced_ = false;  // something was written since the last sync

@@ -273,7 +273,7 @@ TEST(Log, OrderOfSyncs) {
   EXPECT_EQ(disk->take_record(),
             "write member/wal/0000000000000000-0000000000000000.wal 80+152\n"
             "sync member/wal/0000000000000000-0000000000000000.wal\n"
-            "write member/wal/0000000000000000-0000000000000000.wal 232+24\n");
+            "write member/wal/0000000000000000-0000000000000000.wal 232+280\n");
   const raft::Entry two[] = {entry(1, 2, std::string(300, 'x'))};
   ASSERT_TRUE(opened->log->append(nullptr, two, true).ok());
   EXPECT_EQ(disk->take_record(),
@@ -288,8 +288,39 @@ TEST(Log, OrderOfSyncs) {
             "sync-directory member/wal\n");
   ASSERT_TRUE(opened->log->append_snapshot({1, 1, {}}).ok());
   EXPECT_EQ(disk->take_record(),
-            "write member/wal/0000000000000001-0000000000000003.wal 80+24\n"
+            "write member/wal/0000000000000001-0000000000000003.wal 80+280\n"
             "sync member/wal/0000000000000001-0000000000000003.wal\n");
+}
+
+TEST(Log, ShortWritesAreFollowedByZeros) {
+  auto disk = small_disk();
+  Options options = small_options(4096);
+  options.zeros_ahead_bytes = 1024;
+  ASSERT_TRUE(create(*disk, kDirectory, kIdentity, options).ok());
+  Result<Opened> opened = open(*disk, kDirectory, {}, options);
+  ASSERT_TRUE(opened.ok());
+  disk->record();
+  std::vector<raft::Entry> entries;
+  const auto append = [&](size_t bytes) {
+    entries.push_back(entry(1, entries.size() + 1, std::string(bytes, 'x')));
+    EXPECT_TRUE(opened->log->append(nullptr, {&entries.back(), 1}, false).ok());
+    return disk->take_record();
+  };
+  const auto wrote = [](const char* range) {
+    return "write " + kFirstSegment + " " + range + "\n";
+  };
+
+  EXPECT_EQ(append(36), wrote("80+1088"));
+  EXPECT_EQ(append(36), wrote("144+64")) << "among the zeros";
+  EXPECT_EQ(append(3168), wrote("208+3200")) << "long";
+  EXPECT_EQ(append(36), wrote("3408+688")) << "not past the segment's end";
+  EXPECT_THAT(append(700), HasSubstr("truncate"));
+  EXPECT_THAT(append(36), HasSubstr("+1088\n")) << "the next segment has none yet";
+
+  const Result<Contents> found = read(*disk, kDirectory, {});
+  ASSERT_TRUE(found.ok()) << found.status().to_string();
+  EXPECT_EQ(found->entries, entries);
+  EXPECT_EQ(found->torn, "");
 }
 
 // Every kind of operation fails once, at each of its places: an error, for good, and what was

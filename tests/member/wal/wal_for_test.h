@@ -23,6 +23,7 @@ inline Options small_options(uint64_t bytes = 4096) {
   Options options;
   options.segment_bytes = bytes;
   options.prepare_ahead = false;
+  options.zeros_ahead_bytes = bytes / 2;  // some writes of a test are short by it, some not
   return options;
 }
 

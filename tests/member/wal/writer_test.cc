@@ -188,7 +188,9 @@ TEST(InlineWriter, OneWriteAndOneSyncATurn) {
   auto disk = small_disk();
   env::SimExecutor executor;
   Told told;
-  const std::unique_ptr<Log> log = new_log(*disk, small_options(64 << 10));
+  Options options = small_options(64 << 10);
+  options.zeros_ahead_bytes = 0;
+  const std::unique_ptr<Log> log = new_log(*disk, options);
   InlineWriter writer(*log, executor, told.callbacks());
   disk->record();
   told.append(writer, batch_of(1), 1);
