@@ -14,6 +14,10 @@ namespace gatehouse::api {
 
 namespace {
 
+bool is_stream(const rpc::ServerCall& call) {
+  return call.method().kind != rpc::MethodKind::kUnary;
+}
+
 class Refused final : public rpc::ServerHandler {
  public:
   void on_message(std::string_view) override {}
@@ -98,17 +102,24 @@ class WithLeader final : public rpc::ServerHandler {
   env::Timer timer_;
 };
 
-// Begins with the call when all that was committed before it is applied here.
+// Begins with the call when all that was committed before it is applied here, which takes a leader,
+// or after `patience_ms` without that.
 class WhenCaughtUp final : public rpc::ServerHandler {
  public:
   using Make = std::function<std::unique_ptr<rpc::ServerHandler>()>;
 
-  WhenCaughtUp(rpc::ServerCall& call, replica::Lane& lane, Make make)
-      : call_(call), lane_(lane), make_(std::move(make)) {
+  WhenCaughtUp(rpc::ServerCall& call, replica::Lane& lane, std::optional<uint64_t> patience_ms,
+               Make make)
+      : call_(call), lane_(lane), make_(std::move(make)), patience_(call.executor(), [this] {
+          stop_waiting();
+          begin();
+        }) {
     read_ = lane_.read_index([this](const Status& status) {
       read_ = 0;
+      patience_.cancel();
       status.ok() ? begin() : call_.finish(status);
     });
+    if (patience_ms) patience_.arm(*patience_ms);
   }
   ~WhenCaughtUp() override { stop_waiting(); }
 
@@ -138,12 +149,14 @@ class WhenCaughtUp final : public rpc::ServerHandler {
     if (ended_) handler_->on_half_close();
   }
   void stop_waiting() {
+    patience_.cancel();
     if (read_ != 0) lane_.cancel_read(std::exchange(read_, 0));
   }
 
   rpc::ServerCall& call_;
   replica::Lane& lane_;
   const Make make_;
+  env::Timer patience_;
   uint64_t read_ = 0;
   std::unique_ptr<rpc::ServerHandler> handler_;
   std::optional<std::string> message_;
@@ -162,22 +175,41 @@ Gate::OnLearner Gate::on_learner(const rpc::Method& method) {
              : OnLearner::kRefused;
 }
 
+bool Gate::lacks_leader(const rpc::ServerCall& call) const {
+  return progress_.leader == 0 && rpc::find(call.metadata(), "hasleader") == "true";
+}
+
+uint64_t Gate::patience_ms(const rpc::ServerCall& call) const {
+  const uint64_t lost_ms = progress_.leader_lost_ms;
+  if (lost_ms == 0) return election_timeout_ms_;
+  const uint64_t until_ms = lost_ms + election_timeout_ms_;
+  const uint64_t now_ms = lane_.executor().now_ms();
+  return is_stream(call) && until_ms > now_ms ? until_ms - now_ms : 0;
+}
+
 Status Gate::refusal(const rpc::ServerCall& call, OnLearner on_learner) {
   if (progress_.is_learner && on_learner == OnLearner::kRefused)
     return etcd::errors::kNotForLearner.status();
-  if (progress_.leader == 0 && rpc::find(call.metadata(), "hasleader") == "true") {
-    return etcd::errors::kNoLeader.status();
+  if (!lacks_leader(call)) return Status();
+  if (is_stream(call) && progress_.leader_lost_ms == 0) {
+    return unavailable("etcdserver: this member has found no leader since it started");
   }
-  return Status();
+  return etcd::errors::kNoLeader.status();
 }
 
 std::unique_ptr<rpc::ServerHandler> Gate::pass(rpc::ServerCall& call,
                                                const rpc::Server::HandlerFactory& factory) {
-  if (!callers_.may_be_known_later(call, progress_.applied.load(std::memory_order_relaxed))) {
-    return pass_now(call, factory);
+  const auto later = [&](std::optional<uint64_t> patience_ms) {
+    return std::make_unique<WhenCaughtUp>(
+        call, lane_, patience_ms, [this, &call, &factory] { return pass_now(call, factory); });
+  };
+  if (callers_.may_be_known_later(call, progress_.applied.load(std::memory_order_relaxed))) {
+    return later(std::nullopt);
   }
-  return std::make_unique<WhenCaughtUp>(
-      call, lane_, [this, &call, &factory] { return pass_now(call, factory); });
+  if (lacks_leader(call)) {
+    if (const uint64_t patience = patience_ms(call); patience > 0) return later(patience);
+  }
+  return pass_now(call, factory);
 }
 
 std::unique_ptr<rpc::ServerHandler> Gate::pass_now(rpc::ServerCall& call,
@@ -193,9 +225,8 @@ std::unique_ptr<rpc::ServerHandler> Gate::pass_now(rpc::ServerCall& call,
   if (progress_.is_learner && on_learner == OnLearner::kServedIfSerializable) {
     return std::make_unique<IfSerializable>(call, std::move(handler));
   }
-  const bool stream = method.kind != rpc::MethodKind::kUnary;
   // Watch looks by itself, once for all its streams.
-  if (stream && method.service != "etcdserverpb.Watch" &&
+  if (is_stream(call) && method.service != "etcdserverpb.Watch" &&
       rpc::find(call.metadata(), "hasleader") == "true") {
     return std::make_unique<WithLeader>(call, std::move(handler), progress_,
                                         election_timeout_ms_);

@@ -4,6 +4,11 @@
 // can be part of.) And what would be refused too early: a call with the token of a login that this
 // member has yet to hear of waits for that.
 //
+// "No leader" ends a client's watch for good, so it is not said of a passing moment:
+// - Until this member has known its first leader, when etcd would not answer at all, a call waits
+//   an election timeout for one. A stream then gets an Unavailable that clients try again after.
+// - A stream that comes within an election timeout of a leader's loss waits for the rest of it.
+//
 // Thread: that of the loop whose calls pass it.
 #pragma once
 
@@ -35,6 +40,9 @@ class Gate {
   // What a learner lets through, and for which of a method's requests.
   enum class OnLearner : uint8_t { kRefused, kServed, kServedIfSerializable };
 
+  bool lacks_leader(const rpc::ServerCall& call) const;
+  // How long a call that lacks a leader waits for one.
+  uint64_t patience_ms(const rpc::ServerCall& call) const;
   Status refusal(const rpc::ServerCall& call, OnLearner on_learner);
   static OnLearner on_learner(const rpc::Method& method);
   std::unique_ptr<rpc::ServerHandler> pass_now(rpc::ServerCall& call,

@@ -83,6 +83,25 @@ class Failover(Case):
         self.assertEqual(self.ctl(alone, "get", "x", "--consistency=s"), "")
         self.assertEqual(self.metric(alone, "etcd_server_has_leader"), 0)
 
+    def test_a_watch_outlives_a_restart_of_all(self):
+        members = self.members(3)
+        first = members[0]
+        watch = subprocess.Popen([cluster.oracle_bin() / "etcdctl", "--endpoints", first.endpoint, "watch", "w", "--rev=1"],
+                                 stdout=subprocess.PIPE, text=True)
+        self.addCleanup(watch.wait)
+        self.addCleanup(watch.kill)
+        wait_for(lambda: self.metric(first, "etcd_debugging_mvcc_watcher_total") == 1, "the watcher")
+        for member in members:
+            member.kill()
+        first.spawn()
+        # Stock etcd (--member) does not answer meanwhile, and keeps the watch as well.
+        time.sleep(2.5)  # for the client to connect again, and then several election timeouts
+        for member in members[1:]:
+            member.spawn()
+        wait_for(first.healthy, "a quorum")
+        self.ctl(first, "put", "w", "seen")
+        self.assertEqual([watch.stdout.readline().strip() for _ in range(3)], ["PUT", "w", "seen"])
+
 
 if __name__ == "__main__":
     support.main()

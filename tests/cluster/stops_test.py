@@ -310,7 +310,7 @@ class Stops(Case):
         members = self.begin(3)
         victim = self.any_member()
         streams = [subprocess.Popen([cluster.oracle_bin() / "etcdctl", "--endpoints", members.endpoints, *words],
-                                    stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+                                    stdout=subprocess.PIPE, text=True)
                    for words in (["watch", "drained"], ["lock", "drained"])]
         for stream in streams:
             self.addCleanup(stream.wait)

@@ -1,6 +1,9 @@
 gatehouse_test(test_member_api_watch
   SOURCES watch_test.cc
   DEPS common_codec common_env common_rpc member_api_watch proto_etcd)
+gatehouse_test(test_member_api_gate
+  SOURCES gate_test.cc
+  DEPS member_api)
 gatehouse_test(test_member_api_point_reads
   SOURCES point_reads_test.cc
   DEPS member_api)
