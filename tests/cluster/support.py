@@ -99,6 +99,7 @@ class Members:
         self.case = case
         self.flags = list(flags)
         self.directory = pathlib.Path(tempfile.mkdtemp(dir=WORK))
+        case.directories.append(self.directory)
         ports = [self._ports() for _ in binaries]
         peers = ",".join(f"m{i}=http://127.0.0.1:{peer}" for i, (_, peer, _) in enumerate(ports))
         self.all = [self._member(binary, f"m{i}", ports[i], peers) for i, binary in enumerate(binaries)]
@@ -212,17 +213,20 @@ def stock_37():
 
 
 class Case(unittest.TestCase):
-    """Processes end with the test; when it fails, their logs are shown."""
+    """Processes and their clusters' directories end with the test; when it fails, their logs are shown."""
 
     def setUp(self):
         self.daemons = []
 
     def run(self, result=None):
+        self.directories = []
         before = len(result.failures) + len(result.errors) if result else 0
         super().run(result)
         if result and len(result.failures) + len(result.errors) > before:
             for daemon in getattr(self, "daemons", []):
                 print(f"==== {daemon.name}\n{cluster.tail(daemon.log(), 25)}", file=sys.stderr)
+        for directory in self.directories:
+            shutil.rmtree(directory, ignore_errors=True)
 
     def keep(self, daemon):
         self.daemons.append(daemon)
