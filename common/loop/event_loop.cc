@@ -38,7 +38,8 @@ EventLoop::EventLoop() : internals_(std::make_unique<Internals>()) {
   Internals& uv = *internals_;
   check_uv(uv_loop_init(&uv.loop), "uv_loop_init");
   uv.loop.data = this;
-  uv.read_buffer = std::make_unique<char[]>(Internals::kReadBufferBytes);
+  // Not zeroed: only the pages that a read has reached become resident.
+  uv.read_buffer = std::make_unique_for_overwrite<char[]>(Internals::kReadBufferBytes);
 
   uv.wake_fd.reset(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   check_uv(uv.wake_fd.valid() ? 0 : -errno, "eventfd");

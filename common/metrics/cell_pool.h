@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <new>
 #include <vector>
 
 #include "common/metrics/cells.h"
@@ -24,11 +23,10 @@ class CellPool {
   size_t chunk_count() const { return chunks_.size(); }
 
  private:
-  static constexpr std::align_val_t kCacheLine{64};
-  struct Delete {
-    void operator()(uint64_t* cells) const { ::operator delete[](cells, kCacheLine); }
+  struct Unmap {
+    void operator()(uint64_t* chunk) const;
   };
-  std::vector<std::unique_ptr<uint64_t[], Delete>> chunks_;
+  std::vector<std::unique_ptr<uint64_t[], Unmap>> chunks_;
   size_t used_in_last_ = kCellsPerShard;
   std::map<size_t, std::vector<CellRun>> free_;  // by count
 };
