@@ -37,6 +37,8 @@ find_library(JEMALLOC_LIBRARY jemalloc REQUIRED)
 add_library(server_allocator INTERFACE)
 if(NOT GATEHOUSE_SANITIZE AND NOT GATEHOUSE_FUZZ)
   target_link_libraries(server_allocator INTERFACE ${JEMALLOC_LIBRARY})
+  # In the program itself: nothing of ours refers to it, so the linker would not take it from a library.
+  target_sources(server_allocator INTERFACE ${CMAKE_SOURCE_DIR}/common/base/allocator_options.cc)
 endif()
 
 find_path(MBEDTLS_INCLUDE_DIR mbedtls/ssl.h REQUIRED)

@@ -11,7 +11,7 @@
 namespace gatehouse::env {
 namespace {
 
-// The allocator returns a thread's memory to the system when the thread ends.
+// The allocator takes back what it has cached for a thread when the thread ends.
 constexpr std::chrono::seconds kIdleThreadLife{1};
 
 }  // namespace

@@ -83,8 +83,7 @@ def fdatasync_us(directory):
 
 
 def resident_mb(member):
-    status = pathlib.Path(f"/proc/{member.process.pid}/status").read_text()
-    return int(re.search(r"VmRSS:\s+(\d+) kB", status)[1]) / 1024
+    return cluster.memory(member) / 2**20
 
 
 def run_bench(options, arguments):

@@ -11,7 +11,6 @@ import contextlib
 import functools
 import json
 import pathlib
-import re
 import resource
 import statistics
 import subprocess
@@ -45,11 +44,6 @@ def ctl(member: cluster.Member, *words: str) -> bytes:
                            *words], stdout=subprocess.PIPE, check=True).stdout
 
 
-def memory(member: cluster.Member, field: str) -> int:
-    """Bytes, by proc(5)."""
-    return 1024 * int(re.findall(rf"{field}:\s+(\d+) kB", pathlib.Path(f"/proc/{member.process.pid}/status").read_text())[0])
-
-
 def start_as(member: cluster.Member, program: str) -> float:
     member.stop(PATIENCE_S)
     member.argv[0] = program
@@ -61,7 +55,7 @@ def start_as(member: cluster.Member, program: str) -> float:
 
 def costs(options: argparse.Namespace, member: cluster.Member, program: str, keys: int) -> list[float]:
     start_s = start_as(member, program)
-    heap = memory(member, "RssAnon") / keys
+    heap = cluster.memory(member, "RssAnon") / keys
     among = [f"--keys={keys}", VALUE, "--no-fill", f"--rounds={options.rounds}"]
     get_us = bench.load(options, member, "get", *among)[CPU]
     put_us = bench.load(options, member, "put", *among, f"--requests={PUTS}", "--warm-up=0s")[CPU]
@@ -113,7 +107,7 @@ def clients(options: argparse.Namespace, directory: pathlib.Path, programs: dict
             loads = [functools.partial(bench.load, options, member, *words, "--keys=1000") for member in members]
             for name, member, side in zip(programs, members, paired.by_turns(loads, options.rounds, lambda load: load())):
                 cpu_us, p99_us = (statistics.median(each[field] for each in side) for field in (CPU, "p99_us"))
-                lines.append(bench.row([what, name], [cpu_us, p99_us / 1000, memory(member, "VmHWM") / 1e6]))
+                lines.append(bench.row([what, name], [cpu_us, p99_us / 1000, cluster.memory(member, "VmHWM") / 1e6]))
     facts = [f"medians of {options.rounds} alternating rounds; a proxy is simulated by a connection with one watch of all keys",
              "the writer runs up to 64 puts ahead of the watchers: where they cannot follow, p99 is the length of that queue"]
     bench.finish("Many clients", facts, lines, options.record)

@@ -24,7 +24,7 @@ set_tests_properties(e2e/slow_clients PROPERTIES RUN_SERIAL ON)
 
 if(TARGET gatehouse-member)
   foreach(theme tracing debug_pages watch_get compaction balancing mirrors_by_use gone_clients
-      frozen_members mirror_truth strangers local_services certificate_users odd_requests renewal)
+      frozen_members mirror_truth strangers local_services certificate_users odd_requests renewal memory)
     add_test(NAME e2e/${theme}
       COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${theme}_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
   endforeach()
@@ -46,7 +46,7 @@ if(TARGET gatehouse-member)
   set_tests_properties(e2e/peers e2e/in_place e2e/deadlines e2e/rolling e2e/tracing e2e/debug_pages e2e/watch_get
     e2e/compaction e2e/balancing e2e/mirrors_by_use e2e/gone_clients e2e/frozen_members
     e2e/mirror_truth e2e/strangers e2e/local_services e2e/odd_requests
-    e2e/certificate_users e2e/renewal PROPERTIES TIMEOUT 240 LABELS e2e SKIP_RETURN_CODE 77
+    e2e/certificate_users e2e/renewal e2e/memory PROPERTIES TIMEOUT 240 LABELS e2e SKIP_RETURN_CODE 77
     ENVIRONMENT GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>)
   set_tests_properties(e2e/strangers e2e/local_services PROPERTIES
     ENVIRONMENT "GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>;GATEHOUSECTL=$<TARGET_FILE:gatehousectl>")

@@ -23,11 +23,6 @@ KEYS = 2000
 VALUE = b"v" * 20_000
 
 
-def resident_bytes(daemon):
-    status = pathlib.Path(f"/proc/{daemon.process.pid}/status").read_text(encoding="ascii")
-    return next(int(line.split()[1]) * 1024 for line in status.splitlines() if line.startswith("VmRSS"))
-
-
 class RangeStream(Case):
     @classmethod
     def setUpClass(cls):
@@ -89,14 +84,14 @@ class RangeStream(Case):
         for i in range(KEYS):
             self.member.put(f"s/{i:05}", VALUE)
         proxy, client = self.mirrored("*")
-        before = resident_bytes(proxy)
+        before = cluster.memory(proxy)
         streams = [self.stream(client, f1="s/", f2="s0") for _ in range(40)]
         first = [next(stream) for stream in streams]
         # What they have not read is gone from the cluster and from its history.
         deleted = self.member.delete("s/", "s0").revision
         self.member.compact(deleted)
         wait_for(lambda: client.range("s/", "s0", serializable=True).count == 0, "the mirror to follow")
-        growth = resident_bytes(proxy) - before
+        growth = cluster.memory(proxy) - before
         self.assertLess(growth, KEYS * len(VALUE), "40 times the range would be forty times that")
         for answer, rest in zip(first, streams):
             answers = [answer, *rest]

@@ -27,12 +27,6 @@ def setUpModule():
     unittest.addModuleCleanup(SlowClients.etcd.stop)
 
 
-def rss(pid):
-    """What of the process is in memory, in bytes."""
-    with open(f"/proc/{pid}/status") as status:
-        return next(int(line.split()[1]) * 1024 for line in status if line.startswith("VmRSS:"))
-
-
 class SlowClients(Case):
     etcd = None
 
@@ -90,11 +84,11 @@ class SlowClients(Case):
             silent.append(sock)
         in_flight = "gatehouse_proxy_upstream_requests_in_flight"
         wait_for(lambda: support.total(support.metrics(proxy.port), in_flight) == 4, "the watches")
-        before = rss(proxy.process.pid)
+        before = cluster.memory(proxy)
         for i in range(64):
             self.assertEqual(support.put(member, "flood", bytes([i]) * (1 * MIB))[0], 200)
             self.assertEqual(support.get(proxy.port, "warm", 5)[0], 200)
-        grown = rss(proxy.process.pid) - before
+        grown = cluster.memory(proxy) - before
         print(f"4 watchers that read nothing of 256 MiB cost {grown / MIB:.1f} MiB")
         self.assertLess(grown, 80 * MIB)
         for sock in silent:
@@ -105,7 +99,7 @@ class SlowClients(Case):
         """HTTP/1: 200 requests for a megabyte each, sent at once, answers not read."""
         proxy = self.proxy(self.etcd.endpoints)
         self.assertEqual(support.put(proxy.port, "large", b"x" * MIB)[0], 200)
-        before = rss(proxy.process.pid)
+        before = cluster.memory(proxy)
         body = json.dumps({"key": support.b64("large")}).encode()
         request = b"POST /v3/kv/range HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n" % len(body) + body
         for _ in range(4):
@@ -114,7 +108,7 @@ class SlowClients(Case):
             sock.sendall(request * 200)
         for _ in range(50):
             self.assertEqual(support.get(proxy.port, "warm", 5)[0], 200)
-        grown = rss(proxy.process.pid) - before
+        grown = cluster.memory(proxy) - before
         print(f"4 x 200 pipelined reads of 1 MiB that nobody takes cost {grown / MIB:.1f} MiB")
         self.assertLess(grown, 60 * MIB)
 
@@ -136,7 +130,7 @@ class SlowClients(Case):
                             self.assertTrue(sock.recv(9))
                     name = "gatehouse_proxy_client_connections"
                     wait_for(lambda: support.total(support.metrics(proxy.port), name) > CONNECTIONS, "all to be taken", 20)
-                    memory = rss(proxy.process.pid)
+                    memory = cluster.memory(proxy)
                     print(f"{CONNECTIONS} idle connections ({kind}): {memory / 1e6:.1f} MB resident")
                     self.assertLess(memory, 200e6)
                     began = support.monotonic()

@@ -72,6 +72,12 @@ def wait_for(condition, what, timeout_s=START_TIMEOUT_S):
         time.sleep(POLL_S)
 
 
+def memory(daemon: "Daemon", field: str = "VmRSS") -> int:
+    """Bytes, by a field of /proc/PID/status."""
+    status = pathlib.Path(f"/proc/{daemon.process.pid}/status").read_text()
+    return 1024 * int(status.partition(f"\n{field}:")[2].split()[0])
+
+
 def oracle_bin():
     """The directory of stock etcd and etcdctl: GATEHOUSE_ORACLE if set, else what tests/oracle/unpack fetches."""
     given = os.environ.get("GATEHOUSE_ORACLE")
