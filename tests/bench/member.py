@@ -114,7 +114,7 @@ class Report:
         self.options, self.names, self.binaries = options, names, binaries
         self.rows, self.tables, self.verdicts, self.disk_us = [], [], [], []
         self.ratios = []
-        self.judged: dict[int, list[str]] = {-1: [], 0: [], 1: []}  # worse, not told apart, better
+        self.tally = paired.Tally()
         self.runs: dict[Load, list[paired.Report]] = {}
 
     def wants(self, name):
@@ -122,10 +122,6 @@ class Report:
 
     def probe(self, directory):
         self.disk_us.append(fdatasync_us(directory))
-
-    def judge(self, name: str, ratio: paired.Ratio, more_is_better: bool) -> str:
-        self.judged[ratio.side() * (1 if more_is_better else -1)].append(name)
-        return str(ratio)
 
     def add(self, load: Load, result: paired.Report) -> None:
         """The row is made when the load has run at every start."""
@@ -146,7 +142,8 @@ class Report:
         ratio, ours = {field: ratios[field].median for field in columns}, result["targets"][0]["median"]
         self.rows.append(f"| {load.name} | {load.shape} | ratio | {ratio[unit]:.2f} | | {ratio['p50_us']:.2f} | "
                          f"{ratio['p99_us']:.2f} | {ratio['server_cpu_us_each']:.3f} |")
-        figures = (self.judge(f"{load.name}, {load.shape}, {column}", ratios[field], field == unit) for field, column in columns.items())
+        figures = (self.tally.judge(f"{load.name}, {load.shape}, {column}", ratios[field], field == unit)
+                   for field, column in columns.items())
         self.ratios.append(f"| {load.name} | {load.shape} | {' | '.join(figures)} |")
         for field, wanted, at_least in load.targets:
             self.verdicts.append(bench.verdict(f"{load.name}, {load.shape}, {field} to etcd's", ratio[field], wanted, at_least))
@@ -167,7 +164,7 @@ class Report:
         """A table of what both have done by turns: {row: (our rounds, theirs)}."""
         self.tables += ["", f"| {title} | {' | '.join(self.names)} | ratio |", "|---|---:|---:|---:|"]
         for name, (ours, theirs) in rows.items():
-            ratio = self.judge(name, paired.ratio(ours, theirs), name in more_is_better)
+            ratio = self.tally.judge(name, paired.ratio(ours, theirs), name in more_is_better)
             self.tables.append(f"| {name} | {statistics.median(ours):,.2f} | {statistics.median(theirs):,.2f} | {ratio} |")
 
     def tell(self, name: str, values: Sequence[float]) -> None:
@@ -193,14 +190,13 @@ class Report:
 
     def finish(self, title: str) -> None:
         """Beside an earlier build only the ratios are told: our own figures and the targets stand beside etcd."""
-        facts = [*self.facts(), f"in parentheses: where the median of the ratios lies with {paired.CONFIDENCE:.0%} confidence"]
-        if self.names[1].startswith("etcd"):
+        facts = [*self.facts(), paired.INTERVALS]
+        if bench.is_etcd(self.names[1]):
             bench.finish(f"{title} beside stock etcd", facts, self.lines(), self.options.record)
             return
         head = [f"| times that of {self.names[1]} | C x S | per s | p50 | p99 | server CPU each |", "|---|---|---:|---:|---:|---:|"]
-        worse, alike, better = self.judged.values()
-        verdict = f"- better: {len(better)} figures; not told apart: {len(alike)}; worse: {'; '.join(worse) or 'none'}"
-        bench.finish(f"{title} beside {self.names[1]}", facts, [*head, *self.ratios, *self.tables, "", verdict], self.options.record)
+        bench.finish(f"{title} beside {self.names[1]}", facts, [*head, *self.ratios, *self.tables, "", str(self.tally)],
+                     self.options.record)
 
 
 def report_of_members(options):

@@ -3,12 +3,14 @@
 import dataclasses
 import math
 import statistics
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 
 CONFIDENCE = 0.99
+INTERVALS = f"in parentheses: where the median of the ratios lies with {CONFIDENCE:.0%} confidence"
 
 Report = dict[str, Any]  # what gatehouse-bench writes for --json
+Costs = Sequence[Sequence[float]]  # of one server: for each column, its rounds
 Side = TypeVar("Side")
 Figure = TypeVar("Figure")
 
@@ -27,6 +29,22 @@ class Ratio:
     def side(self) -> int:
         """1 if it is shown to be above 1, -1 if below, 0 if the rounds do not tell."""
         return (self.low > 1) - (self.high < 1)
+
+
+class Tally:
+    """Which of our figures are better than the other's, and which worse."""
+
+    def __init__(self) -> None:
+        self.names: dict[int, list[str]] = {-1: [], 0: [], 1: []}  # worse, not told apart, better
+
+    def judge(self, name: str, of_ours: Ratio, more_is_better: bool = False) -> str:
+        """Counts the figure, and returns its cell of a table."""
+        self.names[of_ours.side() * (1 if more_is_better else -1)].append(name)
+        return str(of_ours)
+
+    def __str__(self) -> str:
+        worse, alike, better = self.names.values()
+        return f"- better: {len(better)} figures; not told apart: {len(alike)}; worse: {'; '.join(worse) or 'none'}"
 
 
 def turns(sides: Sequence[Side], rounds: int) -> Iterator[tuple[int, Side]]:
@@ -53,6 +71,16 @@ def ratio(ours: Sequence[float], theirs: Sequence[float]) -> Ratio:
         rank += 1
     low, high = (ratios[rank - 1], ratios[-rank]) if rank else (0, math.inf)
     return Ratio(statistics.median(ratios), low, high)
+
+
+def table_of_costs(other: str, columns: Sequence[str], rows: Mapping[str, Sequence[Costs]]) -> list[str]:
+    """Lines of Markdown: the ratios of figures of which less is better, and their tally. Each row has ours, then the other's."""
+    tally = Tally()
+    lines = [f"| times that of {other} | {' | '.join(columns)} |", "|---|" + "---:|" * len(columns)]
+    for name, sides in rows.items():
+        cells = (tally.judge(f"{name}, {column}", ratio(ours, theirs)) for column, ours, theirs in zip(columns, *sides, strict=True))
+        lines.append(f"| {name} | {' | '.join(cells)} |")
+    return [*lines, "", str(tally)]
 
 
 def ratio_in(report: Report, field: str) -> Ratio:

@@ -41,5 +41,19 @@ class RatioTest(unittest.TestCase):
         self.assertEqual(paired.ratio_in(both, "rate").median, 2)
 
 
+class TableTest(unittest.TestCase):
+    def test_a_higher_cost_is_named_and_noise_is_not(self) -> None:
+        ours, theirs = [[1.0] * 8, [4.0] * 8, [1.0, 3.0] * 4], [[2.0] * 8] * 3
+        self.assertEqual(paired.table_of_costs("old", ["CPU", "p99", "MB"], {"get": [ours, theirs]}), [
+            "| times that of old | CPU | p99 | MB |", "|---|---:|---:|---:|",
+            "| get | 0.50 (0.50..0.50) | 2.00 (2.00..2.00) | 1.00 (0.50..1.50) |",
+            "", "- better: 1 figures; not told apart: 1; worse: get, p99"])
+
+    def test_a_higher_rate_is_better(self) -> None:
+        tally = paired.Tally()
+        tally.judge("rate", paired.Ratio(2, 1.5, 3), more_is_better=True)
+        self.assertEqual(str(tally), "- better: 1 figures; not told apart: 0; worse: none")
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -18,6 +18,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Collection, Mapping, Sequence
 
 import certificates
 import cluster
@@ -155,6 +156,11 @@ def peer(given: str | None) -> tuple[str, str]:
     return commit.stdout.strip() or program.name, str(program)
 
 
+def is_etcd(name: str) -> bool:
+    """Of a name by peer(). Beside an earlier build a table has another title, so that both can be recorded."""
+    return name.startswith("etcd")
+
+
 def contestants(options: argparse.Namespace) -> dict[str, str]:
     """Programs by name, ours first."""
     return dict([(OURS, str(options.bin / "gatehouse-member")), peer(options.vs)])
@@ -162,6 +168,11 @@ def contestants(options: argparse.Namespace) -> dict[str, str]:
 
 def row(names: list[str], figures: list[float]) -> str:
     return "| " + " | ".join([*names, *(f"{figure:,.{2 if figure < 1 else 1}f}" for figure in figures)]) + " |"
+
+
+def rows_of_medians(servers: Collection[str], rows: Mapping[str, Sequence[paired.Costs]]) -> list[str]:
+    return [row([name, server], [statistics.median(rounds) for rounds in costs])
+            for name, sides in rows.items() for server, costs in zip(servers, sides, strict=True)]
 
 
 def show_progress(text):
@@ -244,6 +255,12 @@ def finish(title, facts, lines, write):
     if write:
         record(title, text)
         print(f"recorded in {RESULTS.relative_to(ROOT)}", file=sys.stderr)
+
+
+def finish_beside(title: str, other: str, facts: list[str], columns: Sequence[str], rows: Mapping[str, Sequence[paired.Costs]],
+                  write: bool) -> None:
+    """Beside an earlier build only the ratios are told: our own figures and the targets stand beside etcd."""
+    finish(f"{title} beside {other}", [*facts, paired.INTERVALS], paired.table_of_costs(other, columns, rows), write)
 
 
 def need(program):

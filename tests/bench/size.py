@@ -8,15 +8,14 @@ disk, and a quarter of an hour.
 import argparse
 import concurrent.futures
 import contextlib
-import functools
 import json
 import pathlib
 import resource
-import statistics
 import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Sequence
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
@@ -32,6 +31,7 @@ KEYS_PER_GB = 500_000
 PUTS = 10_000  # of a round: a number, so that both have as much to compact
 PATIENCE_S = 1800
 CPU = "server_cpu_us_each"
+CROWD_COLUMNS = ("CPU us each", "p99 ms", "most resident, MB")
 CLIENTS = {
     **{f"an event, {count:,} watchers": ["watch", "-c16", "-s1", f"--watchers={count}"] for count in (1000, 10_000, 100_000)},
     **{f"a get, {count:,} connections": ["get", f"-c{count}", "-s1"] for count in (100, 1000, 10_000)},
@@ -94,23 +94,41 @@ def database(options: argparse.Namespace, directory: pathlib.Path, programs: dic
             packed.append(bench.row([size], defragmentation(options, member)))
     facts = [(f"both on one data directory; puts and gets 16 x 16 over all keys, medians of {options.rounds} rounds in a row; "
               f"one start and one compaction of about {options.rounds * PUTS:,} old revisions each")]
-    bench.finish("Large databases", facts, [*lines, "", *packed], options.record)
+    _, other = programs
+    title = "Large databases" if bench.is_etcd(other) else f"Large databases beside {other}"
+    bench.finish(title, facts, [*lines, "", *packed], options.record)
+
+
+def crowd(options: argparse.Namespace, directory: pathlib.Path, programs: dict[str, str], words: list[str]) -> Sequence[paired.Costs]:
+    """CROWD_COLUMNS of each program: CPU and p99 of every round, memory of every start."""
+    sides: list[list[list[float]]] = [[[] for _ in CROWD_COLUMNS] for _ in programs]
+    for _ in range(options.starts):
+        with contextlib.ExitStack() as stack:
+            own = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(dir=directory)))
+            members = [stack.enter_context(cluster.EtcdCluster(1, own / name, FLAGS, kind=program)).members[0]
+                       for name, program in programs.items()]
+            measured = paired.by_turns(members, options.rounds, lambda member: bench.load(options, member, *words, "--keys=1000"))
+            for (cpu_us, p99_ms, most_mb), member, rounds in zip(sides, members, measured):
+                cpu_us.extend(each[CPU] for each in rounds)
+                p99_ms.extend(each["p99_us"] / 1000 for each in rounds)
+                most_mb.append(cluster.memory(member, "VmHWM") / 1e6)
+    return sides
 
 
 def clients(options: argparse.Namespace, directory: pathlib.Path, programs: dict[str, str]) -> None:
-    lines = ["| | member | CPU us each | p99 ms | most resident, MB |", "|---|---|---:|---:|---:|"]
+    rows = {}
     for what, words in CLIENTS.items():
         bench.show_progress(what)
-        with contextlib.ExitStack() as stack:
-            members = [stack.enter_context(cluster.EtcdCluster(1, directory / what / name, FLAGS, kind=program)).members[0]
-                       for name, program in programs.items()]
-            loads = [functools.partial(bench.load, options, member, *words, "--keys=1000") for member in members]
-            for name, member, side in zip(programs, members, paired.by_turns(loads, options.rounds, lambda load: load())):
-                cpu_us, p99_us = (statistics.median(each[field] for each in side) for field in (CPU, "p99_us"))
-                lines.append(bench.row([what, name], [cpu_us, p99_us / 1000, cluster.memory(member, "VmHWM") / 1e6]))
-    facts = [f"medians of {options.rounds} alternating rounds; a proxy is simulated by a connection with one watch of all keys",
+        rows[what] = crowd(options, directory, programs, words)
+    starts = f"{options.starts} starts with " if options.starts > 1 else ""
+    facts = [f"medians of {starts}{options.rounds} alternating rounds; a proxy is simulated by a connection with one watch of all keys",
              "the writer runs up to 64 puts ahead of the watchers: where they cannot follow, p99 is the length of that queue"]
-    bench.finish("Many clients", facts, lines, options.record)
+    _, other = programs
+    if not bench.is_etcd(other):
+        bench.finish_beside("Many clients", other, facts, CROWD_COLUMNS, rows, options.record)
+        return
+    head = [f"| | member | {' | '.join(CROWD_COLUMNS)} |", "|---|---|---:|---:|---:|"]
+    bench.finish("Many clients", facts, [*head, *bench.rows_of_medians(programs, rows)], options.record)
 
 
 def main() -> None:
@@ -119,7 +137,10 @@ def main() -> None:
     parser.add_argument("--gigabytes", type=float, nargs="+", default=[1, 10, 20])
     bench.add_options(parser)
     bench.add_peer_option(parser)
+    bench.add_starts_option(parser)
     options = parser.parse_args()
+    if options.of == "database" and options.starts != 1:
+        parser.error("--starts is for clients only")
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     with tempfile.TemporaryDirectory(prefix="bench-", dir=bench.ROOT / "build") as directory:

@@ -109,8 +109,7 @@ def main() -> None:
     bench.add_peer_option(parser)
     options = parser.parse_args()
     kinds = bench.contestants(options)
-    lines = [f"| p99.9 in ms during | member | {' | '.join(PROBES)} |", "|---|---|---:|---:|---:|"]
-    ours = {}
+    rows = {}
     with contextlib.ExitStack() as stack:
         directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-", dir=bench.ROOT / "build")))
         tls = certificates.make(directory)
@@ -119,14 +118,18 @@ def main() -> None:
         for during, work in WORK.items():
             bench.show_progress(during)
             sides = paired.by_turns(subjects, options.rounds, operator.methodcaller("tails", *work))
-            medians = [[statistics.median(probe) for probe in zip(*side)] for side in sides]
-            lines += [bench.row([during, name], tails) for name, tails in zip(kinds, medians)]
-            ours[during] = medians[0]
+            rows[during] = [list(zip(*side)) for side in sides]
+    facts = [f"medians of {options.rounds} alternating rounds of {options.seconds:g} s; one member, {KEYS:,} keys of 256 bytes, TLS"]
+    _, other = kinds
+    if not bench.is_etcd(other):
+        bench.finish_beside("p99.9 during heavy work", other, facts, list(PROBES), rows, options.record)
+        return
+    lines = [f"| p99.9 in ms during | member | {' | '.join(PROBES)} |", "|---|---|---:|---:|---:|", *bench.rows_of_medians(kinds, rows)]
+    ours = {during: [statistics.median(rounds) for rounds in costs] for during, (costs, _) in rows.items()}
     quiet = ours.pop(QUIET)
     del ours[CONTROL]
     lines += ["", *(bench.verdict(f"{during}, the worst of the three to its quiet one", max(a / b for a, b in zip(tails, quiet)),
                                   WANTED, False) for during, tails in ours.items())]
-    facts = [f"medians of {options.rounds} alternating rounds of {options.seconds:g} s; one member, {KEYS:,} keys of 256 bytes, TLS"]
     bench.finish("Small requests beside heavy work", facts, lines, options.record)
 
 
