@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <utility>
+#include <vector>
 
 #include "common/base/check.h"
 #include "member/wal/spare.h"
@@ -63,8 +64,11 @@ Status Log::write_frames(std::string_view frames) {
     return tail().write_at(offset_, frames);
   }
   zeroed_to_ = std::min(end + options_.zeros_ahead_bytes, options_.segment_bytes);
-  const std::string zeros(zeroed_to_ - end, '\0');
-  const std::array<std::string_view, 2> pieces{frames, zeros};
+  static constexpr std::array<char, size_t{16} * 1024> kZeros{};
+  std::vector<std::string_view> pieces{frames};
+  for (uint64_t at = end; at < zeroed_to_; at += kZeros.size()) {
+    pieces.emplace_back(kZeros.data(), std::min<uint64_t>(kZeros.size(), zeroed_to_ - at));
+  }
   return tail().write_pieces_at(offset_, pieces);
 }
 
