@@ -8,6 +8,7 @@
 #include "common/http/http1_parser.h"
 #include "common/http/http1_request.h"
 #include "common/http/http1_writer.h"
+#include "common/http/send_buffer.h"
 
 namespace gatehouse::http {
 

@@ -134,7 +134,7 @@ void Http1Writer::drain_head(std::string& out, std::string_view connection) {
 
 void Http1Writer::drain_body(std::string& out, size_t budget) {
   if (chunked_) return drain_chunks(out, budget);
-  drain_bytes(out, std::min(body_.size(), out.size() < budget ? budget - out.size() : 0));
+  body_.take(std::min(body_.size(), out.size() < budget ? budget - out.size() : 0), out);
 }
 
 void Http1Writer::drain_chunks(std::string& out, size_t budget) {
@@ -145,7 +145,7 @@ void Http1Writer::drain_chunks(std::string& out, size_t budget) {
       out.append("\r\n");
     }
     const size_t bytes = std::min(chunk_left_, out.size() < budget ? budget - out.size() : 0);
-    drain_bytes(out, bytes);
+    body_.take(bytes, out);
     chunk_left_ -= bytes;
     if (chunk_left_ == 0) out.append("\r\n");
   }
@@ -154,11 +154,6 @@ void Http1Writer::drain_chunks(std::string& out, size_t budget) {
     chunks_.erase(chunks_.begin(), chunks_.begin() + static_cast<ptrdiff_t>(chunks_out_));
     chunks_out_ = 0;
   }
-}
-
-void Http1Writer::drain_bytes(std::string& out, size_t count) {
-  out.append(body_.front(count));
-  body_.drop(count);
 }
 
 void Http1Writer::drain_end(std::string& out) {

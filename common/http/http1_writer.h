@@ -11,8 +11,8 @@
 #include <string_view>
 #include <vector>
 
+#include "common/http/body_queue.h"
 #include "common/http/headers.h"
-#include "common/http/send_buffer.h"
 
 namespace gatehouse::http {
 
@@ -55,12 +55,11 @@ class Http1Writer {
   void drain_head(std::string& out, std::string_view connection);
   void drain_body(std::string& out, size_t budget);
   void drain_chunks(std::string& out, size_t budget);
-  void drain_bytes(std::string& out, size_t count);
   void drain_end(std::string& out);
 
   Traits traits_;
   std::string head_;
-  SendBuffer body_;
+  BodyQueue body_;
   std::vector<size_t> chunks_;  // the sizes of those in body_; the first may be partly out
   size_t chunks_out_ = 0;       // of chunks_, from its begin
   size_t chunk_left_ = 0;       // bytes of the chunk that is on its way

@@ -41,7 +41,7 @@ class SendBuffer {
  private:
   static constexpr size_t kWorthMoving = 64 * 1024;
   static constexpr size_t kWorthKeeping = 16 * 1024;
-  // Even for a stream that lives on: a watch keeps no memory of its largest answer.
+  // Even while it is in use.
   static constexpr size_t kTooMuchToKeep = 1024 * 1024;
 
   std::string bytes_;

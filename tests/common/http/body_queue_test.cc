@@ -2,7 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <random>
+#include <utility>
 
 namespace gatehouse::http {
 namespace {
@@ -11,13 +13,15 @@ TEST(BodyQueue, BehavesLikeAString) {
   const uint64_t seed = std::random_device{}();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
-  BodyQueue queue;
-  std::string model;
-  for (int i = 0; i < 3000; ++i) {
+  std::string noise(200'000, '\0');
+  for (char& byte : noise) byte = static_cast<char>(random());
+  std::array<std::pair<BodyQueue, std::string>, 3> queues;  // they pass pieces to each other
+  for (int i = 0; i < 9000; ++i) {
+    auto& [queue, model] = queues[random() % queues.size()];
     const size_t size = random() % (random() % 4 == 0 ? 100'000 : 3);
     const uint64_t what = random() % 100;
     if (what < 45) {
-      const std::string bytes(size, static_cast<char>(i));
+      const std::string bytes = noise.substr(random() % (noise.size() - size), size);
       what < 30 ? queue.append(bytes) : queue.adopt(bytes);
       model += bytes;
     } else if (what < 99) {
