@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/buffers.h"
 #include "common/base/check.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
@@ -27,7 +28,8 @@ std::string encode_control(ResponseHeader header, const ControlFrame& frame) {
 
 void EventFrames::clear() {
   // A huge transaction must not keep its room for ever.
-  if (bytes_.capacity() > kKeptBytes) bytes_ = std::string();
+  recycle_buffer(bytes_, kKeptBytes);
+  recycle_buffer(partial_, kKeptBytes);
   bytes_.resize(kRoom);
   marks_.clear();
 }

@@ -2,6 +2,7 @@
 #include <string>
 #include <utility>
 
+#include "common/base/buffers.h"
 #include "common/base/limit.h"
 #include "common/gateway/exchange.h"
 #include "common/transcode/envelope.h"
@@ -37,7 +38,7 @@ class Unary final : public http::StreamHandler {
     if (rest_) return rest_->on_end(trailers);
     Result<std::string> request =
         context_.transcoder.json_to_proto(context_.info.route, body_, context_.form);
-    body_ = {};
+    free_buffer(body_);
     if (!request.ok()) {
       fail(request.status());
       return;
@@ -85,7 +86,7 @@ class Unary final : public http::StreamHandler {
   }
 
   void count(int status) {
-    body_ = {};
+    free_buffer(body_);
     context_.info.count(status);
     const uint64_t us = context_.executor.now_us() - started_us_;
     context_.info.duration.observe(std::chrono::microseconds(us));

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include "common/base/buffers.h"
 #include "common/base/duration.h"
 #include "common/base/prefix.h"
 #include "common/base/result.h"
@@ -206,7 +207,7 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
          bytes.remove_prefix(end + 1)) {
       line_.append(bytes.substr(0, end));
       on_line(line_);
-      line_.clear();
+      recycle_buffer(line_);
     }
     line_.append(bytes);
   }

@@ -2,6 +2,7 @@
 #include <string>
 #include <utility>
 
+#include "common/base/buffers.h"
 #include "common/gateway/browser.h"
 #include "common/gateway/exchange.h"
 #include "common/transcode/route_table.h"
@@ -73,9 +74,8 @@ class WebSocket final : public http::StreamHandler, private http::ServerStream {
         say(Opcode::kClose, reader_.payload().substr(0, sizeof(uint16_t)));
         return leave("the client closed the WebSocket");
       case FrameReader::Event::kBroken:
-        frame_.clear();
         websocket::append_close(frame_, reader_.error_code(), reader_.error());
-        stream_.send_body(frame_);
+        send_frame();
         return leave(reader_.error());
     }
   }
@@ -104,9 +104,13 @@ class WebSocket final : public http::StreamHandler, private http::ServerStream {
   }
 
   void say(Opcode opcode, std::string_view payload) {
-    frame_.clear();
     websocket::append_frame(frame_, opcode, payload);
+    send_frame();
+  }
+
+  void send_frame() {
     stream_.send_body(frame_);
+    recycle_buffer(frame_);
   }
 
   // What has been read goes back to the client's window once the request has taken its part.
@@ -137,7 +141,7 @@ class WebSocket final : public http::StreamHandler, private http::ServerStream {
       } else {
         line_.append(bytes.substr(0, end));
         say_line(line_);
-        line_.clear();
+        recycle_buffer(line_);
       }
     }
     line_.append(bytes);
@@ -151,9 +155,8 @@ class WebSocket final : public http::StreamHandler, private http::ServerStream {
     if (ended_) return;
     say_line(line_);
     ended_ = true;
-    frame_.clear();
     websocket::append_close(frame_, CloseCode::kNormal);
-    stream_.send_body(frame_);
+    send_frame();
     stream_.send_end();
   }
 

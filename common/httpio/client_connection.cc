@@ -11,9 +11,6 @@ namespace {
 // RFC 9113 section 4.1: the bytes of length that open a frame's head.
 constexpr size_t kLengthBytes = 3;
 
-// Room of the output buffer that is kept from turn to turn.
-constexpr size_t kKeptOutput = 256 * 1024;
-
 // How long the last output (a GOAWAY) of a finished session may wait for a peer that does not read.
 constexpr uint64_t kLingerMs = 2'000;
 
@@ -153,14 +150,16 @@ void ClientConnection::on_drained() { executor_.at_turn_end(*this); }
 void ClientConnection::on_broken(const Status& why) { end(lost(why.message())); }
 
 void ClientConnection::flush() {
+  // Shared, so that no connection keeps the room of its largest write. Only the end of a turn
+  // calls this, so it is not entered twice.
+  thread_local std::string output;
   while (!writing_finished_ && stream_->unsent() < options_.max_unsent_bytes) {
     const size_t budget = options_.max_unsent_bytes - stream_->unsent();
-    output_.clear();
-    session_->take_output(output_, budget);
-    if (!output_.empty()) stream_->write(output_);
-    if (output_.size() < budget) break;
+    output.clear();
+    session_->take_output(output, budget);
+    if (!output.empty()) stream_->write(output);
+    if (output.size() < budget) break;
   }
-  if (output_.capacity() > kKeptOutput) output_ = std::string();
   if (!session_->wants_pause()) stream_->resume_reading();
 }
 

@@ -6,23 +6,12 @@
 
 #include <cerrno>
 
+#include "common/base/buffers.h"
 #include "common/base/check.h"
 #include "common/loop/internals.h"
 #include "common/loop/socket_address.h"
 
 namespace gatehouse::loop {
-namespace {
-
-// A larger buffer is freed once it is empty: thousands of idle connections must not keep what one
-// burst needed.
-constexpr size_t kKeptBufferBytes = 4 * 1024;
-
-void empty(std::string& buffer) {
-  buffer.clear();
-  if (buffer.capacity() > kKeptBufferBytes) std::string().swap(buffer);
-}
-
-}  // namespace
 
 struct Socket::Handle {
   union {
@@ -170,7 +159,7 @@ void Socket::send_queued() {
   const int result = uv_write(&handle_->request, &handle_->stream, &buffer, 1,
                               [](uv_write_t* request, int status) {
                                 auto* handle = static_cast<Handle*>(request->handle->data);
-                                empty(handle->in_flight);
+                                recycle_buffer(handle->in_flight);
                                 if (handle->owner != nullptr) handle->owner->on_written(status);
                               });
   check_uv(result, "uv_write");
@@ -186,7 +175,7 @@ void Socket::on_written(int result) {
     send_queued();
     return;
   }
-  empty(queued_);
+  recycle_buffer(queued_);
   if (finishing_) shut_down();
   if (sink_ != nullptr) sink_->on_drained();
 }
@@ -206,7 +195,7 @@ void Socket::shut_down() {
 void Socket::write_failed(int error) {
   if (!open()) return;
   failure_ = uv_status("write", error);
-  std::string().swap(queued_);
+  free_buffer(queued_);
   // The peer may have answered before it went: reading comes to what it sent, then to the end.
   if (!reading_) report();
 }

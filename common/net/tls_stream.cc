@@ -2,20 +2,10 @@
 
 #include <utility>
 
+#include "common/base/buffers.h"
 #include "common/base/check.h"
 
 namespace gatehouse::net {
-namespace {
-
-// As for sockets: what a burst needed must not stay with an idle connection.
-constexpr size_t kKeptBufferBytes = 4 * 1024;
-
-void empty(std::string& buffer) {
-  buffer.clear();
-  if (buffer.capacity() > kKeptBufferBytes) std::string().swap(buffer);
-}
-
-}  // namespace
 
 TlsStream::TlsStream(env::Executor& executor, std::unique_ptr<env::ByteStream> lower,
                      std::unique_ptr<tls::Engine> session, std::string received)
@@ -42,7 +32,7 @@ void TlsStream::handshake(uint64_t timeout_ms, UniqueFunction<void(const Status&
   if (received_.empty()) return;
   if (pool_ != nullptr) return feed_in_background();
   const Status status = session_->feed(received_);
-  std::string().swap(received_);
+  free_buffer(received_);
   send_output();
   // Told later: this is a call of the owner. A handshake is never over after one flight.
   if (!status.ok()) fail(status);
@@ -87,7 +77,7 @@ void TlsStream::fail(const Status& why) {
 void TlsStream::send_output() {
   session_->take_output(ciphertext_);
   if (!ciphertext_.empty() && !finishing_) lower_->write(ciphertext_);
-  empty(ciphertext_);
+  recycle_buffer(ciphertext_);
 }
 
 void TlsStream::on_bytes(std::string_view bytes) {
@@ -153,7 +143,7 @@ void TlsStream::deliver() {
   // Taken by swapping: the session goes on with the capacity of the last time.
   session_->take_plaintext(plaintext_);
   if (!plaintext_.empty()) sink_->on_bytes(plaintext_);
-  empty(plaintext_);
+  recycle_buffer(plaintext_);
   if (session_->peer_closed() && !std::exchange(ended_, true)) sink_->on_end();
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/buffers.h"
 #include "common/base/check.h"
 #include "common/codec/fixed.h"
 
@@ -42,11 +43,7 @@ MessageDecoder::Next MessageDecoder::next(std::string_view& in, Message& message
   if (handed_out_) {
     handed_out_ = false;
     // A stream of mostly small messages does not keep the room of its largest for ever.
-    if (kept_.capacity() > kFirstReserve) {
-      kept_ = std::string();
-    } else {
-      kept_.clear();
-    }
+    recycle_buffer(kept_, kFirstReserve);
   }
   if (prefix_have_ < kPrefixBytes) {
     const size_t take = std::min(kPrefixBytes - prefix_have_, in.size());

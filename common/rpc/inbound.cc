@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/base/buffers.h"
 #include "common/base/check.h"
 #include "common/rpc/gzip.h"
 
@@ -84,7 +85,7 @@ Inbound::Outcome Inbound::feed(std::string_view piece, Sink& sink, size_t& credi
 
 size_t Inbound::drop_backlog() {
   const size_t dropped = backlog_bytes();
-  backlog_ = std::string();
+  free_buffer(backlog_);
   backlog_at_ = 0;
   return dropped;
 }

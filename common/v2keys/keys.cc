@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "common/base/buffers.h"
 #include "common/base/limit.h"
 #include "common/v2keys/clock.h"
 #include "common/v2keys/operation.h"
@@ -51,7 +52,7 @@ class Keys final : public http::StreamHandler {
     const http::RequestHead& head = stream_.request();
     if (!has_form(head)) form_.clear();
     auto request = read_request(method_, std::move(path_), web::query_of(head), form_);
-    form_ = {};
+    free_buffer(form_);
     if (const Error* error = std::get_if<Error>(&request)) {
       return answer(error_response(*error, /*index=*/0));
     }

@@ -1,8 +1,13 @@
 #!/usr/bin/env python3
-"""The memory that a crowd of clients took goes back to the system after they have left, though no further request comes.
+"""The memory that clients took goes back to the system once they have left or are idle, though no further request comes.
     memory_test.py [--proxy PROGRAM] [TEST]"""
 
 import contextlib
+import http.client
+import json
+import os
+import struct
+from collections.abc import Callable, Iterator
 
 import h2
 
@@ -10,14 +15,48 @@ import support
 from support import Case, wait_for
 
 import cluster
+import websocket
 
 CONNECTIONS = 900  # below the usual limit of open files
 PADDING = [("padding", "x" * 8000)]
 PATIENCE_S = 60  # the allocator takes about ten
+WATCHES = 100  # of each kind
+EVENT_BYTES = 400_000
+
+Watch = Iterator[Callable[[], int]]  # of the key "k"; the function reads more of its answers and tells how many bytes
 
 
 def heap(server: cluster.Daemon) -> int:
     return cluster.memory(server, "RssAnon")
+
+
+def port_of(member: cluster.Member) -> int:
+    return int(member.endpoint.rpartition(":")[2])
+
+
+@contextlib.contextmanager
+def grpc_watch(port: int) -> Watch:
+    initial_window_size, window = 4, 2 * EVENT_BYTES
+    with support.connect(port) as sock:
+        client = h2.Connection(sock, struct.pack(">HI", initial_window_size, window))
+        client.send(h2.frame(h2.WINDOW_UPDATE, payload=struct.pack(">I", window))
+                    + h2.grpc_request(1, "/etcdserverpb.Watch/Watch", b"\x0a\x03\x0a\x01k", end=False))
+        yield lambda: len(client.read_until(h2.DATA)[3])
+
+
+@contextlib.contextmanager
+def event_source(port: int) -> Watch:
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)) as connection:
+        connection.request("GET", "/v3/watch?key=k", headers={"Accept": "text/event-stream"})
+        lines = connection.getresponse()
+        yield lambda: len(next(lines))
+
+
+@contextlib.contextmanager
+def websocket_watch(port: int) -> Watch:
+    with websocket.WebSocket(port, "/v3/watch") as client:
+        client.send(json.dumps({"create_request": {"key": support.b64("k")}}))
+        yield lambda: len(client.receive_text())
 
 
 class Memory(Case):
@@ -36,8 +75,27 @@ class Memory(Case):
     def test_idle_servers_return_what_a_crowd_took(self) -> None:
         with cluster.EtcdCluster(1, self.scratch(), kind=cluster.OURS) as ours:
             member, proxy = ours.members[0], self.proxy(ours.endpoints)
-            of_member = self.crowd(member, int(member.endpoint.rpartition(":")[2]))
+            of_member = self.crowd(member, port_of(member))
             of_proxy = self.crowd(proxy, proxy.port)
+            with self.subTest("member"):
+                wait_for(lambda: heap(member) < of_member, "the member to return memory", PATIENCE_S)
+            with self.subTest("proxy"):
+                wait_for(lambda: heap(proxy) < of_proxy, "the proxy to return memory", PATIENCE_S)
+
+    def test_open_watches_keep_no_room_for_their_largest_event(self) -> None:
+        with cluster.EtcdCluster(1, self.scratch(), kind=cluster.OURS) as ours, contextlib.ExitStack() as watches:
+            member, proxy = ours.members[0], self.proxy(ours.endpoints)
+            readers = [watches.enter_context(kind(port)) for port in (port_of(member), proxy.port)
+                       for kind in (grpc_watch, event_source, websocket_watch) for _ in range(WATCHES)]
+            for read in readers:
+                read()  # it has been created
+            # Any one kind that kept its event would take twice this.
+            of_member, of_proxy = (heap(server) + WATCHES * EVENT_BYTES // 2 for server in (member, proxy))
+            self.assertEqual(support.put(proxy.port, "k", bytes(EVENT_BYTES))[0], 200)
+            for read in readers:
+                got = 0
+                while got < EVENT_BYTES:
+                    got += read()
             with self.subTest("member"):
                 wait_for(lambda: heap(member) < of_member, "the member to return memory", PATIENCE_S)
             with self.subTest("proxy"):
@@ -45,4 +103,5 @@ class Memory(Case):
 
 
 if __name__ == "__main__":
+    os.sched_setaffinity(0, sorted(os.sched_getaffinity(0))[:2])  # each event loop keeps a few MB
     support.main()

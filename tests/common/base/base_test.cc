@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "common/base/buffers.h"
 #include "common/base/result.h"
 #include "common/base/saved_text.h"
 #include "common/base/status.h"
@@ -11,6 +12,16 @@
 
 namespace gatehouse {
 namespace {
+
+TEST(Buffers, AreKeptUpToALimitAndFreedPastIt) {
+  std::string buffer(1000, 'x');
+  const size_t room = buffer.capacity();
+  recycle_buffer(buffer, room);
+  EXPECT_EQ(buffer, "");
+  EXPECT_EQ(buffer.capacity(), room);
+  recycle_buffer(buffer, room - 1);
+  EXPECT_EQ(buffer.capacity(), std::string().capacity());
+}
 
 TEST(Status, NamesMatchGoAndPrometheus) {
   EXPECT_EQ(status_code_name(StatusCode::kOk), "OK");
