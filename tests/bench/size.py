@@ -8,6 +8,7 @@ disk, and a quarter of an hour.
 import argparse
 import concurrent.futures
 import contextlib
+import functools
 import json
 import pathlib
 import resource
@@ -15,7 +16,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
@@ -31,12 +32,17 @@ KEYS_PER_GB = 500_000
 PUTS = 10_000  # of a round: a number, so that both have as much to compact
 PATIENCE_S = 1800
 CPU = "server_cpu_us_each"
+DATABASE_COLUMNS = ("put, CPU us", "get, CPU us", "start, s", "compaction, s", "heap a key, bytes")
 CROWD_COLUMNS = ("CPU us each", "p99 ms", "most resident, MB")
 CLIENTS = {
     **{f"an event, {count:,} watchers": ["watch", "-c16", "-s1", f"--watchers={count}"] for count in (1000, 10_000, 100_000)},
     **{f"a get, {count:,} connections": ["get", f"-c{count}", "-s1"] for count in (100, 1000, 10_000)},
     **{f"an event, {count:,} proxies": ["watch", f"-c{count}", "-s1", f"--watchers={count}"] for count in (10, 100, 1000)},
 }
+
+
+def medians(columns: Sequence[str], programs: dict[str, str], rows: Mapping[str, Sequence[paired.Costs]]) -> list[str]:
+    return [f"| | member | {' | '.join(columns)} |", "|---|---|" + "---:|" * len(columns), *bench.rows_of_medians(programs, rows)]
 
 
 def ctl(member: cluster.Member, *words: str) -> bytes:
@@ -79,24 +85,29 @@ def defragmentation(options: argparse.Namespace, member: cluster.Member) -> list
 
 
 def database(options: argparse.Namespace, directory: pathlib.Path, programs: dict[str, str]) -> None:
-    lines = ["| GB | keys | member | put, CPU us | get, CPU us | start, s | compaction, s | heap a key, bytes |",
-             "|---:|---:|---|---:|---:|---:|---:|---:|"]
     packed = ["| Gatehouse defragments GB | s | longest put meanwhile, ms |", "|---:|---:|---:|"]
-    ours, written = programs[bench.OURS], 0
+    _, other = programs
+    ours, written, rows = programs[bench.OURS], 0, {}
     with cluster.EtcdCluster(1, directory, FLAGS, kind=ours) as running:
         member = running.members[0]
         for keys in sorted(int(gigabytes * KEYS_PER_GB) for gigabytes in options.gigabytes):
             bench.show_progress(f"{keys:,} keys")
             bench.load(options, member, "get", f"--keys={keys}", f"--fill-from={written}", VALUE, "--requests=1")
             written, size = keys, f"{(member.data_dir / 'member/snap/db').stat().st_size / 1e9:.1f}"
-            lines += [bench.row([size, f"{keys:,}", name], costs(options, member, program, keys))
-                      for name, program in reversed(programs.items())]
-            packed.append(bench.row([size], defragmentation(options, member)))
-    facts = [(f"both on one data directory; puts and gets 16 x 16 over all keys, medians of {options.rounds} rounds in a row; "
-              f"one start and one compaction of about {options.rounds * PUTS:,} old revisions each")]
-    _, other = programs
-    title = "Large databases" if bench.is_etcd(other) else f"Large databases beside {other}"
-    bench.finish(title, facts, [*lines, "", *packed], options.record)
+            measure = functools.partial(costs, options, member, keys=keys)
+            measure(ours)  # not counted: the first finds a cold cache and no free pages
+            sides = paired.by_turns(list(programs.values()), options.starts, measure)
+            rows[f"{size} GB, {keys:,} keys"] = [list(zip(*side)) for side in sides]
+            start_as(member, ours)
+            if bench.is_etcd(other):
+                packed.append(bench.row([size], defragmentation(options, member)))
+    facts = [f"both by turns on one data directory; starts of each: {options.starts}",
+             (f"after a start, puts and gets 16 x 16 over all keys, medians of {options.rounds} rounds in a row, "
+              f"and a compaction of about {options.rounds * PUTS:,} old revisions")]
+    if not bench.is_etcd(other):
+        bench.finish_beside("Large databases", other, facts, DATABASE_COLUMNS, rows, options.record)
+        return
+    bench.finish("Large databases", facts, [*medians(DATABASE_COLUMNS, programs, rows), "", *packed], options.record)
 
 
 def crowd(options: argparse.Namespace, directory: pathlib.Path, programs: dict[str, str], words: list[str]) -> Sequence[paired.Costs]:
@@ -127,8 +138,7 @@ def clients(options: argparse.Namespace, directory: pathlib.Path, programs: dict
     if not bench.is_etcd(other):
         bench.finish_beside("Many clients", other, facts, CROWD_COLUMNS, rows, options.record)
         return
-    head = [f"| | member | {' | '.join(CROWD_COLUMNS)} |", "|---|---|---:|---:|---:|"]
-    bench.finish("Many clients", facts, [*head, *bench.rows_of_medians(programs, rows)], options.record)
+    bench.finish("Many clients", facts, medians(CROWD_COLUMNS, programs, rows), options.record)
 
 
 def main() -> None:
@@ -139,8 +149,6 @@ def main() -> None:
     bench.add_peer_option(parser)
     bench.add_starts_option(parser)
     options = parser.parse_args()
-    if options.of == "database" and options.starts != 1:
-        parser.error("--starts is for clients only")
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     with tempfile.TemporaryDirectory(prefix="bench-", dir=bench.ROOT / "build") as directory:
