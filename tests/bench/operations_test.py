@@ -106,6 +106,14 @@ def echo(program, echo_bare, directory, report):
         check_target("echo", result["targets"][0], VALUE_BYTES)
 
 
+def round_without_an_answer(program: pathlib.Path, member: cluster.Member, report: pathlib.Path) -> None:
+    """The round begins and would end within the pause of its only client."""
+    subprocess.run([program, "put", "--endpoint", member.endpoint, "-c1", "-s1", "--no-fill", "--pause-ms=800", "--warm-up=200ms",
+                    "--duration=10ms", "--json", report], stdout=subprocess.DEVNULL, timeout=60, check=True)
+    [only] = json.loads(report.read_text())["targets"][0]["rounds"]
+    check(only["completed"] > 0, f"it did not wait: {only}")
+
+
 def failures(program, member, report):
     def fails(arguments, *texts):
         done = subprocess.run([program, *arguments, *SMALL], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
@@ -130,6 +138,7 @@ def main():
         exactly_the_keys(program, member)
         two_by_turns(program, member, report)
         echo(program, echo_bare, directory, report)
+        round_without_an_answer(program, member, report)
         failures(program, member, report)
 
 

@@ -21,6 +21,7 @@ using Clock = std::chrono::steady_clock;
 constexpr auto kPollEvery = std::chrono::milliseconds(2);
 constexpr double kPrepareLimitS = 60;  // connections, watchers, leases
 constexpr double kStopLimitS = 10;
+constexpr double kFirstAnswerLimitS = 10;
 constexpr auto kCommitInterval = std::chrono::milliseconds(250);  // etcd: 100 ms
 
 double seconds_since(Clock::time_point begin) {
@@ -141,7 +142,9 @@ void wait_for_window(const Options& options, Crew& crew, Progress& progress) {
   for (;;) {
     const double passed = seconds_since(begin);
     const uint64_t done = crew.progress();
-    if (options.requests > 0 ? done >= options.requests : passed >= seconds) return;
+    // A stall that outlasts the round belongs in its figures, and these need an answer.
+    const bool time_is_up = passed >= seconds && (done > 0 || passed >= kFirstAnswerLimitS);
+    if (options.requests > 0 ? done >= options.requests : time_is_up) return;
     progress.tick(passed, options.requests > 0 ? 0 : seconds, done);
     std::this_thread::sleep_for(kPollEvery);
   }
