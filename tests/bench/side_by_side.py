@@ -170,9 +170,11 @@ def row(names: list[str], figures: list[float]) -> str:
     return "| " + " | ".join([*names, *(f"{figure:,.{2 if figure < 1 else 1}f}" for figure in figures)]) + " |"
 
 
-def rows_of_medians(servers: Collection[str], rows: Mapping[str, Sequence[paired.Costs]]) -> list[str]:
-    return [row([name, server], [statistics.median(rounds) for rounds in costs])
-            for name, sides in rows.items() for server, costs in zip(servers, sides, strict=True)]
+def table_of_medians(corner: str, columns: Collection[str], members: Collection[str],
+                     rows: Mapping[str, Sequence[paired.Costs]]) -> list[str]:
+    head = [f"| {corner} | member | {' | '.join(columns)} |", "|---|---|" + "---:|" * len(columns)]
+    return head + [row([name, member], [statistics.median(rounds) for rounds in costs])
+                   for name, sides in rows.items() for member, costs in zip(members, sides, strict=True)]
 
 
 def show_progress(text):

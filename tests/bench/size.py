@@ -16,7 +16,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
@@ -39,10 +39,6 @@ CLIENTS = {
     **{f"a get, {count:,} connections": ["get", f"-c{count}", "-s1"] for count in (100, 1000, 10_000)},
     **{f"an event, {count:,} proxies": ["watch", f"-c{count}", "-s1", f"--watchers={count}"] for count in (10, 100, 1000)},
 }
-
-
-def medians(columns: Sequence[str], programs: dict[str, str], rows: Mapping[str, Sequence[paired.Costs]]) -> list[str]:
-    return [f"| | member | {' | '.join(columns)} |", "|---|---|" + "---:|" * len(columns), *bench.rows_of_medians(programs, rows)]
 
 
 def ctl(member: cluster.Member, *words: str) -> bytes:
@@ -107,7 +103,8 @@ def database(options: argparse.Namespace, directory: pathlib.Path, programs: dic
     if not bench.is_etcd(other):
         bench.finish_beside("Large databases", other, facts, DATABASE_COLUMNS, rows, options.record)
         return
-    bench.finish("Large databases", facts, [*medians(DATABASE_COLUMNS, programs, rows), "", *packed], options.record)
+    table = bench.table_of_medians("database", DATABASE_COLUMNS, programs, rows)
+    bench.finish("Large databases", facts, [*table, "", *packed], options.record)
 
 
 def crowd(options: argparse.Namespace, directory: pathlib.Path, programs: dict[str, str], words: list[str]) -> Sequence[paired.Costs]:
@@ -138,7 +135,7 @@ def clients(options: argparse.Namespace, directory: pathlib.Path, programs: dict
     if not bench.is_etcd(other):
         bench.finish_beside("Many clients", other, facts, CROWD_COLUMNS, rows, options.record)
         return
-    bench.finish("Many clients", facts, medians(CROWD_COLUMNS, programs, rows), options.record)
+    bench.finish("Many clients", facts, bench.table_of_medians("load", CROWD_COLUMNS, programs, rows), options.record)
 
 
 def main() -> None:

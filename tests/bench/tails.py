@@ -124,7 +124,7 @@ def main() -> None:
     if not bench.is_etcd(other):
         bench.finish_beside("p99.9 during heavy work", other, facts, list(PROBES), rows, options.record)
         return
-    lines = [f"| p99.9 in ms during | member | {' | '.join(PROBES)} |", "|---|---|---:|---:|---:|", *bench.rows_of_medians(kinds, rows)]
+    lines = bench.table_of_medians("p99.9 in ms during", PROBES, kinds, rows)
     ours = {during: [statistics.median(rounds) for rounds in costs] for during, (costs, _) in rows.items()}
     quiet = ours.pop(QUIET)
     del ours[CONTROL]
