@@ -22,7 +22,7 @@ VERSION = 14  # others lay out code in other ways
 SKIPPED = 77
 # The lines from RELEASE up to this commit have passed clang-tidy. It takes ten seconds for each unit that has changed since:
 # move this on to a commit at which lint/tidy has passed.
-TIDIED = "ccabcc0"
+TIDIED = "26176bd"
 SOURCES = ("*.cc", "*.h")
 
 
