@@ -10,6 +10,8 @@
 #include <string>
 #include <string_view>
 
+#include "common/base/buffers.h"
+
 namespace gatehouse::http {
 
 class BodyQueue {
@@ -19,7 +21,7 @@ class BodyQueue {
 
   void append(std::string_view bytes) {
     size_ += bytes.size();
-    if (pieces_.empty() && head_.size() + bytes.size() <= kHeadBytes) {
+    if (pieces_.empty() && head_.size() + bytes.size() <= kIdleBufferBytes) {
       head_.append(bytes);
     } else {
       append_to_pieces(bytes);
@@ -39,8 +41,6 @@ class BodyQueue {
   }
 
  private:
-  static constexpr size_t kHeadBytes = size_t{4} * 1024;
-
   void append_to_pieces(std::string_view bytes);
   void drop_front();
 

@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "common/base/buffers.h"
 #include "common/codec/fixed.h"
 #include "common/tls/cipher_suites.h"
 #include "common/tls/error_text.h"
@@ -165,7 +166,7 @@ Status MbedTlsSession::read_records() {
       GATEHOUSE_RETURN_IF_ERROR(read_by_library());
       input = rest;
     }
-    std::string().swap(partial);
+    free_buffer(partial);
   }
   // Without input, too: that is when a server of TLS 1.3 sends its ticket.
   return peer_closed ? Status() : read_by_library();

@@ -6,6 +6,7 @@
 #include <span>
 #include <utility>
 
+#include "common/base/buffers.h"
 #include "common/base/check.h"
 
 namespace gatehouse::api {
@@ -43,7 +44,7 @@ void PointReads::on_turn_end() {
   }
   reads_.clear();
   keys_.clear();
-  if (scratch_.capacity() > kKeptScratchBytes) std::string().swap(scratch_);
+  recycle_buffer(scratch_, kKeptScratchBytes);
 }
 
 void PointReads::look_up(size_t first, size_t count) {

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/buffers.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
 #include "etcd/response_header.h"
@@ -80,7 +81,7 @@ class Write final : public rpc::ServerHandler {
     member_call_ = std::make_unique<MemberCall>(
         upstream_, path_, upstream::Repeat::kNever, onward_options(call_, limits_), request_,
         [this](const MemberCall::Answer& answer) { on_answer(answer); });
-    std::string().swap(request_);
+    free_buffer(request_);
   }
 
   Status too_late() const override { return timed_out(); }
