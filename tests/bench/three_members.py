@@ -92,10 +92,10 @@ def put_p99_ms(options, member, seconds):
     return result["targets"][0]["median"]["p99_us"] / 1000
 
 
-def join(running, number, kind):
+def join(running: cluster.EtcdCluster, directory: pathlib.Path, kind: str) -> tuple[cluster.Member, cluster.Member]:
     """A new member, known to the others and not started."""
     ports = cluster.free_port(), cluster.free_port(), cluster.free_port()
-    name = f"new{number}"
+    name = "new"
     leader = failover.leader_of(running.members)
 
     def added():
@@ -103,14 +103,15 @@ def join(running, number, kind):
                                f"--peer-urls=http://127.0.0.1:{ports[1]}"], capture_output=True, text=True, check=False)
         return re.search('ETCD_INITIAL_CLUSTER="(.*)"', done.stdout) if done.returncode == 0 else None
     peers = cluster.wait_for(added, "the cluster to take a new member")[1]
-    new = cluster.Member(running.binary, name, ports, peers, running.directory, flags_for(kind), None)
+    new = cluster.Member(running.binary, name, ports, peers, directory, flags_for(kind), None)
     new.argv[new.argv.index("--initial-cluster-state") + 1] = "existing"
     return leader, new
 
 
-def snapshot(options, directory, kind):
+def snapshot(options: argparse.Namespace, directory: pathlib.Path, new_directory: pathlib.Path, kind: str) -> dict[str, float]:
     """How a large database comes to a new member: {row: value}."""
-    with tempfile.TemporaryDirectory(dir=directory) as own, cluster.EtcdCluster(3, own, flags_for(kind), kind=kind) as running:
+    with (tempfile.TemporaryDirectory(dir=directory) as of_three, tempfile.TemporaryDirectory(dir=new_directory) as own,
+          cluster.EtcdCluster(3, of_three, flags_for(kind), kind=kind) as running):
         bench.show_progress(f"{kind}: a large database")
         leader = failover.leader_of(running.members)
         fill = [str(options.bin / "gatehouse-bench"), "get", "--endpoint", leader.endpoint, "--keys", str(options.large_mb * 16),
@@ -118,7 +119,7 @@ def snapshot(options, directory, kind):
         subprocess.run(fill, check=True, stdout=subprocess.DEVNULL)
         time.sleep(2)
         quiet = put_p99_ms(options, leader, options.window)
-        leader, new = join(running, 0, kind)
+        leader, new = join(running, pathlib.Path(own), kind)
         meanwhile = []
         load = threading.Thread(target=lambda: meanwhile.append(put_p99_ms(options, leader, options.window)))
         load.start()
@@ -154,9 +155,14 @@ def failovers(report, options, directory):
     report.verdicts.append(bench.verdict("failover, median, election timeouts", statistics.median(rows[0]) / ELECTION_S, 1.2, False))
 
 
+def snapshot_rows(options: argparse.Namespace, directory: pathlib.Path, new_directory: pathlib.Path) -> dict[str, list[list[float]]]:
+    columns = paired.by_turns((options.member, options.vs), options.snapshots,
+                              lambda kind: snapshot(options, directory, new_directory, kind))
+    return {name: [[one[name] for one in column] for column in columns] for name in columns[0][0]}
+
+
 def snapshots(report, options, directory):
-    columns = paired.by_turns((options.member, options.vs), options.snapshots, lambda kind: snapshot(options, directory, kind))
-    rows = {name: [[one[name] for one in column] for column in columns] for name in columns[0][0]}
+    rows = snapshot_rows(options, directory, directory)
     medians = {name: [statistics.median(side) for side in sides] for name, sides in rows.items()}
     circumstances = ("database, MB", "the disk alone, MB/s")
     report.compare(f"A new member gets a large database, median of {options.snapshots}",
@@ -166,6 +172,15 @@ def snapshots(report, options, directory):
     report.verdicts += [
         bench.verdict("snapshot, MB/s to the disk's", medians["MB/s to the disk's"][0], 0.8, True),
         bench.verdict("snapshot, put p99 meanwhile to before", medians["p99 meanwhile to before"][0], 3, False)]
+
+
+def snapshots_apart(report: one_member.Report, options: argparse.Namespace, directory: pathlib.Path) -> None:
+    """What sending costs the leader's clients where the log's syncs do not queue behind the new member's writes."""
+    rows = snapshot_rows(options, directory, options.apart)
+    report.compare(f"The same with the new member's files in {options.apart}",
+                   {name: sides for name, sides in rows.items() if "p99" in name or name.startswith("start")})
+    ours, _ = rows["p99 meanwhile to before"]
+    report.verdicts.append(bench.verdict("snapshot to files apart, put p99 meanwhile to before", statistics.median(ours), 3, False))
 
 
 def parse_arguments():
@@ -180,6 +195,7 @@ def parse_arguments():
     parser.add_argument("--snapshots", type=int, default=5, help="new members of each")
     parser.add_argument("--window", type=float, default=8, help="seconds of puts before a new member, and from its start on")
     parser.add_argument("--directory", default=bench.ROOT / "build", help="on the disk to measure (default: build)")
+    parser.add_argument("--apart", type=pathlib.Path, help="on another disk or in memory: new members are measured there as well")
     return parser.parse_args()
 
 
@@ -201,6 +217,8 @@ def main():
             failovers(report, options, directory)
         if report.wants("snapshot"):
             snapshots(report, options, directory)
+            if options.apart:
+                snapshots_apart(report, options, directory)
     bench.show_progress(None)
     report.finish(TITLE)
 
