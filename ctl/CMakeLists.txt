@@ -11,8 +11,8 @@ gatehouse_library(ctl
           table_cluster.cc table_key_value.cc table_utility.cc tls.cc txn.cc txn_language.cc user.cc utility.cc
           v2_tree.cc watch.cc watch_language.cc watcher.cc words.cc
   DEPS common_base common_tls proto_etcd
-  PRIVATE_DEPS common_codec common_env common_httpio common_log common_loop common_net common_rpc common_transcode
-               common_v2keys_layout etcd member_apply member_backend member_membership member_mvcc member_options
+  PRIVATE_DEPS common_codec common_env common_httpio common_log common_loop common_net common_rpc etcd_transcode
+               etcd_v2keys_layout etcd member_apply member_backend member_membership member_mvcc member_options
                member_replica member_schema member_snap member_wal resolv PkgConfig::openssl Threads::Threads)
 gatehouse_program(gatehousectl SOURCES main.cc DEPS common_env ctl COMPONENT tools)
 

@@ -3,15 +3,15 @@
 #include <algorithm>
 
 #include "common/env/disk_file_system.h"
-#include "common/v2keys/clock.h"
-#include "common/v2keys/layout.h"
-#include "common/v2keys/lifetime.h"
-#include "common/v2keys/prefix.h"
 #include "ctl/families.h"
 #include "ctl/invocation.h"
 #include "ctl/methods.h"
 #include "ctl/progress.h"
 #include "ctl/v2_tree.h"
+#include "etcd/v2keys/clock.h"
+#include "etcd/v2keys/layout.h"
+#include "etcd/v2keys/lifetime.h"
+#include "etcd/v2keys/prefix.h"
 
 namespace gatehouse::ctl {
 namespace {

@@ -6,7 +6,6 @@
 #include <set>
 #include <sstream>
 
-#include "common/transcode/json_cursor.h"
 #include "ctl/data_directory.h"
 #include "ctl/families.h"
 #include "ctl/findings.h"
@@ -14,6 +13,7 @@
 #include "ctl/invocation.h"
 #include "ctl/member_list.h"
 #include "ctl/methods.h"
+#include "etcd/transcode/json_cursor.h"
 #include "member/membership/release.h"
 #include "member/options/options.h"
 #include "member/options/version.h"

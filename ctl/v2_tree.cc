@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "common/codec/proto_fields.h"
-#include "common/transcode/json_cursor.h"
+#include "etcd/transcode/json_cursor.h"
 #include "member/snap/snap.h"
 #include "member/wal/log.h"
 

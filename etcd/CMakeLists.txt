@@ -1,3 +1,8 @@
 gatehouse_library(etcd
   SOURCES key_value.cc range_query.cc response_header.cc rpcs.cc watch_frames.cc watch_index.cc web_token.cc
   DEPS common_base common_codec)
+
+add_subdirectory(transcode)
+add_subdirectory(ui)
+add_subdirectory(gateway)
+add_subdirectory(v2keys)

@@ -12,7 +12,7 @@
 
 #include "common/env/executor.h"
 #include "common/rpc/client.h"
-#include "common/transcode/transcoder.h"
+#include "etcd/transcode/transcoder.h"
 #include "member/admin/state.h"
 #include "member/peers/statuses.h"
 

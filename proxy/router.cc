@@ -2,12 +2,12 @@
 
 #include <utility>
 
-#include "common/gateway/gateway.h"
-#include "common/transcode/envelope.h"
-#include "common/ui/members.h"
-#include "common/ui/page.h"
-#include "common/v2keys/service.h"
 #include "common/web/answer.h"
+#include "etcd/gateway/gateway.h"
+#include "etcd/transcode/envelope.h"
+#include "etcd/ui/members.h"
+#include "etcd/ui/page.h"
+#include "etcd/v2keys/service.h"
 #include "proxy/admin/admin.h"
 #include "proxy/options/options.h"
 

@@ -1,4 +1,4 @@
 gatehouse_library(member_admin
   SOURCES health.cc members_page.cc metrics.cc paths.cc router.cc
-  DEPS common_base common_debug common_env common_gateway common_http common_log common_metrics common_rpc common_v2keys common_web
-  PRIVATE_DEPS common_transcode common_ui)
+  DEPS common_base common_debug common_env etcd_gateway common_http common_log common_metrics common_rpc etcd_v2keys common_web
+  PRIVATE_DEPS etcd_transcode etcd_ui)

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "common/transcode/envelope.h"
+#include "etcd/transcode/envelope.h"
 
 namespace gatehouse::admin {
 

@@ -3,8 +3,8 @@
 #include <string>
 #include <utility>
 
-#include "common/transcode/envelope.h"
-#include "common/ui/members.h"
+#include "etcd/transcode/envelope.h"
+#include "etcd/ui/members.h"
 
 namespace gatehouse::admin {
 

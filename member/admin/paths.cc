@@ -10,9 +10,9 @@
 #include <utility>
 
 #include "common/rpc/gzip.h"
-#include "common/transcode/envelope.h"
-#include "common/ui/members.h"
-#include "common/ui/page.h"
+#include "etcd/transcode/envelope.h"
+#include "etcd/ui/members.h"
+#include "etcd/ui/page.h"
 #include "member/admin/health.h"
 #include "member/admin/members_page.h"
 

@@ -9,12 +9,12 @@
 
 #include "common/debug/pages.h"
 #include "common/env/executor.h"
-#include "common/gateway/gateway.h"
 #include "common/http/exchange.h"
 #include "common/rpc/server.h"
-#include "common/v2keys/service.h"
 #include "common/web/answer.h"
 #include "common/web/browsers.h"
+#include "etcd/gateway/gateway.h"
+#include "etcd/v2keys/service.h"
 #include "member/admin/paths.h"
 #include "member/admin/state.h"
 

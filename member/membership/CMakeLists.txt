@@ -1,4 +1,4 @@
 gatehouse_library(member_membership
   SOURCES cluster.cc conf_change.cc ids.cc initial_cluster.cc peer_urls.cc release.cc v2.cc
   DEPS common_base member_backend member_json proto_internal
-  PRIVATE_DEPS common_codec common_transcode etcd member_schema)
+  PRIVATE_DEPS common_codec etcd_transcode etcd member_schema)

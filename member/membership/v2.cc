@@ -5,7 +5,7 @@
 
 #include "common/base/utf8.h"
 #include "common/codec/varint.h"
-#include "common/transcode/json_cursor.h"
+#include "etcd/transcode/json_cursor.h"
 #include "member/membership/version.h"
 
 namespace gatehouse::membership {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "common/log/log.h"
-#include "common/v2keys/prefix.h"
+#include "etcd/v2keys/prefix.h"
 #include "member/options/feature_gates.h"
 #include "member/options/url.h"
 

@@ -14,7 +14,7 @@
 #include "common/base/result.h"
 #include "common/env/executor.h"
 #include "common/net/dialer.h"
-#include "common/transcode/transcoder.h"
+#include "etcd/transcode/transcoder.h"
 #include "member/membership/cluster.h"
 #include "member/mvcc/store.h"
 #include "member/options/options.h"

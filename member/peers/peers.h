@@ -17,7 +17,7 @@
 #include "common/metrics/metrics.h"
 #include "common/net/tcp_dialer.h"
 #include "common/tls/reloading_context.h"
-#include "common/transcode/transcoder.h"
+#include "etcd/transcode/transcoder.h"
 #include "member/lease/lessor.h"
 #include "member/membership/cluster.h"
 #include "member/mvcc/store.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/transcode/json_cursor.h"
+#include "etcd/transcode/json_cursor.h"
 
 namespace gatehouse::member {
 

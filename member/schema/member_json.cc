@@ -4,7 +4,7 @@
 
 #include "common/base/utf8.h"
 #include "common/codec/json_string.h"
-#include "common/transcode/json_cursor.h"
+#include "etcd/transcode/json_cursor.h"
 #include "proto/raft.pb.h"
 
 namespace gatehouse::schema {

@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "common/httpio/one_request.h"
-#include "common/transcode/envelope.h"
 #include "common/web/answer.h"
+#include "etcd/transcode/envelope.h"
 #include "proto/rpc.pb.h"
 #include "proxy/admin/members_page.h"
 

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "common/httpio/one_request.h"
-#include "common/ui/members.h"
 #include "common/web/answer.h"
+#include "etcd/ui/members.h"
 
 namespace gatehouse::admin {
 

@@ -5,10 +5,10 @@ gatehouse_library(proxy_dns_message
 gatehouse_library(proxy_dns_records
   SOURCES directory.cc look_up.cc service.cc vicinity.cc
   DEPS common_base common_log proxy_dns_message proxy_mirror
-  PRIVATE_DEPS common_codec common_transcode)
+  PRIVATE_DEPS common_codec etcd_transcode)
 
 # Served by UDP and TCP.
 gatehouse_library(proxy_dns
   SOURCES connection.cc lease_times.cc responder.cc server.cc service_list.cc
   DEPS common_env common_loop common_metrics common_net common_rpc proxy_dns_records proxy_feed proxy_upstream
-  PRIVATE_DEPS common_codec common_gateway common_web proto_etcd)
+  PRIVATE_DEPS common_codec etcd_gateway common_web proto_etcd)

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "common/base/saved_text.h"
-#include "common/transcode/json_cursor.h"
+#include "etcd/transcode/json_cursor.h"
 
 namespace gatehouse::dns {
 

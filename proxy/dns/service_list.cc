@@ -7,10 +7,10 @@
 
 #include "common/base/prefix.h"
 #include "common/codec/json_string.h"
-#include "common/gateway/on_behalf.h"
 #include "common/net/address.h"
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
+#include "etcd/gateway/on_behalf.h"
 #include "proto/rpc.pb.h"
 #include "proxy/dns/directory.h"
 

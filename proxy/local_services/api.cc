@@ -3,10 +3,10 @@
 #include <functional>
 #include <utility>
 
-#include "common/gateway/on_behalf.h"
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
 #include "common/web/browsers.h"
+#include "etcd/gateway/on_behalf.h"
 #include "proto/rpc.pb.h"
 #include "proxy/dns/name.h"
 #include "proxy/local_services/fields.h"

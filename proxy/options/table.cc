@@ -9,7 +9,7 @@
 
 #include "common/net/address.h"
 #include "common/otlp/options.h"
-#include "common/v2keys/prefix.h"
+#include "etcd/v2keys/prefix.h"
 #include "proxy/dns/name.h"
 
 namespace gatehouse::proxy {

@@ -4,7 +4,7 @@
 #include <google/protobuf/util/json_util.h>
 
 #include "common/base/saved_text.h"
-#include "common/transcode/envelope.h"
+#include "etcd/transcode/envelope.h"
 
 namespace gatehouse::registration {
 

@@ -1,4 +1,4 @@
 gatehouse_library(proxy_rest
   SOURCES targets.cc
-  DEPS common_gateway common_transcode proxy_upstream
+  DEPS etcd_gateway etcd_transcode proxy_upstream
   PRIVATE_DEPS proxy_services)

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "common/rpc/client.h"
-#include "common/transcode/route_table.h"
+#include "etcd/transcode/route_table.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::rest {

@@ -1,5 +1,5 @@
-gatehouse_fuzz(fuzz_json_to_proto SOURCES json_to_proto_fuzz.cc DEPS common_transcode
+gatehouse_fuzz(fuzz_json_to_proto SOURCES json_to_proto_fuzz.cc DEPS etcd_transcode
   CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/corpus_json)
-gatehouse_fuzz(fuzz_proto_to_json SOURCES proto_to_json_fuzz.cc DEPS common_transcode)
-gatehouse_fuzz(fuzz_json_splitter SOURCES json_splitter_fuzz.cc DEPS common_transcode
+gatehouse_fuzz(fuzz_proto_to_json SOURCES proto_to_json_fuzz.cc DEPS etcd_transcode)
+gatehouse_fuzz(fuzz_json_splitter SOURCES json_splitter_fuzz.cc DEPS etcd_transcode
   CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/corpus_json)

@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "common/transcode/json_splitter.h"
+#include "etcd/transcode/json_splitter.h"
 
 using gatehouse::transcode::JsonSplitter;
 

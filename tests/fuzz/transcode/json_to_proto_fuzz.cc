@@ -1,7 +1,7 @@
 // Any text on any route, its bytes in base64 or as text: read or refused; what was read survives the
 // way back to JSON.
 #include "common/base/check.h"
-#include "common/transcode/transcoder.h"
+#include "etcd/transcode/transcoder.h"
 
 using gatehouse::transcode::BytesAs;
 using gatehouse::transcode::RouteTable;

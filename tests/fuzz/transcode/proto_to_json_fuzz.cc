@@ -1,7 +1,7 @@
 // Any bytes as the answer of any route: refused, or JSON that can be read back, with base64 and with
 // text.
 #include "common/base/check.h"
-#include "common/transcode/transcoder.h"
+#include "etcd/transcode/transcoder.h"
 
 using gatehouse::transcode::BytesAs;
 using gatehouse::transcode::RouteTable;

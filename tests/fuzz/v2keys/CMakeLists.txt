@@ -1,4 +1,4 @@
 gatehouse_fuzz(fuzz_v2keys
   SOURCES v2keys_fuzz.cc
-  DEPS common_v2keys proto_etcd
+  DEPS etcd_v2keys proto_etcd
   CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/corpus)

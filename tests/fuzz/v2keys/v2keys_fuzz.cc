@@ -8,9 +8,9 @@
 #include <string_view>
 
 #include "common/base/check.h"
-#include "common/v2keys/layout.h"
-#include "common/v2keys/operation.h"
-#include "common/v2keys/request.h"
+#include "etcd/v2keys/layout.h"
+#include "etcd/v2keys/operation.h"
+#include "etcd/v2keys/request.h"
 
 namespace gatehouse::v2keys {
 namespace {

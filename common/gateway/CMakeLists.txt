@@ -1,4 +1,0 @@
-gatehouse_library(common_gateway
-  SOURCES browser.cc gateway.cc on_behalf.cc stream.cc unary.cc watch_get.cc websocket.cc
-  DEPS common_base common_env common_http common_metrics common_rpc common_transcode common_web common_websocket
-  PRIVATE_DEPS common_codec)

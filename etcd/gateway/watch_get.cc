@@ -1,0 +1,321 @@
+#include "etcd/gateway/watch_get.h"
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "common/base/buffers.h"
+#include "common/base/duration.h"
+#include "common/base/prefix.h"
+#include "common/base/result.h"
+#include "common/codec/base64.h"
+#include "etcd/gateway/browser.h"
+#include "etcd/gateway/exchange.h"
+#include "etcd/transcode/envelope.h"
+
+namespace gatehouse::gateway {
+
+namespace {
+
+constexpr std::string_view kEventStream = "text/event-stream";
+// A comment that often: proxies on the way close what is silent for a minute.
+constexpr uint64_t kHeartbeatMs = 15'000;
+
+struct Asked {
+  std::string key;
+  std::string range_end;
+  int64_t start_revision = 0;
+  bool prev_kv = false;
+  bool progress_notify = false;
+  std::optional<uint64_t> timeout_ms;
+  transcode::BytesAs form = transcode::BytesAs::kBase64;  // of the answer
+};
+
+std::optional<int64_t> integer(std::string_view text) {
+  int64_t value = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
+  return value;
+}
+
+Result<Asked> read_query(std::string_view query) {
+  Asked asked;
+  const Result<transcode::BytesAs> form = form_of(query);
+  if (!form.ok()) return form.status();
+  asked.form = *form;
+  bool prefix = false;
+  std::set<std::string_view> seen;
+  for (const auto& [name, value] : web::query_pairs(query)) {
+    if (!seen.insert(name).second) continue;  // of several the first counts
+    const bool on = value.empty() || value == "true" || value == "1";
+    if (name == "key") {
+      asked.key = value;
+    } else if (name == "range_end") {
+      asked.range_end = value;
+    } else if (name == "prefix") {
+      prefix = on;
+    } else if (name == "prev_kv") {
+      asked.prev_kv = on;
+    } else if (name == "progress_notify") {
+      asked.progress_notify = on;
+    } else if (name == "start_revision") {
+      const std::optional<int64_t> revision = integer(value);
+      if (!revision) return invalid_argument("start_revision=" + value + ": not a number");
+      asked.start_revision = *revision;
+    } else if (name == "timeout") {
+      const Result<std::chrono::nanoseconds> timeout = parse_duration(value);
+      if (!timeout.ok() || timeout->count() <= 0) {
+        return invalid_argument("timeout=" + value + ": not a duration such as 30s");
+      }
+      asked.timeout_ms = static_cast<uint64_t>(
+          std::chrono::ceil<std::chrono::milliseconds>(*timeout).count());
+    } else if (!name.empty() && name != "encoding") {
+      return invalid_argument(std::string(name) + ": unknown; there are key, range_end, prefix, "
+                              "start_revision, prev_kv, progress_notify, timeout, encoding");
+    }
+  }
+  if (prefix && !asked.range_end.empty()) {
+    return invalid_argument("prefix and range_end exclude each other");
+  }
+  if (prefix) asked.range_end = prefix_end(asked.key);
+  // As etcd's clients: no key at all is the first there can be.
+  if (asked.key.empty()) asked.key = std::string(1, '\0');
+  return asked;
+}
+
+std::string body_for(const Asked& asked) {
+  const auto bytes = [&](std::string_view field) {
+    const std::string base64 = '"' + codec::base64_encode(field) + '"';
+    return asked.form == transcode::BytesAs::kText ? "{\"base64\":" + base64 + "}" : base64;
+  };
+  std::string json = "{\"create_request\":{\"key\":" + bytes(asked.key);
+  if (!asked.range_end.empty()) json += ",\"range_end\":" + bytes(asked.range_end);
+  json += ",\"start_revision\":\"" + std::to_string(asked.start_revision) + '"';
+  if (asked.prev_kv) json += ",\"prev_kv\":true";
+  if (asked.progress_notify) json += ",\"progress_notify\":true";
+  return json + "}}";
+}
+
+// ---- What a line says. Within keys and values there is a backslash before each quote, so names in
+// quotes are the gateway's own.
+
+bool has(std::string_view line, std::string_view what) {
+  return line.find(what) != std::string_view::npos;
+}
+
+int64_t number_after(std::string_view line, std::string_view name) {
+  const size_t at = line.find(name);
+  if (at == std::string_view::npos) return 0;
+  const std::string_view digits = line.substr(at + name.size());
+  return integer(digits.substr(0, digits.find('"'))).value_or(0);
+}
+
+bool is_result(std::string_view line) { return line.starts_with("{\"result\""); }
+bool is_created(std::string_view line) { return has(line, "\"created\":true"); }
+bool is_canceled(std::string_view line) { return has(line, "\"canceled\":true"); }
+bool has_events(std::string_view line) { return has(line, "\"events\":["); }
+
+int64_t header_revision(std::string_view line) { return number_after(line, "\"revision\":\""); }
+
+// All is told up to here. History comes in parts, under a header of the present: there the last
+// event says it. 0: nothing new is.
+int64_t told_up_to(std::string_view line) {
+  if (is_created(line) || is_canceled(line)) return 0;
+  const size_t last = line.rfind("\"kv\":{");
+  if (last == std::string_view::npos) return header_revision(line);
+  return number_after(line.substr(last), "\"mod_revision\":\"");
+}
+
+// ----
+
+class WatchGet final : public http::StreamHandler, private http::ServerStream {
+ public:
+  using Start = std::function<std::unique_ptr<http::StreamHandler>(http::ServerStream&)>;
+
+  WatchGet(http::ServerStream& stream, env::Executor& executor, const web::Cors& cors,
+           const Asked& asked, bool polls, const Start& start)
+      : stream_(stream),
+        cors_(cors),
+        request_(post_for(stream.request())),
+        polls_(polls),
+        next_revision_(asked.start_revision),
+        timer_(executor, [this] { on_timer(); }) {
+    request_.path = std::string(web::path_of(request_));
+    if (asked.form == transcode::BytesAs::kText) request_.path += "?encoding=text";
+    if (!polls_) {
+      timer_.arm(kHeartbeatMs);
+    } else if (asked.timeout_ms) {
+      timer_.arm(*asked.timeout_ms);
+    }
+    handler_ = start(*this);
+    handler_->on_body(body_for(asked));
+    handler_->on_end({});
+  }
+
+  // A GET has no body worth reading.
+  void on_body(std::string_view bytes) override { stream_.consumed(bytes.size()); }
+  void on_end(const http::Headers&) override {}
+  void on_writable() override {
+    if (!ended_) handler_->on_writable();
+  }
+  bool waits_for_others() const override { return true; }
+  void on_abort(const http::Abort& abort) override {
+    timer_.cancel();
+    if (!std::exchange(ended_, true)) handler_->on_abort(abort);
+  }
+
+ private:
+  void on_timer() {
+    if (ended_) return;
+    if (polls_) return end_poll(204, {});
+    if (head_sent_) stream_.send_body(":\n\n");
+    timer_.arm(kHeartbeatMs);
+  }
+
+  // ---- http::ServerStream, for the request within
+
+  const http::RequestHead& request() const override { return request_; }
+  const env::PeerInfo& peer() const override { return stream_.peer(); }
+  int http_major() const override { return stream_.http_major(); }
+  size_t unsent() const override { return stream_.unsent(); }
+  void consumed(size_t) override {}  // what it read was ours
+
+  void send_head(int status, const http::Headers& headers) override {
+    if (status != 200) {  // refused before it began: passed on as it is
+      refused_ = true;
+      stream_.send_head(status, headers);
+    } else if (!polls_) {
+      http::Headers own;
+      cors_.add_to(own, stream_.request());
+      own.add("content-type", kEventStream);
+      own.add("cache-control", "no-cache");
+      add_unbuffered(own);
+      stream_.send_head(200, own);
+      head_sent_ = true;
+    }
+  }
+
+  void send_body(std::string_view bytes) override {
+    if (refused_) return stream_.send_body(bytes);
+    for (size_t end; !ended_ && (end = bytes.find('\n')) != std::string_view::npos;
+         bytes.remove_prefix(end + 1)) {
+      line_.append(bytes.substr(0, end));
+      on_line(line_);
+      recycle_buffer(line_);
+    }
+    line_.append(bytes);
+  }
+
+  void send_end(const http::Headers& trailers) override {
+    if (std::exchange(ended_, true)) return;
+    timer_.cancel();
+    if (polls_ && !refused_) return answer(204, {});  // a stream without an end has ended
+    stream_.send_end(trailers);
+  }
+
+  void abort(http::ErrorCode code) override {
+    ended_ = true;
+    timer_.cancel();
+    stream_.abort(code);
+  }
+
+  void on_line(std::string_view line) {
+    if (line.empty()) return;
+    const int64_t told = told_up_to(line);
+    if (is_created(line) && !is_canceled(line)) {
+      next_revision_ = std::max(next_revision_, header_revision(line) + 1);
+    } else if (told > 0) {
+      next_revision_ = told + 1;
+    }
+    const bool last = !is_result(line) || is_canceled(line);
+    if (polls_) {
+      if (last || has_events(line)) end_poll(200, line);
+      return;
+    }
+    std::string event;
+    if (told > 0 && !last) event = "id: " + std::to_string(told) + "\n";
+    if (last) event += is_result(line) ? "event: canceled\n" : "event: error\n";
+    event.append("data: ").append(line).append("\n\n");
+    stream_.send_body(event);
+    if (last) leave();
+  }
+
+  void end_poll(int status, std::string_view line) {
+    answer(status, line);
+    leave();
+  }
+
+  void answer(int status, std::string_view line) {
+    web::Answer answer;
+    answer.status = status;
+    if (line.empty()) answer.content_type = "";
+    if (!line.empty()) answer.body.append(line).append("\n");
+    if (next_revision_ > 0) {
+      answer.headers.add("x-gatehouse-next-revision", std::to_string(next_revision_));
+    }
+    web::send(stream_, answer, cors_);
+  }
+
+  // The watch has told what it had to tell.
+  void leave() {
+    ended_ = true;
+    timer_.cancel();
+    if (!polls_) stream_.send_end();  // a poll's answer is whole
+    http::Abort abort;
+    abort.status = unavailable("the watch has ended");
+    handler_->on_abort(abort);
+  }
+
+  http::ServerStream& stream_;
+  const web::Cors& cors_;
+  http::RequestHead request_;
+  const bool polls_;
+  int64_t next_revision_;
+  std::unique_ptr<http::StreamHandler> handler_;
+  std::string line_;  // of the answer, without its end
+  bool head_sent_ = false;
+  bool refused_ = false;
+  bool ended_ = false;
+  env::Timer timer_;
+};
+
+}  // namespace
+
+bool asks_to_watch(const http::RequestHead& head) {
+  const std::string_view query = web::query_of(head);
+  return head.method == "GET" && web::path_of(head).ends_with("/watch") &&
+         (web::query_has(query, "key") || web::query_has(query, "prefix"));
+}
+
+std::unique_ptr<http::StreamHandler> start_watch_get(
+    http::ServerStream& stream, env::Executor& executor, const web::Cors& cors,
+    const std::function<std::unique_ptr<http::StreamHandler>(http::ServerStream&)>& start) {
+  const http::RequestHead& head = stream.request();
+  Result<Asked> asked = read_query(web::query_of(head));
+  const std::string last_id(head.headers.get("last-event-id").value_or(""));
+  if (asked.ok() && !last_id.empty()) {
+    const std::optional<int64_t> revision = integer(last_id);
+    if (!revision || *revision < 0) {
+      asked = invalid_argument("Last-Event-ID: " + last_id + ": not a revision");
+    } else {
+      asked->start_revision = *revision + 1;
+    }
+  }
+  if (!asked.ok()) {
+    web::Answer answer;
+    answer.status = transcode::http_status(asked.status().code());
+    answer.body = transcode::error_body(asked.status());
+    return web::answer_now(stream, answer, cors);
+  }
+  const bool polls =
+      head.headers.get("accept").value_or("").find(kEventStream) == std::string_view::npos;
+  return std::make_unique<WatchGet>(stream, executor, cors, *asked, polls, start);
+}
+
+}  // namespace gatehouse::gateway

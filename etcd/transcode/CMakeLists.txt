@@ -1,0 +1,12 @@
+gatehouse_library(etcd_transcode SOURCES
+  base64_text.cc
+  envelope.cc
+  headers.cc
+  integer_text.cc
+  json_cursor.cc
+  json_input.cc
+  json_output.cc
+  json_splitter.cc
+  route_table.cc
+  transcoder.cc
+  DEPS common_base proto_etcd PRIVATE_DEPS common_codec common_http etcd)

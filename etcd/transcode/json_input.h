@@ -1,0 +1,20 @@
+// JSON text to protobuf's bytes, field by field as it is read: protobuf's JSON mapping by the rules
+// of etcd's gateway, which tests/etcd/transcode/json_input_test.cc goes through.
+#pragma once
+
+#include <google/protobuf/descriptor.h>
+
+#include <string>
+#include <string_view>
+
+#include "common/base/status.h"
+#include "etcd/transcode/text_bytes.h"
+
+namespace gatehouse::transcode {
+
+// Appends the message that the first value of `text`, an object, stands for. InvalidArgument, with
+// the offset in `text`, where there is none; what `out` has got by then is of no use.
+Status append_proto(const google::protobuf::Descriptor& type, std::string_view text,
+                    std::string& out, BytesAs bytes = BytesAs::kBase64);
+
+}  // namespace gatehouse::transcode

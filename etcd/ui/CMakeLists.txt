@@ -1,0 +1,12 @@
+# The page's sources become one text, in a header of the build directory.
+set(page_parts page.html page.css metrics.js format.js api.js page.js keys.js)
+set(page_source ${CMAKE_CURRENT_BINARY_DIR}/page_source.h)
+list(TRANSFORM page_parts PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/ OUTPUT_VARIABLE page_paths)
+add_custom_command(OUTPUT ${page_source}
+  COMMAND ${CMAKE_COMMAND} -DOUT=${page_source} -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake -- ${page_parts}
+  DEPENDS ${page_paths} embed.cmake
+  WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} VERBATIM)
+
+gatehouse_library(etcd_ui SOURCES members.cc page.cc ${page_source} DEPS common_web
+  PRIVATE_DEPS common_codec etcd_transcode)
+target_include_directories(etcd_ui PRIVATE ${CMAKE_CURRENT_BINARY_DIR})

@@ -1,0 +1,31 @@
+#include "etcd/ui/members.h"
+
+#include "etcd/transcode/envelope.h"
+
+namespace gatehouse::ui {
+
+std::string& MemberStatuses::next() {
+  if (!items_.empty()) items_ += ',';
+  return items_;
+}
+
+void MemberStatuses::add(std::string_view status) {
+  next().append("{\"status\":").append(status).append("}");
+}
+
+void MemberStatuses::add_failure(std::string_view who, std::string_view why) {
+  next() += "{\"who\":";
+  transcode::append_json_string(who, items_);
+  items_ += ",\"error\":";
+  transcode::append_json_string(why, items_);
+  items_ += '}';
+}
+
+web::Answer MemberStatuses::answer() const {
+  web::Answer answer;
+  answer.body = "{\"members\":[" + items_ + "]}";
+  answer.headers.add("cache-control", "no-store");
+  return answer;
+}
+
+}  // namespace gatehouse::ui

@@ -1,0 +1,152 @@
+#include "etcd/v2keys/feeds.h"
+
+#include <algorithm>
+#include <map>
+
+#include "etcd/v2keys/clock.h"
+#include "etcd/v2keys/store_watch.h"
+
+namespace gatehouse::v2keys {
+
+// One watch and who shares it.
+class Feed final : private StoreWatch::Reader {
+ public:
+  Feed(Feeds& feeds, rpc::CallTarget& store, const Layout& layout, int64_t from,
+       const rpc::CallOptions& options)
+      : feeds_(feeds),
+        layout_(layout),
+        position_(from - 1),
+        watch_(store, options, layout, from, *this) {}
+
+  // The last revision it has read, or that it began after.
+  int64_t position() const { return position_; }
+  bool empty() const { return waiters_.empty(); }
+  bool busy() const { return busy_; }
+
+  void add(Waiter& waiter) {
+    waiter.feed_ = this;
+    waiters_.emplace(waiter.path_, &waiter);
+  }
+
+  void remove(Waiter& waiter) {
+    waiter.feed_ = nullptr;
+    const auto [begin, end] = waiters_.equal_range(waiter.path_);
+    waiters_.erase(std::find_if(begin, end, [&](const auto& at) { return at.second == &waiter; }));
+  }
+
+  void move_waiters_to(Feed& other) {
+    for (const auto& [path, waiter] : std::exchange(waiters_, {})) other.add(*waiter);
+  }
+
+ private:
+  using Waiters = std::multimap<std::string, Waiter*, std::less<>>;
+
+  void on_revision(int64_t revision, const std::vector<const mvccpb::Event*>& changes) override {
+    busy_ = true;
+    for (const Event& event : events_of(layout_, changes)) {
+      std::string line;
+      for (Waiter* waiter : waiters_for(event)) {
+        if (waiter->from_ > revision) continue;
+        if (line.empty()) {
+          const Node* previous = event.previous ? &*event.previous : nullptr;
+          line = action_json(event.action, event.node, previous, unix_ms()) + "\n";
+        }
+        waiter->on_event(line);
+      }
+    }
+    busy_ = false;
+    position_ = revision;
+    feeds_.settle(*this);
+  }
+
+  void on_watch_end(int64_t compacted) override {
+    const std::unique_ptr<Feed> self = feeds_.remove(*this);
+    for (const auto& [path, waiter] : std::exchange(waiters_, {})) {
+      waiter->feed_ = nullptr;
+      waiter->on_feed_end(compacted);
+    }
+  }
+
+  std::vector<Waiter*> waiters_for(const Event& event) const {
+    std::vector<Waiter*> found;
+    const std::string& path = event.node.path;
+    const auto add_those_at = [&](std::string_view at, bool only_recursive) {
+      const auto [begin, end] = waiters_.equal_range(at);
+      for (auto each = begin; each != end; ++each) {
+        if (each->second->recursive_ || !only_recursive) found.push_back(each->second);
+      }
+    };
+    add_those_at(path, /*only_recursive=*/false);
+    for (std::string_view above = path; above != "/";) {
+      above = parent_of(above);
+      if (!is_hidden_below(above, path)) add_those_at(above, /*only_recursive=*/true);
+    }
+    if (event.gone_below.empty()) return found;
+    // Whose node went, or its directory, which may have had no key of its own.
+    const auto end = waiters_.lower_bound(path + '0');
+    for (auto each = waiters_.lower_bound(path + '/'); each != end; ++each) {
+      const auto gone = event.gone_below.lower_bound(each->first);
+      const bool went = gone != event.gone_below.end() && *gone == each->first;
+      const auto below = event.gone_below.lower_bound(each->first + '/');
+      if (went || (below != event.gone_below.end() && below->starts_with(each->first + '/'))) {
+        found.push_back(each->second);
+      }
+    }
+    return found;
+  }
+
+  Feeds& feeds_;
+  const Layout& layout_;
+  Waiters waiters_;  // by their paths
+  int64_t position_;
+  bool busy_ = false;  // tells its waiters
+  StoreWatch watch_;
+};
+
+Feeds::Feeds(rpc::CallTarget& store, const Layout& layout) : store_(store), layout_(layout) {}
+
+Feeds::~Feeds() = default;
+
+int64_t Feeds::join(Waiter& waiter, int64_t from, int64_t now, const rpc::CallOptions& options) {
+  Feed* feed = nullptr;
+  for (const auto& each : feeds_) {
+    if (from != 0 && each->position() >= from) continue;
+    if (feed == nullptr || each->position() > feed->position()) feed = each.get();
+  }
+  if (feed == nullptr) {
+    const int64_t start = from == 0 ? now + 1 : std::min(from, now + 1);
+    feed =
+        feeds_.emplace_back(std::make_unique<Feed>(*this, store_, layout_, start, options)).get();
+  }
+  const int64_t index = std::max(now, feed->position());
+  waiter.from_ = from == 0 ? index + 1 : from;
+  feed->add(waiter);
+  return index;
+}
+
+void Feeds::leave(Waiter& waiter) {
+  Feed* const feed = waiter.feed_;
+  if (feed == nullptr) return;
+  feed->remove(waiter);
+  if (feed->empty() && !feed->busy()) remove(*feed);
+}
+
+void Feeds::settle(Feed& feed) {
+  for (const auto& other : feeds_) {
+    if (other.get() != &feed && other->position() == feed.position()) {
+      feed.move_waiters_to(*other);
+      break;
+    }
+  }
+  if (feed.empty()) remove(feed);
+}
+
+std::unique_ptr<Feed> Feeds::remove(const Feed& feed) {
+  const auto found = std::find_if(feeds_.begin(), feeds_.end(),
+                                  [&](const auto& each) { return each.get() == &feed; });
+  std::unique_ptr<Feed> removed = std::move(*found);
+  feeds_.erase(found);
+  return removed;
+}
+
+}  // namespace gatehouse::v2keys

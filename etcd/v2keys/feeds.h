@@ -1,0 +1,73 @@
+// Feeds: brings events to who waits for them. Waiters share watches of v3: who wants old events
+// gets one of its own, which is given up as soon as it has caught up with another.
+//
+// Thread: the store's.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "common/rpc/client.h"
+#include "etcd/v2keys/event.h"
+
+namespace gatehouse::v2keys {
+
+class Feed;
+
+class Waiter {
+ public:
+  // Recursive: all below the path, too, but for what is hidden there.
+  Waiter(std::string path, bool recursive) : path_(std::move(path)), recursive_(recursive) {}
+
+  // One line of JSON. It may leave within the call.
+  virtual void on_event(std::string_view line) = 0;
+  // The last call: the connection to the store broke, or the store refuses. `compacted`, unless 0:
+  // the history begins after this revision, and the waiter wanted older events.
+  virtual void on_feed_end(int64_t compacted) = 0;
+
+ protected:
+  virtual ~Waiter() = default;
+
+ private:
+  friend class Feed;
+  friend class Feeds;
+  const std::string path_;
+  const bool recursive_;
+  int64_t from_ = 0;
+  Feed* feed_ = nullptr;
+};
+
+class Feeds {
+ public:
+  // What is referred to outlives it.
+  Feeds(rpc::CallTarget& store, const Layout& layout);
+  // Nobody waits any more.
+  ~Feeds();
+
+  // Brings events from revision `from` on, 0 being the next, to the waiter until it leaves. The
+  // store is known to be at `now`, or further: returns the last revision of which events can have
+  // been missed. `options` are those of the watch, should it need one: whoever joins may read all
+  // that it brings, which has been asked before.
+  int64_t join(Waiter& waiter, int64_t from, int64_t now, const rpc::CallOptions& options);
+  // Without effect on one that has left, or whose feed has ended.
+  void leave(Waiter& waiter);
+
+  size_t watches() const { return feeds_.size(); }
+
+ private:
+  friend class Feed;
+  // After each revision that a feed has read. It may be gone after.
+  void settle(Feed& feed);
+  std::unique_ptr<Feed> remove(const Feed& feed);
+
+  rpc::CallTarget& store_;
+  const Layout& layout_;
+  std::vector<std::unique_ptr<Feed>> feeds_;
+};
+
+}  // namespace gatehouse::v2keys

@@ -1,0 +1,112 @@
+#include "etcd/v2keys/keys.h"
+
+#include <optional>
+#include <utility>
+#include <variant>
+
+#include "common/base/buffers.h"
+#include "common/base/limit.h"
+#include "etcd/v2keys/clock.h"
+#include "etcd/v2keys/operation.h"
+#include "etcd/v2keys/poll.h"
+
+namespace gatehouse::v2keys {
+
+namespace {
+
+std::optional<Method> method_of(std::string_view name) {
+  if (name == "GET") return Method::kGet;
+  if (name == "HEAD") return Method::kHead;
+  if (name == "PUT") return Method::kPut;
+  if (name == "POST") return Method::kPost;
+  if (name == "DELETE") return Method::kDelete;
+  return std::nullopt;
+}
+
+bool has_form(const http::RequestHead& head) {
+  const std::string_view type = head.headers.get("content-type").value_or("");
+  const std::string_view media = type.substr(0, type.find(';'));
+  return media == "application/x-www-form-urlencoded";
+}
+
+class Keys final : public http::StreamHandler {
+ public:
+  Keys(Service& service, http::ServerStream& stream, Method method, std::string path)
+      : service_(service), stream_(stream), method_(method), path_(std::move(path)) {}
+
+  void on_body(std::string_view bytes) override {
+    if (rest_) return rest_->on_body(bytes);
+    stream_.consumed(bytes.size());
+    if (form_.size() + bytes.size() > Service::kMaxBodyBytes) {
+      count_reached(Limit::kRequestBytes);
+      const Response error =
+          error_response({ErrorCode::kInvalidForm, "http: POST too large"}, /*index=*/0);
+      rest_ = web::answer_now(stream_, service_.answer_of(error), service_.cors());
+      return;
+    }
+    form_.append(bytes);
+  }
+
+  void on_end(const http::Headers& trailers) override {
+    if (rest_) return rest_->on_end(trailers);
+    const http::RequestHead& head = stream_.request();
+    if (!has_form(head)) form_.clear();
+    auto request = read_request(method_, std::move(path_), web::query_of(head), form_);
+    free_buffer(form_);
+    if (const Error* error = std::get_if<Error>(&request)) {
+      return answer(error_response(*error, /*index=*/0));
+    }
+    Request& asked = std::get<Request>(request);
+    asked.one_member = service_.one_member();
+    if (asked.wait) poll_ = std::make_unique<Poll>(service_, stream_, asked);
+    operation_ = make_operation(service_.layout(), asked, unix_ms());
+    go_on(operation_->begin());
+  }
+
+  // The client went. A write that is under way may be done.
+  void on_abort(const http::Abort&) override {
+    caller_.cancel();
+    poll_.reset();
+  }
+
+ private:
+  void go_on(Step step) {
+    if (const Response* response = std::get_if<Response>(&step)) return answer(*response);
+    const Call& call = std::get<Call>(step);
+    caller_.call(call.method, call.message,
+                 [this](const rpc::CallResult& result, std::string_view message) {
+                   go_on(operation_->resume(result.status, message));
+                 });
+  }
+
+  void answer(const Response& response) {
+    if (response.wait_from) return poll_->begin(response, caller_.watch_options());
+    web::send(stream_, service_.answer_of(response), service_.cors());
+    service_.tidy(response, caller_.watch_options());
+  }
+
+  Service& service_;
+  http::ServerStream& stream_;
+  const Method method_;
+  std::string path_;
+  std::string form_;
+  std::unique_ptr<http::StreamHandler> rest_;  // once the body is too large: reads what still comes
+  std::unique_ptr<Operation> operation_;
+  std::unique_ptr<Poll> poll_;  // of a wait
+  Caller caller_{service_, stream_};
+};
+
+}  // namespace
+
+std::unique_ptr<http::StreamHandler> start_keys(Service& service, http::ServerStream& stream,
+                                                std::string path) {
+  const std::optional<Method> method = method_of(stream.request().method);
+  if (!method) {
+    web::Answer answer = web::text_error(405, "Method Not Allowed");
+    answer.headers.add("allow", "HEAD,GET,PUT,POST,DELETE");
+    return web::answer_now(stream, answer, service.cors());
+  }
+  return std::make_unique<Keys>(service, stream, *method, std::move(path));
+}
+
+}  // namespace gatehouse::v2keys

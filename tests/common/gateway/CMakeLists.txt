@@ -1,1 +1,0 @@
-gatehouse_test(gateway_test SOURCES gateway_test.cc DEPS common_gateway common_websocket common_env common_rpc proto_etcd)

@@ -1,0 +1,32 @@
+#include "etcd/v2keys/lifetime.h"
+
+#include <gtest/gtest.h>
+
+namespace gatehouse::v2keys {
+namespace {
+
+constexpr int64_t kNow = 1'766'000'000'123;
+
+TEST(Lifetime, IsReadBackFromTheLeaseOfItsOwnPathOnly) {
+  const std::optional<int64_t> lease = lease_for("/a", kNow);
+  ASSERT_TRUE(lease.has_value());
+  EXPECT_GT(*lease, 0);
+  EXPECT_EQ(end_of("/a", *lease), kNow);
+  EXPECT_EQ(end_of("/b", *lease), std::nullopt);
+}
+
+TEST(Lifetime, IsNoneForLeasesThatOthersMade) {
+  EXPECT_EQ(end_of("/a", 0), std::nullopt);
+  EXPECT_EQ(end_of("/a", 1), std::nullopt);
+  EXPECT_EQ(end_of("/a", -1), std::nullopt);
+  EXPECT_EQ(end_of("/a", 0x694d7e9b6c3fbb0e), std::nullopt);
+}
+
+TEST(Lifetime, HasNoLeaseWhereItEndsAfterAllLeases) {
+  EXPECT_TRUE(lease_for("/a", 3'700'000'000'000).has_value());
+  EXPECT_EQ(lease_for("/a", 3'800'000'000'000), std::nullopt);
+  EXPECT_EQ(lease_for("/a", INT64_MAX), std::nullopt);
+}
+
+}  // namespace
+}  // namespace gatehouse::v2keys
