@@ -3,13 +3,17 @@
 # member, which know those files.
 
 gatehouse_library(ctl
-  SOURCES auth.cc check_data.cc check_disk.cc check_load.cc command_table.cc compaction.cc completion.cc connections.cc
-          data_directory.cc database_file.cc discovery.cc dispatch.cc endpoint.cc findings.cc flags.cc go_text.cc
-          help.cc http_get.cc import_v2.cc invocation.cc json.cc key_pair.cc kv.cc lease.cc lock.cc maintenance.cc
-          man.cc member.cc migrate.cc migrate_check.cc migrate_directory.cc mirror.cc network.cc output.cc process.cc
-          progress.cc restore.cc role.cc rpc.cc service.cc session.cc snapshot.cc snapshot_file.cc statistics.cc table_access.cc
-          table_cluster.cc table_key_value.cc table_utility.cc tls.cc txn.cc txn_language.cc user.cc utility.cc
-          v2_tree.cc watch.cc watch_language.cc watcher.cc words.cc
+  SOURCES cli/completion.cc cli/discovery.cc cli/dispatch.cc cli/findings.cc cli/flags.cc cli/go_text.cc cli/help.cc
+          cli/invocation.cc cli/json.cc cli/man.cc cli/output.cc cli/process.cc cli/progress.cc cli/statistics.cc
+          cli/words.cc client/connections.cc client/http_get.cc client/key_pair.cc client/network.cc client/rpc.cc
+          client/session.cc client/tls.cc client/watcher.cc commands/auth.cc commands/check_disk.cc commands/check_load.cc
+          commands/command_table.cc commands/compaction.cc commands/endpoint.cc commands/kv.cc commands/lease.cc
+          commands/lock.cc commands/maintenance.cc commands/member.cc commands/mirror.cc commands/role.cc
+          commands/service.cc commands/snapshot.cc commands/table_access.cc commands/table_cluster.cc
+          commands/table_key_value.cc commands/table_utility.cc commands/txn.cc commands/txn_language.cc commands/user.cc
+          commands/utility.cc commands/watch.cc commands/watch_language.cc offline/check_data.cc offline/data_directory.cc
+          offline/database_file.cc offline/import_v2.cc offline/migrate.cc offline/migrate_check.cc
+          offline/migrate_directory.cc offline/restore.cc offline/snapshot_file.cc offline/v2_tree.cc
   DEPS common_base common_tls proto_etcd
   PRIVATE_DEPS common_codec common_env common_httpio common_log common_loop common_net common_rpc etcd_transcode
                etcd_v2keys_layout etcd member_apply member_backend member_membership member_mvcc member_options

@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "common/env/command_line.h"
-#include "ctl/command_table.h"
-#include "ctl/dispatch.h"
-#include "ctl/exit.h"
+#include "ctl/cli/dispatch.h"
+#include "ctl/cli/exit.h"
+#include "ctl/commands/command_table.h"
 
 int main(int argc, char** argv) {
   const std::vector<std::string> words = gatehouse::env::CommandLine(argc, argv).words();

@@ -7,8 +7,8 @@
 #include <chrono>
 
 #include "common/rpc/typed.h"
-#include "ctl/methods.h"
-#include "ctl/rpc.h"
+#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "tests/common/rpc/sockets.h"
 
 namespace gatehouse::ctl {

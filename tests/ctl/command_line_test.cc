@@ -4,12 +4,12 @@
 
 #include <set>
 
-#include "ctl/command_table.h"
-#include "ctl/completion.h"
-#include "ctl/dispatch.h"
-#include "ctl/flags.h"
-#include "ctl/help.h"
-#include "ctl/man.h"
+#include "ctl/cli/completion.h"
+#include "ctl/cli/dispatch.h"
+#include "ctl/cli/flags.h"
+#include "ctl/cli/help.h"
+#include "ctl/cli/man.h"
+#include "ctl/commands/command_table.h"
 
 namespace gatehouse::ctl {
 namespace {

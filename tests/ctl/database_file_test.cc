@@ -1,6 +1,6 @@
 // Backups: read without a store above them and without a change to them, copied with their
 // checksum.
-#include "ctl/database_file.h"
+#include "ctl/offline/database_file.h"
 
 #include <gtest/gtest.h>
 #include <unistd.h>

@@ -1,12 +1,12 @@
 // Text as Go and its libraries write it.
 #include <gtest/gtest.h>
 
-#include "ctl/go_text.h"
-#include "ctl/json.h"
-#include "ctl/kv.h"
-#include "ctl/output.h"
-#include "ctl/progress.h"
-#include "ctl/statistics.h"
+#include "ctl/cli/go_text.h"
+#include "ctl/cli/json.h"
+#include "ctl/cli/output.h"
+#include "ctl/cli/progress.h"
+#include "ctl/cli/statistics.h"
+#include "ctl/commands/kv.h"
 
 namespace gatehouse::ctl {
 namespace {

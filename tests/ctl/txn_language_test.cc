@@ -1,4 +1,4 @@
-#include "ctl/txn_language.h"
+#include "ctl/commands/txn_language.h"
 
 #include <gtest/gtest.h>
 

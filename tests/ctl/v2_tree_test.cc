@@ -1,4 +1,4 @@
-#include "ctl/v2_tree.h"
+#include "ctl/offline/v2_tree.h"
 
 #include <gtest/gtest.h>
 

@@ -1,9 +1,9 @@
-#include "ctl/watch_language.h"
+#include "ctl/commands/watch_language.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "ctl/command_table.h"
+#include "ctl/commands/command_table.h"
 
 namespace gatehouse::ctl {
 namespace {

@@ -1,4 +1,4 @@
-#include "ctl/words.h"
+#include "ctl/cli/words.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,0 +1,71 @@
+#include "ctl/client/http_get.h"
+
+#include <cstdlib>
+#include <future>
+#include <utility>
+
+#include "common/net/tcp_dialer.h"
+#include "ctl/client/network.h"
+
+namespace gatehouse::ctl {
+namespace {
+
+constexpr uint64_t kHttpTimeoutMs = 5'000;
+
+struct HttpAsk {
+  std::unique_ptr<net::TcpDialer> dialer;
+  std::unique_ptr<httpio::OneRequest> request;
+};
+
+}  // namespace
+
+Result<httpio::Response> http_get(const std::string& endpoint, const Credentials& tls,
+                                  const std::string& path) {
+  return http_ask(endpoint, tls, {.path = path});
+}
+
+Result<httpio::Response> http_ask(const std::string& endpoint, const Credentials& tls,
+                                  httpio::OneRequest::Content content) {
+  net::TcpDialerOptions dialing;
+  dialing.timeout_ms = kHttpTimeoutMs;
+  if (takes_tls(endpoint, tls)) {
+    Result<std::shared_ptr<const TlsContext>> context = TlsContext::create(tls);
+    GATEHOUSE_RETURN_IF_ERROR(context.status());
+    dialing.make_tls = [context = *context](const std::string& host) {
+      return context->connect(host, TlsContext::Protocol::kHttp1);
+    };
+  }
+  // Shared: a promise must outlive the call that keeps it.
+  const auto answered = std::make_shared<std::promise<Result<httpio::Response>>>();
+  HttpAsk ask;  // of the network's thread until it is told to let go
+  network_loop().post([&, answered] {
+    ask.dialer = std::make_unique<net::TcpDialer>(network_loop(), dialing);
+    ask.request = std::make_unique<httpio::OneRequest>(
+        network_loop(), *ask.dialer, endpoint, std::move(content), kHttpTimeoutMs,
+        [answered](Result<httpio::Response> response) {
+          answered->set_value(std::move(response));
+        });
+  });
+  Result<httpio::Response> response = answered->get_future().get();
+  const auto gone = std::make_shared<std::promise<void>>();
+  network_loop().post([&, gone] {
+    ask.request.reset();
+    network_loop().destroy_later(std::move(ask.dialer));  // which the request's last turn uses
+    gone->set_value();
+  });
+  gone->get_future().wait();
+  return response;
+}
+
+Result<double> process_memory(const std::string& endpoint, const Credentials& tls) {
+  constexpr std::string_view kName = "\nprocess_resident_memory_bytes ";
+  const Result<httpio::Response> answer = http_get(endpoint, tls, "/metrics");
+  GATEHOUSE_RETURN_IF_ERROR(answer.status());
+  const size_t at = answer->body.find(kName);
+  if (at == std::string::npos) {
+    return not_found("could not find the metric process_resident_memory_bytes");
+  }
+  return std::strtod(answer->body.c_str() + at + kName.size(), nullptr);
+}
+
+}  // namespace gatehouse::ctl

@@ -1,0 +1,21 @@
+// What members tell over HTTP/1.1 on their client port: metrics, versions, variables.
+#pragma once
+
+#include <string>
+
+#include "common/base/result.h"
+#include "common/httpio/one_request.h"
+#include "ctl/client/tls.h"
+
+namespace gatehouse::ctl {
+
+// Blocks, for five seconds at most. Unavailable names the endpoint.
+Result<httpio::Response> http_ask(const std::string& endpoint, const Credentials& tls,
+                                  httpio::OneRequest::Content content);
+Result<httpio::Response> http_get(const std::string& endpoint, const Credentials& tls,
+                                  const std::string& path);
+
+// The resident memory of the process behind an endpoint, in bytes, as its metrics say.
+Result<double> process_memory(const std::string& endpoint, const Credentials& tls);
+
+}  // namespace gatehouse::ctl

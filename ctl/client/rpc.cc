@@ -1,0 +1,204 @@
+#include "ctl/client/rpc.h"
+
+#include <algorithm>
+#include <optional>
+#include <thread>
+
+#include "common/rpc/client.h"
+#include "common/rpc/typed.h"
+#include "ctl/client/connections.h"
+#include "ctl/client/methods.h"
+#include "etcd/errors.h"
+
+namespace gatehouse::ctl {
+namespace {
+
+using std::chrono::steady_clock;
+
+constexpr int kMaxAttempts = 100;
+constexpr std::chrono::milliseconds kCallRetryPause{25};
+constexpr size_t kDefaultRequestBytes = 2 << 20;
+constexpr std::string_view kDeadlineText = "context deadline exceeded";
+
+uint64_t milliseconds_of(std::chrono::nanoseconds time) {
+  const auto ms = std::chrono::ceil<std::chrono::milliseconds>(time);
+  return static_cast<uint64_t>(std::max<int64_t>(0, ms.count()));
+}
+
+Status translated(const Status& status) {
+  const std::string& text = status.message();
+  if (status.ok() || text.starts_with(etcd::errors::kPrefix) || text.starts_with("auth: ")) {
+    return status;
+  }
+  if (status.code() == StatusCode::kDeadlineExceeded) {
+    return text.starts_with(kDeadlineText) ? status
+                                           : Status(status.code(), std::string(kDeadlineText));
+  }
+  if (status.code() == StatusCode::kCanceled) return Status(status.code(), "context canceled");
+  return Status(status.code(), "rpc error: code = " + std::string(status_code_name(status.code())) +
+                                   " desc = " + text);
+}
+
+// The token was made before users or roles changed, or is not known to this member.
+bool is_stale_token(const Status& status) {
+  return etcd::errors::kInvalidToken.matches(status) || etcd::errors::kUserEmpty.matches(status) ||
+         etcd::errors::kOldAuthRevision.matches(status);
+}
+
+class NetworkStream final : public Stream {
+ public:
+  NetworkStream(Connections& connections, CallPlan plan, size_t max_request_bytes)
+      : connections_(connections),
+        max_request_bytes_(max_request_bytes),
+        call_(connections.start(std::move(plan))) {}
+  ~NetworkStream() override { cancel(); }
+
+  bool write(const google::protobuf::Message& message) override {
+    if (call_->over()) return false;
+    std::string bytes = wire::serialize_message(message);
+    const Status size = wire::check_send_size(bytes.size(), max_request_bytes_);
+    if (size.ok()) {
+      connections_.send(call_, std::move(bytes));
+    } else {
+      connections_.end(call_, size);
+    }
+    return size.ok();
+  }
+  void writes_done() override { connections_.half_close(call_); }
+  bool read(google::protobuf::Message* message) override {
+    std::string bytes;
+    if (!connections_.read(call_, bytes)) return false;
+    const Status parsed = wire::parse_message(bytes, *message);
+    if (!parsed.ok()) connections_.end(call_, parsed);
+    return parsed.ok();
+  }
+  void cancel() override {
+    connections_.end(call_, Status(StatusCode::kCanceled, "context canceled"));
+  }
+  Status finish() override { return translated(call_->wait()); }
+
+ private:
+  Connections& connections_;
+  const size_t max_request_bytes_;
+  const std::shared_ptr<Call> call_;
+};
+
+class NetworkClient final : public Client {
+ public:
+  NetworkClient(ClientOptions given, std::unique_ptr<Connections> connections)
+      : Client(std::move(given)),
+        max_request_bytes_(options_.max_request_bytes > 0
+                               ? static_cast<size_t>(options_.max_request_bytes)
+                               : kDefaultRequestBytes),
+        connections_(std::move(connections)),
+        token_(options_.token) {}
+
+  Status authenticate() {
+    etcdserverpb::AuthenticateRequest request;
+    request.set_name(options_.user);
+    request.set_password(options_.password);
+    etcdserverpb::AuthenticateResponse response;
+    {
+      const std::lock_guard lock(mutex_);
+      token_.clear();
+    }
+    GATEHOUSE_RETURN_IF_ERROR(call_once(rpc::kAuthenticate.path, request, &response,
+                                        steady_clock::now() + options_.dial_timeout));
+    const std::lock_guard lock(mutex_);
+    token_ = response.token();
+    return {};
+  }
+
+  std::string token() override {
+    const std::lock_guard lock(mutex_);
+    return token_;
+  }
+
+ protected:
+  using Deadline = std::optional<steady_clock::time_point>;
+
+  Status call(const char* path, bool repeatable, const google::protobuf::Message& request,
+              google::protobuf::Message* response, Wait wait) override {
+    const Deadline deadline = deadline_of(wait);
+    bool renewed = false;
+    for (int attempt = 1;; ++attempt) {
+      const Status status = call_once(path, request, response, deadline);
+      if (status.ok()) return status;
+      if (is_stale_token(status) && !std::exchange(renewed, true)) {
+        if (!options_.user.empty()) GATEHOUSE_RETURN_IF_ERROR(authenticate());
+        continue;
+      }
+      if (status.code() != StatusCode::kUnavailable || !repeatable || attempt == kMaxAttempts ||
+          (deadline && steady_clock::now() + kCallRetryPause > *deadline)) {
+        return status;
+      }
+      std::this_thread::sleep_for(kCallRetryPause);
+    }
+  }
+
+  std::unique_ptr<Stream> open(const char* path, bool needs_leader, Wait wait) override {
+    return std::make_unique<NetworkStream>(
+        *connections_, plan(path, needs_leader, deadline_of(wait)), max_request_bytes_);
+  }
+
+ private:
+  Deadline deadline_of(Wait wait) const {
+    if (wait == Wait::kForever) return std::nullopt;
+    return steady_clock::now() + options_.command_timeout;
+  }
+
+  CallPlan plan(const char* path, bool needs_leader, Deadline deadline) {
+    CallPlan plan;
+    plan.path = path;
+    if (needs_leader) plan.metadata.emplace_back("hasleader", "true");
+    if (deadline) {
+      plan.timeout_ms = milliseconds_of(*deadline - steady_clock::now());
+    }
+    const std::lock_guard lock(mutex_);
+    if (!token_.empty()) plan.metadata.emplace_back("token", token_);
+    return plan;
+  }
+
+  Status call_once(const char* path, const google::protobuf::Message& request,
+                   google::protobuf::Message* response, Deadline deadline) {
+    CallPlan unary = plan(path, false, deadline);
+    unary.unary = true;
+    // Where an answer may take any time, a connection may not.
+    if (!deadline) unary.connect_ms = milliseconds_of(options_.command_timeout);
+    unary.request = wire::serialize_message(request);
+    const Status size = wire::check_send_size(unary.request.size(), max_request_bytes_);
+    if (!size.ok()) return translated(size);
+    const std::shared_ptr<Call> call = connections_->start(std::move(unary));
+    std::string bytes;
+    const bool answered = connections_->read(call, bytes);
+    const Status status = call->wait();
+    if (!status.ok()) return translated(status);
+    if (!answered) return translated(internal_error("the server sent no response"));
+    response->Clear();
+    return translated(wire::parse_message(bytes, *response));
+  }
+
+  const size_t max_request_bytes_;
+  const std::unique_ptr<Connections> connections_;
+  std::mutex mutex_;  // over the token
+  std::string token_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Client>> Client::connect(ClientOptions options) {
+  if (options.endpoints.empty()) return unavailable("etcdclient: no available endpoints");
+  Result<std::unique_ptr<Connections>> connections = Connections::open(options);
+  GATEHOUSE_RETURN_IF_ERROR(connections.status());
+  auto client = std::make_unique<NetworkClient>(std::move(options), *std::move(connections));
+  if (!client->options().user.empty()) {
+    const Status status = client->authenticate();
+    // A cluster without authentication serves everyone.
+    if (!status.ok() && !etcd::errors::kAuthNotEnabled.matches(status)) {
+      return Status(StatusCode::kUnauthenticated, status.message());
+    }
+  }
+  return std::unique_ptr<Client>(std::move(client));
+}
+
+}  // namespace gatehouse::ctl

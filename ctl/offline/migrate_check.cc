@@ -1,0 +1,298 @@
+// migrate check: could this running cluster move to Gatehouse, and what would have to change? Reads
+// only.
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <set>
+#include <sstream>
+
+#include "ctl/cli/findings.h"
+#include "ctl/cli/invocation.h"
+#include "ctl/client/http_get.h"
+#include "ctl/client/member_list.h"
+#include "ctl/client/methods.h"
+#include "ctl/commands/families.h"
+#include "ctl/offline/data_directory.h"
+#include "etcd/transcode/json_cursor.h"
+#include "member/membership/release.h"
+#include "member/options/options.h"
+#include "member/options/version.h"
+
+namespace gatehouse::ctl {
+namespace {
+
+namespace pb = etcdserverpb;
+using membership::Release;
+
+constexpr Release kOldestEtcd{3, 4, 0};
+constexpr Release kFirstRolling{3, 6, 0};
+constexpr int64_t kLargeDatabaseBytes = int64_t{8} << 30;  // etcd's advice for the quota's most
+
+std::string short_release(const Release& release) {
+  return std::to_string(release.major) + "." + std::to_string(release.minor);
+}
+
+// {"cmdline":["etcd","--name=a"],…}: what the process was started with.
+std::vector<std::string> command_line_in(const std::string& variables) {
+  std::vector<std::string> words;
+  transcode::JsonCursor cursor(variables);
+  transcode::JsonString text;
+  std::string scratch;
+  if (!cursor.take('{')) return words;
+  for (bool first = true; cursor.next_member(first, text);) {
+    if (text.text(scratch) != "cmdline" || cursor.peek() != '[') {
+      if (!cursor.skip_value(1)) return {};
+      continue;
+    }
+    cursor.take('[');
+    for (bool first_word = true; cursor.next_element(first_word);) {
+      if (cursor.peek() != '"' || !cursor.read_string(text)) return {};
+      words.emplace_back(text.text(scratch));
+    }
+    return words;
+  }
+  return words;
+}
+
+struct MemberState {
+  std::string name;
+  std::string endpoint;
+  pb::StatusResponse status;
+  std::optional<Release> release;
+};
+
+class ClusterCheck {
+ public:
+  explicit ClusterCheck(Invocation& in) : in_(in) {}
+
+  Exit run() {
+    pb::MemberListResponse members;
+    CTL_RETURN_IF_FAILED(read_members(in_.client(), true, members));
+    for (const pb::Member& member : members.members()) ask(member);
+    if (!states_.empty()) {
+      look_at_versions();
+      look_at_sizes();
+      look_at_data();
+      for (const MemberState& state : states_) look_at_v2(state);
+    }
+    look_at_authentication();
+    look_at_alarms();
+    for (const MemberState& state : states_) look_at_flags(state);
+    look_at_files();
+    return emit_findings(in_.out, findings_);
+  }
+
+ private:
+  void add(Verdict verdict, std::string about, std::string text, std::string advice = {}) {
+    findings_.push_back({verdict, std::move(about), std::move(text), std::move(advice)});
+  }
+  const Credentials& tls() { return in_.client().options().tls; }
+
+  void ask(const pb::Member& member) {
+    MemberState state{.name = member.name()};
+    if (member.clienturls().empty()) {
+      return add(Verdict::kProblem, "members", hex(member.id()) + " has not started",
+                 "start it, or remove it");
+    }
+    state.endpoint = member.clienturls(0);
+    Result<std::unique_ptr<Client>> client = connect_to(in_, state.endpoint);
+    const Status status =
+        client.ok() ? (*client)->call(rpc::kStatus, {}, &state.status) : client.status();
+    if (!status.ok()) {
+      return add(Verdict::kProblem, "members", state.name + " does not answer: " + status.message(),
+                 "all members must be well before one is replaced");
+    }
+    state.release = membership::parse_release(state.status.version());
+    if (state.status.islearner()) {
+      add(Verdict::kNote, "members", state.name + " is a learner",
+          "promote it first: it does not count for a quorum");
+    }
+    states_.push_back(std::move(state));
+  }
+
+  void look_at_versions() {
+    std::set<Release> minors;
+    std::string all;
+    for (const MemberState& state : states_) {
+      if (state.release) minors.insert(state.release->without_patch());
+      all += (all.empty() ? "" : ", ") + state.name + " " + state.status.version();
+    }
+    if (minors.empty()) return add(Verdict::kProblem, "versions", all + ": not known here");
+    const Release& oldest = *minors.begin();
+    const Release ours = *membership::parse_release(member::kEtcdVersion);
+    if (*minors.rbegin() > ours.without_patch()) {
+      add(Verdict::kProblem, "versions", all,
+          "gatehouse-member is " + short_release(ours) + ": downgrade to that first");
+    } else if (oldest < kOldestEtcd) {
+      add(Verdict::kProblem, "versions", all, "upgrade to etcd 3.4 first");
+    } else if (minors.size() > 1 && oldest < kFirstRolling) {
+      add(Verdict::kProblem, "versions", all, "finish the upgrade that is under way first");
+    } else if (oldest < kFirstRolling) {
+      add(Verdict::kNote, "versions", all,
+          "stop all members, then start all as gatehouse-member: those of " +
+              short_release(oldest) +
+              " do not go together with later ones. Or upgrade etcd to 3.6 first");
+    } else {
+      add(Verdict::kOk, "versions", all + ": member by member, while the cluster serves");
+    }
+    const pb::DowngradeInfo& downgrade = states_.front().status.downgradeinfo();
+    if (downgrade.enabled()) {
+      add(Verdict::kProblem, "versions",
+          "a downgrade to " + downgrade.targetversion() + " is under way",
+          "wait for its end, or downgrade cancel");
+    }
+  }
+
+  void look_at_sizes() {
+    for (const MemberState& state : states_) {
+      const int64_t size = state.status.dbsize();
+      const int64_t used = state.status.dbsizeinuse();
+      const std::string text = state.name + ": " + humanize_bytes(static_cast<uint64_t>(size)) +
+                               ", in use " + humanize_bytes(static_cast<uint64_t>(used));
+      const int64_t quota = state.status.dbsizequota();
+      if (quota > 0 && size > quota / 10 * 9) {
+        add(Verdict::kProblem, "size", text + ", nine tenths of the quota", "compact, then defrag");
+      } else if (size > kLargeDatabaseBytes) {
+        add(Verdict::kNote, "size", text, "a start reads all of it, which takes a while");
+      } else {
+        add(Verdict::kOk, "size", text);
+      }
+    }
+  }
+
+  // The same history everywhere: a difference would be blamed on the move.
+  void look_at_data() {
+    const auto oldest = std::min_element(
+        states_.begin(), states_.end(), [](const MemberState& a, const MemberState& b) {
+          return a.status.header().revision() < b.status.header().revision();
+        });
+    pb::HashKVRequest request;
+    request.set_revision(oldest->status.header().revision());
+    std::map<std::pair<uint32_t, int64_t>, std::string> hashes;
+    for (const MemberState& state : states_) {
+      pb::HashKVResponse response;
+      Result<std::unique_ptr<Client>> client = connect_to(in_, state.endpoint);
+      const Status status =
+          client.ok() ? (*client)->call(rpc::kHashKv, request, &response) : client.status();
+      if (!status.ok()) {
+        return add(Verdict::kNote, "data", state.name + " gives no hash: " + status.message());
+      }
+      std::string& names = hashes[{response.hash(), response.compact_revision()}];
+      names += (names.empty() ? "" : ", ") + state.name;
+    }
+    std::set<int64_t> compactions;
+    for (const auto& [hash, names] : hashes) compactions.insert(hash.second);
+    const std::string at = "at revision " + std::to_string(request.revision());
+    if (hashes.size() == 1) {
+      add(Verdict::kOk, "data", "the same on all members " + at);
+    } else if (compactions.size() > 1) {
+      add(Verdict::kNote, "data", "a compaction is under way " + at, "look again when it is over");
+    } else {
+      std::string groups;
+      for (const auto& [hash, names] : hashes) groups += (groups.empty() ? "" : " | ") + names;
+      add(Verdict::kProblem, "data", "differs " + at + ": " + groups,
+          "replace those that are wrong: member remove, member add");
+    }
+  }
+
+  void look_at_v2(const MemberState& state) {
+    if (!state.release || *state.release >= kFirstRolling) return;
+    const Result<httpio::Response> answer = http_get(state.endpoint, tls(), "/v2/keys/");
+    if (!answer.ok() || answer->status != 200) return;  // off, as it is unless --enable-v2 is given
+    const bool keys = answer->body.find("\"nodes\"") != std::string::npos;
+    add(keys ? Verdict::kNote : Verdict::kOk, "v2 data",
+        state.name + (keys ? " has keys of the v2 API, which are no keys of the v3 API"
+                           : " serves the v2 API, without any key"),
+        keys ? "programs that need them: gatehousectl import-v2, and --enable-v2" : "");
+  }
+
+  void look_at_authentication() {
+    pb::AuthStatusResponse status;
+    const Status asked = in_.client().call(rpc::kAuthStatus, {}, &status);
+    // Releases before 3.5 do not tell; that this is asked without a user says that it is off.
+    if (!asked.ok() || !status.enabled()) return add(Verdict::kOk, "authentication", "off");
+    add(Verdict::kOk, "authentication", "on: users, roles and passwords go along");
+  }
+
+  void look_at_alarms() {
+    pb::AlarmResponse alarms;
+    const Status asked = in_.client().call(rpc::kAlarm, {}, &alarms);
+    if (!asked.ok()) return add(Verdict::kProblem, "alarms", asked.message());
+    if (alarms.alarms().empty()) return add(Verdict::kOk, "alarms", "none");
+    for (const pb::AlarmMember& alarm : alarms.alarms()) {
+      const bool space = alarm.alarm() == pb::NOSPACE;
+      add(Verdict::kProblem, "alarms",
+          hex(alarm.memberid()) + ": " + pb::AlarmType_Name(alarm.alarm()),
+          space ? "compact, defrag, then alarm disarm"
+                : "replace that member (member remove, member add), then alarm disarm");
+    }
+  }
+
+  void look_at_flags(const MemberState& state) {
+    const Result<httpio::Response> answer = http_get(state.endpoint, tls(), "/debug/vars");
+    std::vector<std::string> words;
+    if (answer.ok() && answer->status == 200) words = command_line_in(answer->body);
+    if (words.size() < 2) {
+      return add(Verdict::kNote, "flags", state.name + " does not tell its flags",
+                 "--environment-file or --config-file names what it is started with");
+    }
+    judge_flags(state.name, words, {});
+  }
+
+  void look_at_files() {
+    const std::string& config = in_.flags.text("config-file");
+    if (!config.empty()) judge_flags(config, {"etcd", "--config-file=" + config}, {});
+    const std::string& path = in_.flags.text("environment-file");
+    if (path.empty()) return;
+    std::string content;
+    const Exit read = read_file(path, content);
+    if (!read.ok()) return add(Verdict::kProblem, "flags", read.message);
+    std::vector<std::string> variables;
+    std::istringstream lines(content);
+    for (std::string line; std::getline(lines, line);) {
+      if (!line.starts_with("ETCD_")) continue;
+      const size_t value = line.find('=') + 1;
+      if (line.size() > value + 1 && line[value] == line.back() &&
+          (line.back() == '"' || line.back() == '\'')) {
+        line = line.substr(0, value) + line.substr(value + 1, line.size() - value - 2);
+      }
+      variables.push_back(std::move(line));
+    }
+    judge_flags(path, {"etcd"}, variables);
+  }
+
+  // As gatehouse-member would take them at its start.
+  void judge_flags(const std::string& whose, const std::vector<std::string>& words,
+                   const std::vector<std::string>& variables) {
+    std::vector<const char*> argv;
+    argv.reserve(words.size());
+    for (const std::string& word : words) argv.push_back(word.c_str());
+    std::vector<const char*> environment;
+    environment.reserve(variables.size() + 1);
+    for (const std::string& variable : variables) environment.push_back(variable.c_str());
+    environment.push_back(nullptr);
+    const member::ParsedOptions parsed =
+        member::parse_options(static_cast<int>(argv.size()), argv.data(), environment.data());
+    if (const auto* exit = std::get_if<config::Exit>(&parsed)) {
+      return add(Verdict::kProblem, "flags", whose + ": " + exit->text, "change that flag");
+    }
+    const auto& options = std::get<member::Options>(parsed);
+    std::vector<std::string> odd = options.warnings;
+    odd.insert(odd.end(), options.not_effective.begin(), options.not_effective.end());
+    for (const std::string& line : odd) add(Verdict::kNote, "flags", (whose + ": ").append(line));
+    if (odd.empty()) add(Verdict::kOk, "flags", whose + ": all have their effect");
+  }
+
+  Invocation& in_;
+  std::vector<MemberState> states_;
+  std::vector<Finding> findings_;
+};
+
+}  // namespace
+
+Exit run_migrate_check(Invocation& in) {
+  CTL_RETURN_IF_FAILED(in.connect());
+  return ClusterCheck(in).run();
+}
+
+}  // namespace gatehouse::ctl
