@@ -145,3 +145,18 @@ function(gatehouse_fuzz name)
   math(EXPR limit "${arg_SECONDS} + 60")
   set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT ${limit} LABELS fuzz)
 endfunction()
+
+# gatehouse_script_tests(suite ARGUMENT...): registers each NAME_test.py of this directory as suite/NAME, unless that test
+# exists already. The scripts find the programs in the environment, and run under Debian's Python, which has gRPC.
+function(gatehouse_script_tests suite)
+  set(programs GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member> GATEHOUSE_PROXY=$<TARGET_FILE:gatehouse-proxy>
+               GATEHOUSECTL=$<TARGET_FILE:gatehousectl>)
+  file(GLOB scripts CONFIGURE_DEPENDS *_test.py)
+  foreach(script ${scripts})
+    string(REGEX REPLACE ".*/(.*)_test\\.py" "${suite}/\\1" name ${script})
+    if(NOT TEST ${name})
+      add_test(NAME ${name} COMMAND /usr/bin/python3 ${script} ${ARGN})
+      set_tests_properties(${name} PROPERTIES TIMEOUT 300 LABELS ${suite} SKIP_RETURN_CODE 77 ENVIRONMENT "${programs}")
+    endif()
+  endforeach()
+endfunction()

@@ -17,3 +17,5 @@ add_test(NAME cluster/mixed_for_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/mixed_for_long_test.py --member $<TARGET_FILE:gatehouse-member>
           --traffic $<TARGET_FILE:conformance-odd-traffic> --seconds 600)
 set_tests_properties(cluster/mixed_for_long PROPERTIES TIMEOUT 1000 COST 2000 LABELS cluster SKIP_RETURN_CODE 77)
+
+gatehouse_script_tests(cluster --member $<TARGET_FILE:gatehouse-member>)

@@ -51,3 +51,5 @@ if(TARGET gatehouse-member)
   set_tests_properties(e2e/strangers e2e/local_services PROPERTIES
     ENVIRONMENT "GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>;GATEHOUSECTL=$<TARGET_FILE:gatehousectl>")
 endif()
+
+gatehouse_script_tests(e2e --proxy $<TARGET_FILE:gatehouse-proxy>)
