@@ -1,47 +1,61 @@
 #include "common/codec/json_string.h"
 
 #include <cstddef>
+#include <cstdint>
 
 #include "common/base/utf8.h"
 
 namespace gatehouse::codec {
+namespace {
 
-void append_json_string(std::string& out, std::string_view text) {
+bool is_plain_ascii(char c, JsonEscaping style) {
+  const auto byte = static_cast<uint8_t>(c);
+  if (byte < 0x20 || byte > 0x7f || c == '"' || c == '\\') return false;
+  if (c == '<' || c == '>' || c == '&') return style != JsonEscaping::kGo;
+  return byte != 0x7f || style != JsonEscaping::kLog;
+}
+
+void append_ascii_escape(std::string& out, char c, JsonEscaping style) {
   constexpr std::string_view kHex = "0123456789abcdef";
-  out += '"';
-  while (!text.empty()) {
-    const size_t length = utf8_character_length(text);
-    const char c = text.front();
-    if (length == 0) {
+  constexpr std::string_view kLetters = "\"\\nrtbf";
+  const std::string_view lettered = style == JsonEscaping::kGo ? "\"\\\n\r\t\b\f" : "\"\\\n\r\t";
+  out += '\\';
+  if (const size_t index = lettered.find(c); index != std::string_view::npos) {
+    out += kLetters[index];
+    return;
+  }
+  out += "u00";
+  out += kHex[static_cast<uint8_t>(c) >> 4];
+  out += kHex[static_cast<uint8_t>(c) & 15];
+}
+
+}  // namespace
+
+void append_json_text(std::string& out, std::string_view text, JsonEscaping style) {
+  while (true) {
+    size_t plain = 0;
+    while (plain < text.size() && is_plain_ascii(text[plain], style)) ++plain;
+    out += text.substr(0, plain);
+    text.remove_prefix(plain);
+    if (text.empty()) return;
+
+    const std::string_view character = text.substr(0, utf8_character_length(text));
+    if (character.empty()) {
       out += "\\ufffd";
-      text.remove_prefix(1);
-      continue;
-    }
-    const std::string_view character = text.substr(0, length);
-    text.remove_prefix(length);
-    if (character == "\u2028" || character == "\u2029") {
+    } else if (character.size() == 1) {
+      append_ascii_escape(out, character.front(), style);
+    } else if (style == JsonEscaping::kGo && (character == "\u2028" || character == "\u2029")) {
       out += character == "\u2028" ? "\\u2028" : "\\u2029";
-    } else if (c == '"' || c == '\\') {
-      out += '\\';
-      out += c;
-    } else if (c == '\n') {
-      out += "\\n";
-    } else if (c == '\r') {
-      out += "\\r";
-    } else if (c == '\t') {
-      out += "\\t";
-    } else if (c == '\b') {
-      out += "\\b";
-    } else if (c == '\f') {
-      out += "\\f";
-    } else if (length == 1 && (c < ' ' || c == '<' || c == '>' || c == '&')) {
-      out += "\\u00";
-      out += kHex[static_cast<size_t>(c) >> 4];
-      out += kHex[static_cast<size_t>(c) & 15];
     } else {
       out += character;
     }
+    text.remove_prefix(character.empty() ? 1 : character.size());
   }
+}
+
+void append_json_string(std::string& out, std::string_view text, JsonEscaping style) {
+  out += '"';
+  append_json_text(out, text, style);
   out += '"';
 }
 

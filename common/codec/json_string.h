@@ -1,5 +1,5 @@
-// Text as a JSON string the way Go's encoding/json writes it, which etcd's clients are used to.
-// Pure; any thread.
+// Escapes text for JSON, byte for byte as etcd does in the corresponding output. To write whole
+// documents, use json_writer.h. Pure; any thread.
 #pragma once
 
 #include <string>
@@ -7,8 +7,19 @@
 
 namespace gatehouse::codec {
 
-// Appends it with its quotes. '<', '>', '&' and the separators U+2028 and U+2029 are escaped, each
-// byte that is no UTF-8 becomes \ufffd.
-void append_json_string(std::string& out, std::string_view text);
+// Every style escapes quotes, backslashes and control characters, and writes \ufffd for each byte
+// that is not valid UTF-8.
+enum class JsonEscaping {
+  kGo,       // Go's encoding/json: also escapes <, >, &, U+2028 and U+2029, and uses \b and \f
+  kMinimal,  // the REST gateway: escapes nothing else
+  kLog,      // log lines: also escapes DEL
+};
+
+// Appends the escaped text without quotes.
+void append_json_text(std::string& out, std::string_view text, JsonEscaping style);
+
+// Appends the escaped text in quotes.
+void append_json_string(std::string& out, std::string_view text,
+                        JsonEscaping style = JsonEscaping::kGo);
 
 }  // namespace gatehouse::codec

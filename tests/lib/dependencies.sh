@@ -13,7 +13,7 @@ build_packages=(
   cmake ninja-build g++ pkg-config ccache ca-certificates curl
   libuv1-dev libnghttp2-dev libmbedtls-dev libprotobuf-dev protobuf-compiler libspdlog-dev libfmt-dev
   libyaml-cpp-dev libc-ares-dev nettle-dev prometheus-cpp-dev zlib1g-dev libjemalloc-dev libssl-dev
-  libkainjow-mustache-dev
+  libkainjow-mustache-dev rapidjson-dev
 )
 test_packages=(
   python3 python3-yaml openssl nghttp2-client libgrpc++-dev protobuf-compiler-grpc libgtest-dev libgmock-dev
