@@ -2,4 +2,4 @@
 gatehouse_library(common_log
   SOURCES capture.cc json_text.cc line.cc log.cc output.cc rate_limit.cc rotation.cc
   DEPS common_base
-  PRIVATE_DEPS spdlog::spdlog fmt::fmt)
+  PRIVATE_DEPS common_codec spdlog::spdlog fmt::fmt)

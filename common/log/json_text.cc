@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <iterator>
 
-#include "common/base/utf8.h"
+#include "common/codec/json_string.h"
 #include "common/log/log.h"
 
 namespace gatehouse::log {
@@ -21,45 +21,14 @@ size_t kept_bytes(std::string_view text) {
   return end;
 }
 
-void append_escaped(Buffer& out, char c) {
-  switch (c) {
-    case '"':
-      return append(out, "\\\"");
-    case '\\':
-      return append(out, "\\\\");
-    case '\n':
-      return append(out, "\\n");
-    case '\r':
-      return append(out, "\\r");
-    case '\t':
-      return append(out, "\\t");
-    default:
-      fmt::format_to(std::back_inserter(out), "\\u{:04x}", static_cast<uint8_t>(c));
-  }
-}
-
-bool is_plain(uint8_t byte) { return byte >= 0x20 && byte < 0x7f && byte != '"' && byte != '\\'; }
-
 }  // namespace
 
 void append_json_text(Buffer& out, std::string_view text) {
   const size_t kept = kept_bytes(text);
   const size_t withheld = text.size() - kept;
-  text = text.substr(0, kept);
-  size_t i = 0;
-  while (i < text.size()) {
-    const size_t start = i;
-    while (i < text.size() && is_plain(static_cast<uint8_t>(text[i]))) ++i;
-    append(out, text.substr(start, i - start));
-    if (i == text.size()) break;
-    if (static_cast<uint8_t>(text[i]) < 0x80) {
-      append_escaped(out, text[i++]);
-      continue;
-    }
-    const size_t length = utf8_character_length(text.substr(i));
-    append(out, length == 0 ? std::string_view("\\ufffd") : text.substr(i, length));
-    i += length == 0 ? 1 : length;
-  }
+  std::string escaped;
+  codec::append_json_text(escaped, text.substr(0, kept), codec::JsonEscaping::kLog);
+  append(out, escaped);
   if (withheld > 0) fmt::format_to(std::back_inserter(out), "\u2026(+{} bytes)", withheld);
 }
 

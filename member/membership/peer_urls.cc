@@ -3,17 +3,11 @@
 #include <algorithm>
 #include <charconv>
 
+#include "common/base/trim.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::membership {
 namespace {
-
-std::string_view trim(std::string_view text) {
-  constexpr std::string_view kSpace = " \t\n\v\f\r";
-  const size_t first = text.find_first_not_of(kSpace);
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(kSpace) - first + 1);
-}
 
 // As Go's url.Parse words it.
 Status not_a_url(std::string_view text, std::string_view why) {
