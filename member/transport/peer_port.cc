@@ -154,7 +154,7 @@ class PeerPort final : public http::RequestHandler {
     if (shared_.handler.is_removed(*from)) {
       LOG_WARN_LIMITED(shared_.logger, "refused a stream to a removed member",
                        {"remote-peer-id", to_hex(*from)});
-      return refused(stream, 410, "removed member");
+      return refused(stream, 410, kRemovedStreamText);
     }
     Peer* peer = shared_.peer(*from);
     if (peer == nullptr) {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "member/transport/message_codec.h"
+#include "member/transport/removal.h"
 #include "member/transport/shared.h"
 
 namespace gatehouse::transport {
@@ -21,7 +22,9 @@ constexpr int kForbidden = 403;
 
 Status judge_answer(Link& link, int status, std::string_view body) {
   if (status == kNoContent) return Status();
-  if (status == kForbidden) link.report_removed_self();
+  if (status == kForbidden && body.find(kRemovedSenderText) != std::string_view::npos) {
+    link.report_removed_self();
+  }
   while (!body.empty() && body.back() == '\n') body.remove_suffix(1);
   Status refused = unavailable("refused with " + std::to_string(status) + " " + std::string(body));
   LOG_WARN_LIMITED(link.shared().logger, "a peer refused a request", {"peer-id", link.name()},

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "member/transport/message_codec.h"
+#include "member/transport/removal.h"
 #include "member/transport/shared.h"
 
 namespace gatehouse::transport {
@@ -61,7 +62,6 @@ void StreamReader::on_head(int status, const http::Headers& headers) {
     state_ = State::kRefused;
     refused_with_ = status;
     refusal_text_.clear();
-    if (status == kGone) link_.report_removed_self();
     return;
   }
   const std::optional<std::string_view> text = headers.get("x-server-version");
@@ -103,6 +103,7 @@ bool StreamReader::on_frame(raft::Message message) {
 void StreamReader::on_done() {
   if (state_ == State::kRefused) {
     while (!refusal_text_.empty() && refusal_text_.back() == '\n') refusal_text_.pop_back();
+    if (refused_with_ == kGone && refusal_text_ == kRemovedStreamText) link_.report_removed_self();
     LOG_WARN_LIMITED(link_.shared().logger, "a peer refused a stream", {"peer-id", link_.name()},
                      {"stream", stream_name(kind_)}, {"status", refused_with_},
                      {"reason", refusal_text_});

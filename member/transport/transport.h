@@ -1,5 +1,5 @@
 // Transport: the peers of one member, spoken to in etcd's peer protocol (rafthttp over HTTP/1.1),
-// so that a cluster may mix members of ours with etcd 3.4 to 3.7.
+// so that a cluster may mix members of ours with etcd 3.6 and 3.7.
 //
 //   Transport transport(loop, dialer, options, handler, &registry, logger);
 //   transport.add_peer(id, {"http://10.0.0.2:2380"});

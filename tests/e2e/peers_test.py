@@ -159,7 +159,7 @@ class BadPeers(PeersCase):
                 if path == "/raft/snapshot" and random_.random() < 0.5:
                     body = struct.pack(">Q", random_.choice([1, 1 << 31, 1 << 40, 1 << 63, (1 << 64) - 1])) + body
                 status, _ = self.ask("POST", path, self.headers(), body)
-                self.assertIn(status, (204, 400, 403, 500), body[:20])
+                self.assertIn(status, (204, 400, 412, 500), body[:20])
         self.assert_logged_little("refused a message of a peer: its bytes make no sense")
         self.put_works()
 

@@ -190,16 +190,14 @@ TEST_F(PeerPortTest, PipelineByTheTable) {
   const Row rows[] = {
       {"good", "POST", good(), ok, 204, ""},
       {"method", "GET", good(), ok, 405, "Method Not Allowed\n"},
-      {"version", "POST", with(good(), "X-Server-Version", "-"), ok, 412,
-       "incompatible version\n"},
-      {"cluster", "POST", with(good(), "X-Etcd-Cluster-Id", "1"), ok, 412,
-       "cluster ID mismatch\n"},
+      {"version", "POST", with(good(), "X-Server-Version", "-"), ok, 412, "incompatible version\n"},
+      {"cluster", "POST", with(good(), "X-Etcd-Cluster-Id", "1"), ok, 412, "cluster ID mismatch\n"},
       {"garbage", "POST", good(), "garbage", 400, "error unmarshalling raft message\n"},
       {"nothing", "POST", good(), "", 400, "error unmarshalling raft message\n"},
       {"no sender", "POST", good(), unhex("0805 1001"), 400, "error unmarshalling raft message\n"},
       {"removed", "POST", good(), encoded(removed), 403,
        R"({"message":"cannot process message from removed member"})"},
-      {"misdirected", "POST", good(), encoded(misdirected), 403,
+      {"misdirected", "POST", good(), encoded(misdirected), 412,
        R"({"message":"cannot process message to mismatch member"})"},
   };
   for (const Row& row : rows) {
@@ -241,7 +239,7 @@ TEST_F(PeerPortTest, SnapshotsByTheTable) {
       {"garbage", unhex("0000000000000003 ffffff"), 400, "error unmarshalling raft message\n"},
       {"removed", snapshot_body(removed, database), 403,
        R"({"message":"cannot process message from removed member"})"},
-      {"misdirected", snapshot_body(misdirected, database), 403,
+      {"misdirected", snapshot_body(misdirected, database), 412,
        R"({"message":"cannot process message to mismatch member"})"},
   };
   for (const Row& row : rows) {
