@@ -181,8 +181,8 @@ void StateMachine::log_version(const std::string& version, bool from_store) {
 }
 
 replica::Replica::State StateMachine::parts() {
-  return {*storage.backend, *store, *lessor, alarms,
-          *cluster,         *users, *feed,   quota_bytes(options_)};
+  return {
+      {*storage.backend, *store, *lessor, alarms, *cluster, *users}, *feed, quota_bytes(options_)};
 }
 
 void StateMachine::close() {

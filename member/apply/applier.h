@@ -15,14 +15,9 @@
 #include <functional>
 #include <memory>
 
-#include "member/alarm/alarm_store.h"
 #include "member/apply/outcome.h"
 #include "member/apply/request.h"
-#include "member/auth/store.h"
-#include "member/backend/backend.h"
-#include "member/lease/lessor.h"
-#include "member/membership/cluster.h"
-#include "member/mvcc/store.h"
+#include "member/apply/state.h"
 
 namespace gatehouse::apply {
 
@@ -34,13 +29,7 @@ class Applier {
 };
 
 // What the layers work on; all of it outlives them.
-struct Parts {
-  backend::Backend& backend;
-  mvcc::Store& store;
-  lease::Lessor& lessor;
-  alarm::AlarmStore& alarms;
-  membership::Cluster& cluster;
-  auth::Store& users;
+struct Parts : State {
   // 0: none.
   uint64_t quota_bytes = 0;
   // Checkpoints of leases outlive a restart. From the cluster version 3.6 on they always do.

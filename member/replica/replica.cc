@@ -82,8 +82,7 @@ void Replica::wire(env::FileSystem& files, Storage& storage, std::unique_ptr<raf
   const raft::LogPosition applied{index, *core->log().term(index)};  // it goes back that far
   const uint64_t snapshot_index = core->log().snapshot() ? core->log().snapshot()->index : 0;
 
-  apply::Parts parts{state_.backend, state_.store,   state_.lessor,
-                     state_.alarms,  state_.cluster, state_.users};
+  apply::Parts parts{state_};
   parts.quota_bytes = state_.quota_bytes;
   parts.durable_checkpoints = options_.durable_checkpoints;
   // From the compactor's thread, which outlives this.
@@ -175,9 +174,7 @@ void Replica::restore(std::shared_ptr<const raft::Snapshot> snapshot, std::funct
   host_.on_restoring(true);
   const auto result = std::make_shared<Status>();
   auto work = [files = files_, directory = snap_directory_, snapshot, state = state_, result] {
-    *result = install_snapshot(
-        *files, directory, *snapshot,
-        {state.backend, state.store, state.lessor, state.alarms, state.cluster, state.users});
+    *result = install_snapshot(*files, directory, *snapshot, state);
   };
   auto then = [this, snapshot, done = std::move(done), result,
                alive = std::weak_ptr<bool>(alive_)] {

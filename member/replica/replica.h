@@ -55,13 +55,7 @@ class Replica final : private ApplyHandler,
                       private AutoCompactor::Host {
  public:
   // What the state machine is made of; outlives the replica.
-  struct State {
-    backend::Backend& backend;
-    mvcc::Store& store;
-    lease::Lessor& lessor;
-    alarm::AlarmStore& alarms;
-    membership::Cluster& cluster;
-    auth::Store& users;
+  struct State : apply::State {
     watch::WatchFeed& feed;
     uint64_t quota_bytes = 0;
   };

@@ -83,7 +83,7 @@ Status IncomingSnapshot::finish() {
 }
 
 Status install_snapshot(env::FileSystem& files, const std::string& snap_directory,
-                        const raft::Snapshot& snapshot, const Installed& state) {
+                        const raft::Snapshot& snapshot, const apply::State& state) {
   GATEHOUSE_RETURN_IF_ERROR(
       state.backend.take_over(snap::database_path(snap_directory, snapshot.index)));
   const auto rows = state.backend.read();

@@ -22,12 +22,7 @@
 #include "common/base/result.h"
 #include "common/env/entropy.h"
 #include "common/env/file_system.h"
-#include "member/alarm/alarm_store.h"
-#include "member/auth/store.h"
-#include "member/backend/backend.h"
-#include "member/lease/lessor.h"
-#include "member/membership/cluster.h"
-#include "member/mvcc/store.h"
+#include "member/apply/state.h"
 #include "member/raft/types.h"
 #include "member/snap/snap.h"
 
@@ -82,20 +77,10 @@ struct AppliedPosition {
 };
 AppliedPosition applied_position(const backend::Reader& rows);
 
-// The state machine, for install_snapshot().
-struct Installed {
-  backend::Backend& backend;
-  mvcc::Store& store;
-  lease::Lessor& lessor;
-  alarm::AlarmStore& alarms;
-  membership::Cluster& cluster;
-  auth::Store& users;
-};
-
 // The state machine is from now on the received one. On the writer's thread, or another while the
 // writer rests; the record in the log is durable. An error means that this member cannot go on:
 // parts of the state may be new and others old.
 Status install_snapshot(env::FileSystem& files, const std::string& snap_directory,
-                        const raft::Snapshot& snapshot, const Installed& state);
+                        const raft::Snapshot& snapshot, const apply::State& state);
 
 }  // namespace gatehouse::replica

@@ -71,7 +71,7 @@ struct Machine {
     view->items(key, {}, 0, 0, items);
     return items.empty() ? "" : std::string(view->record(items[0].modified));
   }
-  Installed parts() { return {*storage.backend, *store, lessor, alarms, cluster, users}; }
+  apply::State parts() { return {*storage.backend, *store, lessor, alarms, cluster, users}; }
 
   Storage storage;
   lease::Lessor lessor;

@@ -39,7 +39,7 @@ struct StateForTest {
     EXPECT_TRUE(lessor.restore(*backend->read()).ok());
   }
 
-  apply::Parts parts() { return {*backend, *store, lessor, alarms, cluster, users}; }
+  apply::Parts parts() { return {{*backend, *store, lessor, alarms, cluster, users}}; }
 
   env::SimFileSystem disk;
   std::unique_ptr<backend::Backend> backend;
