@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <future>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <system_error>
@@ -42,6 +43,8 @@ namespace {
 
 // How long calls under way may take once the member is to end; watches are ended at once.
 constexpr uint64_t kDrainMs = 2'000;
+// See Member::await_start().
+constexpr std::chrono::seconds kStartVerdictWait{1};
 
 // Runs on the loop's thread, and waits for it.
 template <typename F>
@@ -92,10 +95,15 @@ class Member final : private replica::Host, private CorruptionCheck::Host {
   void serve_clients();
   // From any thread: the member cannot go on.
   void fail(const Status& why);
+  void shut_down_for(const Status& why);
+  // Any thread. The first call decides the result of await_start().
+  void settle_start(const Status& verdict);
+  void await_start();
 
   // replica::Host
   void on_ready() override {
     loop_.post([this] { serve_clients(); });
+    settle_start(Status());
   }
   void on_fatal(const Status& why) override { fail(why); }
   std::string lowest_version() override { return peers_->versions().lowest(); }
@@ -161,6 +169,8 @@ class Member final : private replica::Host, private CorruptionCheck::Host {
   httpio::ConnectionLog connection_log_;
   std::vector<std::unique_ptr<httpio::HttpServer>> servers_;
 
+  std::once_flag start_settled_;
+  std::promise<Status> start_verdict_;
   Ended ended_;
   bool draining_ = false;
   size_t servers_left_ = 0;
@@ -406,24 +416,40 @@ Ended Member::serve() {
   const std::vector<loop::EventLoop*> loops = loops_->loops();
   const env::Watchdog watchdog(loop_, {loops.begin(), loops.end()},
                                [this](const Status& told) { log_untold(told); });
+  await_start();
   loop_.run();
   return ended_;
 }
 
+void Member::settle_start(const Status& verdict) {
+  std::call_once(start_settled_, [&] { start_verdict_.set_value(verdict); });
+}
+
+// Clients wait in the listen backlog until the cluster has accepted this member, so that a stale or
+// removed one answers nobody. Without a quorum, probes and serializable reads begin after a delay.
+void Member::await_start() {
+  std::future<Status> verdict = start_verdict_.get_future();
+  if (verdict.wait_for(kStartVerdictWait) != std::future_status::ready) return;
+  if (const Status status = verdict.get(); !status.ok()) shut_down_for(status);
+}
+
 void Member::fail(const Status& why) {
-  loop_.post([this, why] {
-    if (draining_) return;
-    if (why.code() == StatusCode::kAborted) {
-      // As etcd, which ends without an error then: nobody is to start it again.
-      LOG_WARN(logger_, "server error", {"error", why.message()});
-      LOG_WARN(logger_, "data-dir used by this member must be removed",
-               {"data-dir", options_.data_dir});
-    } else {
-      if (ended_.status.ok()) ended_.status = why;
-      LOG_ERROR(logger_, "the member has to end", {"error", why.message()});
-    }
-    drain();
-  });
+  loop_.post([this, why] { shut_down_for(why); });
+  settle_start(why);
+}
+
+void Member::shut_down_for(const Status& why) {
+  if (draining_) return;
+  if (why.code() == StatusCode::kAborted) {
+    // As etcd, which ends without an error then: nobody is to start it again.
+    LOG_WARN(logger_, "server error", {"error", why.message()});
+    LOG_WARN(logger_, "data-dir used by this member must be removed",
+             {"data-dir", options_.data_dir});
+  } else {
+    if (ended_.status.ok()) ended_.status = why;
+    LOG_ERROR(logger_, "the member has to end", {"error", why.message()});
+  }
+  drain();
 }
 
 void Member::drain() {

@@ -42,6 +42,7 @@ replica::StorageOptions storage_options(const Options& options) {
   out.data_directory = options.data_dir;
   out.wal_directory = options.wal_dir;
   out.name = options.name;
+  out.accept_lost_entries = options.force_new_cluster;
   out.backend.batch_interval = options.backend_batch_interval;
   out.backend.batch_limit = static_cast<uint32_t>(options.backend_batch_limit);
   out.backend.no_sync = options.unsafe_no_fsync;

@@ -29,7 +29,7 @@ Result<InitialMembers> choose_initial_members(const Options& options,
   if (!initial.ok()) return initial.status();
   if (!options.new_cluster) {
     GATEHOUSE_RETURN_IF_ERROR(membership::check_existing_cluster(*initial, options.name));
-    Result<RunningCluster> running = find_running_cluster(options, *initial, dialing);
+    Result<RunningCluster> running = find_running_cluster(options, *initial, dialing, logger);
     if (!running.ok()) return running.status();
     return InitialMembers{std::move(running->members), running->id};
   }

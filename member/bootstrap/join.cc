@@ -1,6 +1,8 @@
 #include "member/bootstrap/join.h"
 
 #include <algorithm>
+#include <chrono>
+#include <thread>
 #include <utility>
 
 #include "common/loop/event_loop.h"
@@ -10,6 +12,7 @@
 #include "member/options/version.h"
 #include "member/peers/peers.h"
 #include "member/peers/versions.h"
+#include "member/replica/lost_entries.h"
 #include "member/transport/fetch.h"
 
 namespace gatehouse::member {
@@ -17,6 +20,11 @@ namespace gatehouse::member {
 namespace {
 
 constexpr membership::Release kOldestCluster{3, 5, 0};
+constexpr std::chrono::seconds kJoinPatience{10};  // as in etcd
+constexpr std::chrono::milliseconds kJoinRetryPause{500};
+// For each URL. The first round skips a dead peer quickly; later rounds wait for a slow one.
+constexpr uint64_t kFirstAttemptMs = 1'000;
+constexpr uint64_t kLaterAttemptMs = 4'000;
 
 // The peer URLs of the others.
 std::vector<std::string> other_urls(const membership::InitialCluster& initial,
@@ -31,13 +39,12 @@ std::vector<std::string> other_urls(const membership::InitialCluster& initial,
 
 Result<transport::Fetched> ask(const Options& options, const std::vector<std::string>& urls,
                                const std::string& path, const tls::ReloadingContext* dialing,
-                               bool needs_cluster_id) {
+                               const transport::FetchOptions& limits) {
   loop::EventLoop loop;
   net::TcpDialer dialer(loop, peer_dialer_options(options, dialing));
   Result<transport::Fetched> answer = internal_error("nothing was asked");
-  std::unique_ptr<transport::Fetch> fetch = transport::fetch(
-      loop, dialer, urls, path, {.needs_cluster_id = needs_cluster_id},
-      [&](Result<transport::Fetched> fetched) {
+  std::unique_ptr<transport::Fetch> fetch =
+      transport::fetch(loop, dialer, urls, path, limits, [&](Result<transport::Fetched> fetched) {
         answer = std::move(fetched);
         fetch.reset();
         loop.stop();
@@ -46,12 +53,40 @@ Result<transport::Fetched> ask(const Options& options, const std::vector<std::st
   return answer;
 }
 
+// As ask(), but retries until kJoinPatience has passed: the peers may be paused or restarting.
+Result<transport::Fetched> ask_patiently(const Options& options,
+                                         const std::vector<std::string>& urls,
+                                         const std::string& path,
+                                         const tls::ReloadingContext* dialing,
+                                         bool needs_cluster_id, const log::Logger& logger) {
+  const auto deadline = std::chrono::steady_clock::now() + kJoinPatience;
+  for (uint64_t timeout_ms = kFirstAttemptMs;; timeout_ms = kLaterAttemptMs) {
+    Result<transport::Fetched> answer =
+        ask(options, urls, path, dialing,
+            {.timeout_ms = timeout_ms, .needs_cluster_id = needs_cluster_id});
+    if (answer.ok() || urls.empty() || std::chrono::steady_clock::now() >= deadline) return answer;
+    LOG_WARN(logger, "failed to get cluster response; retrying",
+             {"error", answer.status().message()});
+    std::this_thread::sleep_for(kJoinRetryPause);
+  }
+}
+
+// A member publishes its client URLs when it first runs.
+bool has_served(const membership::Member& member) { return !member.client_urls.empty(); }
+
+Status already_bootstrapped(uint64_t id) {
+  return replica::lost_entries_error(id, "the data directory is empty, but member " +
+                                             schema::id_text(id) +
+                                             " has already been bootstrapped");
+}
+
 Status check_versions(const Options& options, const std::vector<std::string>& urls,
-                      const tls::ReloadingContext* dialing) {
-  const Result<transport::Fetched> answer = ask(options, urls, "/version", dialing, false);
+                      const tls::ReloadingContext* dialing, const log::Logger& logger) {
+  const Result<transport::Fetched> answer =
+      ask_patiently(options, urls, "/version", dialing, false, logger);
   const Status incompatible(StatusCode::kFailedPrecondition,
                             "incompatible with current running cluster");
-  if (!answer.ok()) return incompatible;
+  if (!answer.ok()) return answer.status().with_context("cannot fetch the cluster version");
   const Result<std::string> version = parse_cluster_version(answer->body);
   if (!version.ok()) return incompatible;
   // Not decided yet: by the members that there are, and this one will be among them.
@@ -90,9 +125,11 @@ Result<std::vector<membership::Member>> match_members(const membership::InitialC
 
 Result<RunningCluster> find_running_cluster(const Options& options,
                                             const membership::InitialCluster& initial,
-                                            const tls::ReloadingContext* dialing) {
+                                            const tls::ReloadingContext* dialing,
+                                            const log::Logger& logger) {
   const std::vector<std::string> urls = other_urls(initial, options.name);
-  const Result<transport::Fetched> answer = ask(options, urls, "/members", dialing, true);
+  const Result<transport::Fetched> answer =
+      ask_patiently(options, urls, "/members", dialing, true, logger);
   if (!answer.ok()) {
     return unavailable("cannot fetch cluster info from peer urls: could not retrieve cluster "
                        "information from the given URLs (" +
@@ -105,7 +142,10 @@ Result<RunningCluster> find_running_cluster(const Options& options,
     return members.status().with_context("error validating peerURLs of the cluster " +
                                          schema::id_text(answer->cluster_id));
   }
-  GATEHOUSE_RETURN_IF_ERROR(check_versions(options, urls, dialing));
+  for (const membership::Member& member : *members) {
+    if (member.name == options.name && has_served(member)) return already_bootstrapped(member.id);
+  }
+  GATEHOUSE_RETURN_IF_ERROR(check_versions(options, urls, dialing, logger));
   return RunningCluster{answer->cluster_id, std::move(*members)};
 }
 
@@ -113,16 +153,15 @@ Status check_not_bootstrapped(const Options& options, const membership::InitialC
                               uint64_t id, const tls::ReloadingContext* dialing) {
   const std::vector<std::string> urls = other_urls(initial, options.name);
   if (urls.empty()) return Status();
-  const Result<transport::Fetched> answer = ask(options, urls, "/members", dialing, true);
+  const Result<transport::Fetched> answer =
+      ask(options, urls, "/members", dialing, {.needs_cluster_id = true});
   if (!answer.ok()) return Status();
   const Result<std::vector<membership::Member>> running = schema::parse_members(answer->body);
   if (!running.ok()) return Status();
   const bool served = std::any_of(running->begin(), running->end(), [&](const auto& member) {
-    return member.id == id && !member.client_urls.empty();
+    return member.id == id && has_served(member);
   });
-  if (!served) return Status();
-  return Status(StatusCode::kFailedPrecondition,
-                "member " + schema::id_text(id) + " has already been bootstrapped");
+  return served ? already_bootstrapped(id) : Status();
 }
 
 }  // namespace gatehouse::member

@@ -22,10 +22,12 @@ struct RunningCluster {
 };
 
 // --initial-cluster-state=existing. Errors in etcd's words: nobody answers, the members are others
-// than `initial` says, their version is not one to go with. Blocks; runs a loop of its own.
+// than `initial` says, their version is not one to go with. kDataLoss: this member has run before.
+// Blocks, and retries for 10 s if nobody answers; runs a loop of its own.
 Result<RunningCluster> find_running_cluster(const Options& options,
                                             const membership::InitialCluster& initial,
-                                            const tls::ReloadingContext* dialing);
+                                            const tls::ReloadingContext* dialing,
+                                            const log::Logger& logger);
 
 // --initial-cluster-state=new: a member of this id that has served already has lost its data, and
 // must not vote a second time. Members that do not answer count as not yet started.

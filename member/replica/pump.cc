@@ -90,7 +90,22 @@ bool Pump::takes_proposals() const {
   return core_->leader() != raft::kNoNode && core_->transfer_target() == raft::kNoNode;
 }
 
+// The commit index of a heartbeat never exceeds what its receiver has acknowledged.
+bool Pump::proves_truncation(const raft::Message& message) const {
+  if (message.type != raft::MessageType::kHeartbeat || message.term < core_->term() ||
+      message.commit <= core_->log().last_index()) {
+    return false;
+  }
+  // A sole voter has no leader but itself, whatever the members of a former cluster believe.
+  return core_->tracker().find(message.from) != nullptr || !core_->is_sole_voter();
+}
+
 void Pump::step(raft::Message message) {
+  if (halted_) return;
+  if (proves_truncation(message)) {
+    halted_ = true;
+    return handler_.on_log_truncated(message.commit);
+  }
   if (declines_leadership_ && message.type == raft::MessageType::kTimeoutNow) return;
   // A leader drops what it cannot take while leadership is handed over; the next one takes it.
   if (message.type == raft::MessageType::kPropose && core_->role() == raft::Role::kLeader &&
@@ -125,6 +140,7 @@ void Pump::advance_ticks(uint64_t ticks) {
 }
 
 void Pump::on_turn_end() {
+  if (halted_) return;
   if (!held_.empty() && takes_proposals()) {
     held_count_ = 0;
     for (LaneBatch& batch : std::exchange(held_, {})) propose(std::move(batch));
@@ -205,6 +221,7 @@ void Pump::append(wal::Batch batch) {
 
 void Pump::on_durable(uint64_t batch) {
   CHECK(batch <= last_batch_);
+  if (halted_) return;
   const uint64_t before = durable_sequence_;
   while (!writing_.empty() && writing_.front().batch <= batch) {
     durable_sequence_ = writing_.front().sequence;

@@ -51,6 +51,9 @@ class PumpHandler : public ReadHandler {
   virtual void on_tick() = 0;
   // The lane's proposals up to this id, as far as they have no outcome yet: see Lane::on_lost().
   virtual void on_lost(size_t lane, uint64_t up_to_id) = 0;
+  // The leader knows that this member acknowledged entries up to `acknowledged`, beyond the end of
+  // its log. Called once; the pump then neither receives nor sends.
+  virtual void on_log_truncated(uint64_t /*acknowledged*/) {}
 
  protected:
   ~PumpHandler() = default;
@@ -127,6 +130,7 @@ class Pump final : private env::TurnEndHook {
   void propose(LaneBatch batch);
   void hold(LaneBatch batch);
   bool takes_proposals() const;
+  bool proves_truncation(const raft::Message& message) const;
 
   env::Executor& executor_;
   const Options options_;
@@ -141,6 +145,7 @@ class Pump final : private env::TurnEndHook {
   env::Timer tick_timer_;
   uint64_t next_tick_ms_ = 0;
   bool declines_leadership_ = false;
+  bool halted_ = false;  // see PumpHandler::on_log_truncated()
 
   std::vector<LaneBatch> held_;  // until takes_proposals()
   std::vector<raft::Message> held_messages_;  // followers' proposals that this leader cannot take

@@ -10,6 +10,7 @@
 #include "member/membership/conf_change.h"
 #include "member/membership/release.h"
 #include "member/membership/v2.h"
+#include "member/replica/lost_entries.h"
 #include "member/replica/snapshot_transfer.h"
 #include "proto/rpc.pb.h"
 
@@ -313,6 +314,14 @@ void Replica::on_soft_state(const raft::SoftState& before, const raft::SoftState
   if (before.role == raft::Role::kLeader && now.role != raft::Role::kLeader) {
     duties_->on_not_leading();
   }
+}
+
+void Replica::on_log_truncated(uint64_t acknowledged) {
+  const Status marked = mark_lost_entries(*files_, snap_directory_);
+  if (!marked.ok()) LOG_WARN(logger_, "failed to record the loss", {"error", marked.message()});
+  host_.on_fatal(lost_entries_error(
+      member_id_, "it acknowledged entry " + std::to_string(acknowledged) +
+                      ", but its log ends at " + std::to_string(pump_->core().log().last_index())));
 }
 
 void Replica::on_tick() {

@@ -5,6 +5,7 @@
 
 #include "member/apply/supported.h"
 #include "member/membership/ids.h"
+#include "member/replica/lost_entries.h"
 #include "member/replica/snapshot_transfer.h"
 #include "member/schema/member_json.h"
 #include "member/schema/meta.h"
@@ -159,6 +160,8 @@ class Opener {
     }
     storage_.log = std::move(opened->log);
     storage_.identity = opened->identity;
+    GATEHOUSE_RETURN_IF_ERROR(check_lost_entries(
+        files_, storage_.snap_directory, storage_.identity.node_id, options_.accept_lost_entries));
     return restore(start, std::move(*opened));
   }
 

@@ -36,6 +36,7 @@ struct StorageOptions {
   backend::Options backend;
   uint64_t defragment_from_bytes = 0;  // at the start, when so much of it is free; 0: never
   wal::Options wal;
+  bool accept_lost_entries = false;  // --force-new-cluster; see lost_entries.h
 };
 
 struct Storage {

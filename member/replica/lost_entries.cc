@@ -1,0 +1,36 @@
+#include "member/replica/lost_entries.h"
+
+#include "member/schema/member_json.h"
+
+namespace gatehouse::replica {
+
+Status lost_entries_error(uint64_t member_id, std::string_view evidence) {
+  const std::string id = schema::id_text(member_id);
+  return Status(StatusCode::kDataLoss,
+                "member " + id + " has lost data: " + std::string(evidence) +
+                    ". Check that --data-dir is the right directory. To rejoin, run `gatehousectl "
+                    "member remove " +
+                    id +
+                    "` and `gatehousectl member add`, then start this member with an empty data "
+                    "directory and --initial-cluster-state=existing");
+}
+
+Status mark_lost_entries(env::FileSystem& files, const std::string& snap_directory) {
+  const std::string path = env::join_path(snap_directory, kLostEntriesMarker);
+  GATEHOUSE_RETURN_IF_ERROR(files.open(path, env::OpenMode::kCreate).status());
+  return files.sync_directory(snap_directory);
+}
+
+Status check_lost_entries(env::FileSystem& files, const std::string& snap_directory,
+                          uint64_t member_id, bool accept_loss) {
+  const std::string path = env::join_path(snap_directory, kLostEntriesMarker);
+  const Result<bool> marked = files.exists(path);
+  if (!marked.ok() || !*marked) return marked.status();
+  if (!accept_loss) {
+    return lost_entries_error(member_id, path + " records that acknowledged entries are missing");
+  }
+  GATEHOUSE_RETURN_IF_ERROR(files.remove_file(path));
+  return files.sync_directory(snap_directory);
+}
+
+}  // namespace gatehouse::replica
