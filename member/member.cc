@@ -82,7 +82,7 @@ class Member final : private replica::Host, private CorruptionCheck::Host {
   Ended serve();
 
  private:
-  loop::EventLoop& replica_loop() { return (*loops_)[0]; }
+  loop::EventLoop& replica_loop() { return (*raft_thread_)[0]; }
   Status start_replica();
   void check_for_corruption();
   void start_workers();
@@ -151,7 +151,11 @@ class Member final : private replica::Host, private CorruptionCheck::Host {
   std::unique_ptr<tls::ReloadingContext> dialing_tls_;
 
   std::unique_ptr<loop::LoopThreads> loops_;
+  std::unique_ptr<loop::LoopThreads> raft_thread_;
   env::BackgroundThreads background_;
+  // Separate, so that replication never queues behind the work of clients.
+  env::BackgroundThreads replication_{"replication", env::BackgroundThreads::kMaxThreads,
+                                      env::BackgroundThreads::Priority::kNormal};
   std::unique_ptr<Peers> peers_;
   std::unique_ptr<replica::Replica> replica_;
   std::atomic<replica::Replica*> replica_seen_{nullptr};  // for threads that outlive a start
@@ -195,8 +199,8 @@ void Member::read_revisions(Read then) {
 }
 
 Status Member::start_replica() {
-  // One of the loops is the replica's: a request that comes in there reaches the log without a
-  // thread being woken, which on small machines is most of what it costs.
+  // Raft has a loop without clients, so that no request can delay a heartbeat.
+  raft_thread_ = std::make_unique<loop::LoopThreads>("raft", 1);
   loops_ = std::make_unique<loop::LoopThreads>("member", loop::usable_cores());
   loop::EventLoop& loop = replica_loop();
   operations_ =
@@ -215,16 +219,22 @@ Status Member::start_replica() {
       [&backend = *state_.storage.backend] { return backend.uses_disk(); });
   Status status;
   run_on(loop, [&] {
-    const Peers::Deps deps{
-        *state_.cluster,      *state_.store, *state_.lessor, *state_.storage.backend,
-        state_.alarms,        background_,   files_,         state_.storage.snap_directory,
-        quota_bytes(options_)};
+    const Peers::Deps deps{*state_.cluster,
+                           *state_.store,
+                           *state_.lessor,
+                           *state_.storage.backend,
+                           state_.alarms,
+                           background_,
+                           replication_,
+                           files_,
+                           state_.storage.snap_directory,
+                           quota_bytes(options_)};
     peers_ = std::make_unique<Peers>(loop, options_, deps, dialing_tls_.get(), registry_,
                                      cluster_metrics_, logger_);
     replica::ReplicaOptions options = replica_options(options_);
     options.metrics = replica_metrics_;
     auto made = replica::Replica::create(loop, files_, options, state_.storage, *log_writer_,
-                                         *peers_, background_, state_.parts(), lanes,
+                                         *peers_, replication_, state_.parts(), lanes,
                                          static_cast<replica::Host&>(*this), logger_);
     if (!made.ok()) {
       status = made.status();
@@ -256,6 +266,7 @@ void Member::check_for_corruption() {
 void Member::start_workers() {
   const size_t count = loops_->size();
   WorkerOptions options = worker_options(options_);
+  options.gateway.background = &background_;
   options.callers.web_tokens = state_.web_tokens.get();
   transcoder_.emplace(options.gateway.max_body_bytes);
   cors_.emplace(options.access.origins);
@@ -413,7 +424,8 @@ Ended Member::serve() {
     if (ended_.signal == 0) ended_.signal = signal;
     drain();
   });
-  const std::vector<loop::EventLoop*> loops = loops_->loops();
+  std::vector<loop::EventLoop*> loops = loops_->loops();
+  loops.push_back(&replica_loop());
   const env::Watchdog watchdog(loop_, {loops.begin(), loops.end()},
                                [this](const Status& told) { log_untold(told); });
   await_start();
@@ -501,7 +513,8 @@ void Member::tear_down() {
     });
     stopped.get_future().wait();
   }
-  background_.wait();   // a snapshot that is being put in place is, before the state machine goes
+  background_.wait();
+  replication_.wait();  // a snapshot that is being put in place is, before the state machine goes
   log_writer_.reset();  // writes what waits
   for (size_t i = 0; i < workers_.size(); ++i) {
     if (workers_[i]) run_on((*loops_)[i], [&] { workers_[i].reset(); });
@@ -514,6 +527,7 @@ void Member::tear_down() {
     });
   }
   if (loops_) loops_->join();
+  if (raft_thread_) raft_thread_->join();
   state_.close();
 }
 

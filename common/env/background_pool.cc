@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <system_error>
 #include <utility>
 
 #include "common/base/thread_name.h"
@@ -36,17 +37,28 @@ void BackgroundThreads::wait() {
 
 void BackgroundThreads::run(Executor& executor, std::function<void()> work,
                             std::function<void()> then) {
-  const MutexLock lock(mutex_);
+  MutexLock lock(mutex_);
   queue_.push_back({&executor, std::move(work), std::move(then)});
   queued_.notify_one();
   if (queue_.size() <= idle_ || threads_.size() == max_threads_) return;
   const auto place = threads_.emplace(threads_.end());
-  *place = std::thread([this, place] { serve(place); });
+  try {
+    *place = std::thread([this, place] { serve(place); });
+  } catch (const std::system_error&) {
+    // A limit on tasks is reached. Clients cause this work, so it must not end the process.
+    threads_.erase(place);
+    if (!threads_.empty()) return;
+    Job job = std::move(queue_.back());
+    queue_.pop_back();
+    lock.unlock();
+    job.work();
+    executor.post(std::move(job.then));
+  }
 }
 
 void BackgroundThreads::serve(std::list<std::thread>::iterator self) {
   name_this_thread(name_);
-  lower_thread_priority();
+  if (priority_ == Priority::kLow) lower_thread_priority();
   MutexLock lock(mutex_);
   for (;;) {
     ++idle_;

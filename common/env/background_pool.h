@@ -4,6 +4,7 @@
 
 #include <condition_variable>
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <list>
@@ -24,15 +25,18 @@ class BackgroundPool {
 // Lets event loops go before the calling thread where they compete for a core. For good.
 void lower_thread_priority();
 
-// Threads of lower priority, which start when there is work and end when there has been none for a
-// while. Beyond `max_threads` work waits, in order of arrival.
+// Threads that start when there is work and end when there has been none for a while. Beyond
+// `max_threads` work waits, in order of arrival. If no thread can be started, the caller does it.
 class BackgroundThreads final : public BackgroundPool {
  public:
   static constexpr size_t kMaxThreads = 16;
 
+  // Work that a quorum depends on must be kNormal: a busy host starves the rest.
+  enum class Priority : uint8_t { kLow, kNormal };
+
   BackgroundThreads() = default;
-  BackgroundThreads(const char* name, size_t max_threads)
-      : name_(name), max_threads_(max_threads) {}
+  BackgroundThreads(const char* name, size_t max_threads, Priority priority = Priority::kLow)
+      : name_(name), max_threads_(max_threads), priority_(priority) {}
   ~BackgroundThreads() override { wait(); }
   BackgroundThreads(const BackgroundThreads&) = delete;
   BackgroundThreads& operator=(const BackgroundThreads&) = delete;
@@ -53,6 +57,7 @@ class BackgroundThreads final : public BackgroundPool {
 
   const char* const name_ = "background";
   const size_t max_threads_ = kMaxThreads;
+  const Priority priority_ = Priority::kLow;
   Mutex mutex_;
   std::condition_variable queued_;
   std::condition_variable ended_one_;

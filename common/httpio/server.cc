@@ -42,7 +42,9 @@ HttpServer::HttpServer(loop::EventLoop& loop, const std::vector<loop::EventLoop*
                        HandlerFactory factory, const HttpServerOptions& options,
                        ServerObserver* observer)
     : loop_(loop),
-      handshakes_("tls-handshake", workers.size()),
+      handshakes_("tls-handshake", workers.size(),
+                  options.listener.essential ? env::BackgroundThreads::Priority::kNormal
+                                             : env::BackgroundThreads::Priority::kLow),
       options_(options),
       observer_(observer),
       drain_timer_(loop, [this] { force_close(); }),

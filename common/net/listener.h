@@ -22,6 +22,9 @@ struct ListenerOptions {
   // The worker that gets a lone connection, and is the first among equals. Where many listeners have
   // a connection or two each, theirs should not be the same.
   size_t first_worker = 0;
+  // The process depends on these connections (a member's peers). They may use reserved descriptors,
+  // are never evicted, and their TLS handshakes run at normal priority.
+  bool essential = false;
 };
 
 class Listener {

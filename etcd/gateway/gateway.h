@@ -17,6 +17,7 @@
 #include <string_view>
 #include <unordered_map>
 
+#include "common/env/background_pool.h"
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
 #include "common/metrics/metrics.h"
@@ -64,6 +65,9 @@ struct Limits {
   // Of a request's body; looked at before any of it is decoded. Enough for a message of the largest
   // size in base64.
   size_t max_body_bytes = 3 * 1024 * 1024;
+  // Converts large responses to JSON; null: the event loop does. Its work must be finished before
+  // the executor and the transcoder are destroyed.
+  env::BackgroundPool* background = nullptr;
 };
 
 class Gateway {

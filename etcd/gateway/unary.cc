@@ -13,6 +13,9 @@ namespace gatehouse::gateway {
 
 namespace {
 
+// Converting more than this would keep the other clients of the loop waiting.
+constexpr size_t kLargeResponseBytes = size_t{4} << 20;
+
 class Unary final : public http::StreamHandler {
  public:
   explicit Unary(Context context)
@@ -58,7 +61,10 @@ class Unary final : public http::StreamHandler {
   bool waits_for_others() const override { return context_.info.waits_for_others; }
 
   // The client went: so does its call.
-  void on_abort(const http::Abort&) override { call_.reset(); }
+  void on_abort(const http::Abort&) override {
+    call_.reset();
+    conversion_.reset();
+  }
 
  private:
   void on_answer(const rpc::CallResult& result, std::string_view response) {
@@ -66,9 +72,42 @@ class Unary final : public http::StreamHandler {
       fail(result.status);
       return;
     }
+    if (response.size() > kLargeResponseBytes && context_.limits.background != nullptr) {
+      return convert_in_background(response);
+    }
     web::Answer answer;
     const Status status = context_.transcoder.proto_to_json(context_.info.route, response,
                                                             answer.body, context_.form);
+    send(status, answer);
+  }
+
+  struct Conversion {
+    std::string response;
+    web::Answer answer;
+    Status status;
+  };
+
+  void convert_in_background(std::string_view response) {
+    conversion_ = std::make_shared<Conversion>();
+    conversion_->response = response;
+    const std::weak_ptr<Conversion> wanted = conversion_;
+    context_.limits.background->run(
+        context_.executor,
+        [wanted, &transcoder = context_.transcoder, &route = context_.info.route,
+         form = context_.form] {
+          const auto work = wanted.lock();
+          if (work == nullptr) return;
+          work->status = transcoder.proto_to_json(route, work->response, work->answer.body, form);
+          free_buffer(work->response);
+        },
+        [this, wanted] {
+          if (wanted.expired()) return;
+          const auto work = std::exchange(conversion_, nullptr);
+          send(work->status, work->answer);
+        });
+  }
+
+  void send(const Status& status, web::Answer& answer) {
     if (!status.ok()) {
       fail(status);
       return;
@@ -97,6 +136,7 @@ class Unary final : public http::StreamHandler {
   std::string body_;
   std::unique_ptr<http::StreamHandler> rest_;  // once the body is too large: reads what still comes
   std::unique_ptr<rpc::ClientCall> call_;
+  std::shared_ptr<Conversion> conversion_;
 };
 
 }  // namespace

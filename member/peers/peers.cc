@@ -80,14 +80,15 @@ Peers::Peers(loop::EventLoop& loop, const Options& options, const Deps& deps,
       logger_(std::move(logger)),
       connection_log_(logger_, "peer"),
       dialer_(loop, peer_dialer_options(options, tls_dialing)),
-      snapshots_(loop, deps.background, deps.files, deps.backend, deps.snap_directory, metrics),
+      snapshots_(loop, deps.replication, deps.files, deps.backend, deps.snap_directory, metrics),
       heartbeats_(static_cast<uint64_t>(options.heartbeat_interval.count())),
-      certificate_names_(loop, deps.background) {
+      certificate_names_(loop, deps.replication) {
   const transport::Options transport = transport_options(options, deps.cluster);
   transport::Handler& handler = *this;
   transport_ = std::make_unique<transport::Transport>(loop, dialer_, transport, handler, &registry,
                                                       logger_);
   httpio::HttpServerOptions server;
+  server.listener.essential = true;
   server.connection = transport::peer_connection_options(transport);
   if (!options.peer_skip_client_san_verification) {
     server.connection.certificate_check = &certificate_names_;

@@ -50,7 +50,8 @@ class Peers final : public replica::PeerSender,
     lease::Lessor& lessor;
     backend::Backend& backend;
     const alarm::AlarmStore& alarms;
-    env::BackgroundPool& background;
+    env::BackgroundPool& background;   // hashes
+    env::BackgroundPool& replication;  // work that replication waits for
     env::FileSystem& files;
     std::string snap_directory;
     uint64_t quota_bytes = 0;

@@ -10,6 +10,14 @@
 #include "member/schema/meta.h"
 
 namespace gatehouse::replica {
+namespace {
+
+// Values may be over a megabyte each, so even this many keys can take a heartbeat interval.
+constexpr int64_t kMaxKeysOnLoop = 256;
+// A batch that reads or deletes keys for longer continues in the next turn.
+constexpr uint64_t kApplySliceUs = 20'000;
+
+}  // namespace
 
 ApplyLoop::ApplyLoop(env::Executor& executor, env::BackgroundPool& background,
                      const Options& options, const apply::Parts& parts, size_t lanes,
@@ -27,7 +35,8 @@ ApplyLoop::ApplyLoop(env::Executor& executor, env::BackgroundPool& background,
       times_(executor, options.warn_apply_ms, options.metrics, logger_),
       index_(applied.index),
       term_(applied.term),
-      answers_(lanes) {
+      answers_(lanes),
+      next_slice_(executor, [this] { run(); }) {
   progress_.applied = applied.index;
   // From the backend's thread, which outlives this.
   end_rest_ = [this, &executor, alive = std::weak_ptr<bool>(alive_)] {
@@ -48,7 +57,8 @@ void ApplyLoop::on_committed(std::shared_ptr<const raft::Snapshot> snapshot,
 void ApplyLoop::run() {
   if (running_) return;
   running_ = true;
-  while (!waiting_ && !resting_ && !batches_.empty()) {
+  slice_end_us_ = 0;
+  while (!waiting_ && !resting_ && !next_slice_.armed() && !batches_.empty()) {
     Batch& batch = batches_.front();
     if (batch.snapshot) {
       // What is applied before it must not be mixed with it.
@@ -59,11 +69,11 @@ void ApplyLoop::run() {
       continue;
     }
     times_.begin();
-    while (!waiting_ && batch.next < batch.entries.size()) {
+    while (!waiting_ && !next_slice_.armed() && batch.next < batch.entries.size()) {
       if (apply(batch.entries[batch.next])) ++batch.next;
     }
     if (waiting_) break;
-    batches_.pop_front();
+    if (batch.next == batch.entries.size()) batches_.pop_front();
     finish_batch();
   }
   running_ = false;
@@ -94,16 +104,24 @@ bool ApplyLoop::apply(const raft::Entry& entry) {
     request->index = entry.index;
     const Status supported = apply::check_supported(*request);
     if (!supported.ok()) return give_up(entry, supported);
-    if (apply::reach(parts_.store.read(), parts_.lessor, *request) > apply::kManyKeys) {
+    const int64_t keys = apply::reach(parts_.store.read(), parts_.lessor, *request);
+    if (keys > kMaxKeysOnLoop) {
       apply_in_background(entry, *request);
       return false;
     }
     settle(*request, applier_->apply(*request));
+    if (keys > 0) end_slice_if_due();
   } else if (!apply_v2(entry)) {
     return give_up(entry, apply::unknown_request());
   }
   reached(entry);
   return true;
+}
+
+void ApplyLoop::end_slice_if_due() {
+  const uint64_t now = executor_.now_us();
+  if (slice_end_us_ == 0) slice_end_us_ = now + kApplySliceUs;
+  if (now >= slice_end_us_) next_slice_.arm(0);
 }
 
 bool ApplyLoop::give_up(const raft::Entry& entry, const Status& why) {

@@ -102,6 +102,7 @@ class ApplyLoop final : public CommitSink {
   };
 
   void run();
+  void end_slice_if_due();
   // False when it has to wait for what is done in the background.
   bool apply(const raft::Entry& entry);
   // Applies nothing from this entry on.
@@ -139,6 +140,8 @@ class ApplyLoop final : public CommitSink {
   bool dirty_ = false;  // something since the last finish_batch()
   raftpb::ConfState conf_state_;
   std::vector<std::vector<Answer>> answers_;  // by lane
+  env::Timer next_slice_;
+  uint64_t slice_end_us_ = 0;
   std::function<void()> end_rest_;
   // What comes back from the backend's thread finds here whether this is still there.
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
