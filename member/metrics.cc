@@ -2,6 +2,7 @@
 
 #include <sys/resource.h>
 
+#include <chrono>
 #include <cstdio>
 #include <filesystem>
 #include <system_error>
@@ -111,6 +112,15 @@ void add_server_metrics(metrics::Registry& registry, const replica::Replica& rep
         [&progress] { return progress.leader == 0 ? 0 : 1; });
   gauge("etcd_server_is_leader", "Whether or not this member is a leader. 1 if is, 0 otherwise.",
         [&progress] { return progress.is_leader ? 1 : 0; });
+  gauge(
+      "gatehouse_disk_stalled",
+      "1 while the write-ahead log or the database has been blocked for an election timeout.",
+      [&progress] {
+        const auto now = std::chrono::steady_clock::now().time_since_epoch();
+        return progress.disk_health(static_cast<uint64_t>(now / std::chrono::milliseconds(1))).ok()
+                   ? 0
+                   : 1;
+      });
   gauge("etcd_server_is_learner", "Whether or not this member is a learner. 1 if is, 0 otherwise.",
         [&progress] { return progress.is_learner ? 1 : 0; });
   gauge("etcd_server_proposals_committed_total",

@@ -155,6 +155,6 @@ void Worker::serializable_read(Done done) {
   loop_.post([done = std::move(done)]() mutable { done(Status()); });
 }
 
-void Worker::linearizable_read(Done done) { lane_->read_index(std::move(done)); }
+void Worker::linearizable_read(Done done) { lane_->probe(std::move(done)); }
 
 }  // namespace gatehouse::member

@@ -10,6 +10,7 @@
 #include "member/api/services.h"
 #include "member/api/unary.h"
 #include "member/apply/permissions.h"
+#include "member/replica/lease_renewal.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::api {
@@ -215,9 +216,9 @@ class KeepAlive final : public rpc::ServerHandler {
   void answer_waiting() {
     while (!finished_ && !under_way_ && !waiting_.empty() && call_.can_send()) {
       const replica::Progress& progress = context_.lane.progress();
-      if (!current_ && progress.is_leader && !progress.caught_up()) return catch_up();
-      current_ = true;
       const int64_t id = waiting_.front();
+      if (!current_ && !replica::renewable_now(progress, context_.lessor, id)) return catch_up(id);
+      current_ = true;
       const Status allowed = check(id);
       if (!allowed.ok()) return finish(allowed);
       revision_ = context_.views.get()->revision();
@@ -263,15 +264,16 @@ class KeepAlive final : public rpc::ServerHandler {
   }
 
   // A lease whose grant was acknowledged elsewhere is known here only when that is applied.
-  void catch_up() {
+  void catch_up(int64_t id) {
     under_way_ = true;
-    context_.lane.read_index([this, alive = std::weak_ptr<bool>(alive_)](const Status& status) {
-      if (alive.expired() || finished_) return;
-      under_way_ = false;
-      if (!status.ok()) return finish(status);
-      current_ = true;
-      answer_waiting();
-    });
+    replica::await_renewable(context_.lane, context_.lessor, id,
+                             [this, alive = std::weak_ptr<bool>(alive_)](const Status& status) {
+                               if (alive.expired() || finished_) return;
+                               under_way_ = false;
+                               if (!status.ok()) return finish(status);
+                               current_ = true;
+                               answer_waiting();
+                             });
   }
 
   void ask_leader(int64_t id) {
@@ -305,21 +307,15 @@ class KeepAlive final : public rpc::ServerHandler {
 
   // It has its whole life again, which a next leader must know before the client does.
   void clear_checkpoint(int64_t id, int64_t ttl) {
-    etcdserverpb::LeaseCheckpointRequest message;
-    message.add_checkpoints()->set_id(id);
-    const std::string body = message.SerializeAsString();
-    apply::Request request;
-    request.kind = apply::Kind::kLeaseCheckpoint;
-    request.body = body;
     under_way_ = true;
-    context_.lane.propose(request, [this, ttl, alive = std::weak_ptr<bool>(alive_)](
-                                       apply::Outcome outcome) {
-      if (alive.expired() || finished_) return;
-      under_way_ = false;
-      if (!outcome.status.ok()) return finish(outcome.status);
-      answer(ttl);
-      answer_waiting();
-    });
+    replica::clear_checkpoint(
+        context_.lane, id, [this, ttl, alive = std::weak_ptr<bool>(alive_)](const Status& status) {
+          if (alive.expired() || finished_) return;
+          under_way_ = false;
+          if (!status.ok() && status.code() != StatusCode::kAborted) return finish(status);
+          if (status.ok()) answer(ttl);
+          answer_waiting();
+        });
   }
 
   rpc::ServerCall& call_;

@@ -42,9 +42,9 @@ class GetStatus final : public Unary {
  private:
   Access access() const override { return Access::kUser; }
   void run() override {
-    const std::string fields =
-        replica::status_fields({context().lane.progress(), context().backend, context().cluster,
-                                context().alarms, context().limits.quota_bytes, context().version});
+    const std::string fields = replica::status_fields(
+        {context().lane.progress(), context().backend, context().cluster, context().alarms,
+         context().limits.quota_bytes, context().version, context().lane.executor().now_ms()});
     answer(context().views.get()->revision(), fields);
   }
 };

@@ -5,6 +5,7 @@
 
 #include "common/rpc/typed.h"
 #include "member/options/version.h"
+#include "member/replica/lease_renewal.h"
 #include "member/replica/status.h"
 #include "proto/lease.pb.h"
 #include "proto/rpc.pb.h"
@@ -35,6 +36,10 @@ Answer text(int status, std::string body) {
   answer.status = status;
   answer.body = std::move(body);
   return answer;
+}
+
+Answer not_caught_up() {
+  return text(408, "waiting for node to catch up its applied index has timed out\n");
 }
 
 Answer protobuf(std::string body) {
@@ -235,7 +240,7 @@ std::string Peers::status() {
   response.mutable_header()->set_raft_term(progress.term);
   return response.SerializeAsString() +
          replica::status_fields({progress, deps_.backend, deps_.cluster, deps_.alarms,
-                                 deps_.quota_bytes, kEtcdVersion});
+                                 deps_.quota_bytes, kEtcdVersion, loop_.now_ms()});
 }
 
 void Peers::promote(std::string member_id, std::string, Reply reply) {
@@ -285,7 +290,7 @@ void Peers::when_caught_up(Reply reply, UniqueFunction<void(Reply)> then) {
   replica_->when_caught_up(
       [reply = std::move(reply), then = std::move(then)](const Status& status) mutable {
         if (status.ok()) return then(std::move(reply));
-        reply(text(408, "waiting for node to catch up its applied index has timed out\n"));
+        reply(not_caught_up());
       });
 }
 
@@ -294,9 +299,15 @@ void Peers::renew_lease(std::string request, Reply reply) {
   if (!rpc::parse_message(request, message).ok()) {
     return reply(text(400, "error unmarshalling request\n"));
   }
-  when_caught_up(std::move(reply), [this, id = message.id()](Reply waiting) {
-    renew_lease(id, std::move(waiting));
-  });
+  const int64_t id = message.id();
+  if (replica::renewable_now(replica_->progress(), deps_.lessor, id)) {
+    return renew_lease(id, std::move(reply));
+  }
+  replica::await_renewable(replica_->own_lane(), deps_.lessor, id,
+                           [this, id, reply = std::move(reply)](const Status& status) mutable {
+                             if (!status.ok()) return reply(not_caught_up());
+                             renew_lease(id, std::move(reply));
+                           });
 }
 
 void Peers::renew_lease(int64_t id, Reply reply) {
@@ -314,7 +325,11 @@ void Peers::renew_lease(int64_t id, Reply reply) {
   etcdserverpb::LeaseKeepAliveResponse response;
   response.set_id(id);
   response.set_ttl(renewed.ttl);
-  (*shared)(protobuf(response.SerializeAsString()));
+  const auto finish = [shared, body = response.SerializeAsString()](const Status& status) {
+    (*shared)(status.ok() ? protobuf(body) : not_caught_up());
+  };
+  if (!renewed.clear_checkpoint) return finish(Status());
+  replica::clear_checkpoint(replica_->own_lane(), id, finish);
 }
 
 void Peers::lease_time_to_live(std::string request, Reply reply) {

@@ -32,6 +32,7 @@ ApplyLoop::ApplyLoop(env::Executor& executor, env::BackgroundPool& background,
       feed_(feed),
       handler_(handler),
       logger_(std::move(logger)),
+      stall_ms_(options.stall_ms),
       times_(executor, options.warn_apply_ms, options.metrics, logger_),
       index_(applied.index),
       term_(applied.term),
@@ -42,7 +43,7 @@ ApplyLoop::ApplyLoop(env::Executor& executor, env::BackgroundPool& background,
   end_rest_ = [this, &executor, alive = std::weak_ptr<bool>(alive_)] {
     executor.post([this, alive] {
       if (alive.expired()) return;
-      resting_ = false;
+      set_resting(false);
       run();
     });
   };
@@ -241,7 +242,12 @@ void ApplyLoop::tell(std::vector<mvcc::Change> changes) {
   }
   handler_.on_applied(index_);
   handler_.on_batch(index_, term_);
-  resting_ = parts_.backend.rest_until(end_rest_);
+  set_resting(parts_.backend.rest_until(end_rest_));
+}
+
+void ApplyLoop::set_resting(bool resting) {
+  if (std::exchange(resting_, resting) == resting) return;
+  progress_.database_stalls_at_ms = resting ? executor_.now_ms() + stall_ms_ : Progress::kNever;
 }
 
 void ApplyLoop::complete_later(uint64_t id, apply::Outcome outcome) {

@@ -68,6 +68,7 @@ class ApplyLoop final : public CommitSink {
   struct Options {
     uint64_t warn_apply_ms = 100;  // --warning-apply-duration
     Metrics metrics;
+    uint64_t stall_ms = 1000;  // a longer wait for the database is a stall
   };
 
   // `applied`: what the backend has. Its term as well: a compaction that goes on may call for a
@@ -102,6 +103,7 @@ class ApplyLoop final : public CommitSink {
   };
 
   void run();
+  void set_resting(bool resting);
   void end_slice_if_due();
   // False when it has to wait for what is done in the background.
   bool apply(const raft::Entry& entry);
@@ -126,6 +128,7 @@ class ApplyLoop final : public CommitSink {
   watch::WatchFeed& feed_;
   ApplyHandler& handler_;
   const log::Logger logger_;
+  const uint64_t stall_ms_;
   ApplyTimes times_;
 
   std::deque<Batch> batches_;

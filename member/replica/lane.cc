@@ -10,6 +10,8 @@ namespace gatehouse::replica {
 
 namespace {
 
+constexpr uint64_t kInterruptPollMs = 50;
+
 Status too_many_requests() {
   count_reached(Limit::kWaiting);
   // Without a code, as etcd's own answer has none; clients know it by its text.
@@ -86,6 +88,40 @@ void Lane::cancel_read(uint64_t read) {
   const auto found = std::lower_bound(reads_.begin(), reads_.end(), read,
                                       [](const Read& each, uint64_t id) { return each.id < id; });
   if (found != reads_.end() && found->id == read) found->done = nullptr;
+}
+
+void Lane::probe(ReadDone done) {
+  const auto health = [this] { return progress_.disk_health(executor_.now_ms()); };
+  read_index(interruptible(
+      [health] {
+        const Status disk = health();
+        return disk.ok() ? std::nullopt : std::optional(disk);
+      },
+      [health, done = std::move(done)](const Status& read) mutable {
+        done(read.ok() ? health() : read);
+      }));
+}
+
+Lane::ReadDone Lane::interruptible(Interrupt check, ReadDone done) {
+  auto wait = std::make_shared<Wait>(Wait{std::move(check), std::move(done)});
+  waits_.push_back(wait);
+  if (!poll_timer_.armed()) poll_timer_.arm(kInterruptPollMs);
+  return [wait](const Status& status) {
+    if (wait->done) std::exchange(wait->done, nullptr)(status);
+  };
+}
+
+void Lane::poll_waits() {
+  for (const std::weak_ptr<Wait>& each : std::exchange(waits_, {})) {
+    const std::shared_ptr<Wait> wait = each.lock();
+    if (wait == nullptr || !wait->done) continue;
+    if (const std::optional<Status> status = wait->check()) {
+      std::exchange(wait->done, nullptr)(*status);
+    } else {
+      waits_.push_back(each);
+    }
+  }
+  if (!waits_.empty()) poll_timer_.arm(kInterruptPollMs);
 }
 
 void Lane::on_turn_end() {

@@ -12,6 +12,8 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <memory>
+#include <optional>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
@@ -78,6 +80,16 @@ class Lane final : private env::TurnEndHook {
   using ReadDone = UniqueFunction<void(const Status&)>;
   uint64_t read_index(ReadDone done);
   void cancel_read(uint64_t read);
+  // As read_index(), but fails with Progress::disk_health() as soon as a disk is stalled.
+  void probe(ReadDone done);
+
+  // Wraps `done` for a wait that may have to end early. `check` is polled until the wrapper is
+  // called; if it returns a status first, `done` gets that status instead.
+  using Interrupt = std::function<std::optional<Status>()>;
+  ReadDone interruptible(Interrupt check, ReadDone done);
+
+  // Hands over now, ahead of anything that other lanes propose later.
+  void flush() { on_turn_end(); }
 
   // An id nobody has, for leases; positive.
   int64_t next_lease_id() {
@@ -123,7 +135,13 @@ class Lane final : private env::TurnEndHook {
     uint64_t last_id;  // of the proposals of one turn
   };
 
+  struct Wait {
+    Interrupt check;
+    ReadDone done;  // null once called
+  };
+
   void on_turn_end() override;
+  void poll_waits();
   void settle(std::vector<Answer> answers, bool applied);
   void on_timer();
   void end_late(uint64_t now, bool all);
@@ -150,6 +168,8 @@ class Lane final : private env::TurnEndHook {
   std::vector<Answer> refused_;
   env::Timer timer_;
   env::Timer refuse_timer_;
+  std::vector<std::weak_ptr<Wait>> waits_;
+  env::Timer poll_timer_{executor_, [this] { poll_waits(); }};
   Status stopped_;
   KindDurations durations_;
   metrics::Counter failed_reads_;

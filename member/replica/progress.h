@@ -3,6 +3,9 @@
 
 #include <atomic>
 #include <cstdint>
+#include <string>
+
+#include "common/base/status.h"
 
 namespace gatehouse::replica {
 
@@ -18,6 +21,28 @@ struct Progress {
   std::atomic<bool> leads_alone{false};
   // Executor::now_ms() of the replica when the leader was last lost; 0: never.
   std::atomic<uint64_t> leader_lost_ms{0};
+
+  // Applying was behind the commit index at two consecutive ticks.
+  std::atomic<bool> lagging{false};
+  // The Executor::now_ms() at which the oldest unfinished write to the log, or the current wait for
+  // the database, counts as a stall. Times rather than flags: the writer may itself be blocked.
+  static constexpr uint64_t kNever = UINT64_MAX;
+  std::atomic<uint64_t> log_stalls_at_ms{kNever};
+  std::atomic<uint64_t> database_stalls_at_ms{kNever};
+  // For messages; set before other threads look.
+  std::string log_directory;
+  std::string database_directory;
+
+  // Unavailable, "disk stalled: ..." with the directory, while a disk is stalled.
+  Status disk_health(uint64_t now_ms) const {
+    if (now_ms >= log_stalls_at_ms) {
+      return unavailable("disk stalled: waiting for the write-ahead log in " + log_directory);
+    }
+    if (now_ms >= database_stalls_at_ms) {
+      return unavailable("disk stalled: waiting for the database in " + database_directory);
+    }
+    return Status();
+  }
 
   // All that was committed here before this call has been applied. False says nothing. A leader
   // knows of a commit before anybody else does: of what was acknowledged anywhere, its answer is as

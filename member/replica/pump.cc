@@ -106,7 +106,10 @@ void Pump::step(raft::Message message) {
     halted_ = true;
     return handler_.on_log_truncated(message.commit);
   }
-  if (declines_leadership_ && message.type == raft::MessageType::kTimeoutNow) return;
+  if (message.type == raft::MessageType::kTimeoutNow &&
+      (declines_leadership_ || !progress_.disk_health(executor_.now_ms()).ok())) {
+    return;
+  }
   // A leader drops what it cannot take while leadership is handed over; the next one takes it.
   if (message.type == raft::MessageType::kPropose && core_->role() == raft::Role::kLeader &&
       !takes_proposals() && held_messages_.size() < options_.max_held_proposals) {
@@ -172,20 +175,19 @@ void Pump::handle(raft::Ready ready) {
   progress_.committed.store(core_->log().committed(), std::memory_order_release);
   progress_.leads_alone.store(core_->reads_need_no_quorum(), std::memory_order_release);
 
-  const bool sends = !ready.messages.empty();
-  if (sends) peers_.send(std::move(ready.messages));
+  if (!ready.messages.empty()) peers_.send(std::move(ready.messages));
   if (ready.snapshot) {
     CHECK(ready.committed.empty());
     progress_.is_learner = core_->is_learner();
   }
-  if (ready.persist_sequence != 0) write(ready, sends);
+  if (ready.persist_sequence != 0) write(ready);
   if (!ready.committed.empty()) commits_.on_committed(nullptr, std::move(ready.committed));
   for (const raft::ReadState& state : ready.read_states) {
     reads_.on_read_state(state, progress_.applied.load(std::memory_order_relaxed));
   }
 }
 
-void Pump::write(raft::Ready& ready, bool sends) {
+void Pump::write(raft::Ready& ready) {
   handed_sequence_ = ready.persist_sequence;
   if (!ready.after_persist.empty() || ready.snapshot) {
     unsent_.push_back({ready.persist_sequence, std::move(ready.after_persist), ready.snapshot});
@@ -196,7 +198,7 @@ void Pump::write(raft::Ready& ready, bool sends) {
     batch.state = std::exchange(lazy_state_, std::nullopt);
     batch.entries = std::move(ready.entries);
     batch.must_sync = true;
-    batch.owner_sends = sends;
+    batch.owner_has_peers = core_->tracker().members().size() != 1;
     if (ready.snapshot) {
       batch.snapshots.push_back(
           {ready.snapshot->index, ready.snapshot->term, ready.snapshot->conf_state});
@@ -215,8 +217,16 @@ void Pump::write_aside(wal::Batch batch) {
 }
 
 void Pump::append(wal::Batch batch) {
-  writing_.push_back({++last_batch_, written_sequence_});
+  const uint64_t stall_ms = options_.tick_ms * core_->options().election_ticks;
+  writing_.push_back({++last_batch_, written_sequence_, executor_.now_ms() + stall_ms});
+  publish_oldest_write();
   if (log_writer_.append(std::move(batch), last_batch_)) on_durable(last_batch_);
+}
+
+void Pump::publish_oldest_write() {
+  progress_.log_stalls_at_ms.store(
+      writing_.empty() ? Progress::kNever : writing_.front().stalls_at_ms,
+      std::memory_order_relaxed);
 }
 
 void Pump::on_durable(uint64_t batch) {
@@ -227,6 +237,7 @@ void Pump::on_durable(uint64_t batch) {
     durable_sequence_ = writing_.front().sequence;
     writing_.pop_front();
   }
+  publish_oldest_write();
   if (durable_sequence_ == before) return;
   finish_writes();
   turn();

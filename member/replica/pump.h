@@ -124,9 +124,10 @@ class Pump final : private env::TurnEndHook {
   void turn();  // the core was changed
   void campaign_if_alone();  // an election timeout is to let others lead: there is nobody
   void handle(raft::Ready ready);
-  void write(raft::Ready& ready, bool sends);
+  void write(raft::Ready& ready);
   void append(wal::Batch batch);
   void finish_writes();
+  void publish_oldest_write();
   void propose(LaneBatch batch);
   void hold(LaneBatch batch);
   bool takes_proposals() const;
@@ -168,6 +169,7 @@ class Pump final : private env::TurnEndHook {
   struct Written {
     uint64_t batch;
     uint64_t sequence;  // of the last Ready in it or before it
+    uint64_t stalls_at_ms;
   };
   uint64_t last_batch_ = 0;
   std::deque<Written> writing_;

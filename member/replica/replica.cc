@@ -79,6 +79,8 @@ void Replica::wire(env::FileSystem& files, Storage& storage, std::unique_ptr<raf
   log_writer_ = &log_writer;
   files_ = &files;
   snap_directory_ = storage.snap_directory;
+  progress_.log_directory = storage.wal_directory;
+  progress_.database_directory = storage.snap_directory;
   const uint64_t index = core->log().applied();
   const raft::LogPosition applied{index, *core->log().term(index)};  // it goes back that far
   const uint64_t snapshot_index = core->log().snapshot() ? core->log().snapshot()->index : 0;
@@ -95,8 +97,10 @@ void Replica::wire(env::FileSystem& files, Storage& storage, std::unique_ptr<raf
   };
   ApplyHandler& handler = *this;
   apply_ = std::make_unique<ApplyLoop>(
-      executor_, background_, ApplyLoop::Options{options_.warn_apply_ms, options_.metrics}, parts,
-      ports_.size(), ids_, progress_, state_.feed, applied, handler, logger_);
+      executor_, background_,
+      ApplyLoop::Options{options_.warn_apply_ms, options_.metrics,
+                         options_.tick_ms * options_.election_ticks},
+      parts, ports_.size(), ids_, progress_, state_.feed, applied, handler, logger_);
   apply_->set_conf_state(core->config().to_conf_state());
 
   PumpHandler& pump_handler = *this;
@@ -325,6 +329,7 @@ void Replica::on_log_truncated(uint64_t acknowledged) {
 }
 
 void Replica::on_tick() {
+  disk_monitor_.tick(*pump_, executor_.now_ms());
   const Status health = state_.backend.health();
   if (!health.ok() && !std::exchange(failed_, true)) host_.on_fatal(health);
   if (!conf_changes_.empty()) expire_conf_changes();

@@ -24,6 +24,7 @@
 #include "common/log/log.h"
 #include "member/replica/apply_loop.h"
 #include "member/replica/auto_compactor.h"
+#include "member/replica/disk_monitor.h"
 #include "member/replica/host.h"
 #include "member/replica/lane.h"
 #include "member/replica/member_duties.h"
@@ -105,6 +106,8 @@ class Replica final : private ApplyHandler,
   void raise_corrupt(uint64_t member);
   // As Lane::read_index().
   void read_index(Lane::ReadDone done) { own_lane_->read_index(std::move(done)); }
+  // The lane on the pump's thread, until stop().
+  Lane& own_lane() { return *own_lane_; }
   uint64_t timeout_ms() const { return timeout_ms_; }
   // Of all lanes, for metrics; any thread.
   uint64_t pending_proposals() const;
@@ -167,6 +170,7 @@ class Replica final : private ApplyHandler,
   const uint64_t member_id_;
   const uint64_t timeout_ms_;
   Progress progress_;
+  DiskMonitor disk_monitor_{progress_, options_.election_ticks, logger_};
   RequestIds ids_;
 
   struct Port {

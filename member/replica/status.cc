@@ -22,6 +22,9 @@ std::string status_fields(const StatusFacts& facts) {
   response.mutable_downgradeinfo()->set_enabled(members->downgrade.enabled);
   response.mutable_downgradeinfo()->set_targetversion(members->downgrade.target);
   if (progress.leader == 0) response.add_errors(std::string(etcd::errors::kNoLeader.text));
+  if (const Status disk = progress.disk_health(facts.now_ms); !disk.ok()) {
+    response.add_errors(disk.message());
+  }
   for (const alarm::Alarm& each : facts.alarms.list()) {
     response.add_errors(
         "memberID:" + std::to_string(each.member) +

@@ -20,6 +20,7 @@ struct StatusFacts {
   const alarm::AlarmStore& alarms;
   uint64_t quota_bytes = 0;  // 0: none
   std::string_view version;  // of the server, "3.7.1"
+  uint64_t now_ms = 0;       // Executor::now_ms()
 };
 
 // The fields of an etcdserverpb.StatusResponse after its header. Any thread.

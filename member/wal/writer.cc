@@ -74,7 +74,7 @@ bool ThreadWriter::idle() {
 }
 
 bool ThreadWriter::may_write_directly(const Batch& batch) const {
-  if (!batch.must_sync || batch.owner_sends) return false;
+  if (!batch.must_sync || batch.owner_has_peers) return false;
   if (!batch.snapshots.empty() || batch.release_before != 0) return false;
   if (batch.entries.size() > kDirectEntries) return false;
   if (disk_is_busy_ && disk_is_busy_()) return false;

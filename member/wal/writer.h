@@ -36,9 +36,8 @@ struct Batch {
   bool must_sync = false;
   // Once this is durable, segments of entries before it may be purged. 0: none.
   uint64_t release_before = 0;
-  // The owner has messages to send, which leave when append() has returned: they must not wait for
-  // this disk.
-  bool owner_sends = false;
+  // Other members depend on the owner's thread, so append() must not wait for the disk.
+  bool owner_has_peers = false;
 };
 
 // Called on the writer's thread (ThreadWriter) or in a task of the executor (InlineWriter), never

@@ -61,7 +61,7 @@ class PumpTest : public ::testing::Test,
     std::string line = "write";
     for (const raft::Entry& entry : batch.entries) line += " " + std::to_string(entry.index);
     if (batch.state) line += " state " + std::to_string(batch.state->term);
-    if (batch.owner_sends) line += " aside";
+    if (batch.owner_has_peers) line += " aside";
     order_.push_back(line);
     unwritten_.push_back(sequence);
     return false;  // later

@@ -130,7 +130,7 @@ TEST(ThreadWriter, ALoneSmallBatchIsDurableWhenItIsAppended) {
     EXPECT_FALSE(told.append(writer, std::move(snapshot), ++last));
     told.wait_for(last);
     Batch beside = batch_of(++last);
-    beside.owner_sends = true;
+    beside.owner_has_peers = true;
     EXPECT_FALSE(told.append(writer, std::move(beside), last));
     told.wait_for(last);
     EXPECT_EQ(told.failures().size(), 0u);
