@@ -125,6 +125,7 @@ Status StateMachine::open(const tls::ReloadingContext* dialing,
                          static_cast<uint64_t>(options_.heartbeat_interval.count()));
   if (options_.gates.lease_checkpoint) {
     lease_options.checkpoint_interval_ms = lease::kCheckpointIntervalMs;
+    lease_options.early_checkpoint_ms = lease::kEarlyCheckpointMs;
   }
   lease_options.metrics = observers_.leases;
   lessor = std::make_unique<lease::Lessor>(lease_options, steady_ms);

@@ -115,7 +115,8 @@ void Lessor::checkpoint(backend::Writer& writer, LeaseId id, int64_t remaining, 
     // Foreign leaders are not believed to send sane numbers.
     lease.checkpointed = std::clamp<int64_t>(remaining, 0, kMaxTtl);
     row = {id, lease.ttl, lease.checkpointed};
-    if (primary_) schedule_checkpoint(lease, now_ms_());
+    if (remaining > 0 && lease.checkpoints_in_flight > 0) --lease.checkpoints_in_flight;
+    if (primary_ && !lease.inherited) schedule_checkpoint(lease, now_ms_());
   }
   if (durable) writer.put(Bucket::kLease, schema::lease_key(id), schema::encode_lease(row));
 }

@@ -41,16 +41,13 @@ inline constexpr LeaseId kNoLease = 0;
 // Seconds.
 inline constexpr int64_t kMaxTtl = 9'000'000'000;
 
-// How fast leases end: every kExpiryScanMs the primary's owner asks for kExpiredPerScan, so that
-// the log never gets more than kRevokesPerSecond of them.
+// The primary's owner looks for expired leases every kExpiryScanMs, and revokes them in batches of
+// kExpiredPerScan, one batch after another. A client's write waits for one batch at most.
 inline constexpr uint64_t kExpiryScanMs = 500;
-inline constexpr size_t kRevokesPerSecond = 1000;
-inline constexpr size_t kExpiredPerScan = kRevokesPerSecond / 2;
-// After a promotion at most so many leases end in any one second, which leaves room for those that
-// would have ended anyway.
-inline constexpr size_t kSpreadPerSecond = 750;
+inline constexpr size_t kExpiredPerScan = 500;
 
 inline constexpr uint64_t kCheckpointIntervalMs = 5 * 60 * 1000;
+inline constexpr uint64_t kEarlyCheckpointMs = 1000;
 inline constexpr size_t kCheckpointsPerEntry = 1000;
 
 // Seconds: ceil(1.5 election timeouts), as every member computes it. Shorter leases would end
@@ -63,6 +60,9 @@ struct Options {
   uint64_t revoke_retry_ms = 7000;
   // 0: no checkpoints (the feature LeaseCheckpoint is off).
   uint64_t checkpoint_interval_ms = 0;
+  // Leases that were not renewed since the promotion are checkpointed at this interval first, and
+  // less often as the term goes on: frequent elections must not keep them alive. 0: no exception.
+  uint64_t early_checkpoint_ms = 0;
   Metrics metrics;
 };
 
@@ -126,8 +126,7 @@ class Lessor final : public mvcc::KeyLeases {
   // --- The primary.
 
   // Every lease ends `extend_ms` (an election timeout) and its TTL, or what a checkpoint left of
-  // it, from now. With kRevokesPerSecond leases or more, ends are put off until no more than
-  // kSpreadPerSecond are in any second.
+  // it, from now.
   void promote(uint64_t extend_ms);
   // Leases last for ever; those who wait in renew() are told kNotPrimary.
   void demote();
@@ -183,6 +182,8 @@ class Lessor final : public mvcc::KeyLeases {
     uint32_t expiry_at = kNotInHeap;   // in expiries_
     uint32_t checkpoint_at = kNotInHeap;
     KeyNode* keys = nullptr;
+    uint32_t checkpoints_in_flight = 0;  // handed out and not applied yet
+    bool inherited = false;              // not renewed since the promotion
 
     int64_t seconds() const { return checkpointed > 0 ? checkpointed : ttl; }
   };
@@ -204,6 +205,7 @@ class Lessor final : public mvcc::KeyLeases {
 
   mutable Mutex mutex_;
   bool primary_ GUARDED_BY(mutex_) = false;
+  uint64_t promoted_ms_ GUARDED_BY(mutex_) = 0;
   std::unordered_map<LeaseId, Lease> leases_ GUARDED_BY(mutex_);
   std::unordered_map<std::string, Attachment, KeyHash, std::equal_to<>> keys_ GUARDED_BY(mutex_);
   // So that a put costs no lock while no key is under a lease. Changed by the writer's thread only,

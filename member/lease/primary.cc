@@ -19,14 +19,10 @@ void Lessor::promote(uint64_t extend_ms) {
   std::sort(ends.begin(), ends.end(), [](const Entry& a, const Entry& b) {
     return a.due_ms != b.due_ms ? a.due_ms < b.due_ms : a.item->id < b.item->id;
   });
-  if (ends.size() >= kRevokesPerSecond) {
-    // Each a second at least behind the one that is kSpreadPerSecond places before it: no window of
-    // a second holds more, nobody ends early, and the order stays.
-    for (size_t i = kSpreadPerSecond; i < ends.size(); ++i) {
-      ends[i].due_ms = std::max(ends[i].due_ms, ends[i - kSpreadPerSecond].due_ms + 1000);
-    }
-  }
+  promoted_ms_ = now;
   for (const Entry& end : ends) {
+    end.item->inherited = true;
+    end.item->checkpoints_in_flight = 0;
     end.item->end_ms = end.due_ms;
     schedule_checkpoint(*end.item, now);
   }
@@ -73,9 +69,10 @@ Lessor::Renewed Lessor::renew(LeaseId id, OnEnd on_end) {
   }
   lease.end_ms = now + static_cast<uint64_t>(lease.ttl) * 1000;
   expiries_.set(lease, lease.end_ms);
-  if (lease.checkpoint_at == kNotInHeap) schedule_checkpoint(lease, now);
+  const bool early = std::exchange(lease.inherited, false) && options_.early_checkpoint_ms != 0;
+  if (early || lease.checkpoint_at == kNotInHeap) schedule_checkpoint(lease, now);
   options_.metrics.renewed.add();
-  return {Renewal::kRenewed, lease.ttl, lease.checkpointed > 0};
+  return {Renewal::kRenewed, lease.ttl, lease.checkpointed > 0 || lease.checkpoints_in_flight > 0};
 }
 
 std::vector<LeaseId> Lessor::expired(size_t limit) {
@@ -92,8 +89,12 @@ std::vector<LeaseId> Lessor::expired(size_t limit) {
 
 // A lease that ends before the next checkpoint needs none.
 void Lessor::schedule_checkpoint(Lease& lease, uint64_t now) {
-  const uint64_t interval = options_.checkpoint_interval_ms;
+  uint64_t interval = options_.checkpoint_interval_ms;
   if (interval == 0) return;
+  if (lease.inherited && options_.early_checkpoint_ms != 0) {
+    // The next election then loses at most a fifth of this term.
+    interval = std::min(interval, std::max(options_.early_checkpoint_ms, (now - promoted_ms_) / 4));
+  }
   if (lease.end_ms > now && lease.end_ms - now > interval) {
     checkpoints_.set(lease, now + interval);
   } else {
@@ -111,7 +112,9 @@ std::vector<Lessor::Checkpoint> Lessor::due_checkpoints(size_t limit) {
     if (lease.end_ms <= now) continue;
     const int64_t remaining = static_cast<int64_t>((lease.end_ms - now + 999) / 1000);
     // Just renewed: a checkpoint would say nothing.
-    if (remaining < lease.ttl) due.push_back({lease.id, remaining});
+    if (remaining >= (lease.inherited ? lease.seconds() : lease.ttl)) continue;
+    ++lease.checkpoints_in_flight;
+    due.push_back({lease.id, remaining});
   }
   return due;
 }

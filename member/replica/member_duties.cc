@@ -67,6 +67,7 @@ void MemberDuties::on_leading() {
 
 void MemberDuties::on_not_leading() {
   leading_ = false;
+  lane_.cancel_read(std::exchange(confirming_, 0));
   lessor_.demote();
   lease_timer_.cancel();
   version_timer_.cancel();
@@ -75,13 +76,22 @@ void MemberDuties::on_not_leading() {
 void MemberDuties::scan_leases() {
   if (!leading_) return;
   lease_timer_.arm(lease::kExpiryScanMs);
-  // What the log has not taken yet is not added to.
-  if (revokes_under_way_ < lease::kRevokesPerSecond) {
-    const std::vector<lease::LeaseId> expired = lessor_.expired(lease::kExpiredPerScan);
-    if (!expired.empty()) host_.on_leases_expired(expired.size());
-    for (const lease::LeaseId each : expired) revoke(each);
-  }
+  revoke_expired();
   if (options_.checkpoint_leases) checkpoint_leases();
+}
+
+void MemberDuties::revoke_expired() {
+  if (confirming_ != 0 || revokes_under_way_ > 0) return;
+  std::vector<lease::LeaseId> expired = lessor_.expired(lease::kExpiredPerScan);
+  if (expired.empty()) return;
+  // A member that was paused or cut off may only believe that it leads. The renewals have then gone
+  // to its successor, to which the revocations would be forwarded as well.
+  confirming_ = lane_.read_index([this, expired = std::move(expired)](const Status& status) {
+    confirming_ = 0;
+    if (!status.ok()) return;  // the lessor hands them out again
+    host_.on_leases_expired(expired.size());
+    for (const lease::LeaseId each : expired) revoke(each);
+  });
 }
 
 void MemberDuties::revoke(int64_t lease) {
@@ -102,6 +112,8 @@ void MemberDuties::revoke(int64_t lease) {
     if (!outcome.status.ok() && outcome.status.code() != StatusCode::kNotFound) {
       LOG_WARN_LIMITED(logger_, "failed to revoke an expired lease", {"lease", lease},
                        {"error", outcome.status.message()});
+    } else {
+      revoke_expired();
     }
   });
 }
@@ -117,6 +129,8 @@ void MemberDuties::checkpoint_leases() {
   }
   // One that is lost costs a little longer life of a lease.
   propose(apply::Kind::kLeaseCheckpoint, message, [](apply::Outcome) {});
+  // A renewal on another loop clears the checkpoint; that entry must come after this one.
+  lane_.flush();
 }
 
 void MemberDuties::check_version() {

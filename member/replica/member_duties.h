@@ -57,6 +57,7 @@ class MemberDuties {
   void raise(const alarm::Alarm& alarm);
   void publish();
   void scan_leases();
+  void revoke_expired();
   void revoke(int64_t lease);
   void checkpoint_leases();
   uint64_t propose(apply::Kind kind, const google::protobuf::MessageLite& message, Lane::Done done);
@@ -75,6 +76,7 @@ class MemberDuties {
   std::set<alarm::Alarm> raising_;
   bool version_under_way_ = false;
   size_t revokes_under_way_ = 0;
+  uint64_t confirming_ = 0;  // the read that confirms leadership before a batch of revocations
   env::Timer publish_timer_;
   env::Timer lease_timer_;
   env::Timer version_timer_;

@@ -107,33 +107,26 @@ TEST(Primary, ListsLeasesByTheirEnd) {
   EXPECT_THAT(f.lessor.leases(), ElementsAre(1, 2, 3));
 }
 
-// How many end in each second after `from`.
-std::map<uint64_t, size_t> ends_by_second(Fixture& f) {
-  std::map<uint64_t, size_t> ends;
-  for (const LeaseId id : f.lessor.leases()) {
-    ++ends[static_cast<uint64_t>(f.lessor.time_to_live(id, false)->remaining)];
-  }
-  return ends;
-}
-
-TEST(Primary, SpreadsEndsAfterAPromotion) {
+TEST(Primary, ManyLeasesDoNotExtendEachOtherAfterAPromotion) {
   Fixture f;
   for (LeaseId id = 1; id <= 10'000; ++id) ASSERT_TRUE(f.grant(id, id <= 9000 ? 10 : 60).ok());
   f.lessor.promote(1000);
-  for (const auto& [second, count] : ends_by_second(f)) EXPECT_LE(count, kSpreadPerSecond);
-  // 9000 that would end at second 11 take twelve; those of second 61 are not put off by them.
-  EXPECT_EQ(f.lessor.time_to_live(1, false)->remaining, 11);
-  EXPECT_EQ(f.lessor.time_to_live(9000, false)->remaining, 22);
-  EXPECT_EQ(f.lessor.time_to_live(9001, false)->remaining, 61);
-  size_t most = 0;
-  for (int scan = 0; scan < 200; ++scan) {
-    const std::vector<LeaseId> expired = f.lessor.expired(SIZE_MAX);
-    for (const LeaseId id : expired) ASSERT_TRUE(f.revoke(id).ok());
-    most = std::max(most, expired.size());
-    f.now += 1000;
-  }
-  EXPECT_LE(most, kSpreadPerSecond);
-  EXPECT_EQ(f.lessor.size(), 0u);
+  f.now += 10'999;
+  EXPECT_EQ(f.lessor.expired(SIZE_MAX).size(), 0U);
+  f.now += 1;
+  EXPECT_EQ(f.lessor.expired(SIZE_MAX).size(), 9000U);
+}
+
+TEST(Primary, CheckpointsEarlyOnlyWhatWasNotRenewedSinceThePromotion) {
+  Fixture f({.checkpoint_interval_ms = kCheckpointIntervalMs, .early_checkpoint_ms = 1000});
+  ASSERT_TRUE(f.grant(1, 8).ok() && f.grant(2, 8).ok());
+  f.lessor.promote(1000);
+  EXPECT_FALSE(f.lessor.renew(2, {}).clear_checkpoint);
+  f.now += 2000;
+  EXPECT_THAT(f.lessor.due_checkpoints(10), ElementsAre(Lessor::Checkpoint{1, 7}));
+  EXPECT_TRUE(f.lessor.renew(1, {}).clear_checkpoint) << "the checkpoint is still in flight";
+  f.now += 2000;
+  EXPECT_TRUE(f.lessor.due_checkpoints(10).empty());
 }
 
 TEST(Primary, DoesNotSpreadAFew) {

@@ -36,6 +36,9 @@ class MemberDutiesTest : public ::testing::Test, public Host {
     return options;
   }
   void take(LaneBatch batch) {
+    if (batch.read_ticket != 0 && has_quorum_) {
+      executor_.post([this, ticket = batch.read_ticket] { lane_.on_read(ticket); });
+    }
     for (const raft::Payload& payload : batch.proposals) {
       const auto request = apply::parse_request(payload.view());
       ASSERT_TRUE(request);
@@ -77,6 +80,7 @@ class MemberDutiesTest : public ::testing::Test, public Host {
   Lane lane_{executor_, lane_options(), ids_, progress_,
              [this](LaneBatch batch) { take(std::move(batch)); }};
   std::string lowest_ = "3.7.0";
+  bool has_quorum_ = true;
   int published_ = 0;
   size_t expired_ = 0;
   std::unique_ptr<MemberDuties> duties_;
@@ -169,6 +173,18 @@ TEST_F(MemberDutiesTest, OnlyALeaderRevokesExpiredLeases) {
   duties_->on_not_leading();
   executor_.advance(60'000);
   EXPECT_EQ(count(apply::Kind::kLeaseRevoke), 1U);
+}
+
+TEST_F(MemberDutiesTest, ADeposedLeaderRevokesNothing) {
+  start();
+  ASSERT_TRUE(state_.lessor.grant(state_.backend->writer(), 5, 10).ok());
+  duties_->on_leading();
+  has_quorum_ = false;
+  executor_.advance(13'000);
+  duties_->on_not_leading();
+  lane_.on_read(UINT64_MAX);  // answered by the successor
+  executor_.advance(1'000);
+  EXPECT_EQ(count(apply::Kind::kLeaseRevoke), 0U);
 }
 
 TEST_F(MemberDutiesTest, ALeaderSettlesTheClustersVersion) {
