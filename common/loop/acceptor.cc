@@ -56,6 +56,7 @@ struct Acceptor::State {
   UniqueFd fd;
   std::string path;               // of a Unix socket with a file
   std::optional<FileId> bound{};  // that file, as we made it
+  std::function<int()> ceiling;
   bool paused = false;
   env::Timer rest;
   std::unique_ptr<PollWatcher> watcher{};
@@ -74,8 +75,25 @@ struct Acceptor::State {
 
   void watch() { watcher->watch(paused || rest.armed() ? 0 : UV_READABLE); }
 
+  bool below_ceiling() const {
+    if (!ceiling) return true;
+    const UniqueFd next(fcntl(fd.get(), F_DUPFD_CLOEXEC, 0));
+    return next.valid() && next.get() < ceiling();
+  }
+
+  void rest_for(int error) {
+    rest.arm(kExhaustedPauseMs);
+    watch();
+    on_exhausted(uv_status("accept on " + local.to_string(), -error));
+  }
+
   void accept_some() {
     for (int i = 0; i < kMaxAcceptsPerTurn && !paused; ++i) {
+      if (!below_ceiling()) {
+        // Only in the first round is a connection known to be waiting.
+        if (i == 0) rest_for(EMFILE);
+        return;
+      }
       UniqueFd connection(accept4(fd.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
       if (connection.valid()) {
         on_accept(std::move(connection));
@@ -83,12 +101,7 @@ struct Acceptor::State {
       }
       const int error = errno;
       if (error == EAGAIN || error == EWOULDBLOCK) return;
-      if (is_exhaustion(error)) {
-        rest.arm(kExhaustedPauseMs);
-        watch();
-        on_exhausted(uv_status("accept on " + local.to_string(), -error));
-        return;
-      }
+      if (is_exhaustion(error)) return rest_for(error);
       // The connection died in the backlog (ECONNABORTED, and on Linux any network error of its
       // own, accept(2)): the next one may be well.
     }
@@ -133,6 +146,7 @@ Result<std::unique_ptr<Acceptor>> Acceptor::listen(EventLoop& loop, const Socket
   Result<SocketAddress> local = bound_address(fd, context);
   if (!local.ok()) return local.status();
   state->local = *local;
+  state->ceiling = options.ceiling;
   state->watcher =
       std::make_unique<PollWatcher>(loop, fd, [raw = state.get()](int) { raw->accept_some(); });
   state->watch();

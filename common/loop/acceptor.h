@@ -1,6 +1,7 @@
 // Acceptor: a listening socket that hands out accepted connections.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -18,6 +19,8 @@ struct AcceptorOptions {
   int backlog = 4096;
   bool reuse_address = true;  // SO_REUSEADDR: bind while connections of a former process linger
   bool reuse_port = false;    // SO_REUSEPORT: share the port with other sockets of this user
+  // Connections get descriptors below this number only (descriptors.h); empty: any.
+  std::function<int()> ceiling = nullptr;
 };
 
 class Acceptor {

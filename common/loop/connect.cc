@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/loop/descriptors.h"
 #include "common/loop/internals.h"
 
 namespace gatehouse::loop {
@@ -154,6 +155,10 @@ class Connecting final : public Attempt {
   // False when the address failed at once.
   bool begin(const SocketAddress& address) {
     fd_ = UniqueFd(socket(address.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    if (fd_.get() >= descriptor_ceilings().sockets) {
+      fd_.reset();
+      errno = EMFILE;
+    }
     // A Unix socket connects at once or, its backlog full, says EAGAIN: there is nothing to wait
     // for.
     if (!fd_.valid() || (::connect(fd_.get(), address.get(), address.size()) != 0 &&

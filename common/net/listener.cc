@@ -1,12 +1,32 @@
 #include "common/net/listener.h"
 
+#include <sys/socket.h>
+#include <sys/stat.h>
+
+#include <map>
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/loop/descriptors.h"
 #include "common/loop/socket.h"
 #include "common/net/local_addresses.h"
 
 namespace gatehouse::net {
+namespace {
+
+// Every listener may have this many connections, whatever the others have taken: a flood on the
+// client port leaves the metrics port alone.
+constexpr size_t kGuaranteedConnections = 8;
+// Time for a probe to complete before its connection may be evicted.
+constexpr uint64_t kOverflowGraceMs = 150;
+
+// Distinguishes a socket from a later one with the same descriptor; 0 if `fd` is no socket.
+ino_t socket_identity(int fd) {
+  struct stat info {};
+  return fstat(fd, &info) == 0 && S_ISSOCK(info.st_mode) ? info.st_ino : 0;
+}
+
+}  // namespace
 
 // Shared by the listener's thread, which adds connections, and those of the workers, where they
 // count themselves out.
@@ -16,6 +36,7 @@ struct Listener::State : std::enable_shared_from_this<Listener::State> {
   Handler& handler;
   const size_t max_connections;
   const size_t first_worker;
+  const bool essential;
   Address address;
 
   std::atomic<uint64_t> accepted{0};
@@ -25,6 +46,12 @@ struct Listener::State : std::enable_shared_from_this<Listener::State> {
 
   // The listener's thread only.
   std::unique_ptr<loop::Acceptor> acceptor;
+  struct Overflow {
+    ino_t identity;
+    size_t worker;
+    uint64_t accepted_ms;
+  };
+  std::map<int, Overflow> overflow;  // by descriptor; some may be closed already
 
   State(loop::EventLoop& loop_in, std::vector<loop::EventLoop*> workers_in, Handler& handler_in,
         const ListenerOptions& options)
@@ -33,6 +60,7 @@ struct Listener::State : std::enable_shared_from_this<Listener::State> {
         handler(handler_in),
         max_connections(options.max_connections),
         first_worker(options.first_worker % workers.size()),
+        essential(options.essential),
         open_on(std::make_unique<std::atomic<size_t>[]>(workers.size())) {}
 
   // Counts one connection from its making to the end of its socket.
@@ -68,9 +96,30 @@ struct Listener::State : std::enable_shared_from_this<Listener::State> {
     return best;
   }
 
+  int ceiling() const {
+    const loop::DescriptorCeilings ceilings = loop::descriptor_ceilings();
+    return essential || open.load() < kGuaranteedConnections ? ceilings.sockets : ceilings.overflow;
+  }
+
+  // A probe cannot be recognized before it is accepted, so every waiting connection gets a turn.
+  void on_exhausted(const Status& why) {
+    std::erase_if(overflow, [this](const auto& each) {
+      if (loop.now_ms() < each.second.accepted_ms + kOverflowGraceMs) return false;
+      // Only the worker closes the socket, so there the check cannot race with a reuse.
+      workers[each.second.worker]->post([fd = each.first, identity = each.second.identity] {
+        if (socket_identity(fd) == identity) shutdown(fd, SHUT_RDWR);
+      });
+      return true;
+    });
+    handler.on_accept_paused(why);
+  }
+
   void on_accept(loop::UniqueFd fd) {
     accepted.fetch_add(1);
     const size_t worker = choose_worker();
+    if (!essential && fd.get() >= loop::descriptor_ceilings().clients) {
+      overflow[fd.get()] = {socket_identity(fd.get()), worker, loop.now_ms()};
+    }
     auto seat = std::make_shared<const Seat>(shared_from_this(), worker);
     workers[worker]->post([this, fd = std::move(fd), seat = std::move(seat), worker]() mutable {
       auto socket = loop::Socket::adopt(*workers[worker], std::move(fd));
@@ -103,10 +152,11 @@ Result<std::unique_ptr<Listener>> Listener::listen(loop::EventLoop& loop, const 
   Status failure;
   for (const loop::SocketAddress& candidate : *addresses) {
     State* raw = state.get();
+    loop::AcceptorOptions socket = options.socket;
+    socket.ceiling = [raw] { return raw->ceiling(); };
     auto acceptor = loop::Acceptor::listen(
-        loop, candidate, options.socket,
-        [raw](loop::UniqueFd fd) { raw->on_accept(std::move(fd)); },
-        [raw](const Status& why) { raw->handler.on_accept_paused(why); });
+        loop, candidate, socket, [raw](loop::UniqueFd fd) { raw->on_accept(std::move(fd)); },
+        [raw](const Status& why) { raw->on_exhausted(why); });
     if (acceptor.ok()) {
       state->acceptor = *std::move(acceptor);
       state->address = address;

@@ -1,4 +1,7 @@
 // Listener: accepts on one loop and spreads the connections over worker loops.
+//
+// When descriptors run short, established connections stay. Newer ones share a small range
+// (common/loop/descriptors.h), from which they are evicted while others are waiting.
 #pragma once
 
 #include <atomic>

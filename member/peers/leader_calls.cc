@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/loop/descriptors.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::member {
@@ -14,6 +15,11 @@ constexpr uint64_t kAttemptMs = 2'000;
 // Questions under way; clients that ask more wait for nothing.
 constexpr size_t kMaxCalls = 4096;
 
+size_t attempts_allowed() {
+  const loop::DescriptorCeilings ceilings = loop::descriptor_ceilings();
+  return static_cast<size_t>(std::max(1, (ceilings.sockets - ceilings.overflow) / 8));
+}
+
 }  // namespace
 
 struct LeaderCalls::Call {
@@ -21,7 +27,10 @@ struct LeaderCalls::Call {
       : question(std::move(asked)),
         deadline_ms(deadline),
         done(std::move(then)),
-        timer(owner.executor_, [this, &owner] { owner.attempt(*this); }) {}
+        timer(owner.executor_, [this, &owner] {
+          owner.queued_.push_back(this);
+          owner.start_queued();
+        }) {}
 
   transport::Question question;
   const uint64_t deadline_ms;
@@ -30,9 +39,13 @@ struct LeaderCalls::Call {
   std::unique_ptr<transport::Fetch> fetch;
 };
 
-LeaderCalls::LeaderCalls(env::Executor& executor, net::Dialer& dialer,
-                         membership::Cluster& cluster, const replica::Progress& progress)
-    : executor_(executor), dialer_(dialer), cluster_(cluster), progress_(progress) {}
+LeaderCalls::LeaderCalls(env::Executor& executor, net::Dialer& dialer, membership::Cluster& cluster,
+                         const replica::Progress& progress)
+    : executor_(executor),
+      dialer_(dialer),
+      cluster_(cluster),
+      progress_(progress),
+      max_attempts_(attempts_allowed()) {}
 
 LeaderCalls::~LeaderCalls() = default;
 
@@ -56,11 +69,22 @@ void LeaderCalls::attempt(Call& call) {
   // A leader that hangs is soon not the leader any more.
   options.timeout_ms = std::min(call.deadline_ms - now, kAttemptMs);
   call.question.to = {cluster_.id(), leader};
+  ++attempts_;
   call.fetch = transport::fetch(executor_, dialer_, member->peer_urls, call.question, options,
                                 [this, &call](Result<transport::Fetched> fetched) {
+                                  --attempts_;
+                                  start_queued();
                                   if (!fetched.ok()) return again(call);
                                   finish(call, std::move(fetched));
                                 });
+}
+
+void LeaderCalls::start_queued() {
+  while (!queued_.empty() && attempts_ < max_attempts_) {
+    Call& call = *queued_.front();
+    queued_.pop_front();
+    attempt(call);
+  }
 }
 
 void LeaderCalls::again(Call& call) { call.timer.arm(kRetryMs); }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <list>
 #include <memory>
@@ -38,6 +39,7 @@ class LeaderCalls {
 
   void attempt(Call& call);
   void again(Call& call);
+  void start_queued();
   void finish(Call& call, Result<transport::Fetched> result);
 
   env::Executor& executor_;
@@ -45,6 +47,10 @@ class LeaderCalls {
   membership::Cluster& cluster_;
   const replica::Progress& progress_;
   Calls calls_;
+  // Each attempt takes a descriptor here and at the leader, out of the range for peers.
+  const size_t max_attempts_;
+  size_t attempts_ = 0;
+  std::deque<Call*> queued_;
 };
 
 }  // namespace gatehouse::member
