@@ -12,6 +12,7 @@
 #include "common/env/command_line.h"
 #include "common/env/service.h"
 #include "common/log/log.h"
+#include "common/log/nonblocking.h"
 #include "member/member.h"
 #include "member/options/options.h"
 #include "member/options/version.h"
@@ -28,7 +29,7 @@ int main(int argc, char** argv) {
   const auto& options = std::get<member::Options>(parsed);
   env::raise_descriptor_limit();
   std::signal(SIGUSR1, SIG_IGN);  // until there is a loop that toggles the log's level
-  const Result<log::Logger> created = log::create(options.log);
+  const Result<log::Logger> created = log::create_nonblocking(options.log);
   if (!created.ok()) {
     std::fprintf(stderr, "gatehouse-member: %s\n", created.status().message().c_str());
     return 1;
@@ -49,6 +50,7 @@ int main(int argc, char** argv) {
     LOG_FATAL(logger, "the member cannot go on", {"error", ended.status.message()});
     return 1;
   }
+  log::flush(logger);
   if (ended.signal != 0) env::end_by_signal(ended.signal);
   return 0;
 }

@@ -372,6 +372,7 @@ Status Member::start() {
   GATEHOUSE_RETURN_IF_ERROR(start_replica());
   registry_.add_process_metrics();
   metrics::add_limits(registry_);
+  metrics::add_dropped_log_lines(registry_, [this] { return logger_.dropped_lines(); });
   add_server_metrics(registry_, *replica_, state_.parts(),
                      {state_.storage.identity.node_id, std::string(kEtcdVersion),
                       quota_bytes(options_), options_.gates});

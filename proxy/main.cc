@@ -13,6 +13,7 @@
 #include "common/env/command_line.h"
 #include "common/env/service.h"
 #include "common/log/log.h"
+#include "common/log/nonblocking.h"
 #include "proxy/layer4/gateway.h"
 #include "proxy/options/options.h"
 #include "proxy/proxy.h"
@@ -31,7 +32,7 @@ int serve(const std::variant<Options, config::Exit>& parsed, std::string_view st
   const auto& options = std::get<Options>(parsed);
   env::raise_descriptor_limit();
   std::signal(SIGUSR1, SIG_IGN);  // until there is a loop that toggles the log's level
-  const Result<log::Logger> logger = log::create(options.log);
+  const Result<log::Logger> logger = log::create_nonblocking(options.log);
   if (!logger.ok()) {
     std::fprintf(stderr, "gatehouse-proxy: %s\n", logger.status().message().c_str());
     return 1;

@@ -136,6 +136,7 @@ Status run(const Options& options, const std::function<ParsedOptions()>& parse,
 
   process.registry.add_process_metrics();
   metrics::add_limits(process.registry);
+  metrics::add_dropped_log_lines(process.registry, [logger] { return logger.dropped_lines(); });
   process.registry
       .gauge_family("gatehouse_proxy_build_info", "1 for the version that runs.", {"version"})
       .with({kVersion})

@@ -19,6 +19,9 @@ class Core {
        std::vector<std::shared_ptr<FileSink>> outputs);
 
   static Logger logger(std::shared_ptr<Core> core) { return Logger(std::move(core)); }
+  static void flush(const Logger& logger) {
+    if (logger.core_ != nullptr) logger.core_->sinks_.flush();
+  }
 
   void write(Level level, Place place, std::string_view message, std::span<const Field> fields);
   uint64_t dropped_lines() const;

@@ -6,6 +6,8 @@
 
 #include "common/log/core.h"
 #include "common/log/line.h"
+#include "common/log/nonblocking.h"
+#include "common/log/queued_sink.h"
 
 namespace gatehouse::log {
 
@@ -112,16 +114,26 @@ std::chrono::steady_clock::time_point Logger::steady_now() const {
   return core_ == nullptr ? std::chrono::steady_clock::now() : core_->steady_now();
 }
 
-Result<Logger> create(const Options& options) {
+namespace {
+
+Result<Logger> open_logger(const Options& options, bool queued) {
   std::vector<spdlog::sink_ptr> sinks;
   std::vector<std::shared_ptr<FileSink>> outputs;
   for (const std::string& name : options.outputs) {
     Result<std::shared_ptr<FileSink>> output = open_output(name, options.rotation);
     if (!output.ok()) return output.status();
-    sinks.push_back(*output);
+    sinks.push_back(queued ? std::make_shared<QueuedSink>(*output) : spdlog::sink_ptr(*output));
     outputs.push_back(*output);
   }
   return Core::logger(std::make_shared<Core>(options, std::move(sinks), std::move(outputs)));
 }
+
+}  // namespace
+
+Result<Logger> create(const Options& options) { return open_logger(options, false); }
+
+Result<Logger> create_nonblocking(const Options& options) { return open_logger(options, true); }
+
+void flush(const Logger& logger) { Core::flush(logger); }
 
 }  // namespace gatehouse::log

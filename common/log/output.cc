@@ -38,7 +38,7 @@ void FileSink::sink_it_(const spdlog::details::log_msg& message) {
     const ssize_t written = ::write(fd_, rest.data(), rest.size());
     if (written < 0) {
       if (errno == EINTR) continue;
-      dropped_lines_.fetch_add(1, std::memory_order_relaxed);
+      count_dropped();
       torn_ = torn_ || rest.size() != whole;
       return;
     }

@@ -25,6 +25,7 @@ class FileSink : public spdlog::sinks::base_sink<std::mutex> {
       : fd_(fd), close_at_end_(true), rotator_(std::move(rotator)), bytes_(bytes) {}
   ~FileSink() override;
 
+  void count_dropped() { dropped_lines_.fetch_add(1, std::memory_order_relaxed); }
   uint64_t dropped_lines() const { return dropped_lines_.load(std::memory_order_relaxed); }
 
  protected:

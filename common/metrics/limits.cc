@@ -17,4 +17,10 @@ void add_limits(Registry& registry) {
   }
 }
 
+void add_dropped_log_lines(Registry& registry, std::function<uint64_t()> count) {
+  registry.computed_counter("gatehouse_log_dropped_lines_total",
+                            "Log lines dropped because an output was blocked or failed.",
+                            [count = std::move(count)] { return static_cast<double>(count()); });
+}
+
 }  // namespace gatehouse::metrics
