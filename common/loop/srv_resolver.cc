@@ -163,7 +163,7 @@ SrvResolver::~SrvResolver() = default;
 
 std::unique_ptr<Attempt> SrvResolver::lookup(const std::string& name, LookupDone done) {
   auto lookup = std::make_unique<Lookup>(state_->loop, name, std::move(done));
-  ares_query(
+  ares_search(
       state_->channel, name.c_str(), kClassInternet, kTypeSrv,
       [](void* data, int status, int, unsigned char* reply, int bytes) {
         const std::unique_ptr<Query> query(static_cast<Query*>(data));

@@ -56,6 +56,7 @@ class TcpDial final : public Dial {
 
   bool choose_tls(const TcpDialerOptions& options, const Address& address) {
     if (address.security == Address::Security::kClear) return true;
+    if (address.security == Address::Security::kUnstated && options.tls_by_scheme_only) return true;
     make_tls_ = options.make_tls;
     std::shared_ptr<const tls::Context> context = options.tls;
     if (options.reloading_tls != nullptr) {

@@ -26,6 +26,8 @@ struct TcpDialerOptions {
   std::function<Result<std::unique_ptr<tls::Engine>>(const std::string& server_name)> make_tls;
   // The name the server's certificate must be valid for. Empty: the host of the address.
   std::string server_name;
+  // Only https:// and unixs:// use TLS; unix:// is plain text even if there is a context.
+  bool tls_by_scheme_only = false;
 };
 
 // Addresses are those of parse_address(). With a TLS context everything but http:// goes over TLS.

@@ -71,6 +71,7 @@ net::TcpDialerOptions peer_dialer_options(const Options& options,
   net::TcpDialerOptions out;
   out.timeout_ms = 1000 + static_cast<uint64_t>(options.election_timeout.count());
   out.reloading_tls = tls;
+  out.tls_by_scheme_only = true;
   // Any public authority vouches for hosts of their own; only the domain says whose they are.
   if (options.peer_dialing.ca_file.empty()) out.server_name = options.discovery_srv;
   return out;

@@ -186,7 +186,8 @@ class Opener {
       return Status(StatusCode::kDataLoss,
                     path + ": holds everything up to index " + std::to_string(index) +
                         ", but the log begins after the snapshot at " +
-                        std::to_string(start.index));
+                        std::to_string(start.index) + "; failed to find database snapshot file " +
+                        snap::database_path(storage_.snap_directory, start.index));
     }
     std::string_view version;
     const auto reader = storage_.backend->read();
@@ -201,7 +202,7 @@ class Opener {
     const uint64_t size = database.size_bytes();
     const uint64_t in_use = database.size_in_use_bytes();
     const bool worth_it = size - in_use >= options_.defragment_from_bytes;
-    LOG_INFO(logger_, worth_it ? "defragmenting the database" : "skipping defragmentation",
+    LOG_INFO(logger_, worth_it ? "defragmenting the database" : "Skipping defragmentation",
              {"current-db-size-bytes", size}, {"current-db-size-in-use-bytes", in_use},
              {"bootstrap-defrag-threshold-bytes", options_.defragment_from_bytes});
     return worth_it ? database.defragment() : Status();
