@@ -11,26 +11,28 @@ std::vector<Flag> global_flags() {
       {"write-out", kString, "simple", "output format (fields, json, protobuf, simple, table)",
        'w'},
       {"hex", kBool, "", "print keys, values and ids in hexadecimal"},
-      {"debug", kBool, "", "print the flags in force to stderr"},
-      {"dial-timeout", FlagKind::kDuration, "2s", "how long to try to connect"},
+      {"debug", kBool, "", "print the effective flags to stderr"},
+      {"dial-timeout", FlagKind::kDuration, "2s", "connection timeout"},
       {"command-timeout", FlagKind::kDuration, "5s",
-       "how long a request may take, connecting included"},
-      {"keepalive-time", FlagKind::kDuration, "2s", "how often to ping an idle connection"},
-      {"keepalive-timeout", FlagKind::kDuration, "6s", "how long to wait for the answer to a ping"},
-      {"max-request-bytes", kInt, "0", "the largest request that is sent (0: 2 MiB)"},
-      {"max-recv-bytes", kInt, "0", "the largest response that is taken (0: no limit)"},
+       "request timeout, including the time to connect"},
+      {"keepalive-time", FlagKind::kDuration, "2s", "interval between pings on an idle connection"},
+      {"keepalive-timeout", FlagKind::kDuration, "6s", "timeout for a ping response"},
+      {"max-request-bytes", kInt, "0", "maximum request size in bytes (0 means 2 MiB)"},
+      {"max-recv-bytes", kInt, "0", "maximum response size in bytes (0 means unlimited)"},
       {"insecure-transport", kBool, "true",
-       "no TLS, unless an endpoint or another flag asks for it"},
-      {"insecure-discovery", kBool, "true", "take SRV records of endpoints without TLS, too"},
-      {"insecure-skip-tls-verify", kBool, "", "take any server certificate (for tests only)"},
-      {"cert", kString, "", "file with the client's certificate"},
-      {"key", kString, "", "file with the key of the client's certificate"},
-      {"cacert", kString, "", "file with the authorities that may sign servers' certificates"},
-      {"user", kString, "", "name[:password] to authenticate as (asks for a missing password)"},
-      {"password", kString, "", "password to authenticate with; --user is the name alone, then"},
-      {"auth-jwt-token", kString, "", "token to authenticate with, instead of a user"},
-      {"discovery-srv", kString, "", "domain whose SRV records name the endpoints", 'd'},
-      {"discovery-srv-name", kString, "", "suffix of the service in those records"},
+       "connect without TLS unless an endpoint or another flag requires it"},
+      {"insecure-discovery", kBool, "true", "accept SRV records of endpoints that do not use TLS"},
+      {"insecure-skip-tls-verify", kBool, "",
+       "do not verify server certificates (for testing only)"},
+      {"cert", kString, "", "client certificate file"},
+      {"key", kString, "", "private key for --cert"},
+      {"cacert", kString, "", "CA bundle for verifying servers"},
+      {"user", kString, "",
+       "name[:password] to authenticate as (prompts if the password is omitted)"},
+      {"password", kString, "", "password for --user, which is then taken as a name only"},
+      {"auth-jwt-token", kString, "", "JWT to authenticate with instead of --user"},
+      {"discovery-srv", kString, "", "DNS domain whose SRV records list the endpoints", 'd'},
+      {"discovery-srv-name", kString, "", "suffix added to the SRV service name"},
   };
 }
 
@@ -45,14 +47,14 @@ void append(std::vector<Command>& all, std::vector<Command> part, Heading headin
 
 Flag lock_flag() {
   return {"timeout", FlagKind::kDuration, "10s",
-          "how long to wait while a member has the database open (0: for ever)"};
+          "how long to wait for the database file lock (0 waits indefinitely)"};
 }
 
 const Command& command_table() {
   static const Command kRoot = [] {
     Command root{
         .name = "gatehousectl",
-        .summary = "Reads, writes, watches and operates a cluster that speaks etcd's API."};
+        .summary = "Command-line client and administration tool for Gatehouse and etcd clusters."};
     root.shared_flags = global_flags();
     append(root.commands, key_value_commands(), Heading::kKeyValue);
     append(root.commands, maintenance_commands(), Heading::kMaintenance);
