@@ -121,6 +121,8 @@ class Route {
   // For /services and /local/services; null for other paths, and where the route has no services.
   std::unique_ptr<http::StreamHandler> start_services(http::ServerStream& stream);
 
+  upstream::Upstream& members() { return upstream_; }
+
   void set_endpoints(const std::vector<std::string>& endpoints) {
     upstream_.set_endpoints(endpoints);
   }
