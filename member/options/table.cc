@@ -23,7 +23,7 @@ Status one_of(const config::Value& value, std::initializer_list<const char*> wor
   const auto& text = std::get<std::string>(value);
   const bool known =
       std::any_of(words.begin(), words.end(), [&](const char* word) { return text == word; });
-  return known ? Status() : invalid_argument("invalid value");
+  return known ? Status() : invalid_argument("invalid value \"" + text + "\"");
 }
 Status cluster_state(const config::Value& value) { return one_of(value, {"new", "existing"}); }
 Status discovery_fallback(const config::Value& value) { return one_of(value, {"exit", "proxy"}); }
@@ -168,7 +168,7 @@ OptionList of_the_cluster() {
        .validate = feature_gates_rule},
       {.name = "v2-deprecation",
        .type = Type::kString,
-       .default_text = "write-only-drop-data",
+       .default_text = kEnforcedV2Deprecation,
        .group = group,
        .help = "ignored; deprecated",
        .validate = v2_deprecation},

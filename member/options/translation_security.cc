@@ -160,8 +160,10 @@ void translate_tls_of_clients(const OptionValues& values, Options* options,
   }
   Options::Tls tls = translate_side(values, kClientSide, secured != nullptr, mistakes);
   if (secured != nullptr && !tls.server.has_value()) {
-    mistakes->add(by, "TLS key/cert (--cert-file, --key-file) must be provided for client url " +
-                          secured->to_string() + " with HTTPS scheme");
+    const std::string missing = "TLS key/cert (--cert-file, --key-file) must be provided for ";
+    mistakes->add(by, std::string_view(by) == "listen-metrics-urls"
+                          ? "client " + missing + "metrics secure url " + secured->to_string()
+                          : missing + "client url " + secured->to_string() + " with HTTPS scheme");
   }
   if (tls.server.has_value()) {
     tls.server->allowed_hostname = values.list("client-cert-allowed-hostname");
@@ -260,7 +262,7 @@ Result<Options::AuthToken> parse_auth_token(const std::string& text,
       const Result<std::chrono::nanoseconds> ttl = parse_duration(value);
       if (!ttl.ok()) return ttl.status().with_context("--auth-token: ttl");
       if (ttl->count() <= 0) return invalid_argument("--auth-token: ttl must be above zero");
-      token.ttl = std::chrono::duration_cast<std::chrono::milliseconds>(*ttl);
+      token.ttl = std::chrono::ceil<std::chrono::milliseconds>(*ttl);
     } else {
       warnings.push_back("unknown option of --auth-token: " + name);
     }
