@@ -63,7 +63,7 @@ std::string after_items(const Schema& schema) {
   for (const Option& option : schema.options) {
     if (option.in_items && !option.hidden) names += (names.empty() ? "" : ", ") + option.name;
   }
-  return "and any of " + names + "; without them it is as above";
+  return "Each entry may also override these top-level settings: " + names;
 }
 
 namespace {

@@ -9,11 +9,10 @@ namespace gatehouse::metrics {
 void add_limits(Registry& registry) {
   for (size_t i = 0; i < kLimitCount; ++i) {
     const auto limit = static_cast<Limit>(i);
-    registry.computed_counter(
-        "gatehouse_limits_reached_total",
-        "Requests and connections that were refused or ended because of a limit.",
-        [limit] { return static_cast<double>(times_reached(limit)); },
-        {{"limit", std::string(limit_name(limit))}});
+    registry.computed_counter("gatehouse_limits_reached_total",
+                              "Requests and connections rejected or closed because of a limit.",
+                              [limit] { return static_cast<double>(times_reached(limit)); },
+                              {{"limit", std::string(limit_name(limit))}});
   }
 }
 

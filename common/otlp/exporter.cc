@@ -109,11 +109,11 @@ Exporter::Exporter(env::Executor& executor, env::Entropy& entropy, net::Dialer& 
     : entropy_(entropy),
       options_(std::move(options)),
       logger_(std::move(logger)),
-      sent_total_(registry.counter("gatehouse_trace_spans_sent_total",
-                                   "Spans that the collector has taken.")),
-      dropped_total_(
-          registry.counter("gatehouse_trace_spans_dropped_total",
-                           "Spans lost because the collector was away, slow or refused them.")),
+      sent_total_(
+          registry.counter("gatehouse_trace_spans_sent_total", "Spans accepted by the collector.")),
+      dropped_total_(registry.counter(
+          "gatehouse_trace_spans_dropped_total",
+          "Spans dropped because the collector was unreachable, slow or rejected them.")),
       tracer_(executor, entropy, options_.roots_per_million, *this),
       backoff_({.first_ms = kBatchDelayMs, .max_ms = 30'000}),
       timer_(executor, [this] { send(); }) {

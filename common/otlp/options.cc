@@ -12,13 +12,13 @@ std::vector<config::Option> option_table(const std::string& group,
       {"enable-distributed-tracing", Type::kBool, "false", group,
        "send spans to an OpenTelemetry collector"},
       {"distributed-tracing-address", Type::kString, "localhost:4317", group,
-       "the collector: host:port for OTLP/gRPC, http://host:port for OTLP/HTTP"},
+       "collector address: host:port for OTLP/gRPC, http://host:port for OTLP/HTTP"},
       {"distributed-tracing-service-name", Type::kString, service_name, group,
-       "service.name of the spans: the same for all instances"},
+       "service.name attribute of spans; use the same value on all instances"},
       {"distributed-tracing-instance-id", Type::kString, "", group,
-       "service.instance.id of the spans: unique to this instance"},
+       "service.instance.id attribute of spans; use a unique value on each instance"},
       {"distributed-tracing-sampling-rate", Type::kInt64, "0", group,
-       "of a million requests that come without a trace, how many begin one"},
+       "traces to start per million requests that arrive without a trace context"},
   };
 }
 

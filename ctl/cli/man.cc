@@ -42,19 +42,17 @@ void list_commands(const Command& command, const std::string& called, std::strin
 
 std::string program_sections(const std::string& program) {
   return section("ENVIRONMENT") +
-         "Every global flag may be given as \\fBETCDCTL_\\fINAME\\fR, in capitals and with _ for "
-         "\\-; "
-         "not together with the flag. \\fBETCDCTL_WATCH_KEY\\fR and "
-         "\\fBETCDCTL_WATCH_RANGE_END\\fR are what \\fBwatch\\fR without words watches.\n" +
+         "Each global flag can be set as \\fBETCDCTL_\\fINAME\\fR, in upper case and with _ for "
+         "\\-. Setting both the flag and the variable is an error. Without arguments, "
+         "\\fBwatch\\fR uses \\fBETCDCTL_WATCH_KEY\\fR and \\fBETCDCTL_WATCH_RANGE_END\\fR.\n" +
          section("EXIT STATUS") +
-         ".TP\n0\nDone.\n.TP\n1\nThe cluster or the system refused, or a flag cannot be read.\n"
-         ".TP\n2\nNo connection or no authentication.\n.TP\n3\nInput of txn or watch that cannot "
-         "be "
-         "read.\n.TP\n4\nA format or choice that there is not.\n.TP\n5\nA watch was cancelled, a "
-         "snapshot failed.\n.TP\n128\nWrong arguments.\n" +
+         ".TP\n0\nSuccess.\n.TP\n1\nThe request failed, or a flag could not be "
+         "parsed.\n.TP\n2\nConnection or authentication failure.\n.TP\n3\nInvalid input to txn or "
+         "watch.\n.TP\n4\nUnsupported output format or option value.\n.TP\n5\nA watch or snapshot "
+         "was interrupted.\n.TP\n128\nInvalid arguments.\n" +
          section("EXAMPLES") + ".nf\n" +
          roff_text(program + " --endpoints=10.0.0.1:2379 put greeting hello\n" + program +
-              " get greeting -w json\n" + program + " endpoint status --cluster -w table\n") +
+                   " get greeting -w json\n" + program + " endpoint status --cluster -w table\n") +
          ".fi\n";
 }
 

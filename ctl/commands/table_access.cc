@@ -8,16 +8,17 @@ using enum FlagKind;
 
 Command user_commands() {
   const Flag interactive{"interactive", kBool, "true",
-                         "ask for the password, twice (false: one line of stdin)"};
+                         "prompt for the password; if false, read one line from stdin"};
   return {.name = "user",
-          .summary = "Users",
+          .summary = "Manages users",
           .commands = {
               {.name = "add",
                .arguments = "<user name or user:password> [options]",
                .summary = "Adds a user",
                .flags = {interactive,
-                         {"new-user-password", kString, "", "the password"},
-                         {"no-password", kBool, "", "one that authenticates by certificate only"}},
+                         {"new-user-password", kString, "", "password of the new user"},
+                         {"no-password", kBool, "",
+                          "create a user who can authenticate only with a certificate"}},
                .run = run_user_add},
               {.name = "delete",
                .arguments = "<user name>",
@@ -26,30 +27,31 @@ Command user_commands() {
               {.name = "get",
                .arguments = "<user name> [options]",
                .summary = "Shows a user's roles",
-               .flags = {{"detail", kBool, "", "show what the roles permit, too"}},
+               .flags = {{"detail", kBool, "", "also show the permissions of each role"}},
                .run = run_user_get},
               {.name = "grant-role",
                .arguments = "<user name> <role name>",
-               .summary = "Gives a user a role",
+               .summary = "Grants a role to a user",
                .run = run_user_grant_role},
               {.name = "list", .summary = "Lists the users", .run = run_user_list},
               {.name = "passwd",
                .arguments = "<user name> [options]",
-               .summary = "Changes a password",
+               .summary = "Changes a user's password",
                .flags = {interactive},
                .run = run_user_passwd},
               {.name = "revoke-role",
                .arguments = "<user name> <role name>",
-               .summary = "Takes a role from a user",
+               .summary = "Revokes a role from a user",
                .run = run_user_revoke_role},
           }};
 }
 
 Command role_commands() {
-  const std::vector<Flag> range = {{"prefix", kBool, "", "all keys with this prefix"},
-                                   {"from-key", kBool, "", "all keys from this on"}};
+  const std::vector<Flag> range = {
+      {"prefix", kBool, "", "match all keys that start with the given key"},
+      {"from-key", kBool, "", "match all keys greater than or equal to the given key"}};
   return {.name = "role",
-          .summary = "Roles and what they permit",
+          .summary = "Manages roles and permissions",
           .commands = {
               {.name = "add",
                .arguments = "<role name>",
@@ -61,17 +63,17 @@ Command role_commands() {
                .run = run_role_delete},
               {.name = "get",
                .arguments = "<role name>",
-               .summary = "Shows what a role permits",
+               .summary = "Shows a role's permissions",
                .run = run_role_get},
               {.name = "grant-permission",
                .arguments = "[options] <role name> <permission type> <key> [endkey]",
-               .summary = "Permits a role read, write or readwrite",
+               .summary = "Grants read, write or readwrite permission to a role",
                .flags = range,
                .run = run_role_grant_permission},
               {.name = "list", .summary = "Lists the roles", .run = run_role_list},
               {.name = "revoke-permission",
                .arguments = "<role name> <key> [endkey]",
-               .summary = "Takes a permission from a role",
+               .summary = "Revokes a permission from a role",
                .flags = range,
                .run = run_role_revoke_permission},
           }};
@@ -83,14 +85,13 @@ std::vector<Command> concurrency_commands() {
   return {
       {.name = "elect",
        .arguments = "<election-name> [proposal]",
-       .summary = "Takes part in an election, or watches one",
-       .flags = {{"listen", kBool, "", "watch who is elected", 'l'}},
+       .summary = "Campaigns in a leader election, or observes one",
+       .flags = {{"listen", kBool, "", "observe the election instead of campaigning", 'l'}},
        .run = run_elect},
       {.name = "lock",
        .arguments = "<lockname> [command arg1 arg2 ...]",
-       .summary = "Holds a lock, or runs a command under it",
-       .flags = {{"ttl", kInt, "10",
-                  "seconds after which the lock of a holder that is gone is free"}},
+       .summary = "Acquires a lock and optionally runs a command while holding it",
+       .flags = {{"ttl", kInt, "10", "seconds until the lock is released if its holder fails"}},
        .run = run_lock},
   };
 }
@@ -98,11 +99,13 @@ std::vector<Command> concurrency_commands() {
 std::vector<Command> authentication_commands() {
   return {
       {.name = "auth",
-       .summary = "Authentication, on or off",
-       .commands = {{.name = "disable", .summary = "Turns it off", .run = run_auth_disable},
-                    {.name = "enable", .summary = "Turns it on", .run = run_auth_enable},
+       .summary = "Enables or disables authentication",
+       .commands = {{.name = "disable",
+                     .summary = "Disables authentication",
+                     .run = run_auth_disable},
+                    {.name = "enable", .summary = "Enables authentication", .run = run_auth_enable},
                     {.name = "status",
-                     .summary = "Shows whether it is on",
+                     .summary = "Shows whether authentication is enabled",
                      .run = run_auth_status}}},
       role_commands(),
       user_commands(),

@@ -9,33 +9,33 @@ using enum FlagKind;
 
 Command lease_commands() {
   return {.name = "lease",
-          .summary = "Leases: keys that go when nobody keeps them",
+          .summary = "Manages leases",
           .commands = {
               {.name = "grant",
                .arguments = "<ttl>",
-               .summary = "Grants a lease of that many seconds",
+               .summary = "Creates a lease with a TTL in seconds",
                .run = run_lease_grant},
               {.name = "keep-alive",
                .arguments = "[options] <leaseID>",
-               .summary = "Renews a lease, for as long as this runs",
+               .summary = "Renews a lease until interrupted",
                .flags = {{"once", kBool, "", "renew once and exit"}},
                .run = run_lease_keep_alive},
               {.name = "list", .summary = "Lists the leases", .run = run_lease_list},
               {.name = "revoke",
                .arguments = "<leaseID>",
-               .summary = "Ends a lease and deletes its keys",
+               .summary = "Revokes a lease and deletes its keys",
                .run = run_lease_revoke},
               {.name = "timetolive",
                .arguments = "<leaseID> [options]",
-               .summary = "Shows what a lease was granted and what is left",
-               .flags = {{"keys", kBool, "", "show the keys attached to it, too"}},
+               .summary = "Shows a lease's granted and remaining TTL",
+               .flags = {{"keys", kBool, "", "also list the keys attached to the lease"}},
                .run = run_lease_timetolive},
           }};
 }
 
 constexpr const char* kTxnDetails =
-    R"(Reads comparisons, requests for when all of them hold, and requests for when one does not, and
-has them done as one transaction. Each of the three sections ends with an empty line.
+    R"(Reads a transaction from stdin in three sections: comparisons, requests to run if all are
+true, and requests to run otherwise. End each section with an empty line.
 
   value("color") = "red"
   version("color") > "0"
@@ -45,43 +45,43 @@ has them done as one transaction. Each of the three sections ends with an empty 
 
   get color
 
-Comparisons: version, create, mod, value or lease, short ver, c, m, val; then the key; =, !=, > or <;
-then the value (a lease's in hexadecimal). Keys and values in double quotes take Go's escapes.
-Requests: put, get and del with their flags.)";
+A comparison is TARGET("key") OPERATOR "value". TARGET is version (ver), create (c), mod (m),
+value (val) or lease; OPERATOR is =, !=, > or <. Lease IDs are hexadecimal. Double-quoted strings
+accept Go escape sequences. Requests are put, get and del, with their usual flags.)";
 
 constexpr const char* kPutDetails =
-    R"(Writes a key. A value that starts with '-' needs '--' before it; one that is not given is read
-from stdin, all of it:
+    R"(Writes a key. Put '--' before a value that starts with '-'. If the value is omitted, it is
+read from stdin:
 
   gatehousectl put key -- -1
   gatehousectl put key < file)";
 
 constexpr const char* kWatchDetails =
-    R"(Prints the events of a key, of a range, or of all keys with a prefix. What follows '--' is run for
-each event, with ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE in its
-environment. Without words, ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END are what is watched.
+    R"(Prints the events for a key, range or prefix. A command after '--' is run for each
+event, with ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE in its
+environment. Without arguments, ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END select the keys.
 
-With -i, lines of stdin are `watch [options] <key> [range_end] [-- command]` or `progress`.)";
+With -i, each input line is `watch [options] <key> [range_end] [-- command]` or `progress`.)";
 
 }  // namespace
 
 const std::vector<Flag>& get_flags() {
   static const std::vector<Flag> kFlags = {
-      {"consistency", kString, "l", "linearizable (l) or serializable (s)"},
-      {"order", kString, "", "ASCEND or DESCEND"},
-      {"sort-by", kString, "", "CREATE, KEY, MODIFY, VALUE or VERSION"},
-      {"limit", kInt, "0", "how many pairs at most (0: all)"},
-      {"prefix", kBool, "", "all keys with this prefix"},
-      {"from-key", kBool, "", "all keys from this on"},
-      {"rev", kInt, "0", "as of this revision (0: now)"},
-      {"keys-only", kBool, "", "without values"},
-      {"count-only", kBool, "", "only how many there are (with --write-out=fields)"},
-      {"print-value-only", kBool, "", "print values alone (with --write-out=simple)"},
-      {"min-create-rev", kInt, "0", "created at this revision or later"},
-      {"max-create-rev", kInt, "0", "created at this revision or earlier"},
-      {"min-mod-rev", kInt, "0", "changed at this revision or later"},
-      {"max-mod-rev", kInt, "0", "changed at this revision or earlier"},
-      {"stream", kBool, "", "have the answer streamed in pieces"},
+      {"consistency", kString, "l", "read consistency: linearizable (l) or serializable (s)"},
+      {"order", kString, "", "sort order: ASCEND or DESCEND"},
+      {"sort-by", kString, "", "sort field: CREATE, KEY, MODIFY, VALUE or VERSION"},
+      {"limit", kInt, "0", "maximum number of keys to return (0 means unlimited)"},
+      {"prefix", kBool, "", "match all keys that start with the given key"},
+      {"from-key", kBool, "", "match all keys greater than or equal to the given key"},
+      {"rev", kInt, "0", "revision to read at (0 means the latest)"},
+      {"keys-only", kBool, "", "return keys without values"},
+      {"count-only", kBool, "", "return only the number of keys (requires --write-out=fields)"},
+      {"print-value-only", kBool, "", "print only values (requires --write-out=simple)"},
+      {"min-create-rev", kInt, "0", "only keys created at or after this revision"},
+      {"max-create-rev", kInt, "0", "only keys created at or before this revision"},
+      {"min-mod-rev", kInt, "0", "only keys last modified at or after this revision"},
+      {"max-mod-rev", kInt, "0", "only keys last modified at or before this revision"},
+      {"stream", kBool, "", "stream the response in chunks"},
   };
   return kFlags;
 }
@@ -89,19 +89,19 @@ const std::vector<Flag>& get_flags() {
 const std::vector<Flag>& put_flags() {
   static const std::vector<Flag> kFlags = {
       {"lease", kString, "0", "lease to attach the key to, in hexadecimal"},
-      {"prev-kv", kBool, "", "print what was there before"},
-      {"ignore-value", kBool, "", "keep the value"},
-      {"ignore-lease", kBool, "", "keep the lease"},
+      {"prev-kv", kBool, "", "also print the previous key-value pair"},
+      {"ignore-value", kBool, "", "keep the key's current value"},
+      {"ignore-lease", kBool, "", "keep the key's current lease"},
   };
   return kFlags;
 }
 
 const std::vector<Flag>& del_flags() {
   static const std::vector<Flag> kFlags = {
-      {"prefix", kBool, "", "all keys with this prefix"},
-      {"from-key", kBool, "", "all keys from this on"},
-      {"prev-kv", kBool, "", "print what was deleted"},
-      {"range", kBool, "", "a range is meant: do not wait before deleting it"},
+      {"prefix", kBool, "", "match all keys that start with the given key"},
+      {"from-key", kBool, "", "match all keys greater than or equal to the given key"},
+      {"prev-kv", kBool, "", "print the deleted key-value pairs"},
+      {"range", kBool, "", "confirm a range deletion and skip the warning delay"},
   };
   return kFlags;
 }
@@ -110,8 +110,9 @@ std::vector<Command> key_value_commands() {
   return {
       {.name = "compaction",
        .arguments = "[options] <revision>",
-       .summary = "Forgets the history before a revision",
-       .flags = {{"physical", kBool, "", "return when it is gone from the disk, too"}},
+       .summary = "Discards the history before a revision",
+       .flags = {{"physical", kBool, "",
+                  "wait until the old revisions are removed from the database"}},
        .run = run_compaction},
       {.name = "del",
        .arguments = "[options] <key> [range_end]",
@@ -132,19 +133,19 @@ std::vector<Command> key_value_commands() {
        .run = run_put},
       {.name = "txn",
        .arguments = "[options]",
-       .summary = "Does requests from stdin as one transaction",
+       .summary = "Runs requests from stdin as one transaction",
        .details = kTxnDetails,
-       .flags = {{"interactive", kBool, "", "print what is to be typed", 'i'}},
+       .flags = {{"interactive", kBool, "", "prompt for each section", 'i'}},
        .run = run_txn},
       {.name = "watch",
        .arguments = "[options] [key or prefix] [range_end] [--] [command arg1 arg2 ...]",
        .summary = "Prints events as they happen, or runs a command for each",
        .details = kWatchDetails,
-       .flags = {{"interactive", kBool, "", "read what to watch from stdin", 'i'},
-                 {"prefix", kBool, "", "all keys with this prefix"},
-                 {"rev", kInt, "0", "from this revision on (0: from now)"},
-                 {"prev-kv", kBool, "", "print what was there before"},
-                 {"progress-notify", kBool, "", "have an idle watch tell its revision"}},
+       .flags = {{"interactive", kBool, "", "read watch requests from stdin", 'i'},
+                 {"prefix", kBool, "", "match all keys that start with the given key"},
+                 {"rev", kInt, "0", "revision to start at (0 means new events only)"},
+                 {"prev-kv", kBool, "", "also print the previous key-value pair"},
+                 {"progress-notify", kBool, "", "request periodic progress notifications"}},
        .run = run_watch},
   };
 }

@@ -12,7 +12,7 @@ async function call(path, request) {
   if (token) headers.authorization = token;
   const answer = await fetch(path, {method: "POST", headers, body: JSON.stringify(request), signal: AbortSignal.timeout(TIMEOUT_MS),
                                     cache: "no-store"});
-  if (answer.status === 404) throw new ApiError(404, 12, "The REST gateway is switched off here.");
+  if (answer.status === 404) throw new ApiError(404, 12, "The REST gateway is disabled on this server.");
   const body = await answer.json();
   if (!answer.ok) throw new ApiError(answer.status, body.code, String(body.message ?? body.error ?? answer.statusText));
   return body;

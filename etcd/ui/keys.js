@@ -18,7 +18,7 @@ function explain(error) {
   // Unauthenticated, PermissionDenied, and etcd's InvalidArgument for "user name is empty".
   const mayHelp = error instanceof ApiError && (error.code === 16 || error.code === 7 || /user name is empty/.test(error.message));
   if (mayHelp) $("sign-in").open = true;
-  return error instanceof ApiError ? error.message + (mayHelp ? " – sign in as somebody who may." : "") : "No answer.";
+  return error instanceof ApiError ? error.message + (mayHelp ? " – sign in as a user with read permission." : "") : "No response.";
 }
 
 async function listKeys(event) {
@@ -40,7 +40,7 @@ async function moreKeys() {
     $("more").hidden = !found.more;
     const shown = $("key-list").childElementCount;
     const left = Number(found.count ?? 0) - keys.length;
-    show("key-status", shown === 0 ? "No such key." : `${formatCount(shown)} of ${formatCount(shown + left)} keys`, "");
+    show("key-status", shown === 0 ? "No matching keys." : `${formatCount(shown)} of ${formatCount(shown + left)} keys`, "");
     const first = $("key-list").children[focusFrom]?.firstElementChild;
     if (first) {
       for (const other of $("key-list").querySelectorAll("button")) other.tabIndex = -1;
@@ -76,7 +76,7 @@ async function showKey(key, button) {
     const found = (await call("/v3/kv/range", {key: toBase64(key)})).kvs?.[0];
     if (!found) {
       $("value").hidden = true;
-      return show("key-status", "That key is gone.", "bad");
+      return show("key-status", "This key has been deleted.", "bad");
     }
     for (const other of $("key-list").querySelectorAll("[aria-current]")) other.removeAttribute("aria-current");
     button.setAttribute("aria-current", "true");
@@ -94,7 +94,7 @@ async function showKey(key, button) {
 
 function showValue() {
   const part = chosen.subarray(0, VALUE_SHOWN);
-  show("value-note", part.length < chosen.length ? `the first ${formatBytes(part.length)}` : "");
+  show("value-note", part.length < chosen.length ? `Showing the first ${formatBytes(part.length)}` : "");
   show("value-text", $("as-hex").checked ? hexDump(part) : escapedText(part, true));
 }
 
@@ -109,7 +109,7 @@ async function signIn(event) {
     $("sign-in").open = false;
     $("prefix").focus();
   } catch (error) {
-    show("who", "Signed in as nobody");
+    show("who", "Not signed in");
     show("key-status", explain(error), "bad");
   }
   $("password").value = "";
@@ -117,7 +117,7 @@ async function signIn(event) {
 
 function signOut() {
   token = "";
-  show("who", "Signed in as nobody");
+  show("who", "Not signed in");
   $("key-list").replaceChildren();
   $("value").hidden = true;
   $("more").hidden = true;

@@ -34,7 +34,7 @@ async function askStatus() {
   // What a member says of an older term is no news.
   if (heard >= term && leads !== leader) {
     if (leader !== null) {
-      happened(leads === "0" ? `${nameOf(status.header.member_id)} knows of no leader` : `${nameOf(leads)} leads, term ${heard}`, leads === "0");
+      happened(leads === "0" ? `${nameOf(status.header.member_id)} has no leader` : `${nameOf(leads)} is the leader, term ${heard}`, leads === "0");
     }
     leader = leads;
   }
@@ -66,7 +66,7 @@ function roleOf(id, member, status) {
 function lastAnswerOf(id, at) {
   const age = at ? Date.now() - at : Infinity;
   if (age < FRESH_MS) return {text: "now", className: ""};
-  const why = failures.has(formatId(id)) ? "no answer" : "–";
+  const why = failures.has(formatId(id)) ? "no response" : "–";
   return {text: at ? `${Math.round(age / 1000)} s ago` : why, className: at || why !== "–" ? "bad" : ""};
 }
 
@@ -136,7 +136,7 @@ function drawLine(id, values, value) {
 async function askMetrics() {
   cluster.add(performance.now(), await metricsOf("/metrics"));
   const id = labelOf(cluster.latest, "etcd_server_id", "server_id");
-  for (const each of document.querySelectorAll(".source")) setText(each, id ? `of member ${nameOf(BigInt("0x" + id).toString())}` : "");
+  for (const each of document.querySelectorAll(".source")) setText(each, id ? `on member ${nameOf(BigInt("0x" + id).toString())}` : "");
   const {all, failed} = callRates(cluster);
   show("calls", formatRate(all));
   show("failed", formatRate(failed));
@@ -190,7 +190,7 @@ async function askProxy() {
   setRows($("upstreams"), labelsOf(proxy.latest, "gatehouse_proxy_upstream_healthy", "endpoint").map((endpoint) => {
     const healthy = proxy.value("gatehouse_proxy_upstream_healthy", {endpoint}) > 0;
     return {key: endpoint, cells: [
-      endpoint, {text: healthy ? "yes" : "left out", className: healthy ? "good" : "bad"},
+      endpoint, {text: healthy ? "yes" : "no", className: healthy ? "good" : "bad"},
       {text: formatCount(proxy.value("gatehouse_proxy_upstream_requests_in_flight", {endpoint})), className: "n"},
       {text: formatRate(proxy.rate("gatehouse_proxy_upstream_requests_total", {endpoint})), className: "n"},
       ...latencyCells(proxy, "gatehouse_proxy_upstream_request_duration_seconds", {endpoint})]};
@@ -213,7 +213,7 @@ async function showServices() {
     const [health, className] = value > 0 ? ["healthy", "good"] : ["unhealthy", "bad"];
     return {key: `${instance}.${service}`, cells: [
       service, instance, drained ? `${health}, drained` : {text: health, className}, since.toLocaleString("en-GB"),
-      check?.last_check ?? "on that host: gatehousectl service list"]};
+      check?.last_check ?? "run gatehousectl service list on that host"]};
   }));
 }
 
@@ -232,8 +232,8 @@ function showMirrors() {
   setRows($("mirror-list"), mirrors.map(({labels: {prefix, route}, value}) => {
     const keys = prefix === "" ? "all keys" : prefix;
     return {key: `${route ?? ""} ${prefix}`, cells: [
-      route ? `${keys} by route ${route}` : keys,
-      {text: value > 0 ? "yes" : "members do", className: value > 0 ? "good" : "bad"},
+      route ? `${keys} (route ${route})` : keys,
+      {text: value > 0 ? "yes" : "no", className: value > 0 ? "good" : "bad"},
       {text: formatCount(proxy.value("gatehouse_proxy_cache_revision", {prefix, route})), className: "n"}]};
   }));
 }
@@ -245,7 +245,7 @@ function guarded(work, tell, success) {
       await work();
       tell(success, "");
     } catch (error) {
-      const since = lastAnswer ? `no answer since ${new Date(lastAnswer).toLocaleTimeString("en-GB")}` : "no answer";
+      const since = lastAnswer ? `no response since ${new Date(lastAnswer).toLocaleTimeString("en-GB")}` : "no response";
       tell(error instanceof ApiError ? error.message : since, "bad");
       showMembers();
     }

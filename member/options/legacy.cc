@@ -14,7 +14,7 @@ using config::Option;
 using config::Settings;
 using config::Type;
 
-constexpr const char* kGroup = "Of older releases of etcd";
+constexpr const char* kGroup = "Flags from older etcd releases";
 
 // A boolean flag that is now a gate.
 struct GateOption {
@@ -45,7 +45,7 @@ Option refused(const char* name, Type type, const char* default_text, const char
           .type = type,
           .default_text = default_text,
           .group = kGroup,
-          .help = "taken with its default only",
+          .help = "only the default value is accepted",
           .deprecated = "it has no effect",
           .rejected = why};
 }
@@ -88,7 +88,7 @@ std::vector<Option> legacy_options(const std::vector<Option>& current) {
     option.name = renamed.name;
     option.key = "";  // a dotted key is new as well
     option.group = kGroup;
-    option.help = "older name of --" + now->name;
+    option.help = "former name of --" + now->name;
     option.deprecated = "use --" + now->name;
     all.push_back(std::move(option));
   }

@@ -11,57 +11,61 @@ namespace gatehouse {
 namespace {
 
 const std::string kSignals =
-    ".TP\n\\fBSIGTERM\\fR, \\fBSIGINT\\fR\nNo new connections; what is under way finishes.\n"
-    ".TP\n\\fBSIGUSR1\\fR\nLog level debug, and back.\n";
+    ".TP\n\\fBSIGTERM\\fR, \\fBSIGINT\\fR\nStop accepting connections, finish in-flight requests "
+    "and exit.\n.TP\n\\fBSIGUSR1\\fR\nToggle debug logging.\n";
 const std::string kDebugPages =
-    "\\fI/metrics\\fR for Prometheus, \\fI/health\\fR and \\fI/readyz\\fR for probes, \\fI/ui\\fR "
-    "for people, and below \\fI/debug/\\fR, for clients on this host, who waits for what.\n";
+    "\\fI/metrics\\fR serves Prometheus metrics, \\fI/health\\fR and \\fI/readyz\\fR health "
+    "checks, and \\fI/ui\\fR a status page. \\fI/debug/\\fR shows connections, watchers and queues "
+    "to local clients.\n";
 
 std::string see_also(const std::string& others) {
   return others +
-         ", \\fBgatehousectl\\fR(1)\n.PP\n\\fI/usr/share/doc/gatehouse\\-tools/docs/operate.md\\fR"
-         ": how to operate a cluster; beside it, what to do when it fails.\n";
+         ", \\fBgatehousectl\\fR(1)\n.PP\n\\fI/usr/share/doc/gatehouse\\-tools/docs/operate.md\\fR "
+         "describes routine operation. The rest of the manual is in the same directory.\n";
 }
 
 config::Manual member_manual() {
-  return {
-      "gatehouse-member",
-      "a member of an etcd-compatible key-value cluster",
-      {"Serves etcd 3.7's gRPC and JSON API and its peer protocol, on data in etcd's files: it takes "
-       "etcd's place on the same data directory with the same flags, and gives it back.",
-       "Without flags it is a cluster of one on http://localhost:2379 with its data in "
-       "default.etcd below the working directory."},
-      {{"SIGNALS", kSignals},
-       {"EXIT STATUS",
-        ".TP\n0\nThe member was removed from its cluster, or asked for help or version.\n.TP\n1\nIt "
-        "cannot go on; the last line of its log says why.\n.TP\n2\nA flag or a variable is wrong.\n"
-        ".PP\nAfter a signal it ends by that signal, as etcd does.\n"},
-       {"FILES",
-        ".TP\n\\fI/etc/default/gatehouse\\-member\\fR\nThe unit's environment: \\fBETCD_\\fR* as in "
-        "Debian's \\fI/etc/default/etcd\\fR.\n.TP\n\\fI/var/lib/gatehouse\\fR\nData of the unit.\n"},
-       {"PAGES", kDebugPages},
-       {"SEE ALSO", see_also("\\fBgatehouse\\-proxy\\fR(8)")}}};
+  return {"gatehouse-member",
+          "a member of an etcd-compatible key-value cluster",
+          {"Implements etcd 3.7's gRPC and JSON APIs, peer protocol and file formats. It can "
+           "replace etcd on the same data directory with the same flags, and you can switch back.",
+           "Without flags, it starts a single-member cluster on http://localhost:2379 and stores "
+           "its data in default.etcd in the working directory."},
+          {{"SIGNALS", kSignals},
+           {"EXIT STATUS",
+            ".TP\n0\nThe member was removed from its cluster, or the help or version was "
+            "printed.\n.TP\n1\nInvalid configuration or a fatal error; see the last log "
+            "line.\n.TP\n2\nThe command line could not be parsed.\n.PP\nLike etcd, the member "
+            "re-raises the signal after a graceful shutdown.\n"},
+           {"FILES",
+            ".TP\n\\fI/etc/default/gatehouse\\-member\\fR\nEnvironment of the systemd unit: the "
+            "same \\fBETCD_\\fR* variables as in Debian's "
+            "\\fI/etc/default/etcd\\fR.\n.TP\n\\fI/var/lib/gatehouse\\fR\nData directory of the "
+            "systemd unit.\n"},
+           {"HTTP ENDPOINTS", kDebugPages},
+           {"SEE ALSO", see_also("\\fBgatehouse\\-proxy\\fR(8)")}}};
 }
 
 config::Manual proxy_manual() {
-  return {
-      "gatehouse-proxy",
-      "the local proxy and gateway of an etcd v3 cluster",
-      {"Stands on a host between its clients and the members: gRPC and REST on one port, calls "
-       "balanced over the members that answer, reads and watches of mirrored keys from memory.",
-       "\"gatehouse-proxy grpc-proxy start\" takes the command line of etcd's; \"gatehouse-proxy "
-       "gateway start\" forwards TCP and has flags of its own, told by its --help."},
-      {{"SIGNALS",
-        kSignals + ".TP\n\\fBSIGHUP\\fR\nReads \\fB\\-\\-config\\-file\\fR again: endpoints and log "
-                   "level take effect.\n"},
-       {"EXIT STATUS",
-        ".TP\n0\nEnded by a signal, or asked for help or version.\n.TP\n1\nIt cannot go on; the last "
-        "line of its log says why.\n.TP\n2\nA flag or a variable is wrong.\n"},
-       {"FILES",
-        ".TP\n\\fI/etc/default/gatehouse\\-proxy\\fR\nThe unit's environment: "
-        "\\fBGATEHOUSE_PROXY_\\fR*.\n"},
-       {"PAGES", kDebugPages},
-       {"SEE ALSO", see_also("\\fBgatehouse\\-member\\fR(8)")}}};
+  return {"gatehouse-proxy",
+          "a per-host proxy and gateway for etcd v3 clusters",
+          {"Runs on each client host in front of the cluster. It serves gRPC and REST on one port, "
+           "balances requests across healthy members, and serves reads and watches of mirrored "
+           "keys from memory.",
+           "\"gatehouse-proxy grpc-proxy start\" accepts the command line of \"etcd grpc-proxy "
+           "start\". \"gatehouse-proxy gateway start\" forwards TCP connections; run it with "
+           "--help for its flags."},
+          {{"SIGNALS", kSignals + ".TP\n\\fBSIGHUP\\fR\nReload \\fB\\-\\-config\\-file\\fR and "
+                                  "apply changes to the endpoints and log level.\n"},
+           {"EXIT STATUS",
+            ".TP\n0\nGraceful shutdown, or the help or version was printed.\n.TP\n1\nInvalid "
+            "configuration or a fatal error; see the last log line.\n.TP\n2\nThe command line "
+            "could not be parsed.\n"},
+           {"FILES",
+            ".TP\n\\fI/etc/default/gatehouse\\-proxy\\fR\nEnvironment of the systemd unit: "
+            "\\fBGATEHOUSE_PROXY_\\fR* variables.\n"},
+           {"HTTP ENDPOINTS", kDebugPages},
+           {"SEE ALSO", see_also("\\fBgatehouse\\-member\\fR(8)")}}};
 }
 
 bool write(const std::string& directory, const config::Schema& schema,

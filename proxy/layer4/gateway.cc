@@ -197,12 +197,14 @@ class Forwarders final : public net::Listener::Handler {
 
 void add_endpoint_metrics(metrics::Registry& registry, const Endpoints& endpoints) {
   for (size_t i = 0; i < endpoints.size(); ++i) {
-    registry.computed_gauge(
-        "gatehouse_gateway_endpoint_active", "Whether a member gets connections (1) or is left out.",
-        [&endpoints, i] { return endpoints.in_use(i) ? 1.0 : 0.0; },
-        {{"endpoint", endpoints[i].address}});
+    registry.computed_gauge("gatehouse_gateway_endpoint_active",
+                            "1 if the member receives connections, 0 if it is marked down.",
+                            [&endpoints, i] { return endpoints.in_use(i) ? 1.0 : 0.0; },
+                            {{"endpoint", endpoints[i].address}});
   }
-  registry.gauge_family("gatehouse_gateway_build_info", "1 for the version that runs.", {"version"})
+  registry
+      .gauge_family("gatehouse_gateway_build_info",
+                    "Always 1; the label holds the running version.", {"version"})
       .with({kVersion})
       .set(1);
   registry.add_process_metrics();

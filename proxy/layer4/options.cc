@@ -33,71 +33,76 @@ Status thread_count(const Value& value) {
 }
 
 std::vector<Option> etcds() {
-  const std::string group = "Of etcd's gateway";
+  const std::string group = "Flags compatible with etcd gateway";
   return {
-      {"listen-addr", Type::kString, "127.0.0.1:23790", group, "address for clients: host:port"},
+      {"listen-addr", Type::kString, "127.0.0.1:23790", group,
+       "host:port to listen on for clients"},
       {"endpoints", Type::kList, "127.0.0.1:2379", group,
-       "members of the cluster: host:port, several by comma"},
-      {"discovery-srv", Type::kString, "", group, "DNS domain whose SRV records name the members"},
-      {"discovery-srv-name", Type::kString, "", group, "suffix of the SRV service name"},
+       "comma-separated member endpoints, as host:port"},
+      {"discovery-srv", Type::kString, "", group,
+       "DNS domain whose SRV records list the cluster members"},
+      {"discovery-srv-name", Type::kString, "", group, "suffix added to the SRV service name"},
       {"insecure-discovery", Type::kBool, "false", group,
-       "accept SRV records of members without TLS, and do not check the others"},
+       "accept SRV records of members that do not use TLS, and do not verify those that do"},
       {"trusted-ca-file", Type::kString, "", group,
-       "roots by which members that --discovery-srv names are checked; empty: the system's"},
+       "CA bundle for verifying members found by --discovery-srv; defaults to the system's"},
       {.name = "retry-delay",
        .type = Type::kDuration,
        .default_text = "1m0s",
        .group = group,
-       .help = "how often a member that is left out is tried",
+       .help = "interval between attempts to reconnect to a failed member",
        .validate = above_zero},
   };
 }
 
 std::vector<Option> ours() {
-  const std::string group = "Ours";
+  const std::string group = "Additional flags";
   return {
       {.name = "dial-timeout",
        .type = Type::kDuration,
        .default_text = "5s",
        .group = group,
-       .help = "for a connection to a member; then the next one is tried",
+       .help = "timeout for connecting to a member before trying the next one",
        .validate = above_zero},
       {.name = "idle-timeout",
        .type = Type::kDuration,
        .default_text = "0",
        .group = group,
-       .help = "how long a connection may be silent in both directions; 0: for ever",
+       .help =
+           "close a connection that is idle in both directions this long; 0 disables the timeout",
        .validate = not_negative},
       {.name = "drain-timeout",
        .type = Type::kDuration,
        .default_text = "500ms",
        .group = group,
-       .help = "how long connections may go on after SIGTERM, while nobody new is served",
+       .help = "how long existing connections stay open after SIGTERM",
        .validate = not_negative},
-      {"metrics-addr", Type::kString, "", group, "address for /metrics and /health; empty: none"},
+      {"metrics-addr", Type::kString, "", group,
+       "address that serves /metrics and /health; disabled if empty"},
       {.name = "threads",
        .type = Type::kUint32,
        .default_text = "0",
        .group = group,
-       .help = "threads that forward; 0: one for each core",
+       .help = "number of event loop threads; 0 starts one per core",
        .validate = thread_count},
       {.name = "log-level",
        .type = Type::kEnum,
        .default_text = "info",
        .group = group,
-       .help = "lines of this level and above",
+       .help = "minimum level to log",
        .choices = {"debug", "info", "warn", "error", "panic", "fatal"},
        .synonyms = {{"warning", "warn"}, {"dpanic", "panic"}}},
       {.name = "log-format",
        .type = Type::kEnum,
        .default_text = "json",
        .group = group,
-       .help = "form of a line",
+       .help = "log output format",
        .choices = {"json", "console"}},
       {"log-outputs", Type::kList, "stderr", group,
-       "where lines go: stderr, stdout or files, several by comma"},
+       "comma-separated log destinations: stderr, stdout or file paths"},
       {"check-config", Type::kBool, "false", group,
-       "say all that is wrong with the options, and end: with 1 if there is anything"},
+       "validate the configuration, print every error and exit; the exit status is 1 if it is "
+       "invalid"},
   };
 }
 
@@ -105,7 +110,7 @@ config::Schema schema() {
   config::Schema out;
   out.program = "gatehouse-proxy gateway start";
   out.description =
-      "Forwards connections to members as they are, TLS and all: no request is looked at.";
+      "Forwards TCP connections to cluster members without terminating TLS or inspecting requests.";
   out.syntax = config::Syntax::kCobra;
   for (std::vector<Option> options : {etcds(), ours()}) {
     std::move(options.begin(), options.end(), std::back_inserter(out.options));

@@ -17,9 +17,10 @@ ClientLimits::ClientLimits(const Options& options, metrics::Registry& registry, 
       logger_(std::move(logger)),
       connections_refused_(
           registry.counter("gatehouse_proxy_client_connections_refused_total",
-                           "Connections closed because their client had too many.")),
-      requests_refused_(registry.counter("gatehouse_proxy_client_requests_refused_total",
-                                         "Requests refused because their client sent too many.")) {}
+                           "Connections rejected by --max-connections-per-client.")),
+      requests_refused_(
+          registry.counter("gatehouse_proxy_client_requests_refused_total",
+                           "Requests rejected by --max-requests-per-second-per-client.")) {}
 
 bool ClientLimits::admit(const env::PeerInfo& peer) {
   const std::string address(peer.ip());

@@ -55,207 +55,218 @@ Status above_zero(const Value& value) {
 
 // Etcd's first, with etcd's names and defaults, then ours.
 OptionList listening() {
-  const std::string group = "Where clients connect";
+  const std::string group = "Client connections";
   return {
       {"listen-addr", Type::kList, "127.0.0.1:23790", group,
-       "addresses for gRPC, REST and HTTP: host:port or unix:///path, several by comma"},
+       "comma-separated addresses to listen on for gRPC, REST and HTTP: host:port or unix:///path"},
       {"advertise-client-url", Type::kString, "", group,
-       "the address that MemberList returns; not given: the first of --listen-addr; empty: "
-       "those of the members"},
+       "address returned by MemberList; defaults to the first --listen-addr; set it to \"\" to "
+       "return the members' addresses"},
       {.name = "namespace",
        .type = Type::kString,
        .group = group,
-       .help = "prefix of all keys that clients see, without it, and can reach",
+       .help = "restrict clients to this key prefix; the proxy adds it to requests and strips it "
+               "from responses",
        .in_items = true},
       {"resolver-prefix", Type::kString, "", group,
-       "register this proxy in the cluster below this key, for clients that find proxies there"},
+       "register this proxy under this key prefix so that clients can discover it"},
       {"resolver-ttl", Type::kInt64, "0", group,
-       "seconds after which the registration of a proxy that has gone ends"},
+       "TTL of the --resolver-prefix registration, in seconds"},
       {"metrics-addr", Type::kString, "", group,
-       "another address for /metrics and /health only, as URL"},
+       "additional URL that serves /metrics and the health checks, but not the API"},
       {.name = "max-concurrent-streams",
        .type = Type::kUint32,
        .default_text = "4294967295",
        .group = group,
-       .help = "requests that one connection may have under way",
+       .help = "maximum number of concurrent streams per client connection",
        .validate = within<1, UINT32_MAX>},
       {"max-connections-per-client", Type::kUint32, "0", group,
-       "connections of one IP address; 0: any number"},
+       "maximum number of connections per client IP address; 0 means unlimited"},
       {"max-requests-per-second-per-client", Type::kUint32, "0", group,
-       "requests of one IP address, gRPC or REST, a second's worth at once; 0: any number"},
+       "rate limit for gRPC and REST requests per client IP address, with a one-second burst; 0 "
+       "means unlimited"},
       {"host-whitelist", Type::kList, "*", group,
-       "host names under which HTTP without TLS is served, or *"},
+       "comma-separated Host header values accepted on HTTP without TLS, or * for all"},
       {"cors", Type::kList, "*", group,
-       "pages of the web that may call, as http://host:port, or *"},
+       "comma-separated origins allowed to make cross-origin requests (http://host:port), or * for "
+       "all"},
       {.name = "grpc-keepalive-min-time",
        .type = Type::kDuration,
        .default_text = "5s",
        .group = group,
-       .help = "clients that ping more often than this are cut off",
+       .help =
+           "minimum interval between client pings; clients that ping more often are disconnected",
        .validate = not_negative},
       {.name = "grpc-keepalive-interval",
        .type = Type::kDuration,
        .default_text = "2h",
        .group = group,
-       .help = "how long a client connection may be silent before it is pinged; 0: never",
+       .help = "ping a client connection after it has been idle this long; 0 disables pings",
        .validate = not_negative},
       {.name = "grpc-keepalive-timeout",
        .type = Type::kDuration,
        .default_text = "20s",
        .group = group,
-       .help = "how long a pinged client may take to answer",
+       .help = "close a client connection if a ping is not answered within this time",
        .validate = above_zero},
       {.name = "max-request-bytes",
        .type = Type::kBytes,
        .default_text = "1.5MiB",
        .group = group,
-       .help = "the largest request, at least --max-send-bytes where this is not given; gRPC "
-               "messages may have 512KiB more, as with etcd's members",
+       .help = "maximum size of a client request; if unset, it is at least --max-send-bytes; as in "
+               "etcd, gRPC messages may be 512KiB larger",
        .validate = within<1, kMaxRequestBytes>},
-      {"enable-v2", Type::kBool, "false", group, "serve the v2 API, /v2/keys, on the v3 store"},
+      {"enable-v2", Type::kBool, "false", group, "serve the v2 API (/v2/keys) from the v3 store"},
       {.name = "v2-key-prefix",
        .type = Type::kString,
        .default_text = "/v2",
        .group = group,
-       .help = "what the keys of the v2 API begin with in v3; empty: nothing",
+       .help = "v3 key prefix under which v2 keys are stored; may be empty",
        .validate = v2_key_prefix},
       {.name = "drain-timeout",
        .type = Type::kDuration,
        .default_text = "500ms",
        .group = group,
-       .help = "how long running requests may go on after SIGTERM, while nobody new is served; "
-               "streams end at once",
+       .help = "time allowed for in-flight requests to finish after SIGTERM; listeners and streams "
+               "close immediately",
        .validate = not_negative},
   };
 }
 
 OptionList client_tls() {
-  const std::string group = "TLS towards clients";
+  const std::string group = "Client TLS";
   return {
-      {"cert-file", Type::kString, "", group, "certificate to serve with"},
-      {"key-file", Type::kString, "", group, "its key"},
+      {"cert-file", Type::kString, "", group, "TLS certificate presented to clients"},
+      {"key-file", Type::kString, "", group, "private key for --cert-file"},
       {"trusted-ca-file", Type::kString, "", group,
-       "roots for clients' certificates, which it makes mandatory"},
+       "CA bundle for verifying clients; setting it makes client certificates mandatory"},
       {"client-cert-auth", Type::kBool, "false", group,
-       "require a client certificate; follows from --trusted-ca-file"},
-      {"client-crl-file", Type::kString, "", group, "revoked client certificates"},
+       "require client certificates; implied by --trusted-ca-file"},
+      {"client-crl-file", Type::kString, "", group,
+       "certificate revocation list (CRL) for client certificates"},
       {"user-token-key", Type::kString, "", group,
-       "the private key of the members' --auth-token=jwt: clients without a token are then the "
-       "users "
-       "that their certificates name"},
-      {"user-token-method", Type::kString, "RS256", group, "sign-method of the same"},
+       "private key of the members' --auth-token=jwt; with it, a client without a token is "
+       "authenticated as the user named in its certificate"},
+      {"user-token-method", Type::kString, "RS256", group,
+       "JWT signing method for --user-token-key; must match the members' sign-method"},
       {"auto-tls", Type::kBool, "false", group,
-       "serve with a self-signed certificate made at the start"},
+       "generate a self-signed certificate at startup and present it to clients"},
       {.name = "self-signed-cert-validity",
        .type = Type::kUint32,
        .default_text = "1",
        .group = group,
-       .help = "years for which that certificate is valid",
+       .help = "validity of generated self-signed certificates, in years",
        .validate = within<1, 100>},
       {"data-dir", Type::kString, "default.proxy", group,
-       "where that certificate is kept, and services that were added or drained at run time"},
-      {"listen-cipher-suites", Type::kList, "", group, "cipher suites for TLS 1.2, IANA names"},
+       "directory for the --auto-tls certificate and for services added or drained at run time"},
+      {"listen-cipher-suites", Type::kList, "", group,
+       "comma-separated TLS 1.2 cipher suites, by IANA name"},
       {.name = "tls-min-version",
        .type = Type::kEnum,
        .default_text = "TLS1.2",
        .group = group,
-       .help = "lowest TLS version",
+       .help = "minimum TLS version",
        .choices = {"TLS1.2", "TLS1.3"}},
       {.name = "tls-max-version",
        .type = Type::kEnum,
        .default_text = "",
        .group = group,
-       .help = "highest TLS version; empty: the newest there is",
+       .help = "maximum TLS version; defaults to the highest supported",
        .choices = {"", "TLS1.2", "TLS1.3"}},
   };
 }
 
 OptionList members() {
-  const std::string group = "The members";
+  const std::string group = "Upstream cluster";
   return {
       {"endpoints", Type::kList, "127.0.0.1:2379", group,
-       "members of the cluster: host:port, http://, https:// or unix:///path, several by comma"},
+       "comma-separated member endpoints: host:port, http://, https:// or unix:///path"},
       {.name = "endpoints-auto-sync-interval",
        .type = Type::kDuration,
        .default_text = "0",
        .group = group,
-       .help = "how often to ask the cluster for its members; 0: never",
+       .help = "interval at which the endpoints are refreshed from the member list; 0 disables it",
        .validate = not_negative},
-      {"discovery-srv", Type::kString, "", group, "DNS domain whose SRV records name the members"},
-      {"discovery-srv-name", Type::kString, "", group, "suffix of the SRV service name"},
+      {"discovery-srv", Type::kString, "", group,
+       "DNS domain whose SRV records list the cluster members"},
+      {"discovery-srv-name", Type::kString, "", group, "suffix added to the SRV service name"},
       {"insecure-discovery", Type::kBool, "false", group,
-       "accept SRV records of members without TLS"},
+       "accept SRV records of members that do not use TLS"},
       {.name = "balancer",
        .type = Type::kEnum,
        .default_text = "least_request",
        .group = group,
-       .help = "which member gets the next request: each in turn, or a fast one that has little to do",
+       .help = "load balancing method; least_request prefers members with low latency and few "
+               "requests in flight",
        .choices = {"round_robin", "least_request"}},
       {"experimental-serializable-ordering", Type::kBool, "false", group,
-       "serializable reads of one client never go back in time, whichever members answer them"},
+       "keep the revisions of each client's serializable reads monotonic across members"},
       {"preferred-endpoints", Type::kList, "", group,
-       "those of the members, near by, that get the requests as long as half of them serve"},
+       "endpoints to prefer, such as those in the same zone, while at least half of them are "
+       "healthy"},
       {"max-requests-per-member", Type::kUint32, "0", group,
-       "requests that a member may have under way, watches not counted; 0: any number"},
+       "maximum number of in-flight requests per member, excluding watches; 0 means unlimited"},
       {.name = "slow-start-window",
        .type = Type::kDuration,
        .default_text = "10s",
        .group = group,
-       .help = "how long a member that has come back gets less than its share; 0: not at all",
+       .help = "time over which a recovered member ramps up to its full share of requests; 0 "
+               "disables slow start",
        .validate = not_negative},
       {.name = "connect-timeout",
        .type = Type::kDuration,
        .default_text = "5s",
        .group = group,
-       .help = "for name, connection and TLS handshake",
+       .help =
+           "timeout for connecting to a member, including name resolution and the TLS handshake",
        .validate = above_zero},
       {.name = "health-check-interval",
        .type = Type::kDuration,
        .default_text = "2s",
        .group = group,
-       .help = "how often each member is asked whether it serves",
+       .help = "interval between health checks of each member",
        .validate = above_zero},
       {.name = "dial-keepalive-time",
        .type = Type::kDuration,
        .default_text = "0",
        .group = group,
-       .help = "how long a member may be silent before it is pinged; 0: never",
+       .help = "ping a member after the connection has been idle this long; 0 disables pings",
        .validate = not_negative},
       {.name = "dial-keepalive-timeout",
        .type = Type::kDuration,
        .default_text = "20s",
        .group = group,
-       .help = "how long a pinged member may take to answer",
+       .help = "close a member connection if a ping is not answered within this time",
        .validate = above_zero},
       {"permit-without-stream", Type::kBool, "false", group,
-       "ping members also while no request is under way"},
+       "ping members even when no request is in flight"},
       {.name = "max-send-bytes",
        .type = Type::kBytes,
        .default_text = "1572864",
        .group = group,
-       .help = "the largest message to a member",
+       .help = "maximum size of a message sent to a member",
        .validate = within<1, kMaxMessageBytes>},
       {.name = "max-recv-bytes",
        .type = Type::kBytes,
        .default_text = "2147483647",
        .group = group,
-       .help = "the largest message from a member",
+       .help = "maximum size of a message received from a member",
        .validate = within<1, kMaxMessageBytes>},
-      {"cacert", Type::kString, "", group, "roots for the members' certificates"},
-      {"cert", Type::kString, "", group, "our client certificate"},
-      {"key", Type::kString, "", group, "its key"},
+      {"cacert", Type::kString, "", group, "CA bundle for verifying members"},
+      {"cert", Type::kString, "", group, "client certificate presented to members"},
+      {"key", Type::kString, "", group, "private key for --cert"},
       {"insecure-skip-tls-verify", Type::kBool, "false", group,
-       "accept any certificate of a member; for tests only"},
+       "do not verify the members' certificates; for testing only"},
       {.name = "user",
        .type = Type::kString,
        .group = group,
-       .help = "name[:password] of the proxy itself where the cluster has authentication: for its "
-               "mirrors, which need to read all of their keys, its registration and the member list",
+       .help = "name[:password] that the proxy uses for mirrors, registration and the member list "
+               "when authentication is enabled; needs read access to all mirrored keys",
        .secret = true},
       {.name = "password",
        .type = Type::kString,
        .group = group,
-       .help = "the password; --user is the name alone, then",
+       .help = "password for --user, which is then taken as a name only",
        .secret = true},
   };
 }
@@ -264,45 +275,49 @@ OptionList mirrors() {
   const std::string group = "Mirrors";
   return {
       {"mirror", Type::kList, "", group,
-       "prefixes of keys, as clients see them, to hold here and answer reads and watches of, "
-       "several by comma; * is all"},
+       "comma-separated key prefixes, relative to --namespace, whose reads and watches are served "
+       "from memory; * mirrors all keys"},
       {"mirror-by-use", Type::kBool, "true", group,
-       "hold others, too, that are read or watched much, in up to a quarter of --mirror-max-bytes"},
+       "also mirror frequently read or watched keys, using up to a quarter of --mirror-max-bytes"},
       {.name = "mirror-idle-timeout",
        .type = Type::kDuration,
        .default_text = "5m",
        .group = group,
-       .help = "how long such a mirror is kept when nobody reads or watches it",
+       .help = "drop a mirror created by --mirror-by-use after it has been unused this long",
        .validate = above_zero},
       {.name = "mirror-max-bytes",
        .type = Type::kBytes,
        .default_text = "1GiB",
        .group = group,
-       .help = "memory for all mirrors; one that would be over it is dropped",
+       .help = "memory limit for all mirrors; a mirror that would exceed it is dropped",
        .validate = within<1, UINT64_MAX>},
       {.name = "max-stale",
        .type = Type::kDuration,
        .default_text = "0",
        .group = group,
-       .help = "how long serializable reads are answered while no member is; 0: without end",
+       .help = "how long mirrors keep serving serializable reads while no member is reachable; 0 "
+               "means indefinitely",
        .validate = not_negative},
       {"mirror-dir", Type::kString, "", group,
-       "keep copies of the --mirror prefixes here, to answer such reads after a restart, too"},
+       "save the --mirror prefixes in this directory so that a proxy restarted during an outage "
+       "can serve them"},
       {"experimental-leasing-prefix", Type::kString, "", group,
-       "taken for compatibility: mirrors answer linearizable reads without leases on keys"},
+       "accepted for compatibility with etcd; mirrors serve linearizable reads without leasing "
+       "keys"},
   };
 }
 
 OptionList names() {
-  const std::string group = "Names";
+  const std::string group = "DNS";
   return {
       {"dns-addr", Type::kString, "", group,
-       "host:port to answer DNS at, UDP and TCP, from keys as SkyDNS and CoreDNS have them"},
-      {"dns-zones", Type::kList, "", group, "domains to answer for, several by comma"},
+       "host:port on which to serve DNS (UDP and TCP) from keys in the SkyDNS/CoreDNS format"},
+      {"dns-zones", Type::kList, "", group, "comma-separated DNS zones to serve"},
       {"dns-prefix", Type::kString, "/skydns", group,
-       "where their keys are; they are mirrored, too"},
+       "key prefix of the DNS records; it is mirrored automatically"},
       {"dns-public", Type::kBool, "", group,
-       "answer DNS also where the cluster has users: to everybody, with what --user may read"},
+       "serve DNS even when authentication is enabled; anyone can then query the records that "
+       "--user can read"},
   };
 }
 
@@ -313,80 +328,85 @@ Status services_domain(const Value& value) {
 }
 
 OptionList services() {
-  const std::string group = "The services of this host";
+  const std::string group = "Local services";
   return {
       {"services-dir", Type::kString, "", group,
-       "a directory whose .yaml files declare services of this host, as \"services:\" in "
-       "--config-file does: they are registered while their checks pass"},
+       "directory of .yaml files that declare this host's services and templates; a service is "
+       "registered while its health check passes"},
       {.name = "services-domain",
        .type = Type::kString,
        .group = group,
-       .help = "the domain of their names; not given: the first of --dns-zones, or cluster.local",
+       .help =
+           "DNS domain of service names; defaults to the first of --dns-zones, or cluster.local",
        .validate = services_domain},
       {"services-address", Type::kString, "", group,
-       "where others reach this host; not given: the address that the members see"},
+       "address at which other hosts reach this one; defaults to the local address of the "
+       "connection to the members"},
       {.name = "services-ttl",
        .type = Type::kDuration,
        .default_text = "15s",
        .group = group,
-       .help = "how long they stay registered when this host has died",
+       .help = "how long services stay registered after this host fails",
        .validate = whole_seconds<2, 3600>},
       {.name = "services-linger",
        .type = Type::kDuration,
        .default_text = "10s",
        .group = group,
-       .help = "how long they stay registered after SIGTERM, for a restart that nobody notices",
+       .help = "how long services stay registered after SIGTERM, so that a proxy restart does not "
+               "deregister them",
        .validate = whole_seconds<0, 3600>},
   };
 }
 
 OptionList process(CommandLine command_line) {
-  const std::string group = "The process";
+  const std::string group = "General";
   OptionList options = {
       {.name = "config-file",
        .type = Type::kString,
        .group = group,
-       .help = "YAML or JSON with these flags as keys; flags and environment beat it",
+       .help = "YAML or JSON configuration file with flag names as keys; flags and environment "
+               "variables override it",
        .key = std::string(config::kNoKey)},
       {.name = "threads",
        .type = Type::kUint32,
        .default_text = "0",
        .group = group,
-       .help = "threads that serve; 0: one for each core",
+       .help = "number of event loop threads; 0 starts one per core",
        .validate = within<0, kMaxThreads>},
       {.name = "log-level",
        .type = Type::kEnum,
        .default_text = "info",
        .group = group,
-       .help = "lines of this level and above",
+       .help = "minimum level to log",
        .choices = {"debug", "info", "warn", "error", "panic", "fatal"},
        .synonyms = {{"warning", "warn"}, {"dpanic", "panic"}, {"", "info"}}},
       {.name = "log-format",
        .type = Type::kEnum,
        .default_text = "json",
        .group = group,
-       .help = "form of a line",
+       .help = "log output format",
        .choices = {"json", "console"}},
       {"log-outputs", Type::kList, "stderr", group,
-       "where lines go: stderr, stdout or files, several by comma"},
-      {"debug", Type::kBool, "false", group, "the same as --log-level debug"},
-      {"experimental-enable-grpc-logging", Type::kBool, "false", group, "log each request"},
-      {"enable-pprof", Type::kBool, "false", group, "taken for compatibility; there is no pprof"},
+       "comma-separated log destinations: stderr, stdout or file paths"},
+      {"debug", Type::kBool, "false", group, "same as --log-level=debug"},
+      {"experimental-enable-grpc-logging", Type::kBool, "false", group, "log every request"},
+      {"enable-pprof", Type::kBool, "false", group,
+       "accepted for compatibility with etcd and ignored; use perf to profile"},
   };
   OptionList tracing = otlp::option_table(group, "gatehouse-proxy");
   std::move(tracing.begin(), tracing.end(), std::back_inserter(options));
   options.push_back({.name = "check-config",
                      .type = Type::kBool,
                      .group = group,
-                     .help = "say all that is wrong with the options, and end: with 1 if there is "
-                             "anything",
+                     .help = "validate the configuration, print every error and exit; the exit "
+                             "status is 1 if it is invalid",
                      .environment = std::string(config::kNoEnvironment),
                      .key = std::string(config::kNoKey)});
   if (command_line == CommandLine::kPlain) {
     options.push_back({.name = "version",
                        .type = Type::kBool,
                        .group = group,
-                       .help = "print the version and end",
+                       .help = "print the version and exit",
                        .environment = std::string(config::kNoEnvironment),
                        .key = std::string(config::kNoKey)});
   }
@@ -419,25 +439,24 @@ Status host_names(const Value& value) {
 config::Items routes() {
   return {
       .key = "routes",
-      .help =
-          "ways to other clusters or namespaces, for clients that call a certain name or "
-          "connect to a certain address",
+      .help = "other clusters or namespaces that clients select by host name or listen address",
       .options = {
           {.name = "name",
            .type = Type::kString,
-           .help = "what log and metrics call the route",
+           .help = "route name used in logs and metrics",
            .validate = route_name},
           {.name = "hosts",
            .type = Type::kList,
-           .help = "names of this proxy that lead there: of :authority or Host",
+           .help =
+               "host names that select this route, matched against :authority or the Host header",
            .validate = host_names},
           {.name = "listen-addr",
            .type = Type::kList,
-           .help = "addresses of its own, from which all requests go there"},
+           .help = "additional listen addresses whose requests all use this route"},
           {.name = "advertise-client-url",
            .type = Type::kString,
-           .help = "the address that MemberList returns; not given: the first of its own, or its "
-                   "first host"},
+           .help = "address returned by MemberList; defaults to the route's first listen-addr, or "
+                   "else its first host"},
       }};
 }
 
@@ -447,7 +466,7 @@ config::Schema option_schema(CommandLine command_line) {
   config::Schema schema;
   schema.program = "gatehouse-proxy";
   schema.description =
-      "A reverse proxy for clusters of etcd v3: gRPC, REST and metrics on one port.";
+      "A reverse proxy for etcd v3 clusters. Serves gRPC, REST and metrics on one port.";
   if (command_line == CommandLine::kPlain) {
     schema.syntax = config::Syntax::kGoFlag;
     schema.env_prefix = "GATEHOUSE_PROXY_";

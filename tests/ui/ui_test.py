@@ -113,7 +113,7 @@ class Ui(unittest.TestCase):
                           " && [...row.cells].every(cell => cell.textContent !== '–'))")
                 heads = page.page.locator("#members").locator("xpath=..").locator("th").all_text_contents()
                 self.assertEqual(heads, ["Member", "ID", "Role", "Term", "Raft index", "Applied index", "Database size",
-                                         "Size in use", "Version", "Last answer", "Client URL"])
+                                         "Size in use", "Version", "Last response", "Client URL"])
                 roles = page.page.locator("#members td:nth-child(3)").all_text_contents()
                 self.assertEqual(sorted(roles), ["follower", "follower", "leader"])
                 self.keep_screenshot(page, role)
@@ -178,10 +178,10 @@ class Ui(unittest.TestCase):
         pages["member"].wait_for_text("#leader", new, LEADER_CHANGE_MS)
         print(f"the member's page showed the new leader {1000 * (time.monotonic() - known):.0f} ms after its member knew")
         self.assertEqual(pages["member"].errors, [])
-        self.assertRegex(pages["member"].text("#events"), rf"{new} leads, term \d+")
+        self.assertRegex(pages["member"].text("#events"), rf"{new} is the leader, term \d+")
         # The proxy's may have asked the one that is gone; its next question goes to another.
         pages["proxy"].wait_for_text("#leader", new)
-        self.assertRegex(pages["proxy"].text("#events"), rf"{new} leads, term \d+")
+        self.assertRegex(pages["proxy"].text("#events"), rf"{new} is the leader, term \d+")
 
     def test_keyboard(self):
         for number in range(3):
@@ -198,7 +198,7 @@ class Ui(unittest.TestCase):
         self.assertEqual(page.page.input_value("#prefix"), "keyboard/", "a slash in the field is a slash")
         press("Enter")
         page.wait_for_text("#key-status", "3 of 3 keys")
-        for _ in range(3):  # the button, "Signed in as", the list
+        for _ in range(3):  # the button, "Not signed in", the list
             press("Tab")
         self.assertEqual(page.focused(), "keyboard/0")
         press("ArrowDown")
@@ -284,7 +284,7 @@ class Ui(unittest.TestCase):
     def test_without_a_gateway_it_says_so(self):
         with cluster.EtcdCluster(1, WORK / "plain", kind=PROGRAMS["member"], flags=["--enable-grpc-gateway=false"]) as plain:
             page = self.open(port_of(plain.members[0]))
-            page.wait_for_text("#pulse", "The REST gateway is switched off here.")
+            page.wait_for_text("#pulse", "The REST gateway is disabled on this server.")
             page.wait_for_text("#key-count", "0")  # of the metrics, which are there
             self.assertEqual(page.text("#leader"), "–")
 

@@ -65,7 +65,7 @@ Flags:
 
 A configuration file may have rooms, a list of rooms that have:
   doors number                        ways out
-  and any of s; without them it is as above
+  Each entry may also override these top-level settings: s
 
 Each flag has an environment variable: PROG_LISTEN_ADDR for
 --listen-addr.
