@@ -6,16 +6,14 @@
 #include <cstdio>
 #include <string>
 #include <variant>
-#include <vector>
 
-#include "common/base/version.h"
 #include "common/env/command_line.h"
 #include "common/env/service.h"
 #include "common/log/log.h"
 #include "common/log/nonblocking.h"
 #include "member/member.h"
 #include "member/options/options.h"
-#include "member/options/version.h"
+#include "member/options/start_line.h"
 
 int main(int argc, char** argv) {
   using namespace gatehouse;
@@ -37,13 +35,7 @@ int main(int argc, char** argv) {
   const log::Logger& logger = *created;
   for (const std::string& warning : options.warnings) LOG_WARN(logger, warning);
   for (const std::string& line : options.not_effective) LOG_WARN(logger, line);
-  std::vector<log::Field> fields = {{"etcd-version", member::kEtcdVersion},
-                                    {"git-sha", git_commit()},
-                                    {"gatehouse-version", kVersion}};
-  for (const auto& [name, value] : options.effective) fields.emplace_back(name, value);
-  if (logger.enabled(log::Level::kInfo)) {
-    logger.write(log::Level::kInfo, {__FILE__, __LINE__}, "starting an etcd server", fields);
-  }
+  member::log_start_line(logger, options);
 
   const member::Ended ended = member::run(options, logger);
   if (!ended.status.ok()) {

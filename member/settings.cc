@@ -22,7 +22,7 @@ std::optional<replica::AutoCompactor::Options> auto_compaction(const Options& op
   if (wanted.mode == Mode::kPeriodic) {
     if (wanted.period.count() <= 0) return std::nullopt;
     out.mode = replica::AutoCompactor::Mode::kPeriodic;
-    out.period = std::chrono::duration_cast<std::chrono::milliseconds>(wanted.period);
+    out.period = std::chrono::ceil<std::chrono::milliseconds>(wanted.period);
   } else {
     if (wanted.revisions <= 0) return std::nullopt;
     out.mode = replica::AutoCompactor::Mode::kRevision;
@@ -67,7 +67,7 @@ replica::ReplicaOptions replica_options(const Options& options) {
   out.duties.checkpoint_leases = options.gates.lease_checkpoint;
   out.durable_checkpoints = options.gates.lease_checkpoint_persist;
   out.auto_compaction = auto_compaction(options);
-  out.warn_apply_ms = ms(options.warning_apply_duration);
+  out.warn_apply = options.warning_apply_duration;
   return out;
 }
 
@@ -75,8 +75,8 @@ WorkerOptions worker_options(const Options& options) {
   WorkerOptions out;
   out.limits.max_txn_ops = options.max_txn_ops;
   out.limits.quota_bytes = quota_bytes(options);
-  out.warn_apply_ms = ms(options.warning_apply_duration);
-  out.limits.warn_request_ms = ms(options.warning_unary_request_duration);
+  out.warn_apply = options.warning_apply_duration;
+  out.limits.warn_request = options.warning_unary_request_duration;
   out.server.max_receive_bytes = options.max_request_bytes + kRequestOverhead;
   out.gateway.max_receive_bytes = SIZE_MAX;
   out.gateway.max_send_bytes = out.server.max_receive_bytes;

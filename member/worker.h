@@ -3,6 +3,7 @@
 // and nothing that needs a lock.
 #pragma once
 
+#include <chrono>
 #include <memory>
 #include <optional>
 #include <string>
@@ -75,7 +76,7 @@ struct WorkerOptions {
   std::optional<otlp::Options> tracing;
   uint64_t max_request_bytes = 1536 * 1024;
   uint64_t election_timeout_ms = 1000;
-  uint64_t warn_apply_ms = 100;
+  std::chrono::nanoseconds warn_apply = std::chrono::milliseconds(100);
   uint64_t progress_notify_interval_ms = 600'000;
 };
 

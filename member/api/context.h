@@ -1,6 +1,7 @@
 // What the services of one event loop work with. All that is referred to outlives them.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -27,7 +28,8 @@ namespace gatehouse::api {
 struct Limits {
   uint64_t max_txn_ops = 128;
   uint64_t quota_bytes = 0;           // 0: none
-  uint64_t warn_request_ms = 300;     // --warning-unary-request-duration
+  // --warning-unary-request-duration
+  std::chrono::nanoseconds warn_request = std::chrono::milliseconds(300);
   uint32_t bcrypt_cost = 10;          // --bcrypt-cost
 };
 

@@ -5,8 +5,8 @@
 namespace gatehouse::api {
 
 ReadTimes::ReadTimes(metrics::Registry& registry, const replica::Metrics& replica,
-                     uint64_t warn_ms, log::Logger logger)
-    : logger_(std::move(logger)), warn_us_(warn_ms * 1000), slow_(replica.slow_applies) {
+                     std::chrono::nanoseconds threshold, log::Logger logger)
+    : logger_(std::move(logger)), threshold_(threshold), slow_(replica.slow_applies) {
   const auto family = registry.histogram_family(
       "etcd_server_range_duration_seconds", "The latency distributions of txn.Range", {"success"},
       metrics::exponential_buckets(0.0001, 2, 20));
@@ -21,8 +21,8 @@ ReadTimes::ReadTimes(metrics::Registry& registry, const replica::Metrics& replic
 void ReadTimes::slow(const char* prefix, uint64_t took_us, const Status& status,
                      const std::string& request, const std::string& response) const {
   slow_.add();
-  replica::log_slow_apply(logger_, std::chrono::microseconds(took_us), warn_us_ / 1000, prefix,
-                          request, response, status);
+  replica::log_slow_apply(logger_, std::chrono::microseconds(took_us), threshold_, prefix, request,
+                          response, status);
 }
 
 }  // namespace gatehouse::api

@@ -17,8 +17,8 @@ namespace gatehouse::api {
 
 class ReadTimes {
  public:
-  ReadTimes(metrics::Registry& registry, const replica::Metrics& replica, uint64_t warn_ms,
-            log::Logger logger);
+  ReadTimes(metrics::Registry& registry, const replica::Metrics& replica,
+            std::chrono::nanoseconds threshold, log::Logger logger);
 
   // One range of a view, or one transaction that only reads. `request` and `response` make the
   // texts for a slow one's line.
@@ -26,12 +26,12 @@ class ReadTimes {
   void range(uint64_t took_us, const Status& status, const Request& request,
              const Response& response) const {
     range_[status.ok() ? 1 : 0].observe(seconds(took_us));
-    if (took_us > warn_us_) slow("read-only range ", took_us, status, request(), response());
+    if (is_slow(took_us)) slow("read-only range ", took_us, status, request(), response());
   }
   template <typename Request, typename Response>
   void txn(uint64_t took_us, const Status& status, const Request& request,
            const Response& response) const {
-    if (took_us > warn_us_) slow("read-only txn ", took_us, status, request(), response());
+    if (is_slow(took_us)) slow("read-only txn ", took_us, status, request(), response());
   }
 
   // From the request's arrival, the wait for its read index included.
@@ -43,12 +43,13 @@ class ReadTimes {
   }
 
  private:
+  bool is_slow(uint64_t us) const { return std::chrono::microseconds(us) > threshold_; }
   static double seconds(uint64_t us) { return static_cast<double>(us) * 1e-6; }
   void slow(const char* prefix, uint64_t took_us, const Status& status, const std::string& request,
             const std::string& response) const;
 
   const log::Logger logger_;
-  const uint64_t warn_us_;
+  const std::chrono::nanoseconds threshold_;
   const metrics::Counter slow_;
   // By success.
   metrics::Histogram range_[2];

@@ -8,6 +8,7 @@
 // One for each loop; that loop's thread.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <string>
 
@@ -27,8 +28,8 @@ struct RequestStats {
 
 class RequestLog {
  public:
-  RequestLog(log::Logger logger, uint64_t warn_ms)
-      : logger_(std::move(logger)), warn_us_(warn_ms * 1000) {}
+  RequestLog(log::Logger logger, std::chrono::nanoseconds threshold)
+      : logger_(std::move(logger)), threshold_(threshold) {}
 
   class Finishing {
    public:
@@ -44,14 +45,15 @@ class RequestLog {
 
   // From the observer.
   void finished(const rpc::Method& method, uint64_t duration_us) {
-    if (duration_us > warn_us_ && method.kind == rpc::MethodKind::kUnary) write(method, duration_us);
+    const bool slow = std::chrono::microseconds(duration_us) >= threshold_;
+    if (slow && method.kind == rpc::MethodKind::kUnary) write(method, duration_us);
   }
 
  private:
   void write(const rpc::Method& method, uint64_t duration_us) const;
 
   const log::Logger logger_;
-  const uint64_t warn_us_;
+  const std::chrono::nanoseconds threshold_;
   const Finishing* finishing_ = nullptr;
 };
 

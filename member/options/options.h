@@ -41,8 +41,8 @@ inline constexpr std::chrono::milliseconds kDefaultUnaryWarning{300};
 inline constexpr uint64_t kMaxElectionTimeoutMs = 50'000;
 inline constexpr uint64_t kRecommendedMaxRequestBytes = 10 * 1024 * 1024;
 
-// Durations are whole milliseconds, anything shorter counts as one. Nothing is negative but where a
-// comment says so.
+// Timer durations are rounded up to milliseconds; warning thresholds are exact. Nothing is negative
+// unless a comment says so.
 struct Options {
   // -- the member
   std::string name = "default";
@@ -131,8 +131,8 @@ struct Options {
   std::chrono::milliseconds corrupt_check_interval{0};  // 0: off
   std::chrono::milliseconds compact_hash_check_interval{60'000};
   std::chrono::milliseconds downgrade_check_interval{5000};  // 0: off
-  std::chrono::milliseconds warning_apply_duration{100};
-  std::chrono::milliseconds warning_unary_request_duration = kDefaultUnaryWarning;
+  std::chrono::nanoseconds warning_apply_duration = std::chrono::milliseconds(100);
+  std::chrono::nanoseconds warning_unary_request_duration = kDefaultUnaryWarning;
 
   // -- TLS. Under auto_tls the files of the server are empty: whoever starts the listeners makes
   // them below data_dir (fixtures/client, fixtures/peer). Peers are asked for certificates under

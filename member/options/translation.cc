@@ -317,9 +317,11 @@ void translate_timing(const OptionValues& values, Options* options, config::Mist
   }
   options->compact_hash_check_interval = values.duration("compact-hash-check-time");
   options->downgrade_check_interval = values.duration("downgrade-check-time");
-  options->warning_apply_duration = values.duration("warning-apply-duration");
-  options->warning_unary_request_duration =
-      values.duration_or("warning-unary-request-duration", kDefaultUnaryWarning);
+  options->warning_apply_duration =
+      values.settings().duration(values.given("warning-apply-duration"));
+  const nanoseconds unary =
+      values.settings().duration(values.given("warning-unary-request-duration"));
+  options->warning_unary_request_duration = unary.count() == 0 ? kDefaultUnaryWarning : unary;
   options->watch_progress_interval =
       values.duration_or("watch-progress-notify-interval", kDefaultProgressInterval);
   for (const auto& [name, timeout] :

@@ -9,6 +9,7 @@
 // disk is behind, and a request about very many keys is carried out in the background.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -66,7 +67,8 @@ class ApplyHandler {
 class ApplyLoop final : public CommitSink {
  public:
   struct Options {
-    uint64_t warn_apply_ms = 100;  // --warning-apply-duration
+    std::chrono::nanoseconds warn_apply =
+        std::chrono::milliseconds(100);  // --warning-apply-duration
     Metrics metrics;
     uint64_t stall_ms = 1000;  // a longer wait for the database is a stall
   };

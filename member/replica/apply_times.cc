@@ -5,10 +5,9 @@
 
 namespace gatehouse::replica {
 
-void log_slow_apply(const log::Logger& logger, std::chrono::nanoseconds took, uint64_t expected_ms,
-                    std::string_view prefix, const std::string& request,
-                    const std::string& response, const Status& error) {
-  const std::chrono::milliseconds expected(expected_ms);
+void log_slow_apply(const log::Logger& logger, std::chrono::nanoseconds took,
+                    std::chrono::nanoseconds expected, std::string_view prefix,
+                    const std::string& request, const std::string& response, const Status& error) {
   if (error.ok()) {
     LOG_WARN(logger, "apply request took too long", {"took", took},
              {"expected-duration", expected}, {"prefix", prefix}, {"request", request},
@@ -25,7 +24,7 @@ void ApplyTimes::done(const apply::Request& request, const apply::Outcome& outco
   const std::chrono::microseconds took(now - last_us_);
   last_us_ = now;
   durations_.observe(request.kind, outcome.status.ok(), took);
-  if (took > std::chrono::milliseconds(warn_ms_)) tell(request, outcome, took);
+  if (took > threshold_) tell(request, outcome, took);
 }
 
 void ApplyTimes::tell(const apply::Request& request, const apply::Outcome& outcome,
@@ -33,7 +32,7 @@ void ApplyTimes::tell(const apply::Request& request, const apply::Outcome& outco
   slow_.add();
   // Its header has the revision alone.
   const size_t header = 3 + codec::varint_size(static_cast<uint64_t>(outcome.revision));
-  log_slow_apply(logger_, took, warn_ms_, "", apply::describe(request),
+  log_slow_apply(logger_, took, threshold_, "", apply::describe(request),
                  "size:" + std::to_string(header + outcome.fields.size()), outcome.status);
 }
 

@@ -18,15 +18,16 @@ namespace gatehouse::replica {
 
 // The line itself, for whoever carries out requests: "prefix" says of what kind ("read-only range
 // ", "" for what came from the log), `response` is "size:4", or "" with an error.
-void log_slow_apply(const log::Logger& logger, std::chrono::nanoseconds took, uint64_t expected_ms,
-                    std::string_view prefix, const std::string& request,
-                    const std::string& response, const Status& error);
+void log_slow_apply(const log::Logger& logger, std::chrono::nanoseconds took,
+                    std::chrono::nanoseconds expected, std::string_view prefix,
+                    const std::string& request, const std::string& response, const Status& error);
 
 class ApplyTimes {
  public:
-  ApplyTimes(env::Executor& executor, uint64_t warn_ms, const Metrics& metrics, log::Logger logger)
+  ApplyTimes(env::Executor& executor, std::chrono::nanoseconds threshold, const Metrics& metrics,
+             log::Logger logger)
       : executor_(executor),
-        warn_ms_(warn_ms),
+        threshold_(threshold),
         slow_(metrics.slow_applies),
         durations_(metrics.apply_durations()),
         logger_(std::move(logger)) {}
@@ -40,7 +41,7 @@ class ApplyTimes {
             std::chrono::nanoseconds took) const;
 
   env::Executor& executor_;
-  const uint64_t warn_ms_;
+  const std::chrono::nanoseconds threshold_;
   const metrics::Counter slow_;
   KindDurations durations_;
   const log::Logger logger_;

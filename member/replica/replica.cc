@@ -98,7 +98,7 @@ void Replica::wire(env::FileSystem& files, Storage& storage, std::unique_ptr<raf
   ApplyHandler& handler = *this;
   apply_ = std::make_unique<ApplyLoop>(
       executor_, background_,
-      ApplyLoop::Options{options_.warn_apply_ms, options_.metrics,
+      ApplyLoop::Options{options_.warn_apply, options_.metrics,
                          options_.tick_ms * options_.election_ticks},
       parts, ports_.size(), ids_, progress_, state_.feed, applied, handler, logger_);
   apply_->set_conf_state(core->config().to_conf_state());

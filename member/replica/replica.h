@@ -45,7 +45,7 @@ struct ReplicaOptions {
   MemberDuties::Options duties;    // the id is storage's
   bool strict_reconfiguration = true;  // --strict-reconfig-check
   std::optional<AutoCompactor::Options> auto_compaction;
-  uint64_t warn_apply_ms = 100;
+  std::chrono::nanoseconds warn_apply = std::chrono::milliseconds(100);
   bool durable_checkpoints = false;  // the LeaseCheckpointPersist feature
   Metrics metrics;
 };

@@ -119,7 +119,7 @@ class Services {
       : state_(process.state()),
         executor_(process.executor()),
         views_(executor_, state_.store, process.lane().progress()),
-        read_times_(registry_, metrics_, /*warn_ms=*/100, log::Logger()),
+        read_times_(registry_, metrics_, std::chrono::milliseconds(100), log::Logger()),
         callers_(state_.users, {}),
         context_{process.lane(),
                  state_.store,
@@ -176,7 +176,7 @@ class Services {
   api::ViewCache views_;
   api::PointReads points_{executor_, views_};
   env::PacedWork lists_{executor_};
-  api::RequestLog request_log_{log::Logger(), 300};
+  api::RequestLog request_log_{log::Logger(), std::chrono::milliseconds(300)};
   const api::ReadTimes read_times_;
   const api::Callers callers_;
   env::SimBackgroundPool background_;

@@ -336,7 +336,7 @@ TEST(ApplyTimes, TellOfSlowRequestsInEtcdsWords) {
   metrics::Registry registry;
   const Metrics counted(registry);
   env::SimExecutor executor;
-  ApplyTimes times(executor, 100, counted, *logger);
+  ApplyTimes times(executor, std::chrono::milliseconds(100), counted, *logger);
   etcdserverpb::PutRequest put;
   put.set_key("a");
   put.set_value("secret");
