@@ -119,11 +119,6 @@ class Translator {
           "certificates");
       tls.crl_file.clear();
     }
-    options_.user_token_key = settings_.string("user-token-key");
-    options_.user_token_method = settings_.string("user-token-method");
-    if (!options_.user_token_key.empty() && tls.trusted_ca_file.empty()) {
-      wrong("user-token-key", "--user-token-key needs --trusted-ca-file");
-    }
     if (has_files || options_.auto_tls) {
       options_.client_tls = std::move(tls);
     } else if (!tls.trusted_ca_file.empty()) {
@@ -271,6 +266,7 @@ class Translator {
     member_tls();
     members();
     account();
+    user_token_key();
     mirrors();
   }
 
@@ -353,8 +349,8 @@ class Translator {
 
   // A route to members that the program does not name: what is said of those is not said of these.
   bool has_other_members() const {
-    return program_ != nullptr &&
-           (options_.endpoints_given || settings_.is_set("discovery-srv"));
+    return program_ != nullptr && (options_.endpoints_given || settings_.is_set("discovery-srv") ||
+                                   settings_.is_set("discovery-srv-name"));
   }
 
   // As etcdctl's flags. What is wrong with them is told without them.
@@ -373,6 +369,26 @@ class Translator {
       wrong("user", called("user") + " names nobody");
     } else if (options_.password.empty()) {
       wrong("user", called("user") + " needs a password: name:password, or " + called("password"));
+    }
+  }
+
+  // A cluster that received tokens signed for another one could replay them there.
+  void user_token_key() {
+    const std::string& key = settings_.string("user-token-key");
+    if (key.empty()) return;
+    const bool inherited = program_ != nullptr && !settings_.is_set("user-token-key");
+    if (inherited && has_other_members()) {
+      return warn("a route with its own endpoints does not inherit --user-token-key: set " +
+                  called("user-token-key") + " if client certificates identify users there");
+    }
+    options_.user_token_key = key;
+    options_.user_token_method = settings_.string("user-token-method");
+    const bool verifies_clients =
+        program_ == nullptr
+            ? !settings_.string("trusted-ca-file").empty()
+            : program_->client_tls && !program_->client_tls->trusted_ca_file.empty();
+    if (!inherited && !verifies_clients) {
+      wrong("user-token-key", called("user-token-key") + " needs --trusted-ca-file");
     }
   }
 

@@ -70,6 +70,8 @@ struct Destination {
 
   std::string user;  // as whom the proxy itself asks the members; "": as nobody
   std::string password;
+  std::string user_token_key;  // signs tokens for clients with a certificate; "": none
+  std::string user_token_method = "RS256";
 
   // -- mirrors
   std::vector<std::string> mirror_prefixes;  // of keys as clients see them; "": all
@@ -95,8 +97,6 @@ struct Options : Destination {
   uint32_t max_concurrent_streams = UINT32_MAX;        // per connection
   limits::Options client_limits;
   web::BrowserRules browsers;
-  std::string user_token_key;  // by which clients' certificates become users; "": they do not
-  std::string user_token_method = "RS256";
   std::chrono::milliseconds keepalive_min_time{5000};  // clients that ping more often are cut off
   std::chrono::milliseconds keepalive_interval{7'200'000};  // our pings to clients; 0: off
   std::chrono::milliseconds keepalive_timeout{20'000};
