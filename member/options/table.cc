@@ -23,12 +23,16 @@ Status one_of(const config::Value& value, std::initializer_list<const char*> wor
   const auto& text = std::get<std::string>(value);
   const bool known =
       std::any_of(words.begin(), words.end(), [&](const char* word) { return text == word; });
-  return known ? Status() : invalid_argument("invalid value \"" + text + "\"");
+  return known ? Status() : invalid_argument("invalid value");
 }
 Status cluster_state(const config::Value& value) { return one_of(value, {"new", "existing"}); }
 Status discovery_fallback(const config::Value& value) { return one_of(value, {"exit", "proxy"}); }
 Status v2_deprecation(const config::Value& value) {
-  return one_of(value, {"write-only", "write-only-skip-check", "write-only-drop-data", "gone"});
+  if (one_of(value, {"write-only", "write-only-skip-check", "write-only-drop-data", "gone"}).ok()) {
+    return Status();
+  }
+  // For this flag alone, etcd repeats the value.
+  return invalid_argument("invalid value \"" + std::get<std::string>(value) + "\"");
 }
 
 OptionList of_the_member() {

@@ -8,7 +8,7 @@
 namespace gatehouse::member {
 
 // The value of --v2-deprecation that etcd 3.7 enforces and logs, whichever one is given.
-inline constexpr const char* kEnforcedV2Deprecation = "write-only-drop-data";
+inline constexpr const char* kEnforcedV2Deprecation = "write-only";
 
 // Everything: 3.7.1's options, those of older releases, and the flags that are silently ignored.
 config::Schema option_schema();

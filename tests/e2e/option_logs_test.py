@@ -43,16 +43,16 @@ class OptionLogs(support.Case):
     def test_start_line_has_typed_effective_values(self) -> None:
         member = self.member("--snapshot-catchup-entries=100", "--v2-deprecation=gone", "--max-wals=7", "--pre-vote=false")
         start, = cluster.wait_for(lambda: lines(member, "starting an etcd server"), "the start line")
-        expected = {"snapshot-catchup-entries": 100, "v2-deprecation": "write-only-drop-data", "max-wals": 7, "pre-vote": False,
+        expected = {"snapshot-catchup-entries": 100, "v2-deprecation": "write-only", "max-wals": 7, "pre-vote": False,
                     "quota-backend-bytes": 2 << 30, "listen-client-urls": [member.client_url], "cors": ["*"], "name": "m0",
                     "discovery-insecure-transport": True}
         self.assertEqual({name: start[name] for name in expected}, expected)
 
     def test_an_invalid_choice_is_named(self) -> None:
-        for flag in ("v2-deprecation", "initial-cluster-state"):
+        for flag, reason in (("v2-deprecation", 'invalid value "not-yet"'), ("initial-cluster-state", "invalid value")):
             code, _, errors = support.command(self.binary, f"--{flag}=not-yet")
             self.assertEqual(code, 2)
-            self.assertIn(f'invalid value "not-yet" for flag -{flag}: invalid value "not-yet"', errors)
+            self.assertIn(f'invalid value "not-yet" for flag -{flag}: {reason}\n', errors)
 
     def test_a_secure_metrics_url_needs_a_certificate(self) -> None:
         with self.assertRaisesRegex(cluster.StartError, r"client TLS key/cert \(.*\) must be provided for metrics secure url"):

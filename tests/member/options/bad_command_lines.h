@@ -104,7 +104,7 @@ inline std::vector<BadCommandLine> bad_command_lines() {
       {"--discovery-fallback=foo", 2,
        "invalid value \"foo\" for flag -discovery-fallback: invalid value"},
       {"--v2-deprecation=not-yet", 2,
-       "invalid value \"not-yet\" for flag -v2-deprecation: invalid value", In::kOurs},  // code 2
+       "invalid value \"not-yet\" for flag -v2-deprecation: invalid value \"not-yet\"", In::k37},
       {"--feature-gates=Foo=true", 2,
        "invalid value \"Foo=true\" for flag -feature-gates: unrecognized feature gate: Foo"},
       {"--feature-gates=InitialCorruptCheck", 2,
