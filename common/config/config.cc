@@ -130,7 +130,7 @@ class Loader {
   }
 
   Result<Listed> run_items(const std::string& path, const std::string& text) {
-    Result<FileContent> content = parse_config_text(schema_, path, text);
+    Result<FileContent> content = parse_config_text(schema_, path, text, Documents::kAll);
     if (!content.ok()) return content.status();
     Listed listed;
     for (Mistake& mistake : content->mistakes) listed.mistakes.push_back(std::move(mistake.text));

@@ -8,10 +8,13 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <sstream>
 #include <system_error>
 
 #include "common/base/plain_text.h"
+#include "common/base/saved_text.h"
 #include "common/config/option_value.h"
+#include "common/config/values.h"
 #include "common/config/yaml_documents.h"
 
 namespace gatehouse::config {
@@ -25,6 +28,29 @@ std::string small_letters(std::string text) {
   return text;
 }
 
+constexpr std::string_view kNoBreakSpace = "\xc2\xa0";
+
+// A suffix for an error message if some line's indentation contains `blank`, which looks correct in
+// an editor; otherwise "".
+std::string indentation_hint(const std::string& text, std::string_view blank, const char* name) {
+  std::istringstream lines(text);
+  int number = 1;
+  for (std::string line; std::getline(lines, line); ++number) {
+    const size_t found = line.find(blank);
+    if (found != std::string::npos && found <= line.find_first_not_of(" \t-")) {
+      return " (line " + std::to_string(number) + " is indented with " + name +
+             "; use ordinary spaces)";
+    }
+  }
+  return "";
+}
+
+std::string second_document_warning(const Schema& schema) {
+  if (schema.keys_of_others.empty())
+    return "a second document, ignored; only the first one is read";
+  return "a second document, ignored except for " + join_list(schema.keys_of_others);
+}
+
 class Reader {
  public:
   // `prefix` is what messages put before a key.
@@ -34,8 +60,18 @@ class Reader {
   }
 
   // Throws YAML::Exception.
-  Result<FileContent> read(const std::string& text) {
-    const YAML::Node root = YAML::Load(text);
+  Result<FileContent> read(const std::string& text, Documents documents) {
+    text_ = text;
+    if (documents == Documents::kAll) {
+      for (const YAML::Node& root : load_documents(text)) read_document(root);
+    } else {
+      read_document(YAML::Load(text));
+    }
+    return std::move(content_);
+  }
+
+ private:
+  void read_document(const YAML::Node& root) {
     if (root.IsNull() || (root.IsMap() && root.size() == 0)) {  // empty, or comments only
       content_.warnings.push_back("no settings in " + name_);
     } else if (root.IsMap()) {
@@ -43,10 +79,15 @@ class Reader {
     } else {
       wrong(root, "", "expected a mapping of keys to values");
     }
-    return std::move(content_);
   }
 
- private:
+  // "defaults: &name {...}" exists to be merged elsewhere, so its key is not a misspelling.
+  bool defines_anchor(const YAML::Node& key, const YAML::Node& value) const {
+    const auto start = static_cast<size_t>(value.Mark().pos);
+    const bool alias = value.Mark().pos < key.Mark().pos;
+    return value.IsMap() && !alias && start < text_.size() && text_[start] == '&';
+  }
+
   // "<file>:<line>: <key>", without what is not there.
   std::string place(const YAML::Node& node, const std::string& key) const {
     std::string text = name_;
@@ -60,7 +101,7 @@ class Reader {
 
   void read_map(const YAML::Node& map, const std::string& prefix) {
     std::set<std::string> seen;
-    for (const auto& pair : map) {
+    for (const auto& pair : merged_entries(map)) {
       if (!pair.first.IsScalar()) {
         wrong(pair.first, prefix, "a key must be a plain word");
         continue;
@@ -90,7 +131,10 @@ class Reader {
     // "check: tcp", or "check: {http: /healthz}".
     if (own && !(is_section && node.IsMap())) return read_option(*own, name, node, key);
     if (!is_section) {
-      content_.unknown.push_back({place(name, key), is_flag});
+      if (defines_anchor(name, node)) return;
+      std::string where = place(name, key);
+      if (name.Scalar().starts_with(kNoBreakSpace)) where += " (indented with no-break spaces)";
+      content_.unknown.push_back({std::move(where), is_flag});
     } else if (node.IsMap()) {
       read_map(node, key + ".");
     } else if (!node.IsNull()) {
@@ -168,6 +212,7 @@ class Reader {
   const Schema& schema_;
   const std::string name_;
   const std::string prefix_;
+  std::string_view text_;  // empty for an item, whose unknown keys are always errors
   FileContent content_;
 };
 
@@ -205,24 +250,29 @@ std::string item_prefix(const Schema& schema, size_t item) {
 }
 
 Result<FileContent> parse_config_text(const Schema& schema, const std::string& name,
-                                      const std::string& text) {
+                                      const std::string& text, Documents documents) {
   Result<PlainText> plain = plain_text(text);
   if (!plain.ok()) return invalid_argument(name + ":" + plain.status().message());
+  std::string hint = indentation_hint(plain->text, kNoBreakSpace, "no-break spaces");
   try {
-    Result<FileContent> content = Reader(schema, name).read(plain->text);
+    Result<FileContent> content = Reader(schema, name).read(plain->text, documents);
+    if (content.ok() && !content->mistakes.empty()) content->mistakes.front().text += hint;
     if (content.ok() && plain->latin1_line != 0) {
       content->warnings.push_back(name + ":" + std::to_string(plain->latin1_line) +
                                   ": not UTF-8, read as Latin-1");
     }
+    if (documents == Documents::kAll) return content;
     if (const int line = content.ok() ? second_document_line(plain->text) : 0; line > 0) {
-      content->warnings.push_back(name + ":" + std::to_string(line) +
-                                  ": a second document, ignored; only the first one is read");
+      content->warnings.push_back(name + ":" + std::to_string(line) + ": " +
+                                  second_document_warning(schema));
     }
     return content;
   } catch (const YAML::Exception& exception) {
     const std::string line =
         exception.mark.is_null() ? "" : ":" + std::to_string(exception.mark.line + 1);
-    return invalid_argument(name + line + ": " + exception.msg);
+    // Tabs are expanded, which works unless they are meant to line up with spaces or with "- ".
+    if (hint.empty()) hint = indentation_hint(utf8_of_saved_text(text), "\t", "tabs");
+    return invalid_argument(name + line + ": " + exception.msg + hint);
   }
 }
 

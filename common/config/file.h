@@ -42,8 +42,12 @@ std::string item_prefix(const Schema& schema, size_t item);
 // such.
 Result<FileContent> read_config_file(const Schema& schema, const std::string& path);
 
+// Options come from the first YAML document only, as in etcd. Lists of items can span documents.
+enum class Documents : uint8_t { kFirst, kAll };
+
 // The same for a text; `name` is what errors call it.
 Result<FileContent> parse_config_text(const Schema& schema, const std::string& name,
-                                      const std::string& text);
+                                      const std::string& text,
+                                      Documents documents = Documents::kFirst);
 
 }  // namespace gatehouse::config

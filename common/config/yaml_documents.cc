@@ -4,6 +4,7 @@
 #include <yaml-cpp/yaml.h>
 
 #include <optional>
+#include <set>
 #include <sstream>
 
 namespace gatehouse::config {
@@ -44,7 +45,57 @@ class Outline : public YAML::EventHandler {
   }
 };
 
+// Per mapping. Aliases can form cycles, and a few lines of them can expand exponentially.
+constexpr int kMaxMerges = 32;
+
+YamlEntries merge(const YAML::Node& map, int& merges) {
+  YamlEntries entries;
+  std::set<std::string> keys;
+  std::vector<YAML::Node> sources;
+  for (const auto& pair : map) {
+    const bool quoted = pair.first.Tag() == "!";
+    if (pair.first.Scalar() != "<<" || quoted) {
+      keys.insert(pair.first.Scalar());
+      entries.emplace_back(pair.first, pair.second);
+    } else if (pair.second.IsSequence()) {
+      for (const YAML::Node& source : pair.second) sources.push_back(source);
+    } else {
+      sources.push_back(pair.second);
+    }
+  }
+  for (const YAML::Node& source : sources) {
+    if (!source.IsMap()) {
+      throw YAML::ParserException(map.Mark(), "<< requires a mapping or a list of mappings");
+    }
+    if (++merges > kMaxMerges) {
+      throw YAML::ParserException(map.Mark(), "<< is circular or merges more than " +
+                                                  std::to_string(kMaxMerges) + " mappings");
+    }
+    for (const auto& entry : merge(source, merges)) {
+      if (keys.insert(entry.first.Scalar()).second) entries.push_back(entry);
+    }
+  }
+  return entries;
+}
+
 }  // namespace
+
+YamlEntries merged_entries(const YAML::Node& map) {
+  int merges = 0;
+  return merge(map, merges);
+}
+
+std::vector<YAML::Node> load_documents(const std::string& text) {
+  std::istringstream stream(text);
+  YAML::Parser parser(stream);
+  Outline outline;
+  for (int before = -1; parser.HandleNextDocument(outline); before = outline.start.pos) {
+    if (outline.start.pos == before) {
+      throw YAML::ParserException(outline.start, "neither a key nor a value");
+    }
+  }
+  return YAML::LoadAll(text);
+}
 
 int second_document_line(const std::string& text) {
   std::istringstream stream(text);

@@ -1,7 +1,11 @@
-// How many documents a YAML text has, without building any of them.
+// The parts of YAML that yaml-cpp leaves to its caller: multiple documents and merge keys.
 #pragma once
 
+#include <yaml-cpp/yaml.h>
+
 #include <string>
+#include <utility>
+#include <vector>
 
 namespace gatehouse::config {
 
@@ -10,5 +14,14 @@ namespace gatehouse::config {
 // bytes that yaml-cpp never gets past: YAML::Load takes these for an empty document, and
 // YAML::LoadAll does not return.
 int second_document_line(const std::string& text);
+
+// YAML::LoadAll that always terminates. Throws YAML::Exception if any document is invalid.
+std::vector<YAML::Node> load_documents(const std::string& text);
+
+// The keys and values of a mapping, with "<<" replaced by the entries it refers to. Explicit keys
+// override merged ones, and earlier merges override later ones. Throws YAML::Exception for a merge
+// of something other than mappings, and for circular or excessive merges.
+using YamlEntries = std::vector<std::pair<YAML::Node, YAML::Node>>;
+YamlEntries merged_entries(const YAML::Node& map);
 
 }  // namespace gatehouse::config

@@ -57,5 +57,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     static_cast<void>(load(schema, as_input(text)));
   }
   static_cast<void>(parse_config_text(schema_for_test(), "f", text).ok());
+  static_cast<void>(parse_config_text(schema_for_test(), "f", text, Documents::kAll).ok());
   return 0;
 }
