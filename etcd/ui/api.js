@@ -7,6 +7,11 @@ class ApiError extends Error {
   constructor(status, code, message) { super(message); this.status = status; this.code = code; }
 }
 
+// Unauthenticated, PermissionDenied, and etcd's InvalidArgument for "user name is empty".
+function isAccessError(error) {
+  return error instanceof ApiError && (error.code === 16 || error.code === 7 || /user name is empty/.test(error.message));
+}
+
 async function call(path, request) {
   const headers = {"content-type": "application/json"};
   if (token) headers.authorization = token;

@@ -15,8 +15,7 @@ function endOf(prefix) {
 }
 
 function explain(error) {
-  // Unauthenticated, PermissionDenied, and etcd's InvalidArgument for "user name is empty".
-  const mayHelp = error instanceof ApiError && (error.code === 16 || error.code === 7 || /user name is empty/.test(error.message));
+  const mayHelp = isAccessError(error);
   if (mayHelp) $("sign-in").open = true;
   return error instanceof ApiError ? error.message + (mayHelp ? " – sign in as a user with read permission." : "") : "No response.";
 }
@@ -106,11 +105,12 @@ async function signIn(event) {
     token = (await call("/v3/auth/authenticate", {name: user, password: $("password").value})).token ?? "";
     show("who", `Signed in as ${user}`);
     show("key-status", "", "");
+    show("auth-status", "", "");
     $("sign-in").open = false;
-    $("prefix").focus();
+    $("who").focus();
   } catch (error) {
     show("who", "Not signed in");
-    show("key-status", explain(error), "bad");
+    show("auth-status", explain(error), "bad");
   }
   $("password").value = "";
 }

@@ -245,6 +245,11 @@ function guarded(work, tell, success) {
       await work();
       tell(success, "");
     } catch (error) {
+      // A signed-in user who merely lacks a permission sees the server's message.
+      if (isAccessError(error) && (!token || error.code === 16)) {
+        $("sign-in").open = true;
+        return tell("Sign in to see the cluster.", "note");
+      }
       const since = lastAnswer ? `no response since ${new Date(lastAnswer).toLocaleTimeString("en-GB")}` : "no response";
       tell(error instanceof ApiError ? error.message : since, "bad");
       showMembers();

@@ -198,7 +198,7 @@ class Ui(unittest.TestCase):
         self.assertEqual(page.page.input_value("#prefix"), "keyboard/", "a slash in the field is a slash")
         press("Enter")
         page.wait_for_text("#key-status", "3 of 3 keys")
-        for _ in range(3):  # the button, "Not signed in", the list
+        for _ in range(2):  # the button, the list
             press("Tab")
         self.assertEqual(page.focused(), "keyboard/0")
         press("ArrowDown")
@@ -270,7 +270,7 @@ class Ui(unittest.TestCase):
             page.page.fill("#user", "root")
             page.page.fill("#password", "wrong")
             page.page.press("#password", "Enter")
-            page.wait("document.querySelector('#key-status').textContent.includes('authentication failed')")
+            page.wait("document.querySelector('#auth-status').textContent.includes('authentication failed')")
             page.page.fill("#password", "pass")
             page.page.press("#password", "Enter")
             page.wait_for_text("#who", "Signed in as root")
@@ -280,6 +280,29 @@ class Ui(unittest.TestCase):
             page.page.click("#key-list button")
             page.wait_for_text("#value-text", "42")
             self.assertEqual(page.page.evaluate("[localStorage.length, sessionStorage.length, document.cookie]"), [0, 0, ""])
+
+    def test_sign_in_comes_first_when_authentication_is_enabled(self) -> None:
+        members = self.enterContext(cluster.EtcdCluster(1, WORK / "sign-in", kind=PROGRAMS["member"]))
+        port = port_of(members.members[0])
+        for path, body in (("user/add", {"name": "root", "password": "pw"}), ("user/grant", {"user": "root", "role": "root"}),
+                           ("enable", {})):
+            self.assertTrue(post(port, f"/v3/auth/{path}", body))
+        page = self.open(port)
+        page.wait_for_text("#pulse", "Sign in to see the cluster.")
+        self.assertEqual(page.page.locator(".bad:not(td)").all_text_contents(), [])
+        self.assertLess(page.page.locator("#user").bounding_box()["y"], page.page.locator("main").bounding_box()["y"])
+        page.page.fill("#user", "root")
+        page.page.fill("#password", "pw")
+        page.page.press("#password", "Enter")
+        page.wait_for_text("#leader", "m0")
+
+    def test_fits_a_phone(self) -> None:
+        page = self.open(self.proxy.port)
+        page.page.set_viewport_size({"width": 390, "height": 844})
+        page.page.click("#who")
+        page.wait("['#upstreams', '#latencies', '#members'].every(table => document.querySelector(table).rows.length > 0)")
+        self.keep_screenshot(page, "phone")
+        self.assertEqual(page.page.evaluate("document.documentElement.scrollWidth"), 390)
 
     def test_without_a_gateway_it_says_so(self):
         with cluster.EtcdCluster(1, WORK / "plain", kind=PROGRAMS["member"], flags=["--enable-grpc-gateway=false"]) as plain:
