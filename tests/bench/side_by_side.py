@@ -1,4 +1,4 @@
-"""What the comparisons of this directory share: rounds that alternate between servers, their CPU time, medians, docs/performance.md.
+"""What the comparisons of this directory share: rounds that alternate between servers, their CPU time, medians, results.md.
 
 A round measures every server once, one right after the other, so that what else the machine does falls on all alike;
 numbers are medians over rounds, ratios the medians of the ratios within a round.
@@ -23,10 +23,10 @@ from collections.abc import Collection, Mapping, Sequence
 import certificates
 import cluster
 import paired
+import publish
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-RESULTS = ROOT / "docs/performance.md"
 BUSY_CORES = 0.25
 CLOCK_TICKS = os.sysconf("SC_CLK_TCK")
 MIN_ROUNDS = 5
@@ -231,7 +231,7 @@ def revision():
 
 
 def section(title, facts, lines):
-    """The text of a section of docs/performance.md."""
+    """The text of a section of results.md."""
     command = shlex.join([os.path.relpath(sys.argv[0], ROOT), *sys.argv[1:]])
     head = [f"## {title}", "", f"- `{command}`, {datetime.date.today().isoformat()}, Gatehouse {revision()}",
             f"- {machine()}; cores in use when it began: {IN_USE_WHEN_BEGUN:.2f}"]
@@ -240,15 +240,18 @@ def section(title, facts, lines):
     return "\n".join([*head, *(f"- {fact}" for fact in facts), "", *lines]) + "\n"
 
 
-def record(title, text):
-    """Puts the section in docs/performance.md, where an earlier one of that title was or else at the end."""
-    parts = re.split(r"(?m)^(?=## )", RESULTS.read_text())
+def record(title: str, text: str, root: pathlib.Path = ROOT) -> None:
+    """Replaces or appends the section in results.md, without its verdicts, and updates the pages that quote it."""
+    results = root / publish.RESULTS
+    text = re.sub(r"(?m)^- .*, wanted .*\n", "", text)
+    parts = re.split(r"(?m)^(?=## )", results.read_text())
     titles = [part.partition("\n")[0] for part in parts]
     if f"## {title}" in titles:
         parts[titles.index(f"## {title}")] = text
     else:
         parts.append(text)
-    RESULTS.write_text("\n".join(part.rstrip() + "\n" for part in parts))
+    results.write_text("\n".join(part.rstrip() + "\n" for part in parts))
+    publish.write(root)
 
 
 def finish(title, facts, lines, write):
@@ -256,7 +259,7 @@ def finish(title, facts, lines, write):
     print(text)
     if write:
         record(title, text)
-        print(f"recorded in {RESULTS.relative_to(ROOT)}", file=sys.stderr)
+        print(f"recorded in {publish.RESULTS}", file=sys.stderr)
 
 
 def finish_beside(title: str, other: str, facts: list[str], columns: Sequence[str], rows: Mapping[str, Sequence[paired.Costs]],
@@ -281,7 +284,7 @@ def add_options(parser, build=True):
                             help="where the binaries are (default: build/release/bin)")
     parser.add_argument("--rounds", type=int, default=MIN_ROUNDS, help=f"alternating rounds (default: {MIN_ROUNDS})")
     parser.add_argument("--seconds", type=float, default=2.0, help="about how long each measurement takes (default: 2)")
-    parser.add_argument("--record", action="store_true", help="put the table into docs/performance.md")
+    parser.add_argument("--record", action="store_true", help="save the tables in results.md and update docs/performance.md")
     parser.set_defaults(idle_load=False)
 
 

@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
-"""How the comparisons start their load."""
+"""How the comparisons start their load and publish their results."""
 
 import argparse
 import os
 import pathlib
+import shutil
 import sys
 import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+import publish
 import side_by_side
 
 # In the place of gatehouse-bench: reports the scheduling policy that it was started with.
@@ -38,6 +40,29 @@ class PriorityTest(unittest.TestCase):
         before = os.sched_getscheduler(0)
         self.assertEqual(policy_of_load("--idle-load"), os.SCHED_IDLE)
         self.assertEqual(os.sched_getscheduler(0), before)
+
+
+class RecordTest(unittest.TestCase):
+    def test_published_figures_are_the_recorded_ones(self) -> None:
+        for path, text in publish.render(publish.ROOT).items():
+            self.assertEqual((publish.ROOT / path).read_text(encoding="utf-8"), text, "run tests/bench/publish.py")
+
+    def test_a_partial_run_updates_pages_and_chart_and_leaves_no_old_figure(self) -> None:
+        root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        paths = (publish.RESULTS, *publish.PAGES, publish.CHART)
+        for path in paths:
+            (root / path).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(publish.ROOT / path, root / path)
+        lines = [f"## {publish.ONE}", "| put | 16 x 16 | ours | 77,700 | 1..2 | 3 | 4 | 5.00 |",
+                 "| put | 16 x 16 | etcd 9.9.9 | 1,000 | 1..2 | 6 | 7 | 8.00 |", "| put | 16 x 16 | ratio | 77.70 | | 1 | 1 | 1 |",
+                 side_by_side.verdict("put", 1, 2, at_least=True), ""]
+        side_by_side.record(publish.ONE, "\n".join(lines), root)
+        results, readme, page, chart = ((root / path).read_text(encoding="utf-8") for path in paths)
+        self.assertEqual((results.count(publish.ONE), results.count(publish.THREE), results.count("MISSED")), (1, 1, 0))
+        self.assertIn("| 77,700 | 1,000 |", readme)
+        self.assertIn("| Put, 16 × 16 | 77,700 / 1,000 | 4 / 7 | 5.00 / 8.00 |", page)
+        self.assertIn("| Put, 1 × 1 | not measured", page)
+        self.assertIn(">77.7×<", chart)
 
 
 if __name__ == "__main__":

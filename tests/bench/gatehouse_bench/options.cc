@@ -97,7 +97,8 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   std::string warm_up = "1s";
   size_t rounds = 0;
 
-  CLI::App app("Closed-loop load on any etcd v3 endpoint, or on two by turns.", "gatehouse-bench");
+  CLI::App app("Generates closed-loop load on an etcd v3 endpoint, or compares two.",
+               "gatehouse-bench");
   std::string operations = "what to do, one of:";
   std::vector<std::string> names;
   for (const OperationName& known : kOperations) {
@@ -107,37 +108,39 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   app.add_option("operation", operation, operations)->required()->check(CLI::IsMember(names));
   app.add_option("--endpoint", first.endpoint, "host:port, http(s)://host:port or unix:path")
       ->capture_default_str();
-  app.add_option("--pid", first.pids, "process whose CPU time counts; may be repeated");
+  app.add_option("--pid", first.pids, "server process to measure CPU time of; may be repeated");
   app.add_option("--vs", second.endpoint, "second endpoint: rounds alternate between the two");
-  app.add_option("--vs-pid", second.pids, "process of the second; may be repeated");
+  app.add_option("--vs-pid", second.pids, "like --pid, for the second endpoint");
   app.add_option("-c,--connections", options.connections)->capture_default_str();
-  auto* streams = app.add_option("-s,--streams", options.streams,
-                                 "requests under way on each connection (REST: 1)")
-                      ->capture_default_str();
-  app.add_option("--threads", options.threads, "of this tool")->capture_default_str();
+  auto* streams =
+      app.add_option("-s,--streams", options.streams, "requests in flight per connection (REST: 1)")
+          ->capture_default_str();
+  app.add_option("--threads", options.threads, "load generator threads")->capture_default_str();
   app.add_option("--keys", options.keys.count, "distinct keys")->capture_default_str();
   app.add_option("--key-size", options.keys.key_bytes, "bytes")->capture_default_str();
   app.add_option("--value-size", options.value_bytes, "bytes")->capture_default_str();
-  app.add_option("--prefix", options.keys.prefix, "of every key")->capture_default_str();
-  app.add_option("--range-keys", options.range_keys, "keys of one range")->capture_default_str();
+  app.add_option("--prefix", options.keys.prefix, "key prefix")->capture_default_str();
+  app.add_option("--range-keys", options.range_keys, "keys per range request")
+      ->capture_default_str();
   app.add_flag("--serializable", options.serializable, "reads need not be linearizable");
   app.add_option("--watchers", options.watchers, "watchers of the prefix, over all streams")
       ->capture_default_str();
-  app.add_option("--writers", options.writers, "puts under way while watching")
+  app.add_option("--writers", options.writers, "puts in flight while watching")
       ->capture_default_str();
   app.add_option("--lease-ttl", options.lease_ttl_s, "seconds")->capture_default_str();
-  app.add_option("--seed", options.seed, "of the order of keys and of values")
+  app.add_option("--seed", options.seed, "random seed for key order and values")
       ->capture_default_str();
-  app.add_option("--fill-from", options.fill_from, "so many of the keys are there already");
-  app.add_flag("!--no-fill", options.fill, "the keys are there already");
-  app.add_option("--duration", duration, "of a round")->capture_default_str();
-  app.add_option("--requests", options.requests, "a round ends after so many instead");
-  app.add_option("--pause-ms", options.pause_ms, "between an answer and the next request");
-  app.add_option("--warm-up", warm_up, "before each round, not counted")->capture_default_str();
+  app.add_option("--fill-from", options.fill_from, "number of keys that already exist");
+  app.add_flag("!--no-fill", options.fill, "do not write the keys first");
+  app.add_option("--duration", duration, "length of a round")->capture_default_str();
+  app.add_option("--requests", options.requests, "end a round after this many requests");
+  app.add_option("--pause-ms", options.pause_ms, "pause after each response");
+  app.add_option("--warm-up", warm_up, "unmeasured load before each round")->capture_default_str();
   app.add_option("--rounds", rounds, "default: 1, with --vs 5");
-  app.add_option("--cacert", options.ca_file, "roots for https endpoints (default: the system's)");
+  app.add_option("--cacert", options.ca_file,
+                 "CA bundle for https endpoints (default: the system's)");
   app.add_option("--cert", options.cert_file, "client certificate");
-  app.add_option("--key", options.key_file, "its key");
+  app.add_option("--key", options.key_file, "private key for --cert");
   app.add_option("--token", options.authorization, "sent as the authorization header");
   app.add_flag("--progress", options.progress, "show progress even when not on a terminal");
   app.add_option("--json", options.json_file, "also write the results to this file");
