@@ -77,10 +77,10 @@ def missing_files(text: str) -> Iterator[str]:
 def options() -> set[str]:
     """Of the programs, by the tables that they are made from, and of scripts."""
     names: set[str] = set()
-    for directory in ("member/options", "proxy/options", "proxy/layer4", "ctl"):
-        for file in (ROOT / directory).glob("*.cc"):
+    for directory in ("member/options", "proxy/options", "proxy/layer4", "common/otlp", "ctl"):
+        for file in (ROOT / directory).rglob("*.cc"):
             names.update(re.findall(r'"([a-z][a-z0-9-]+)"', file.read_text(encoding="utf-8")))
-    for script in ("packaging/gatehouse-setup", "tests/bench/side_by_side.py"):
+    for script in ("packaging/gatehouse-setup", "tests/bench/side_by_side.py", "tests/run"):
         names.update(re.findall(r"--([a-z][a-z0-9-]+)", (ROOT / script).read_text(encoding="utf-8")))
     return names
 
@@ -110,7 +110,7 @@ def unknown_tests(text: str) -> Iterator[str]:
         for name in re.findall(r"`([^`]+)`", row):
             directory, _, test = name.rpartition("/")
             known = test.partition("*")[0].rstrip("-") in lists.get(directory, "") if directory else name in defined
-            if not known and not (ROOT / name).is_file():
+            if not known and not (ROOT / name).is_file() and not (ROOT / f"tests/{name}_test.py").is_file():
                 yield name
 
 

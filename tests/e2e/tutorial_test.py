@@ -1,0 +1,68 @@
+#!/usr/bin/env python3
+"""Runs the `console` blocks of the tutorial and the README, on free ports.    tutorial_test.py [--proxy PROGRAM] [TEST]
+
+Each command must succeed and print the lines that follow it on the page, where "..." matches any text.
+"""
+
+import contextlib
+import os
+import re
+import signal
+import subprocess
+
+import support
+
+import cluster
+
+CTL = os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl")
+DONE = "<command done>"
+TIMEOUT_S = 150
+
+
+def steps(page: str) -> list[tuple[str, str]]:
+    """Pairs of a command and its expected output."""
+    session = "".join(re.findall(r"(?ms)^```console\n(.*?)^```", page))
+    return re.findall(r"(?m)^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", session)
+
+
+class Pages(support.Case):
+    def follow(self, page: str) -> None:
+        commands = steps(page)
+        self.assertEqual(len(commands), page.count("\n$ "))
+        self.assertGreater(len(commands), 2)
+        work = self.scratch()
+        programs = {"gatehouse-member": cluster.server_binary(cluster.OURS), "gatehouse-proxy": support.PROXY,
+                    "gatehousectl": CTL}
+        for name, program in programs.items():
+            (work / name).symlink_to(os.path.abspath(program))
+        script = "".join(f"{command}\n(($? == 0)) || exit 1\necho '{DONE}'\n" for command, _ in commands)
+        with open(work / "out", "w") as out, open(work / "err", "w") as err:
+            shell = subprocess.Popen([*cluster.DIE_WITH_PARENT, "bash", "-c", script], cwd=work, start_new_session=True,
+                                     env={"PATH": f"{work}:{os.defpath}"}, stdin=subprocess.DEVNULL, stdout=out, stderr=err)
+        try:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                shell.wait(TIMEOUT_S)
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(shell.pid, signal.SIGKILL)
+            shell.wait()
+        outputs = (work / "out").read_text().split(DONE)[:-1]
+        for number, (command, expected) in enumerate(commands):
+            self.assertLess(number, len(outputs), f"failed or hung: {command}\n{cluster.tail((work / 'err').read_text())}")
+            pattern = ".*".join(map(re.escape, expected.strip().split("...")))
+            self.assertRegex(outputs[number].strip(), rf"(?s)\A{pattern}\Z", command)
+
+    def test_tutorial(self) -> None:
+        page = (cluster.ROOT / "docs/tutorial.md").read_text(encoding="utf-8")
+        port = re.compile(r"\b\d{5}\b")
+        free = {printed: str(cluster.free_port()) for printed in set(port.findall(page))}
+        self.follow(port.sub(lambda found: free[found[0]], page))
+
+    def test_readme(self) -> None:
+        members = self.enterContext(cluster.EtcdCluster(1, self.scratch(), kind=cluster.OURS))
+        proxy = self.proxy(members.endpoints)
+        self.follow((cluster.ROOT / "README.md").read_text(encoding="utf-8").replace("127.0.0.1:23790", proxy.endpoint))
+
+
+if __name__ == "__main__":
+    support.main()
