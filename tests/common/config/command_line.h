@@ -50,7 +50,7 @@ inline std::string first_line(const Exit& exit) {
   return exit.text.substr(0, exit.text.find('\n'));
 }
 
-// The options that a page does not name below a heading; without those of older releases.
+// The options that a page does not name below a heading.
 inline Words missing_in(const std::string& page, const std::string& heading, const Schema& schema) {
   std::stringstream content;
   content << std::ifstream(page).rdbuf();
@@ -60,8 +60,8 @@ inline Words missing_in(const std::string& page, const std::string& heading, con
   const std::string part = text.substr(begin, text.find("\n## ", begin + 1) - begin);
   Words missing;
   for (const Option& option : schema.options) {
-    const bool older = option.hidden || option.group == "Of older releases of etcd";
-    if (!older && part.find("`" + option.name + "`") == std::string::npos) {
+    const std::string row = "| `--" + option.name + (option.type == Type::kBool ? "`" : " ");
+    if (!option.hidden && part.find(row) == std::string::npos) {
       missing.push_back(option.name);
     }
   }

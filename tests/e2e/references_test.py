@@ -1,0 +1,50 @@
+#!/usr/bin/env python3
+"""The generated references are current and agree with running programs.    references_test.py [--proxy PROGRAM] [TEST]"""
+
+import os
+import pathlib
+import re
+import sys
+
+import support
+
+import cluster
+
+sys.path.insert(0, str(cluster.ROOT / "packaging/manuals"))
+import references
+
+CTL = pathlib.Path(os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl"))
+
+
+class References(support.Case):
+    def test_pages_are_current(self) -> None:
+        for path, text in references.pages(cluster.server_binary(cluster.OURS), pathlib.Path(support.PROXY), CTL).items():
+            with self.subTest(path.name):
+                self.assertEqual(path.read_text(encoding="utf-8").splitlines(), text.splitlines(),
+                                 f"run packaging/manuals/references.py {CTL.parent}")
+
+    def test_no_name_in_the_source_is_missed(self) -> None:
+        names = {name for directory in ("common", "etcd", "member", "proxy") for pattern in ("*.cc", "*.h")
+                 for file in (cluster.ROOT / directory).rglob(pattern)
+                 for name in re.findall(r'"(gatehouse_\w+)"', file.read_text(encoding="utf-8"))}
+        documented = {metric.name for metric in references.registered_metrics()}
+        self.assertEqual(names - documented, set(references.REST_PREFIXES.values()))
+
+    def test_scraped_metrics_have_the_documented_types_and_labels(self) -> None:
+        members = self.enterContext(cluster.EtcdCluster(2, self.scratch(), kind=cluster.OURS))
+        proxy = self.proxy(members.endpoints, "--mirror=a")
+        self.assertEqual(support.put(proxy.port, "a", "1")[0], 200)
+        self.assertEqual(support.get(proxy.port, "a")[0], 200)
+        metrics = list(references.registered_metrics())
+        for section, path in (("member", "/metrics"), ("proxy", "/proxy/metrics")):
+            documented = {each.name: (each.kind, set(each.labels)) for each in metrics if each.section in (section, "common")}
+            scrape = cluster.http_get(proxy.port, path)[1].decode()
+            families = re.findall(r"(?m)^# TYPE (?!process_)(\w+) (\w+)\n(\w.*)", scrape)
+            self.assertGreater(len(families), 30)
+            for name, kind, sample in families:
+                with self.subTest(f"{section}: {name}"):
+                    self.assertEqual(documented.get(name), (kind, set(re.findall(r'(\w+)="', sample)) - {"le"}))
+
+
+if __name__ == "__main__":
+    support.main()
