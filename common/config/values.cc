@@ -4,6 +4,8 @@
 #include <limits>
 #include <optional>
 
+#include "common/base/trim.h"
+
 namespace gatehouse::config {
 
 namespace {
@@ -105,12 +107,6 @@ Result<uint64_t> scaled(std::string_view text, uint64_t unit) {
   return static_cast<uint64_t>(bytes);
 }
 
-std::string_view trimmed(std::string_view text) {
-  const size_t start = text.find_first_not_of(" \t\r\n");
-  if (start == std::string_view::npos) return {};
-  return text.substr(start, text.find_last_not_of(" \t\r\n") - start + 1);
-}
-
 }  // namespace
 
 Result<bool> parse_bool(std::string_view text) {
@@ -138,10 +134,10 @@ Result<int64_t> parse_int64(std::string_view text) {
 Result<uint64_t> parse_bytes(std::string_view text) {
   for (const Unit& unit : kUnits) {
     if (text.ends_with(unit.name)) {
-      return scaled(trimmed(text.substr(0, text.size() - unit.name.size())), unit.bytes);
+      return scaled(trim(text.substr(0, text.size() - unit.name.size())), unit.bytes);
     }
   }
-  if (text.ends_with('B')) return parse_uint64(trimmed(text.substr(0, text.size() - 1)));
+  if (text.ends_with('B')) return parse_uint64(trim(text.substr(0, text.size() - 1)));
   return parse_uint64(text);
 }
 
@@ -161,10 +157,10 @@ std::string format_bytes(uint64_t bytes) {
 
 std::vector<std::string> split_list(std::string_view text) {
   std::vector<std::string> items;
-  if (trimmed(text).empty()) return items;
+  if (trim(text).empty()) return items;
   while (true) {
     const size_t comma = text.find(',');
-    items.emplace_back(trimmed(text.substr(0, comma)));
+    items.emplace_back(trim(text.substr(0, comma)));
     if (comma == std::string_view::npos) return items;
     text.remove_prefix(comma + 1);
   }

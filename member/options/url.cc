@@ -6,17 +6,13 @@
 #include <charconv>
 #include <string_view>
 
+#include "common/base/trim.h"
+
 namespace gatehouse::member {
 
 namespace {
 
 constexpr std::array<std::string_view, 4> kSchemes = {"http", "https", "unix", "unixs"};
-
-std::string_view trimmed(std::string_view text) {
-  const size_t start = text.find_first_not_of(" \t\r\n");
-  if (start == std::string_view::npos) return {};
-  return text.substr(start, text.find_last_not_of(" \t\r\n") - start + 1);
-}
 
 Status bad(const char* what, std::string_view text) {
   return invalid_argument(what + (": " + std::string(text)));
@@ -102,7 +98,7 @@ std::vector<std::string> url_texts(const std::vector<Url>& urls) {
 Result<std::vector<Url>> parse_urls(const std::vector<std::string>& texts) {
   std::vector<Url> urls;
   for (const std::string& text : texts) {
-    Result<Url> url = parse_url(trimmed(text));
+    Result<Url> url = parse_url(trim(text));
     if (!url.ok()) return url.status();
     urls.push_back(*std::move(url));
   }
