@@ -180,9 +180,10 @@ std::unique_ptr<http::StreamHandler> Server::start(http::ServerStream& stream,
         invalid_argument("invalid gRPC request content-type " + quoted(scanned.content_type)));
   }
   if (request.method != "POST") {
-    return refuse_with(stream, 405, *subtype,
-                  internal_error("Received a HEADERS frame with :method " + quoted(request.method) +
-                                 " which should be POST"));
+    return refuse_with(
+        stream, 405, *subtype,
+        internal_error("Received a HEADERS frame with :method " +
+                       quoted(std::string_view(request.method)) + " which should be POST"));
   }
   const auto found = by_path_.find(std::string_view(request.path));
   if (found == by_path_.end()) return refuse_with(stream, 200, *subtype, unknown_path(request.path));
