@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "etcd/errors.h"
 #include "proxy/upstream/endpoint.h"
 
 namespace gatehouse::upstream {
@@ -24,7 +25,8 @@ Call::~Call() {
 
 void Call::start_attempt(Endpoint& endpoint) {
   endpoint_ = &endpoint;
-  endpoint_->on_call_started(kind_.stream);
+  endpoint_->on_call_started(*this);
+  if (!kind_.stream) upstream_.lag_monitor_.schedule_round();
   started_us_ = upstream_.executor().now_us();
   attempt_ = endpoint_->connection().start(path_, options_, *this);
   for (const std::string& message : sent_) attempt_->send(message);
@@ -33,12 +35,33 @@ void Call::start_attempt(Endpoint& endpoint) {
 
 void Call::end_attempt(const rpc::CallResult* result) {
   attempt_.reset();
-  const bool outlier = endpoint_->on_call_ended(kind_, result, started_us_);
+  const bool outlier = endpoint_->on_call_ended(*this, result);
   if (outlier) upstream_.on_outlier(*endpoint_, result->status);
   upstream_.on_attempt_ended();
 }
 
+std::optional<uint64_t> Call::waiting_since_us() const {
+  if (!kind_.stream) return started_us_;
+  return unanswered_ > 0 ? std::optional(progress_us_) : std::nullopt;
+}
+
+bool Call::movable() const {
+  if (path_.starts_with("/etcdserverpb.Maintenance/")) return false;
+  return !responding_ || (kind_.stream && !path_.ends_with("/RangeStream"));
+}
+
+void Call::move_away(const Status& why) {
+  const rpc::CallResult result{why, {}, rpc::Executed::kMaybe};
+  end_attempt(&result);
+  // Outside the retry budget, which protects a failing cluster: another member is known to serve.
+  if (!may_repeat(result) || !repeat()) handler_.on_finish(result);
+}
+
 void Call::send(std::string_view message) {
+  if (kind_.stream && path_.ends_with("/LeaseKeepAlive") && unanswered_++ == 0) {
+    progress_us_ = upstream_.executor().now_us();
+    upstream_.lag_monitor_.schedule_round();
+  }
   if (repeatable_) {
     sent_bytes_ += message.size();
     if (sent_bytes_ <= kMaxReplayBytes) {
@@ -67,26 +90,36 @@ void Call::on_initial_metadata(const rpc::Metadata& metadata) {
 
 void Call::on_message(std::string_view message) {
   answered();
+  responding_ = true;
+  if (unanswered_ > 0 && --unanswered_ > 0) progress_us_ = upstream_.executor().now_us();
   handler_.on_message(message);
 }
 
 void Call::on_finish(const rpc::CallResult& result) {
   const rpc::CallResult kept = result;  // it may belong to the attempt
-  end_attempt(&kept);
-  if (may_repeat(kept)) {
-    tried_.push_back(endpoint_);
-    if (Endpoint* next = upstream_.pick(kind_.stream, for_leader_, tried_)) {
-      start_attempt(*next);
-      return;
-    }
+  // Behind a load balancer, the end of a stream is all that shows that a member has restarted.
+  if (kind_.stream && kind_.max_connection != kAnyConnection &&
+      !etcd::errors::kNoLeader.matches(kept.status)) {
+    endpoint_->renumber();
   }
-  handler_.on_finish(kept);
+  end_attempt(&kept);
+  if (!may_repeat(kept) || !spend_retry() || !repeat()) handler_.on_finish(kept);
 }
 
-bool Call::may_repeat(const rpc::CallResult& result) {
+bool Call::repeat() {
+  tried_.push_back(endpoint_);
+  Endpoint* const next = upstream_.pick(kind_, for_leader_, tried_);
+  if (next != nullptr) start_attempt(*next);
+  return next != nullptr;
+}
+
+bool Call::may_repeat(const rpc::CallResult& result) const {
   if (result.status.code() != StatusCode::kUnavailable || !repeatable_) return false;
   if (result.executed != rpc::Executed::kNo && kind_.repeat == Repeat::kNever) return false;
-  if (tried_.size() + 1 >= Upstream::kMaxAttempts) return false;
+  return tried_.size() + 1 < Upstream::kMaxAttempts;
+}
+
+bool Call::spend_retry() {
   if (!upstream_.retry_budget_.spend()) {
     upstream_.metrics_.retries_refused.add();
     return false;

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,7 +31,17 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   void half_close() override;
   void want_message() override { attempt_->want_message(); }
 
+  // Executor::now_us() since which it has been waiting for a response that should be prompt.
+  std::optional<uint64_t> waiting_since_us() const;
+  // Whether another member could serve it: not a call about this very member, nor a read whose
+  // response has begun.
+  bool movable() const;
+  // Ends the attempt as a lost connection would. May destroy this call and others.
+  void move_away(const Status& why);
+
  private:
+  friend class Endpoint;
+
   void on_initial_metadata(const rpc::Metadata& metadata) override;
   void on_message(std::string_view message) override;
   void on_can_send() override { handler_.on_can_send(); }
@@ -38,7 +49,10 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
 
   void start_attempt(Endpoint& endpoint);
   void end_attempt(const rpc::CallResult* result);
-  bool may_repeat(const rpc::CallResult& result);
+  bool may_repeat(const rpc::CallResult& result) const;
+  bool spend_retry();
+  // Starts an attempt at another member; false if there is none.
+  bool repeat();
   void answered();
 
   Upstream& upstream_;
@@ -50,7 +64,12 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
 
   Endpoint* endpoint_ = nullptr;  // lives as long as it has calls
   std::unique_ptr<rpc::ClientCall> attempt_;
+  size_t slot_ = 0;  // in the endpoint's list
   uint64_t started_us_ = 0;
+  // Of a keep-alive stream, where every request has a response.
+  size_t unanswered_ = 0;
+  uint64_t progress_us_ = 0;
+  bool responding_ = false;             // a message has arrived
   std::vector<const Endpoint*> tried_;  // filled from the second attempt on
 
   // Until the client has seen something of the answer:

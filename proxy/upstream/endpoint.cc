@@ -1,11 +1,12 @@
 #include "proxy/upstream/endpoint.h"
 
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <utility>
 
-#include "proto/rpc.pb.h"
 #include "proxy/upstream/account.h"
+#include "proxy/upstream/call.h"
 
 namespace gatehouse::upstream {
 
@@ -16,25 +17,28 @@ constexpr std::string_view kStatusPath = "/etcdserverpb.Maintenance/Status";
 constexpr uint64_t kReadMs = 20;
 }  // namespace
 
-Endpoint::Endpoint(env::Executor& executor, env::Entropy& entropy, net::Dialer& dialer,
-                   std::string address, const Options& options, log::Logger logger,
-                   const Metrics& metrics, std::function<void()> on_lost)
-    : executor_(executor),
+Endpoint::Endpoint(Upstream& upstream, std::string address)
+    : upstream_(upstream),
+      executor_(upstream.executor()),
       address_(std::move(address)),
-      options_(options),
-      place_(options.places.of(address_)),
-      call_limit_(options.call_limits != nullptr ? &options.call_limits->of(address_) : nullptr),
-      logger_(std::move(logger)),
-      metrics_(metrics, address_),
-      tells_health_(options.tell_health),
-      on_lost_(std::move(on_lost)),
-      connection_(executor, dialer, entropy, address_, options.connection_for(address_), this),
-      probe_timer_(executor, [this] { probe(); }),
-      silence_timer_(executor, [this] { leave_if_silent(); }),
-      ejection_timer_(executor, [this] {
-        install(Health::kGood);
-        LOG_INFO_LIMITED(logger_, "member gets calls again", {"endpoint", address_});
-      }) {
+      options_(upstream.options()),
+      place_(options_.places.of(address_)),
+      call_limit_(options_.call_limits != nullptr ? &options_.call_limits->of(address_) : nullptr),
+      logger_(upstream.logger()),
+      metrics_(upstream.metrics_, address_),
+      tells_health_(options_.tell_health),
+      connection_(executor_, upstream.dialer_for_(address_), upstream.entropy(), address_,
+                  options_.connection_for(address_), this),
+      read_probe_(executor_, connection_, options_.account),
+      probe_timer_(executor_, [this] { probe(); }),
+      silence_timer_(executor_, [this] { leave_if_silent(); }),
+      ejection_timer_(
+          executor_,
+          [this] {
+            install(Health::kGood);
+            LOG_INFO_LIMITED(logger_, "member gets calls again", {"endpoint", address_});
+          }),
+      recovery_timer_(executor_, [this] { since_ms_ = executor_.now_ms(); }) {
   if (tells_health_) metrics_.set_healthy(true);
   connection_.connect_now();
   probe_timer_.arm(0);
@@ -46,11 +50,14 @@ void Endpoint::leave() {
 }
 
 Endpoint::Rank Endpoint::rank() const {
+  if (corrupt_) return Rank::kCorrupt;
   if (learner_) return Rank::kLearner;
   switch (connection_.state()) {
     case rpc::ChannelState::kReady:
-      if (health_ == Health::kEjected) return Rank::kEjected;
       if (health_ == Health::kSilent) return Rank::kSilent;
+      if (impaired()) return Rank::kImpaired;
+      if (health_ == Health::kEjected) return Rank::kEjected;
+      if (recovery_timer_.armed()) return Rank::kRecovering;
       return known_ ? Rank::kServing : Rank::kUnknown;
     case rpc::ChannelState::kIdle:
     case rpc::ChannelState::kConnecting:
@@ -65,9 +72,9 @@ void Endpoint::tell(debug::Part& part) const {
   if (!part.item()) return;
   part.add("endpoint", address_)
       .add("connection", rpc::channel_state_name(connection_.state()))
-      .add("healthy", health_ == Health::kGood)
+      .add("healthy", healthy())
       .add("ejected", health_ == Health::kEjected)
-      .add("leads", leads_)
+      .add("leads", leads())
       .add("learner", learner_)
       .add("priority", place_.priority)
       .add("calls", calls_)
@@ -76,6 +83,7 @@ void Endpoint::tell(debug::Part& part) const {
       .add("connections", connection_.connections())
       .add("answers_in_us", static_cast<uint64_t>(answer_time_.mean_us()))
       .add("failures_in_a_row", outlier_.failures_in_a_row());
+  if (impaired() || corrupt_) part.add("fault", fault());
   if (!connection_.last_error().ok()) part.add("last_error", connection_.last_error().message());
 }
 
@@ -83,20 +91,39 @@ void Endpoint::on_subchannel_state(rpc::Subchannel&, rpc::ChannelState state, co
   const bool ready = state == rpc::ChannelState::kReady;
   if (std::exchange(was_ready_, ready) == ready) return;
   if (ready) {
+    // Probably another process: it is judged afresh.
+    renumber();
+    set_impairment(false, false);
+    recovery_timer_.cancel();
     since_ms_ = executor_.now_ms();
     probe_timer_.arm(0);  // who leads may have changed, and calls wait for the answer
   } else {
-    on_lost_();
+    number_ = kAnyConnection;
+    known_ = false;
+    status_.reset();
+    read_probe_.reset();
+    upstream_.on_member_lost();
   }
 }
 
-void Endpoint::on_call_started(bool stream) {
+void Endpoint::renumber() {
+  if (connected()) number_ = upstream_.next_connection();
+}
+
+void Endpoint::on_call_started(Call& call) {
+  call.slot_ = in_flight_.size();
+  in_flight_.push_back(&call);
+  const bool stream = call.kind_.stream;
   ++(stream ? streams_ : calls_);
   if (!stream && call_limit_ != nullptr) call_limit_->on_started();
   metrics_.on_started();
 }
 
-bool Endpoint::on_call_ended(CallKind kind, const rpc::CallResult* result, uint64_t started_us) {
+bool Endpoint::on_call_ended(Call& call, const rpc::CallResult* result) {
+  in_flight_[call.slot_] = in_flight_.back();
+  in_flight_[call.slot_]->slot_ = call.slot_;
+  in_flight_.pop_back();
+  const CallKind kind = call.kind_;
   --(kind.stream ? streams_ : calls_);
   if (!kind.stream && call_limit_ != nullptr) call_limit_->on_ended();
   if (result == nullptr) {
@@ -109,7 +136,7 @@ bool Endpoint::on_call_ended(CallKind kind, const rpc::CallResult* result, uint6
     return false;
   }
   const uint64_t now_us = executor_.now_us();
-  const uint64_t took_us = now_us - started_us;
+  const uint64_t took_us = now_us - call.started_us_;
   metrics_.on_finished(code, took_us);
 
   const Verdict verdict = verdict_on(*result, took_us);
@@ -121,8 +148,39 @@ bool Endpoint::on_call_ended(CallKind kind, const rpc::CallResult* result, uint6
   if (verdict == Verdict::kServes) outlier_.on_served();
   if (verdict != Verdict::kFails || !outlier_.on_failed(executor_.now_ms())) return false;
   // A probe, unless one is under way, finds out whether it answers at all and has a leader.
+  probe_soon();
+  return healthy();
+}
+
+Endpoint::Backlog Endpoint::backlog() const {
+  Backlog backlog;
+  const uint64_t now_us = executor_.now_us();
+  for (const Call* call : in_flight_) {
+    if (!call->movable()) continue;
+    backlog.movable = true;
+    if (const std::optional<uint64_t> since_us = call->waiting_since_us()) {
+      backlog.waiting = true;
+      backlog.longest_wait_ms = std::max(backlog.longest_wait_ms, (now_us - *since_us) / 1000);
+    }
+  }
+  return backlog;
+}
+
+void Endpoint::evacuate() {
+  const Status why = unavailable("gatehouse-proxy: member " + address_ +
+                                 " has not answered: " + std::string(fault()));
+  // Backwards and by index, because the handler of one call may end or start others.
+  for (size_t i = in_flight_.size(); i-- > 0;) {
+    if (i < in_flight_.size() && in_flight_[i]->movable()) in_flight_[i]->move_away(why);
+  }
+}
+
+void Endpoint::probe_soon() {
   if (probe_timer_.armed()) probe_timer_.arm(0);
-  return health_ == Health::kGood;
+}
+
+void Endpoint::send_read_probe() {
+  if (connected() && !learner_) read_probe_.send();
 }
 
 void Endpoint::eject(const Status& why) {
@@ -148,11 +206,23 @@ void Endpoint::probe() {
   probe_call_ = rpc::call_unary(connection_, kStatusPath, call, /*request=*/"",
                                 [this](const rpc::CallResult& result, std::string_view response) {
                                   on_probe_answer(result, response);
+                                  upstream_.on_probed(*this, result.status);
                                 });
 }
 
 void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view response) {
   probe_timer_.arm(options_.probe_interval_ms);
+  status_.reset();
+  if (result.executed != rpc::Executed::kYes || result.status.code() == StatusCode::kUnavailable) {
+    number_ = kAnyConnection;
+  } else if (number_ == kAnyConnection) {
+    renumber();
+  }
+  // The token may be from before a restore; see Upstream::on_member_lost().
+  if (!known_ && options_.account != nullptr &&
+      result.status.code() == StatusCode::kDeadlineExceeded) {
+    options_.account->set_token("");
+  }
   if (result.executed != rpc::Executed::kYes) {
     // A connection that broke says so itself; here the member had its time and did not answer.
     if (result.executed == rpc::Executed::kMaybe) {
@@ -169,22 +239,50 @@ void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view r
   if (!result.status.ok()) {
     // Refused for want of a token, say: the member answers, and that is what was asked.
     known_ = true;
-    leads_ = false;
+    set_impairment(lagging_, false);
     set_answering(result.status.code() != StatusCode::kUnavailable, result.status.message());
     return;
   }
-  etcdserverpb::StatusResponse status;
-  if (!status.ParseFromArray(response.data(), static_cast<int>(response.size()))) {
+  status_ = read_member_status(response);
+  if (!status_) {
     set_answering(false, "its answer to Maintenance.Status is not a StatusResponse");
     return;
   }
   known_ = true;
-  learner_ = status.islearner();
-  leads_ = status.leader() != 0 && status.leader() == status.header().member_id();
-  if (status.leader() == 0) {
-    set_answering(false, "it has no leader");
+  const MemberStatus status = *status_;
+  learner_ = status.learner;
+  set_answering(status.leader != 0, "it has no leader");
+  set_impairment(lagging_, status.disk_stalled);
+  set_corrupt(status.corrupt);
+}
+
+void Endpoint::set_impairment(bool lagging, bool stalled) {
+  if (lagging == lagging_ && stalled == stalled_) return;
+  lagging_ = lagging;
+  stalled_ = stalled;
+  if (!impaired()) recovery_timer_.arm(kRecoveryMs);
+  report_fault();
+}
+
+void Endpoint::set_corrupt(bool corrupt) {
+  if (std::exchange(corrupt_, corrupt) == corrupt) return;
+  report_fault();
+  if (corrupt) upstream_.on_corrupt(*this);
+}
+
+std::string_view Endpoint::fault() const {
+  if (corrupt_) return "a CORRUPT alarm names it";
+  return stalled_ ? "its disk is stalled" : "it lags behind the other members";
+}
+
+void Endpoint::report_fault() {
+  if (!tells_health_) return;
+  metrics_.set_healthy(healthy());
+  if (impaired() || corrupt_) {
+    LOG_WARN_LIMITED(logger_, "avoiding an impaired member", {"endpoint", address_},
+                     {"reason", fault()});
   } else {
-    set_answering(true, "");
+    LOG_INFO_LIMITED(logger_, "member is no longer impaired", {"endpoint", address_});
   }
 }
 
@@ -216,7 +314,7 @@ void Endpoint::install(Health health) {
   health_ = health;
   ejection_timer_.cancel();
   if (health == Health::kGood) since_ms_ = executor_.now_ms();
-  if (tells_health_) metrics_.set_healthy(health == Health::kGood);
+  if (tells_health_) metrics_.set_healthy(healthy());
 }
 
 }  // namespace gatehouse::upstream

@@ -5,14 +5,16 @@
 // answer, and by the probe: Maintenance.Status every probe interval. Only a probe that is answered
 // brings it back. When nothing at all comes from it after a probe, its connections are ended: calls
 // and streams under way there hear of it as of a member that has died. One that answers its probes
-// and fails its calls is ejected for a while.
+// and fails its calls is ejected for a while. One that answers but has fallen behind the others is
+// found by the LagMonitor.
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/debug/part.h"
 #include "common/env/executor.h"
@@ -24,17 +26,19 @@
 #include "proxy/upstream/load.h"
 #include "proxy/upstream/metrics.h"
 #include "proxy/upstream/outlier.h"
+#include "proxy/upstream/read_probe.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::upstream {
 
+class Call;
+
 class Endpoint final : private rpc::Subchannel::Listener {
  public:
-  // `on_lost` tells that its last connection has ended, whether or not calls were under way there.
-  // All that is referred to must outlive it.
-  Endpoint(env::Executor& executor, env::Entropy& entropy, net::Dialer& dialer, std::string address,
-           const Options& options, log::Logger logger, const Metrics& metrics,
-           std::function<void()> on_lost);
+  // A slow disk catches up between writes. Its member is avoided for this long after it did.
+  static constexpr uint64_t kRecoveryMs = 5000;
+
+  Endpoint(Upstream& upstream, std::string address);
 
   // It is no member any more and gets no calls; those under way go on.
   void leave();
@@ -43,26 +47,57 @@ class Endpoint final : private rpc::Subchannel::Listener {
   rpc::Subchannel& connection() { return connection_; }
   EndpointMetrics& metrics() { return metrics_; }
 
+  bool connected() const { return connection_.state() == rpc::ChannelState::kReady; }
+  // See Upstream::last_connection(). kAnyConnection while there is no working connection.
+  uint64_t connection_number() const { return connected() ? number_ : kAnyConnection; }
+  void renumber();
+
   // Lower is better; calls go to the best there is. kUnknown: connected, and not yet asked whether
   // it serves. A learner refuses nearly everything, so it comes after members that cannot be
-  // reached: it is called only when it is all there is.
+  // reached: it is called only when it is all there is. A corrupt member is not even a last resort,
+  // unless all are corrupt.
   enum class Rank : uint8_t {
     kServing,
     kUnknown,
+    kRecovering,
     kEjected,
+    kImpaired,
     kSilent,
     kConnecting,
     kBroken,
     kLearner,
+    kCorrupt,
   };
   Rank rank() const;
   // It said so, at most a probe interval ago.
-  bool leads() const { return leads_; }
+  bool leads() const { return status_ && status_->leads(); }
+  uint64_t term() const { return status_ ? status_->term : 0; }
+  // The response to the last probe; empty if it failed or was refused.
+  const std::optional<MemberStatus>& status() const { return status_; }
+
+  // --- For the LagMonitor.
+  bool lagging() const { return lagging_; }
+  bool impaired() const { return lagging_ || stalled_; }
+  void set_lagging(bool lagging) { set_impairment(lagging, stalled_); }
+  ReadProbe& read_probe() { return read_probe_; }
+  void send_read_probe();
+  // Asks for Status in the next turn, unless that call is in flight.
+  void probe_soon();
+  // Of the calls that another member could serve.
+  struct Backlog {
+    bool movable = false;  // there are some
+    bool waiting = false;  // some wait for a response
+    uint64_t longest_wait_ms = 0;
+  };
+  Backlog backlog() const;
+  // Moves those calls to other members, or ends them with Unavailable.
+  void evacuate();
 
   void tell(debug::Part& part) const;
 
   uint32_t priority() const { return place_.priority; }
   size_t calls() const { return calls_; }
+  size_t streams() const { return streams_; }
   Load load(size_t index) const {
     return {.index = index,
             .calls = calls_,
@@ -76,10 +111,10 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // It has as many calls as it may, those of other loops counted.
   bool full() const { return call_limit_ != nullptr && call_limit_->full(); }
 
-  void on_call_started(bool stream);
-  // `result` is null when the client gave the call up; `started_us` by Executor::now_us(). True:
+  void on_call_started(Call& call);
+  // `result` is null when the client gave the call up. True:
   // it fails its calls, which its upstream may want to eject it for.
-  bool on_call_ended(CallKind kind, const rpc::CallResult* result, uint64_t started_us);
+  bool on_call_ended(Call& call, const rpc::CallResult* result);
   void eject(const Status& why);
 
  private:
@@ -99,7 +134,14 @@ class Endpoint final : private rpc::Subchannel::Listener {
     kSilent,
   };
   void install(Health health);
+  void set_impairment(bool lagging, bool stalled);
+  void set_corrupt(bool corrupt);
+  bool healthy() const { return health_ == Health::kGood && !impaired() && !corrupt_; }
+  // Why an impaired or corrupt member is avoided.
+  std::string_view fault() const;
+  void report_fault();
 
+  Upstream& upstream_;
   env::Executor& executor_;
   const std::string address_;
   const Options& options_;
@@ -108,22 +150,28 @@ class Endpoint final : private rpc::Subchannel::Listener {
   const log::Logger logger_;
   EndpointMetrics metrics_;
   bool tells_health_;
-  const std::function<void()> on_lost_;
   bool was_ready_ = false;
   rpc::Subchannel connection_;
+  uint64_t number_ = kAnyConnection;
+  ReadProbe read_probe_;
   env::Timer probe_timer_;
   std::unique_ptr<rpc::ClientCall> probe_call_;
   uint64_t probed_us_ = 0;
   uint64_t probed_ms_ = 0;
   env::Timer silence_timer_;
   env::Timer ejection_timer_;
+  env::Timer recovery_timer_;  // armed while it is recovering
   Health health_ = Health::kGood;
   Outlier outlier_;
   AnswerTime answer_time_;
   uint64_t since_ms_ = 0;  // when it was connected, or its health became good again
   bool known_ = false;     // a probe was answered
   bool learner_ = false;
-  bool leads_ = false;
+  bool lagging_ = false;
+  bool stalled_ = false;
+  bool corrupt_ = false;
+  std::optional<MemberStatus> status_;
+  std::vector<Call*> in_flight_;
   size_t calls_ = 0;
   size_t streams_ = 0;
 };

@@ -7,29 +7,32 @@ namespace gatehouse::upstream {
 
 Metrics::Metrics(metrics::Registry& registry)
     : requests(registry.counter_family("gatehouse_proxy_upstream_requests_total",
-                                       "Calls to members, by how they ended.",
+                                       "Calls to members, by gRPC status code.",
                                        {"endpoint", "code"})),
       duration(
           registry.histogram_family("gatehouse_proxy_upstream_request_duration_seconds",
                                     "Time from sending a unary call to a member to its answer.",
                                     {"endpoint"}, metrics::exponential_buckets(0.0001, 2, 18))),
       in_flight(registry.up_down_counter_family("gatehouse_proxy_upstream_requests_in_flight",
-                                                "Calls and streams under way to members.",
+                                                "Calls and streams in flight to members.",
                                                 {"endpoint"})),
       healthy(registry.gauge_family("gatehouse_proxy_upstream_healthy",
-                                    "Whether a member gets calls (1) or is left out (0).",
+                                    "1 if the member receives requests, 0 if it is marked down.",
                                     {"endpoint"})),
       ejections(registry.counter_family(
           "gatehouse_proxy_endpoint_ejections_total",
-          "How often a member was left out for a while because it failed calls.", {"endpoint"})),
+          "Times a member was temporarily ejected after failed calls.", {"endpoint"})),
+      alarms(registry.gauge_family("gatehouse_proxy_cluster_alarm",
+                                   "Whether the members report this alarm (1) or not (0).",
+                                   {"alarm"})),
       retries(registry.counter("gatehouse_proxy_upstream_retries_total",
-                               "Calls sent again to another member.")),
+                               "Calls retried on another member.")),
       retries_refused(
           registry.counter("gatehouse_proxy_upstream_retries_refused_total",
-                           "Calls not sent again because the retry budget was spent.")),
+                           "Calls not retried because the retry budget was exhausted.")),
       requests_refused(registry.counter(
           "gatehouse_proxy_upstream_requests_refused_total",
-          "Calls refused because every member had --max-requests-per-member under way.")) {}
+          "Calls rejected because every member had reached --max-requests-per-member.")) {}
 
 EndpointMetrics::EndpointMetrics(const Metrics& families, std::string endpoint)
     : families_(families),

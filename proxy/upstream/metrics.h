@@ -18,6 +18,7 @@ struct Metrics {
   metrics::Family<metrics::UpDownCounter> in_flight;  // {endpoint}
   metrics::Family<metrics::Gauge> healthy;            // {endpoint}, 1 or 0
   metrics::Family<metrics::Counter> ejections;        // {endpoint}
+  metrics::Family<metrics::Gauge> alarms;             // {alarm}, 1 or 0
   metrics::Counter retries;
   metrics::Counter retries_refused;   // by the retry budget
   metrics::Counter requests_refused;  // no member had room

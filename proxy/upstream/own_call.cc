@@ -9,7 +9,7 @@ OwnCall::OwnCall(Upstream& upstream, SignIn& sign_in, std::string_view path, Cal
     : upstream_(upstream),
       sign_in_(sign_in),
       path_(path),
-      kind_{.stream = kind.stream, .repeat = kind.repeat},
+      kind_{.stream = kind.stream, .repeat = kind.repeat, .max_connection = kind.max_connection},
       options_(std::move(options)),
       handler_(handler) {
   start();
@@ -37,7 +37,11 @@ void OwnCall::send(std::string_view message) {
 }
 
 void OwnCall::on_finish(const rpc::CallResult& result) {
-  if (Account::is_about_token(result.status.message()) && !std::exchange(repeated_, true)) {
+  // With a client certificate that has no name, a call without a token is denied, not challenged.
+  const bool needs_token =
+      Account::is_about_token(result.status.message()) ||
+      (token_.empty() && result.status.code() == StatusCode::kPermissionDenied);
+  if (needs_token && !std::exchange(repeated_, true)) {
     // Another loop may have signed in meanwhile.
     if (sign_in_.account().token() != token_) return repeat();
     refusal_ = result;

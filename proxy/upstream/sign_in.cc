@@ -25,7 +25,12 @@ void SignIn::cancel(Waiter& waiter) {
   waiter.list_ = nullptr;
 }
 
+void SignIn::refresh() {
+  if (!call_ && upstream_.executor().now_ms() >= refresh_from_ms_) ask();
+}
+
 void SignIn::ask() {
+  refresh_from_ms_ = upstream_.executor().now_ms() + kPauseMs;
   etcdserverpb::AuthenticateRequest request;
   request.set_name(account_.name());
   request.set_password(account_.password());

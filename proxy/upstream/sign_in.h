@@ -45,6 +45,8 @@ class SignIn {
   // False: there is nothing to wait for, the members have just refused name and password.
   bool wait(Waiter& waiter);
   void cancel(Waiter& waiter);
+  // Signs in although no call waits, unless that was tried within kPauseMs.
+  void refresh();
 
  private:
   void ask();
@@ -56,6 +58,7 @@ class SignIn {
   std::list<Waiter*> waiters_;
   std::unique_ptr<rpc::ClientCall> call_;
   uint64_t paused_until_ms_ = 0;
+  uint64_t refresh_from_ms_ = 0;
 };
 
 }  // namespace gatehouse::upstream

@@ -50,9 +50,14 @@ std::unique_ptr<rpc::ClientCall> Upstream::start(std::string_view path, CallKind
   }
   const etcd::Rpc* const rpc = etcd::find_rpc(path);
   const bool for_leader = !kind.stream && rpc != nullptr && rpc->for_leader;
-  if (Endpoint* first = pick(kind.stream, for_leader, {})) {
+  if (Endpoint* first = pick(kind, for_leader, {})) {
     return std::make_unique<Call>(*this, *first, path, kind, for_leader, std::move(options),
                                   handler);
+  }
+  if (kind.max_connection != kAnyConnection || options_.call_limits == nullptr) {
+    return std::make_unique<RefusedCall>(
+        executor_, unavailable("gatehouse-proxy: no verified connection to a member is available"),
+        handler);
   }
   metrics_.requests_refused.add();
   return std::make_unique<RefusedCall>(
@@ -73,9 +78,7 @@ void Upstream::set_endpoints(const std::vector<std::string>& addresses) {
     if (known != endpoints_.end()) {
       next.push_back(std::move(*known));
     } else {
-      next.push_back(std::make_unique<Endpoint>(executor_, entropy_, dialer_for_(address), address,
-                                                options_, logger_, metrics_,
-                                                [this] { on_member_lost(); }));
+      next.push_back(std::make_unique<Endpoint>(*this, address));
     }
   }
   for (auto& endpoint : endpoints_) {
@@ -104,7 +107,52 @@ void Upstream::on_outlier(Endpoint& endpoint, const Status& why) {
   if (Outlier::may_eject(in, out)) endpoint.eject(why);
 }
 
+void Upstream::on_probed(Endpoint& endpoint, const Status& status) {
+  // Without a token, Status hides alarms, stalls and the leader.
+  if (sign_in_ && Account::is_about_token(status.message())) sign_in_->refresh();
+  lag_monitor_.on_status(endpoint);
+  if (!options_.tell_health) return;
+  const Alarms active = alarms();
+  metrics_.alarms.with({"NOSPACE"}).set(active.no_space ? 1 : 0);
+  metrics_.alarms.with({"CORRUPT"}).set(active.corrupt ? 1 : 0);
+}
+
+Alarms Upstream::alarms() const {
+  Alarms active;
+  for (const auto& endpoint : endpoints_) {
+    const std::optional<MemberStatus>& status = endpoint->status();
+    if (!status || endpoint->lagging()) continue;
+    active.no_space = active.no_space || status->alarms.no_space;
+    active.corrupt = active.corrupt || status->alarms.corrupt;
+  }
+  return active;
+}
+
+void Upstream::on_corrupt(Endpoint& endpoint) {
+  if (all_corrupt()) return;
+  // Mirrors may hold what it has sent. This makes them compare their contents with another member.
+  for (const auto& each : endpoints_) each->renumber();
+  endpoint.evacuate();
+}
+
+bool Upstream::all_corrupt() const {
+  return std::all_of(endpoints_.begin(), endpoints_.end(),
+                     [](const auto& e) { return e->rank() == Endpoint::Rank::kCorrupt; });
+}
+
+uint64_t Upstream::next_connection() {
+  ++last_connection_;
+  if (connection_listener_) connection_listener_();
+  return last_connection_;
+}
+
 void Upstream::on_member_lost() {
+  // A simple token ends in a log index, and etcd holds a call until it has applied that index.
+  // A restored cluster may never get there.
+  const bool all_lost = std::none_of(endpoints_.begin(), endpoints_.end(),
+                                     [](const auto& e) { return e->connected(); });
+  if (all_lost && options_.account != nullptr) options_.account->set_token("");
+
   const uint64_t now = executor_.now_ms();
   if (now < reconnect_from_ms_) return;
   reconnect_from_ms_ = now + kReconnectEveryMs;
@@ -127,7 +175,7 @@ std::vector<std::string> Upstream::endpoints() const {
 
 bool Upstream::usable() const {
   return std::any_of(endpoints_.begin(), endpoints_.end(),
-                     [](const auto& e) { return e->rank() <= Endpoint::Rank::kUnknown; });
+                     [](const auto& e) { return e->rank() <= Endpoint::Rank::kRecovering; });
 }
 
 const std::string& Upstream::preferred_address() const {
@@ -138,16 +186,18 @@ const std::string& Upstream::preferred_address() const {
   return (*std::ranges::min_element(endpoints_, {}, order))->address();
 }
 
-Endpoint* Upstream::pick(bool stream, bool for_leader,
+Endpoint* Upstream::pick(CallKind kind, bool for_leader,
                          const std::vector<const Endpoint*>& tried) {
+  const bool stream = kind.stream;
   candidates_.clear();
   Endpoint* leader = nullptr;
-  auto best = Endpoint::Rank::kLearner;
+  auto best = Endpoint::Rank::kCorrupt;
   for (size_t i = 0; i < endpoints_.size(); ++i) {
     Endpoint& endpoint = *endpoints_[i];
     if (std::find(tried.begin(), tried.end(), &endpoint) != tried.end()) continue;
+    if (endpoint.connection_number() > kind.max_connection) continue;
     const Endpoint::Rank rank = endpoint.rank();
-    if (rank > best) continue;
+    if (rank > best || (rank == Endpoint::Rank::kCorrupt && !all_corrupt())) continue;
     if (rank < best) {
       best = rank;
       candidates_.clear();
@@ -155,7 +205,9 @@ Endpoint* Upstream::pick(bool stream, bool for_leader,
     // Worse ones do not get what it has no room for: they would fail it.
     if (!stream && endpoint.full()) continue;
     candidates_.push_back(endpoint.load(i));
-    if (for_leader && rank == Endpoint::Rank::kServing && endpoint.leads()) leader = &endpoint;
+    if (!for_leader || rank != Endpoint::Rank::kServing || !endpoint.leads()) continue;
+    // A deposed leader may not know yet.
+    if (leader == nullptr || endpoint.term() >= leader->term()) leader = &endpoint;
   }
   if (candidates_.empty()) return nullptr;
   preference_.keep_preferred(candidates_);

@@ -19,7 +19,9 @@
 #include "common/rpc/client.h"
 #include "common/rpc/subchannel.h"
 #include "proxy/upstream/call_limits.h"
+#include "proxy/upstream/lag_monitor.h"
 #include "proxy/upstream/load.h"
+#include "proxy/upstream/member_status.h"
 #include "proxy/upstream/metrics.h"
 #include "proxy/upstream/picker.h"
 #include "proxy/upstream/preference.h"
@@ -39,11 +41,16 @@ enum class Repeat : uint8_t {
   kUntilAnswered,  // it changes nothing; repeatable as long as the client has seen nothing of it
 };
 
+inline constexpr uint64_t kAnyConnection = UINT64_MAX;
+
 struct CallKind {
   // Lives long: balanced by the number of streams, not timed, not limited.
   bool stream = false;
   Repeat repeat = Repeat::kNever;
   bool own = false;  // of the proxy itself, not of a client: goes with its account, if it has one
+  // Use only connections up to this number (Upstream::last_connection()). The call fails with
+  // Unavailable if none of them is left.
+  uint64_t max_connection = kAnyConnection;
 };
 
 struct Options {
@@ -94,6 +101,20 @@ class Upstream final : private env::TurnEndHook {
   // Some member is connected and answers.
   bool usable() const;
 
+  // As reported by the members that are current.
+  Alarms alarms() const;
+
+  // Connections are numbered from 1. A new number means that the cluster behind it may have another
+  // history than before, as after a restore. A connection that stays open is renumbered when the
+  // member behind it may have changed (it may lead through a load balancer), and all are when a
+  // member turns out to be corrupt.
+  uint64_t last_connection() const { return last_connection_; }
+  // Called for each new number, before any response arrives on a new connection. It must not start
+  // calls. There is one listener; null removes it.
+  void set_connection_listener(std::function<void()> listener) {
+    connection_listener_ = std::move(listener);
+  }
+
   // An item for each member, and for those that leave.
   void tell(debug::Part& part) const;
 
@@ -103,11 +124,13 @@ class Upstream final : private env::TurnEndHook {
   const std::string& preferred_address() const;
 
   env::Executor& executor() { return executor_; }
+  env::Entropy& entropy() { return entropy_; }
   const log::Logger& logger() const { return logger_; }
   const Options& options() const { return options_; }
 
  private:
   friend class Call;
+  friend class Endpoint;
 
   // Drops the leavers whose last call has ended: at the end of a turn, when none of their callbacks
   // is running.
@@ -118,6 +141,11 @@ class Upstream final : private env::TurnEndHook {
   // A member was lost. Those that were lost before it may be back although their pauses between
   // attempts are not over: while members are restarted one after the other, they mostly are.
   void on_member_lost();
+  // A Status probe has ended with `status`.
+  void on_probed(Endpoint& endpoint, const Status& status);
+  void on_corrupt(Endpoint& endpoint);
+  bool all_corrupt() const;
+  uint64_t next_connection();
 
   // The best endpoint that is not among `tried`; null when all are, or have no room for a call.
   //
@@ -125,7 +153,7 @@ class Upstream final : private env::TurnEndHook {
   // way over another member is the shorter one. The leader wins over a preferred member, too: what
   // it carries out goes to where it is in any case, and over a member near by it goes there a hop
   // later.
-  Endpoint* pick(bool stream, bool for_leader, const std::vector<const Endpoint*>& tried);
+  Endpoint* pick(CallKind kind, bool for_leader, const std::vector<const Endpoint*>& tried);
 
   env::Executor& executor_;
   env::Entropy& entropy_;
@@ -143,6 +171,9 @@ class Upstream final : private env::TurnEndHook {
   std::vector<std::unique_ptr<Endpoint>> leaving_;
   std::vector<Load> candidates_;  // scratch of pick
   uint64_t reconnect_from_ms_ = 0;
+  uint64_t last_connection_ = 0;
+  std::function<void()> connection_listener_;
+  LagMonitor lag_monitor_{executor_, endpoints_};
 };
 
 // An Upstream as a target of one kind of call, for rpc::call_unary.

@@ -56,6 +56,8 @@ struct Cluster {
           response.mutable_header()->set_member_id(static_cast<uint64_t>(address[1] - '0'));
           response.set_leader(without_leader == address ? 0 : leader);
           response.set_islearner(learner == address);
+          if (errors.contains(address)) response.add_errors(errors[address]);
+          if (refuses_status) return invalid_argument("etcdserver: user name is empty");
           return Status();
         });
     rpc::add_unary<etcdserverpb::PutRequest, etcdserverpb::PutResponse>(
@@ -129,6 +131,8 @@ struct Cluster {
   std::set<std::string> failing;  // their ranges end with Internal
   std::string without_leader;
   std::string learner;
+  std::map<std::string, std::string> errors;  // in Status
+  bool refuses_status = false;
   etcdserverpb::MemberListResponse member_list;
   std::unique_ptr<Upstream> upstream;
 };

@@ -1,0 +1,56 @@
+// LagMonitor: finds members that answer but have fallen behind the cluster (a hung disk, a
+// partition from their peers) and moves their calls and streams to members that have not.
+//
+// A member is suspected when a call to it is slow, or its Status is missing, has no leader, reports
+// a stalled disk or shows a lower applied index than another's. One that carries streams is always
+// suspected, because a stream that has stopped looks like one with nothing to deliver.
+//
+// A suspect gets a read probe (read_probe.h). If that does not succeed within one round, all
+// members are probed in every round. The suspect is lagging once it has waited kLagMs while others
+// succeeded. The verdict is relative, so nothing moves when all members are slow or there is no
+// quorum. It does not rest on indexes, which a restore resets and authentication can hide.
+//
+// Thread: the executor's.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "common/env/executor.h"
+
+namespace gatehouse::upstream {
+
+class Endpoint;
+
+class LagMonitor {
+ public:
+  static constexpr uint64_t kRoundMs = 150;  // also the age at which a call is slow
+  static constexpr uint64_t kLagMs = 1000;
+  // One lost round can be chance: after an election, members resume one after another.
+  static constexpr uint32_t kRoundsToLose = 2;
+  // After kFastRounds in a row, rounds are kSlowRoundMs long, to spare a cluster in trouble.
+  static constexpr uint32_t kFastRounds = 40;
+  static constexpr uint64_t kSlowRoundMs = 500;
+
+  // Both outlive it. The list may change between turns.
+  LagMonitor(env::Executor& executor, const std::vector<std::unique_ptr<Endpoint>>& endpoints)
+      : endpoints_(endpoints), timer_(executor, [this] { run_round(); }) {}
+
+  // A call has begun to wait for a response.
+  void schedule_round() {
+    if (!timer_.armed() && endpoints_.size() > 1) timer_.arm(kRoundMs);
+  }
+  // A Status probe has ended, with or without a response.
+  void on_status(Endpoint& endpoint);
+
+ private:
+  bool is_suspect(const Endpoint& endpoint) const;
+  void run_round();
+
+  const std::vector<std::unique_ptr<Endpoint>>& endpoints_;
+  env::Timer timer_;
+  uint32_t rounds_in_a_row_ = 0;
+};
+
+}  // namespace gatehouse::upstream

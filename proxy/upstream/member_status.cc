@@ -1,0 +1,30 @@
+#include "proxy/upstream/member_status.h"
+
+#include <string>
+
+#include "common/rpc/typed.h"
+#include "proto/rpc.pb.h"
+
+namespace gatehouse::upstream {
+
+std::optional<MemberStatus> read_member_status(std::string_view response) {
+  etcdserverpb::StatusResponse message;
+  if (!rpc::parse_message(response, message).ok()) return std::nullopt;
+  MemberStatus status;
+  status.id = message.header().member_id();
+  status.leader = message.leader();
+  status.term = message.raftterm();
+  status.applied_index = message.raftappliedindex();
+  status.learner = message.islearner();
+  for (std::string line : message.errors()) {
+    if (line.starts_with("disk stalled")) status.disk_stalled = true;
+    // Alarms are in protobuf's text format, whose spacing differs between etcd releases.
+    std::erase(line, ' ');
+    if (line.ends_with("alarm:NOSPACE")) status.alarms.no_space = true;
+    if (line.ends_with("alarm:CORRUPT")) status.alarms.corrupt = true;
+    if (line == "memberID:" + std::to_string(status.id) + "alarm:CORRUPT") status.corrupt = true;
+  }
+  return status;
+}
+
+}  // namespace gatehouse::upstream

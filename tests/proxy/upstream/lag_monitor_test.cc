@@ -1,0 +1,106 @@
+// Members that answer Status but have fallen behind, and how soon calls leave them.
+#include "proxy/upstream/lag_monitor.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <array>
+
+#include "proxy/upstream/endpoint.h"
+#include "tests/proxy/upstream/cluster.h"
+
+namespace gatehouse::upstream {
+namespace {
+
+using namespace testing;  // NOLINT: the cluster
+
+struct ImpairedMember : ::testing::Test {
+  // One on each member.
+  void open_streams() {
+    for (Recorder& stream : streams) {
+      cluster.begin(stream, kStream, "/test.Echo/Chat");
+      stream.call->send("first");
+    }
+    cluster.rig.sim.advance(10);
+  }
+  void start_slow_writes() {
+    for (Recorder& write : writes) cluster.unary(write, kWrite, answering_after(7000));
+  }
+  static ptrdiff_t ended(const std::array<Recorder, 3>& calls) {
+    return std::count_if(calls.begin(), calls.end(), [](const auto& c) { return c.finished(); });
+  }
+  int share_of_30_calls(const std::string& member) {
+    const int before = cluster.started(member);
+    for (int i = 0; i < 30; ++i) EXPECT_EQ(cluster.call_once(kRead), StatusCode::kOk);
+    return cluster.started(member) - before;
+  }
+
+  Cluster cluster;
+  std::array<Recorder, 3> streams;
+  std::array<Recorder, 3> writes;
+};
+
+TEST_F(ImpairedMember, LosesItsSilentStreamsAndIsUsedAgainAfterItHasRecovered) {
+  open_streams();
+  cluster.failing = {"m2:1"};
+  cluster.rig.sim.advance(3500);
+  EXPECT_EQ(ended(streams), 1);
+  EXPECT_EQ(share_of_30_calls("m2:1"), 0);
+  cluster.failing.clear();
+  cluster.rig.sim.advance(2500);
+  EXPECT_EQ(share_of_30_calls("m2:1"), 0);
+  cluster.rig.sim.advance(Endpoint::kRecoveryMs);
+  EXPECT_EQ(share_of_30_calls("m2:1"), 10);
+}
+
+TEST_F(ImpairedMember, IsFoundAlthoughStatusIsRefused) {
+  cluster.refuses_status = true;
+  cluster.failing = {"m2:1"};
+  cluster.rig.sim.advance(3500);
+  EXPECT_EQ(share_of_30_calls("m2:1"), 0);
+}
+
+TEST_F(ImpairedMember, HoldsAWriteForLessThanTwoSeconds) {
+  cluster.failing = {"m2:1"};
+  start_slow_writes();
+  cluster.rig.sim.advance(1500);
+  EXPECT_EQ(ended(writes), 1);
+  EXPECT_EQ(cluster.started(), 3) << "a write is never sent twice";
+}
+
+TEST_F(ImpairedMember, WithAStalledDiskIsLeftOnceItHasHandedOverLeadership) {
+  start_slow_writes();
+  cluster.errors["m1:1"] = "disk stalled: for 1s";
+  cluster.rig.sim.advance(1200);
+  EXPECT_EQ(ended(writes), 0);
+  cluster.leader = 2;
+  cluster.rig.sim.advance(2 * LagMonitor::kRoundMs + 10);
+  EXPECT_EQ(ended(writes), 1);
+}
+
+TEST_F(ImpairedMember, KeepsItsCallsWhenAllAreSlow) {
+  open_streams();
+  start_slow_writes();
+  cluster.failing = {kMembers.begin(), kMembers.end()};
+  cluster.rig.sim.advance(3000);
+  cluster.failing.clear();
+  for (const std::string& member : kMembers) cluster.errors[member] = "disk stalled";
+  cluster.rig.sim.advance(5000);
+  EXPECT_EQ(ended(streams), 0);
+  for (const Recorder& write : writes) EXPECT_EQ(write.status(), "OK");
+}
+
+TEST_F(ImpairedMember, ThatIsCorruptIsNotEvenALastResort) {
+  open_streams();
+  for (const std::string& member : kMembers) cluster.errors[member] = "memberID:2  alarm:CORRUPT ";
+  cluster.rig.sim.advance(2100);
+  EXPECT_EQ(ended(streams), 1);
+  EXPECT_EQ(share_of_30_calls("m2:1"), 0);
+  cluster.stop("m1:1");
+  cluster.stop("m3:1");
+  cluster.rig.sim.advance(100);
+  EXPECT_EQ(cluster.call_once(kRead), StatusCode::kUnavailable);
+}
+
+}  // namespace
+}  // namespace gatehouse::upstream
