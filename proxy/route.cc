@@ -40,10 +40,10 @@ void add_mirror_metrics(metrics::Registry& registry, const mirror::Mirrors& mirr
                             }
                             return double(keys);
                           });
-  registry.computed_gauge("gatehouse_proxy_cache_bytes", "Memory of the mirrors, about.",
+  registry.computed_gauge("gatehouse_proxy_cache_bytes", "Approximate memory used by mirrors.",
                           [&] { return double(mirrors.bytes()); });
   registry.computed_gauge("gatehouse_proxy_mirrors_by_use",
-                          "Mirrors that were made because their range is read or watched much.", [&] {
+                          "Current number of mirrors created by --mirror-by-use.", [&] {
                             const auto list = mirrors.list();
                             return double(std::count_if(
                                 list->begin(), list->end(),
@@ -54,7 +54,7 @@ void add_mirror_metrics(metrics::Registry& registry, const mirror::Mirrors& mirr
   for (const auto& mirror : *configured) {
     const metrics::Labels labels{{"prefix", mirror->prefix()}};
     registry.computed_gauge(
-        "gatehouse_proxy_cache_revision", "The revision that a mirror has.",
+        "gatehouse_proxy_cache_revision", "Current revision of a mirror.",
         [mirror] { return double(mirror->store.revision()); }, labels);
     registry.computed_gauge(
         "gatehouse_proxy_cache_serving", "Whether a mirror answers reads (1) or members do (0).",
@@ -137,7 +137,11 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
   if (options.feeds_mirrors && shared.mirrors.any()) {
     keeper_.emplace(shared.mirrors, upstream_, shared.mirror_metrics, shared.mirror_copies.get());
   }
-  shared.process.health.add_to(server_);
+  shared.process.health.add_to(server_, [this](UniqueFunction<void(bool)> done) {
+    return admin::check_members(
+        upstream_,
+        [done = std::move(done)](const std::string& failure) mutable { done(failure.empty()); });
+  });
   rpc::add_reflection(server_);
   lasting.watch_over(server_);
   server_metrics_.prepare(server_.methods());

@@ -49,10 +49,14 @@ namespace {
 
 using Board = HealthService::Board;
 
+// Serves Watch, and Check as a watch that ends after its first response.
 class WatchHandler final : public ServerHandler {
  public:
-  WatchHandler(ServerCall& call, std::shared_ptr<Board> board)
-      : call_(call), board_(std::move(board)) {}
+  WatchHandler(ServerCall& call, std::shared_ptr<Board> board, HealthService::Probe probe)
+      : call_(call),
+        board_(std::move(board)),
+        probe_(std::move(probe)),
+        probe_timer_(call.executor(), [this] { run_probe(); }) {}
 
   ~WatchHandler() override {
     if (watcher_ == nullptr) return;
@@ -74,26 +78,57 @@ class WatchHandler final : public ServerHandler {
       board_->watchers.insert(watcher_);
     }
     look();
+    if (probe_ && !ended_) run_probe();
   }
 
   void on_can_send() override { look(); }
-  void on_cancel(const Status&) override { ended_ = true; }
+  void on_cancel(const Status&) override { end(); }
 
   // Sends the status if it is not what was sent last.
   void look() {
     if (ended_ || !call_.can_send()) return;
-    const std::optional<ServingStatus> status = board_->status_of(request_.service());
+    std::optional<ServingStatus> status = board_->status_of(request_.service());
+    const bool once = call_.method().kind == MethodKind::kUnary;
+    if (once && !status) return finish(not_found("unknown service"));
+    if (probe_ && status == ServingStatus::kServing) {
+      if (!ready_.has_value()) return;
+      if (!*ready_) status = ServingStatus::kNotServing;
+    }
     const auto wire = status ? static_cast<health_pb::HealthCheckResponse::ServingStatus>(*status)
                              : health_pb::HealthCheckResponse::SERVICE_UNKNOWN;
     if (std::exchange(sent_, wire) == wire) return;
     health_pb::HealthCheckResponse response;
     response.set_status(wire);
     send_message(call_, response);
+    if (once) finish(Status());
   }
 
  private:
+  void run_probe() {
+    probe_call_ = probe_([this](bool ready) {
+      ready_ = ready;
+      probe_timer_.arm(HealthService::kProbeIntervalMs);
+      look();
+    });
+  }
+
+  void end() {
+    ended_ = true;
+    probe_timer_.cancel();
+    probe_call_.reset();
+  }
+
+  void finish(const Status& status) {
+    end();
+    call_.finish(status);
+  }
+
   ServerCall& call_;
   const std::shared_ptr<Board> board_;
+  const HealthService::Probe probe_;
+  env::Timer probe_timer_;
+  std::unique_ptr<ClientCall> probe_call_;
+  std::optional<bool> ready_;  // the last result of the probe
   health_pb::HealthCheckRequest request_;
   Status parsed_;
   bool ended_ = false;
@@ -116,20 +151,12 @@ HealthService::HealthService() : board_(std::make_shared<Board>()) {
 }
 HealthService::~HealthService() = default;
 
-void HealthService::add_to(Server& server) {
-  add_unary<health_pb::HealthCheckRequest, health_pb::HealthCheckResponse>(
-      server, kService, "Check",
-      [board = board_](ServerCall&, const health_pb::HealthCheckRequest& request,
-                       health_pb::HealthCheckResponse& response) -> Status {
-        const std::optional<ServingStatus> status = board->status_of(request.service());
-        if (!status) return not_found("unknown service");
-        response.set_status(static_cast<health_pb::HealthCheckResponse::ServingStatus>(*status));
-        return Status();
-      });
-  server.add({kService, "Watch", MethodKind::kServerStream},
-             [board = board_](ServerCall& call) -> std::unique_ptr<ServerHandler> {
-               return std::make_unique<WatchHandler>(call, board);
-             });
+void HealthService::add_to(Server& server, const Probe& probe) {
+  const auto factory = [board = board_, probe](ServerCall& call) -> std::unique_ptr<ServerHandler> {
+    return std::make_unique<WatchHandler>(call, board, probe);
+  };
+  server.add({kService, "Check", MethodKind::kUnary}, factory);
+  server.add({kService, "Watch", MethodKind::kServerStream}, factory);
 }
 
 void HealthService::set(const std::string& service, ServingStatus status) {

@@ -2,9 +2,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
+#include "common/rpc/client.h"
 #include "common/rpc/server.h"
 
 namespace gatehouse::rpc {
@@ -22,8 +24,14 @@ class HealthService {
   HealthService(const HealthService&) = delete;
   HealthService& operator=(const HealthService&) = delete;
 
-  // Adds Check and Watch. Calls keep what they need alive themselves.
-  void add_to(Server& server);
+  // Tests something that the server depends on. `done` is called from a later turn, unless the
+  // returned call is destroyed first.
+  using Probe = std::function<std::unique_ptr<ClientCall>(UniqueFunction<void(bool ready)> done)>;
+  static constexpr uint64_t kProbeIntervalMs = 1000;
+
+  // Adds Check and Watch. Calls keep what they need alive themselves. With a probe, a service is
+  // SERVING only if the probe succeeds: Check runs it once, Watch every kProbeIntervalMs.
+  void add_to(Server& server, const Probe& probe = nullptr);
 
   void set(const std::string& service, ServingStatus status);
   // Forgets the service: Check says NotFound, Watch SERVICE_UNKNOWN.

@@ -5,14 +5,12 @@
 #include "common/httpio/one_request.h"
 #include "common/web/answer.h"
 #include "etcd/transcode/envelope.h"
-#include "proto/rpc.pb.h"
 #include "proxy/admin/members_page.h"
+#include "proxy/upstream/read_probe.h"
 
 namespace gatehouse::admin {
 
 namespace {
-
-constexpr std::string_view kRangePath = "/etcdserverpb.KV/Range";
 
 // An exchange without a request body to speak of, answered when something else is known.
 class Waiting : public http::StreamHandler {
@@ -33,35 +31,12 @@ class ReadCheck final : public Waiting {
 
   ReadCheck(http::ServerStream& the_stream, upstream::Upstream& upstream, AnswerFor answer)
       : Waiting(the_stream), answer_(std::move(answer)) {
-    etcdserverpb::RangeRequest request;
-    request.set_key("a");
-    request.set_limit(1);
-    request.set_keys_only(true);
-    rpc::CallOptions options;
-    options.deadline_ms = upstream.executor().now_ms() + kHealthTimeoutMs;
-    upstream::Target target(upstream, {.repeat = upstream::Repeat::kUntilAnswered});
-    call_ = rpc::call_unary(
-        target, kRangePath, options, request.SerializeAsString(),
-        [this](const rpc::CallResult& result, std::string_view) {
-          web::send(stream, answer_(answers(result) ? "" : "GET ERROR:" + result.status.message()));
-        });
+    call_ = check_members(
+        upstream, [this](const std::string& failure) { web::send(stream, answer_(failure)); });
   }
   void on_abort(const http::Abort&) override { call_.reset(); }
 
  private:
-  // A cluster with auth on answers those who have not said who they are, too.
-  static bool answers(const rpc::CallResult& result) {
-    switch (result.status.code()) {
-      case StatusCode::kOk:
-      case StatusCode::kPermissionDenied:
-      case StatusCode::kUnauthenticated:
-      case StatusCode::kInvalidArgument:
-        return true;
-      default:
-        return false;
-    }
-  }
-
   const AnswerFor answer_;
   std::unique_ptr<rpc::ClientCall> call_;
 };
@@ -94,6 +69,14 @@ web::Answer checks_answer(std::string_view check, const std::string& reason, boo
   return answer;
 }
 
+// Alarms do not fail the check: reads still work, and every other proxy has the same cluster.
+std::string alarm_lines(const upstream::Alarms& alarms) {
+  std::string lines;
+  if (alarms.no_space) lines += "[!]alarm activated: NOSPACE\n";
+  if (alarms.corrupt) lines += "[!]alarm activated: CORRUPT\n";
+  return lines;
+}
+
 // Passes a member's answer to a GET on.
 class Fetch final : public Waiting {
  public:
@@ -122,6 +105,18 @@ class Fetch final : public Waiting {
 };
 
 }  // namespace
+
+std::unique_ptr<rpc::ClientCall> check_members(
+    upstream::Upstream& upstream, UniqueFunction<void(const std::string& failure)> done) {
+  rpc::CallOptions options;
+  options.deadline_ms = upstream.executor().now_ms() + kHealthTimeoutMs;
+  upstream::Target target(upstream, {.repeat = upstream::Repeat::kUntilAnswered});
+  return rpc::call_unary(
+      target, upstream::kProbePath, options, upstream::probe_request(),
+      [done = std::move(done)](const rpc::CallResult& result, std::string_view) mutable {
+        done(upstream::shows_current(result.status) ? "" : "GET ERROR:" + result.status.message());
+      });
+}
 
 std::unique_ptr<http::StreamHandler> start_own(http::ServerStream& stream,
                                                const metrics::Registry& registry) {
@@ -164,9 +159,12 @@ std::unique_ptr<http::StreamHandler> Admin::start(http::ServerStream& stream) {
     return web::answer_now(stream, checks_answer("serving", "shutting down", verbose));
   }
   if (health) return std::make_unique<ReadCheck>(stream, parts_.upstream, health_answer);
-  return std::make_unique<ReadCheck>(stream, parts_.upstream, [verbose](const std::string& reason) {
-    return checks_answer("linearizable_read", reason, verbose);
-  });
+  return std::make_unique<ReadCheck>(
+      stream, parts_.upstream, [this, verbose](const std::string& reason) {
+        web::Answer answer = checks_answer("linearizable_read", reason, verbose);
+        if (verbose) answer.body.insert(0, alarm_lines(parts_.upstream.alarms()));
+        return answer;
+      });
 }
 
 }  // namespace gatehouse::admin

@@ -5,7 +5,7 @@
 //   /proxy/metrics  our own
 // Of one way to the members, by Admin:
 //   /health         a linearizable read through the proxy: {"health":"true","reason":""} or 503
-//   /readyz         as /health, and not shutting down; ?verbose lists the checks
+//   /readyz         as /health, and not shutting down; ?verbose lists the checks and active alarms
 //   /version        a member's answer
 //   /metrics        a member's metrics, as etcd's proxy has it
 //   /proxy/health   as /health
@@ -28,6 +28,11 @@ namespace gatehouse::admin {
 // What etcd's proxy gives the read behind its /health.
 inline constexpr uint64_t kHealthTimeoutMs = 1000;
 inline constexpr uint64_t kFetchTimeoutMs = 5000;
+
+// The check behind /health, /readyz and gRPC health: a linearizable read through the members.
+// `failure` is empty if it has succeeded. Destroying the returned call cancels it.
+std::unique_ptr<rpc::ClientCall> check_members(
+    upstream::Upstream& upstream, UniqueFunction<void(const std::string& failure)> done);
 
 // Null when the path is none of the process's.
 std::unique_ptr<http::StreamHandler> start_own(http::ServerStream& stream,
