@@ -138,7 +138,8 @@ Status run(const Options& options, const std::function<ParsedOptions()>& parse,
   metrics::add_limits(process.registry);
   metrics::add_dropped_log_lines(process.registry, [logger] { return logger.dropped_lines(); });
   process.registry
-      .gauge_family("gatehouse_proxy_build_info", "1 for the version that runs.", {"version"})
+      .gauge_family("gatehouse_proxy_build_info", "Always 1; the label holds the running version.",
+                    {"version"})
       .with({kVersion})
       .set(1);
   process.catalog.emplace(loop, service_sources(options), options.data_dir + "/services", logger);

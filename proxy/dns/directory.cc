@@ -5,6 +5,7 @@
 
 #include "common/base/prefix.h"
 #include "common/codec/proto_fields.h"
+#include "etcd/fields.h"
 
 namespace gatehouse::dns {
 
@@ -12,7 +13,7 @@ namespace {
 
 int64_t lease_of(const mirror::Entry& entry) {
   codec::ProtoFields fields(entry.after_value());
-  return fields.next() && fields.number() == 6 ? fields.int64() : 0;
+  return fields.next() && fields.number() == etcd::fields::KeyValue::kLease ? fields.int64() : 0;
 }
 
 // The parts of a path between slashes. One at its end is none: "/local/cluster/" is the zone's own.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/codec/proto_fields.h"
+#include "etcd/fields.h"
 
 namespace gatehouse::dns {
 
@@ -21,7 +22,7 @@ void LeaseTimes::ask(int64_t lease) {
   if (calls_.size() >= kMaxCalls || calls_.contains(lease)) return;
   if (known_.size() + calls_.size() >= kMaxLeases) make_room();
   std::string request;
-  codec::append_int64_field(request, 1, lease);
+  codec::append_int64_field(request, etcd::fields::LeaseTimeToLiveRequest::kID, lease);
   const uint64_t now = executor_.now_ms();
   rpc::CallOptions options;
   options.deadline_ms = now + kCallTimeoutMs;
@@ -46,7 +47,7 @@ void LeaseTimes::learn(int64_t lease, uint64_t asked_ms, std::string_view respon
   int64_t left_s = 0;  // -1: it has ended
   codec::ProtoFields fields(response);
   while (fields.next()) {
-    if (fields.number() == 3) left_s = fields.int64();
+    if (fields.number() == etcd::fields::LeaseTimeToLiveResponse::kTTL) left_s = fields.int64();
   }
   const auto left_ms = static_cast<uint64_t>(std::clamp<int64_t>(left_s, 0, INT32_MAX)) * 1000;
   known_[lease] = {asked_ms + left_ms, asked_ms + std::max(left_ms / 2, kLeastPauseMs)};

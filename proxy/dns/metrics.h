@@ -8,15 +8,13 @@ namespace gatehouse::dns {
 struct Metrics {
   explicit Metrics(metrics::Registry& registry)
       : requests(registry.counter_family("gatehouse_proxy_dns_requests_total",
-                                         "DNS queries answered, by what they asked for and the "
-                                         "response code.",
+                                         "DNS queries answered, by query type and response code.",
                                          {"type", "rcode"})),
         seconds(registry.histogram("gatehouse_proxy_dns_request_duration_seconds",
                                    "How long answering a DNS query took.",
                                    metrics::exponential_buckets(0.000001, 4, 10))),
         dropped(registry.counter("gatehouse_proxy_dns_dropped_total",
-                                 "Datagrams and connections that brought what is no DNS query, and "
-                                 "answers that the network did not take.")) {}
+                                 "Malformed DNS queries, and responses that could not be sent.")) {}
 
   metrics::Family<metrics::Counter> requests;
   metrics::Histogram seconds;

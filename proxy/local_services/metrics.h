@@ -8,16 +8,16 @@ namespace gatehouse::local_services {
 struct Metrics {
   explicit Metrics(metrics::Registry& registry)
       : healthy(registry.gauge_family("gatehouse_proxy_service_healthy",
-                                      "Whether the checks of a service of this host pass (1).",
+                                      "1 if a local service passes its health check.",
                                       {"service", "service_instance"})),
         changed(registry.gauge_family("gatehouse_proxy_service_changed_timestamp_seconds",
-                                      "Since when that is so, in seconds since 1970.",
+                                      "Unix time of the last change of a local service's health.",
                                       {"service", "service_instance"})),
         drained(registry.gauge_family("gatehouse_proxy_service_drained",
-                                      "Whether an operator has taken it out of the cluster (1).",
+                                      "1 if a local service is drained.",
                                       {"service", "service_instance"})),
         registered(registry.gauge("gatehouse_proxy_services_registered",
-                                  "Services of this host that the cluster has.")) {}
+                                  "Local services registered in the cluster.")) {}
 
   metrics::Family<metrics::Gauge> healthy;
   metrics::Family<metrics::Gauge> changed;

@@ -56,7 +56,11 @@ DiskCopy::DiskCopy(Mirror& mirror, Feed& feed, CopyDirectory& directory, env::Ex
       metrics_(metrics),
       path_(copy_path(directory.path(), mirror.prefix())),
       alive_(std::make_shared<bool>(true)),
-      timer_(executor, [this] { look(); }) {
+      timer_(executor, [this] { look(); }),
+      wake_(std::make_shared<Wake>(executor, [this] {
+        if (!busy_ && must_remove()) look();
+      })) {
+  mirror_.listeners.add(wake_);
   directory_.worker().post([this, alive = std::weak_ptr<bool>(alive_)] {
     executor_.post([this, alive, copy = read_copy(directory_.files(), path_,
                                                   mirror_.prefix())]() mutable {
@@ -67,6 +71,8 @@ DiskCopy::DiskCopy(Mirror& mirror, Feed& feed, CopyDirectory& directory, env::Ex
 }
 
 DiskCopy::~DiskCopy() {
+  mirror_.listeners.remove(wake_);
+  wake_->close();
   Work work = next_work(/*last=*/true);
   std::promise<Status> done;
   // Behind what it has of ours already, which refers to this object, too.
@@ -76,7 +82,8 @@ DiskCopy::~DiskCopy() {
 
 void DiskCopy::on_done(const Status& status) {
   busy_ = false;
-  if (status.ok()) return;
+  if (status.ok()) return wake_->ring();
+  there_ = true;  // a failed removal is repeated
   written_changes_ = 0;
   metrics_.copies_failed.add();
   LOG_WARN_LIMITED(logger_, "a mirror was not written to disk", {"prefix", mirror_.prefix()},
@@ -85,6 +92,7 @@ void DiskCopy::on_done(const Status& status) {
 
 void DiskCopy::on_read(Result<Copy> copy) {
   busy_ = false;
+  wake_->ring();
   if (!copy.ok()) {
     there_ = copy.status().code() != StatusCode::kNotFound;
     if (!there_) return;
@@ -119,8 +127,16 @@ void DiskCopy::look() {
   });
 }
 
+bool DiskCopy::must_remove() const {
+  const State state = mirror_.state();
+  // A mirror that is too large is not checked, so authentication would go unnoticed.
+  return there_ && (state == State::kDenied || state == State::kGuarded ||
+                    state == State::kTooLarge || histories_lost_ != feed_.histories_lost());
+}
+
 DiskCopy::Work DiskCopy::next_work(bool last) {
-  if (mirror_.state() == State::kDenied && there_) {
+  if (must_remove()) {
+    next_write_ms_ = 0;
     there_ = false;
     written_changes_ = 0;
     return [this] {
@@ -132,6 +148,7 @@ DiskCopy::Work DiskCopy::next_work(bool last) {
   const uint64_t now = executor_.now_ms();
   if (mirror_.state() != State::kServing || (!last && now < next_write_ms_)) return {};
   there_ = true;
+  histories_lost_ = feed_.histories_lost();
   if (std::exchange(written_changes_, mirror_.changes()) == mirror_.changes()) {
     next_write_ms_ = now + kWriteMs;
     return [this, copy = current()] {

@@ -1,6 +1,6 @@
-// DiskCopy: one mirror's file (copy_file.h). Reads it at the start and gives it to the feed; writes it
-// when the mirror has changed, at most once in kWriteMs, and when the proxy stops; removes it as soon
-// as the cluster has authentication.
+// DiskCopy: one mirror's file (copy_file.h). Reads it at the start and gives it to the feed; writes
+// it when the mirror has changed, at most once in kWriteMs, and when the proxy stops; removes it as
+// soon as the cluster has authentication or another history, or the mirror is dropped for its size.
 //
 // CopyDirectory: where the files are, and who reads and writes them: an executor that may block, so
 // that the loop that feeds the mirrors never does.
@@ -72,6 +72,7 @@ class DiskCopy {
   void on_read(Result<Copy> copy);
   void on_done(const Status& status);
   void look();
+  bool must_remove() const;
   // What there is to do by now, for the worker; nothing: empty. `last`: whatever the time.
   Work next_work(bool last);
   Copy current() const;
@@ -89,7 +90,9 @@ class DiskCopy {
   bool there_ = true;                 // a file, as far as is known
   uint64_t written_changes_ = 0;      // Mirror::changes() of what it has; 0: not ours
   uint64_t next_write_ms_ = 0;
+  uint64_t histories_lost_ = 0;  // the feed's, when the file was written
   env::Timer timer_;
+  const std::shared_ptr<Wake> wake_;  // removal does not wait for the timer
 };
 
 }  // namespace gatehouse::mirror

@@ -6,11 +6,16 @@
 #include <utility>
 
 #include "common/codec/proto_fields.h"
+#include "etcd/fields.h"
 #include "proxy/upstream/account.h"
 
 namespace gatehouse::mirror {
 
 namespace {
+
+using etcd::fields::WatchCreateRequest;
+using etcd::fields::WatchRequest;
+using etcd::fields::WatchResponse;
 
 constexpr std::string_view kWatchPath = "/etcdserverpb.Watch/Watch";
 constexpr std::string_view kStatusPath = "/etcdserverpb.Maintenance/Status";
@@ -27,15 +32,21 @@ bool is_denial(const Status& status) {
          upstream::Account::is_about_token(status.message());
 }
 
+bool signed_in(const upstream::Upstream& upstream) {
+  const upstream::Account* const account = upstream.options().account;
+  return account != nullptr && !account->token().empty();
+}
+
 std::string watch_request(const KeyRange& range, int64_t from) {
   std::string create;
-  codec::append_bytes_field(create, 1, range.key);
-  if (!range.end.empty()) codec::append_bytes_field(create, 2, range.end);
-  codec::append_int64_field(create, 3, from);
-  codec::append_bool_field(create, 4, true);  // progress_notify
-  codec::append_bool_field(create, 8, true);  // fragment
+  codec::append_bytes_field(create, WatchCreateRequest::kKey, range.key);
+  if (!range.end.empty())
+    codec::append_bytes_field(create, WatchCreateRequest::kRangeEnd, range.end);
+  codec::append_int64_field(create, WatchCreateRequest::kStartRevision, from);
+  codec::append_bool_field(create, WatchCreateRequest::kProgressNotify, true);
+  codec::append_bool_field(create, WatchCreateRequest::kFragment, true);
   std::string request;
-  codec::append_bytes_field(request, 1, create);
+  codec::append_bytes_field(request, WatchRequest::kCreateRequest, create);
   return request;
 }
 
@@ -49,7 +60,7 @@ Feed::Feed(Mirror& mirror, const Mirrors& mirrors, upstream::Upstream& upstream,
       executor_(upstream.executor()),
       revisions_(revisions),
       metrics_(metrics),
-      wake_(std::make_shared<Wake>(executor_, [this] { ask_progress(); })),
+      wake_(std::make_shared<Wake>(executor_, [this] { on_wake(); })),
       pause_timer_(executor_, [this] { go_on(); }),
       silence_timer_(executor_,
                      [this] {
@@ -65,6 +76,7 @@ Feed::Feed(Mirror& mirror, const Mirrors& mirrors, upstream::Upstream& upstream,
 }
 
 Feed::~Feed() {
+  if (mirror_.reloading()) cancel_unverified_watchers();
   if (watch_call_) metrics_.upstream_watches.sub();
   revisions_.remove(*this);
   mirror_.set_feed(nullptr);
@@ -76,6 +88,7 @@ Feed::~Feed() {
 void Feed::list() {
   phase_ = Phase::kListing;
   metrics_.reloads.add();
+  listing_doubts_ = mirror_.doubts();
   ask_version();
   Listing::Owner& owner = *this;
   listing_.emplace(mirror_.range(), upstream_, owner);
@@ -91,14 +104,16 @@ void Feed::ask_version() {
                         if (!result.status.ok()) return;
                         codec::ProtoFields fields(response);
                         while (fields.next()) {
-                          if (fields.number() != 2) continue;
+                          if (fields.number() != etcd::fields::StatusResponse::kVersion) continue;
                           mirror_.set_version(version_number(fields.bytes()));
                         }
                       });
 }
 
 bool Feed::on_page(std::string_view header, size_t bytes, size_t to_come) {
-  learn(header);
+  learn(etcd::parse_header(header));
+  // The cluster has authentication: the copy must not be served if this listing fails.
+  if (signed_in(upstream_)) copy_.reset();
   // There is a member to ask.
   if (mirror_.state() == State::kFromDisk) mirror_.set_state(State::kLoading);
   // Nobody has asked for a mirror that is made by use: it is not read to its end to find that it is
@@ -108,9 +123,15 @@ bool Feed::on_page(std::string_view header, size_t bytes, size_t to_come) {
 
 void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
   const size_t count = keys.size();
-  // The cluster was restored from a snapshot: there is no such revision any more.
-  if (revision < mirror_.store.revision()) mirror_.forget_writes();
-  mirror_.store.reset(std::move(keys), revision);
+  if (signed_in(upstream_)) mirror_.suspect();  // until the check below says who may read this
+  const bool new_history = !mirror_.verified() || revision < mirror_.store.revision();
+  mirror_.store.reset(std::move(keys), revision, new_history);
+  Verifier::Owner& owner = *this;
+  verifier_ = std::make_unique<Verifier>(mirror_, upstream_, metrics_, owner, mirror_.cluster_id(),
+                                         listing_->connection());
+  mirror_.set_verified(listing_doubts_);
+  verifier_->verify();
+  end_check();
   mirror_.set_fresh(static_cast<int64_t>(asked_ms));
   mirror_.count_changes(1);
   copy_.reset();
@@ -126,6 +147,7 @@ void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
 void Feed::on_list_failed(const Status& why) {
   if (is_denial(why)) {
     copy_.reset();
+    cancel_unverified_watchers();
     mirror_.set_state(State::kDenied);
     tell_denial(why);
   }
@@ -169,11 +191,10 @@ bool Feed::too_large(size_t bytes) {
     LOG_WARN(upstream_.logger(), "mirror dropped: over --mirror-max-bytes",
              {"prefix", mirror_.prefix()}, {"limit", room});
   }
-  check_timer_.cancel();
-  question_.reset();
-  asked_with_all_ = false;
-  if (watch_call_) metrics_.upstream_watches.sub();
-  watch_call_.reset();
+  end_check();
+  end_watch();
+  if (mirror_.reloading()) cancel_unverified_watchers();
+  verifier_.reset();
   listing_.reset();
   copy_.reset();
   whole_ = false;
@@ -200,17 +221,82 @@ void Feed::pause(Phase then, std::string_view why) {
 
 void Feed::go_on() { next_phase_ == Phase::kListing ? list() : watch(); }
 
+// ---- the history
+
+void Feed::on_wake() {
+  if (verifier_) verifier_->verify();
+  ask_progress();
+}
+
+void Feed::on_unproven() {
+  end_watch();
+  pause_timer_.cancel();
+  phase_ = Phase::kComparing;
+  mirror_.set_reloading();
+}
+
+void Feed::on_verified() {
+  if (phase_ != Phase::kComparing) return;
+  ask_version();
+  end_check();
+  check();
+  watch();
+}
+
+void Feed::reload(bool replaced) {
+  on_unverifiable(replaced, reload_delay_ms(upstream_.entropy(), mirror_.store.bytes()));
+}
+
+void Feed::on_unverifiable(bool replaced, uint64_t delay_ms) {
+  end_watch();
+  verifier_.reset();
+  if (replaced) {
+    LOG_WARN(upstream_.logger(),
+             "the cluster's history differs from the mirror's, as after a restore; reloading",
+             {"prefix", mirror_.prefix()}, {"mirror-revision", mirror_.store.revision()},
+             {"delay", std::chrono::milliseconds(delay_ms)});
+    metrics_.histories_lost.add();
+    ++histories_lost_;
+    end_check();
+    whole_ = false;
+    cleared_suspicions_ = UINT64_MAX;  // the new history may have authentication
+    mirror_.doubt();
+    mirror_.set_state(State::kLoading);
+  } else {
+    LOG_INFO(upstream_.logger(), "the mirror's watch cannot be resumed; reloading",
+             {"prefix", mirror_.prefix()}, {"delay", std::chrono::milliseconds(delay_ms)});
+  }
+  mirror_.set_reloading();
+  phase_ = Phase::kPausing;
+  next_phase_ = Phase::kListing;
+  pause_timer_.arm(delay_ms);
+}
+
+// When no list is coming. Otherwise they would wait for ever, or resume in another history.
+void Feed::cancel_unverified_watchers() {
+  if (mirror_.verified() || mirror_.watchers() == 0) return;
+  const std::shared_ptr<const View> view = mirror_.store.view();
+  mirror_.store.reset(view->tree, view->revision, /*new_history=*/true);
+}
+
 // ---- the watch
 
 void Feed::watch() {
   phase_ = Phase::kWatching;
   watch_created_ = false;
   events_.clear();
+  // Authentication was enabled during the pause: what the account may read is not for everybody.
+  if (mirror_.state() == State::kServing && signed_in(upstream_)) {
+    mirror_.suspect();
+    check_timer_.arm(0);
+  }
   rpc::CallOptions options;
   // So that a member without a leader ends it, and another is found.
   options.metadata.emplace_back("hasleader", "true");
   metrics_.upstream_watches.add();
-  watch_call_ = upstream_.start(kWatchPath, kStream, std::move(options), *this);
+  upstream::CallKind kind = kStream;
+  kind.max_connection = verifier_->connection();
+  watch_call_ = upstream_.start(kWatchPath, kind, std::move(options), *this);
   watch_call_->send(watch_request(mirror_.range(), mirror_.store.revision() + 1));
 }
 
@@ -218,11 +304,15 @@ void Feed::on_message(std::string_view response) {
   if (take_response(response) && watch_call_) watch_call_->want_message();
 }
 
-void Feed::on_finish(const rpc::CallResult& result) {
-  metrics_.upstream_watches.sub();
+void Feed::end_watch() {
+  if (watch_call_) metrics_.upstream_watches.sub();
   watch_call_.reset();
   progress_timer_.cancel();
   if (mirror_.cut_off_since_ms() == 0) mirror_.set_cut_off(executor_.now_ms());
+}
+
+void Feed::on_finish(const rpc::CallResult& result) {
+  end_watch();
   if (watch_created_) pause_ms_ = 0;
   metrics_.resumes.add();
   pause(Phase::kWatching, result.status.message());
@@ -230,41 +320,40 @@ void Feed::on_finish(const rpc::CallResult& result) {
 
 // False when the watch is over.
 bool Feed::take_response(std::string_view response) {
-  int64_t revision = 0;
+  etcd::ResponseHeader header;
   int64_t watch_id = 0;
   bool created = false;
   bool canceled = false;
   bool fragment = false;
   bool events = false;
   int64_t compact_revision = 0;
-  std::string_view reason;
-  const uint64_t cluster = mirror_.cluster_id();
+  std::string reason;  // outlives the call
   codec::ProtoFields fields(response);
   bool good = true;
   while (good && fields.next()) {
     switch (fields.number()) {
-      case 1:
-        revision = learn(fields.bytes());
+      case WatchResponse::kHeader:
+        header = etcd::parse_header(fields.bytes());
         break;
-      case 2:
+      case WatchResponse::kWatchId:
         watch_id = fields.int64();
         break;
-      case 3:
+      case WatchResponse::kCreated:
         created = fields.boolean();
         break;
-      case 4:
+      case WatchResponse::kCanceled:
         canceled = fields.boolean();
         break;
-      case 5:
+      case WatchResponse::kCompactRevision:
         compact_revision = fields.int64();
         break;
-      case 6:
+      case WatchResponse::kCancelReason:
         reason = fields.bytes();
         break;
-      case 7:
+      case WatchResponse::kFragment:
         fragment = fields.boolean();
         break;
-      case 11:
+      case WatchResponse::kEvents:
         events = true;
         good = take_event(fields.bytes());
         break;
@@ -272,25 +361,20 @@ bool Feed::take_response(std::string_view response) {
         break;
     }
   }
-  const bool other_cluster = cluster != 0 && cluster != mirror_.cluster_id();
-  if (!good || !fields.ok() || canceled || other_cluster) {
-    metrics_.upstream_watches.sub();
-    watch_call_.reset();
-    progress_timer_.cancel();
-    if (mirror_.cut_off_since_ms() == 0) mirror_.set_cut_off(executor_.now_ms());
-    const bool resume = canceled && compact_revision == 0 && !other_cluster;
-    if (resume) {
-      // For want of a permission, perhaps, or of a token that this member knows.
-      mirror_.suspect();
-      if (upstream::Account* account = upstream_.options().account) account->on_refused(reason);
-      check_timer_.arm(0);
-    }
-    if (other_cluster) {
-      whole_ = false;
-      mirror_.set_state(State::kLoading);
-    }
-    pause(resume ? Phase::kWatching : Phase::kListing,
-          reason.empty() ? "the watch was cancelled" : reason);
+  const Position position = verifier_->position();
+  const bool replaced = header.cluster_id != 0 && header.cluster_id != position.cluster_id;
+  if (!good || !fields.ok() || replaced || compact_revision != 0) {
+    reload(replaced);
+    return false;
+  }
+  learn(header);
+  if (canceled) {
+    end_watch();
+    // For want of a permission, perhaps, or of a token that this member knows.
+    mirror_.suspect();
+    if (upstream::Account* account = upstream_.options().account) account->on_refused(reason);
+    check_timer_.arm(0);
+    pause(Phase::kWatching, reason.empty() ? "the watch was cancelled" : reason);
     return false;
   }
   if (created) {
@@ -302,7 +386,7 @@ bool Feed::take_response(std::string_view response) {
   if (fragment) return true;
   if (!events && watch_id >= 0) mirror_.tick();
   const int64_t before = mirror_.store.revision();
-  apply(events ? 0 : revision);
+  apply(events ? 0 : header.revision);
   // Who waits for more may ask at once.
   if (watch_id == -1 && mirror_.store.revision() > before) {
     progress_timer_.cancel();
@@ -316,8 +400,8 @@ bool Feed::take_event(std::string_view bytes) {
   std::string_view pair;
   codec::ProtoFields fields(bytes);
   while (fields.next()) {
-    if (fields.number() == 1) deleted = fields.int64() == 1;
-    if (fields.number() == 2) pair = fields.bytes();
+    if (fields.number() == etcd::fields::Event::kType) deleted = fields.int64() == 1;
+    if (fields.number() == etcd::fields::Event::kKv) pair = fields.bytes();
   }
   EntryRef entry = EntryRef::parse(pair);
   if (!fields.ok() || !entry) return false;
@@ -355,31 +439,24 @@ void Feed::ask_progress() {
   if (mirror_.wanted() <= mirror_.store.revision() || !mirror_.progress_trusted()) return;
   if (!watch_call_->can_send()) return;
   std::string request;
-  codec::append_bytes_field(request, 3, "");
+  codec::append_bytes_field(request, WatchRequest::kProgressRequest, "");
   watch_call_->send(request);
   progress_timer_.arm(kProgressMs);
 }
 
 // ---- what members say beside
 
-int64_t Feed::learn(std::string_view header) {
-  uint64_t cluster_id = 0;
-  uint64_t member_id = 0;
-  int64_t revision = 0;
-  uint64_t raft_term = 0;
-  codec::ProtoFields fields(header);
-  while (fields.next()) {
-    if (fields.number() == 1) cluster_id = fields.uint64();
-    if (fields.number() == 2) member_id = fields.uint64();
-    if (fields.number() == 3) revision = fields.int64();
-    if (fields.number() == 4) raft_term = fields.uint64();
-  }
-  if (cluster_id != 0) {
-    if (mirror_.cluster_id() != 0 && mirror_.cluster_id() != cluster_id) mirror_.forget_writes();
-    drop_copy_unless_of(cluster_id);
-    mirror_.set_identity(cluster_id, member_id, raft_term);
-  }
-  return revision;
+void Feed::learn(const etcd::ResponseHeader& header) {
+  if (header.cluster_id == 0) return;
+  drop_copy_unless_of(header.cluster_id);
+  mirror_.set_identity(header.cluster_id, header.member_id, header.raft_term);
+}
+
+void Feed::end_check() {
+  check_timer_.cancel();
+  question_.reset();
+  asked_with_all_ = false;
+  confirmed_revision_ = 0;
 }
 
 // While the cluster has authentication it is rarely asked without a name: members count refusals.
@@ -389,7 +466,7 @@ void Feed::check() {
 }
 
 void Feed::on_asking() {
-  asked_with_all_ = whole_ && !guarded_;
+  asked_with_all_ = whole_ && !guarded_ && !question_;
   if (!asked_with_all_) return;
   check_timer_.cancel();
   note_question();
@@ -402,9 +479,12 @@ void Feed::on_answer(const rpc::CallResult& result, std::string_view response) {
 void Feed::note_question() {
   asked_ms_ = executor_.now_ms();
   asked_suspicions_ = mirror_.suspicions();
+  asked_position_ = {mirror_.cluster_id(), mirror_.store.revision()};
+  mirror_.mark_revisions();
 }
 
 void Feed::ask_revision(bool named) {
+  asked_with_all_ = false;
   note_question();
   question_ = std::make_unique<RevisionQuestion>(
       upstream_, named, std::string(mirror_.range().key), oldest_shown(),
@@ -432,12 +512,13 @@ void Feed::on_checked(bool named, const rpc::CallResult& result, std::string_vie
     if (ask_with_name) return ask_revision(true);
     return check_timer_.arm(kCheckMs);
   }
+  if (verifier_ && asked_position_.contradicted_by(response)) return reload(/*replaced=*/true);
   check_timer_.arm(kCheckMs);
-  int64_t revision = 0;
-  codec::ProtoFields fields(response);
-  while (fields.next()) {
-    if (fields.number() == 1) revision = learn(fields.bytes());
-  }
+  const etcd::ResponseHeader header = header_of(response);
+  const int64_t revision = header.revision;
+  learn(header);
+  mirror_.note_quorum(executor_.now_ms());
+  mirror_.settle_revisions(revision);
   guarded_ = named;
   denial_told_ = false;
   if (!named) cleared_suspicions_ = asked_suspicions_;

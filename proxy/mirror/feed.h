@@ -3,7 +3,10 @@
 //
 //   kListing ── whole list ──> kWatching ── stream ends ──> kPausing ── a moment ──> kWatching
 //      ^                          │                             (from the revision it had got to)
-//      └──────────────────────────┴─ compacted, or another cluster answers: list anew
+//      └──────────────────────────┴─ compacted, or the history has changed: list anew
+//
+// The watch only uses connections that are known to lead to the mirror's history (verifier.h). A
+// mirror whose history is lost stops serving, and its watchers are cancelled with the new list.
 //
 // While it lists anew or pauses the mirror keeps what it had, and serves it. What a proxy before
 // this one has left on disk is served, too, as long as there is no whole list and no member
@@ -31,13 +34,15 @@
 #include "proxy/mirror/metrics.h"
 #include "proxy/mirror/mirror.h"
 #include "proxy/mirror/revision_check.h"
+#include "proxy/mirror/verifier.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::mirror {
 
 class Feed final : private rpc::ClientHandler,
                    private Listing::Owner,
-                   private RevisionCheck::Listener {
+                   private RevisionCheck::Listener,
+                   private Verifier::Owner {
  public:
   static constexpr uint64_t kFirstPauseMs = 50;
   static constexpr uint64_t kLongestPauseMs = 2000;
@@ -57,9 +62,11 @@ class Feed final : private rpc::ClientHandler,
 
   // What was there `age_ms` ago. Not taken where there is a whole list already.
   void restore(Copy copy, uint64_t age_ms);
+  // How often the mirror was found to be wrong; so is any copy that was made before.
+  uint64_t histories_lost() const { return histories_lost_; }
 
  private:
-  enum class Phase : uint8_t { kListing, kWatching, kPausing };
+  enum class Phase : uint8_t { kListing, kWatching, kPausing, kComparing };
 
   struct Event {
     int64_t revision;
@@ -73,7 +80,17 @@ class Feed final : private rpc::ClientHandler,
   void on_listed(Tree keys, int64_t revision, uint64_t asked_ms) override;
   void on_list_failed(const Status& why) override;
 
+  // Verifier::Owner
+  void on_unproven() override;
+  void on_verified() override;
+  void on_unverifiable(bool replaced, uint64_t delay_ms) override;
+  void reload(bool replaced);
+  void cancel_unverified_watchers();
+
+  void on_wake();
   void watch();
+  void end_watch();
+  void end_check();
   void pause(Phase then, std::string_view why);
   void go_on();
 
@@ -84,7 +101,7 @@ class Feed final : private rpc::ClientHandler,
   bool take_event(std::string_view bytes);
   void apply(int64_t progress);
 
-  int64_t learn(std::string_view header);  // returns its revision
+  void learn(const etcd::ResponseHeader& header);
   void ask_version();
   void check();
   void ask_revision(bool named);  // for this range alone
@@ -118,7 +135,10 @@ class Feed final : private rpc::ClientHandler,
   env::Timer pause_timer_;
 
   std::optional<Listing> listing_;
+  uint64_t listing_doubts_ = 0;  // Mirror::doubts() when the listing began
   bool whole_ = false;  // the store has a whole list, of this cluster
+  std::unique_ptr<Verifier> verifier_;  // from a list until the next one is due
+  uint64_t histories_lost_ = 0;
 
   // From disk, until there is a whole list.
   std::optional<Copy> copy_;
@@ -137,6 +157,7 @@ class Feed final : private rpc::ClientHandler,
   env::Timer check_timer_;
   bool asked_with_all_ = false;  // and not answered yet
   uint64_t asked_ms_ = 0;
+  Position asked_position_;
   uint64_t asked_suspicions_ = 0;
   // Of the last question without a name that was answered, when it was asked.
   uint64_t cleared_suspicions_ = UINT64_MAX;

@@ -14,12 +14,13 @@ namespace gatehouse::mirror {
 using etcd::fields::RangeRequest;
 using etcd::fields::RangeResponse;
 
-Listing::Listing(KeyRange range, upstream::Upstream& upstream, Owner& owner)
+Listing::Listing(KeyRange range, upstream::Upstream& upstream, Owner& owner, int64_t revision)
     : range_(range),
       upstream_(upstream),
       owner_(owner),
       asked_ms_(upstream.executor().now_ms()),
-      next_key_(range.key) {
+      next_key_(range.key),
+      revision_(revision) {
   ask_page();
 }
 
@@ -31,7 +32,9 @@ void Listing::ask_page() {
   codec::append_int64_field(request, RangeRequest::kRevision, revision_);
   rpc::CallOptions options;
   options.deadline_ms = upstream_.executor().now_ms() + kPageTimeoutMs;
-  upstream::Target target(upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = true});
+  upstream::Target target(
+      upstream_,
+      {.repeat = upstream::Repeat::kUntilAnswered, .own = true, .max_connection = connection_});
   call_ = rpc::call_unary(target, kRangePath, options, request,
                           [this](const rpc::CallResult& result, std::string_view response) {
                             if (!result.status.ok()) return owner_.on_list_failed(result.status);
@@ -62,6 +65,7 @@ void Listing::on_response(std::string_view response) {
     return owner_.on_list_failed(internal_error("an answer that is no RangeResponse"));
   }
   if (revision_ == 0) revision_ = revision;
+  if (connection_ == upstream::kAnyConnection) connection_ = upstream_.last_connection();
   bytes_ += response.size();
   const size_t to_come = more && count > here ? response.size() / here * (count - here) : 0;
   if (!owner_.on_page(header, bytes_, to_come)) return;

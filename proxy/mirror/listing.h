@@ -38,8 +38,11 @@ class Listing final {
     ~Owner() = default;
   };
 
-  // All outlive it, what `range` refers to, too.
-  Listing(KeyRange range, upstream::Upstream& upstream, Owner& owner);
+  // All outlive it, what `range` refers to, too. `revision` 0 is the newest.
+  Listing(KeyRange range, upstream::Upstream& upstream, Owner& owner, int64_t revision = 0);
+
+  // All pages came over connections up to this one, so that they are of one history.
+  uint64_t connection() const { return connection_; }
 
  private:
   void ask_page();
@@ -54,7 +57,8 @@ class Listing final {
   int64_t page_ = kFirstPage;
   Tree keys_;
   size_t bytes_ = 0;
-  int64_t revision_ = 0;  // 0: until the first page is there
+  int64_t revision_;  // 0: until the first page is there
+  uint64_t connection_ = upstream::kAnyConnection;
 };
 
 }  // namespace gatehouse::mirror

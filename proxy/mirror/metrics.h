@@ -10,49 +10,52 @@ struct Metrics {
   explicit Metrics(metrics::Registry& registry)
       : answered(registry.counter_family(
             "gatehouse_proxy_cache_requests_total",
-            "Range requests, by where the answer came from: hit (a mirror, at once), stale_wait "
-            "(a mirror, once it had got far enough), miss (a member), joined (a member's answer to "
-            "the same request of another), bypass (a member: no mirror may answer).",
+            "Range requests by result: hit (served by a mirror), stale_wait (served after the "
+            "mirror caught up), miss (sent to a member), joined (shared an identical request's "
+            "response), bypass (not eligible for a mirror).",
             {"result"})),
         hit(answered.with({"hit"})),
         stale_wait(answered.with({"stale_wait"})),
         miss(answered.with({"miss"})),
         joined(answered.with({"joined"})),
         bypass(answered.with({"bypass"})),
-        probes(registry.counter("gatehouse_proxy_revision_probes_total",
-                                "Questions to a member for its revision, each for all linearizable "
-                                "reads that waited.")),
-        authorizations(registry.counter(
-            "gatehouse_proxy_authorizations_total",
-            "Questions to a member whether a client may read what a mirror has, each for all reads "
-            "with its token that waited.")),
+        probes(registry.counter(
+            "gatehouse_proxy_revision_probes_total",
+            "Revision probes sent to members, one per batch of linearizable reads.")),
+        authorizations(registry.counter("gatehouse_proxy_authorizations_total",
+                                        "Permission checks sent to members, one per batch of "
+                                        "mirrored reads with the same token.")),
         reloads(registry.counter("gatehouse_proxy_cache_reloads_total",
-                                 "Lists of a mirrored range from its beginning.")),
+                                 "Full loads of a mirrored range.")),
+        comparisons(registry.counter("gatehouse_proxy_cache_comparisons_total",
+                                     "Times a mirror was compared with the cluster because no "
+                                     "connection to a member had survived.")),
+        histories_lost(registry.counter("gatehouse_proxy_cache_history_changes_total",
+                                        "Times a mirror was found to differ from the cluster's "
+                                        "history, as after a restore.")),
         resumes(registry.counter("gatehouse_proxy_cache_watch_resumes_total",
-                                 "Upstream watches taken up again where they broke.")),
+                                 "Upstream watches resumed after an interruption.")),
         events_in(registry.counter("gatehouse_proxy_watch_events_in_total",
-                                   "Events from members for mirrors.")),
+                                   "Events that mirrors received from members.")),
         events_out(registry.counter("gatehouse_proxy_watch_events_out_total",
                                     "Events sent to watchers from mirrors.")),
-        watchers(registry.up_down_counter_family("gatehouse_proxy_watchers",
-                                                 "Watchers, by where their events come from.",
-                                                 {"source"})),
+        watchers(registry.up_down_counter_family(
+            "gatehouse_proxy_watchers", "Watchers, by where their events come from.", {"source"})),
         mirror_watchers(watchers.with({"mirror"})),
         member_watchers(watchers.with({"member"})),
-        slow_left(registry.counter("gatehouse_proxy_slow_watchers_moved_total",
-                                   "Watchers that fell out of a mirror's window and went on at a "
-                                   "member.")),
+        slow_left(registry.counter(
+            "gatehouse_proxy_slow_watchers_moved_total",
+            "Watchers moved to a member because they fell behind a mirror's history.")),
         upstream_watches(registry.up_down_counter("gatehouse_proxy_upstream_watches",
-                                                  "Watches of mirrors at the members.")),
-        made(registry.counter_family("gatehouse_proxy_mirrors_made_total",
-                                     "Mirrors made by use, by what there was much of: reads, "
-                                     "watchers.",
-                                     {"origin"})),
+                                                  "Upstream watches that feed mirrors.")),
+        made(registry.counter_family(
+            "gatehouse_proxy_mirrors_made_total",
+            "Mirrors created by --mirror-by-use, by cause: reads or watchers.", {"origin"})),
         dropped(registry.counter_family(
             "gatehouse_proxy_mirrors_dropped_total",
-            "Mirrors made by use and dropped: idle (nobody used it), hot (changed more than it was "
-            "read), large (more than it may have), room (used less than others), denied (the "
-            "cluster has authentication), within (a larger one has its keys).",
+            "Automatic mirrors dropped, by reason: idle (unused), hot (written more than read), "
+            "large (over the size limit), room (evicted for a busier one), denied (authentication "
+            "is enabled), within (covered by a larger mirror).",
             {"reason"})),
         copies_failed(registry.counter("gatehouse_proxy_mirror_copies_failed_total",
                                        "Mirrors that could not be written to --mirror-dir, or read "
@@ -80,6 +83,8 @@ struct Metrics {
   metrics::Counter probes;
   metrics::Counter authorizations;
   metrics::Counter reloads;
+  metrics::Counter comparisons;
+  metrics::Counter histories_lost;
   metrics::Counter resumes;
   metrics::Counter events_in;
   metrics::Counter events_out;

@@ -60,7 +60,38 @@ Mirror::Mirror(Extent extent, Origin origin)
 void Mirror::suspect() {
   suspicions_.fetch_add(1, std::memory_order_acq_rel);
   State serving = State::kServing;
-  state_.compare_exchange_strong(serving, State::kDenied);
+  if (state_.compare_exchange_strong(serving, State::kDenied)) tell();
+}
+
+void Mirror::doubt() {
+  ++doubts_;
+  wake_feed();
+}
+
+void Mirror::note_quorum(uint64_t now_ms) {
+  if (!verified()) raise(disputed_until_ms_, now_ms + kTellMs);
+}
+
+void Mirror::set_verified(uint64_t doubts) {
+  verified_doubts_.store(doubts);
+  reloading_.store(false);
+  if (verified()) disputed_until_ms_.store(0);
+  tell();
+}
+
+void Mirror::set_reloading() {
+  reloading_.store(true);
+  tell();
+}
+
+void Mirror::mark_revisions() {
+  written_.mark();
+  wanted_.mark();
+}
+
+void Mirror::settle_revisions(int64_t cluster_revision) {
+  written_.settle(cluster_revision);
+  wanted_.settle(cluster_revision);
 }
 
 etcd::ResponseHeader Mirror::header(int64_t revision) const {
@@ -72,19 +103,23 @@ etcd::ResponseHeader Mirror::header(int64_t revision) const {
 
 int64_t Mirror::written(uint64_t now_ms) const {
   const uint64_t cut_off_ms = cut_off_since_ms();
-  if (cut_off_ms != 0 && cut_off_ms + kTellMs <= now_ms) return 0;
+  if (cut_off_ms != 0 && std::max(cut_off_ms, written_ms_.load()) + kTellMs <= now_ms) return 0;
   if (!can_reach() && written_ms_.load() + kTellMs <= now_ms) return 0;
-  return written_.load(std::memory_order_acquire);
+  return written_.get();
 }
 
 void Mirror::confirm(int64_t revision, uint64_t asked_ms) {
   // What is from disk may be of another cluster, whose revisions say nothing about this one.
-  if (serving(/*named=*/true) && store.revision() >= revision) raise(fresh_ms_, static_cast<int64_t>(asked_ms));
+  if (serving(/*named=*/true) && has(revision)) raise(fresh_ms_, static_cast<int64_t>(asked_ms));
 }
 
 void Mirror::want(int64_t revision) {
-  if (store.revision() >= revision) return;
-  raise(wanted_, revision);
+  if (has(revision)) return;
+  wanted_.note(revision);
+  wake_feed();
+}
+
+void Mirror::wake_feed() {
   const MutexLock lock(mutex_);
   if (feed_ != nullptr) feed_->ring();
 }
@@ -197,6 +232,11 @@ size_t Mirrors::room_for(const Mirror& mirror) const {
 void Mirrors::suspect() {
   const std::shared_ptr<const MirrorList> now = list();
   for (const auto& mirror : *now) mirror->suspect();
+}
+
+void Mirrors::doubt() {
+  const std::shared_ptr<const MirrorList> now = list();
+  for (const auto& mirror : *now) mirror->doubt();
 }
 
 void Mirrors::compact(int64_t revision) {

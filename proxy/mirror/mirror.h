@@ -31,6 +31,7 @@
 #include "common/metrics/metrics.h"
 #include "etcd/response_header.h"
 #include "proxy/mirror/census.h"
+#include "proxy/mirror/high_water.h"
 #include "proxy/mirror/store.h"
 #include "proxy/mirror/wake.h"
 
@@ -87,6 +88,22 @@ class Mirror {
   void suspect();
   uint64_t suspicions() const { return suspicions_.load(std::memory_order_acquire); }
 
+  // A loop has a new connection to a member, which may have another history than the mirror, as
+  // after a restore. Until the feed has verified the mirror (verifier.h), the cluster's revisions
+  // must not be compared with the store's.
+  void doubt();
+  uint64_t doubts() const { return doubts_.load(); }
+  bool verified() const { return verified_doubts_.load() == doubts(); }
+  // Whether it holds everything up to this revision of the cluster.
+  bool has(int64_t revision) const { return verified() && store.revision() >= revision; }
+  // The range is about to be listed again, which takes too long for a read to wait.
+  bool reloading() const { return reloading_.load(); }
+  // A write or a linearizable read has succeeded.
+  void note_quorum(uint64_t now_ms);
+  // It is unverified although the cluster serves, so clients may have seen another history, and
+  // serializable reads need the proof too. During an outage they do not.
+  bool disputed(uint64_t now_ms) const { return !verified() && now_ms < disputed_until_ms_.load(); }
+
   // For responses, as of the member that was heard last.
   etcd::ResponseHeader header(int64_t revision = 0) const;
   uint64_t cluster_id() const { return cluster_id_.load(std::memory_order_relaxed); }
@@ -118,7 +135,8 @@ class Mirror {
 
   // A write that may have changed the range was answered through this proxy, at Executor::now_ms().
   void note_write(int64_t revision, uint64_t now_ms) {
-    raise(written_, revision);
+    note_quorum(now_ms);
+    written_.note(revision);
     raise(written_ms_, now_ms);
   }
   // The revision that a read must have to see all such writes. 0: any, once the members have had
@@ -128,7 +146,7 @@ class Mirror {
 
   // Asks the feed to get to this revision soon: without events only progress tells.
   void want(int64_t revision);
-  int64_t wanted() const { return wanted_.load(); }
+  int64_t wanted() const { return wanted_.get(); }
 
   // Rung after each publish, and when the state changes.
   Wakes listeners;
@@ -150,11 +168,18 @@ class Mirror {
   void tick() { ticks_.fetch_add(1, std::memory_order_relaxed); }
   void set_cut_off(uint64_t since_ms) { cut_off_since_ms_.store(since_ms); }
   void set_feed(std::shared_ptr<Wake> feed);  // null: it goes
-  void forget_writes() { written_.store(0, std::memory_order_release); }
+  // The proof began when doubts() had this value.
+  void set_verified(uint64_t doubts);
+  void set_reloading();
+  // Around a linearizable read: forgets written and wanted revisions of a lost history.
+  void mark_revisions();
+  void settle_revisions(int64_t cluster_revision);
   void count_changes(uint64_t more) { changes_ += more; }
   uint64_t changes() const { return changes_; }  // events and lists since it was made
 
  private:
+  void wake_feed();
+
   const Extent extent_;
   const Origin origin_;
   const std::string key_;
@@ -169,8 +194,12 @@ class Mirror {
   std::atomic<int64_t> version_{0};
   std::atomic<uint64_t> ticks_{0};
   std::atomic<uint64_t> cut_off_since_ms_{0};
-  std::atomic<int64_t> wanted_{0};
-  std::atomic<int64_t> written_{0};
+  std::atomic<uint64_t> doubts_{0};
+  std::atomic<uint64_t> verified_doubts_{0};
+  std::atomic<uint64_t> disputed_until_ms_{0};
+  std::atomic<bool> reloading_{false};
+  HighWater wanted_;
+  HighWater written_;
   std::atomic<uint64_t> written_ms_{0};
 
   // Written by all loops, so not beside what they read for each request.
@@ -239,6 +268,7 @@ class Mirrors {
   // that there is for such.
   size_t room_for(const Mirror& mirror) const;
   void suspect();
+  void doubt();
   void compact(int64_t revision);
 
   // --- For the keeper, on its loop.

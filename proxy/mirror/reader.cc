@@ -15,6 +15,7 @@ namespace {
 constexpr uint64_t kLookMs = 250;
 
 Status gone() { return unavailable("there is no such mirror any more"); }
+Status being_reloaded() { return Status(StatusCode::kOutOfRange, "the mirror is being reloaded"); }
 Status too_slow() { return Status(StatusCode::kDeadlineExceeded, "the mirror is behind"); }
 
 }  // namespace
@@ -31,9 +32,14 @@ Reader::Reader(Mirrors& mirrors, upstream::Upstream& upstream, const Metrics& me
   mirrors_.listeners.add(wake_);
   list_ = std::make_shared<const MirrorList>();
   follow_list();
+  upstream_.set_connection_listener([this] {
+    mirrors_.doubt();
+    if (highest_seen_.get() == 0) settled_connection_ = upstream_.last_connection();
+  });
 }
 
 Reader::~Reader() {
+  upstream_.set_connection_listener(nullptr);
   mirrors_.listeners.remove(wake_);
   for (const auto& mirror : *list_) mirror->listeners.remove(wake_);
   wake_->close();
@@ -76,6 +82,7 @@ void Reader::wait_current(Mirror& mirror, Waiter& waiter, int64_t history) {
 }
 
 void Reader::wait_for(Mirror& mirror, int64_t revision, Waiter& waiter) {
+  if (settled_connection_ != upstream_.last_connection()) return wait_current(mirror, waiter);
   CHECK(!waiter.waiting());
   waiter.mirror_ = &mirror;
   waiter.revision_ = revision;
@@ -106,6 +113,8 @@ void Reader::forget_views() {
 
 void Reader::probe() {
   metrics_.probes.add();
+  highest_seen_.mark();
+  probed_connection_ = upstream_.last_connection();
   gathered_ = 0;
   gathering_.cancel();
   for (Waiter* waiter : next_probe_) waiter->list_ = &in_probe_;
@@ -153,12 +162,16 @@ void Reader::on_probed(const rpc::CallResult& result, std::string_view response)
   }
   // Not all: where clients ask at their own pace, each probe would wait for more than the last.
   company_ = (in_probe_.size() + next_probe_.size()) * 7 / 8;
-  for (const auto& mirror : *list_) mirror->confirm(revision, probe_asked_ms_);
+  settle_floors(revision);
+  for (const auto& mirror : *list_) {
+    mirror->note_quorum(executor_.now_ms());
+    mirror->confirm(revision, probe_asked_ms_);
+  }
   while (!in_probe_.empty()) {
     Waiter& waiter = *in_probe_.front();
     cancel(waiter);
     waiter.revision_ = revision;
-    if (waiter.mirror_->store.revision() >= revision) {
+    if (waiter.mirror_->has(revision)) {
       put(waiter, ready_);
     } else {
       reach(waiter);
@@ -185,7 +198,7 @@ void Reader::reach(Waiter& waiter) {
   waiter.mirror_->want(waiter.revision_);
   if (!patience_.armed()) patience_.arm(kLookMs);
   // Published between the look and the waiting: nobody would ring again.
-  if (waiter.mirror_->store.revision() >= waiter.revision_) wake_->ring();
+  if (waiter.mirror_->has(waiter.revision_) || waiter.mirror_->reloading()) wake_->ring();
 }
 
 void Reader::on_changed() {
@@ -194,12 +207,15 @@ void Reader::on_changed() {
   follow_list();
   if (listener_ != nullptr) listener_->on_mirrors_changed();
   if (list_ != before) dismiss_waiters();
+  std::list<Waiter*> released;
   for (auto it = reaching_.begin(); it != reaching_.end();) {
     Waiter& waiter = **it++;
-    if (waiter.mirror_->store.revision() < waiter.revision_) continue;
+    const bool reached = waiter.mirror_->has(waiter.revision_);
+    if (!reached && !waiter.mirror_->reloading()) continue;
     cancel(waiter);
-    put(waiter, ready_);
+    put(waiter, reached ? ready_ : released);
   }
+  finish(released, being_reloaded());
   if (highest_floor_ != 0) drop_old_floors();
   finish(ready_, Status());
 }
@@ -214,8 +230,8 @@ void Reader::follow_list() {
     if (list_->has(*mirror)) continue;
     mirror->listeners.add(wake_);
     // Who had seen what was not kept while there was no mirror that could be behind it.
-    common_floor_ = highest_seen_;
-    mirror->note_write(highest_seen_, executor_.now_ms());
+    common_floor_ = highest_seen_.get();
+    mirror->note_write(common_floor_, executor_.now_ms());
     highest_floor_ = std::max(highest_floor_, common_floor_);
   }
   for (const auto& mirror : *list_) {
@@ -261,10 +277,9 @@ void Reader::look_at_times() {
 }
 
 void Reader::raise_floor(const std::string& peer, int64_t revision) {
-  highest_seen_ = std::max(highest_seen_, revision);
-  const bool reached = std::all_of(list_->begin(), list_->end(), [&](const auto& mirror) {
-    return mirror->store.revision() >= revision;
-  });
+  highest_seen_.note(revision);
+  const bool reached = std::all_of(list_->begin(), list_->end(),
+                                   [&](const auto& mirror) { return mirror->has(revision); });
   if (reached) return;
   int64_t& floor = floors_[peer];
   floor = std::max(floor, revision);
@@ -277,9 +292,20 @@ int64_t Reader::floor_of(const std::string& peer) const {
   return found == floors_.end() ? common_floor_ : std::max(common_floor_, found->second);
 }
 
+void Reader::settle_floors(int64_t cluster_revision) {
+  settled_connection_ = std::max(settled_connection_, probed_connection_);
+  if (!highest_seen_.settle(cluster_revision)) return;
+  const int64_t limit = highest_seen_.get();
+  for (auto& [peer, floor] : floors_) floor = std::min(floor, limit);
+  common_floor_ = std::min(common_floor_, limit);
+  highest_floor_ = std::min(highest_floor_, limit);
+}
+
 void Reader::drop_old_floors() {
   int64_t least = INT64_MAX;
-  for (const auto& mirror : *list_) least = std::min(least, mirror->store.revision());
+  for (const auto& mirror : *list_) {
+    least = std::min(least, mirror->verified() ? mirror->store.revision() : 0);
+  }
   if (least >= highest_floor_) {
     floors_.clear();
     common_floor_ = 0;

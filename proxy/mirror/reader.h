@@ -39,7 +39,7 @@ class Reader final : private env::TurnEndHook {
    public:
     // From a later turn, once. OK: the mirror has what was waited for. Otherwise a member is to be
     // asked, and the mirror may be gone after this call. The waiter may be destroyed here, and may
-    // wait again.
+    // wait again. OutOfRange: the mirror is being reloaded, or see wait_current().
     virtual void on_reached(const Status& status) = 0;
     bool waiting() const { return list_ != nullptr; }
     // What was waited for; the mirror has it if that went well.
@@ -115,6 +115,7 @@ class Reader final : private env::TurnEndHook {
   void finish(std::list<Waiter*>& waiters, const Status& status);
   void look_at_times();
   void drop_old_floors();
+  void settle_floors(int64_t cluster_revision);
 
   Mirrors& mirrors_;
   upstream::Upstream& upstream_;
@@ -147,7 +148,11 @@ class Reader final : private env::TurnEndHook {
   std::unordered_map<std::string, int64_t> floors_;
   int64_t common_floor_ = 0;   // of all clients: seen by some before the newest mirror was known
   int64_t highest_floor_ = 0;  // of all these; 0: there is none
-  int64_t highest_seen_ = 0;
+  HighWater highest_seen_;
+  // Upstream::last_connection() as of the last probe sent, and the last one answered. After a newer
+  // connection the floors may be revisions of a lost history, which no mirror would reach.
+  uint64_t probed_connection_ = 0;
+  uint64_t settled_connection_ = 0;
 };
 
 }  // namespace gatehouse::mirror

@@ -3,14 +3,16 @@
 #include <utility>
 
 #include "common/codec/proto_fields.h"
+#include "etcd/fields.h"
 
 namespace gatehouse::mirror {
 
 std::string revision_request(std::string_view key, int64_t revision) {
   std::string request;
-  codec::append_bytes_field(request, 1, key);
-  if (revision != 0) codec::append_int64_field(request, 4, revision);
-  codec::append_bool_field(request, 9, true);  // count_only
+  codec::append_bytes_field(request, etcd::fields::RangeRequest::kKey, key);
+  if (revision != 0)
+    codec::append_int64_field(request, etcd::fields::RangeRequest::kRevision, revision);
+  codec::append_bool_field(request, etcd::fields::RangeRequest::kCountOnly, true);
   return request;
 }
 
@@ -51,10 +53,10 @@ void RevisionQuestion::on_answer(int64_t revision, const rpc::CallResult& result
 
 void RevisionQuestion::look_for_compaction(int64_t from) {
   std::string create;
-  codec::append_bytes_field(create, 1, key_);
-  codec::append_int64_field(create, 3, from);
+  codec::append_bytes_field(create, etcd::fields::WatchCreateRequest::kKey, key_);
+  codec::append_int64_field(create, etcd::fields::WatchCreateRequest::kStartRevision, from);
   std::string request;
-  codec::append_bytes_field(request, 1, create);
+  codec::append_bytes_field(request, etcd::fields::WatchRequest::kCreateRequest, create);
   rpc::CallOptions options;
   options.deadline_ms = upstream_.executor().now_ms() + kTimeoutMs;
   call_ = upstream_.start("/etcdserverpb.Watch/Watch",
@@ -68,8 +70,10 @@ void RevisionQuestion::on_message(std::string_view response) {
   int64_t compact_revision = 0;
   codec::ProtoFields fields(response);
   while (fields.next()) {
-    if (fields.number() == 3) created = fields.boolean();
-    if (fields.number() == 5) compact_revision = fields.int64();
+    if (fields.number() == etcd::fields::WatchResponse::kCreated) created = fields.boolean();
+    if (fields.number() == etcd::fields::WatchResponse::kCompactRevision) {
+      compact_revision = fields.int64();
+    }
   }
   if (compact_revision == 0 && created) return call_->want_message();
   if (compact_revision != 0) compacted_(compact_revision);

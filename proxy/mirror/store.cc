@@ -36,7 +36,7 @@ auto first_from(const std::deque<std::shared_ptr<const Step>>& steps, int64_t re
 
 }  // namespace
 
-void Store::reset(Tree tree, int64_t revision) {
+void Store::reset(Tree tree, int64_t revision, bool new_history) {
   pending_.clear();
   tree_ = std::move(tree);
   record_bytes_ = 0;
@@ -46,6 +46,7 @@ void Store::reset(Tree tree, int64_t revision) {
   });
   auto view = std::make_shared<const View>(View{revision, tree_});
   const MutexLock lock(mutex_);
+  if (new_history) ++history_;
   steps_.clear();
   window_bytes_ = 0;
   oldest_ = revision;

@@ -62,8 +62,9 @@ class Store {
 
   // --- The feed's thread.
 
-  // All anew: a list at one revision. The window begins there.
-  void reset(Tree tree, int64_t revision);
+  // All anew: a list at one revision. The window begins there. `new_history`: it may not continue
+  // what the store held, as after a restore.
+  void reset(Tree tree, int64_t revision, bool new_history = false);
   // An event of a revision above revision(); those of one revision come one after the other. A
   // deletion of what is not there changes nothing.
   void put(int64_t revision, EntryRef entry);
@@ -76,6 +77,8 @@ class Store {
   std::shared_ptr<const View> view() const;
   // Of view(), without taking it.
   int64_t revision() const { return revision_.load(std::memory_order_acquire); }
+  // Changes with each new history, before anything of that history can be read.
+  uint64_t history() const { return history_.load(); }
 
   // The window begins behind this revision: watchers may begin at the one after it.
   int64_t oldest() const;
@@ -104,6 +107,7 @@ class Store {
   std::vector<std::shared_ptr<Step>> pending_;
 
   std::atomic<int64_t> revision_{0};
+  std::atomic<uint64_t> history_{0};
   std::atomic<size_t> bytes_{0};
   mutable Mutex mutex_;
   std::shared_ptr<const View> view_ GUARDED_BY(mutex_);

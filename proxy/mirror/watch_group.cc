@@ -13,10 +13,12 @@ WatchGroup::WatchGroup(env::Executor& executor, Mirror& mirror, const Metrics& m
 WatchGroup::~WatchGroup() { CHECK(watchers_ == 0); }
 
 bool WatchGroup::reaches(int64_t start) const {
-  return start == 0 || start > std::max(mirror_.store.oldest(), mirror_.store.compacted());
+  if (start == 0) return true;
+  return mirror_.verified() && start > std::max(mirror_.store.oldest(), mirror_.store.compacted());
 }
 
 int64_t WatchGroup::add(Watcher& watcher) {
+  follow_history();
   const int64_t revision = mirror_.store.revision();
   if (watchers_ == 0) known_ = revision;
   ++watchers_;
@@ -68,15 +70,21 @@ void WatchGroup::want_step() {
 
 void WatchGroup::on_changed() {
   if (mirror_.state() == State::kTooLarge) return dismiss();
-  if (watchers_ > 0 && mirror_.store.revision() < known_) {
-    // Of another cluster: no place of before means anything.
-    all_fall_behind(0);
-    for (Watcher* watcher : behind_) watcher->next = 0;
-    for (Watcher* watcher : parked_) watcher->next = 0;
-    known_ = mirror_.store.revision();
-  }
+  follow_history();
   if (watchers_ > 0) deliver_live();
   if (!behind_.empty()) want_step();
+}
+
+bool WatchGroup::follow_history() {
+  const uint64_t history = mirror_.store.history();
+  if (std::exchange(history_, history) == history && mirror_.store.revision() >= known_) {
+    return false;
+  }
+  all_fall_behind(0);
+  for (Watcher* watcher : behind_) watcher->next = 0;
+  for (Watcher* watcher : parked_) watcher->next = 0;
+  known_ = mirror_.store.view()->revision;  // takes the lock, so the reset is complete
+  return true;
 }
 
 void WatchGroup::deliver_live() {
@@ -84,7 +92,9 @@ void WatchGroup::deliver_live() {
     steps_.clear();
     compacted_ = mirror_.store.compacted();
     const int64_t revision = mirror_.store.revision();
-    if (!mirror_.store.steps(known_ + 1, kPassSteps, steps_)) {
+    const bool complete = mirror_.store.steps(known_ + 1, kPassSteps, steps_);
+    if (follow_history()) return;
+    if (!complete) {
       // The list was made anew, or this loop hung for the whole window. All have a place of their
       // own then, and are told that it is gone.
       all_fall_behind(known_ + 1);
@@ -182,6 +192,7 @@ void WatchGroup::deliver(Watcher& watcher) {
 void WatchGroup::step_behind() {
   read_.from = 0;
   const int64_t oldest = mirror_.store.oldest();
+  follow_history();
   std::vector<Watcher*> out;
   auto it = behind_.begin();
   for (size_t left = std::min(kBehindPerTurn, behind_.size()); left > 0; --left) {
@@ -209,6 +220,7 @@ void WatchGroup::step_behind() {
 }
 
 void WatchGroup::dismiss() {
+  follow_history();
   all_fall_behind(known_ + 1);
   for (std::list<Watcher*>* left : {&behind_, &parked_}) {
     while (!left->empty()) {
@@ -236,6 +248,7 @@ bool WatchGroup::read_for(const Watcher& watcher) {
   read_.from = 0;
   steps_.clear();
   if (!mirror_.store.steps(watcher.next, kPassSteps, steps_)) return false;
+  if (mirror_.store.history() != history_) return false;
   compacted_ = mirror_.store.compacted();
   frames_.clear();
   int64_t done = watcher.next - 1;

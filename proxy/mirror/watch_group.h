@@ -40,8 +40,8 @@ class WatchOwner {
   virtual bool can_send() const = 0;
   // One encoded etcdserverpb.WatchResponse. Must not call back into a group.
   virtual void send(std::string_view response) = 0;
-  // The group tells it no more, and `next` is the least revision that it has not had; 0: another
-  // cluster has taken the place of the one that it had events of. The watcher is in no group any
+  // The group tells it no more, and `next` is the least revision that it has not had; 0: the
+  // history that it had events of was replaced, as by a restore. The watcher is in no group any
   // more; it is the owner's to destroy.
   virtual void on_left(Watcher& watcher) = 0;
 
@@ -97,6 +97,8 @@ class WatchGroup {
   void dismiss();
 
  private:
+  // If the store has another history by now, voids the position of every watcher and returns true.
+  bool follow_history();
   void deliver_live();
   // All synced watchers get a place of their own: `next`, or where they begin if that is later.
   void all_fall_behind(int64_t next);
@@ -113,6 +115,7 @@ class WatchGroup {
   const Metrics& metrics_;
   size_t watchers_ = 0;
   int64_t known_ = 0;
+  uint64_t history_ = 0;  // the store's, to which known_ belongs
   etcd::WatchIndex index_;
   std::list<Watcher*> behind_;
   std::list<Watcher*> parked_;

@@ -10,6 +10,7 @@
 
 #include "common/base/duration.h"
 #include "common/codec/proto_fields.h"
+#include "etcd/fields.h"
 #include "etcd/range_query.h"
 #include "etcd/response_header.h"
 #include "proxy/mirror/range.h"
@@ -18,6 +19,7 @@ namespace gatehouse::services {
 
 namespace {
 
+using etcd::fields::RangeStreamResponse;
 using mirror::Mirror;
 using mirror::RangeQuery;
 using mirror::Reader;
@@ -26,8 +28,6 @@ using mirror::State;
 constexpr std::string_view kMaxStaleness = "x-gatehouse-max-staleness";
 // Confirmed once a second, as a rule.
 constexpr uint64_t kOldMs = 3000;
-// Of etcdserverpb.RangeStreamResponse.
-constexpr uint32_t kRangeResponse = 1;
 
 class Range : public rpc::ServerHandler,
               private Reader::Waiter,
@@ -155,8 +155,10 @@ class Range : public rpc::ServerHandler,
   }
 
   void wait_for(int64_t revision) {
-    if (revision <= mirror_->store.revision()) return answer();
-    if (!can_wait()) return ask_member(true);
+    const bool needs_proof =
+        query_.serializable ? mirror_->disputed(reader_.executor().now_ms()) : !mirror_->verified();
+    if (revision <= mirror_->store.revision() && !needs_proof) return answer();
+    if (!can_wait()) return ask_in_place_of_mirror();
     if (started_us_ == 0) started_us_ = reader_.executor().now_us();
     reader_.wait_for(*mirror_, revision, *this);
   }
@@ -179,8 +181,22 @@ class Range : public rpc::ServerHandler,
   // Reader::Waiter
   void on_reached(const Status& status) override {
     // Between the question and the answer it may have become another's business.
-    if (!status.ok() || !mirror_->serving(named_)) return ask_member(true);
+    if (!status.ok() || !mirror_->serving(named_)) return ask_in_place_of_mirror();
     answer();
+  }
+
+  // A mirror never answers with less than this proxy has written, but a member that has just
+  // restarted might, so the read becomes linearizable.
+  void ask_in_place_of_mirror() {
+    if (query_.serializable && mirror_->disputed(reader_.executor().now_ms())) {
+      // Of a field that occurs twice, the last value counts.
+      codec::append_tag(request_, etcd::fields::RangeRequest::kSerializable,
+                        codec::WireType::kVarint);
+      codec::append_varint(request_, 0);
+      query_ = {};
+      if (!etcd::parse_range_request(request_, query_)) query_ = {};  // its views have moved
+    }
+    ask_member(true);
   }
 
   // env::PacedWork::Item
@@ -310,7 +326,7 @@ class RangeStream final : public Range {
 
   void send(std::string_view header, std::string_view rest) {
     std::string message;
-    codec::append_tag(message, kRangeResponse, codec::WireType::kBytes);
+    codec::append_tag(message, RangeStreamResponse::kRangeResponse, codec::WireType::kBytes);
     codec::append_varint(message, header.size() + rest.size());
     message.append(header).append(rest);
     call_.send(message);
@@ -351,7 +367,7 @@ rpc::Server::HandlerFactory range_stream_factory(const Rpc& rpc, upstream::Upstr
                                                  Authorizer& authorizer, UpstreamLimits limits) {
   const auto raise_floor = [&reader](const rpc::ServerCall& call, std::string_view message) {
     codec::ProtoFields fields(message);
-    if (!fields.next() || fields.number() != kRangeResponse) return;
+    if (!fields.next() || fields.number() != RangeStreamResponse::kRangeResponse) return;
     reader.raise_floor(call.peer().address, etcd::header_revision(fields.bytes()));
   };
   return [&reader, &misses, &authorizer,

@@ -11,7 +11,7 @@ struct Metrics {
             "gatehouse_proxy_template_current",
             "Whether the last rendering of a file passed its check and its reload (1).", {"file"})),
         replaced(registry.counter_family("gatehouse_proxy_template_replacements_total",
-                                         "Times that a file got a new text.", {"file"})) {}
+                                         "Times a rendered file was replaced.", {"file"})) {}
 
   metrics::Family<metrics::Gauge> current;
   metrics::Family<metrics::Counter> replaced;

@@ -1,0 +1,102 @@
+#include "proxy/mirror/verifier.h"
+
+#include <algorithm>
+
+#include "proxy/mirror/revision_question.h"
+
+namespace gatehouse::mirror {
+
+namespace {
+
+bool same_pairs(const Tree& ours, const Tree& theirs, const KeyRange& range) {
+  bool same = ours.size() == theirs.size();
+  ours.visit(range, [&](const Entry& entry) {
+    const Entry* const other = theirs.find(entry.key());
+    same = same && other != nullptr && other->record() == entry.record();
+    return same;
+  });
+  return same;
+}
+
+}  // namespace
+
+uint64_t reload_delay_ms(env::Entropy& entropy, size_t bytes) {
+  return entropy.next() % std::min<uint64_t>(1000 + bytes / 1024, 15'000);
+}
+
+Verifier::Verifier(Mirror& mirror, upstream::Upstream& upstream, const Metrics& metrics,
+                   Owner& owner, uint64_t cluster_id, uint64_t connection)
+    : mirror_(mirror),
+      upstream_(upstream),
+      metrics_(metrics),
+      owner_(owner),
+      cluster_id_(cluster_id),
+      connection_(connection),
+      retry_timer_(upstream.executor(), [this] { verify(); }),
+      compare_timer_(upstream.executor(), [this] { compare(); }) {}
+
+void Verifier::verify() {
+  if (mirror_.verified() || check_ || listing_ || compare_timer_.armed()) return;
+  begin_proof();
+  check_.emplace(upstream_, std::string(mirror_.range().key), position(), connection_,
+                 [this](HistoryCheck::Outcome outcome) { on_checked(outcome); });
+}
+
+void Verifier::begin_proof() {
+  proof_doubts_ = mirror_.doubts();
+  proof_connection_ = upstream_.last_connection();
+}
+
+void Verifier::on_checked(HistoryCheck::Outcome outcome) {
+  check_.reset();
+  if (outcome == HistoryCheck::Outcome::kContinuous) return succeed();
+  if (outcome == HistoryCheck::Outcome::kUnreachable) return retry_timer_.arm(kRetryMs);
+  const uint64_t delay_ms = reload_delay_ms(upstream_.entropy(), mirror_.store.bytes());
+  if (outcome == HistoryCheck::Outcome::kReplaced) return owner_.on_unverifiable(true, delay_ms);
+  compare_timer_.arm(delay_ms);
+  mirror_.note_quorum(upstream_.executor().now_ms());
+  owner_.on_unproven();
+}
+
+void Verifier::compare() {
+  metrics_.comparisons.add();
+  begin_proof();
+  Listing::Owner& owner = *this;
+  listing_.emplace(mirror_.range(), upstream_, owner, mirror_.store.revision());
+}
+
+bool Verifier::on_page(std::string_view header, size_t bytes, size_t /*to_come*/) {
+  // Pairs take less room in responses than in the store, so this bounds the memory of a comparison.
+  const bool larger = bytes > mirror_.store.bytes() + Listing::kPageBytes;
+  if (!larger && etcd::parse_header(header).cluster_id == cluster_id_) return true;
+  listing_.reset();
+  owner_.on_unverifiable(true, 0);
+  return false;
+}
+
+void Verifier::on_listed(Tree keys, int64_t revision, uint64_t /*asked_ms*/) {
+  listing_.reset();
+  if (!same_pairs(mirror_.store.view()->tree, keys, mirror_.range())) {
+    return owner_.on_unverifiable(true, 0);
+  }
+  // Only this revision is proven. The window of earlier ones may be of another history.
+  mirror_.store.reset(std::move(keys), revision);
+  succeed();
+}
+
+void Verifier::on_list_failed(const Status& why) {
+  const bool no_such_revision = why.code() == StatusCode::kOutOfRange;
+  const bool compacted = is_compacted(why);
+  listing_.reset();
+  if (no_such_revision) return owner_.on_unverifiable(!compacted, 0);
+  retry_timer_.arm(kRetryMs);
+}
+
+void Verifier::succeed() {
+  connection_ = proof_connection_;
+  mirror_.set_verified(proof_doubts_);
+  owner_.on_verified();
+  verify();  // for connections made meanwhile
+}
+
+}  // namespace gatehouse::mirror

@@ -1,0 +1,84 @@
+// Verifier: proves, after every new connection to a member, that a mirror still follows the
+// cluster's history, or finds that it does not.
+//
+// A HistoryCheck settles it with one read if any connection has survived. Otherwise the range is
+// listed at the mirror's revision and compared with the mirror, pair by pair. That costs as much as
+// a reload, so it waits for a random delay, but watchers carry on if nothing differs.
+//
+// Thread: the upstream's loop.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "common/env/executor.h"
+#include "proxy/mirror/history_check.h"
+#include "proxy/mirror/listing.h"
+#include "proxy/mirror/metrics.h"
+#include "proxy/mirror/mirror.h"
+#include "proxy/upstream/upstream.h"
+
+namespace gatehouse::mirror {
+
+// A random delay before listing a range of this size again, so that proxies that reconnect together
+// do not list together: up to one second, plus one for each MiB, and at most 15 seconds.
+uint64_t reload_delay_ms(env::Entropy& entropy, size_t bytes);
+
+class Verifier final : private Listing::Owner {
+ public:
+  static constexpr uint64_t kRetryMs = 500;
+
+  class Owner {
+   public:
+    // A comparison is due. The store must not change until one of the calls below.
+    virtual void on_unproven() = 0;
+    virtual void on_verified() = 0;
+    // The range has to be listed again, after `delay_ms`. `replaced`: the mirror is known to be
+    // wrong; otherwise its revision is compacted and cannot be compared.
+    virtual void on_unverifiable(bool replaced, uint64_t delay_ms) = 0;
+
+   protected:
+    ~Owner() = default;
+  };
+
+  // For a mirror that has just been listed from the cluster `cluster_id`, over connections up to
+  // `connection`. All outlive it. The owner may destroy it in on_unverifiable().
+  Verifier(Mirror& mirror, upstream::Upstream& upstream, const Metrics& metrics, Owner& owner,
+           uint64_t cluster_id, uint64_t connection);
+
+  // Starts a proof if one is needed and none is running.
+  void verify();
+
+  // Connections up to this one lead to the mirror's history (CallKind::max_connection).
+  uint64_t connection() const { return connection_; }
+  Position position() const { return {cluster_id_, mirror_.store.revision()}; }
+
+ private:
+  void begin_proof();
+  void on_checked(HistoryCheck::Outcome outcome);
+  void compare();
+  void succeed();
+  // Listing::Owner
+  bool on_page(std::string_view header, size_t bytes, size_t to_come) override;
+  void on_listed(Tree keys, int64_t revision, uint64_t asked_ms) override;
+  void on_list_failed(const Status& why) override;
+
+  Mirror& mirror_;
+  upstream::Upstream& upstream_;
+  const Metrics& metrics_;
+  Owner& owner_;
+  const uint64_t cluster_id_;
+  uint64_t connection_;
+
+  // What the running proof covers.
+  uint64_t proof_doubts_ = 0;
+  uint64_t proof_connection_ = 0;
+  std::optional<HistoryCheck> check_;
+  std::optional<Listing> listing_;
+  env::Timer retry_timer_;
+  env::Timer compare_timer_;
+};
+
+}  // namespace gatehouse::mirror

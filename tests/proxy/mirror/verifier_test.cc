@@ -1,0 +1,96 @@
+// What a mirror does when its connections to the members are replaced.
+#include "proxy/mirror/verifier.h"
+
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <vector>
+
+#include "tests/proxy/services/fake_member.h"
+#include "tests/proxy/services/small_proxy.h"
+#include "tests/proxy/services/watch_client.h"
+
+namespace gatehouse::mirror {
+namespace {
+
+using services::testing::kMember;
+using services::testing::SmallProxy;
+using services::testing::WatchClient;
+
+struct Reconnection : ::testing::Test {
+  Reconnection() {
+    member.add_to(rig.host(kMember).server);
+    member.put("/k", "first");
+    proxy = std::make_unique<SmallProxy>(rig, MirrorsOptions{.prefixes = {"/"}});
+    rig.sim.advance(1000);
+  }
+
+  services::testing::FakeMember member;
+  rpc::testing::Rig rig;
+  std::unique_ptr<SmallProxy> proxy;
+};
+
+TEST_F(Reconnection, ListsNothingWhileOneConnectionSurvives) {
+  member.add_to(rig.host("m2:1").server);
+  proxy->upstream.set_endpoints({kMember, "m2:1"});
+  for (const char* restarted : {"m1:1", "m2:1", "m1:1"}) {
+    rig.sim.advance(1000);
+    rig.network.reset_all(restarted);
+  }
+  member.put("/k", "second");
+  rig.sim.advance(1000);
+  EXPECT_EQ(proxy->read("/k", "", /*serializable=*/false).response.kvs(0).value(), "second");
+  EXPECT_EQ(member.reads, 1);
+}
+
+TEST_F(Reconnection, KeepsWatchersIfTheContentsAreTheSame) {
+  WatchClient client(rig, *proxy);
+  client.create("/k");
+  rig.network.reset_all(kMember);
+  rig.sim.advance(2000);
+  member.put("/k", "second");
+  rig.sim.advance(10);
+  EXPECT_EQ(client.told(), "0@3 ");
+  EXPECT_EQ(proxy->metrics.comparisons.value(), 1U);
+}
+
+TEST_F(Reconnection, FindsAnotherHistoryAtTheSameRevision) {
+  WatchClient client(rig, *proxy);
+  client.create("/k");
+  rig.network.reset_all(kMember);
+  member.revision = 1;
+  member.put("/k", "restored");
+  for (int i = 0; i < 200; ++i) {
+    rig.sim.advance(10);
+    const SmallProxy::Answer answer = proxy->read("/k", "", /*serializable=*/false);
+    ASSERT_TRUE(answer.status.ok()) << answer.status.to_string();
+    ASSERT_EQ(answer.response.kvs(0).value(), "restored");
+  }
+  EXPECT_GT(client.responses().back().compact_revision(), 0);
+}
+
+TEST_F(Reconnection, SpreadsTheListsOfManyProxies) {
+  std::vector<std::unique_ptr<SmallProxy>> others(49);
+  for (auto& other : others) other = std::make_unique<SmallProxy>(rig, proxy->mirrors.options());
+  rig.sim.advance(1000);
+  rig.network.reset_all(kMember);
+  member.reads = 0;
+  for (int i = 0; i < 20; ++i) {
+    const int before = member.reads;
+    rig.sim.advance(100);
+    EXPECT_LT(member.reads - before, 15);
+  }
+  EXPECT_EQ(member.reads, 50);
+}
+
+TEST(HighWater, ForgetsALostRevisionButNotAConcurrentWrite) {
+  HighWater written;
+  written.note(100);
+  written.mark();
+  written.note(12);
+  EXPECT_TRUE(written.settle(10));
+  EXPECT_EQ(written.get(), 12);
+}
+
+}  // namespace
+}  // namespace gatehouse::mirror
