@@ -6,7 +6,8 @@ gatehouse_library(proxy_local_services_declared COLD
 
 # Their checks, and their records in the cluster.
 gatehouse_library(proxy_local_services
-  SOURCES agent.cc api.cc check.cc health.cc host_address.cc instance.cc leased_records.cc local_services.cc record.cc
+  SOURCES agent.cc api.cc bare_line_feeds.cc check.cc health.cc host_address.cc instance.cc leased_records.cc
+          local_services.cc record.cc
   DEPS common_base common_debug common_env common_log common_loop common_metrics common_net common_rpc
        proxy_local_services_declared proxy_upstream
   PRIVATE_DEPS common_codec etcd_gateway common_httpio common_web proto_etcd proxy_dns_message)

@@ -9,6 +9,8 @@ namespace {
 // Longer than any check's own.
 constexpr uint64_t kDialTimeoutMs = uint64_t{2} * 3600 * 1000;
 
+constexpr uint64_t kConnectionCheckMs = 1000;
+
 bool is_loopback(const std::string& address) {
   return address.starts_with("127.") || address == "::1";
 }
@@ -36,7 +38,15 @@ void Agent::declare(std::vector<Declaration> services, std::set<std::string> dra
         loop_, [this] { return upstream_.endpoints(); },
         [this](const std::string& address) { on_address(address); });
   }
+  if (!connection_timer_.armed()) check_connections();
   services_.declare(std::move(services), std::move(drained));
+}
+
+// A new connection may lead to a restored cluster.
+void Agent::check_connections() {
+  connection_timer_.arm(kConnectionCheckMs);
+  const uint64_t last = upstream_.last_connection();
+  if (std::exchange(seen_connection_, last) != last) services_.reconcile();
 }
 
 void Agent::on_address(const std::string& address) {

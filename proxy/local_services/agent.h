@@ -40,6 +40,7 @@ class Agent {
 
  private:
   void on_address(const std::string& address);
+  void check_connections();
 
   loop::EventLoop& loop_;
   upstream::Upstream& upstream_;
@@ -49,6 +50,8 @@ class Agent {
   net::TcpDialer dialer_;
   loop::ChildProcesses commands_;
   LocalServices services_;
+  uint64_t seen_connection_ = 0;
+  env::Timer connection_timer_{loop_, [this] { check_connections(); }};
   std::string address_;
   std::optional<HostAddress> host_address_;  // from the first service on, where it is wanted
 };

@@ -9,6 +9,7 @@
 #include "common/rpc/subchannel.h"
 #include "common/rpc/typed.h"
 #include "proto/health.pb.h"
+#include "proxy/local_services/bare_line_feeds.h"
 
 namespace gatehouse::local_services {
 
@@ -52,8 +53,9 @@ class HttpCheck final : public Check {
  public:
   HttpCheck(env::Executor& executor, net::Dialer& dialer, const CheckOptions& options,
             const std::string& address, CheckDone done)
-      : request_(
-            executor, dialer, address, {.path = options.path}, options.timeout_ms,
+      : dialer_(dialer),
+        request_(
+            executor, dialer_, address, {.path = options.path}, options.timeout_ms,
             [address, done = std::move(done)](const Result<httpio::Response>& response) mutable {
               CheckDone last = std::move(done);
               last(verdict(address, response));
@@ -68,6 +70,7 @@ class HttpCheck final : public Check {
                        (words.empty() ? "" : ": " + words));
   }
 
+  BareLineFeeds dialer_;
   httpio::OneRequest request_;
 };
 

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "common/base/duration.h"
 #include "common/config/config.h"
 #include "common/env/whole_file.h"
 #include "common/net/address.h"
@@ -53,6 +54,19 @@ Status number(const Value& value) {
   return invalid_argument("must be from " + std::to_string(kMin) + " to " + std::to_string(kMax));
 }
 
+// Of "30" or "30s"; 0 if it is invalid.
+uint32_t ttl_seconds(const std::string& text) {
+  const bool bare = text.find_first_not_of("0123456789") == std::string::npos;
+  const Result<std::chrono::nanoseconds> given = parse_duration(bare ? text + 's' : text);
+  if (!given.ok() || *given < std::chrono::seconds(1) || *given > std::chrono::hours(24)) return 0;
+  return static_cast<uint32_t>(std::chrono::floor<std::chrono::seconds>(*given).count());
+}
+
+Status ttl(const Value& value) {
+  if (ttl_seconds(std::get<std::string>(value)) != 0) return Status();
+  return invalid_argument("must be from 1 to 86400 seconds, as a number or a duration such as 30s");
+}
+
 std::vector<config::Option> service_fields() {
   return {
       {.name = "name", .type = Type::kString, .validate = service_name},
@@ -67,7 +81,7 @@ std::vector<config::Option> service_fields() {
        .type = Type::kUint32,
        .default_text = "100",
        .validate = number<1, UINT16_MAX>},
-      {.name = "ttl", .type = Type::kUint32, .default_text = "5", .validate = number<1, 86400>},
+      {.name = "ttl", .type = Type::kString, .default_text = "5", .validate = ttl},
       {.name = "text", .type = Type::kString, .validate = short_text},
       {.name = "tags", .type = Type::kList},
       {.name = "check",
@@ -125,12 +139,13 @@ Result<Declaration> declaration_of(const Settings& entry, const std::string& hos
   if (service.name.empty()) return invalid_argument("an entry without a name");
   service.instance = entry.string("instance");
   if (service.instance.empty()) service.instance = host_name;
+  if (service.instance.find('.') != std::string::npos) service.owner = dns::fold(host_name);
   service.instance = host_label(service.instance);
   service.address = entry.string("address");
   service.port = static_cast<uint16_t>(entry.uint32("port"));
   service.priority = entry.uint32("priority");
   service.weight = entry.uint32("weight");
-  service.ttl_s = entry.uint32("ttl");
+  service.ttl_s = ttl_seconds(entry.string("ttl"));
   service.text = entry.string("text");
   service.tags = entry.list("tags");
   service.check = check_of(entry);
@@ -171,7 +186,13 @@ void take_entries(const config::Listed& listed, const std::string& path, const c
 
 Status check_host(const std::string& text) {
   in6_addr address;
-  if (inet_pton(AF_INET6, text.c_str(), &address) == 1) return Status();
+  const bool ipv6 = inet_pton(AF_INET6, text.c_str(), &address) == 1;
+  if (text == "0.0.0.0" || (ipv6 && IN6_IS_ADDR_UNSPECIFIED(&address))) {
+    return invalid_argument(
+        "must be an address that clients can connect to, not a wildcard; omit it to use this "
+        "host's");
+  }
+  if (ipv6) return Status();
   const Result<net::Address> parsed = net::parse_address(text + ":1");
   const bool fits = parsed.ok() && parsed->kind == net::Address::Kind::kTcp &&
                     parsed->security == net::Address::Security::kUnstated && parsed->host == text &&

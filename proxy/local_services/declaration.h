@@ -40,6 +40,7 @@ struct Declaration {
   std::string text;
   std::vector<std::string> tags;
   CheckOptions check;
+  std::string owner;  // the host's full name, if `instance` is a shortened form of it
 
   // Unique on a host: "web1.db".
   std::string id() const { return instance + '.' + name; }

@@ -70,6 +70,9 @@ std::vector<std::string> find_mistakes(
     const Sources& sources,
     const std::function<Status(const TemplateDeclaration&)>& check_template) {
   std::vector<std::string> mistakes;
+  if (!sources.directory.empty() && !file_state(sources.directory).exists()) {
+    mistakes.push_back("--services-dir: " + sources.directory + " does not exist");
+  }
   Union all;
   for (const std::string& path : paths_of(sources)) {
     Result<DeclaredFile> file = read_file(path, sources);
@@ -100,7 +103,10 @@ DeclaredFiles::DeclaredFiles(env::Executor& executor, Sources sources, log::Logg
   if (!sources_.directory.empty()) {
     static_cast<void>(std::filesystem::directory_iterator(sources_.directory, error));
   }
-  if (error && error != std::errc::no_such_file_or_directory) {
+  if (error == std::errc::no_such_file_or_directory) {
+    LOG_WARN(logger_, "--services-dir does not exist; it is read once it is created",
+             {"directory", sources_.directory});
+  } else if (error) {
     LOG_ERROR(logger_, "cannot read the directory of services", {"directory", sources_.directory},
               {"error", error.message()});
   }

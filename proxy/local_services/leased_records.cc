@@ -5,6 +5,7 @@
 
 #include "common/rpc/typed.h"
 #include "proto/rpc.pb.h"
+#include "proxy/upstream/account.h"
 
 namespace gatehouse::local_services {
 
@@ -13,6 +14,7 @@ namespace {
 constexpr std::string_view kGrantPath = "/etcdserverpb.Lease/LeaseGrant";
 constexpr std::string_view kRevokePath = "/etcdserverpb.Lease/LeaseRevoke";
 constexpr std::string_view kKeepAlivePath = "/etcdserverpb.Lease/LeaseKeepAlive";
+constexpr std::string_view kTimeToLivePath = "/etcdserverpb.Lease/LeaseTimeToLive";
 constexpr std::string_view kTxnPath = "/etcdserverpb.KV/Txn";
 
 // Holds while nobody else has written the key: another host of this name, or the proxy that has
@@ -61,23 +63,40 @@ void LeasedRecords::call(std::string_view path, const Request& request, Done don
       });
 }
 
-void LeasedRecords::set(const std::string& key, std::string value) {
+void LeasedRecords::set(const std::string& key, std::string value, OnTaken on_taken) {
   const auto known = wanted_.find(key);
   if (known != wanted_.end() && known->second == value) return;
   wanted_[key] = std::move(value);
   inherited_.erase(key);
+  drained_.erase(key);
+  if (on_taken) claims_[key] = {std::move(on_taken)};
   step();
 }
 
 void LeasedRecords::erase(const std::string& key) {
+  claims_.erase(key);
   if (wanted_.erase(key) > 0) step();
 }
 
 void LeasedRecords::erase_inherited(const std::string& key, std::string value) {
   wanted_.erase(key);
   const auto known = written_.find(key);
+  claims_.erase(key);
+  if (known != written_.end()) drained_.insert(key);
   const bool overwritten = known != written_.end() && known->second.has_value();
   if (!overwritten) inherited_[key] = std::move(value);
+  step();
+}
+
+std::string LeasedRecords::problem(const std::string& key) const {
+  if (!wanted_.contains(key)) return "";
+  if (!refusal_.empty()) return "the members deny the proxy's calls, check --user: " + refusal_;
+  if (!conflicts_.contains(key)) return "";
+  return "another host or client has overwritten " + key + "; set a unique instance name";
+}
+
+void LeasedRecords::reconcile() {
+  audit_at_ms_ = 0;
   step();
 }
 
@@ -103,7 +122,7 @@ void LeasedRecords::grant() {
       [this](const Status& status, const etcdserverpb::LeaseGrantResponse& granted) {
         if (!status.ok()) return on_failure("no lease was granted", status);
         lease_ = granted.id();
-        audited_ms_ = executor_.now_ms();
+        audit_at_ms_ = executor_.now_ms() + 2 * static_cast<uint64_t>(options_.ttl_s) * 1000;
         renew_at_ms_ = executor_.now_ms() + static_cast<uint64_t>(options_.ttl_s) * 1000 / 3;
         step();
       });
@@ -129,6 +148,10 @@ bool LeasedRecords::write_some() {
   for (const auto& [key, value] : wanted_) {
     const auto known = written_.find(key);
     if (known != written_.end() && known->second == value) continue;
+    if (claims_.contains(key)) {
+      claim(key, value);
+      return true;
+    }
     add_put(request, key, value, lease_);
     batch.emplace_back(key, value);
     if (batch.size() == kMaxOperations) break;
@@ -140,14 +163,51 @@ bool LeasedRecords::write_some() {
       [this, batch = std::move(batch)](const Status& status, const etcdserverpb::TxnResponse&) {
         if (status.code() == StatusCode::kNotFound) return on_lease_lost();
         if (!status.ok()) return on_failure("the records were not written", status);
-        for (const auto& [key, value] : batch) {
-          written_[key] = value;
-          LOG_INFO(logger_, "registered a service of this host", {"key", key}, {"value", value});
-        }
+        for (const auto& [key, value] : batch) on_written(key, value);
         count();
         step();
       });
   return true;
+}
+
+void LeasedRecords::claim(const std::string& key, const std::string& value) {
+  etcdserverpb::TxnRequest request;
+  etcdserverpb::Compare* const unchanged = request.add_compare();
+  unchanged->set_target(etcdserverpb::Compare::MOD);
+  unchanged->set_key(key);
+  unchanged->set_mod_revision(std::exchange(claims_.at(key).revision, 0));
+  add_put(request, key, value, lease_);
+  request.add_failure()->mutable_request_range()->set_key(key);
+  written_[key].reset();
+  call<etcdserverpb::TxnResponse>(
+      kTxnPath, request,
+      [this, key, value](const Status& status, const etcdserverpb::TxnResponse& txn) {
+        if (status.code() == StatusCode::kNotFound) return on_lease_lost();
+        if (!status.ok()) return on_failure("the records were not written", status);
+        if (txn.succeeded()) on_written(key, value);
+        for (const auto& response : txn.responses()) {
+          for (const mvccpb::KeyValue& pair : response.response_range().kvs()) {
+            if (claims_.contains(key)) claims_.at(key).revision = pair.mod_revision();
+            if (pair.lease() != 0) offer(key, pair.value());
+          }
+        }
+        count();
+        step();
+      });
+}
+
+void LeasedRecords::offer(const std::string& key, const std::string& their_value) {
+  const auto claim = claims_.find(key);
+  if (claim == claims_.end()) return;
+  const OnTaken on_taken = claim->second.on_taken;  // it may erase the claim
+  on_taken(their_value);
+}
+
+void LeasedRecords::on_written(const std::string& key, const std::string& value) {
+  written_[key] = value;
+  conflicts_.erase(key);
+  refusal_.clear();
+  LOG_INFO(logger_, "registered a service of this host", {"key", key}, {"value", value});
 }
 
 bool LeasedRecords::delete_one() {
@@ -159,11 +219,18 @@ bool LeasedRecords::delete_one() {
   etcdserverpb::TxnRequest request;
   add_compare(request, found->first, lease_);
   request.add_success()->mutable_request_delete_range()->set_key(found->first);
+  if (drained_.contains(found->first)) {
+    etcdserverpb::TxnRequest* const unleased = request.add_failure()->mutable_request_txn();
+    add_compare(*unleased, found->first, 0);
+    *unleased->add_success() = request.success(0);
+  }
   call<etcdserverpb::TxnResponse>(
       kTxnPath, request,
       [this, key = found->first](const Status& status, const etcdserverpb::TxnResponse&) {
         if (!status.ok()) return on_failure("a record was not deleted", status);
         written_.erase(key);
+        drained_.erase(key);
+        conflicts_.erase(key);
         LOG_INFO(logger_, "took a service of this host out of the cluster", {"key", key});
         count();
         step();
@@ -190,27 +257,47 @@ bool LeasedRecords::delete_inherited() {
   return true;
 }
 
-// A key that has another value stays: two hosts of one name would overwrite each other for ever.
 bool LeasedRecords::audit() {
-  const uint64_t period_ms = 2 * static_cast<uint64_t>(options_.ttl_s) * 1000;
-  if (audited_key_.empty() && executor_.now_ms() < audited_ms_ + period_ms) return false;
-  audited_ms_ = executor_.now_ms();
+  if (audited_key_) return read_back();
+  if (executor_.now_ms() < audit_at_ms_) return false;
+  audit_at_ms_ = executor_.now_ms() + 2 * static_cast<uint64_t>(options_.ttl_s) * 1000;
+  etcdserverpb::LeaseTimeToLiveRequest request;
+  request.set_id(lease_);
+  request.set_keys(true);
+  call<etcdserverpb::LeaseTimeToLiveResponse>(
+      kTimeToLivePath, request,
+      [this](const Status& status, const etcdserverpb::LeaseTimeToLiveResponse& lease) {
+        if (!status.ok()) return on_failure("the keys of the lease were not listed", status);
+        if (lease.ttl() < 0) renew_at_ms_ = 0;  // the renewal decides whether it has ended
+        // Those that are not wanted are deleted next.
+        for (const std::string& key : lease.keys()) written_.try_emplace(key);
+        audited_key_.emplace();
+        step();
+      });
+  return true;
+}
+
+bool LeasedRecords::read_back() {
   etcdserverpb::TxnRequest request;
   std::vector<std::string> keys;
-  auto next = written_.upper_bound(audited_key_);
+  auto next = written_.upper_bound(*audited_key_);
   for (; next != written_.end() && keys.size() < kMaxOperations; ++next) {
     etcdserverpb::RangeRequest* const range = request.add_success()->mutable_request_range();
     range->set_key(keys.emplace_back(next->first));
-    range->set_count_only(true);
   }
-  audited_key_ = next == written_.end() ? std::string() : keys.back();
+  audited_key_ = next == written_.end() ? std::nullopt : std::optional(keys.back());
   if (keys.empty()) return false;
   call<etcdserverpb::TxnResponse>(
       kTxnPath, request,
       [this, keys = std::move(keys)](const Status& status, const etcdserverpb::TxnResponse& read) {
         if (!status.ok()) return on_failure("the records were not read back", status);
+        refusal_.clear();
         for (int i = 0; i < std::min(read.responses_size(), static_cast<int>(keys.size())); ++i) {
-          if (read.responses(i).response_range().count() > 0) continue;
+          const auto& pairs = read.responses(i).response_range().kvs();
+          if (!pairs.empty()) {
+            on_read_back(keys[i], pairs[0].value(), pairs[0].lease());
+            continue;
+          }
           LOG_WARN(logger_, "somebody has deleted the record of a service of this host",
                    {"key", keys[i]}, {"advice", "to take it out, run gatehousectl service drain"});
           written_.erase(keys[i]);
@@ -221,11 +308,26 @@ bool LeasedRecords::audit() {
   return true;
 }
 
+void LeasedRecords::on_read_back(const std::string& key, const std::string& value, int64_t lease) {
+  if (lease == lease_) written_[key] = value;  // written again if that is not the wanted one
+  if (written_[key] == value) {
+    conflicts_.erase(key);
+    return;
+  }
+  if (lease != 0) offer(key, value);
+  if (!wanted_.contains(key) || !conflicts_.insert(key).second) return;
+  LOG_WARN(logger_, "another host or client has overwritten the record of a service of this host",
+           {"key", key}, {"value", value}, {"advice", "give each host a unique instance name"});
+}
+
 void LeasedRecords::on_lease_lost() {
   LOG_WARN(logger_, "the lease of this host's services has ended; registering them anew",
            {"services", wanted_.size()});
   lease_ = 0;
   written_.clear();
+  conflicts_.clear();
+  drained_.clear();
+  audited_key_.reset();
   count();
   step();
 }
@@ -234,13 +336,19 @@ void LeasedRecords::on_failure(std::string_view what, const Status& why) {
   LOG_WARN_LIMITED(logger_, "failed to register this host's services; will try again",
                    {"reason", what}, {"error", why.message()});
   retry_at_ms_ = executor_.now_ms() + kRetryMs;
+  audit_at_ms_ = 0;
+  if (why.code() == StatusCode::kPermissionDenied ||
+      upstream::Account::is_about_token(why.message())) {
+    refusal_ = why.message();
+    count();
+  }
   step();
 }
 
 void LeasedRecords::count() {
-  count_.set(
-      static_cast<double>(std::count_if(written_.begin(), written_.end(), [](const auto& record) {
-        return record.second.has_value();
+  count_.set(static_cast<double>(
+      std::count_if(written_.begin(), written_.end(), [this](const auto& record) {
+        return record.second.has_value() && problem(record.first).empty();
       })));
 }
 

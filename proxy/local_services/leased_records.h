@@ -3,7 +3,11 @@
 //
 //   wanted ── set(), erase() ──> a transaction ──> written        one call at a time
 //   lease  ── a third of the TTL ──> kept alive
-//   written ── twice the TTL ──> read back: what somebody has deleted is written again
+//   written ── twice the TTL ──> audit
+//
+// The audit makes the keys and values on the lease equal to what is wanted, whatever a restore or
+// another client has done to them. A key that is on another lease, or none, is reported and left
+// alone: two hosts of one name would overwrite each other for ever.
 //
 // Members that do not answer are asked again each second; meanwhile the keys stay: members end no
 // lease while they have no leader, and begin its time anew when they have one. A lease that has
@@ -16,9 +20,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -46,14 +52,24 @@ class LeasedRecords {
   LeasedRecords(env::Executor& executor, rpc::CallTarget& members, const Options& options,
                 metrics::Gauge written, log::Logger logger);
 
-  void set(const std::string& key, std::string value);
+  // Is given the value that another lease holds at the key, before it would be overwritten and in
+  // audits. It may erase() the key to leave it to its holder.
+  using OnTaken = std::function<void(const std::string& value)>;
+
+  void set(const std::string& key, std::string value, OnTaken on_taken = nullptr);
   void erase(const std::string& key);
-  // As erase(), and also where an earlier process has left the key behind with this very value.
+  // As erase(), and also where an earlier process has left the key behind with this very value,
+  // or where a key of this process was edited by hand and so has lost its lease.
   void erase_inherited(const std::string& key, std::string value);
   // Whether the cluster has the key, or may have it: from this process, or inherited.
   bool written(const std::string& key) const {
     return written_.contains(key) || inherited_.contains(key);
   }
+  // Why the cluster may not have a wanted key as it was set; empty if nothing is known against it.
+  std::string problem(const std::string& key) const;
+
+  // Audits now: the cluster may have been restored.
+  void reconcile();
 
   // Once, and nothing after it. `done` comes from a later turn, when all is in order or kWithdrawMs
   // have passed: then the keys stay until their lease ends.
@@ -67,9 +83,14 @@ class LeasedRecords {
   void grant();
   void renew();
   bool write_some();
+  void claim(const std::string& key, const std::string& value);
+  void on_written(const std::string& key, const std::string& value);
+  void offer(const std::string& key, const std::string& their_value);
   bool delete_one();
   bool delete_inherited();
   bool audit();
+  bool read_back();
+  void on_read_back(const std::string& key, const std::string& value, int64_t lease);
   void on_lease_lost();
   void on_failure(std::string_view what, const Status& why);
   void count();
@@ -92,11 +113,19 @@ class LeasedRecords {
   std::map<std::string, std::string> inherited_;  // to be deleted; none of wanted_
   // Under lease_. Nothing for a value: it is not known what became of the last write.
   std::map<std::string, std::optional<std::string>> written_;
+  struct Claim {
+    OnTaken on_taken;
+    int64_t revision = 0;  // of the value that may be overwritten; 0: the key must not exist
+  };
+  std::map<std::string, Claim> claims_;  // of wanted_
+  std::set<std::string> conflicts_;      // of written_: somebody else has overwritten them
+  std::set<std::string> drained_;        // of written_: to be deleted also if they have no lease
+  std::string refusal_;                  // why the members deny our calls; empty if they do not
   int64_t lease_ = 0;  // 0: none
   uint64_t renew_at_ms_ = 0;
   uint64_t retry_at_ms_ = 0;
-  uint64_t audited_ms_ = 0;
-  std::string audited_key_;  // the last one, while an audit takes several transactions
+  uint64_t audit_at_ms_ = 0;
+  std::optional<std::string> audited_key_;  // while keys are read back: the last one so far
   std::unique_ptr<rpc::ClientCall> call_;
   env::Timer timer_;
   std::optional<UniqueFunction<void()>> withdrawn_;  // who waits for the withdrawal

@@ -1,5 +1,6 @@
 #include "proxy/local_services/local_services.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "proxy/local_services/record.h"
@@ -36,7 +37,8 @@ void LocalServices::update() {
       ++instance;
       continue;
     }
-    records_.erase(instance->first);
+    records_.erase(key_in_use(instance->first));
+    moved_.erase(instance->first);
     instance = instances_.erase(instance);
   }
   for (const auto& [key, service] : declared_) {
@@ -49,7 +51,12 @@ void LocalServices::update() {
           std::make_unique<Instance>(context_, service, host, [this, key = key] { publish(key); });
     }
     const bool drained = drained_.contains(service.id());
-    if (drained && !instance->drained()) records_.erase_inherited(key, record_value(service, host));
+    if (drained && !instance->drained()) {
+      records_.erase_inherited(key, record_value(service, host));
+      if (!service.owner.empty()) {
+        records_.erase_inherited(qualified_key(service), record_value(service, host));
+      }
+    }
     instance->set_drained(drained);
     publish(key);
   }
@@ -60,10 +67,36 @@ void LocalServices::publish(const std::string& key) {
   if (withdrawn_) return;
   const Instance& instance = *instances_.at(key);
   if (instance.drained() || instance.state() == Health::State::kUnhealthy) {
-    records_.erase(key);
+    records_.erase(key_in_use(key));
   } else if (instance.state() == Health::State::kHealthy) {
-    records_.set(key, record_value(instance.service(), instance.host()));
+    LeasedRecords::OnTaken taken;
+    if (!instance.service().owner.empty() && !moved_.contains(key)) {
+      taken = [this, key](const std::string& value) { on_taken(key, value); };
+    }
+    records_.set(key_in_use(key), record_value(instance.service(), instance.host()),
+                 std::move(taken));
   }
+}
+
+void LocalServices::on_taken(const std::string& key, const std::string& value) {
+  const Declaration& service = instances_.at(key)->service();
+  if (service.owner.empty() || !has_other_owner(value, service.owner)) return;
+  moved_[key] = qualified_key(service);
+  LOG_WARN(context_.logger, "another host has the same short name; registering under the full name",
+           {"taken", key}, {"key", moved_[key]});
+  records_.erase(key);
+  publish(key);
+}
+
+std::string LocalServices::qualified_key(const Declaration& service) const {
+  std::string name = service.owner;
+  std::replace(name.begin(), name.end(), '.', '-');
+  return service_key(options_.prefix, options_.domain, service.name) + host_label(name);
+}
+
+const std::string& LocalServices::key_in_use(const std::string& key) const {
+  const auto moved = moved_.find(key);
+  return moved == moved_.end() ? key : moved->second;
 }
 
 void LocalServices::withdraw(UniqueFunction<void()> done) {
@@ -74,7 +107,10 @@ void LocalServices::withdraw(UniqueFunction<void()> done) {
 void LocalServices::describe(debug::Part& part) const {
   for (const auto& [key, instance] : instances_) {
     instance->describe(part);
-    part.add("registered", records_.written(key));
+    const std::string problem = records_.problem(key_in_use(key));
+    part.add("registered", records_.written(key_in_use(key)) && problem.empty());
+    if (!problem.empty()) part.add("error", problem);
+    if (moved_.contains(key)) part.add("key", key_in_use(key));
   }
 }
 

@@ -47,6 +47,7 @@ class LocalServices {
   // there.
   void set_host_address(const std::string& address);
 
+  void reconcile() { records_.reconcile(); }
   // As LeasedRecords::withdraw().
   void withdraw(UniqueFunction<void()> done);
 
@@ -56,6 +57,9 @@ class LocalServices {
  private:
   void update();
   void publish(const std::string& key);
+  void on_taken(const std::string& key, const std::string& value);
+  std::string qualified_key(const Declaration& service) const;
+  const std::string& key_in_use(const std::string& key) const;
 
   const Options options_;
   const Instance::Context context_;
@@ -63,6 +67,8 @@ class LocalServices {
   std::map<std::string, std::unique_ptr<Instance>> instances_;  // the same
   std::string host_address_;                                    // "": not known yet
   std::set<std::string> drained_;
+  // Keys held by another host with the same short name, and the keys used in their place.
+  std::map<std::string, std::string> moved_;
   bool withdrawn_ = false;
   LeasedRecords records_;
 };

@@ -2,7 +2,7 @@
 
 #include <string_view>
 
-#include "common/codec/json_string.h"
+#include "common/codec/json_writer.h"
 #include "common/net/address.h"
 
 namespace gatehouse::local_services {
@@ -34,33 +34,32 @@ std::string record_key(const std::string& prefix, const std::string& domain,
 }
 
 std::string record_value(const Declaration& service, const std::string& address) {
-  std::string json = "{\"host\":";
-  codec::append_json_string(json, address);
-  const auto add_number = [&](std::string_view name, uint32_t value) {
-    json.append(",\"").append(name).append("\":").append(std::to_string(value));
-  };
-  if (service.port != 0) add_number("port", service.port);
-  add_number("priority", service.priority);
-  add_number("weight", service.weight);
-  add_number("ttl", service.ttl_s);
-  if (!service.text.empty()) {
-    json += ",\"text\":";
-    codec::append_json_string(json, service.text);
-  }
+  codec::JsonWriter json;
+  json.begin_object().field("host", address);
+  if (service.port != 0) json.field("port", service.port);
+  json.field("priority", service.priority)
+      .field("weight", service.weight)
+      .field("ttl", service.ttl_s);
+  if (!service.text.empty()) json.field("text", service.text);
   if (!service.tags.empty()) {
-    json += ",\"tags\":[";
-    for (const std::string& tag : service.tags) {
-      if (&tag != &service.tags.front()) json += ',';
-      codec::append_json_string(json, tag);
-    }
-    json += ']';
+    json.key("tags").begin_array();
+    for (const std::string& tag : service.tags) json.value(tag);
+    json.end_array();
   }
   if (service.port != 0) {
-    json += ",\"Addr\":";
-    codec::append_json_string(json,
-                              net::Address{.host = address, .port = service.port}.to_string());
+    json.field("Addr", net::Address{.host = address, .port = service.port}.to_string());
   }
-  return json + '}';
+  if (!service.owner.empty()) json.field("owner", service.owner);
+  return json.end_object().take();
+}
+
+bool has_other_owner(const std::string& value, const std::string& owner) {
+  constexpr std::string_view kField = R"(,"owner":)";  // cannot occur inside a JSON string
+  const size_t at = value.rfind(kField);
+  if (at == std::string::npos) return false;
+  return !std::string_view(value)
+              .substr(at + kField.size())
+              .starts_with(codec::JsonWriter().value(owner).take());
 }
 
 }  // namespace gatehouse::local_services

@@ -105,5 +105,10 @@ TEST_F(CheckTest, ByGrpcEndsInTime) {
 
 TEST_F(CheckTest, OfNothingPasses) { EXPECT_EQ(check({.kind = CheckOptions::Kind::kNone}), ""); }
 
+TEST_F(CheckTest, AcceptsBareLineFeeds) {
+  EXPECT_EQ(get("HTTP/1.1 200 OK\nContent-Length: 3\n\nok\n"), "");
+  EXPECT_EQ(get("HTTP/1.1 503 No\nContent-Length: 3\n\nno\n"), "10.0.0.1:80: HTTP 503: no");
+}
+
 }  // namespace
 }  // namespace gatehouse::local_services

@@ -49,6 +49,7 @@ TEST_F(DeclarationTest, NeedsANameAndAPort) {
   expected.name = "db";
   expected.instance = "web1";
   expected.port = 5432;
+  expected.owner = "web1.example.com";
   EXPECT_EQ(services_.front(), expected);
   EXPECT_EQ(expected.check.kind, Kind::kTcp);
 }
@@ -141,6 +142,15 @@ TEST(HostLabel, IsOneLabel) {
   EXPECT_EQ(host_label("Web1.example.com"), "web1");
   EXPECT_EQ(host_label("a b"), "a-b");
   EXPECT_EQ(host_label(""), "host");
+}
+
+TEST_F(DeclarationTest, TakesADurationAsTtlButNoWildcardAddress) {
+  read(
+      "services:\n- {name: a, port: 1, ttl: 2m}\n- {name: b, port: 1, address: 0.0.0.0}\n"
+      "- {name: c, port: 1, address: '::'}\n- {name: d, port: 1, ttl: 5ms}\n");
+  ASSERT_EQ(services_.size(), 1U);
+  EXPECT_EQ(services_.front().ttl_s, 120U);
+  EXPECT_EQ(mistakes_.size(), 3U);
 }
 
 }  // namespace

@@ -40,6 +40,14 @@ class FakeCluster {
           revoke(request.id());
           return Status();
         });
+    add<etcdserverpb::LeaseTimeToLiveRequest, etcdserverpb::LeaseTimeToLiveResponse>(
+        "etcdserverpb.Lease", "LeaseTimeToLive", [this](const auto& request, auto& response) {
+          response.set_ttl(leases_.contains(request.id()) ? 1 : -1);
+          for (const auto& [key, record] : records_) {
+            if (record.lease == request.id()) response.add_keys(key);
+          }
+          return Status();
+        });
     add<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse>(
         "etcdserverpb.KV", "Txn",
         [this](const auto& request, auto& response) { return carry_out(request, response); });
@@ -66,7 +74,9 @@ class FakeCluster {
     });
   }
   // As another client does.
-  void put(const std::string& key, const std::string& value) { records_[key] = {value, 0}; }
+  void put(const std::string& key, const std::string& value, int64_t lease = 0) {
+    records_[key] = {value, lease, ++revision_};
+  }
   void remove(const std::string& key) { records_.erase(key); }
   // No leader: nothing is answered and no lease ends; when there is one again, their time begins
   // anew.
@@ -79,6 +89,7 @@ class FakeCluster {
   int writes = 0;              // transactions that do more than read
   int reads = 0;               // the others
   bool loses_answers = false;  // of transactions that it has carried out
+  bool denies = false;
   int renewals = 0;
   std::vector<std::string> deleted;  // keys, whyever they went
 
@@ -90,6 +101,7 @@ class FakeCluster {
   struct Record {
     std::string value;
     int64_t lease;
+    int64_t revision;
   };
 
   static uint64_t ms(int64_t seconds) { return static_cast<uint64_t>(seconds) * 1000; }
@@ -100,6 +112,7 @@ class FakeCluster {
         server_, service, method,
         [this, function](rpc::ServerCall&, const Request& request, Response& response) {
           if (away_) return unavailable("etcdserver: no leader");
+          if (denies) return invalid_argument("etcdserver: user name is empty");
           expire();
           return function(request, response);
         });
@@ -127,25 +140,32 @@ class FakeCluster {
       const Record record = found == records_.end() ? Record{} : found->second;
       const bool holds = compare.target() == etcdserverpb::Compare::VALUE
                              ? record.value == compare.value()
+                         : compare.target() == etcdserverpb::Compare::MOD
+                             ? record.revision == compare.mod_revision()
                              : record.lease == compare.lease();
       if (!holds) response.set_succeeded(false);
     }
-    if (!response.succeeded()) return Status();
-    for (const auto& operation : request.success()) {
+    const auto& operations = response.succeeded() ? request.success() : request.failure();
+    for (const auto& operation : operations) {
       if (operation.has_request_put() && !leases_.contains(operation.request_put().lease())) {
         return not_found("etcdserver: requested lease not found");
       }
     }
-    for (const auto& operation : request.success()) {
+    for (const auto& operation : operations) {
       if (operation.has_request_txn()) {
         etcdserverpb::TxnResponse inner;
         GATEHOUSE_RETURN_IF_ERROR(apply(operation.request_txn(), inner));
       } else if (operation.has_request_range()) {
-        const bool there = records_.contains(operation.request_range().key());
-        response.add_responses()->mutable_response_range()->set_count(there ? 1 : 0);
+        auto* const range = response.add_responses()->mutable_response_range();
+        const auto found = records_.find(operation.request_range().key());
+        if (found == records_.end()) continue;
+        mvccpb::KeyValue* const pair = range->add_kvs();
+        pair->set_value(found->second.value);
+        pair->set_lease(found->second.lease);
+        pair->set_mod_revision(found->second.revision);
       } else if (operation.has_request_put()) {
         const auto& put = operation.request_put();
-        records_[put.key()] = {put.value(), put.lease()};
+        records_[put.key()] = {put.value(), put.lease(), ++revision_};
       } else if (records_.erase(operation.request_delete_range().key()) > 0) {
         deleted.push_back(operation.request_delete_range().key());
       }
@@ -157,6 +177,7 @@ class FakeCluster {
   rpc::Server server_;
   std::map<int64_t, Lease> leases_;
   std::map<std::string, Record> records_;
+  int64_t revision_ = 1;
   int64_t last_lease_ = 100;
   bool away_ = false;
 

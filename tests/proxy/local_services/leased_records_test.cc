@@ -218,5 +218,14 @@ TEST_F(LeasedRecordsTest, DoNotHoldUpTheEndOfTheProcess) {
   EXPECT_EQ(log_.count("stay registered until their lease ends"), 1u);
 }
 
+TEST_F(LeasedRecordsTest, AreReconciledAfterARestore) {
+  start();
+  set("a", "new");
+  cluster_.put("a", "old", cluster_.lease_of("a"));
+  cluster_.put("drained", "old", cluster_.lease_of("a"));
+  sim_.advance(31'000);
+  EXPECT_EQ(cluster_.keys(), (Keys{{"a", "new"}}));
+}
+
 }  // namespace
 }  // namespace gatehouse::local_services

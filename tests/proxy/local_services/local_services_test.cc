@@ -210,5 +210,50 @@ TEST_F(LocalServicesTest, WaitForTheHostsAddress) {
   EXPECT_TRUE(has("/ns/skydns/com/example/db/web1"));
 }
 
+TEST_F(LocalServicesTest, OfHostsWithTheSameShortNameAreBothServed) {
+  listen(1);
+  listen(2);
+  Declaration fra = service("db", 1);
+  fra.owner = "web1.fra";
+  Declaration ams = fra;
+  ams.owner = "web1.ams";
+  LocalServices other(sim_, cluster_.target, *dialer_, commands_,
+                      {.prefix = "/skydns", .domain = "cluster.local"}, metrics_, log_.logger());
+  other.set_host_address("10.0.0.1");
+  declare({fra});
+  other.declare({ams});
+  sim_.run_until_idle();
+  start();  // a restarted proxy takes over its own record
+  fra.port = 2;
+  declare({fra});
+  EXPECT_THAT(cluster_.keys()[kDbKey], HasSubstr(R"(:2","owner":"web1.fra")"));
+  EXPECT_THAT(cluster_.keys()[std::string(kDbKey) + "-ams"], HasSubstr("web1.ams"));
+  other.declare({ams}, {"web1.db"});
+  sim_.advance(60'000);
+  EXPECT_THAT(cluster_.deleted, ::testing::ElementsAre(std::string(kDbKey) + "-ams"));
+}
+
+TEST_F(LocalServicesTest, ThatWereOverwrittenAreReportedAndCanBeDrained) {
+  listen(1);
+  declare({service("db", 1)});
+  cluster_.put(kDbKey, "edited by hand");
+  sim_.advance(31'000);
+  EXPECT_THAT(page(), HasSubstr(R"("registered":false,"error":"another host or client)"));
+  services_->declare({service("db", 1)}, {"web1.db"});
+  sim_.run_until_idle();
+  EXPECT_FALSE(has(kDbKey));
+}
+
+TEST_F(LocalServicesTest, AreNotReportedAsRegisteredWhileTheMembersDenyTheProxy) {
+  listen(1);
+  declare({service("db", 1)});
+  cluster_.denies = true;
+  sim_.advance(6000);
+  EXPECT_THAT(page(), HasSubstr(R"("registered":false,"error":"the members deny)"));
+  cluster_.denies = false;
+  sim_.advance(2000);
+  EXPECT_THAT(page(), HasSubstr(R"("registered":true)"));
+}
+
 }  // namespace
 }  // namespace gatehouse::local_services
