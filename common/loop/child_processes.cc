@@ -123,6 +123,8 @@ class ChildProcesses::Child final : public env::RunningCommand {
     pid_ = 0;
     if (ended < 0) return finish(uv_status("waitpid", -errno).message());
     read_output();
+    output_watcher_.reset();
+    parent_.keep_draining(std::move(pipe_));
     if (WIFSIGNALED(state)) return finish("ended by signal " + std::to_string(WTERMSIG(state)));
     finish(WEXITSTATUS(state) == 0 ? "" : "exit code " + std::to_string(WEXITSTATUS(state)));
   }
@@ -170,9 +172,20 @@ std::unique_ptr<env::RunningCommand> ChildProcesses::run(const std::vector<std::
   return std::make_unique<Child>(*this, words, timeout_ms, std::move(done));
 }
 
+void ChildProcesses::keep_draining(UniqueFd pipe) {
+  inherited_pipes_.push_back(std::move(pipe));
+  reap();
+  if (inherited_pipes_.size() > kMaxInheritedPipes)
+    inherited_pipes_.erase(inherited_pipes_.begin());
+}
+
 void ChildProcesses::reap() {
+  std::erase_if(inherited_pipes_, [](const UniqueFd& pipe) {
+    char discarded[kPipeBytes];
+    return ::read(pipe.get(), discarded, sizeof(discarded)) == 0;
+  });
   std::erase_if(unreaped_, [](pid_t pid) { return ::waitpid(pid, nullptr, WNOHANG) != 0; });
-  if (!unreaped_.empty()) reap_timer_.arm(kReapAgainMs);
+  if (!unreaped_.empty() || !inherited_pipes_.empty()) reap_timer_.arm(kReapAgainMs);
 }
 
 }  // namespace gatehouse::loop

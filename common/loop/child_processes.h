@@ -16,6 +16,7 @@
 
 #include "common/env/command_runner.h"
 #include "common/loop/event_loop.h"
+#include "common/loop/unique_fd.h"
 
 namespace gatehouse::loop {
 
@@ -23,6 +24,9 @@ class ChildProcesses final : public env::CommandRunner {
  public:
   // Killed children that have not ended, as on a dead NFS mount. With so many no more are started.
   static constexpr size_t kMaxUnreaped = 256;
+  // Output pipes that daemons have inherited from commands. They are drained, because closing one
+  // kills its daemon at the next write. Beyond this number the oldest is closed.
+  static constexpr size_t kMaxInheritedPipes = 32;
 
   explicit ChildProcesses(EventLoop& loop);
 
@@ -33,9 +37,11 @@ class ChildProcesses final : public env::CommandRunner {
   class Child;
 
   void reap();
+  void keep_draining(UniqueFd pipe);
 
   EventLoop& loop_;
   std::vector<int> unreaped_;  // process ids
+  std::vector<UniqueFd> inherited_pipes_;
   env::Timer reap_timer_;
 };
 

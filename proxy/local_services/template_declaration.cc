@@ -44,9 +44,10 @@ std::vector<config::Option> template_fields() {
   return {
       {.name = "source", .type = Type::kString, .validate = check_file_path},
       {.name = "destination", .type = Type::kString, .validate = check_file_path},
-      {.name = "mode", .type = Type::kString, .default_text = "0644", .validate = check_mode},
+      {.name = "mode", .type = Type::kString, .validate = check_mode},
       {.name = "services", .type = Type::kList, .validate = check_service_names},
       {.name = "keys", .type = Type::kString},
+      {.name = "strict", .type = Type::kBool, .default_text = "false"},
       {.name = "check", .type = Type::kList, .validate = check_command},
       {.name = "reload", .type = Type::kList, .validate = check_command},
       {.name = "interval", .type = Type::kDuration, .default_text = "1s", .validate = check_pause},
@@ -58,13 +59,14 @@ Result<TemplateDeclaration> template_of(const config::Settings& entry) {
   TemplateDeclaration declared{
       .source = std::filesystem::path(entry.string("source")).lexically_normal(),
       .destination = std::filesystem::path(entry.string("destination")).lexically_normal(),
-      .mode = *parse_mode(entry.string("mode")),
+      .mode = parse_mode(entry.string("mode")),
       .services = entry.list("services"),
       .keys = entry.string("keys"),
       .check = entry.list("check"),
       .reload = entry.list("reload"),
       .interval_ms = whole_ms(entry.duration("interval")),
-      .timeout_ms = whole_ms(entry.duration("timeout"))};
+      .timeout_ms = whole_ms(entry.duration("timeout")),
+      .strict = entry.boolean("strict")};
   for (std::string& name : declared.services) name = dns::fold(name);
   if (declared.source.empty() || declared.destination.empty()) {
     return invalid_argument("an entry needs a source and a destination");

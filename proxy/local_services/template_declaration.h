@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,13 +21,14 @@ namespace gatehouse::local_services {
 struct TemplateDeclaration {
   std::string source;  // absolute paths
   std::string destination;
-  uint32_t mode = 0644;
+  std::optional<uint32_t> mode;       // empty: that of the existing file, or 0644
   std::vector<std::string> services;  // names in lower case
   std::string keys;                   // a prefix as clients see it; "": none
   std::vector<std::string> check;     // commands; empty: none
   std::vector<std::string> reload;
   uint64_t interval_ms = 1000;
   uint64_t timeout_ms = 30'000;  // of each command
+  bool strict = false;           // a missing key is an error
 
   friend bool operator==(const TemplateDeclaration&, const TemplateDeclaration&) = default;
 };

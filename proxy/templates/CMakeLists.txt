@@ -6,6 +6,6 @@ gatehouse_library(proxy_templates_render
 
 # Files of this host that follow keys and services.
 gatehouse_library(proxy_templates
-  SOURCES rendered_file.cc templates.cc
+  SOURCES destination.cc rendered_file.cc templates.cc
   DEPS common_base common_env common_log common_loop common_metrics proxy_templates_render proxy_upstream
   PRIVATE_DEPS proxy_local_services)

@@ -5,10 +5,12 @@
 #include <charconv>
 #include <kainjow/mustache.hpp>
 #include <optional>
+#include <sstream>
 #include <string_view>
 #include <utility>
 
 #include "common/base/saved_text.h"
+#include "common/base/trim.h"
 #include "common/env/whole_file.h"
 #include "common/net/address.h"
 #include "proxy/dns/service.h"
@@ -71,12 +73,17 @@ class Names final : public mustache::context<std::string> {
     mustache::list keys;
     for (const auto& [name, value] : input.keys) {
       whole_.set("key." + name, value);
+      // The prefix was declared without its last slash.
+      if (name.starts_with('/') && !input.keys.contains(name.substr(1))) {
+        whole_.set("key." + name.substr(1), value);
+      }
       keys.emplace_back(mustache::object{{"name", name}, {"value", value}});
     }
     whole_.set("keys", with_last_marked(std::move(keys)));
     for (const auto& [service, records] : input.services) {
       mustache::list instances;
       for (const auto& [name, record] : records) {
+        if (name.find('/') != std::string::npos) continue;  // of "admin.db", not of "db"
         if (auto instance = instance_of(name, record)) instances.push_back(*std::move(instance));
       }
       whole_.set("services." + service, with_last_marked(std::move(instances)));
@@ -91,6 +98,7 @@ class Names final : public mustache::context<std::string> {
     if (found == nullptr && !name.starts_with("key.")) {
       refuse(name.starts_with("services.") ? "is not among the template's services" : "is unknown");
     }
+    if (found == nullptr) missing_.insert(name);
     return found;
   }
 
@@ -106,11 +114,13 @@ class Names final : public mustache::context<std::string> {
     if (status_.ok()) status_ = invalid_argument("{{" + latest_ + "}} " + why);
   }
   const Status& status() const { return status_; }
+  const std::set<std::string>& missing() const { return missing_; }
 
  private:
   mustache::data whole_;
   mutable std::string latest_;
   mutable Status status_;
+  mutable std::set<std::string> missing_;
 };
 
 // The library's messages end in " at <offset>".
@@ -125,11 +135,54 @@ std::string with_line(const std::string& message, std::string_view source) {
   return "line " + std::to_string(line) + ": " + message.substr(0, at);
 }
 
+struct Prepared {
+  std::string source;
+  std::set<std::string> sections;  // their names
+};
+
+// The specification removes a line that holds only a comment or a change of delimiters. The library
+// does that for sections only. `source` has been accepted by the library.
+Prepared prepare(std::string_view source) {
+  Prepared prepared;
+  std::string open = "{{";
+  std::string close = "}}";
+  size_t done = 0;
+  while (true) {
+    const size_t begin = source.find(open, done);
+    if (begin == std::string_view::npos) break;
+    const size_t inner = begin + open.size();
+    const size_t closing = source.find(close, inner);
+    if (closing == std::string_view::npos) break;
+    const size_t end = closing + close.size();
+    const std::string_view tag = trim(source.substr(inner, closing - inner));
+    if (tag.starts_with('#') || tag.starts_with('^'))
+      prepared.sections.emplace(trim(tag.substr(1)));
+    if (tag.starts_with('=')) {
+      std::istringstream(std::string(tag.substr(1, tag.size() - 2))) >> open >> close;
+    }
+    size_t left = begin;
+    while (left > done && (source[left - 1] == ' ' || source[left - 1] == '\t')) --left;
+    const size_t right = std::min(source.find_first_not_of(" \t\r", end), source.size());
+    const bool standalone = (tag.starts_with('!') || tag.starts_with('=')) &&
+                            (left == 0 || source[left - 1] == '\n') &&
+                            (right == source.size() || source[right] == '\n');
+    prepared.source += source.substr(done, (standalone ? left : begin) - done);
+    prepared.source += source.substr(begin, end - begin);
+    done = standalone ? std::min(right + 1, source.size()) : end;
+  }
+  prepared.source += source.substr(done);
+  return prepared;
+}
+
 }  // namespace
 
-Result<std::string> render(const std::string& source, const Input& input) {
-  mustache::mustache parsed(source);
-  if (!parsed.is_valid()) return invalid_argument(with_line(parsed.error_message(), source));
+Result<std::string> render(const std::string& source, const Input& input,
+                           std::set<std::string>* missing) {
+  const mustache::mustache original(source);
+  if (!original.is_valid()) return invalid_argument(with_line(original.error_message(), source));
+  const Prepared prepared = prepare(source);
+  mustache::mustache parsed(prepared.source);
+  if (!parsed.is_valid()) return invalid_argument(parsed.error_message());
   Names names(input);
   parsed.set_custom_escape([&names](const std::string& value) {
     if (std::any_of(value.begin(), value.end(), [](unsigned char c) { return c < ' '; })) {
@@ -139,13 +192,17 @@ Result<std::string> render(const std::string& source, const Input& input) {
   });
   std::string text = parsed.render(names);
   GATEHOUSE_RETURN_IF_ERROR(names.status());
+  for (const std::string& name : names.missing()) {
+    if (missing != nullptr && !prepared.sections.contains(name)) missing->insert(name);
+  }
   return text;
 }
 
-Result<std::string> render_source(const TemplateDeclaration& declared, const Input& input) {
+Result<std::string> render_source(const TemplateDeclaration& declared, const Input& input,
+                                  std::set<std::string>* missing) {
   const Result<env::WholeFile> source = env::read_whole_file(declared.source, kMaxSourceBytes);
   if (!source.ok()) return source.status();
-  Result<std::string> text = render(utf8_of_saved_text(source->bytes), input);
+  Result<std::string> text = render(utf8_of_saved_text(source->bytes), input, missing);
   if (!text.ok()) return text.status().with_context(declared.source);
   return text;
 }

@@ -1,27 +1,15 @@
 #include "proxy/templates/rendered_file.h"
 
 #include <algorithm>
-#include <filesystem>
 #include <utility>
 
 #include "common/env/whole_file.h"
 
 namespace gatehouse::templates {
-namespace {
-
-bool has_text_and_mode(const std::string& path, const std::string& text, uint32_t mode) {
-  const Result<env::WholeFile> file = env::read_whole_file(path, text.size());
-  std::error_code error;
-  return file.ok() && file->bytes == text &&
-         std::filesystem::status(path, error).permissions() == std::filesystem::perms(mode);
-}
-
-}  // namespace
 
 RenderedFile::RenderedFile(const Context& context, TemplateDeclaration declared)
     : context_(context),
       declared_(std::move(declared)),
-      new_path_(env::hidden_beside(declared_.destination, ".new")),
       reload_path_(env::hidden_beside(declared_.destination, ".reload")),
       source_seen_(file_state(declared_.source)),
       pass_timer_(context.executor, [this] { begin_pass(); }),
@@ -32,7 +20,7 @@ RenderedFile::RenderedFile(const Context& context, TemplateDeclaration declared)
 }
 
 RenderedFile::~RenderedFile() {
-  if (command_) static_cast<void>(env::remove_durably(new_path_));
+  if (command_) destination_->discard();
   context_.metrics.current.remove({declared_.destination});
   context_.metrics.replaced.remove({declared_.destination});
 }
@@ -47,7 +35,8 @@ void RenderedFile::look_at_source() {
   look_timer_.arm(kLookMs);
   const FileState now = file_state(declared_.source);
   const bool at_rest = std::exchange(source_seen_, now) == now;
-  if (!at_rest || now == source_read_ || !input_) return;
+  const bool tampered = !command_ && file_state(declared_.destination) != destination_left_;
+  if (!at_rest || !input_ || (now == source_read_ && !tampered)) return;
   news_ = true;
   schedule();
 }
@@ -63,18 +52,32 @@ void RenderedFile::begin_pass() {
   if (file_state(declared_.source) != source_seen_) return pass_timer_.arm(kLookMs);
   source_read_ = source_seen_;
   news_ = false;
-  const Result<std::string> text = render_source(declared_, *input_);
+  if (!input_->error.ok()) return end_pass(input_->error);
+  std::set<std::string> missing;
+  Result<std::string> text = render_source(declared_, *input_, &missing);
   if (!text.ok()) return end_pass(text.status());
-  if (has_text_and_mode(declared_.destination, *text, declared_.mode)) return reload();
-  const Status written = env::write_new_file(new_path_, *text, declared_.mode);
-  if (!written.ok()) return end_pass(written);
-  run("check", declared_.check, new_path_, &RenderedFile::replace);
+  for (const std::string& name : missing) {
+    const std::string message = "{{" + name + "}} names no key below " + declared_.keys;
+    if (declared_.strict) return end_pass(not_found(message).with_context(declared_.source));
+    if (missing_.contains(name)) continue;
+    LOG_WARN(context_.logger, "a template uses a missing key, which is rendered as empty",
+             {"template", declared_.source}, {"error", message});
+  }
+  missing_ = std::move(missing);
+  Result<Destination> found =
+      Destination::find(declared_.destination, declared_.mode, destination_);
+  if (!found.ok()) return end_pass(found.status());
+  destination_ = *std::move(found);
+  if (destination_->holds(*text)) return reload();
+  const Status staged = destination_->stage(*std::move(text));
+  if (!staged.ok()) return end_pass(staged);
+  run("check", declared_.check, destination_->staged_path(), &RenderedFile::replace);
 }
 
 void RenderedFile::replace() {
   Status status;
   if (!declared_.reload.empty()) status = env::write_new_file(reload_path_, "", 0600);
-  if (status.ok()) status = env::rename_durably(new_path_, declared_.destination);
+  if (status.ok()) status = destination_->install();
   if (!status.ok()) return end_pass(status);
   context_.metrics.replaced.with({declared_.destination}).add();
   LOG_INFO(context_.logger, "replaced a file from its template", {"file", declared_.destination});
@@ -89,7 +92,8 @@ void RenderedFile::reload() {
 void RenderedFile::on_reloaded() { end_pass(env::remove_durably(reload_path_)); }
 
 void RenderedFile::end_pass(const Status& status) {
-  if (!status.ok()) static_cast<void>(env::remove_durably(new_path_));
+  if (!status.ok() && destination_) destination_->discard();
+  destination_left_ = file_state(declared_.destination);
   if (!status.ok() && status.message() != last_.message()) {
     LOG_ERROR(context_.logger,
               "failed to bring a file up to date with its template; will try again",

@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,7 @@
 #include "common/env/executor.h"
 #include "common/log/log.h"
 #include "proxy/local_services/template_declaration.h"
+#include "proxy/templates/destination.h"
 #include "proxy/templates/metrics.h"
 #include "proxy/templates/render.h"
 
@@ -29,7 +31,7 @@ namespace gatehouse::templates {
 
 class RenderedFile {
  public:
-  static constexpr uint64_t kLookMs = 1000;   // at the template, for changes
+  static constexpr uint64_t kLookMs = 1000;   // at the template and the file, for changes
   static constexpr uint64_t kRetryMs = 5000;  // after a failure, unless there is news before
 
   struct Context {
@@ -59,9 +61,11 @@ class RenderedFile {
 
   const Context context_;
   const TemplateDeclaration declared_;
-  const std::string new_path_;
   const std::string reload_path_;
   std::optional<Input> input_;
+  std::optional<Destination> destination_;  // of the pass
+  FileState destination_left_;              // by the last pass
+  std::set<std::string> missing_;           // keys that the log has named
   FileState source_seen_;
   FileState source_read_;
   bool news_ = false;  // since the last pass began

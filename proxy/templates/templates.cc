@@ -48,10 +48,12 @@ class Templates::Feed {
     if (keys_) {
       if (!keys_->listed()) return;
       input.keys = keys_->values();
+      input.error = keys_->refusal();
     }
     for (const auto& [name, copy] : services_) {
       if (!copy.listed()) return;
       input.services[name] = copy.values();
+      if (input.error.ok()) input.error = copy.refusal();
     }
     owner_.thread_[0].post(
         [&files = owner_.files_, path = declared_.destination, input = std::move(input)]() mutable {

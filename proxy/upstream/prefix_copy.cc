@@ -27,7 +27,14 @@ void PrefixCopy::list() {
   call_ = rpc::call_unary_typed<etcdserverpb::RangeResponse>(
       target, "/etcdserverpb.KV/Range", options, request,
       [this](const rpc::CallResult& result, const etcdserverpb::RangeResponse& range) {
+        const bool denied = result.status.code() == StatusCode::kPermissionDenied ||
+                            Account::is_about_token(result.status.message());
+        if (denied && listed_ && refusal_.ok()) {
+          refusal_ = result.status.with_context("the proxy's --user may not read " + prefix_);
+          on_change_();
+        }
         if (!result.status.ok()) return begin_again(result.status.message());
+        refusal_ = Status();
         upstream_.executor().destroy_later(std::move(call_));
         values_.clear();
         for (const mvccpb::KeyValue& pair : range.kvs()) {
@@ -48,7 +55,10 @@ void PrefixCopy::watch(int64_t revision) {
   rpc::CallOptions options;
   // Else a member that is cut off from the others would keep the watch, and stay silent.
   options.metadata.emplace_back("hasleader", "true");
-  Target target(upstream_, {.stream = true, .repeat = Repeat::kNever, .own = true});
+  Target target(upstream_, {.stream = true,
+                            .repeat = Repeat::kNever,
+                            .own = true,
+                            .max_connection = upstream_.last_connection()});
   call_ = target.start("/etcdserverpb.Watch/Watch", options, *this);
   call_->send(rpc::serialize_message(request));
 }

@@ -31,6 +31,8 @@ class PrefixCopy final : private rpc::ClientHandler {
 
   bool listed() const { return listed_; }
   const Values& values() const { return values_; }
+  // Not OK while the members deny the list. `on_change` reports that too.
+  const Status& refusal() const { return refusal_; }
 
  private:
   void list();
@@ -45,6 +47,7 @@ class PrefixCopy final : private rpc::ClientHandler {
   const std::string prefix_;
   const std::function<void()> on_change_;
   Values values_;
+  Status refusal_;
   bool listed_ = false;
   std::unique_ptr<rpc::ClientCall> call_;  // the list, then the watch
   env::Timer retry_timer_;

@@ -59,5 +59,25 @@ TEST(Render, MistakesAreNamed) {
   EXPECT_EQ(rendered("{{>key.a}}"), "error: {{>key.a}} is a partial, and there are none");
 }
 
+TEST(Render, APrefixNeedsNoTrailingSlashAndMissingKeysAreListed) {
+  std::set<std::string> missing;
+  EXPECT_EQ(*render("{{key.pw}}{{key.wp}}{{key.n}}{{^key.n}}1{{/key.n}}", {.keys = {{"/pw", "x"}}},
+                    &missing),
+            "x1");
+  EXPECT_EQ(missing, std::set<std::string>{"key.wp"});
+}
+
+TEST(Render, AServiceExcludesLongerNames) {
+  Input input;
+  input.services["db"] = {{"a", R"({"host":"a"})"}, {"admin/b", R"({"host":"b"})"}};
+  EXPECT_EQ(rendered("{{#services.db}}{{host}}{{/services.db}}", input), "a");
+}
+
+TEST(Render, StandaloneCommentsAndDelimitersLeaveNoLine) {
+  EXPECT_EQ(rendered("{{! one }}\na\n  {{! two\nlines }} \r\n\nb {{! inline }}\n {{! last }}"),
+            "a\n\nb \n");
+  EXPECT_EQ(rendered("a\n {{=< >=}}\n<! gone >\n{{! text }}\n"), "a\n{{! text }}\n");
+}
+
 }  // namespace
 }  // namespace gatehouse::templates

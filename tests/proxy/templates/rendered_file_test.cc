@@ -2,6 +2,8 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include <cstdlib>
 #include <filesystem>
@@ -27,14 +29,15 @@ class RenderedFileTest : public ::testing::Test {
   }
   ~RenderedFileTest() override { std::filesystem::remove_all(directory_); }
 
-  void restart() {
+  void restart(std::optional<uint32_t> mode = 0664, bool strict = false) {
     commands_.started.clear();
     file_.emplace(RenderedFile::Context{sim_, commands_, metrics_, log_.logger()},
                   TemplateDeclaration{.source = directory_ + "/in",
                                       .destination = directory_ + "/out",
-                                      .mode = 0664,
+                                      .mode = mode,
                                       .check = {"check", "{}"},
-                                      .reload = {"reload"}});
+                                      .reload = {"reload"},
+                                      .strict = strict});
   }
   void set(const std::string& value, uint64_t then_ms = 2000) {
     file_->set_input({.keys = {{"a", value}}});
@@ -121,6 +124,38 @@ TEST_F(RenderedFileTest, FollowsItsTemplate) {
   std::ofstream(directory_ + "/in") << "\xEF\xBB\xBFnow it is {{key.a}}";
   sim_.advance(3000);
   EXPECT_EQ(text(), "now it is 1");
+}
+
+TEST_F(RenderedFileTest, KeepsTheLinkModeAndOwnerOfAnExistingFile) {
+  const std::string real = directory_ + "/real";
+  std::ofstream(real) << "old";
+  const uid_t owner = geteuid() == 0 ? 33 : geteuid();
+  ASSERT_EQ(chown(real.c_str(), owner, getegid()), 0);
+  ASSERT_EQ(chmod(real.c_str(), 0600), 0);
+  std::filesystem::create_symlink("real", directory_ + "/out");
+  restart(std::nullopt);
+  set("1");
+  EXPECT_EQ(text(), "a=1");
+  EXPECT_TRUE(std::filesystem::is_symlink(directory_ + "/out"));
+  EXPECT_EQ(file_state(real).mode & 0777, 0600U);
+  EXPECT_EQ(file_state(real).owner, owner);
+
+  std::filesystem::remove(real);
+  sim_.advance(3000);
+  EXPECT_EQ(text(), "a=1") << "a deleted file is rendered again";
+  EXPECT_EQ(file_state(real).mode & 0777, 0600U);
+  EXPECT_EQ(file_state(real).owner, owner);
+}
+
+TEST_F(RenderedFileTest, AMissingKeyWarnsOrFailsIfStrict) {
+  for (const bool strict : {true, false}) {
+    restart(0664, strict);
+    file_->set_input({});
+    sim_.advance(20'000);
+    EXPECT_EQ(text(), strict ? "no file" : "a=");
+    EXPECT_EQ(current(), !strict);
+  }
+  EXPECT_EQ(log_.count("{{key.a}} names no key"), 2U);
 }
 
 }  // namespace

@@ -1,0 +1,117 @@
+#include "proxy/templates/destination.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <filesystem>
+#include <string_view>
+#include <utility>
+
+#include "common/base/file_state.h"
+#include "common/env/disk_file_system.h"
+#include "common/env/file_error.h"
+#include "common/env/whole_file.h"
+#include "common/loop/unique_fd.h"
+
+namespace gatehouse::templates {
+namespace {
+
+constexpr int kMaxLinks = 40;
+
+Status write_contents(int fd, const std::string& path, std::string_view text) {
+  for (std::string_view rest = text; !rest.empty();) {
+    const ssize_t written = ::write(fd, rest.data(), rest.size());
+    if (written < 0 && errno != EINTR) return env::file_error("write", path, errno);
+    if (written > 0) rest.remove_prefix(static_cast<size_t>(written));
+  }
+  const bool done = ::ftruncate(fd, static_cast<off_t>(text.size())) == 0 && ::fsync(fd) == 0;
+  return done ? Status() : env::file_error("write", path, errno);
+}
+
+}  // namespace
+
+Result<Destination> Destination::find(const std::string& path, std::optional<uint32_t> mode,
+                                      const std::optional<Destination>& before) {
+  Destination found = before.value_or(Destination());
+  bool exists = false;
+  found.path_ = path;
+  struct stat state {};
+  for (int links = 0;; ++links) {
+    exists = ::lstat(found.path_.c_str(), &state) == 0;
+    if (!exists || !S_ISLNK(state.st_mode)) break;
+    if (links == kMaxLinks) return env::file_error("open", path, ELOOP);
+    if (state.st_uid != 0 && state.st_uid != ::geteuid()) {
+      return invalid_argument(
+          found.path_ + " is another user's symbolic link; name its target as the destination");
+    }
+    std::error_code error;
+    const std::filesystem::path target = std::filesystem::read_symlink(found.path_, error);
+    if (error) return env::file_error("readlink", found.path_, error.value());
+    found.path_ = std::filesystem::path(found.path_).parent_path() / target;
+  }
+  if (exists) {
+    if (!S_ISREG(state.st_mode)) return invalid_argument(found.path_ + " is not a regular file");
+    found.mode_ = state.st_mode & 0777;
+    found.has_owner_ = true;
+    found.owner_ = state.st_uid;
+    found.group_ = state.st_gid;
+  }
+  found.mode_ = mode.value_or(found.mode_);
+  found.mode_declared_ = mode.has_value();
+  return found;
+}
+
+bool Destination::holds(const std::string& text) const {
+  const Result<env::WholeFile> file = env::read_whole_file(path_, text.size());
+  return file.ok() && file->bytes == text && (file_state(path_).mode & 0777) == mode_;
+}
+
+std::string Destination::staged_path() const { return env::hidden_beside(path_, ".new"); }
+
+Status Destination::stage(std::string text) {
+  text_ = std::move(text);
+  const std::string staged = staged_path();
+  ::unlink(staged.c_str());
+  const loop::UniqueFd file(::open(staged.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!file.valid()) return env::file_error("create", staged, errno);
+  owner_kept_ = !has_owner_ || ::fchown(file.get(), owner_, group_) == 0;
+  // An inherited mode was meant for the file's group, not for ours.
+  const bool exposes = !owner_kept_ && !mode_declared_ && (mode_ & S_IROTH) == 0;
+  if (!exposes && ::fchmod(file.get(), mode_) != 0) return env::file_error("chmod", staged, errno);
+  return write_contents(file.get(), staged, text_);
+}
+
+Status Destination::install() const {
+  if (!owner_kept_) {
+    // Taking the file over is harmless only if it changes nobody's right to read it, or if the
+    // declaration says what the rights are.
+    Status written = overwrite();
+    if (written.ok()) return written;
+    if (!mode_declared_ && (mode_ & S_IROTH) == 0) {
+      return written.with_context(
+          "cannot keep the file's owner; let the proxy's user write to it, or set mode");
+    }
+  }
+  if (::rename(staged_path().c_str(), path_.c_str()) == 0) {
+    return env::DiskFileSystem().sync_directory(std::filesystem::path(path_).parent_path());
+  }
+  return errno == EBUSY ? overwrite() : env::file_error("rename", path_, errno);
+}
+
+Status Destination::overwrite() const {
+  const loop::UniqueFd file(::open(path_.c_str(), O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  if (!file.valid()) return env::file_error("open", path_, errno);
+  if ((file_state(path_).mode & 0777) != mode_ && ::fchmod(file.get(), mode_) != 0) {
+    return env::file_error("chmod", path_, errno);
+  }
+  GATEHOUSE_RETURN_IF_ERROR(write_contents(file.get(), path_, text_));
+  discard();
+  return Status();
+}
+
+void Destination::discard() const { ::unlink(staged_path().c_str()); }
+
+}  // namespace gatehouse::templates

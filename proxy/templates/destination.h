@@ -1,0 +1,49 @@
+// Destination: how a rendered text becomes the contents of a file.
+//
+// The text is staged in a hidden file next to the destination and renamed over it. An existing file
+// keeps its owner and group, and its mode unless one is declared. Where a rename cannot achieve
+// that (a bind mount, or an owner that this process cannot assign), it is overwritten in place.
+//
+// Blocks on the disk. Thread: any.
+#pragma once
+
+#include <sys/types.h>
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "common/base/result.h"
+
+namespace gatehouse::templates {
+
+class Destination {
+ public:
+  // Follows symbolic links that belong to root or to this process's user. Anybody else's could
+  // direct the write to an arbitrary file. A file that was deleted gets the mode and owner that it
+  // had `before`.
+  static Result<Destination> find(const std::string& path, std::optional<uint32_t> mode,
+                                  const std::optional<Destination>& before);
+
+  // Whether the file has this text and the declared mode already.
+  bool holds(const std::string& text) const;
+  Status stage(std::string text);
+  std::string staged_path() const;
+  // After stage().
+  Status install() const;
+  void discard() const;
+
+ private:
+  Status overwrite() const;
+
+  std::string path_;
+  uint32_t mode_ = 0644;
+  bool mode_declared_ = false;
+  bool has_owner_ = false;
+  uid_t owner_ = 0;
+  gid_t group_ = 0;
+  std::string text_;
+  bool owner_kept_ = true;  // by the staged file
+};
+
+}  // namespace gatehouse::templates
