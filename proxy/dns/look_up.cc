@@ -44,6 +44,13 @@ std::optional<Name> behind_near_label(const Name& name) {
   return Name::read(name.wire(), at);
 }
 
+bool is_protocol(std::string_view label) { return fold(label) == "_tcp" || fold(label) == "_udp"; }
+
+// Whether it is an instance of a longer name, such as admin.db, than one of so many labels.
+bool is_nested(const Found& found, size_t labels) {
+  return static_cast<size_t>(std::count(found.key.begin(), found.key.end(), '/')) > labels + 1;
+}
+
 class LookUp {
  public:
   LookUp(const Zones& zones, const mirror::View& view, const SecondsLeft& seconds_left,
@@ -52,6 +59,7 @@ class LookUp {
         vicinity_(vicinity),
         revision_(view.revision),
         seconds_left_(seconds_left),
+        logger_(logger),
         directory_(zones.prefix, view.tree, logger) {}
 
   Response run(const Query& query) {
@@ -64,6 +72,8 @@ class LookUp {
     Name owner = question.name;
     const std::optional<Name> near = behind_near_label(owner);
     Services services = directory_.find(near ? *near : owner);
+    warn_of_nested_services(near ? *near : owner, services.all);
+    if (!services.exists) services = find_by_service_name(near ? *near : owner);
     if (!services.exists) services = find_by_address(question);
     if (question.type == Type::kA || question.type == Type::kAaaa) follow_aliases(owner, services);
     if (near) sort_by_distance(services.all, query.id);
@@ -87,6 +97,42 @@ class LookUp {
   }
 
  private:
+  Services find_by_service_name(const Name& name) {
+    const std::vector<std::string_view> labels = name.labels();
+    if (labels.size() < 2) return {};
+    // Resolvers that ask label by label take NXDOMAIN to cover all names below (RFC 8020).
+    if (is_protocol(labels[0])) return {.exists = true};
+    if (!labels[0].starts_with('_') || !is_protocol(labels[1])) return {};
+    size_t at = labels[0].size() + labels[1].size() + 2;
+    std::optional<Name> service = Name::read(name.wire(), at);
+    if (!service || !service->prepend(labels[0].substr(1))) return {};
+    Services services = directory_.find(*service);
+    std::erase_if(services.all,
+                  [&](const Found& each) { return is_nested(each, labels.size() - 1); });
+    declared_weights_ = true;
+    return services;
+  }
+
+  // Keys written by hand may be nested on purpose. Registered services have leases.
+  void warn_of_nested_services(const Name& name, const std::vector<Found>& all) const {
+    if (all.size() < 2) return;
+    const size_t labels = name.labels().size();
+    const Found* nested = nullptr;
+    bool direct = false;
+    for (const Found& each : all) {
+      if (each.lease == 0) continue;
+      if (is_nested(each, labels)) {
+        nested = &each;
+      } else {
+        direct = true;
+      }
+    }
+    if (!direct || nested == nullptr) return;
+    LOG_WARN_LIMITED(logger_, "a DNS name also covers the instances of a longer service name",
+                     {"name", name.text()}, {"key", nested->key},
+                     {"advice", "rename one of the services, or query _SERVICE._tcp"});
+  }
+
   Services find_by_address(const Question& question) {
     const std::string address = question.name.reversed_address();
     if (address.empty()) return {};
@@ -217,7 +263,8 @@ class LookUp {
       if (type != Type::kNs) append_big_endian(data, service.priority);
       if (type == Type::kSrv) {
         const uint64_t percent = uint64_t{100} * service.weight / weights[service.priority];
-        append_big_endian(data, static_cast<uint16_t>(std::max<uint64_t>(percent, 1)));
+        const uint64_t weight = declared_weights_ ? service.weight : percent;
+        append_big_endian(data, static_cast<uint16_t>(std::clamp<uint64_t>(weight, 1, UINT16_MAX)));
         append_big_endian(data, service.port);
       }
       add(response_.answers, owner, type, data + target->wire(), each);
@@ -259,7 +306,9 @@ class LookUp {
   const Vicinity& vicinity_;
   const int64_t revision_;
   const SecondsLeft& seconds_left_;
+  const log::Logger& logger_;
   Directory directory_;
+  bool declared_weights_ = false;
   Response response_;
   uint32_t ttl_s_ = UINT32_MAX;
   std::unordered_set<std::string> seen_;  // records

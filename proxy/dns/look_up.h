@@ -9,6 +9,9 @@
 //   MX PTR      of services with "mail"; of host names, or of the services at that address
 //   NS SOA      of a zone: its services below ns.dns.<zone>; made up, as in each negative answer
 //
+// _<service>._tcp.<name> and _udp (RFC 2782) are the instances of <service>.<name>, without deeper
+// names and with the weights as declared, unless there are keys for that very name.
+//
 // _near.<name> is <name> with the nearest addresses first; for SRV, first within their priority.
 //
 // Unlike those of SkyDNS answers keep to the rules that resolvers go by: a CNAME is alone (RFC

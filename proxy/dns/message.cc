@@ -195,9 +195,9 @@ std::optional<Query> parse_query(std::string_view message) {
   return query;
 }
 
-size_t udp_limit(const Query& query) {
+size_t udp_limit(const Query& query, size_t most) {
   if (!query.edns) return kLeastUdpBytes;
-  return std::clamp<size_t>(query.edns->udp_bytes, kLeastUdpBytes, kMaxUdpBytes);
+  return std::clamp<size_t>(query.edns->udp_bytes, kLeastUdpBytes, most);
 }
 
 std::string encode_response(const Query& query, const Response& response, size_t max_bytes) {

@@ -88,7 +88,9 @@ struct Response {
 // 2020).
 inline constexpr size_t kMaxUdpBytes = 1232;
 inline constexpr size_t kMaxTcpBytes = 65535;
-size_t udp_limit(const Query& query);
+// Over loopback nothing is fragmented, and no forged sender gets an amplified response.
+inline constexpr size_t kMaxLoopbackUdpBytes = 65'000;
+size_t udp_limit(const Query& query, size_t most = kMaxUdpBytes);
 
 // At most `max_bytes`, which are no fewer than 512. Records that find no room are left out, the
 // last first; where that leaves a gap in the answer, and not only in what comes additionally, the

@@ -41,8 +41,9 @@ std::string Responder::respond(std::string_view message, Transport transport) {
     return {};
   }
   const Response response = answer(*query);
+  const size_t most = transport == Transport::kLoopbackUdp ? kMaxLoopbackUdpBytes : kMaxUdpBytes;
   std::string bytes = encode_response(
-      *query, response, transport == Transport::kUdp ? udp_limit(*query) : kMaxTcpBytes);
+      *query, response, transport == Transport::kTcp ? kMaxTcpBytes : udp_limit(*query, most));
   count(*query, response.rcode);
   metrics_.seconds.observe(static_cast<double>(executor_.now_us() - started_us) / 1e6);
   return bytes;

@@ -23,7 +23,7 @@
 
 namespace gatehouse::dns {
 
-enum class Transport : uint8_t { kUdp, kTcp };
+enum class Transport : uint8_t { kUdp, kLoopbackUdp, kTcp };
 
 class Responder {
  public:

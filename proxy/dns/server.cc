@@ -1,12 +1,32 @@
 #include "proxy/dns/server.h"
 
+#include <netinet/in.h>
+
 #include <utility>
 #include <vector>
 
+#include "common/loop/descriptors.h"
 #include "common/loop/socket.h"
 #include "common/net/local_addresses.h"
 
 namespace gatehouse::dns {
+
+namespace {
+
+Transport transport_from(const loop::SocketAddress& peer) {
+  bool loopback = false;
+  if (peer.family() == AF_INET) {
+    const in_addr& address = reinterpret_cast<const sockaddr_in*>(peer.get())->sin_addr;
+    loopback = ntohl(address.s_addr) >> 24 == IN_LOOPBACKNET;
+  } else if (peer.family() == AF_INET6) {
+    const in6_addr& address = reinterpret_cast<const sockaddr_in6*>(peer.get())->sin6_addr;
+    loopback = IN6_IS_ADDR_LOOPBACK(&address) ||
+               (IN6_IS_ADDR_V4MAPPED(&address) && address.s6_addr[12] == IN_LOOPBACKNET);
+  }
+  return loopback ? Transport::kLoopbackUdp : Transport::kUdp;
+}
+
+}  // namespace
 
 Server::Server(loop::EventLoop& loop, Zones zones, const mirror::Mirrors& mirrors,
                upstream::Upstream& upstream, metrics::Registry& registry)
@@ -36,13 +56,14 @@ Result<net::Address> Server::listen(const net::Address& address) {
 Status Server::bind(const loop::SocketAddress& address) {
   auto datagrams = loop::DatagramSocket::bind(
       loop_, address, [this](std::string_view query, const loop::DatagramSocket::Route& from) {
-        const std::string response = responder_.respond(query, Transport::kUdp);
+        const std::string response = responder_.respond(query, transport_from(from.peer));
         if (response.empty() || datagrams_->send(response, from)) return;
         responder_.metrics().dropped.add();
       });
   if (!datagrams.ok()) return datagrams.status();
   auto acceptor = loop::Acceptor::listen(
-      loop_, (*datagrams)->local_address(), {},
+      loop_, (*datagrams)->local_address(),
+      {.ceiling = [] { return loop::descriptor_ceilings().overflow; }},
       [this](loop::UniqueFd fd) { accept(std::move(fd)); },
       [this](const Status& why) {
         LOG_WARN_LIMITED(logger_, "accepting no DNS connections for a moment",

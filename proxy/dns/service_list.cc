@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "common/base/prefix.h"
-#include "common/codec/json_string.h"
+#include "common/codec/json_writer.h"
 #include "common/net/address.h"
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
@@ -27,6 +27,8 @@ class ServiceList final : public http::StreamHandler {
               const std::string& prefix)
       : stream_(stream), prefix_(prefix) {
     for (auto& [name, value] : web::query_pairs(web::query_of(stream.request()))) {
+      if (name == "service") options_.service = fold(value);
+      if (name == "labels") options_.meta_labels = value == "meta";
       if (name == "tag") tag_ = std::move(value);
     }
     const rpc::CallOptions options =
@@ -51,8 +53,9 @@ class ServiceList final : public http::StreamHandler {
     if (!status.ok()) return web::send(stream_, gateway::error_answer(status), web::Cors::none());
     web::Answer answer;
     for (const auto& pair : range.kvs()) {
-      const std::string item =
-          target_item(std::string_view(pair.key()).substr(prefix_.size()), pair.value(), tag_);
+      if (!pair.key().starts_with(prefix_)) continue;
+      const std::string item = target_item(std::string_view(pair.key()).substr(prefix_.size()),
+                                           pair.value(), tag_, options_);
       if (!item.empty()) answer.body.append(answer.body.empty() ? "[" : ",\n").append(item);
     }
     answer.body += answer.body.empty() ? "[]\n" : "]\n";
@@ -62,12 +65,14 @@ class ServiceList final : public http::StreamHandler {
   http::ServerStream& stream_;
   const std::string& prefix_;
   std::string tag_;
+  ListOptions options_;
   std::unique_ptr<rpc::ClientCall> call_;
 };
 
 }  // namespace
 
-std::string target_item(std::string_view path, std::string_view value, std::string_view tag) {
+std::string target_item(std::string_view path, std::string_view value, std::string_view tag,
+                        const ListOptions& options) {
   Result<Service> service = parse_service(value);
   if (!service.ok() || !service->has_host() || service->port == 0) return "";
   const std::vector<std::string> tags = std::move(service->tags);
@@ -76,19 +81,20 @@ std::string target_item(std::string_view path, std::string_view value, std::stri
   service->target_strip = 0;
   const std::optional<Name> name = Found{*std::move(service), path}.own_name();
   if (!name) return "";
-  std::string item = "{\"targets\":[";
-  codec::append_json_string(item, address.to_string());
-  item += "],\"labels\":{\"service\":";
-  codec::append_json_string(item, name->text(1));
-  item += ",\"name\":";
-  codec::append_json_string(item, name->text());
+  const bool wanted =
+      options.service.empty() || (fold(name->text(1)) + '.').starts_with(options.service + '.');
+  if (!wanted) return "";
+  const std::string label = options.meta_labels ? "__meta_gatehouse_" : "";
+  codec::JsonWriter json;
+  json.begin_object().key("targets").begin_array().value(address.to_string()).end_array();
+  json.key("labels").begin_object();
+  json.field(label + "service", name->text(1)).field(label + "name", name->text());
   if (!tags.empty()) {
     std::string joined = ",";
     for (const std::string& each : tags) joined.append(each).append(",");
-    item += ",\"__meta_gatehouse_tags\":";
-    codec::append_json_string(item, joined);
+    json.field("__meta_gatehouse_tags", joined);
   }
-  return item + "}}";
+  return json.end_object().end_object().take();
 }
 
 std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream,

@@ -6,7 +6,8 @@
 //               "__meta_gatehouse_tags":",eu,metrics,"}}]
 //
 // Services without a port are no targets and are left out. With ?tag=metrics it has only those with
-// that tag.
+// that tag, with ?service=web only that service. With ?labels=meta all labels begin with
+// __meta_gatehouse_, so that none collides with a label of the scraped metrics.
 #pragma once
 
 #include <memory>
@@ -19,9 +20,15 @@
 
 namespace gatehouse::dns {
 
+struct ListOptions {
+  std::string service;  // its full name or its first labels, in lower case; "": all
+  bool meta_labels = false;
+};
+
 // The item of one key, `path` as Found::key has it. "" for what is no target, or lacks the tag ("":
 // none is asked for).
-std::string target_item(std::string_view path, std::string_view value, std::string_view tag);
+std::string target_item(std::string_view path, std::string_view value, std::string_view tag,
+                        const ListOptions& options = {});
 
 // For a GET. The keys below `prefix` ("/skydns") are read by a call to `target`, as the client that
 // asks and with its rights. All that is referred to outlives the stream.

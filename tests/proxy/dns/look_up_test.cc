@@ -307,5 +307,16 @@ TEST_F(LookUp, WhatOneQuestionCostsIsBounded) {
   EXPECT_THAT(answers("x2999.*.cluster.local", Type::kA), SizeIs(1));
 }
 
+TEST_F(LookUp, Rfc2782NamesHaveDeclaredWeightsAndNoNestedServices) {
+  serve({{"/skydns/local/cluster/db/a", R"({"host":"10.0.0.1","port":1,"weight":900})"},
+         {"/skydns/local/cluster/db/admin/b", R"({"host":"10.0.0.2","port":2})"}});
+  EXPECT_THAT(answers("_db._tcp.cluster.local", Type::kSrv),
+              ElementsAre("_db._tcp.cluster.local. 300 SRV 10 900 1 a.db.cluster.local."));
+  EXPECT_THAT(answers("_admin._UDP.db.cluster.local", Type::kSrv), SizeIs(1));
+  EXPECT_THAT(answers("_tcp.cluster.local", Type::kSrv), IsEmpty());
+  EXPECT_EQ(ask("_web._tcp.cluster.local", Type::kSrv).rcode, kNxDomain);
+  EXPECT_EQ(ask("_._tcp.cluster.local", Type::kSrv).rcode, kNxDomain);
+}
+
 }  // namespace
 }  // namespace gatehouse::dns

@@ -29,5 +29,14 @@ TEST(ServiceList, HasThoseWithATag) {
   EXPECT_EQ(target_item("/local/x1", value, "metric"), "");
 }
 
+TEST(ServiceList, FiltersByServiceAndOffersMetaLabels) {
+  const char value[] = R"({"host":"h","port":80})";
+  EXPECT_EQ(target_item("/local/web/a", value, "", {.service = "we"}), "");
+  EXPECT_NE(target_item("/local/web/a", value, "", {.service = "web.local"}), "");
+  EXPECT_EQ(target_item("/local/web/a", value, "", {.service = "web", .meta_labels = true}),
+            R"({"targets":["h:80"],"labels":{"__meta_gatehouse_service":"web.local",)"
+            R"("__meta_gatehouse_name":"a.web.local"}})");
+}
+
 }  // namespace
 }  // namespace gatehouse::dns
