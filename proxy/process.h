@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/debug/pages.h"
+#include "common/env/background_pool.h"
 #include "common/log/log.h"
 #include "common/metrics/metrics.h"
 #include "common/rpc/health.h"
@@ -28,6 +29,7 @@ struct Process {
   const transcode::Transcoder transcoder;
   std::optional<limits::ClientLimits> client_limits;  // where there are any
   std::optional<local_services::Catalog> catalog;     // there before the first request
+  env::BackgroundThreads background;                  // converts large REST responses
   web::BrowserRules browsers;
   rpc::HealthService health;
   std::atomic<bool> shutting_down{false};

@@ -33,13 +33,14 @@ class Routers {
  public:
   Routers(loop::LoopThreads& threads, Process& process, const Routes& routes,
           const std::optional<otlp::Options>& tracing)
-      : threads_(threads), routers_(threads.size()) {
+      : threads_(threads), background_(process.background), routers_(threads.size()) {
     on_each([&](size_t i) {
       routers_[i] = std::make_unique<Router>(threads_[i], i, process, routes, tracing);
     });
   }
   ~Routers() {
     on_each([&](size_t i) { routers_[i].reset(); });
+    background_.wait();  // its jobs post to the loops
   }
 
   // Soon, on the loops' threads.
@@ -87,6 +88,7 @@ class Routers {
   }
 
   loop::LoopThreads& threads_;
+  env::BackgroundThreads& background_;
   std::vector<std::unique_ptr<Router>> routers_;
 };
 

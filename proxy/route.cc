@@ -114,7 +114,12 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
             if (knows || lasts) return local_;
             return rest_targets_.target_for(route);
           },
-          shared.process.transcoder, shared.gateway_metrics, options.gateway),
+          shared.process.transcoder, shared.gateway_metrics,
+          [&] {
+            gateway::Limits limits = options.gateway;
+            limits.background = &shared.process.background;
+            return limits;
+          }()),
       own_calls_(upstream_, {.repeat = upstream::Repeat::kNever, .own = true}),
       own_watches_(upstream_, {.stream = true, .repeat = upstream::Repeat::kNever, .own = true}),
       admin_(
