@@ -67,7 +67,8 @@ TEST(Mirror, AWriteIsAwaitedWhileTheMembersCanTellOfIt) {
   EXPECT_EQ(mirror.written(kLater), 0) << "reads go on while no member answers";
 
   mirror.set_cut_off(0);
-  mirror.forget_writes();
+  mirror.mark_revisions();
+  mirror.settle_revisions(0);
   EXPECT_EQ(mirror.written(kNow), 0);
 }
 
