@@ -25,4 +25,4 @@ gatehouse_library(member_run
        common_rpc_metrics common_rpc_services common_tls etcd_transcode etcd_v2keys common_web member_admin member_api
        member_api_concurrency member_api_watch member_bootstrap member_options member_peers member_replica member_transport
   PRIVATE_DEPS member_schema proto_etcd proto_internal)
-gatehouse_program(gatehouse-member SOURCES main.cc DEPS member_run server_allocator COMPONENT member)
+gatehouse_server(gatehouse-member SOURCES main.cc DEPS member_run server_allocator COMPONENT member)

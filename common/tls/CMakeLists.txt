@@ -1,30 +1,63 @@
-set(sources
-    certificate_writer.cc
-    cipher_suites.cc
-    context.cc
-    credentials.cc
-    error_text.cc
-    faults.cc
-    files.cc
-    names.cc
-    random.cc
-    reloading_context.cc
-    self_signed.cc
-    session.cc
-    unread.cc
-    verifier.cc
-    web_signature.cc)
-
-# common_tls_mbedtls, common_tls_openssl: the same but for the library that runs the sessions. A program has one of them,
-# by the name common_tls.
-gatehouse_library(common_tls_mbedtls
-  SOURCES ${sources} record_cipher.cc session_mbedtls.cc traffic_secrets.cc
+# What both engines share. Web tokens and --auto-tls certificates are made with mbed TLS in either build.
+gatehouse_library(common_tls_shared
+  SOURCES certificate_writer.cc cipher_suites.cc context.cc credentials.cc error_text.cc faults.cc files.cc names.cc
+          random.cc reloading_context.cc self_signed.cc session.cc verifier.cc web_signature.cc
   DEPS common_base
-  PRIVATE_DEPS common_codec mbedtls PkgConfig::hogweed PkgConfig::nettle)
-if(TARGET PkgConfig::openssl)
-  gatehouse_library(common_tls_openssl SOURCES ${sources} session_openssl.cc
+  PRIVATE_DEPS common_codec mbedtls PkgConfig::hogweed)
+
+# An engine and the shared code call each other, so each engine's archive includes the shared objects.
+function(gatehouse_tls_engine engine library)
+  list(TRANSFORM ARGN PREPEND ${engine}/ OUTPUT_VARIABLE sources)
+  gatehouse_library(common_tls_${engine} SOURCES ${sources}
     DEPS common_base
-    PRIVATE_DEPS common_codec mbedtls PkgConfig::hogweed PkgConfig::openssl)
-  target_compile_definitions(common_tls_openssl PRIVATE GATEHOUSE_TLS_OPENSSL=1)
+    PRIVATE_DEPS common_codec mbedtls PkgConfig::hogweed ${library})
+  target_sources(common_tls_${engine} PRIVATE $<TARGET_OBJECTS:common_tls_shared>)
+  add_dependencies(common_tls_${engine} common_tls_shared)
+endfunction()
+
+gatehouse_tls_engine(mbedtls mbedtls certificates.cc config.cc der.cc revocation_list.cc session.cc)
+if(TARGET PkgConfig::openssl)
+  gatehouse_tls_engine(openssl PkgConfig::openssl certificates.cc config.cc path.cc session.cc)
 endif()
-add_library(common_tls ALIAS common_tls_${GATEHOUSE_TLS})
+if(NOT GATEHOUSE_TLS MATCHES "^(mbedtls|openssl)$" OR NOT TARGET common_tls_${GATEHOUSE_TLS})
+  message(FATAL_ERROR "GATEHOUSE_TLS is \"${GATEHOUSE_TLS}\": use mbedtls, or openssl with libssl-dev installed")
+endif()
+
+# The engine is chosen when an executable is linked: by its property GATEHOUSE_TLS, or else by the option of that name.
+add_library(common_tls INTERFACE)
+set(chosen $<TARGET_PROPERTY:GATEHOUSE_TLS>)
+target_link_libraries(common_tls INTERFACE common_tls_$<IF:$<BOOL:${chosen}>,${chosen},${GATEHOUSE_TLS}>)
+
+# gatehouse_server(name SOURCES ... DEPS ... COMPONENT ...): a gatehouse_program that is linked once per engine.
+#   bin/NAME          has the configured engine; `cmake --install` installs this one
+#   bin/ENGINE/NAME   is built by the target NAME-ENGINE; the package of COMPONENT has the one with OpenSSL
+function(gatehouse_server name)
+  cmake_parse_arguments(arg "" "COMPONENT" "SOURCES;DEPS" ${ARGN})
+  gatehouse_program(${name} SOURCES ${arg_SOURCES} DEPS ${arg_DEPS} COMPONENT unpackaged)
+  if(GATEHOUSE_SANITIZE OR GATEHOUSE_FUZZ)
+    return()
+  endif()
+  get_target_property(units ${name} SOURCES)
+  foreach(engine mbedtls openssl)
+    set(directory ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/${engine})
+    set(variant ${name}-${engine})
+    if(engine STREQUAL GATEHOUSE_TLS)
+      file(MAKE_DIRECTORY ${directory})
+      file(CREATE_LINK ../${name} ${directory}/${name} SYMBOLIC)
+      add_custom_target(${variant} DEPENDS ${name})
+      set(variant ${name})
+    elseif(TARGET common_tls_${engine})
+      if(IS_SYMLINK ${directory}/${name})  # GATEHOUSE_TLS has changed
+        file(REMOVE ${directory}/${name})
+      endif()
+      add_executable(${variant} ${units})
+      target_link_libraries(${variant} PRIVATE ${arg_DEPS} gatehouse_warnings)
+      set_target_properties(${variant} PROPERTIES
+        GATEHOUSE_TLS ${engine} OUTPUT_NAME ${name} RUNTIME_OUTPUT_DIRECTORY ${directory})
+      set_property(GLOBAL APPEND PROPERTY GATEHOUSE_PROGRAMS ${variant})
+    endif()
+    if(engine STREQUAL "openssl" AND TARGET ${variant})
+      install(TARGETS ${variant} RUNTIME COMPONENT ${arg_COMPONENT} EXCLUDE_FROM_ALL)
+    endif()
+  endforeach()
+endfunction()

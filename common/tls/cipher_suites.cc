@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <span>
 
-#include "common/tls/error_text.h"
-#include "common/tls/mbedtls_compat.h"
+#include "common/tls/backend.h"
+#include "common/tls/library.h"
 
 namespace gatehouse::tls {
 namespace {
@@ -25,14 +25,6 @@ std::vector<std::string_view> fastest_first(std::span<const std::string_view> ae
   std::vector<std::string_view> all(aes.begin(), aes.end());
   all.insert(aes_is_fastest() ? all.end() : all.begin(), chacha.begin(), chacha.end());
   return all;
-}
-
-// The library writes dashes, and TLS1-3- for the suites of TLS 1.3.
-int library_id(std::string_view iana) {
-  std::string name(iana);
-  std::replace(name.begin(), name.end(), '_', '-');
-  if (name.find("-WITH-") == std::string::npos) name.replace(0, 4, "TLS1-3-");
-  return mbedtls_ssl_get_ciphersuite_id(name.c_str());
 }
 
 // Suites that prove who the server is by its certificate and encrypt. The library knows others
@@ -56,16 +48,16 @@ bool aes_is_fastest() {
 #endif
 }
 
-Result<std::vector<int>> cipher_suite_list(const std::vector<std::string>& names) {
-  std::vector<int> list;
+Result<std::vector<std::string>> cipher_suite_list(const std::vector<std::string>& names) {
+  std::vector<std::string> list;
   const std::vector<std::string_view> of_tls13 = fastest_first(kTls13Aes, kTls13ChaCha);
   for (std::string_view name : of_tls13) {
-    if (const int id = kHasTls13 ? library_id(name) : 0; id != 0) list.push_back(id);
+    if (has_tls13() && has_cipher_suite(std::string(name))) list.emplace_back(name);
   }
   const size_t tls13 = list.size();
   if (names.empty()) {
     for (const std::string_view name : fastest_first(kAes, kChaCha)) {
-      if (const int id = library_id(name); id != 0) list.push_back(id);
+      if (has_cipher_suite(std::string(name))) list.emplace_back(name);
     }
   }
   for (std::string_view name : names) {
@@ -73,26 +65,17 @@ Result<std::vector<int>> cipher_suite_list(const std::vector<std::string>& names
     std::string whole(name);
     // Go's names for these two lack the hash, and etcd takes both forms.
     if (name.ends_with("_CHACHA20_POLY1305")) whole += "_SHA256";
-    const int id = is_usable(whole) ? library_id(whole) : 0;
-    if (id == 0) {
+    if (!is_usable(whole) || !has_cipher_suite(whole)) {
       return invalid_argument("tls: cipher_suites: \"" + std::string(name) +
                               "\" is unknown or not supported by " + library_name());
     }
-    if (std::find(list.begin(), list.end(), id) == list.end()) list.push_back(id);
+    if (std::find(list.begin(), list.end(), whole) == list.end()) list.push_back(whole);
   }
-  if (!names.empty() && !kHasTls13 && list.size() == tls13) {
+  if (!names.empty() && !has_tls13() && list.size() == tls13) {
     return invalid_argument("tls: cipher_suites: only suites of TLS1.3 are named, which " +
                             library_name() + " does not support");
   }
-  list.push_back(0);
   return list;
-}
-
-std::string iana_name(std::string_view library_name_of_suite) {
-  std::string name(library_name_of_suite);
-  std::replace(name.begin(), name.end(), '-', '_');
-  if (name.starts_with("TLS1_3_")) name.replace(0, 7, "TLS_");
-  return name;
 }
 
 }  // namespace gatehouse::tls

@@ -12,6 +12,8 @@
 
 namespace gatehouse::tls {
 
+struct Credentials;
+
 class Context {
  public:
   // Reads every file the options name. Errors (kInvalidArgument for what the operator wrote,
@@ -20,6 +22,11 @@ class Context {
   // min_version: TLS1.3 is not supported by mbed TLS 2.28.3".
   static Result<std::shared_ptr<const Context>> server(const ServerOptions& options);
   static Result<std::shared_ptr<const Context>> client(const ClientOptions& options);
+  // The same with credentials that are already loaded (credentials.h); no file is read.
+  static Result<std::shared_ptr<const Context>> create(const ServerOptions& options,
+                                                       const Credentials& credentials);
+  static Result<std::shared_ptr<const Context>> create(const ClientOptions& options,
+                                                       const Credentials& credentials);
 
   Context(const Context&) = delete;
   Context& operator=(const Context&) = delete;

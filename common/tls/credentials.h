@@ -1,40 +1,55 @@
-// Certificates, keys and revocation lists from files into mbed TLS's form. Private to this room.
+// Loads certificates, keys and revocation lists. Files are PEM or DER; errors name the option and
+// the file.
 #pragma once
 
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "common/base/status.h"
-#include "common/tls/mbedtls_compat.h"
+#include "common/base/result.h"
+#include "common/tls/certificate.h"
+#include "common/tls/options.h"
 
 namespace gatehouse::tls {
 
-// `option` is the name the messages give the file: "cert_file", "trusted_ca_file".
+// Each part is immutable and is replaced independently of the others.
+struct Credentials {
+  std::shared_ptr<const CertificateSet> identity;  // null: a client without a certificate
+  // Null: the engine's default. That is the system store for OpenSSL, and nothing for mbed TLS.
+  std::shared_ptr<const CertificateSet> trusted;
+  std::vector<std::shared_ptr<const RevocationList>> revoked;
+  // Also send those trusted certificates that continue the identity's chain. OpenSSL only.
+  bool complete_chain = false;
+};
 
-// Every certificate of the file, in its order. One that cannot be parsed fails the file; but where
-// there are `warnings`, and others in the file, one whose kind of key the library does not have is
-// passed over with a line there.
-Status load_certificates(std::string_view option, const std::string& path, Certificates& to,
-                         std::vector<std::string>* warnings = nullptr);
+// Where one part of the credentials comes from.
+struct CredentialSource {
+  enum class Kind : uint8_t { kIdentity, kTrusted, kRevoked };
 
-// The roots the operating system trusts: $SSL_CERT_FILE, or the first bundle found where Linux
-// distributions put it. `option` is the option whose absence led here. A few that the library
-// cannot parse are passed over.
-Status load_system_roots(std::string_view option, Certificates& to);
+  Kind kind;
+  std::string option;    // "cert_file", "trusted_ca_file", …
+  std::string file;      // empty for the system's roots
+  std::string key_file;  // kIdentity only
+};
 
-Status load_revocation_lists(const std::string& path, RevocationLists& to);
+// Only the sources that the options make use of.
+std::vector<CredentialSource> sources_of(const ServerOptions& options);
+std::vector<CredentialSource> sources_of(const ClientOptions& options);
 
-// A certificate chain and its key, checked to belong together.
-Status load_identity(const std::string& cert_file, const std::string& key_file, Certificates& chain,
-                     PrivateKey& key);
+// Replaces one part of `credentials`. An error leaves them unchanged, except kUnimplemented for a
+// CRL with an unsupported extension: its entries are then added to the previous ones.
+Status load(const CredentialSource& source, Credentials& credentials);
 
-// True if a list of the certificate's issuer names its serial number.
-bool is_revoked(const mbedtls_x509_crt& certificate, const RevocationLists& lists);
+// The earliest notAfter or nextUpdate of a loaded part, in Unix time, or kNeverExpires.
+int64_t expiry_s(CredentialSource::Kind kind, const Credentials& credentials);
 
-// mbed TLS 2.28 fills a table inside an elliptic-curve key at the first use of it, without a lock:
-// a race when threads share the key. One use before it is shared fills it for good.
-Status warm_up(PrivateKey& key);
-void warm_up(Certificates& certificates);
+// The content of each PEM block with this label, or the input itself if it is not PEM. A damaged
+// block yields an empty string, which no parser accepts.
+std::vector<std::string> der_blocks(std::string_view text, std::string_view label);
+
+// Every certificate of the text that the engine can parse; there may be none.
+std::unique_ptr<CertificateSet> readable_certificates(std::string_view text,
+                                                      CertificateSet::Role role);
 
 }  // namespace gatehouse::tls

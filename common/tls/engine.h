@@ -1,6 +1,5 @@
 // Engine: one TLS connection as a function of bytes, whatever library does it. What net::TlsStream
-// runs a connection with: Session (session.h, which says what each call does), or the OpenSSL of
-// programs that must reach any server.
+// runs a connection with: Session (session.h, which says what each call does).
 #pragma once
 
 #include <cstddef>

@@ -51,14 +51,6 @@ constexpr AlertName kAlerts[] = {
 
 }  // namespace
 
-std::string library_name() {
-  std::array<char, 32> text{};  // the manual asks for 18
-  mbedtls_version_get_string_full(text.data());
-  std::string name = text.data();  // "mbed TLS 2.28.3", "Mbed TLS 3.6.6"
-  if (!name.empty() && name[0] == 'M') name[0] = 'm';
-  return name;
-}
-
 std::string error_text(int error) {
   std::array<char, 256> text{};
   mbedtls_strerror(error, text.data(), text.size());
@@ -89,20 +81,6 @@ std::string_view reason_for_sent_alert(uint8_t alert) {
     default:
       return "";
   }
-}
-
-uint8_t alert_for_verification(uint32_t flags) {
-  if ((flags & MBEDTLS_X509_BADCERT_MISSING) != 0) return MBEDTLS_SSL_ALERT_MSG_BAD_CERT;
-  if ((flags & (MBEDTLS_X509_BADCERT_EXPIRED | MBEDTLS_X509_BADCERT_FUTURE)) != 0) {
-    return MBEDTLS_SSL_ALERT_MSG_CERT_EXPIRED;
-  }
-  if ((flags & MBEDTLS_X509_BADCERT_REVOKED) != 0) return MBEDTLS_SSL_ALERT_MSG_CERT_REVOKED;
-  if ((flags & MBEDTLS_X509_BADCERT_NOT_TRUSTED) != 0) return MBEDTLS_SSL_ALERT_MSG_UNKNOWN_CA;
-  if ((flags & MBEDTLS_X509_BADCERT_OTHER) != 0) return MBEDTLS_SSL_ALERT_MSG_ACCESS_DENIED;
-  if ((flags & (MBEDTLS_X509_BADCERT_KEY_USAGE | MBEDTLS_X509_BADCERT_EXT_KEY_USAGE)) != 0) {
-    return MBEDTLS_SSL_ALERT_MSG_UNSUPPORTED_CERT;
-  }
-  return MBEDTLS_SSL_ALERT_MSG_BAD_CERT;
 }
 
 }  // namespace gatehouse::tls

@@ -4,6 +4,7 @@
 
 #include <mbedtls/asn1.h>
 #include <mbedtls/asn1write.h>
+#include <mbedtls/debug.h>
 #include <mbedtls/ecp.h>
 #include <mbedtls/error.h>
 #include <mbedtls/oid.h>
@@ -14,7 +15,6 @@
 #include <mbedtls/ssl_ticket.h>
 #include <mbedtls/version.h>
 #include <mbedtls/x509.h>
-#include <mbedtls/x509_crl.h>
 #include <mbedtls/x509_crt.h>
 
 #include <cstddef>
@@ -32,21 +32,15 @@
 #endif
 
 #if MBEDTLS_VERSION_MAJOR >= 3
-#include <mbedtls/private_access.h>
 #include <psa/crypto.h>
-#define GATEHOUSE_MBEDTLS_PRIVATE(member) MBEDTLS_PRIVATE(member)
-#else
-#define GATEHOUSE_MBEDTLS_PRIVATE(member) member
 #endif
 
 namespace gatehouse::tls {
 
-// Of the library that runs the sessions.
-#if defined(GATEHOUSE_TLS_OPENSSL) || \
-    (MBEDTLS_VERSION_MAJOR >= 3 && defined(MBEDTLS_SSL_PROTO_TLS1_3))
-inline constexpr bool kHasTls13 = true;
+#if MBEDTLS_VERSION_MAJOR >= 3 && defined(MBEDTLS_SSL_PROTO_TLS1_3)
+inline constexpr bool kMbedTlsHasTls13 = true;
 #else
-inline constexpr bool kHasTls13 = false;
+inline constexpr bool kMbedTlsHasTls13 = false;
 #endif
 
 // The kernel's generator as mbed TLS wants it; `state` is not used. A thread-local or per-session
@@ -73,7 +67,6 @@ class Owned {
 };
 
 using Certificates = Owned<mbedtls_x509_crt, mbedtls_x509_crt_init, mbedtls_x509_crt_free>;
-using RevocationLists = Owned<mbedtls_x509_crl, mbedtls_x509_crl_init, mbedtls_x509_crl_free>;
 using PrivateKey = Owned<mbedtls_pk_context, mbedtls_pk_init, mbedtls_pk_free>;
 using SslConfig = Owned<mbedtls_ssl_config, mbedtls_ssl_config_init, mbedtls_ssl_config_free>;
 using SslContext = Owned<mbedtls_ssl_context, mbedtls_ssl_init, mbedtls_ssl_free>;
@@ -112,16 +105,29 @@ inline int sign_sha256(mbedtls_pk_context* key, const unsigned char* hash, unsig
 
 // 2.28 signs and verifies with a copy of an elliptic-curve key, and so computes the multiples of
 // the base point each time: half a millisecond. A key of the type ECDSA is used in place and keeps
-// them, but cannot be written out any more, which the sessions of OpenSSL need. 3.6 has fixed
-// tables.
+// them. 3.6 has fixed tables.
 inline void keep_multiples([[maybe_unused]] mbedtls_pk_context* key) {
-#if MBEDTLS_VERSION_MAJOR < 3 && !defined(GATEHOUSE_TLS_OPENSSL)
+#if MBEDTLS_VERSION_MAJOR < 3
   if (mbedtls_pk_get_type(key) != MBEDTLS_PK_ECKEY) return;
   PrivateKey typed;
   if (mbedtls_pk_setup(typed.get(), mbedtls_pk_info_from_type(MBEDTLS_PK_ECDSA)) == 0 &&
       mbedtls_ecdsa_from_keypair(mbedtls_pk_ec(*typed.get()), mbedtls_pk_ec(*key)) == 0) {
     std::swap(*key, *typed.get());
   }
+#endif
+}
+
+// Returns use(group, private value, public point) of an elliptic-curve key, or an error.
+template <typename Use>
+int with_ec_parts(mbedtls_ecp_keypair* key, const Use& use) {
+#if MBEDTLS_VERSION_MAJOR >= 3
+  Owned<mbedtls_ecp_group, mbedtls_ecp_group_init, mbedtls_ecp_group_free> group;
+  Owned<mbedtls_mpi, mbedtls_mpi_init, mbedtls_mpi_free> secret;
+  Owned<mbedtls_ecp_point, mbedtls_ecp_point_init, mbedtls_ecp_point_free> point;
+  const int error = mbedtls_ecp_export(key, group.get(), secret.get(), point.get());
+  return error != 0 ? error : use(group.get(), secret.get(), point.get());
+#else
+  return use(&key->grp, &key->d, &key->Q);
 #endif
 }
 
@@ -207,94 +213,9 @@ inline bool is_tls13(const mbedtls_ssl_context* ssl) {
 #endif
 }
 
-// The pointer given to mbedtls_ssl_set_bio; for callbacks that are handed only the
-// mbedtls_ssl_context.
-inline void* bio_of(const mbedtls_ssl_context* ssl) {
-  return ssl->GATEHOUSE_MBEDTLS_PRIVATE(p_bio);
-}
-
-// Of an alert record just read, which MBEDTLS_ERR_SSL_FATAL_ALERT_MESSAGE does not carry.
-inline uint8_t received_alert(const mbedtls_ssl_context* ssl) {
-  return ssl->GATEHOUSE_MBEDTLS_PRIVATE(in_msg)[1];
-}
-
-// The sequence numbers of the next record each way: 8 bytes, big-endian. Who reads or writes a
-// record in the library's place counts it here.
-inline char* next_read_sequence(mbedtls_ssl_context* ssl) {
-  return reinterpret_cast<char*>(ssl->GATEHOUSE_MBEDTLS_PRIVATE(in_ctr));
-}
-inline char* next_write_sequence(mbedtls_ssl_context* ssl) {
-  return reinterpret_cast<char*>(ssl->GATEHOUSE_MBEDTLS_PRIVATE(cur_out_ctr));
-}
-
-// The library ends a session after four empty records in a row. One with data, read in its place,
-// ends the row.
-inline void forget_empty_records(mbedtls_ssl_context* ssl) {
-  ssl->GATEHOUSE_MBEDTLS_PRIVATE(nb_zero) = 0;
-}
-
-// Is told the secrets of a handshake. The views last for the call.
-class SecretsReceiver {
- public:
-  virtual ~SecretsReceiver() = default;
-  virtual void on_master_secret(std::string_view secret, std::string_view client_random,
-                                std::string_view server_random, mbedtls_tls_prf_types prf) = 0;
-  virtual void on_application_secret(bool of_client, std::string_view secret) = 0;  // TLS 1.3
-};
-
-inline constexpr size_t kMasterSecretBytes = 48;
-inline constexpr size_t kHelloRandomBytes = 32;
 inline std::string_view view_of(const unsigned char* bytes, size_t size) {
   return {reinterpret_cast<const char*>(bytes), size};
 }
-
-// One step of a handshake, with a config that has been through export_secrets().
-#if MBEDTLS_VERSION_MAJOR >= 3
-inline void export_secrets(mbedtls_ssl_config* /*config*/) {}
-
-inline int handshake_step(mbedtls_ssl_context* ssl, SecretsReceiver& receiver) {
-  const auto on_secret = [](void* to, mbedtls_ssl_key_export_type type, const unsigned char* secret,
-                            size_t size, const unsigned char* client, const unsigned char* server,
-                            mbedtls_tls_prf_types prf) {
-    auto& self = *static_cast<SecretsReceiver*>(to);
-    if (type == MBEDTLS_SSL_KEY_EXPORT_TLS12_MASTER_SECRET) {
-      self.on_master_secret(view_of(secret, size), view_of(client, kHelloRandomBytes),
-                            view_of(server, kHelloRandomBytes), prf);
-    }
-#if defined(MBEDTLS_SSL_PROTO_TLS1_3)
-    const bool of_client = type == MBEDTLS_SSL_KEY_EXPORT_TLS1_3_CLIENT_APPLICATION_TRAFFIC_SECRET;
-    if (of_client || type == MBEDTLS_SSL_KEY_EXPORT_TLS1_3_SERVER_APPLICATION_TRAFFIC_SECRET) {
-      self.on_application_secret(of_client, view_of(secret, size));
-    }
-#endif
-  };
-  mbedtls_ssl_set_export_keys_cb(ssl, on_secret, &receiver);
-  return mbedtls_ssl_handshake_step(ssl);
-}
-#else
-// 2.28 has one callback for all sessions of a config, and does not tell it which one calls.
-inline thread_local SecretsReceiver* receiver_of_this_step = nullptr;
-
-inline void export_secrets(mbedtls_ssl_config* config) {
-  const auto on_secret = [](void*, const unsigned char* secret, const unsigned char*, size_t,
-                            size_t, size_t, const unsigned char* client,
-                            const unsigned char* server, mbedtls_tls_prf_types prf) {
-    if (receiver_of_this_step == nullptr) return 0;
-    receiver_of_this_step->on_master_secret(view_of(secret, kMasterSecretBytes),
-                                            view_of(client, kHelloRandomBytes),
-                                            view_of(server, kHelloRandomBytes), prf);
-    return 0;
-  };
-  mbedtls_ssl_conf_export_keys_ext_cb(config, on_secret, nullptr);
-}
-
-inline int handshake_step(mbedtls_ssl_context* ssl, SecretsReceiver& receiver) {
-  receiver_of_this_step = &receiver;
-  const int error = mbedtls_ssl_handshake_step(ssl);
-  receiver_of_this_step = nullptr;
-  return error;
-}
-#endif
 
 // Post-handshake messages of TLS 1.3 that are no error: a ticket, which we do not use.
 inline bool is_new_session_ticket(int error) {

@@ -9,17 +9,8 @@
 namespace gatehouse::tls {
 namespace {
 
-// Context-specific primitive tags of GeneralName, RFC 5280 section 4.2.1.6.
-constexpr int kDnsName = 0x82;
-constexpr int kUri = 0x86;
-constexpr int kIpAddress = 0x87;
-
 // More names than this make an error text unreadable.
 constexpr size_t kNamesInText = 8;
-
-std::string_view view(const mbedtls_asn1_buf& buffer) {
-  return {reinterpret_cast<const char*>(buffer.p), buffer.len};
-}
 
 std::string ip_text(std::string_view bytes) {
   constexpr std::string_view kMapped("\0\0\0\0\0\0\0\0\0\0\xff\xff", 12);
@@ -63,30 +54,20 @@ void append_all(std::string& text, const std::vector<std::string>& names, size_t
 
 }  // namespace
 
-PeerCertificate read_names(const mbedtls_x509_crt& certificate) {
-  PeerCertificate names;
-  for (const mbedtls_x509_name* part = &certificate.subject; part != nullptr; part = part->next) {
-    if (part->oid.p != nullptr && MBEDTLS_OID_CMP(MBEDTLS_OID_AT_CN, &part->oid) == 0) {
-      names.common_name = view(part->val);
-    }
-  }
-  for (const mbedtls_x509_sequence* name = &certificate.subject_alt_names; name != nullptr;
-       name = name->next) {
-    if (name->buf.p == nullptr) continue;
-    if (name->buf.tag == kDnsName) names.dns_names.emplace_back(view(name->buf));
-    if (name->buf.tag == kUri) names.uris.emplace_back(view(name->buf));
-    if (name->buf.tag == kIpAddress) {
-      if (std::string text = ip_text(view(name->buf)); !text.empty()) {
-        names.ip_addresses.push_back(std::move(text));
-      }
-    }
-  }
+void add_ip_address(std::string_view bytes, PeerCertificate& names) {
+  std::string text = ip_text(bytes);
+  if (!text.empty()) names.ip_addresses.push_back(std::move(text));
+}
+
+std::string serial_text(std::string_view bytes) {
   constexpr char kDigits[] = "0123456789abcdef";
-  for (size_t i = 0; i < certificate.serial.len; i++) {
-    names.serial_hex += kDigits[certificate.serial.p[i] >> 4];
-    names.serial_hex += kDigits[certificate.serial.p[i] & 15];
+  while (bytes.size() > 1 && bytes[0] == 0) bytes.remove_prefix(1);
+  std::string text;
+  for (const char byte : bytes) {
+    text += kDigits[static_cast<unsigned char>(byte) >> 4];
+    text += kDigits[byte & 15];
   }
-  return names;
+  return text;
 }
 
 std::string canonical_ip(std::string_view text) {
@@ -123,10 +104,12 @@ std::string mismatch_text(const PeerCertificate& certificate, std::string_view h
   return text + ", not " + std::string(host);
 }
 
-std::string subject_text(const mbedtls_x509_name& name) {
-  std::array<char, 512> text{};
-  const int size = mbedtls_x509_dn_gets(text.data(), text.size(), &name);
-  return size > 0 ? std::string(text.data(), static_cast<size_t>(size)) : std::string();
+std::string folded_name(std::string_view name) {
+  std::string folded;
+  for (const char c : name) {
+    if (c != ' ' && c != 0) folded += lower(c);
+  }
+  return folded;
 }
 
 }  // namespace gatehouse::tls

@@ -4,14 +4,15 @@
 #include <string>
 #include <string_view>
 
-#include "common/tls/mbedtls_compat.h"
-#include "common/tls/session.h"
+#include "common/tls/engine.h"
 
 namespace gatehouse::tls {
 
-// Reads the subject and the subject alternative names (RFC 5280 section 4.2.1.6); `verified` stays
-// false. Names of kinds we do not use, and addresses of a wrong length, are left out.
-PeerCertificate read_names(const mbedtls_x509_crt& certificate);
+// Adds an iPAddress subject alternative name, unless it has neither 4 nor 16 bytes.
+void add_ip_address(std::string_view bytes, PeerCertificate& names);
+
+// A big-endian serial number in lower-case hexadecimal, without leading zero bytes.
+std::string serial_text(std::string_view bytes);
 
 // The address in one form ("::ffff:1.2.3.4" becomes "1.2.3.4"), or "" if the text is not an IP
 // address.
@@ -25,7 +26,7 @@ bool is_valid_for(const PeerCertificate& certificate, std::string_view host);
 // "tls: certificate is valid for a, b, not c", or why there is nothing it could be valid for.
 std::string mismatch_text(const PeerCertificate& certificate, std::string_view host);
 
-// The subject as one line: "CN=x, O=y".
-std::string subject_text(const mbedtls_x509_name& name);
+// For matching a CRL's issuer: lower case, without spaces or the zero bytes of wide strings.
+std::string folded_name(std::string_view name);
 
 }  // namespace gatehouse::tls

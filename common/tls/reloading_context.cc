@@ -1,38 +1,44 @@
 #include "common/tls/reloading_context.h"
 
+#include <array>
+#include <limits>
 #include <utility>
+
+#include "common/base/file_state.h"
+#include "common/tls/context_impl.h"
 
 namespace gatehouse::tls {
 namespace {
 
-std::vector<std::string> without_empty(std::vector<std::string> names) {
-  std::erase(names, std::string());
-  return names;
-}
-
-std::vector<std::string> files_of(const ServerOptions& options) {
-  return without_empty(
-      {options.cert_file, options.key_file, options.trusted_ca_file, options.crl_file});
-}
-
-std::vector<std::string> files_of(const ClientOptions& options) {
-  return without_empty({options.ca_file, options.cert_file, options.key_file});
-}
-
-Result<std::shared_ptr<const Context>> make(const ServerOptions& options) {
-  return Context::server(options);
-}
-
-Result<std::shared_ptr<const Context>> make(const ClientOptions& options) {
-  return Context::client(options);
+const char* kind_label(CredentialSource::Kind kind) {
+  if (kind == CredentialSource::Kind::kIdentity) return "certificate";
+  return kind == CredentialSource::Kind::kTrusted ? "ca" : "crl";
 }
 
 }  // namespace
 
+struct ReloadingContext::Part {
+  CredentialSource source;
+  std::array<FileState, 2> seen;  // by the last attempt
+  Status result;
+
+  // Called before the files are read, so that a change in between causes another reload.
+  bool detect_change() {
+    if (source.file.empty()) return false;
+    const std::array<FileState, 2> now = {
+        file_state(source.file),
+        source.key_file.empty() ? FileState() : file_state(source.key_file)};
+    return std::exchange(seen, now) != now;
+  }
+};
+
 ReloadingContext::ReloadingContext(Options options, OnReload on_reload)
-    : options_(std::move(options)),
-      files_(std::visit([](const auto& chosen) { return files_of(chosen); }, options_)),
-      on_reload_(std::move(on_reload)) {}
+    : options_(std::move(options)), on_reload_(std::move(on_reload)) {
+  const auto sources = std::visit([](const auto& chosen) { return sources_of(chosen); }, options_);
+  for (const CredentialSource& source : sources) parts_.push_back({source});
+}
+
+ReloadingContext::~ReloadingContext() = default;
 
 Result<std::unique_ptr<ReloadingContext>> ReloadingContext::server(ServerOptions options) {
   return open(std::move(options), nullptr);
@@ -72,26 +78,75 @@ Result<std::shared_ptr<const Context>> ReloadingContext::fresh() const {
 
 Result<bool> ReloadingContext::check_files() const {
   const MutexLock one_at_a_time(check_mutex_);
-  // Looked at before they are read: a file that changes in between is read once too often, never
-  // once too seldom.
-  std::vector<FileState> now = look();
-  if (now == seen_ && current() != nullptr) return false;
-  seen_ = std::move(now);
-  Result<std::shared_ptr<const Context>> context = load();
-  if (!context.ok()) return context.status();
-  const MutexLock lock(current_mutex_);
-  current_ = *std::move(context);
+  const std::shared_ptr<const Context> before = current();
+  if (before == nullptr) return load_all();
+  std::shared_ptr<const Context> context = before;
+  Status errors;
+  for (Part& part : parts_) {
+    const bool changed = part.detect_change();
+    // An I/O error, such as a lack of descriptors, can go away without a change to the file.
+    if (!changed && part.result.code() != StatusCode::kInternal) continue;
+    const Status previous = std::exchange(part.result, reload(part, context));
+    if (part.result.ok() || (!changed && part.result == previous)) continue;
+    errors = errors.ok() ? part.result
+                         : Status(errors.code(), errors.message() + "; " + part.result.message());
+  }
+  if (errors.ok() && context == before) return false;
+  publish(std::move(context));
+  if (!errors.ok()) return errors;
   return true;
 }
 
-Result<std::shared_ptr<const Context>> ReloadingContext::load() const {
-  return std::visit([](const auto& chosen) { return make(chosen); }, options_);
+Result<std::shared_ptr<const Context>> ReloadingContext::create(
+    const Credentials& credentials) const {
+  return std::visit([&](const auto& chosen) { return Context::create(chosen, credentials); },
+                    options_);
 }
 
-std::vector<FileState> ReloadingContext::look() const {
-  std::vector<FileState> states;
-  for (const std::string& file : files_) states.push_back(file_state(file));
-  return states;
+Result<bool> ReloadingContext::load_all() const {
+  Credentials credentials;
+  for (Part& part : parts_) {
+    part.detect_change();
+    GATEHOUSE_RETURN_IF_ERROR(load(part.source, credentials));
+  }
+  Result<std::shared_ptr<const Context>> context = create(credentials);
+  if (!context.ok()) return context.status();
+  publish(*std::move(context));
+  return true;
+}
+
+// Makes a Context for each part, so that a file which parses but is unusable fails on its own.
+Status ReloadingContext::reload(const Part& part, std::shared_ptr<const Context>& context) const {
+  Credentials credentials = context->impl().credentials;
+  Status loaded = load(part.source, credentials);
+  if (!loaded.ok() && loaded.code() != StatusCode::kUnimplemented) return loaded;
+  Result<std::shared_ptr<const Context>> next = create(credentials);
+  if (!next.ok()) return next.status();
+  context = *std::move(next);
+  return loaded;
+}
+
+void ReloadingContext::publish(std::shared_ptr<const Context> context) const {
+  std::vector<FileStatus> statuses;
+  for (const Part& part : parts_) {
+    if (part.source.file.empty()) continue;
+    const int64_t expiry = expiry_s(part.source.kind, context->impl().credentials);
+    statuses.push_back({kind_label(part.source.kind), part.source.file,
+                        expiry == kNeverExpires ? std::numeric_limits<double>::infinity()
+                                                : static_cast<double>(expiry),
+                        part.result.ok()});
+  }
+  const MutexLock lock(current_mutex_);
+  current_.swap(context);
+  statuses_.swap(statuses);
+}
+
+std::vector<ReloadingContext::FileStatus> ReloadingContext::file_statuses() const {
+  if (std::holds_alternative<ClientOptions>(options_) && current() != nullptr) {
+    static_cast<void>(fresh());
+  }
+  const MutexLock lock(current_mutex_);
+  return statuses_;
 }
 
 }  // namespace gatehouse::tls

@@ -11,7 +11,6 @@
 #include <variant>
 #include <vector>
 
-#include "common/base/file_state.h"
 #include "common/base/mutex.h"
 #include "common/base/result.h"
 #include "common/tls/context.h"
@@ -31,6 +30,7 @@ class ReloadingContext {
   // Context until one has succeeded. The system's roots alone take half a megabyte.
   static std::unique_ptr<ReloadingContext> deferred_client(ClientOptions options,
                                                            OnReload on_reload);
+  ~ReloadingContext();
 
   std::shared_ptr<const Context> current() const;
   // current() after check_files(); an error only where there is no Context to go on with.
@@ -38,29 +38,42 @@ class ReloadingContext {
 
   // Compares device, inode, size and modification time of every file with those of the last
   // attempt: one stat a file, cheap enough for every accepted connection, blocking as a local file
-  // is. If any differs all are read anew. True: current() is a new Context. An error: they do not
-  // load (a file is missing, or the key is not yet that of the certificate), current() stays as it
-  // was; the error comes once, the next attempt is made when a file changes again.
+  // is. The key pair, the CAs and the CRL are reloaded independently: one that fails keeps its
+  // previous content and does not hold up the others. True: current() is a new Context. An error
+  // names every part that failed, and is returned once per change of that part's files.
   Result<bool> check_files() const;
 
+  struct FileStatus {
+    std::string kind;  // "certificate" (with its key), "ca" or "crl"
+    std::string path;
+    double expiry_s = 0;  // Unix time, of the content in use; infinite if it does not expire
+    bool loaded = false;  // the last attempt succeeded
+  };
+  // The files that the options name, always in the same order; none before the first load. A client
+  // calls fresh() first, as it may not have dialed since they were renewed.
+  std::vector<FileStatus> file_statuses() const;
+
  private:
+  struct Part;
   using Options = std::variant<ServerOptions, ClientOptions>;
 
   ReloadingContext(Options options, OnReload on_reload);
 
   static Result<std::unique_ptr<ReloadingContext>> open(Options options, OnReload on_reload);
-  Result<std::shared_ptr<const Context>> load() const;
-  std::vector<FileState> look() const;
+  Result<std::shared_ptr<const Context>> create(const Credentials& credentials) const;
+  Result<bool> load_all() const REQUIRES(check_mutex_);
+  Status reload(const Part& part, std::shared_ptr<const Context>& context) const;
+  void publish(std::shared_ptr<const Context> context) const REQUIRES(check_mutex_);
 
   const Options options_;
-  const std::vector<std::string> files_;
   const OnReload on_reload_;
 
   mutable Mutex check_mutex_;  // one check at a time; held while files are read
-  mutable std::vector<FileState> seen_ GUARDED_BY(check_mutex_);  // by the last attempt
+  mutable std::vector<Part> parts_ GUARDED_BY(check_mutex_);
 
-  mutable Mutex current_mutex_;  // held for a pointer copy only
+  mutable Mutex current_mutex_;  // never held while files are read
   mutable std::shared_ptr<const Context> current_ GUARDED_BY(current_mutex_);
+  mutable std::vector<FileStatus> statuses_ GUARDED_BY(current_mutex_);
 };
 
 }  // namespace gatehouse::tls

@@ -1,5 +1,5 @@
-// Session::Impl: what a session is, whichever library runs it. session_mbedtls.cc and
-// session_openssl.cc fill it in; a build has one of them. Private to this room.
+// Session::Impl: what a session is, whichever library runs it. mbedtls/session.cc and
+// openssl/session.cc fill it in; a build has one of them. Private to this room.
 #pragma once
 
 #include <cstdint>

@@ -1,46 +1,54 @@
-// The judgement of a peer's certificate: mbed TLS checks signatures, dates and usages up to a root;
-// this adds names, revocation and the server's lists, and finds the words. Private to this room.
+// Verifier: the verdict on one certificate chain. The engine validates the path to a trust anchor
+// and reports its findings here. This class adds the rules that both engines share: names,
+// extended key usage, revocation and allow lists. Private to common/tls.
 #pragma once
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "common/base/status.h"
 #include "common/tls/context_impl.h"
-#include "common/tls/session.h"
 
 namespace gatehouse::tls {
 
+// When several apply, the last in this order is reported.
+enum class Refusal : uint8_t {
+  kNone,
+  kInvalid,
+  kWeak,
+  kUsage,
+  kName,
+  kUnknownAuthority,
+  kRevoked,
+  kNotYetValid,
+  kExpired,
+};
+
 class Verifier {
  public:
-  // `host` is what a server's certificate must be valid for; not used for the certificates of
-  // clients.
-  Verifier(const Context::Impl& context, std::string host);
+  // `host` is what a server's certificate must be valid for. Both arguments must outlive this.
+  Verifier(const Context::Impl& context, std::string_view host) : context_(&context), host_(host) {}
 
-  // For mbedtls_ssl_set_verify: called for each certificate of the chain, the root first, the leaf
-  // at depth 0.
-  static int on_certificate(void* verifier, mbedtls_x509_crt* certificate, int depth,
-                            uint32_t* flags);
+  // Must be called for every certificate of the path, including the trust anchor.
+  void check(const CertificateInfo& certificate, bool leaf);
+  // Records a finding of the engine. `detail` is the message for kInvalid and kName.
+  void refuse(Refusal why, const CertificateInfo& certificate, const std::string& detail = {});
 
-  // The leaf has been judged.
-  bool has_judged() const { return judged_; }
-
-  // Whether `result`, of mbedtls_ssl_get_verify_result, lets the handshake go on.
-  bool accepts(uint32_t result) const;
-
-  // The words for a result that is not accepted.
-  Status refusal(uint32_t result) const;
+  // The leaf has been checked and nothing was refused.
+  bool accepts() const { return checked_leaf_ && refusal_ == Refusal::kNone; }
+  Refusal refusal() const { return refusal_; }
+  // The kUnauthenticated error for a chain that is not accepted.
+  Status error() const;
 
  private:
-  void judge(const mbedtls_x509_crt& certificate, int depth, uint32_t& flags);
-  void judge_server_name(const PeerCertificate& names, uint32_t& flags);
-  void judge_client_name(const PeerCertificate& names, uint32_t& flags);
+  void check_names(const CertificateInfo& leaf);
 
-  const Context::Impl& context_;
-  const std::string host_;
-  bool judged_ = false;
-  // The first sentence for each ground of refusal.
-  std::string dates_text_, revoked_text_, authority_text_, name_text_;
+  const Context::Impl* context_;
+  std::string_view host_;
+  bool checked_leaf_ = false;
+  Refusal refusal_ = Refusal::kNone;
+  std::string message_;
 };
 
 }  // namespace gatehouse::tls

@@ -12,7 +12,6 @@
 #include <utility>
 
 #include "common/codec/base64.h"
-#include "common/tls/credentials.h"
 #include "common/tls/error_text.h"
 #include "common/tls/files.h"
 #include "common/tls/mbedtls_compat.h"
@@ -170,9 +169,10 @@ class Ecdsa final : public WebSignature {
     Number s;
     std::string out(2 * size_, '\0');
     unsigned char* to = reinterpret_cast<unsigned char*>(out.data());
-    int error = mbedtls_ecdsa_sign(&key->GATEHOUSE_MBEDTLS_PRIVATE(grp), r.get(), s.get(),
-                                   &key->GATEHOUSE_MBEDTLS_PRIVATE(d), hash.data(), digest_.size,
-                                   system_random, nullptr);
+    int error = with_ec_parts(key, [&](auto* group, auto* secret, auto* /*point*/) {
+      return mbedtls_ecdsa_sign(group, r.get(), s.get(), secret, hash.data(), digest_.size,
+                                system_random, nullptr);
+    });
     if (error == 0) error = mbedtls_mpi_write_binary(r.get(), to, size_);
     if (error == 0) error = mbedtls_mpi_write_binary(s.get(), to + size_, size_);
     if (error != 0) return invalid_argument("the key cannot sign: " + error_text(error));
@@ -192,8 +192,9 @@ class Ecdsa final : public WebSignature {
     Number s;
     return mbedtls_mpi_read_binary(r.get(), octets(signature), size_) == 0 &&
            mbedtls_mpi_read_binary(s.get(), octets(signature.substr(size_)), size_) == 0 &&
-           mbedtls_ecdsa_verify(&key->GATEHOUSE_MBEDTLS_PRIVATE(grp), hash.data(), digest_.size,
-                                &key->GATEHOUSE_MBEDTLS_PRIVATE(Q), r.get(), s.get()) == 0;
+           with_ec_parts(key, [&](auto* group, auto* /*secret*/, auto* point) {
+             return mbedtls_ecdsa_verify(group, hash.data(), digest_.size, point, r.get(), s.get());
+           }) == 0;
   }
 
   const std::unique_ptr<Keys> keys_;

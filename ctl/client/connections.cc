@@ -37,7 +37,7 @@ std::string_view without_scheme(std::string_view endpoint) {
 
 class Connections::Loop final : public wire::Subchannel::Listener {
  public:
-  Loop(ClientOptions options, std::shared_ptr<const TlsContext> tls);
+  Loop(ClientOptions options, std::shared_ptr<const tls::Context> tls);
   ~Loop();
 
   class Running;
@@ -73,7 +73,7 @@ class Connections::Loop final : public wire::Subchannel::Listener {
   void warn();
 
   const ClientOptions options_;
-  std::shared_ptr<const TlsContext> tls_;  // null where no endpoint takes it
+  std::shared_ptr<const tls::Context> tls_;  // null where no endpoint takes it
   const uint64_t dial_ms_;
   std::vector<Endpoint> endpoints_;
   size_t turn_ = 0;
@@ -193,7 +193,7 @@ class Connections::Loop::Running final : private wire::ClientHandler {
   env::Timer timer_;  // while it waits for an endpoint
 };
 
-Connections::Loop::Loop(ClientOptions options, std::shared_ptr<const TlsContext> tls)
+Connections::Loop::Loop(ClientOptions options, std::shared_ptr<const tls::Context> tls)
     : options_(std::move(options)),
       tls_(std::move(tls)),
       dial_ms_(options_.dial_timeout.count() > 0 ? to_ms(options_.dial_timeout) : kDefaultDialMs) {
@@ -215,9 +215,9 @@ Connections::Loop::Endpoint Connections::Loop::make_endpoint(const std::string& 
   net::TcpDialerOptions dialing;
   dialing.timeout_ms = dial_ms_;
   if (endpoint.tls) {
-    dialing.make_tls = [this, again = std::make_shared<bool>()](const std::string& name) {
+    dialing.make_tls = [this, text, again = std::make_shared<bool>()](const std::string& /*host*/) {
       if (std::exchange(*again, true)) renew_certificate();
-      return tls_->connect(name);
+      return start_tls(tls_, options_.tls, text);
     };
   }
   endpoint.dialer = std::make_unique<net::TcpDialer>(network_loop(), std::move(dialing));
@@ -231,7 +231,7 @@ void Connections::Loop::renew_certificate() {
   Credentials renewed = options_.tls;
   renewed.own = renewed.reread_own();
   if (renewed.own == nullptr) return;
-  if (auto context = TlsContext::create(renewed); context.ok()) tls_ = *std::move(context);
+  if (auto context = make_tls_context(renewed, "h2"); context.ok()) tls_ = *std::move(context);
 }
 
 std::unique_ptr<wire::Subchannel> Connections::Loop::connect(const std::string& address,
@@ -279,9 +279,12 @@ void Connections::Loop::try_other_way(Endpoint& endpoint) {
   dialing.timeout_ms = dial_ms_;
   std::string address(without_scheme(endpoint.text));
   if (!endpoint.tls) {
-    const auto any = TlsContext::create({.verify = false});  // nothing but the handshake is sent
+    const auto any =
+        make_tls_context({.verify = false}, "h2");  // nothing but the handshake is sent
     if (!any.ok()) return;
-    dialing.make_tls = [tls = *any](const std::string& name) { return tls->connect(name); };
+    dialing.make_tls = [context = *any, address](const std::string& /*host*/) {
+      return start_tls(context, {}, address);
+    };
   }
   endpoint.other_dialer = std::make_unique<net::TcpDialer>(network_loop(), std::move(dialing));
   endpoint.other = connect(address, *endpoint.other_dialer);
@@ -295,7 +298,8 @@ std::string Connections::Loop::reason(const Endpoint& endpoint) const {
                         : address + " speaks TLS (https://" + address + ")";
   }
   const Status& error = endpoint.channel->last_error();
-  return error.ok() ? "dial " + address + ": no answer yet" : error.message();
+  return error.ok() ? "dial " + address + ": no answer yet"
+                    : explain_tls_error(error.message(), options_.tls);
 }
 
 std::string Connections::Loop::reasons() const {
@@ -368,12 +372,12 @@ void Connections::Loop::end(const std::shared_ptr<Call>& call, Status status) {
 Connections::Connections() : loop_(std::make_shared<std::unique_ptr<Loop>>()) {}
 
 Result<std::unique_ptr<Connections>> Connections::open(const ClientOptions& options) {
-  std::shared_ptr<const TlsContext> tls;
+  std::shared_ptr<const tls::Context> tls;
   const bool needed =
       std::any_of(options.endpoints.begin(), options.endpoints.end(),
                   [&](const std::string& text) { return takes_tls(text, options.tls); });
   if (needed) {
-    Result<std::shared_ptr<const TlsContext>> context = TlsContext::create(options.tls);
+    Result<std::shared_ptr<const tls::Context>> context = make_tls_context(options.tls, "h2");
     GATEHOUSE_RETURN_IF_ERROR(context.status());
     tls = *std::move(context);
   }

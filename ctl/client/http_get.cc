@@ -29,10 +29,10 @@ Result<httpio::Response> http_ask(const std::string& endpoint, const Credentials
   net::TcpDialerOptions dialing;
   dialing.timeout_ms = kHttpTimeoutMs;
   if (takes_tls(endpoint, tls)) {
-    Result<std::shared_ptr<const TlsContext>> context = TlsContext::create(tls);
+    const auto context = make_tls_context(tls, "http/1.1");
     GATEHOUSE_RETURN_IF_ERROR(context.status());
-    dialing.make_tls = [context = *context](const std::string& host) {
-      return context->connect(host, TlsContext::Protocol::kHttp1);
+    dialing.make_tls = [context = *context, tls, endpoint](const std::string& /*host*/) {
+      return start_tls(context, tls, endpoint);
     };
   }
   // Shared: a promise must outlive the call that keeps it.
@@ -54,7 +54,8 @@ Result<httpio::Response> http_ask(const std::string& endpoint, const Credentials
     gone->set_value();
   });
   gone->get_future().wait();
-  return response;
+  if (response.ok()) return response;
+  return Status(response.status().code(), explain_tls_error(response.status().message(), tls));
 }
 
 Result<double> process_memory(const std::string& endpoint, const Credentials& tls) {

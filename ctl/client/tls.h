@@ -1,14 +1,13 @@
-// TLS of the tool, on OpenSSL: it must reach any server that etcd's Go can be, and Debian 12's
-// mbed TLS has neither TLS 1.3 nor Ed25519.
+// The tool's TLS settings, for the OpenSSL engine of common/tls.
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
 
 #include "common/base/result.h"
+#include "common/tls/context.h"
 #include "common/tls/engine.h"
 #include "ctl/client/key_pair.h"
 
@@ -27,26 +26,16 @@ struct Credentials {
 // Whether an endpoint is reached over TLS, by its scheme or for want of one.
 bool takes_tls(std::string_view endpoint, const Credentials& tls);
 
-// Certificates, read once; every connection is made from them.
-class TlsContext {
- public:
-  // InvalidArgument when what is there for PEM is none.
-  static Result<std::shared_ptr<const TlsContext>> create(const Credentials& credentials);
-  ~TlsContext();
-  TlsContext(const TlsContext&) = delete;
-  TlsContext& operator=(const TlsContext&) = delete;
+// `protocol` is offered by ALPN. InvalidArgument: the credentials cannot be used.
+Result<std::shared_ptr<const tls::Context>> make_tls_context(const Credentials& credentials,
+                                                             const std::string& protocol);
 
-  // The client's side of one connection. `server_name`: the host that the certificate must be for.
-  // Its errors say what is wrong in the words of tls::Session: "tls: certificate signed by unknown
-  // authority", "tls: certificate is valid for a, b, not c".
-  enum class Protocol : uint8_t { kHttp2, kHttp1 };
-  Result<std::unique_ptr<tls::Engine>> connect(const std::string& server_name,
-                                               Protocol protocol = Protocol::kHttp2) const;
+// The client's side of a connection to `endpoint`.
+Result<std::unique_ptr<tls::Engine>> start_tls(std::shared_ptr<const tls::Context> context,
+                                               const Credentials& credentials,
+                                               std::string_view endpoint);
 
- private:
-  struct Impl;
-  explicit TlsContext(std::unique_ptr<Impl> impl);
-  const std::unique_ptr<Impl> impl_;
-};
+// A connection error as the tool prints it.
+std::string explain_tls_error(std::string error, const Credentials& credentials);
 
 }  // namespace gatehouse::ctl

@@ -37,10 +37,21 @@ def make(directory, names="IP:127.0.0.1,DNS:localhost", authority=None, subject=
     request, extensions = directory / "request.pem", directory / "extensions"
     extensions.write_text(f"subjectAltName={names}\nextendedKeyUsage=serverAuth,clientAuth\n")
     new_key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
-    new_authority = ["req", "-x509", *new_key, "-keyout", ca_key, "-out", made.ca, "-days", "2", "-subj", "/CN=test authority"]
+    new_authority = ["req", "-x509", *new_key, "-keyout", ca_key, "-out", made.ca, "-days", "2", "-subj", "/CN=test authority",
+                     "-addext", "keyUsage=critical,keyCertSign,cRLSign"]
     for command in (*([] if authority else [new_authority]),
                     ["req", *new_key, "-keyout", made.key, "-out", request, "-subj", subject],
                     ["x509", "-req", "-in", request, "-CA", made.ca, "-CAkey", ca_key, "-CAcreateserial", "-days", "2",
                      "-extfile", extensions, "-out", made.cert]):
         subprocess.run(["openssl", *command], check=True, capture_output=True)
     return made
+
+
+def empty_crl(made):
+    """A revocation list of the authority of `made`."""
+    index, config, crl = (made.ca.with_name(name) for name in ("crl-index", "crl-config", "crl.pem"))
+    index.write_text("")
+    config.write_text(f"[ca]\ndefault_ca=c\n[c]\ndatabase={index}\ndefault_md=sha256\n")
+    subprocess.run(["openssl", "ca", "-gencrl", "-config", config, "-crldays", "2", "-cert", made.ca,
+                    "-keyfile", made.ca.with_name("ca-key.pem"), "-out", crl], check=True, capture_output=True)
+    return crl

@@ -167,6 +167,8 @@ def check_installed(debian):
     expect(debian.files("gatehouse-member.service"), ["/usr/lib/systemd/system/gatehouse-member.service"])  # not enabled
     for program in ("gatehouse-member", "gatehouse-proxy", "gatehouse-bench"):
         debian.run(program, "--version" if program != "gatehouse-bench" else "--help")
+    for program in ("gatehouse-member", "gatehouse-proxy"):
+        expect("TLS: OpenSSL" in debian.run(program, "--version"), True)
     debian.run("dpkg", "--verify", *package_names())
 
 

@@ -21,7 +21,7 @@ TREE = "root/gatehouse"
 COMMAND = "examples/quickstart --once"
 # Other tests run beside this one: the compiler takes what they leave. What is started then, is served as usual.
 COMPILER_NICENESS, BUILT = 10, "Built release"
-ANSWERED = ("/v3/kv/range", "/v3/watch", "etcdctl", "kill -9 of the leader", "is started again")
+ANSWERED = ("/v3/kv/range", "/v3/watch", "gatehousectl", "kill -9 of the leader", "is started again")
 # Mounts of a space of its own and processes that end with the first of them: nothing of it is left, whatever happens.
 ENTER = """
 mount -t proc proc "$1/proc"
@@ -59,8 +59,8 @@ def test(release, root):
     for answered in ANSWERED:
         if not any(answered in line for line in answers):
             raise AssertionError(f"no answer about {answered}")
-    built = sorted(file.name for file in (root / TREE / "build/release/bin").iterdir())
-    if built != ["gatehouse-member", "gatehouse-proxy"]:
+    built = sorted(file.name for file in (root / TREE / "build/release/bin").iterdir() if file.is_file())
+    if built != ["gatehouse-member", "gatehouse-proxy", "gatehousectl"]:
         raise AssertionError(f"these were built: {built}")
 
     chroot.Chroot(root).run("apt-get", "-qq", "autoclean")  # of what the archive has replaced

@@ -15,7 +15,6 @@
 #include <chrono>
 #include <functional>
 
-#include "common/tls/mbedtls_compat.h"
 #include "tests/common/tls/session_pair.h"
 
 extern char** environ;
@@ -251,7 +250,7 @@ std::vector<Suite> suites() {
   std::vector<Suite> all = {{"-tls1_2", "-cipher", "ECDHE-ECDSA-AES128-GCM-SHA256"},
                             {"-tls1_2", "-cipher", "ECDHE-ECDSA-AES256-GCM-SHA384"},
                             {"-tls1_2", "-cipher", "ECDHE-ECDSA-CHACHA20-POLY1305"}};
-  if (!kHasTls13) return all;
+  if (!has_tls13()) return all;
   for (const char* name :
        {"TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"}) {
     all.push_back({"-tls1_3", "-ciphersuites", name});
@@ -355,6 +354,40 @@ TEST_F(OpenSslClientTest, ItGetsRecordsAsSmallAsItAsksFor) {
   EXPECT_THAT(client.wait_for("the end"), HasSubstr(text));
 }
 
+TEST_F(OpenSslClientTest, HandshakeMessagesAreFragmentedOnRequest) {
+  if (!is_openssl()) GTEST_SKIP() << "mbed TLS does not fragment handshake messages";
+  for (const char* version : {"-tls1_2", "-tls1_3"}) {
+    const std::unique_ptr<Session> server = server_session(server_options(files_));
+    Process client(client_command({version, "-maxfraglen", "512"}));
+    const Fd socket(accept());
+    std::string plaintext;
+    client.say("ready\n");
+    ASSERT_TRUE(
+        drive(*server, socket.get(), plaintext, [&] { return plaintext == "ready\n"; }).ok());
+    const std::string text = std::string(10'000, 'x') + "the end\n";
+    ASSERT_TRUE(server->write(text).ok());
+    ASSERT_TRUE(drive(*server, socket.get(), plaintext, [] { return true; }).ok());
+    EXPECT_THAT(client.wait_for("the end"), HasSubstr(text));
+  }
+}
+
+TEST_F(OpenSslClientTest, DataFlowsBothWaysAfterAKeyUpdate) {
+  if (!is_openssl()) GTEST_SKIP() << "mbed TLS does not implement KeyUpdate";
+  const std::unique_ptr<Session> server = server_session(server_options(files_));
+  Process client(client_command({"-tls1_3"}));
+  const Fd socket(accept());
+  std::string plaintext;
+  client.say("1\n");
+  ASSERT_TRUE(drive(*server, socket.get(), plaintext, [&] { return plaintext == "1\n"; }).ok());
+  client.say("K\n");  // s_client's command: update the keys of both directions
+  ASSERT_THAT(client.wait_for("KEYUPDATE"), HasSubstr("KEYUPDATE"));
+  client.say("2\n");
+  ASSERT_TRUE(drive(*server, socket.get(), plaintext, [&] { return plaintext == "1\n2\n"; }).ok());
+  ASSERT_TRUE(server->write("with new keys\n").ok());
+  ASSERT_TRUE(drive(*server, socket.get(), plaintext, [] { return true; }).ok());
+  EXPECT_THAT(client.wait_for("with new keys"), HasSubstr("with new keys"));
+}
+
 TEST_F(OpenSslClientTest, ItIsToldThatItNeedsACertificate) {
   ServerOptions options = server_options(files_);
   options.client_auth = ClientAuth::kRequire;
@@ -366,7 +399,7 @@ TEST_F(OpenSslClientTest, ItIsToldThatItNeedsACertificate) {
   const Status status =
       drive(*server, socket.get(), plaintext, [&] { return server->handshake_done(); });
   EXPECT_EQ(status.message(), "tls: client did not present a certificate");
-  EXPECT_THAT(client.wait_for("alert number"), HasSubstr(kCertificateMissing));
+  EXPECT_THAT(client.wait_for("alert number"), HasSubstr(missing_certificate_alert()));
 }
 
 // Renegotiation lets a client make the server work for nothing, so it is off; asking for it costs

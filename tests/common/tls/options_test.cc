@@ -96,7 +96,7 @@ TEST_F(OptionsTest, UnknownAndUnsafeSuitesAreRefusedByName) {
     server.cipher_suites = {kEcdsaAes256, suite};
     EXPECT_THAT(server_error(server),
                 AllOf(HasSubstr("tls: cipher_suites: \"" + std::string(suite) + "\""),
-                      HasSubstr("mbed TLS " MBEDTLS_VERSION_STRING)));
+                      HasSubstr(library_name())));
   }
 }
 
@@ -130,9 +130,10 @@ TEST_F(OptionsTest, Tls13IsServedOrRefusedByName) {
   server.min_version = "TLS1.3";
   ClientOptions client = client_options(*authority_);
   client.min_version = "TLS1.3";
-  if (!kHasTls13) {
+  if (!has_tls13()) {
     EXPECT_EQ(server_error(server),
-              "tls: min_version: TLS1.3 is not supported by mbed TLS " MBEDTLS_VERSION_STRING);
+              "tls: min_version: TLS1.3 is not supported by mbed TLS " MBEDTLS_VERSION_STRING
+              "; use the OpenSSL build (-DGATEHOUSE_TLS=openssl)");
     EXPECT_THAT(Context::client(client).status().message(), HasSubstr("TLS1.3 is not supported"));
     return;
   }
@@ -224,10 +225,14 @@ TEST_F(OptionsTest, ARootOfAKindThatTheLibraryLacksIsPassedOver) {
   server.trusted_ca_file = authority_->write(
       "two-kinds.pem", kEd25519Authority + read_whole_file(authority_->ca_file()));
   const std::shared_ptr<const Context> context = must(Context::server(server));
+  if (is_openssl()) {
+    EXPECT_THAT(warnings(*context), ::testing::IsEmpty());
+    return;
+  }
   ASSERT_EQ(warnings(*context).size(), 1u);
   EXPECT_THAT(warnings(*context).front(),
               HasSubstr(server.trusted_ca_file +
-                        ": passed over the certificate \"Edwards CA\" (Ed25519): it has a kind"));
+                        ": not trusted: the certificate \"Edwards CA\" (Ed25519) has a kind"));
   EXPECT_TRUE(find_faults(server).empty());
   // Nobody could be trusted, or nothing served.
   server.trusted_ca_file = authority_->write("ed25519.pem", kEd25519Authority);

@@ -2,11 +2,13 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 
 #include <atomic>
 #include <filesystem>
 #include <thread>
 
+#include "common/tls/credentials.h"
 #include "tests/common/tls/session_pair.h"
 
 namespace gatehouse::tls {
@@ -160,6 +162,44 @@ TEST_F(ReloadingContextTest, ANewRevocationListTakesEffect) {
   SessionPair refused(must(Context::client(client)), reloading->current());
   refused.pump();
   EXPECT_THAT(refused.server_status.message(), HasSubstr("revoked"));
+}
+
+TEST_F(ReloadingContextTest, EveryTruncatedRevocationListIsAnError) {
+  const std::string pem = read_whole_file(authority_.revocation_list({7, 42}));
+  const std::string bytes = der_blocks(pem, "X509 CRL").at(0);
+  const auto loads = [&](const std::string& content) {
+    Credentials credentials;
+    const std::string file = authority_.write("cut.crl", content);
+    return load({CredentialSource::Kind::kRevoked, "crl_file", file}, credentials).ok();
+  };
+  EXPECT_TRUE(loads(bytes));
+  for (size_t size = 0; size < bytes.size(); ++size) EXPECT_FALSE(loads(bytes.substr(0, size)));
+  EXPECT_FALSE(loads(bytes + bytes));
+  EXPECT_TRUE(loads(pem + pem));
+  EXPECT_FALSE(loads(pem + pem.substr(0, pem.size() / 2)));
+}
+
+TEST_F(ReloadingContextTest, AReloadIsRetriedAfterALackOfDescriptors) {
+#if defined(__SANITIZE_ADDRESS__)
+  GTEST_SKIP() << "the sanitizers need descriptors of their own";
+#endif
+  const auto reloading = open(options_);
+  const TestCertificates::Files next = renewed("renewed");
+  replace(options_.cert_file, next.cert_file);
+  replace(options_.key_file, next.key_file);
+  rlimit usual{};
+  ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &usual), 0);
+  const rlimit none = {0, usual.rlim_max};
+  ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &none), 0);
+  const Status first = reloading->check_files().status();
+  const Status second = reloading->check_files().status();
+  ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &usual), 0);
+  EXPECT_THAT(first.message(), HasSubstr("Too many open files"));
+  EXPECT_TRUE(second.ok());  // reported once
+  EXPECT_FALSE(reloading->file_statuses().at(0).loaded);
+  EXPECT_TRUE(changed(*reloading));
+  EXPECT_TRUE(reloading->file_statuses().at(0).loaded);
+  EXPECT_EQ(served_name(reloading->current()), "renewed");
 }
 
 TEST_F(ReloadingContextTest, AClientsRootsAreReloaded) {

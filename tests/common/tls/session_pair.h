@@ -8,19 +8,18 @@
 #include <string_view>
 #include <utility>
 
+#include "common/tls/library.h"
 #include "common/tls/session.h"
 #include "tests/common/tls/test_certificates.h"
 
 namespace gatehouse::tls {
 
-// The alerts of TLS 1.2 in which the libraries differ.
-#if defined(GATEHOUSE_TLS_OPENSSL)
-inline constexpr const char* kCertificateMissing = "handshake failure";
-inline constexpr const char* kCertificateNotAllowed = "bad certificate";
-#else
-inline constexpr const char* kCertificateMissing = "bad certificate";
-inline constexpr const char* kCertificateNotAllowed = "access denied";
-#endif
+inline bool is_openssl() { return library_name().starts_with("OpenSSL"); }
+
+// The TLS 1.2 alert for a client without a certificate.
+inline const char* missing_certificate_alert() {
+  return is_openssl() ? "handshake failure" : "bad certificate";
+}
 
 inline std::shared_ptr<const Context> must(Result<std::shared_ptr<const Context>> context) {
   EXPECT_TRUE(context.ok()) << context.status().to_string();

@@ -51,9 +51,7 @@ TEST_F(SessionTest, TheRestOfAHandshakeIsLightOnlyWhereNoKeyIsLeftToWorkWith) {
     return pair.server->rest_is_light();
   };
   ServerOptions options = server_options(*server_files_);
-#if defined(GATEHOUSE_TLS_OPENSSL)
-  EXPECT_TRUE(light_after_hello(options));
-#endif
+  EXPECT_EQ(light_after_hello(options), is_openssl());
   options.max_version = "TLS1.2";  // the client's share of the key is still to come
   EXPECT_FALSE(light_after_hello(options));
   options.max_version.clear();

@@ -5,7 +5,6 @@
 
 #include <cstdlib>
 
-#include "common/tls/mbedtls_compat.h"
 #include "tests/common/tls/session_pair.h"
 
 namespace gatehouse::tls {
@@ -51,8 +50,8 @@ class VerificationTest : public ::testing::Test {
 
   // The versions this library has.
   static std::vector<std::string> versions() {
-    return kHasTls13 ? std::vector<std::string>{"TLS1.2", "TLS1.3"}
-                     : std::vector<std::string>{"TLS1.2"};
+    return has_tls13() ? std::vector<std::string>{"TLS1.2", "TLS1.3"}
+                       : std::vector<std::string>{"TLS1.2"};
   }
 
   // Under TLS 1.3 mbed TLS encrypts these alerts with keys of the wrong epoch (the client not at
@@ -257,7 +256,7 @@ TEST_F(VerificationTest, ARequiredCertificateIsAcceptedAndShown) {
 
 TEST_F(VerificationTest, ARequiredCertificateIsMissed) {
   expect_server_refuses(client_options(*authority_), asking(ClientAuth::kRequire),
-                        "tls: client did not present a certificate", kCertificateMissing);
+                        "tls: client did not present a certificate", missing_certificate_alert());
 }
 
 TEST_F(VerificationTest, AnOptionalCertificateMayBeAbsent) {
@@ -335,7 +334,7 @@ TEST_P(ClientCertificateTest, NotOfAnAllowedCommonName) {
   ServerOptions server = asking(GetParam());
   server.allowed_cn = {"etcd-1", "etcd-2"};
   expect_server_refuses(presenting(authority_->client("etcd-3")), server,
-                        "common name \"etcd-3\" is not allowed", kCertificateNotAllowed);
+                        "common name \"etcd-3\" is not allowed", "bad certificate");
   SessionPair pair = run(presenting(authority_->client("etcd-2")), server);
   EXPECT_TRUE(pair.both_done()) << pair.server_status.to_string();
 }
@@ -346,7 +345,7 @@ TEST_P(ClientCertificateTest, NotOfAnAllowedHost) {
   CertificateSpec spec = TestCertificates::client_spec("peer");
   spec.hosts = {"a.elsewhere.test", "10.0.0.8"};
   expect_server_refuses(presenting(authority_->issue(spec)), server,
-                        "not valid for an allowed host", kCertificateNotAllowed);
+                        "not valid for an allowed host", "bad certificate");
   for (const char* host : {"*.peers.test", "10.0.0.9"}) {
     spec.hosts = {host};
     SessionPair pair = run(presenting(authority_->issue(spec)), server);

@@ -4,5 +4,5 @@ gatehouse_fuzz(fuzz_tls_session
 
 gatehouse_fuzz(fuzz_tls_certificate
   SOURCES certificate_fuzz.cc
-  DEPS common_tls mbedtls
+  DEPS common_tls
   CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/corpus/certificate)

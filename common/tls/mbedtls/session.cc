@@ -1,18 +1,19 @@
-// Sessions by mbed TLS. With AES-GCM, application data takes a faster way beside the library
-// (record_cipher.h), under the library's sequence numbers. The library gets every other record.
+// Sessions by mbed TLS.
 
 #include <algorithm>
+#include <charconv>
 #include <cstring>
+#include <mutex>
 #include <optional>
 #include <utility>
 
-#include "common/base/buffers.h"
-#include "common/codec/fixed.h"
-#include "common/tls/cipher_suites.h"
+#include "common/tls/backend.h"
 #include "common/tls/error_text.h"
+#include "common/tls/library.h"
+#include "common/tls/mbedtls/certificates.h"
+#include "common/tls/mbedtls/config.h"
 #include "common/tls/names.h"
 #include "common/tls/session_impl.h"
-#include "common/tls/traffic_secrets.h"
 
 namespace gatehouse::tls {
 namespace {
@@ -24,24 +25,84 @@ constexpr size_t kClearAlertBytes = 7;
 // size is known.
 constexpr size_t kFirstPieceBytes = 512;
 
+// Callbacks of a configuration are not told which session they are for. They leave their findings
+// here, and the session collects them as soon as the library returns.
+thread_local std::string requested_name;
+thread_local std::optional<uint8_t> received_alert;
+
+int on_server_name(void* /*unused*/, mbedtls_ssl_context* /*ssl*/, const unsigned char* name,
+                   size_t size) {
+  requested_name = view_of(name, size);
+  return 0;
+}
+
+// The error log is the only public interface that has the number of a peer's alert. It is used for
+// nothing but the error message.
+void on_log(void* /*unused*/, int /*level*/, const char* /*file*/, int /*line*/, const char* text) {
+  constexpr std::string_view kPrefix = "is a fatal alert message (msg ";
+  const std::string_view line = text;
+  const size_t at = line.find(kPrefix);
+  uint8_t alert = 0;
+  if (at != std::string_view::npos &&
+      std::from_chars(text + at + kPrefix.size(), text + line.size(), alert).ec == std::errc()) {
+    received_alert = alert;
+  }
+}
+
+// Which verification flags mean a refusal, and the alert that the library sends for them.
+struct RefusalCode {
+  Refusal refusal;
+  uint32_t flags;
+  uint8_t alert;
+};
+constexpr RefusalCode kRefusalCodes[] = {
+    {Refusal::kExpired, MBEDTLS_X509_BADCERT_EXPIRED, MBEDTLS_SSL_ALERT_MSG_CERT_EXPIRED},
+    {Refusal::kNotYetValid, MBEDTLS_X509_BADCERT_FUTURE, MBEDTLS_SSL_ALERT_MSG_CERT_EXPIRED},
+    {Refusal::kRevoked, MBEDTLS_X509_BADCERT_REVOKED, MBEDTLS_SSL_ALERT_MSG_CERT_REVOKED},
+    {Refusal::kUnknownAuthority, MBEDTLS_X509_BADCERT_NOT_TRUSTED,
+     MBEDTLS_SSL_ALERT_MSG_UNKNOWN_CA},
+    {Refusal::kUsage, MBEDTLS_X509_BADCERT_EXT_KEY_USAGE, MBEDTLS_SSL_ALERT_MSG_UNSUPPORTED_CERT},
+    {Refusal::kWeak,
+     MBEDTLS_X509_BADCERT_BAD_MD | MBEDTLS_X509_BADCERT_BAD_PK | MBEDTLS_X509_BADCERT_BAD_KEY,
+     MBEDTLS_SSL_ALERT_MSG_UNSUPPORTED_CERT},
+};
+
+RefusalCode code_of(Refusal refusal) {
+  for (const RefusalCode& code : kRefusalCodes) {
+    if (code.refusal == refusal) return code;
+  }
+  // The only flag for which the library sends "bad certificate".
+  return {refusal, MBEDTLS_X509_BADCERT_CN_MISMATCH, MBEDTLS_SSL_ALERT_MSG_BAD_CERT};
+}
+
+// What the peer's certificate has, if that is why the library failed to parse it; otherwise null.
+const char* unsupported_feature(int error) {
+  if (is_unknown_algorithm(error)) return "a key or signature other than RSA or ECDSA";
+  if (error == MBEDTLS_ERR_X509_FEATURE_UNAVAILABLE) return "critical certificatePolicies";
+  if (error == MBEDTLS_ERR_X509_INVALID_EXTENSIONS + MBEDTLS_ERR_ASN1_UNEXPECTED_TAG) {
+    return "a critical extension such as nameConstraints or policyConstraints";
+  }
+  return nullptr;
+}
+
+std::string iana_name(std::string name) {
+  std::replace(name.begin(), name.end(), '-', '_');
+  return name.starts_with("TLS1_3_") ? "TLS_" + name.substr(7) : name;
+}
+
 struct MbedTlsSession final : Session::Impl {
   using Impl::Impl;
 
   static int on_send(void* self, const unsigned char* bytes, size_t size);
   static int on_receive(void* self, unsigned char* to, size_t size);
-  static int on_server_name(void* unused, mbedtls_ssl_context* ssl, const unsigned char* name,
-                            size_t size);
+  static int on_certificate(void* self, mbedtls_x509_crt* certificate, int depth, uint32_t* flags);
 
   Status start();
   Status handshake() override;
+  Status check_verdict();
   Status finish_handshake();
   Status read_records() override;
-  std::string_view take_record();
-  bool gather(size_t bytes);
-  bool open_record(std::string_view record);
-  Status read_by_library();
   Status write_records(std::string_view bytes) override;
-  Status seal_records(std::string_view bytes);
   void write_close_notify() override;
   Status refuse(Status why) override;
   Status fail(Status status, uint8_t alert);
@@ -57,10 +118,7 @@ struct MbedTlsSession final : Session::Impl {
   size_t idle_input = 0;  // input.size() when it last asked for more
   bool idle = false;
 
-  TrafficSecrets secrets;
-  std::unique_ptr<RecordCipher> sealer;  // null: the library writes all
-  std::unique_ptr<RecordCipher> opener;  // null: the library reads all
-  std::string partial;                   // of a record that comes in several feeds
+  bool saw_chain = false;
   SslContext ssl;
 };
 
@@ -82,19 +140,30 @@ int MbedTlsSession::on_receive(void* self, unsigned char* to, size_t size) {
   return static_cast<int>(taken);
 }
 
-int MbedTlsSession::on_server_name(void* /*unused*/, mbedtls_ssl_context* ssl,
-                                   const unsigned char* name, size_t size) {
-  auto& session = *static_cast<MbedTlsSession*>(bio_of(ssl));
-  session.server_name.assign(reinterpret_cast<const char*>(name), size);
-  return 0;
+// Called for each certificate of the path, from the trust anchor down to the leaf at depth 0.
+int MbedTlsSession::on_certificate(void* self, mbedtls_x509_crt* certificate, int depth,
+                                   uint32_t* flags) {
+  auto& session = *static_cast<MbedTlsSession*>(self);
+  session.saw_chain = true;
+  Verifier& verifier = session.verifier;
+  const CertificateInfo info = describe(*certificate);
+  // Verifier checks the names: 2.28 knows no IP addresses, and both versions accept a common name.
+  *flags &= ~static_cast<uint32_t>(MBEDTLS_X509_BADCERT_CN_MISMATCH);
+  for (const RefusalCode& code : kRefusalCodes) {
+    if ((*flags & code.flags) != 0) verifier.refuse(code.refusal, info);
+  }
+  verifier.check(info, depth == 0);
+  if (depth == 0 && !verifier.accepts()) *flags |= code_of(verifier.refusal()).flags;
+  return 0;  // anything else would hide the reason: the library then sets all flags
 }
 
 Status MbedTlsSession::start() {
   const Context::Impl& shared = context->impl();
-  int error = mbedtls_ssl_setup(ssl.get(), shared.config.get());
+  const auto& config = *static_cast<const MbedTlsConfig*>(shared.sessions.get());
+  int error = mbedtls_ssl_setup(ssl.get(), config.ssl.get());
   if (error != 0) return resource_exhausted("tls: new session: " + error_text(error));
   mbedtls_ssl_set_bio(ssl.get(), this, on_send, on_receive, nullptr);
-  mbedtls_ssl_set_verify(ssl.get(), Verifier::on_certificate, &verifier);
+  if (shared.verifies) mbedtls_ssl_set_verify(ssl.get(), on_certificate, this);
   if (shared.server) return Status();
   // An address is not sent as SNI (RFC 6066 section 3); a null name tells mbed TLS that we verify
   // it ourselves.
@@ -118,11 +187,9 @@ Status MbedTlsSession::handshake() {
   idle = false;
   while (!handshake_over(ssl.get())) {
     sent_before = sent_records;
-    const int error = handshake_step(ssl.get(), secrets);
-    const uint32_t result = mbedtls_ssl_get_verify_result(ssl.get());
-    if (verifier.has_judged() && !verifier.accepts(result)) {
-      return fail(verifier.refusal(result), alert_for_verification(result));
-    }
+    const int error = mbedtls_ssl_handshake_step(ssl.get());
+    if (!requested_name.empty()) server_name = std::exchange(requested_name, {});
+    if (saw_chain) GATEHOUSE_RETURN_IF_ERROR(check_verdict());
     if (error == MBEDTLS_ERR_SSL_WANT_READ) {
       if (makes_progress()) continue;
       if (input.empty()) return Status();
@@ -133,78 +200,37 @@ Status MbedTlsSession::handshake() {
   return finish_handshake();
 }
 
-Status MbedTlsSession::finish_handshake() {
-  const uint32_t result = mbedtls_ssl_get_verify_result(ssl.get());
-  if (!verifier.accepts(result)) {
-    return fail(verifier.refusal(result), alert_for_verification(result));
+// Both the library and Verifier must accept the peer's chain.
+Status MbedTlsSession::check_verdict() {
+  const uint32_t flags = mbedtls_ssl_get_verify_result(ssl.get());
+  if (flags == 0 && verifier.accepts()) return Status();
+  if (flags == MBEDTLS_X509_BADCERT_KEY_USAGE) {
+    verifier.refuse(Refusal::kInvalid, {},
+                    "tls: the certificate's keyUsage lacks digitalSignature, which " +
+                        library_name() + " requires" + kUseOpenSsl);
   }
-  if (const mbedtls_x509_crt* certificate = mbedtls_ssl_get_peer_cert(ssl.get())) {
-    peer = read_names(*certificate);
-    peer->verified = context->impl().verifies && verifier.has_judged() && result == 0;
+  return fail(verifier.error(), code_of(verifier.refusal()).alert);
+}
+
+Status MbedTlsSession::finish_handshake() {
+  const Context::Impl& shared = context->impl();
+  const mbedtls_x509_crt* const certificate = mbedtls_ssl_get_peer_cert(ssl.get());
+  const bool anonymous = certificate == nullptr && shared.client_auth == ClientAuth::kRequest;
+  if (shared.verifies && !anonymous) GATEHOUSE_RETURN_IF_ERROR(check_verdict());
+  if (certificate != nullptr) {
+    peer = describe(*certificate).names;
+    peer->verified = verifier.accepts();
   }
   const char* suite = mbedtls_ssl_get_ciphersuite(ssl.get());
   if (suite != nullptr) cipher_suite = iana_name(suite);
   version = is_tls13(ssl.get()) ? "TLS1.3" : "TLS1.2";
   const char* protocol = mbedtls_ssl_get_alpn_protocol(ssl.get());
   if (protocol != nullptr) alpn = protocol;
-  TrafficSecrets::Ciphers ciphers = secrets.take_ciphers(cipher_suite);
-  const bool server = context->impl().server;
-  sealer = std::move(server ? ciphers.server : ciphers.client);
-  opener = std::move(server ? ciphers.client : ciphers.server);
   state = State::kOpen;
   return Status();
 }
 
 Status MbedTlsSession::read_records() {
-  while (opener != nullptr && !peer_closed) {
-    const std::string_view record = take_record();
-    if (record.empty()) break;
-    if (!open_record(record)) {
-      // The library reads the rest of this one, and only it knows where the next begins.
-      if (record.size() == RecordCipher::kHeaderBytes) opener.reset();
-      const std::string_view rest = std::exchange(input, record);
-      GATEHOUSE_RETURN_IF_ERROR(read_by_library());
-      input = rest;
-    }
-    free_buffer(partial);
-  }
-  // Without input, too: that is when a server of TLS 1.3 sends its ticket.
-  return peer_closed ? Status() : read_by_library();
-}
-
-// The next record, or only its header if it is none for the opener; "" until there is that much.
-std::string_view MbedTlsSession::take_record() {
-  const auto wanted = [](std::string_view header) {
-    return std::max(RecordCipher::record_bytes(header), RecordCipher::kHeaderBytes);
-  };
-  if (partial.empty() && input.size() >= RecordCipher::kHeaderBytes &&
-      input.size() >= wanted(input)) {
-    const std::string_view record = input.substr(0, wanted(input));
-    input.remove_prefix(record.size());
-    return record;
-  }
-  if (!gather(RecordCipher::kHeaderBytes) || !gather(wanted(partial))) return {};
-  return partial;
-}
-
-// From the input, until `partial` has that many. False: the input ends before.
-bool MbedTlsSession::gather(size_t bytes) {
-  const std::string_view more = input.substr(0, bytes - std::min(bytes, partial.size()));
-  partial += more;
-  input.remove_prefix(more.size());
-  return partial.size() >= bytes;
-}
-
-bool MbedTlsSession::open_record(std::string_view record) {
-  char* const counter = next_read_sequence(ssl.get());
-  const auto sequence = codec::load_big_endian<uint64_t>(counter);
-  if (!opener->open(sequence, record, plaintext)) return false;
-  codec::store_big_endian(counter, sequence + 1);
-  forget_empty_records(ssl.get());
-  return true;
-}
-
-Status MbedTlsSession::read_by_library() {
   idle = false;
   for (;;) {
     unsigned char first[kFirstPieceBytes];
@@ -250,7 +276,8 @@ Status MbedTlsSession::fail(Status status, uint8_t alert) {
 Status MbedTlsSession::fail_with(int error) {
   if (error == MBEDTLS_ERR_SSL_FATAL_ALERT_MESSAGE) {
     state = State::kFailed;  // and no alert: the peer has left
-    failure = unavailable("remote error: tls: " + alert_name(received_alert(ssl.get())));
+    const std::optional<uint8_t> alert = std::exchange(received_alert, std::nullopt);
+    failure = unavailable("remote error: tls: " + (alert ? alert_name(*alert) : "fatal alert"));
     return failure;
   }
   if (error == MBEDTLS_ERR_SSL_PEER_CLOSE_NOTIFY) {
@@ -261,6 +288,16 @@ Status MbedTlsSession::fail_with(int error) {
   if (error == MBEDTLS_ERR_SSL_NO_CLIENT_CERTIFICATE) {
     return fail(Status(StatusCode::kUnauthenticated, "tls: client did not present a certificate"),
                 MBEDTLS_SSL_ALERT_MSG_BAD_CERT);
+  }
+  if (const char* feature = unsupported_feature(error)) {
+    return fail(Status(StatusCode::kUnauthenticated,
+                       cannot_check(std::string("tls: a certificate of the peer has ") + feature)),
+                MBEDTLS_SSL_ALERT_MSG_BAD_CERT);
+  }
+  if (error == MBEDTLS_ERR_SSL_FEATURE_UNAVAILABLE && state == State::kHandshake) {
+    return fail(closed("the handshake needs a feature that " + library_name() +
+                       " lacks, such as certificate chains over 16 KiB" + kUseOpenSsl),
+                MBEDTLS_SSL_ALERT_MSG_HANDSHAKE_FAILURE);
   }
   std::string_view reason;
   if (has_sent_alert() && sent_alert.has_value()) reason = reason_for_sent_alert(*sent_alert);
@@ -276,28 +313,12 @@ bool MbedTlsSession::has_sent_alert() const {
 
 Status MbedTlsSession::write_records(std::string_view bytes) {
   sent_before = sent_records;
-  if (sealer != nullptr) return seal_records(bytes);
   while (!bytes.empty()) {
     // One record a call; on_send always takes all, so there is no "want write".
     const int written = mbedtls_ssl_write(
         ssl.get(), reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size());
     if (written <= 0) return fail_with(written);
     bytes.remove_prefix(static_cast<size_t>(written));
-  }
-  return Status();
-}
-
-Status MbedTlsSession::seal_records(std::string_view bytes) {
-  const int limit = mbedtls_ssl_get_max_out_record_payload(ssl.get());  // a peer may have set one
-  if (limit <= 0) return fail_with(limit);
-  const size_t most = std::min(static_cast<size_t>(limit), RecordCipher::kMaxDataBytes);
-  output.reserve(output.size() + bytes.size() +
-                 (bytes.size() / most + 1) * RecordCipher::kMaxOverheadBytes);
-  char* const counter = next_write_sequence(ssl.get());
-  for (size_t at = 0; at < bytes.size(); at += most) {
-    const auto sequence = codec::load_big_endian<uint64_t>(counter);
-    codec::store_big_endian(counter, sequence + 1);
-    sealer->seal(sequence, bytes.substr(at, most), output);
   }
   return Status();
 }
@@ -315,12 +336,13 @@ Status MbedTlsSession::refuse(Status why) {
 
 }  // namespace
 
-Status prepare_sessions(Context::Impl& context) {
-  export_secrets(context.config.get());
-  if (context.server) {
-    mbedtls_ssl_conf_sni(context.config.get(), MbedTlsSession::on_server_name, nullptr);
-  }
-  return Status();
+void set_session_callbacks(mbedtls_ssl_config* config) {
+  mbedtls_ssl_conf_sni(config, on_server_name, nullptr);
+  mbedtls_ssl_conf_dbg(config, on_log, nullptr);
+#if defined(MBEDTLS_DEBUG_C)
+  static std::once_flag once;
+  std::call_once(once, [] { mbedtls_debug_set_threshold(1); });  // errors only
+#endif
 }
 
 Result<std::unique_ptr<Session::Impl>> Session::Impl::create(std::shared_ptr<const Context> context,
