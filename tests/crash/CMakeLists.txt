@@ -34,7 +34,8 @@ if(TARGET gatehouse-member)
   crash_test(kill-few-writers $<TARGET_FILE:gatehouse-member> 300 --rounds 100 --seconds 60 --writers 2)
   crash_test(files $<TARGET_FILE:gatehouse-member> 180)
   crash_test(disk $<TARGET_FILE:gatehouse-member> 180)
-  crash_test(stall $<TARGET_FILE:gatehouse-member> 120)
+  crash_test(stall $<TARGET_FILE:gatehouse-member> 240 --proxy $<TARGET_FILE:gatehouse-proxy>)
+  set_tests_properties(crash/stall PROPERTIES RUN_SERIAL ON)  # it measures pauses
 endif()
 
 # Clusters in network namespaces, with Go's client and checker; skipped where either cannot be had. --rounds makes them

@@ -196,6 +196,12 @@ class Members(Case):
             wait_for(lambda member=member: member.check_alive() and "ready to serve client requests" in member.log(), member.name)
         self.assertEqual(support.put(self.ports[0][0], "srv", "1")[0], 200)
 
+    def test_the_search_list_completes_the_domain(self):
+        self.server.services["_etcd-server._tcp.example.test.cluster.test"] = [(0, 0, self.ports[0][1], "localhost")]
+        member = self.member(0, environment={"LOCALDOMAIN": "cluster.test"})
+        wait_for(lambda: member.check_alive() and "ready to serve client requests" in member.log(), member.name)
+        self.assertEqual(support.put(self.ports[0][0], "srv", "1")[0], 200)
+
     def test_it_must_be_among_them(self):
         self.server.services["_etcd-server._tcp.example.test"] = [(0, 0, peer, "localhost") for _, peer in self.ports[:2]]
         member = self.member(2)
