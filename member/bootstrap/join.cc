@@ -20,6 +20,7 @@ namespace gatehouse::member {
 namespace {
 
 constexpr membership::Release kOldestCluster{3, 5, 0};
+constexpr membership::Release kPlaceholderVersion{3, 0, 0};
 constexpr std::chrono::seconds kJoinPatience{10};  // as in etcd
 constexpr std::chrono::milliseconds kJoinRetryPause{500};
 // For each URL. The first round skips a dead peer quickly; later rounds wait for a slow one.
@@ -90,13 +91,19 @@ Status check_versions(const Options& options, const std::vector<std::string>& ur
   const Result<std::string> version = parse_cluster_version(answer->body);
   if (!version.ok()) return incompatible;
   // Not decided yet: by the members that there are, and this one will be among them.
-  const std::optional<membership::Release> cluster = membership::parse_release(*version);
+  std::optional<membership::Release> cluster = membership::parse_release(*version);
   if (!cluster) return Status();
+  // The placeholder remains until every member has answered, which may be waiting for this one.
+  if (*cluster == kPlaceholderVersion) {
+    const Result<membership::Release> server = parse_server_version(answer->body);
+    if (!server.ok()) return incompatible;
+    cluster = *server;
+  }
   const membership::Release own = membership::parse_release(kEtcdVersion)->without_patch();
   // Members of 3.4 would not survive the first request by which this one tells its name.
   if (*cluster < kOldestCluster) {
     return Status(StatusCode::kFailedPrecondition,
-                  "incompatible with current running cluster: its version is " + *version +
+                  "incompatible with current running cluster: its version is " + cluster->text() +
                       ", the oldest to join is " + kOldestCluster.text());
   }
   return cluster->without_patch() <= own ? Status() : incompatible;
