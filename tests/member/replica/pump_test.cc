@@ -179,9 +179,9 @@ TEST_F(PumpTest, AVoteIsToldOnlyWhenItIsDurable) {
   ask.log_term = 1;
   pump_->step(ask);
   executor_.run_until_idle();
-  EXPECT_EQ(order_, (Lines{"write state 2"}));
+  EXPECT_EQ(order_, (Lines{"write state 2 aside"}));
   finish_writes();
-  EXPECT_EQ(order_, (Lines{"write state 2", "send 2"}));
+  EXPECT_EQ(order_, (Lines{"write state 2 aside", "send 2"}));
   EXPECT_EQ(sent_.back().type, raft::MessageType::kVoteResponse);
   EXPECT_FALSE(sent_.back().reject);
 }
