@@ -23,6 +23,7 @@
 #include "common/loop/signals.h"
 #include "common/metrics/limits.h"
 #include "common/tls/faults.h"
+#include "common/tls/file_metrics.h"
 #include "etcd/errors.h"
 #include "member/debug_pages.h"
 #include "member/metrics.h"
@@ -372,6 +373,9 @@ Status Member::start() {
   GATEHOUSE_RETURN_IF_ERROR(start_replica());
   registry_.add_process_metrics();
   metrics::add_limits(registry_);
+  tls::add_file_metrics(registry_, "client", client_tls_.get());
+  tls::add_file_metrics(registry_, "peer", peer_tls_.get());
+  tls::add_file_metrics(registry_, "peer-dial", dialing_tls_.get());
   metrics::add_dropped_log_lines(registry_, [this] { return logger_.dropped_lines(); });
   add_server_metrics(registry_, *replica_, state_.parts(),
                      {state_.storage.identity.node_id, std::string(kEtcdVersion),
