@@ -19,58 +19,68 @@ gatehouse_library(sim_life
   DEPS common_base common_env common_log common_sim member_apply member_membership member_raft member_wal sim_history sim_process
   PRIVATE_DEPS member_json member_schema proto_etcd)
 
+add_subdirectory(system)
+
 add_executable(gatehouse-sim main.cc)
 target_include_directories(gatehouse-sim PRIVATE ${CMAKE_SOURCE_DIR})
-target_link_libraries(gatehouse-sim PRIVATE sim_life gatehouse_warnings)
+target_link_libraries(gatehouse-sim PRIVATE sim_life sim_seams sim_system server_allocator gatehouse_warnings)
 
-# The same with bugs planted in copies of some sources. The rooms that these are of are compiled anew with them, one unit
-# a room: a library's own code may have the original inlined.
+# The same with planted bugs. Edited copies of some sources come first in the include path. Their libraries are compiled
+# again as a whole, because the other sources of a library may have inlined the original code.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(bugs ${CMAKE_CURRENT_SOURCE_DIR}/bugs.txt)
 set(plant ${CMAKE_CURRENT_SOURCE_DIR}/plant.py)
-set(planted_sources election.cc read_index.cc send.cc apply_loop.cc reads.cc storage.cc writer.cc)
-set(planted_rooms)
-foreach(room raft replica wal)
-  set(text "")
-  set(copies)
-  get_target_property(sources member_${room} GATEHOUSE_SOURCES)
-  foreach(source ${sources})
-    if(source IN_LIST planted_sources)
-      set(copy ${CMAKE_CURRENT_BINARY_DIR}/planted_${room}_${source})
-      add_custom_command(
-        OUTPUT ${copy}
-        COMMAND ${Python3_EXECUTABLE} ${plant} ${bugs} member/${room}/${source} ${copy}
-        WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
-        DEPENDS ${bugs} ${plant} ${CMAKE_SOURCE_DIR}/member/${room}/${source}
-        VERBATIM)
-      list(APPEND copies ${copy})
-      string(APPEND text "#include \"planted_${room}_${source}\"\n")
-    else()
-      string(APPEND text "#include \"member/${room}/${source}\"\n")
-    endif()
-  endforeach()
-  set(unit ${CMAKE_CURRENT_BINARY_DIR}/planted_${room}.cc)
+set(overlay ${CMAKE_CURRENT_BINARY_DIR}/planted)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${bugs})
+file(STRINGS ${bugs} edited REGEX "^[a-z]")
+list(TRANSFORM edited REPLACE "^.* " "")
+list(REMOVE_DUPLICATES edited)
+set(copies)
+foreach(source ${edited})
+  add_custom_command(
+    OUTPUT ${overlay}/${source}
+    COMMAND ${Python3_EXECUTABLE} ${plant} ${bugs} ${source} ${overlay}/${source}
+    WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
+    DEPENDS ${bugs} ${plant} ${CMAKE_SOURCE_DIR}/${source}
+    VERBATIM)
+  list(APPEND copies ${overlay}/${source})
+endforeach()
+set(planted_units)
+foreach(library member_bootstrap member_raft member_replica member_transport member_wal proxy_feed proxy_upstream)
+  get_target_property(sources ${library} GATEHOUSE_SOURCES)
+  get_target_property(directory ${library} SOURCE_DIR)
+  file(RELATIVE_PATH directory ${CMAKE_SOURCE_DIR} ${directory})
+  list(TRANSFORM sources REPLACE ".+" "#include \"${directory}/\\0\"\n")
+  string(JOIN "" text ${sources})
+  set(unit ${CMAKE_CURRENT_BINARY_DIR}/planted_${library}.cc)
   file(CONFIGURE OUTPUT ${unit} CONTENT "${text}" @ONLY)
   set_source_files_properties(${unit} PROPERTIES OBJECT_DEPENDS "${copies}")
-  list(APPEND planted_rooms ${unit})
+  list(APPEND planted_units ${unit})
 endforeach()
+add_library(sim_planted OBJECT ${planted_units})
+target_include_directories(sim_planted BEFORE PRIVATE ${overlay})
+target_compile_options(sim_planted PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
+target_link_libraries(sim_planted PRIVATE member_json member_run member_schema proto_internal proxy_run gatehouse_warnings)
 add_custom_command(
   OUTPUT planted_bugs.inc
   COMMAND ${Python3_EXECUTABLE} ${plant} ${bugs} --table ${CMAKE_CURRENT_BINARY_DIR}/planted_bugs.inc
   DEPENDS ${bugs} ${plant}
   VERBATIM)
-add_executable(gatehouse-sim-planted planted.cc ${planted_rooms} ${CMAKE_CURRENT_BINARY_DIR}/planted_bugs.inc)
+add_executable(gatehouse-sim-planted planted.cc ${CMAKE_CURRENT_BINARY_DIR}/planted_bugs.inc)
 target_include_directories(gatehouse-sim-planted PRIVATE ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_BINARY_DIR})
-target_compile_options(gatehouse-sim-planted PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
-target_link_libraries(gatehouse-sim-planted PRIVATE sim_life member_json member_schema proto_internal gatehouse_warnings)
+target_link_libraries(gatehouse-sim-planted PRIVATE sim_seams sim_planted sim_life sim_system server_allocator gatehouse_warnings)
 
 function(sim_test name timeout program)
   add_test(NAME sim/${name} COMMAND ${program} ${ARGN})
   set_tests_properties(sim/${name} PROPERTIES TIMEOUT ${timeout} LABELS sim)
 endfunction()
 
-# Two, for two processors.
-sim_test(seeds 400 gatehouse-sim --seeds 1..2500)
-sim_test(more-seeds 400 gatehouse-sim --seeds 1000001..1002500)
-sim_test(replay 120 gatehouse-sim --seeds 1..150 --twice)
-sim_test(planted-bugs 600 gatehouse-sim-planted)
+sim_test(seeds 400 gatehouse-sim --seeds 1..400)
+sim_test(replay 400 gatehouse-sim --seeds 401..450 --twice)
+sim_test(raft-seeds 400 gatehouse-sim --raft --seeds 1..400)
+sim_test(raft-replay 120 gatehouse-sim --raft --seeds 401..450 --twice)
+
+# These take minutes.
+sim_test(soak 1200 gatehouse-sim --seeds 451..5000)
+sim_test(raft-soak 1200 gatehouse-sim --raft --seeds 451..5000)
+sim_test(planted-bugs 1200 gatehouse-sim-planted)

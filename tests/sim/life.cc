@@ -55,6 +55,8 @@ class Cluster {
   Clients clients_;
   Faults faults_;
   Life life_;
+  bool blocked_ = false;    // a gap of the algorithm, see agree()
+  uint64_t undecided_ = 0;  // histories whose search was given up
 };
 
 Network::Ends Cluster::network_ends() {
@@ -154,7 +156,7 @@ bool Cluster::agree() {
   bool asked = false;
   for (uint64_t passed = 0; passed < 2 * kAgreementUs; passed += kSecondUs / 10) {
     if (!run_for(kSecondUs / 10)) return false;
-    if (life_.blocked == 0) faults_.retire_removed(/*all=*/true);  // a change that came late
+    if (!blocked_) faults_.retire_removed(/*all=*/true);  // a change that came late
     if (!agreed()) {
       if (passed != kAgreementUs) continue;
       // A gap of the algorithm, not of this code: entries that removed members committed and took
@@ -165,7 +167,7 @@ bool Cluster::agree() {
         removed = machine->bring_back() || removed;
       }
       if (!removed) break;
-      life_.blocked = 1;
+      blocked_ = true;
     } else if (!std::exchange(asked, true)) {
       clients_.finish();
     } else if (clients_.finished()) {
@@ -227,7 +229,7 @@ void Cluster::look_at_the_end() {
       for (const Operation& each : history) text += "\n  " + describe(each);
       return checks_.fail(std::move(text));
     }
-    life_.undecided += steps == 0;
+    undecided_ += steps == 0;
   }
   if (const auto why = check_revisions(histories)) checks_.fail("linearizability: " + *why);
 }
@@ -243,18 +245,20 @@ Life Cluster::run() {
   }
   if (life_.verdict != Life::Verdict::kFine) life_.why += "\n  (" + plan_.describe() + ")";
   life_.hash = trace_.hash();
-  life_.events = timeline_.events();
-  life_.messages = network_.delivered();
-  life_.snapshots = network_.snapshots();
-  life_.committed = checks_.committed();
-  life_.answered = clients_.answered();
-  life_.leaders = checks_.counts().leaders;
-  life_.restarts = checks_.counts().restarts;
-  life_.conf_changes = checks_.counts().conf_changes;
-  life_.compared = checks_.counts().compared;
-  life_.partitions = faults_.counts().partitions;
-  life_.stalls = faults_.counts().stalls;
-  life_.disk_failures = faults_.counts().disk_failures;
+  life_.counts = {{"events", timeline_.events()},
+                  {"messages", network_.delivered()},
+                  {"snapshots", network_.snapshots()},
+                  {"entries", checks_.committed()},
+                  {"answers", clients_.answered()},
+                  {"leaders", checks_.counts().leaders},
+                  {"starts", checks_.counts().restarts},
+                  {"membership changes", checks_.counts().conf_changes},
+                  {"states compared", checks_.counts().compared},
+                  {"partitions", faults_.counts().partitions},
+                  {"stalls", faults_.counts().stalls},
+                  {"failing disks", faults_.counts().disk_failures},
+                  {"blocked by the removed", blocked_},
+                  {"histories undecided", undecided_}};
   return life_;
 }
 
@@ -266,12 +270,7 @@ Life live(const LifeOptions& options) {
 }
 
 void add(Life& sum, const Life& life) {
-  for (uint64_t Life::*each :
-       {&Life::events, &Life::messages, &Life::committed, &Life::answered, &Life::leaders,
-        &Life::restarts, &Life::partitions, &Life::stalls, &Life::disk_failures,
-        &Life::conf_changes, &Life::snapshots, &Life::compared, &Life::blocked, &Life::undecided}) {
-    sum.*each += life.*each;
-  }
+  for (const auto& [name, count] : life.counts) sum.counts[name] += count;
 }
 
 }  // namespace gatehouse::sim

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 
 #include "common/log/log.h"
@@ -21,20 +22,7 @@ struct Life {
 
   uint64_t hash = 0;  // of all that happened
   // How much happened: a simulation in which nothing does would find nothing.
-  uint64_t events = 0;
-  uint64_t messages = 0;
-  uint64_t committed = 0;
-  uint64_t answered = 0;
-  uint64_t leaders = 0;
-  uint64_t restarts = 0;
-  uint64_t partitions = 0;
-  uint64_t stalls = 0;
-  uint64_t disk_failures = 0;
-  uint64_t conf_changes = 0;
-  uint64_t snapshots = 0;  // that came from a leader
-  uint64_t compared = 0;
-  uint64_t blocked = 0;    // a gap of the algorithm, see life.cc
-  uint64_t undecided = 0;  // histories whose search was given up
+  std::map<std::string, uint64_t> counts;
 };
 
 Life live(const LifeOptions& options);

@@ -4,9 +4,11 @@
 //   gatehouse-sim --seeds A..B                some
 //   gatehouse-sim --minutes M [--seeds A..]   as many as there is time for, from A on (1)
 //   ... --twice                               each is lived twice: the traces have to be the same
+//   ... --keep-going                          report every failing seed, not only the first
+//   ... --raft                                the Raft simulation instead of the system simulation
 //
-// Exit codes: 0 all is well; 2 usage; 3 crash (a CHECK, a signal); 4 liveness: no agreement
-// although all faults ended; 5 correctness: something that has to hold did not.
+// Exit codes: 0 all is well; 2 usage; 3 crash (a CHECK, a signal); 4 a progress check failed;
+// 5 a safety check failed. See README.md.
 #include <unistd.h>
 
 #include <chrono>
@@ -15,12 +17,14 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <ctime>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "common/log/log.h"
 #include "tests/sim/life.h"
+#include "tests/sim/system/scenario.h"
 
 namespace gatehouse::sim {
 namespace {
@@ -35,6 +39,8 @@ struct Arguments {
   double minutes = 0;  // 0: without a limit
   bool verbose = false;
   bool twice = false;
+  bool keep_going = false;
+  bool raft = false;
 };
 
 volatile uint64_t current_seed = 0;
@@ -59,6 +65,10 @@ std::optional<Arguments> parse(int argc, char** argv) {
       out.verbose = true;
     } else if (flag == "--twice") {
       out.twice = true;
+    } else if (flag == "--keep-going") {
+      out.keep_going = true;
+    } else if (flag == "--raft") {
+      out.raft = true;
     } else if (value == nullptr) {
       return std::nullopt;
     } else if (flag == "--seed") {
@@ -89,15 +99,10 @@ std::optional<Arguments> parse(int argc, char** argv) {
 
 void print_summary(const Life& sum, uint64_t seeds, double seconds) {
   const auto n = [](uint64_t number) { return static_cast<unsigned long long>(number); };
-  std::printf(
-      "%llu seeds in %.1f s, %.0f a minute: %llu events, %llu messages, %llu entries, "
-      "%llu answers, %llu leaders, %llu starts, %llu partitions, %llu stalls, %llu failing disks, "
-      "%llu membership changes, %llu snapshots, %llu states compared; %llu blocked by the removed, "
-      "%llu histories undecided\n",
-      n(seeds), seconds, static_cast<double>(seeds) / seconds * 60, n(sum.events), n(sum.messages),
-      n(sum.committed), n(sum.answered), n(sum.leaders), n(sum.restarts), n(sum.partitions),
-      n(sum.stalls), n(sum.disk_failures), n(sum.conf_changes), n(sum.snapshots), n(sum.compared),
-      n(sum.blocked), n(sum.undecided));
+  std::printf("%llu seeds in %.1f s (%.1f s of CPU)", n(seeds), seconds,
+              static_cast<double>(std::clock()) / CLOCKS_PER_SEC);
+  for (const auto& [name, count] : sum.counts) std::printf(", %s: %llu", name.c_str(), n(count));
+  std::printf("\n");
   std::fflush(stdout);
 }
 
@@ -112,6 +117,8 @@ int run(const Arguments& arguments) {
   const auto seconds = [&] {
     return std::chrono::duration<double>(Clock::now() - start).count();
   };
+  const auto simulate = arguments.raft ? live : system_sim::run_scenario;
+  int exit_code = kWell;
   double told = 0;
   Life sum;
   uint64_t seeds = 0;
@@ -121,14 +128,17 @@ int run(const Arguments& arguments) {
     options.seed = seed;
     options.print = arguments.verbose;
     if (arguments.verbose) options.logger = stderr_logger();
-    const Life life = live(options);
+    const Life life = simulate(options);
     add(sum, life);
     ++seeds;
     if (life.verdict != Life::Verdict::kFine) {
       std::printf("seed %llu: %s\n", static_cast<unsigned long long>(seed), life.why.c_str());
-      return life.verdict == Life::Verdict::kLiveness ? kLiveness : kCorrectness;
+      std::fflush(stdout);
+      ++sum.counts["FAILED"];
+      exit_code = life.verdict == Life::Verdict::kLiveness ? kLiveness : kCorrectness;
+      if (!arguments.keep_going) return exit_code;
     }
-    if (arguments.twice && live(options).hash != life.hash) {
+    if (arguments.twice && simulate(options).hash != life.hash) {
       std::printf("seed %llu: its second life was another\n",
                   static_cast<unsigned long long>(seed));
       return kCorrectness;
@@ -146,7 +156,7 @@ int run(const Arguments& arguments) {
     }
   }
   print_summary(sum, seeds, seconds());
-  return kWell;
+  return exit_code;
 }
 
 int main(int argc, char** argv) {
@@ -154,7 +164,7 @@ int main(int argc, char** argv) {
   if (!arguments) {
     std::fprintf(stderr,
                  "usage: %s --seed N [--verbose] | --seeds A..B | --minutes M [--seeds A..] "
-                 "[--twice]\n",
+                 "[--twice] [--keep-going] [--raft]\n",
                  argv[0]);
     return kUsage;
   }

@@ -17,8 +17,10 @@
 #include <cstdint>
 #include <cstdio>
 #include <string>
+#include <utility>
 
 #include "tests/sim/life.h"
+#include "tests/sim/system/scenario.h"
 
 namespace gatehouse::sim {
 namespace {
@@ -26,6 +28,8 @@ namespace {
 struct Bug {
   const char* name;
   const char* what;
+  std::string_view report;  // part of the expected failure; empty: any failure or crash
+  bool raft;
 };
 constexpr Bug kBugs[] = {
 #include "planted_bugs.inc"
@@ -48,13 +52,22 @@ bool caught(const Bug& bug, uint64_t seeds) {
   const pid_t child = ::fork();
   if (child == 0) {
     switched_on = bug.name;
+    const auto simulate = bug.raft ? live : system_sim::run_scenario;
     for (uint64_t seed = 1; seed <= seeds; ++seed) {
       // A CHECK that fails is a way to be caught; what it says goes to standard error.
       *at_seed = seed;
       LifeOptions options;
       options.seed = seed;
-      const Life life = live(options);
+      const Life life = simulate(options);
       if (life.verdict == Life::Verdict::kFine) continue;
+      if (life.why.find(bug.report) == std::string::npos) continue;
+      // The bug must be the cause: the same seed passes without it.
+      if (!std::exchange(switched_on, "").empty() &&
+          simulate(options).verdict != Life::Verdict::kFine) {
+        std::printf("  this seed also fails without the bug\n");
+        std::fflush(stdout);
+        ::_exit(0);
+      }
       std::printf("  %s\n", life.why.substr(0, life.why.find('\n')).c_str());
       std::fflush(stdout);
       ::_exit(1);
@@ -63,7 +76,7 @@ bool caught(const Bug& bug, uint64_t seeds) {
   }
   int status = 0;
   if (child < 0 || ::waitpid(child, &status, 0) != child) return false;
-  const bool found = !WIFEXITED(status) || WEXITSTATUS(status) != 0;
+  const bool found = WIFEXITED(status) ? WEXITSTATUS(status) != 0 : bug.report.empty();
   if (WIFSIGNALED(status)) std::printf("the process ended by signal %d\n", WTERMSIG(status));
   std::printf("%s %s (%s), %llu seeds, %.1f s\n", found ? "caught" : "not caught", bug.name,
               bug.what, static_cast<unsigned long long>(*at_seed),
@@ -78,7 +91,9 @@ int main(int argc, char** argv) {
     if (argc > 1 && std::string_view(argv[1]) != bug.name) continue;
     well = caught(bug, kMaxSeeds) && well;
   }
-  if (argc == 1) well = !caught({"none", "no bug is switched on"}, kSeedsWithout) && well;
+  for (const bool raft : {true, false}) {
+    if (argc == 1) well = !caught({"", "no bug is switched on", "", raft}, kSeedsWithout) && well;
+  }
   return well ? 0 : 1;
 }
 

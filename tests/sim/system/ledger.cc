@@ -1,0 +1,64 @@
+#include "tests/sim/system/ledger.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "common/base/check.h"
+#include "etcd/key_value.h"
+
+namespace gatehouse::system_sim {
+
+size_t Epoch::position_after(int64_t revision) const {
+  const auto older = [revision](const Change& change) { return change.revision <= revision; };
+  return static_cast<size_t>(std::partition_point(changes.begin(), changes.end(), older) -
+                             changes.begin());
+}
+
+size_t Epoch::find(std::string_view prefix, size_t from) const {
+  while (from < changes.size() && !changes[from].key.starts_with(prefix)) ++from;
+  return from;
+}
+
+const Change* Epoch::next(std::string_view prefix, int64_t revision) const {
+  const size_t position = find(prefix, position_after(revision));
+  return position < changes.size() ? &changes[position] : nullptr;
+}
+
+const Change* Epoch::last(std::string_view key) const {
+  const auto found = std::find_if(changes.rbegin(), changes.rend(),
+                                  [key](const Change& change) { return change.key == key; });
+  return found == changes.rend() ? nullptr : &*found;
+}
+
+std::string Epoch::range(std::string_view prefix, int64_t revision) const {
+  std::map<std::string_view, std::string_view> records;
+  for (const Change& change : changes) {
+    if (change.revision > revision) break;
+    if (change.key.starts_with(prefix)) records[change.key] = change.record;
+  }
+  std::string all;
+  for (const auto& [key, record] : records) all += record;
+  return all;
+}
+
+void Ledger::extend(const mvcc::View& view, uint64_t now_ms) {
+  Epoch& newest = epochs_.back();
+  if (view.revision() <= newest.revision()) return;
+  view.history(newest.revision() + 1, view.revision(), [&](const mvcc::View::Row& row) {
+    etcd::KeyValue pair;
+    const bool parsed = etcd::parse_key_value(row.record, pair);
+    CHECK(parsed);
+    newest.changes.push_back({row.revision.main, std::string(pair.key),
+                              std::string(row.tombstone ? "" : row.record), now_ms});
+    return true;
+  });
+}
+
+void Ledger::restore(int64_t revision) {
+  Epoch restored = current();
+  restored.changes.resize(restored.position_after(revision));
+  epochs_.push_back(std::move(restored));
+}
+
+}  // namespace gatehouse::system_sim

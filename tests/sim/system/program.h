@@ -1,0 +1,46 @@
+// What simulated members and proxies have in common: a command line and a client port.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "common/base/check.h"
+#include "common/config/config.h"
+#include "common/http/exchange.h"
+
+namespace gatehouse::system_sim {
+
+inline constexpr uint16_t kClientPort = 2379;
+inline constexpr uint16_t kPeerPort = 2380;
+
+using Flags = std::vector<std::string>;
+
+// `parse` is the program's parse_options(), so flags that are not given have their real defaults.
+template <typename Parse>
+auto parse_flags(Parse parse, const Flags& flags) {
+  std::vector<const char*> argv = {"simulated"};
+  for (const std::string& flag : flags) argv.push_back(flag.c_str());
+  const char* const environment[] = {nullptr};
+  auto parsed = parse(static_cast<int>(argv.size()), argv.data(), environment);
+  CHECK_MSG(parsed.index() == 0, std::get<config::Exit>(parsed).text);
+  return std::get<0>(std::move(parsed));
+}
+
+class FunctionHandler final : public http::RequestHandler {
+ public:
+  using Start = std::function<std::unique_ptr<http::StreamHandler>(http::ServerStream&)>;
+
+  explicit FunctionHandler(Start start) : start_(std::move(start)) {}
+  std::unique_ptr<http::StreamHandler> on_request(http::ServerStream& stream) override {
+    return start_(stream);
+  }
+
+ private:
+  const Start start_;
+};
+
+}  // namespace gatehouse::system_sim

@@ -1,0 +1,288 @@
+#include "tests/sim/system/scenario.h"
+
+#include <algorithm>
+#include <iterator>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tests/sim/system/deployment.h"
+
+namespace gatehouse::system_sim {
+namespace {
+
+// Each public function is one incident. It begins with a healthy deployment, which is repaired
+// afterwards. Progress stays promised unless the incident withdraws the promise.
+class Incidents {
+ public:
+  Incidents(Deployment& deployment, int64_t lease_ttl_s)
+      : deployment_(deployment),
+        world_(deployment.world()),
+        kernel_(world_.kernel),
+        lease_ttl_ms_(static_cast<uint64_t>(lease_ttl_s) * 1000) {}
+
+  void hung_disk() {
+    deployment_.victim().set_sync_time(kNever);
+    outlast_bounds();
+  }
+
+  void slow_disk() {
+    MemberHost& member = deployment_.victim();
+    member.set_sync_time(kernel_.between(200, 5000));
+    outlast_bounds();
+  }
+
+  void peer_partition() {
+    cut_from_members(deployment_.victim().host());
+    outlast_bounds();
+  }
+
+  void lost_member() {
+    MemberHost& member = deployment_.victim();
+    if (kernel_.one_in(3)) {
+      deployment_.kill(member);
+    } else if (kernel_.one_in(2)) {
+      kernel_.note("freeze", member.host());
+      kernel_.freeze(member.host(), true);
+    } else {
+      cut_from_members(member.host());
+      for (const ProxyHost& proxy : world_.proxies)
+        kernel_.sockets().partition(proxy.host(), member.host());
+    }
+    outlast_bounds();
+  }
+
+  void wiped_member() { return_with(deployment_.victim(), empty_disk()); }
+
+  void stale_member() {
+    MemberHost& member = deployment_.victim();
+    Disk copy = member.copy_disk();
+    pause(1000, 2000);
+    return_with(member, std::move(copy));
+  }
+
+  // The member is removed and added again, but started on its old data directory.
+  void readded_member() {
+    MemberHost& member = deployment_.victim();
+    const uint64_t id = member.id();
+    deployment_.kill(member);
+    deployment_.remove_and_add(member, id);
+    deployment_.allow_exit(&member);
+    for (uint64_t starts = kernel_.between(1, 3); starts > 0; --starts) {
+      deployment_.start(member, /*join=*/true);
+      if (!deployment_.wait_until(world_.bounds.read_ms, [&] { return !member.running(); })) {
+        kernel_.fail_progress("removed member " + member.name() + " keeps running");
+      }
+      pause(0, 300);
+    }
+    join_empty(member);
+  }
+
+  void restore() {
+    MemberHost& source = deployment_.any_member();
+    const int64_t revision = source.store().view()->revision();
+    const std::string backup = save_backup(source.backend());
+    if (kernel_.one_in(4)) world_.proxies.front().change_service();
+    pause(0, 3000);
+
+    world_.promised_from_ms = kNever;
+    for (ProxyHost& proxy : world_.proxies) {
+      if (kernel_.one_in(2)) take_away(proxy);
+    }
+    for (MemberHost& member : world_.members) deployment_.kill(member);
+    const auto lost = static_cast<uint64_t>(world_.history().revision() - revision);
+    pause(50, 1000);
+    deployment_.restore(backup, revision, /*new_token=*/kernel_.one_in(4));
+    for (MemberHost& member : world_.members) deployment_.start(member);
+    // The new history may be shorter or longer than the old one when a proxy first sees it.
+    deployment_.write_directly(kernel_.between(0, 2 * lost));
+  }
+
+  void enable_auth() {
+    deployment_.create_users();
+    for (ProxyHost& proxy : world_.proxies) {
+      if (kernel_.one_in(2)) take_away(proxy);
+    }
+    deployment_.enable_auth();
+    pause(0, 2000);
+    deployment_.write_directly(4);
+  }
+
+  // Overlapping faults, which may leave no majority.
+  void storm() {
+    world_.promised_from_ms = kNever;
+    for (uint64_t faults = kernel_.between(3, 10); faults > 0; --faults) {
+      MemberHost& member = deployment_.victim();
+      ProxyHost& proxy = world_.proxies[kernel_.entropy().below(world_.proxies.size())];
+      const uint64_t fault = kernel_.between(0, 8);
+      kernel_.note("storm", member.host(), fault);
+      switch (fault) {
+        case 0:
+          deployment_.kill(member);
+          break;
+        case 1:
+          kernel_.freeze(member.host(), true);
+          break;
+        case 2:
+          member.set_sync_time(kernel_.between(200, 5000));
+          break;
+        case 3:
+          cut_from_members(member.host());
+          break;
+        case 4:
+          kernel_.sockets().partition(member.host(), deployment_.any_member().host());
+          break;
+        case 5:
+          kernel_.sockets().partition(member.host(), proxy.host());
+          break;
+        case 6:
+          kernel_.sockets().reset_connections(member.host());
+          break;
+        case 7:
+          take_away(proxy);
+          break;
+        default:
+          deployment_.repair();
+      }
+      pause(0, 2000);
+    }
+  }
+
+ private:
+  void pause(uint64_t low_ms, uint64_t high_ms) {
+    deployment_.wait(kernel_.between(low_ms, high_ms));
+  }
+
+  // For the checks, a fault that lasts longer than every bound and lease is permanent.
+  void outlast_bounds() {
+    const uint64_t longest_ms = std::max(world_.bounds.read_ms, lease_ttl_ms_);
+    pause(longest_ms + 1000, longest_ms + 3000);
+  }
+
+  void cut_from_members(HostId host) {
+    kernel_.note("partition from members", host);
+    for (const MemberHost& member : world_.members)
+      kernel_.sockets().partition(host, member.host());
+  }
+
+  void take_away(ProxyHost& proxy) {
+    world_.promised_from_ms = kNever;
+    if (kernel_.one_in(5)) {
+      kernel_.note("freeze", proxy.host());
+      return kernel_.freeze(proxy.host(), true);
+    }
+    if (kernel_.one_in(2)) {
+      proxy.stop(/*crash=*/kernel_.one_in(2));
+      if (kernel_.one_in(2)) return;
+      proxy.start();
+    }
+    cut_from_members(proxy.host());
+  }
+
+  // The member has lost entries that it acknowledged. It must stop, or else catch up: a leader that
+  // was elected in its absence cannot know what it once had.
+  void return_with(MemberHost& member, Disk disk) {
+    const uint64_t id = member.id();
+    deployment_.kill(member);
+    member.replace_disk(std::move(disk));
+    pause(100, 1500);
+    const int64_t revision = world_.history().revision();
+    deployment_.allow_exit(&member);
+    deployment_.start(member, /*join=*/true);
+    const auto stopped_or_current = [&] {
+      return !member.running() || member.store().view()->revision() > revision;
+    };
+    if (!deployment_.wait_until(world_.bounds.read_ms, stopped_or_current)) {
+      kernel_.fail_safety(member.name() + " keeps running without its data");
+    }
+    deployment_.kill(member);
+    deployment_.remove_and_add(member, id);
+    join_empty(member);
+  }
+
+  void join_empty(MemberHost& member) {
+    deployment_.kill(member);
+    deployment_.allow_exit(nullptr);
+    member.replace_disk(empty_disk());
+    deployment_.start(member, /*join=*/true);
+  }
+
+  Deployment& deployment_;
+  World& world_;
+  Kernel& kernel_;
+  const uint64_t lease_ttl_ms_;
+};
+
+struct Incident {
+  const char* name;
+  void (Incidents::*run)();
+  Bounds bounds = kMemberFaultBounds;
+};
+
+constexpr Incident kEnableAuth{"auth enable", &Incidents::enable_auth};
+constexpr Incident kIncidents[] = {
+    {"hung disk", &Incidents::hung_disk, kDiskFaultBounds},
+    {"slow disk", &Incidents::slow_disk, kDiskFaultBounds},
+    {"peer partition", &Incidents::peer_partition},
+    {"lost member", &Incidents::lost_member},
+    {"wiped member", &Incidents::wiped_member},
+    {"stale member", &Incidents::stale_member},
+    {"re-added member", &Incidents::readded_member},
+    {"restore", &Incidents::restore},
+    {"restore", &Incidents::restore},
+    {"storm", &Incidents::storm},
+};
+
+}  // namespace
+
+sim::Life run_scenario(const sim::LifeOptions& options) {
+  World world(options.seed, options.print);
+  Kernel& kernel = world.kernel;
+
+  std::vector<Incident> plan;
+  Deployment::Options setup{.with_users = kernel.one_in(6), .lease_ttl_s = 5};
+  if (setup.with_users) plan.push_back(kEnableAuth);
+  do {
+    plan.push_back(kIncidents[kernel.entropy().below(std::size(kIncidents))]);
+    // Two thirds of the TTL must cover the time that a proxy takes to give up on a silent member.
+    if (plan.back().run == &Incidents::lost_member ||
+        plan.back().run == &Incidents::peer_partition) {
+      setup.lease_ttl_s = 10;
+    }
+  } while (plan.size() < 3 && kernel.one_in(5));
+
+  sim::Life life;
+  Deployment deployment(world, setup);
+  Incidents incidents(deployment, setup.lease_ttl_s);
+  std::string story = "start";
+  deployment.await_recovery();
+  for (const Incident& incident : plan) {
+    deployment.wait(kernel.between(0, 2000));
+    if (kernel.failure()) break;
+    kernel.note(incident.name);
+    story += std::string(", ") + incident.name;
+    ++life.counts[incident.name];
+    world.bounds = incident.bounds;
+    (incidents.*incident.run)();
+    deployment.repair();
+    deployment.await_recovery();
+  }
+  deployment.wait(500);
+  deployment.compare_members();
+
+  if (const auto& failure = kernel.failure()) {
+    life.verdict =
+        failure->progress ? sim::Life::Verdict::kLiveness : sim::Life::Verdict::kCorrectness;
+    life.why = failure->what + "\n  (" + story + "; " + deployment.description() + ")";
+  }
+  life.hash = kernel.trace_hash();
+  life.counts.insert({{"turns", kernel.turns()},
+                      {"packets", kernel.sockets().delivered()},
+                      {"answers", world.counts.answers},
+                      {"watch events", world.counts.watch_events},
+                      {"lease renewals", world.counts.renewals},
+                      {"calls denied", world.counts.denials}});
+  return life;
+}
+
+}  // namespace gatehouse::system_sim

@@ -1,0 +1,195 @@
+#include "tests/sim/system/sockets.h"
+
+#include <deque>
+
+#include "common/base/check.h"
+#include "common/net/address.h"
+
+namespace gatehouse::system_sim {
+namespace {
+
+constexpr std::string_view kSubnet = "127.0.1.";
+
+}  // namespace
+
+std::string ip_of(HostId host) { return std::string(kSubnet) + std::to_string(host); }
+
+std::string url_of(HostId host, uint16_t port) {
+  return "http://" + ip_of(host) + ":" + std::to_string(port);
+}
+
+class Sockets::Stream final : public env::ByteStream {
+ public:
+  Stream(Sockets& sockets, env::Executor& executor, HostId local, HostId remote)
+      : sockets_(sockets),
+        executor_(executor),
+        local_(local),
+        remote_(remote),
+        timer_(executor, [this] { deliver(); }) {
+    peer_.address = ip_of(remote) + ":1";
+    sockets_.streams_.push_back(this);
+  }
+  ~Stream() override {
+    std::erase(sockets_.streams_, this);
+    finish_writing();
+    if (other_ != nullptr) other_->other_ = nullptr;
+  }
+
+  void connect(Stream& other) {
+    other_ = &other;
+    other.other_ = this;
+  }
+  void reset_if_on(HostId host) {
+    if (local_ != host && remote_ != host) return;
+    other_ = nullptr;
+    receive(Kind::kReset, {});
+  }
+  void schedule() {
+    if (incoming_.empty() || sink_ == nullptr || timer_.armed()) return;
+    const uint64_t now = executor_.now_ms();
+    timer_.arm(std::max(incoming_.front().due_ms, now) - now);
+  }
+
+  void start(Sink& sink) override {
+    sink_ = &sink;
+    schedule();
+  }
+  void write(std::string_view bytes) override {
+    if (other_ == nullptr) return receive(Kind::kReset, {});
+    if (!bytes.empty()) other_->receive(Kind::kBytes, bytes);
+  }
+  size_t unsent() const override { return 0; }
+  void pause_reading() override { paused_ = true; }
+  void resume_reading() override {
+    paused_ = false;
+    schedule();
+  }
+  void finish_writing() override {
+    if (other_ != nullptr && !std::exchange(finished_, true)) other_->receive(Kind::kEnd, {});
+  }
+  const env::PeerInfo& peer() const override { return peer_; }
+
+ private:
+  enum class Kind : uint8_t { kBytes, kEnd, kReset };
+  struct Segment {
+    Kind kind;
+    uint64_t due_ms;
+    std::string bytes;
+  };
+
+  void receive(Kind kind, std::string_view bytes) {
+    if (reset_) return;
+    reset_ = kind == Kind::kReset;
+    incoming_.push_back({kind, executor_.now_ms() + sockets_.delay_ms(), std::string(bytes)});
+    schedule();
+  }
+
+  void deliver() {
+    if (paused_ || sockets_.partitioned(local_, remote_)) return;
+    Segment segment = std::move(incoming_.front());
+    incoming_.pop_front();
+    // One read returns everything that has arrived.
+    while (!incoming_.empty() && incoming_.front().kind == Kind::kBytes &&
+           incoming_.front().due_ms <= executor_.now_ms()) {
+      segment.bytes += incoming_.front().bytes;
+      incoming_.pop_front();
+    }
+    schedule();
+    ++sockets_.delivered_;
+    if (segment.kind == Kind::kBytes) return sink_->on_bytes(segment.bytes);
+    if (segment.kind == Kind::kEnd) return sink_->on_end();
+    sink_->on_broken(unavailable("connection reset by peer"));
+  }
+
+  Sockets& sockets_;
+  env::Executor& executor_;
+  const HostId local_;
+  const HostId remote_;
+  env::PeerInfo peer_;
+  Stream* other_ = nullptr;
+  Sink* sink_ = nullptr;
+  bool paused_ = false;
+  bool finished_ = false;
+  bool reset_ = false;
+  std::deque<Segment> incoming_;
+  env::Timer timer_;
+};
+
+class Sockets::Dial final : public net::Dial {
+ public:
+  Dial(Sockets& sockets, env::Executor& executor, HostId from, std::pair<HostId, uint16_t> to,
+       uint64_t timeout_ms, net::Dialer::Done done)
+      : sockets_(sockets),
+        executor_(executor),
+        from_(from),
+        to_(std::move(to)),
+        deadline_ms_(executor.now_ms() + timeout_ms),
+        done_(std::move(done)),
+        timer_(executor, [this] { attempt(); }) {
+    timer_.arm(2 * sockets.delay_ms());
+  }
+
+ private:
+  static constexpr uint64_t kSynRetryMs = 1000;
+
+  void attempt() {
+    const uint64_t now = executor_.now_ms();
+    if (now < deadline_ms_ && sockets_.partitioned(from_, to_.first)) {
+      return timer_.arm(std::min(kSynRetryMs, deadline_ms_ - now));
+    }
+    net::Dialer::Done done = std::move(done_);
+    const std::string context = "dial " + ip_of(to_.first) + ":" + std::to_string(to_.second);
+    if (now >= deadline_ms_) return done(unavailable(context + ": i/o timeout"));
+    const auto port = sockets_.ports_.find(to_);
+    if (port == sockets_.ports_.end()) return done(unavailable(context + ": connection refused"));
+
+    const size_t worker = sockets_.entropy_.below(port->second.workers.size());
+    env::Executor& remote = *port->second.workers[worker];
+    auto client = std::make_unique<Stream>(sockets_, executor_, from_, to_.first);
+    auto server = std::make_unique<Stream>(sockets_, remote, to_.first, from_);
+    client->connect(*server);
+    remote.post([&ports = sockets_.ports_, to = to_, worker, server = std::move(server)]() mutable {
+      const auto open = ports.find(to);
+      if (open != ports.end()) open->second.accept(worker, std::move(server));
+    });
+    done(std::unique_ptr<env::ByteStream>(std::move(client)));
+  }
+
+  Sockets& sockets_;
+  env::Executor& executor_;
+  const HostId from_;
+  const std::pair<HostId, uint16_t> to_;
+  const uint64_t deadline_ms_;
+  net::Dialer::Done done_;
+  env::Timer timer_;
+};
+
+void Sockets::listen(HostId host, uint16_t port, Port listener) {
+  const bool added = ports_.try_emplace({host, port}, std::move(listener)).second;
+  CHECK(added);
+}
+
+void Sockets::close(const void* owner) {
+  std::erase_if(ports_, [owner](const auto& port) { return port.second.owner == owner; });
+}
+
+std::unique_ptr<net::Dial> Sockets::dial(HostId from, env::Executor& executor,
+                                         const std::string& address, uint64_t timeout_ms,
+                                         net::Dialer::Done done) {
+  const Result<net::Address> parsed = net::parse_address(address);
+  CHECK_MSG(parsed.ok() && parsed->host.starts_with(kSubnet), address);
+  const auto host = static_cast<HostId>(std::stoul(parsed->host.substr(kSubnet.size())));
+  return std::make_unique<Dial>(*this, executor, from, std::pair(host, parsed->port), timeout_ms,
+                                std::move(done));
+}
+
+void Sockets::heal() {
+  partitions_.clear();
+  for (Stream* stream : streams_) stream->schedule();
+}
+
+void Sockets::reset_connections(HostId host) {
+  for (Stream* stream : streams_) stream->reset_if_on(host);
+}
+
+}  // namespace gatehouse::system_sim

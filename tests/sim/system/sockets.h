@@ -1,0 +1,69 @@
+// Sockets: TCP between simulated hosts. Unlike net::MemoryNetwork, a connection may outlive the
+// event loop at its other end, so processes can be killed and started again.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "common/env/byte_stream.h"
+#include "common/env/entropy.h"
+#include "common/env/executor.h"
+#include "common/net/dialer.h"
+
+namespace gatehouse::system_sim {
+
+using HostId = uint32_t;
+
+// "127.0.1.<host>" and "http://127.0.1.<host>:<port>". No real socket is ever opened.
+std::string ip_of(HostId host);
+std::string url_of(HostId host, uint16_t port);
+
+class Sockets {
+ public:
+  struct Port {
+    const void* owner;
+    std::vector<env::Executor*> workers;
+    // Called on the chosen worker.
+    std::function<void(size_t worker, std::unique_ptr<env::ByteStream>)> accept;
+  };
+
+  explicit Sockets(env::Entropy& entropy) : entropy_(entropy) {}
+
+  void listen(HostId host, uint16_t port, Port listener);
+  void close(const void* owner);
+  std::unique_ptr<net::Dial> dial(HostId from, env::Executor& executor, const std::string& address,
+                                  uint64_t timeout_ms, net::Dialer::Done done);
+
+  // One way. The minimum is 1 ms.
+  void set_max_delay(uint64_t ms) { max_delay_ms_ = ms; }
+  // Nothing passes between the two hosts, and neither is notified. heal() delivers the backlog.
+  void partition(HostId a, HostId b) { partitions_.emplace(std::minmax(a, b)); }
+  void heal();
+  // Both ends of every connection of the host see a reset.
+  void reset_connections(HostId host);
+
+  uint64_t delivered() const { return delivered_; }
+
+ private:
+  class Stream;
+  class Dial;
+
+  bool partitioned(HostId a, HostId b) const { return partitions_.contains(std::minmax(a, b)); }
+  uint64_t delay_ms() { return 1 + entropy_.below(max_delay_ms_); }
+
+  env::Entropy& entropy_;
+  uint64_t max_delay_ms_ = 1;
+  uint64_t delivered_ = 0;
+  std::map<std::pair<HostId, uint16_t>, Port> ports_;
+  std::set<std::pair<HostId, HostId>> partitions_;
+  std::vector<Stream*> streams_;
+};
+
+}  // namespace gatehouse::system_sim

@@ -1,0 +1,85 @@
+#include "tests/sim/system/storage.h"
+
+#include <chrono>
+#include <vector>
+
+#include "common/base/check.h"
+#include "member/membership/ids.h"
+#include "member/membership/initial_cluster.h"
+#include "member/schema/member_json.h"
+#include "member/schema/meta.h"
+
+namespace gatehouse::system_sim {
+namespace {
+
+constexpr size_t kMaxFileBytes = size_t{64} << 20;
+constexpr uint64_t kRestoredTerm = 1;
+
+void check_ok(const Status& status) { CHECK_MSG(status.ok(), status.to_string()); }
+
+void replace_members(backend::Backend& database, const std::vector<membership::Member>& members) {
+  using backend::Bucket;
+  backend::Writer& writer = database.writer();
+  for (const Bucket bucket : {Bucket::kMembers, Bucket::kMembersRemoved}) {
+    database.read()->scan(bucket, {}, {}, [&](std::string_view key, std::string_view) {
+      writer.remove(bucket, key);
+      return true;
+    });
+  }
+  for (const membership::Member& member : members) {
+    writer.put(Bucket::kMembers, schema::id_text(member.id), schema::member_json(member));
+  }
+  writer.put(Bucket::kMeta, schema::kConsistentIndex, schema::encode_number(members.size()));
+  writer.put(Bucket::kMeta, schema::kTerm, schema::encode_number(kRestoredTerm));
+  writer.end();
+  check_ok(database.commit());
+}
+
+}  // namespace
+
+void adjust_for_simulation(replica::StorageOptions& options) {
+  options.backend.batch_interval = std::chrono::hours(24);
+  options.backend.batch_limit = UINT32_MAX;
+  options.backend.initial_map_bytes = kMaxFileBytes / 2;
+  options.wal.segment_bytes = uint64_t{32} << 10;
+  options.wal.prepare_ahead = false;
+}
+
+Disk empty_disk() { return std::make_unique<env::SimFileSystem>(kMaxFileBytes); }
+
+std::string save_backup(backend::Backend& backend) {
+  std::string bytes;
+  check_ok(backend.snapshot([&](uint64_t, std::string_view piece) {
+    bytes += piece;
+    return Status();
+  }));
+  return bytes;
+}
+
+Disk restore_backup(const std::string& backup, const std::string& name,
+                    const std::string& initial_cluster, const std::string& token) {
+  replica::StorageOptions options;
+  options.data_directory = "/data";
+  options.name = name;
+  options.initial_members =
+      membership::initial_members(*membership::parse_initial_cluster(initial_cluster), token);
+  adjust_for_simulation(options);
+
+  // The log of a new cluster, with a snapshot record that covers its first entries.
+  Disk disk = empty_disk();
+  Result<replica::Storage> storage = replica::open_storage(*disk, options, {});
+  check_ok(storage.status());
+  raftpb::ConfState voters;
+  for (const membership::Member& member : options.initial_members) voters.add_voters(member.id);
+  check_ok(storage->log->append_snapshot({options.initial_members.size(), kRestoredTerm, voters}));
+
+  storage->backend.reset();
+  const std::string path = storage->snap_directory + "/db";
+  check_ok(disk->replace_contents(path, backup));
+  const auto database = backend::Backend::open(*disk, path, options.backend);
+  check_ok(database.status());
+  replace_members(**database, options.initial_members);
+  return disk;
+}
+
+}  // namespace gatehouse::system_sim

@@ -1,0 +1,25 @@
+// Simulated disks of members: empty, or restored from a backup.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "common/sim/file_system.h"
+#include "member/replica/storage.h"
+
+namespace gatehouse::system_sim {
+
+using Disk = std::unique_ptr<env::SimFileSystem>;
+
+// Small files, and no thread that works on its own schedule.
+void adjust_for_simulation(replica::StorageOptions& options);
+
+Disk empty_disk();
+
+// As `snapshot save`.
+std::string save_backup(backend::Backend& backend);
+// As `snapshot restore --data-dir=/data` without --bump-revision.
+Disk restore_backup(const std::string& backup, const std::string& name,
+                    const std::string& initial_cluster, const std::string& token);
+
+}  // namespace gatehouse::system_sim
