@@ -17,7 +17,26 @@ gatehouse_library(ctl
   DEPS common_base common_tls proto_etcd
   PRIVATE_DEPS common_codec common_env common_httpio common_log common_loop common_net common_rpc etcd_transcode
                etcd_v2keys_layout etcd member_apply member_backend member_membership member_mvcc member_options
-               member_replica member_schema member_snap member_wal resolv PkgConfig::openssl Threads::Threads)
+               member_replica member_schema member_snap member_wal PkgConfig::openssl Threads::Threads)
+
+# The constants of client/methods.h: one for each `rpc` line of the contract.
+set(contract ${CMAKE_SOURCE_DIR}/proto/rpc.proto)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${contract})
+file(READ ${contract} text)
+set(type "\\((stream )?([A-Za-z]+)\\)")
+set(method "\n +rpc ([A-Za-z]+)${type}[ \n]+returns ${type}")
+string(REGEX MATCHALL "\nservice [A-Za-z]+|${method}" declarations "${text}")
+set(methods "")
+foreach(declaration IN LISTS declarations)
+  if(declaration MATCHES "${method}")
+    string(APPEND methods "inline constexpr Method<pb::${CMAKE_MATCH_3}, pb::${CMAKE_MATCH_5}> "
+                          "k${CMAKE_MATCH_1}{\"/etcdserverpb.${service}/${CMAKE_MATCH_1}\"};\n")
+  else()
+    string(REPLACE "\nservice " "" service "${declaration}")
+  endif()
+endforeach()
+file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/generated/ctl/methods.inc CONTENT "${methods}" @ONLY)
+
 gatehouse_program(gatehousectl SOURCES main.cc DEPS common_env ctl COMPONENT tools)
 
 # A command is over in milliseconds, of which the dynamic loader took a third. It looks each symbol up in one library after the

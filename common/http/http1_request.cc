@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/trim.h"
 #include "common/http/fields.h"
 
 namespace gatehouse::http {
@@ -26,10 +27,7 @@ void take_target(std::string_view target, RequestHead& head) {
 bool names_option(std::string_view list, std::string_view option) {
   while (!list.empty()) {
     const size_t comma = std::min(list.find(','), list.size());
-    std::string_view one = list.substr(0, comma);
-    one.remove_prefix(std::min(one.find_first_not_of(" \t"), one.size()));
-    one = one.substr(0, one.find_last_not_of(" \t") + 1);
-    if (equals_ignoring_case(one, option)) return true;
+    if (equals_ignoring_case(trim(list.substr(0, comma), " \t"), option)) return true;
     list.remove_prefix(std::min(comma + 1, list.size()));
   }
   return false;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "common/base/trim.h"
 #include "common/codec/base64.h"
 #include "common/codec/percent.h"
 #include "common/http/fields.h"
@@ -21,18 +22,11 @@ bool is_metadata_key(std::string_view name) {
   });
 }
 
-// HTTP/2 peers take a value with outer blanks for malformed (RFC 9113 section 8.2.1).
-std::string_view trimmed(std::string_view value) {
-  while (!value.empty() && value.front() == ' ') value.remove_prefix(1);
-  while (!value.empty() && value.back() == ' ') value.remove_suffix(1);
-  return value;
-}
-
 Status add_binary(Metadata& metadata, const http::Headers::Field& field) {
   std::string_view rest = field.value;
   while (true) {
     const size_t comma = rest.find(',');
-    Result<std::string> bytes = codec::base64_decode(trimmed(rest.substr(0, comma)));
+    Result<std::string> bytes = codec::base64_decode(trim(rest.substr(0, comma), " "));
     if (!bytes.ok()) {
       return internal_error("malformed binary metadata in header \"" + std::string(field.name) +
                             "\": " + bytes.status().message());
@@ -106,7 +100,8 @@ void append_metadata(http::Headers& headers, const Metadata& metadata) {
       headers.add(name, codec::base64_encode(value, codec::Base64Alphabet::kStandard,
                                              codec::Base64Padding::kUnpadded));
     } else if (is_text(value)) {
-      headers.add(name, trimmed(value));
+      // Leading or trailing spaces make a value malformed (RFC 9113 section 8.2.1).
+      headers.add(name, trim(value, " "));
     }
   }
 }

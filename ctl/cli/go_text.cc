@@ -5,6 +5,8 @@
 #include <cstdio>
 #include <cwctype>
 
+#include "common/codec/json_string.h"
+
 namespace gatehouse::ctl {
 namespace {
 
@@ -167,27 +169,9 @@ std::string hex_escapes(std::string_view bytes) {
 }
 
 std::string json_quote(std::string_view text) {
-  std::string out = "\"";
-  while (!text.empty()) {
-    const Decoded next = decode(text);
-    const char c = text[0];
-    if (next.size == 0) {
-      out += "\\ufffd";
-    } else if (c == '"' || c == '\\') {
-      out += '\\';
-      out += c;
-    } else if (c == '\b' || c == '\f' || c == '\n' || c == '\r' || c == '\t') {
-      out += '\\';
-      out += kEscapeLetters[kEscapeBytes.find(c)];
-    } else if (next.rune < 0x20 || c == '<' || c == '>' || c == '&' || next.rune == 0x2028 ||
-               next.rune == 0x2029) {
-      append_hex(out, "\\u", next.rune, 4);
-    } else {
-      out += text.substr(0, next.size);
-    }
-    text.remove_prefix(next.size == 0 ? 1 : next.size);
-  }
-  return out + '"';
+  std::string out;
+  codec::append_json_string(out, text);
+  return out;
 }
 
 std::string humanize_bytes(uint64_t bytes) {

@@ -21,12 +21,6 @@ size_t closing_quote(std::string_view line, size_t from) {
 
 }  // namespace
 
-std::string_view trimmed(std::string_view text) {
-  const size_t first = text.find_first_not_of(kSpace);
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(kSpace) - first + 1);
-}
-
 Result<std::vector<std::string>> split_words(std::string_view line) {
   std::vector<std::string> words;
   for (size_t at = 0; at < line.size();) {

@@ -16,6 +16,4 @@ namespace gatehouse::ctl {
 //   put "a\tb" 'c d' e"f  ->  put, a<TAB>b, c d, e"f
 Result<std::vector<std::string>> split_words(std::string_view line);
 
-std::string_view trimmed(std::string_view text);
-
 }  // namespace gatehouse::ctl

@@ -4,11 +4,13 @@
 #include <optional>
 #include <thread>
 
+#include "common/base/check.h"
 #include "common/rpc/client.h"
 #include "common/rpc/typed.h"
 #include "ctl/client/connections.h"
 #include "ctl/client/methods.h"
 #include "etcd/errors.h"
+#include "etcd/rpcs.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -43,6 +45,13 @@ Status translated(const Status& status) {
 bool is_stale_token(const Status& status) {
   return etcd::errors::kInvalidToken.matches(status) || etcd::errors::kUserEmpty.matches(status) ||
          etcd::errors::kOldAuthRevision.matches(status);
+}
+
+bool is_repeatable(std::string_view path) {
+  const etcd::Rpc* method = etcd::find_rpc(path);
+  CHECK(method != nullptr);
+  // This tool only lists and disarms alarms, and both are idempotent.
+  return method->repeatable || path == rpc::kAlarm.path;
 }
 
 class NetworkStream final : public Stream {
@@ -117,7 +126,7 @@ class NetworkClient final : public Client {
  protected:
   using Deadline = std::optional<steady_clock::time_point>;
 
-  Status call(const char* path, bool repeatable, const google::protobuf::Message& request,
+  Status call(const char* path, const google::protobuf::Message& request,
               google::protobuf::Message* response, Wait wait) override {
     const Deadline deadline = deadline_of(wait);
     bool renewed = false;
@@ -128,7 +137,8 @@ class NetworkClient final : public Client {
         if (!options_.user.empty()) GATEHOUSE_RETURN_IF_ERROR(authenticate());
         continue;
       }
-      if (status.code() != StatusCode::kUnavailable || !repeatable || attempt == kMaxAttempts ||
+      if (status.code() != StatusCode::kUnavailable || !is_repeatable(path) ||
+          attempt == kMaxAttempts ||
           (deadline && steady_clock::now() + kCallRetryPause > *deadline)) {
         return status;
       }

@@ -37,12 +37,10 @@ struct ClientOptions {
   std::string token;  // ready-made (--auth-jwt-token)
 };
 
-// A method of the contract and its messages (methods.h). Repeatable: may be sent again after an
-// answer was lost.
+// A method of the contract and its messages (methods.h).
 template <typename Request, typename Response>
 struct Method {
   const char* path;
-  bool repeatable = false;
 };
 
 // For an answer. A connection that a call needs is given up after the command timeout, whatever is
@@ -70,7 +68,7 @@ class Client {
   template <typename Request, typename Response>
   Status call(const Method<Request, Response>& method, const Request& request, Response* response,
               Wait wait = Wait::kCommandTimeout) {
-    return call(method.path, method.repeatable, request, response, wait);
+    return call(method.path, request, response, wait);
   }
   // Unary requests with a stream of answers, too: write, then writes_done. `needs_leader`: the
   // stream breaks when its member loses the leader.
@@ -85,7 +83,7 @@ class Client {
 
  protected:
   explicit Client(ClientOptions options) : options_(std::move(options)) {}
-  virtual Status call(const char* path, bool repeatable, const google::protobuf::Message& request,
+  virtual Status call(const char* path, const google::protobuf::Message& request,
                       google::protobuf::Message* response, Wait wait) = 0;
   virtual std::unique_ptr<Stream> open(const char* path, bool needs_leader, Wait wait) = 0;
 

@@ -288,7 +288,7 @@ Exit run_endpoint_hashkv(Invocation& in) {
     pb::HashKVResponse response;
     Result<std::unique_ptr<Client>> client = connect_to(in, endpoint);
     const Status status =
-        client.ok() ? (*client)->call(rpc::kHashKv, request, &response) : client.status();
+        client.ok() ? (*client)->call(rpc::kHashKV, request, &response) : client.status();
     if (status.ok()) {
       list.emplace_back(endpoint, std::move(response));
       continue;

@@ -1,6 +1,7 @@
 #include <cstdio>
 #include <iostream>
 
+#include "common/base/trim.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/words.h"
 #include "ctl/client/methods.h"
@@ -18,7 +19,7 @@ template <typename Parse>
 Exit read_section(Parse parse) {
   std::string line;
   while (std::getline(std::cin, line) && !std::cin.eof()) {
-    const std::string_view text = trimmed(line);
+    const std::string_view text = trim(line);
     if (text.empty()) return {};
     CTL_RETURN_IF_FAILED(parse(text));
   }

@@ -1,5 +1,6 @@
 #include "ctl/commands/watch_language.h"
 
+#include "common/base/trim.h"
 #include "ctl/cli/words.h"
 #include "ctl/commands/kv.h"
 
@@ -43,7 +44,7 @@ Exit watch_request(const FlagValues& flags, const WatchWords& words,
 
 Exit parse_watch_line(std::string_view line, const std::vector<Flag>& flags,
                       const WatchEnvironment& environment, WatchLine& parsed) {
-  const std::string text(trimmed(line));
+  const std::string text(trim(line));
   const Result<std::vector<std::string>> words = split_words(text);
   if (!words.ok()) return failed(words.status(), kExitInvalidInput);
   if (words->size() == 1 && words->front() == "progress") {

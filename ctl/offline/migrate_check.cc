@@ -173,7 +173,7 @@ class ClusterCheck {
       pb::HashKVResponse response;
       Result<std::unique_ptr<Client>> client = connect_to(in_, state.endpoint);
       const Status status =
-          client.ok() ? (*client)->call(rpc::kHashKv, request, &response) : client.status();
+          client.ok() ? (*client)->call(rpc::kHashKV, request, &response) : client.status();
       if (!status.ok()) {
         return add(Verdict::kNote, "data", state.name + " gives no hash: " + status.message());
       }

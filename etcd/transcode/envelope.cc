@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "common/base/utf8.h"
+#include "common/codec/json_string.h"
 #include "common/http/fields.h"
 
 namespace gatehouse::transcode {
@@ -43,32 +43,7 @@ int http_status(StatusCode code) {
 }
 
 void append_json_string(std::string_view text, std::string& out) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  out += '"';
-  while (!text.empty()) {
-    const size_t size = utf8_character_length(text);
-    const char c = text.front();
-    if (size == 0) {
-      out += "\\ufffd";
-    } else if (c == '"' || c == '\\') {
-      out += '\\';
-      out += c;
-    } else if (c == '\n') {
-      out += "\\n";
-    } else if (c == '\r') {
-      out += "\\r";
-    } else if (c == '\t') {
-      out += "\\t";
-    } else if (size == 1 && static_cast<uint8_t>(c) < 0x20) {
-      out += "\\u00";
-      out += kDigits[static_cast<uint8_t>(c) >> 4];
-      out += kDigits[static_cast<uint8_t>(c) & 15];
-    } else {
-      out += text.substr(0, size);
-    }
-    text.remove_prefix(size == 0 ? 1 : size);
-  }
-  out += '"';
+  codec::append_json_string(out, text, codec::JsonEscaping::kMinimal);
 }
 
 std::string error_body(const Status& status) {
