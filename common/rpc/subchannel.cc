@@ -1,6 +1,7 @@
 #include "common/rpc/subchannel.h"
 
 #include <algorithm>
+#include <cctype>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -32,9 +33,18 @@ std::string_view channel_state_name(ChannelState state) {
 
 namespace {
 
-// A Unix socket has none, and is "localhost" to its server, as in gRPC.
+// For a Unix socket, etcd's client sends the file name. gRPC's "localhost" stands in for names that
+// are not valid in an authority.
 std::string authority_of(std::string_view address) {
-  return std::string(address.starts_with("unix") ? "localhost" : http::authority_of(address));
+  if (!address.starts_with("unix:") && !address.starts_with("unixs:")) {
+    return std::string(http::authority_of(address));
+  }
+  address.remove_prefix(address.find(':') + 1);
+  const std::string_view name = address.substr(address.rfind('/') + 1);
+  const bool valid = std::all_of(name.begin(), name.end(), [](unsigned char c) {
+    return std::isalnum(c) != 0 || c == '-' || c == '.' || c == '_' || c == ':';
+  });
+  return std::string(valid && !name.empty() ? name : "localhost");
 }
 
 }  // namespace

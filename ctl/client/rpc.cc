@@ -19,6 +19,7 @@ using std::chrono::steady_clock;
 
 constexpr int kMaxAttempts = 100;
 constexpr std::chrono::milliseconds kCallRetryPause{25};
+constexpr std::chrono::milliseconds kRecoveryPause{100};
 constexpr size_t kDefaultRequestBytes = 2 << 20;
 constexpr std::string_view kDeadlineText = "context deadline exceeded";
 
@@ -41,10 +42,10 @@ Status translated(const Status& status) {
                                    " desc = " + text);
 }
 
-// The token was made before users or roles changed, or is not known to this member.
-bool is_stale_token(const Status& status) {
-  return etcd::errors::kInvalidToken.matches(status) || etcd::errors::kUserEmpty.matches(status) ||
-         etcd::errors::kOldAuthRevision.matches(status);
+// A member that is shutting down may report Canceled.
+bool is_outage(const Status& status) {
+  return status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kCanceled ||
+         status.code() == StatusCode::kDeadlineExceeded;
 }
 
 bool is_repeatable(std::string_view path) {
@@ -107,15 +108,20 @@ class NetworkClient final : public Client {
     request.set_name(options_.user);
     request.set_password(options_.password);
     etcdserverpb::AuthenticateResponse response;
-    {
-      const std::lock_guard lock(mutex_);
-      token_.clear();
-    }
-    GATEHOUSE_RETURN_IF_ERROR(call_once(rpc::kAuthenticate.path, request, &response,
-                                        steady_clock::now() + options_.dial_timeout));
+    Status status = call_once(rpc::kAuthenticate.path, request, &response,
+                              steady_clock::now() + options_.dial_timeout);
+    // A cluster without authentication serves everyone.
+    if (!status.ok() && !etcd::errors::kAuthNotEnabled.matches(status)) return status;
     const std::lock_guard lock(mutex_);
     token_ = response.token();
     return {};
+  }
+
+  bool recover(Status& status) override {
+    if (is_stale_token(status.message()) && !options_.user.empty()) status = authenticate();
+    if (!status.ok() && !is_outage(status)) return false;
+    std::this_thread::sleep_for(kRecoveryPause);
+    return true;
   }
 
   std::string token() override {
@@ -124,8 +130,6 @@ class NetworkClient final : public Client {
   }
 
  protected:
-  using Deadline = std::optional<steady_clock::time_point>;
-
   Status call(const char* path, const google::protobuf::Message& request,
               google::protobuf::Message* response, Wait wait) override {
     const Deadline deadline = deadline_of(wait);
@@ -133,7 +137,7 @@ class NetworkClient final : public Client {
     for (int attempt = 1;; ++attempt) {
       const Status status = call_once(path, request, response, deadline);
       if (status.ok()) return status;
-      if (is_stale_token(status) && !std::exchange(renewed, true)) {
+      if (is_stale_token(status.message()) && !std::exchange(renewed, true)) {
         if (!options_.user.empty()) GATEHOUSE_RETURN_IF_ERROR(authenticate());
         continue;
       }
@@ -146,17 +150,12 @@ class NetworkClient final : public Client {
     }
   }
 
-  std::unique_ptr<Stream> open(const char* path, bool needs_leader, Wait wait) override {
-    return std::make_unique<NetworkStream>(
-        *connections_, plan(path, needs_leader, deadline_of(wait)), max_request_bytes_);
+  std::unique_ptr<Stream> open(const char* path, bool needs_leader, Deadline deadline) override {
+    return std::make_unique<NetworkStream>(*connections_, plan(path, needs_leader, deadline),
+                                           max_request_bytes_);
   }
 
  private:
-  Deadline deadline_of(Wait wait) const {
-    if (wait == Wait::kForever) return std::nullopt;
-    return steady_clock::now() + options_.command_timeout;
-  }
-
   CallPlan plan(const char* path, bool needs_leader, Deadline deadline) {
     CallPlan plan;
     plan.path = path;
@@ -164,6 +163,8 @@ class NetworkClient final : public Client {
     if (deadline) {
       plan.timeout_ms = milliseconds_of(*deadline - steady_clock::now());
     }
+    // Older members refuse a login that carries an expired token.
+    if (plan.path == rpc::kAuthenticate.path) return plan;
     const std::lock_guard lock(mutex_);
     if (!token_.empty()) plan.metadata.emplace_back("token", token_);
     return plan;
@@ -196,6 +197,17 @@ class NetworkClient final : public Client {
 
 }  // namespace
 
+bool is_stale_token(std::string_view message) {
+  return message.ends_with(etcd::errors::kInvalidToken.text) ||
+         message.ends_with(etcd::errors::kUserEmpty.text) ||
+         message.ends_with(etcd::errors::kOldAuthRevision.text);
+}
+
+Deadline Client::deadline_of(Wait wait) const {
+  if (wait == Wait::kForever) return std::nullopt;
+  return steady_clock::now() + options_.command_timeout;
+}
+
 Result<std::unique_ptr<Client>> Client::connect(ClientOptions options) {
   if (options.endpoints.empty()) return unavailable("etcdclient: no available endpoints");
   Result<std::unique_ptr<Connections>> connections = Connections::open(options);
@@ -203,10 +215,7 @@ Result<std::unique_ptr<Client>> Client::connect(ClientOptions options) {
   auto client = std::make_unique<NetworkClient>(std::move(options), *std::move(connections));
   if (!client->options().user.empty()) {
     const Status status = client->authenticate();
-    // A cluster without authentication serves everyone.
-    if (!status.ok() && !etcd::errors::kAuthNotEnabled.matches(status)) {
-      return Status(StatusCode::kUnauthenticated, status.message());
-    }
+    if (!status.ok()) return Status(StatusCode::kUnauthenticated, status.message());
   }
   return std::unique_ptr<Client>(std::move(client));
 }

@@ -14,6 +14,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -47,6 +48,12 @@ struct Method {
 // said here; a stream waits for one as long as it takes, and says for what.
 enum class Wait : uint8_t { kCommandTimeout, kForever };
 
+using Deadline = std::optional<std::chrono::steady_clock::time_point>;
+
+// Whether an error message, or the reason of a canceled watch, says that the token has expired, is
+// unknown to the member, or predates a change of users or roles.
+bool is_stale_token(std::string_view message);
+
 class Stream {
  public:
   virtual ~Stream() = default;  // cancels
@@ -75,7 +82,27 @@ class Client {
   template <typename Request, typename Response>
   std::unique_ptr<Stream> open(const Method<Request, Response>& method, bool needs_leader = false,
                                Wait wait = Wait::kForever) {
-    return open(method.path, needs_leader, wait);
+    return open(method.path, needs_leader, deadline_of(wait));
+  }
+  template <typename Request, typename Response>
+  std::unique_ptr<Stream> open(const Method<Request, Response>& method, bool needs_leader,
+                               Deadline deadline) {
+    return open(method.path, needs_leader, deadline);
+  }
+
+  // For long-running commands, after a call or stream ended with `status`. Returns true, after a
+  // short pause and a new login if one is needed, when the caller should try again. Otherwise
+  // `status` is the error to report.
+  virtual bool recover(Status& status) = 0;
+
+  // Repeats an idempotent call through outages, for as long as `wanted` returns true.
+  template <typename Request, typename Response>
+  Status call_while(const std::function<bool()>& wanted, const Method<Request, Response>& method,
+                    const Request& request, Response* response, Wait wait = Wait::kCommandTimeout) {
+    while (true) {
+      Status status = call(method, request, response, wait);
+      if (status.ok() || !wanted() || !recover(status)) return status;
+    }
   }
 
   const ClientOptions& options() const { return options_; }
@@ -85,7 +112,8 @@ class Client {
   explicit Client(ClientOptions options) : options_(std::move(options)) {}
   virtual Status call(const char* path, const google::protobuf::Message& request,
                       google::protobuf::Message* response, Wait wait) = 0;
-  virtual std::unique_ptr<Stream> open(const char* path, bool needs_leader, Wait wait) = 0;
+  virtual std::unique_ptr<Stream> open(const char* path, bool needs_leader, Deadline deadline) = 0;
+  Deadline deadline_of(Wait wait) const;
 
   const ClientOptions options_;
 };

@@ -1,7 +1,5 @@
 #include "ctl/client/session.h"
 
-#include <chrono>
-
 #include "ctl/cli/go_text.h"
 #include "ctl/client/methods.h"
 #include "ctl/commands/kv.h"
@@ -10,8 +8,6 @@ namespace gatehouse::ctl {
 namespace {
 
 namespace pb = etcdserverpb;
-
-constexpr std::chrono::milliseconds kRetryPause{200};
 
 }  // namespace
 
@@ -24,15 +20,10 @@ Result<std::unique_ptr<Session>> Session::open(Client& client, int64_t ttl_s) {
 }
 
 Session::Session(Client& client, int64_t lease, int64_t ttl_s)
-    : client_(client), lease_(lease), ttl_s_(ttl_s), keeper_([this] { keep(); }) {}
+    : client_(client), lease_(lease), renewer_(client, lease, ttl_s), keeper_([this] { keep(); }) {}
 
 Session::~Session() {
-  {
-    const std::lock_guard lock(mutex_);
-    ended_ = true;
-    if (keeping_) keeping_->cancel();
-  }
-  end_.notify_all();
+  renewer_.stop();
   keeper_.join();
   pb::LeaseRevokeRequest request;
   request.set_id(lease_);
@@ -41,36 +32,13 @@ Session::~Session() {
   if (!lost_) (void)client_.call(rpc::kLeaseRevoke, request, &response).ok();
 }
 
-// Renews every third of the time that the lease has; a stream that broke is tried again until that
-// time has passed since the last answer.
 void Session::keep() {
-  const std::chrono::milliseconds pause(ttl_s_ * 1000 / 3);
-  pb::LeaseKeepAliveRequest request;
-  request.set_id(lease_);
-  auto good_until = std::chrono::steady_clock::now() + std::chrono::seconds(ttl_s_);
-  std::unique_lock lock(mutex_);
-  while (!ended_) {
-    if (!keeping_) keeping_ = client_.open(rpc::kLeaseKeepAlive, true);
-    Stream* stream = keeping_.get();
-    lock.unlock();
-    pb::LeaseKeepAliveResponse response;
-    const bool answered = stream->write(request) && stream->read(&response);
-    lock.lock();
-    if (ended_) break;
-    if (answered && response.ttl() > 0) {
-      good_until = std::chrono::steady_clock::now() + std::chrono::seconds(ttl_s_);
-      end_.wait_for(lock, pause, [this] { return ended_; });
-      continue;
-    }
-    if (answered || std::chrono::steady_clock::now() > good_until) {
-      lost_ = true;
-      lock.unlock();
-      if (on_lost) on_lost();
-      return;
-    }
-    keeping_.reset();
-    end_.wait_for(lock, kRetryPause, [this] { return ended_; });
-  }
+  Status status;
+  while (status.ok()) status = renewer_.next().status();
+  if (status.code() == StatusCode::kCanceled) return;
+  lost_ = true;
+  give_up();
+  if (on_lost) on_lost();
 }
 
 Status Session::stand_in_line(const std::string& name, const std::string& value) {
@@ -87,7 +55,7 @@ Status Session::stand_in_line(const std::string& name, const std::string& value)
   put.set_lease(lease_);
   txn.add_failure()->mutable_request_range()->set_key(key_);
   pb::TxnResponse response;
-  GATEHOUSE_RETURN_IF_ERROR(client_.call(rpc::kTxn, txn, &response));
+  GATEHOUSE_RETURN_IF_ERROR(call(rpc::kTxn, txn, &response));
   revision_ = response.header().revision();
   if (!response.succeeded()) {
     const pb::RangeResponse& found = response.responses(0).response_range();
@@ -106,7 +74,7 @@ Status Session::wait_for_turn() {
     request.set_sort_target(pb::RangeRequest::CREATE);
     request.set_max_create_revision(revision_ - 1);
     pb::RangeResponse before;
-    GATEHOUSE_RETURN_IF_ERROR(client_.call(rpc::kRange, request, &before));
+    GATEHOUSE_RETURN_IF_ERROR(call(rpc::kRange, request, &before));
     if (before.kvs_size() == 0) return {};
     GATEHOUSE_RETURN_IF_ERROR(
         wait_for_deletion(before.kvs(0).key(), before.header().revision() + 1));
@@ -114,39 +82,34 @@ Status Session::wait_for_turn() {
 }
 
 Status Session::wait_for_deletion(const std::string& key, int64_t revision) {
-  std::shared_ptr<Stream> stream = client_.open(rpc::kWatch, true);
+  const auto watcher = std::make_shared<Watcher>(client_);
   {
     const std::lock_guard lock(mutex_);
-    watch_ = stream;
+    watcher_ = watcher;
+    if (gave_up_) watcher->stop();
   }
-  if (gave_up_) return Status(StatusCode::kCanceled, "context canceled");
-  pb::WatchRequest request;
-  pb::WatchCreateRequest& create = *request.mutable_create_request();
+  pb::WatchCreateRequest create;
   create.set_key(key);
   create.set_start_revision(revision);
   create.add_filters(pb::WatchCreateRequest::NOPUT);
-  stream->write(request);
-  pb::WatchResponse response;
-  while (stream->read(&response)) {
-    // A history that is compacted has the deletion in it: look again.
-    if (response.events_size() > 0 || response.canceled()) return {};
-  }
-  if (gave_up_) return Status(StatusCode::kCanceled, "context canceled");
-  const Status status = stream->finish();
-  return status.code() == StatusCode::kUnavailable ? Status() : status;
+  watcher->add(create, 0);
+  // A compacted history may have held the deletion, so the caller checks again in either case.
+  GATEHOUSE_RETURN_IF_ERROR(watcher->wait_for_event());
+  if (lost_) return not_found("session expired");
+  return gave_up_ ? Status(StatusCode::kCanceled, "context canceled") : Status();
 }
 
 void Session::give_up() {
   gave_up_ = true;
   const std::lock_guard lock(mutex_);
-  if (watch_) watch_->cancel();
+  if (const std::shared_ptr<Watcher> watcher = watcher_.lock()) watcher->stop();
 }
 
 Status Session::leave() {
   pb::DeleteRangeRequest request;
   request.set_key(key_);
   pb::DeleteRangeResponse response;
-  return client_.call(rpc::kDeleteRange, request, &response);
+  return call(rpc::kDeleteRange, request, &response);
 }
 
 }  // namespace gatehouse::ctl

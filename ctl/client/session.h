@@ -3,14 +3,15 @@
 #pragma once
 
 #include <atomic>
-#include <condition_variable>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <thread>
 
+#include "ctl/client/lease_renewer.h"
 #include "ctl/client/rpc.h"
+#include "ctl/client/watcher.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::ctl {
@@ -41,21 +42,23 @@ class Session {
  private:
   Session(Client& client, int64_t lease, int64_t ttl_s);
   void keep();
+  // Outages are waited out for as long as the lease may still exist.
+  template <typename Request, typename Response>
+  Status call(const Method<Request, Response>& method, const Request& request, Response* response) {
+    return client_.call_while([this] { return !gave_up_; }, method, request, response);
+  }
   Status wait_for_deletion(const std::string& key, int64_t revision);
 
   Client& client_;
   const int64_t lease_;
-  const int64_t ttl_s_;
   std::string prefix_;
   std::string key_;
   int64_t revision_ = 0;
   std::atomic<bool> lost_{false};
   std::atomic<bool> gave_up_{false};
   std::mutex mutex_;
-  std::condition_variable end_;
-  bool ended_ = false;
-  std::shared_ptr<Stream> watch_;  // that wait_for_turn() reads
-  std::unique_ptr<Stream> keeping_;
+  std::weak_ptr<Watcher> watcher_;  // of wait_for_turn(); guarded by mutex_
+  LeaseRenewer renewer_;
   std::thread keeper_;
 };
 

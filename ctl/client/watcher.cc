@@ -1,16 +1,12 @@
 #include "ctl/client/watcher.h"
 
-#include <chrono>
-#include <thread>
-
 #include "ctl/client/methods.h"
+#include "etcd/errors.h"
 
 namespace gatehouse::ctl {
 namespace {
 
 namespace pb = etcdserverpb;
-
-constexpr std::chrono::milliseconds kReopenPause{100};
 
 pb::WatchRequest create(const pb::WatchCreateRequest& request) {
   pb::WatchRequest message;
@@ -50,6 +46,16 @@ void Watcher::stop() {
   if (stream_) stream_->cancel();
 }
 
+bool Watcher::needs_login(const pb::WatchResponse& response) {
+  if (!response.canceled() || client_.options().user.empty()) return false;
+  if (is_stale_token(response.cancel_reason())) return true;
+  // Older members report a stale token as a missing permission, so that is retried once.
+  const std::lock_guard lock(mutex_);
+  return response.created() && !making_.empty() &&
+         response.cancel_reason().ends_with(etcd::errors::kPermissionDenied.text) &&
+         !std::exchange(making_.front().denied, true);
+}
+
 bool Watcher::on_response(const pb::WatchResponse& response, const Take& take) {
   size_t tag = 0;
   {
@@ -60,6 +66,11 @@ bool Watcher::on_response(const pb::WatchResponse& response, const Take& take) {
       making_.pop_front();
       tag = watch.tag;
       if (!response.canceled()) {
+        // If the stream breaks before the first event, the watch must resume from here.
+        if (watch.request.start_revision() == 0 && response.header().revision() > 0) {
+          watch.request.set_start_revision(response.header().revision() + 1);
+        }
+        watch.denied = false;
         made_[response.watch_id()] = std::move(watch);
         return true;
       }
@@ -93,16 +104,27 @@ Status Watcher::run(const Take& take) {
       stream = open();
     }
     pb::WatchResponse response;
-    while (stream->read(&response)) {
-      if (!on_response(response, take)) return {};
+    bool stale = false;
+    while (!stale && stream->read(&response)) {
+      stale = needs_login(response);
+      if (!stale && !on_response(response, take)) return {};
     }
-    const Status status = stream->finish();
+    Status status = stale ? etcd::errors::kInvalidToken.status() : stream->finish();
+    if (stopped_) return {};
+    if (!client_.recover(status)) return status;
     const std::lock_guard lock(mutex_);
     stream_.reset();
-    if (stopped_) return {};
-    if (!status.ok() && status.code() != StatusCode::kUnavailable) return status;
-    std::this_thread::sleep_for(kReopenPause);
+    // After an outage the token may be stale again.
+    if (!status.ok()) {
+      for (Watch& watch : making_) watch.denied = false;
+    }
   }
+}
+
+Status Watcher::wait_for_event() {
+  return run([](size_t, const pb::WatchResponse& response) {
+    return response.events().empty() && !response.canceled();
+  });
 }
 
 }  // namespace gatehouse::ctl

@@ -1,8 +1,6 @@
-#include <chrono>
-#include <thread>
-
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/json.h"
+#include "ctl/client/lease_renewer.h"
 #include "ctl/client/methods.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/kv.h"
@@ -194,24 +192,15 @@ Exit run_lease_keep_alive(Invocation& in) {
   int64_t id = 0;
   CTL_RETURN_IF_FAILED(lease_argument(in.words[0], id));
   CTL_RETURN_IF_FAILED(in.connect());
-  pb::LeaseKeepAliveRequest request;
-  request.set_id(id);
   const bool once = in.flags.boolean("once");
-  const auto stream = in.client().open(rpc::kLeaseKeepAlive, true);
-  pb::LeaseKeepAliveResponse response;
-  while (stream->write(request) && stream->read(&response)) {
-    if (response.ttl() <= 0) {
-      if (once) return {kExitBadConnection, std::string(etcd::errors::kLeaseNotFound.text)};
-      break;
-    }
-    CTL_RETURN_IF_FAILED(print_keep_alive(in.out, response));
+  LeaseRenewer renewer(in.client(), id);
+  while (true) {
+    const Result<pb::LeaseKeepAliveResponse> response = renewer.next();
+    if (!once && etcd::errors::kLeaseNotFound.matches(response.status())) break;
+    if (!response.ok()) return failed(response.status(), kExitBadConnection);
+    CTL_RETURN_IF_FAILED(print_keep_alive(in.out, *response));
     if (once) return {};
     in.out.flush();
-    std::this_thread::sleep_for(std::chrono::milliseconds(response.ttl() * 1000 / 3));
-  }
-  if (response.ttl() > 0) {
-    const Status status = stream->finish();
-    if (!status.ok()) return failed(status, kExitBadConnection);
   }
   in.out.line("lease " + hex_id(id) + " expired or revoked.");
   return {};

@@ -7,6 +7,7 @@
 #include "ctl/cli/process.h"
 #include "ctl/client/methods.h"
 #include "ctl/client/session.h"
+#include "ctl/client/watcher.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/kv.h"
 
@@ -149,6 +150,8 @@ Exit campaign(Invocation& in, Holding& holding, Session& session) {
 Exit observe(Invocation& in, Holding& holding) {
   const std::string prefix = in.words[0] + "/";
   int64_t shown = 0;
+  bool connected = false;
+  const auto wanted = [&] { return connected && !holding.told(); };
   while (true) {
     pb::RangeRequest request;
     request.set_key(prefix);
@@ -157,30 +160,25 @@ Exit observe(Invocation& in, Holding& holding) {
     request.set_sort_order(pb::RangeRequest::ASCEND);
     request.set_sort_target(pb::RangeRequest::CREATE);
     pb::RangeResponse leader;
-    CTL_RETURN_IF_ERROR(in.client().call(rpc::kRange, request, &leader));
+    CTL_RETURN_IF_ERROR(in.client().call_while(wanted, rpc::kRange, request, &leader));
+    connected = true;
     if (leader.kvs_size() > 0 && leader.kvs(0).mod_revision() != shown) {
       shown = leader.kvs(0).mod_revision();
       leader.set_more(false);
       CTL_RETURN_IF_FAILED(emit(in.out, leader, look_of(leader)));
       in.out.flush();
     }
-    const auto stream = in.client().open(rpc::kWatch, true);
-    holding.on_stop([&stream] { stream->cancel(); });
-    pb::WatchRequest watch;
-    watch.mutable_create_request()->set_key(prefix);
-    watch.mutable_create_request()->set_range_end(prefix_end(prefix));
-    watch.mutable_create_request()->set_start_revision(leader.header().revision() + 1);
-    stream->write(watch);
-    pb::WatchResponse response;
-    bool open = true;
-    while ((open = stream->read(&response)) && response.events_size() == 0 &&
-           !response.canceled()) {
-    }
+    pb::WatchCreateRequest create;
+    create.set_key(prefix);
+    create.set_range_end(prefix_end(prefix));
+    create.set_start_revision(leader.header().revision() + 1);
+    Watcher watcher(in.client());
+    watcher.add(create, 0);
+    holding.on_stop([&watcher] { watcher.stop(); });
+    const Status status = watcher.wait_for_event();
     holding.on_stop({});
     if (holding.told()) return {};
-    if (open) continue;
-    const Status status = stream->finish();
-    if (status.code() != StatusCode::kUnavailable) CTL_RETURN_IF_ERROR(status);
+    CTL_RETURN_IF_ERROR(status);
   }
 }
 

@@ -97,16 +97,17 @@ class Mirror {
     request.set_key(key);
     request.set_range_end(end);
     request.set_limit(kPageKeys);
+    const auto started = [&request] { return request.revision() != 0; };
     while (true) {
       pb::RangeResponse page;
-      CTL_RETURN_IF_ERROR(source_.call(rpc::kRange, request, &page));
+      CTL_RETURN_IF_ERROR(source_.call_while(started, rpc::kRange, request, &page));
       if (request.revision() == 0) request.set_revision(page.header().revision());
       for (const mvccpb::KeyValue& pair : page.kvs()) {
         pb::PutRequest put;
         put.set_key(renamed(pair.key()));
         put.set_value(pair.value());
         pb::PutResponse response;
-        CTL_RETURN_IF_ERROR(destination_.call(rpc::kPut, put, &response));
+        CTL_RETURN_IF_ERROR(write(rpc::kPut, put, &response));
         ++keys_;
       }
       if (!page.more() || page.kvs().empty()) break;
@@ -140,6 +141,15 @@ class Mirror {
   const std::atomic<uint64_t>& keys() const { return keys_; }
 
  private:
+  // A destination that has never answered is probably misspelled, so that is reported. Later
+  // outages are waited out, without a timeout: an abandoned write could overtake a newer one.
+  template <typename Request, typename Response>
+  Status write(const Method<Request, Response>& method, const Request& request,
+               Response* response) {
+    if (keys_ == 0) return destination_.call(method, request, response);
+    return destination_.call_while([] { return true; }, method, request, response, Wait::kForever);
+  }
+
   std::string renamed(const std::string& key) const {
     return renames_ ? new_prefix_ + key.substr(std::min(prefix_.size(), key.size())) : key;
   }
@@ -174,7 +184,7 @@ class Mirror {
   Exit send(pb::TxnRequest& txn) {
     if (txn.success_size() == 0) return {};
     pb::TxnResponse response;
-    CTL_RETURN_IF_ERROR(destination_.call(rpc::kTxn, txn, &response));
+    CTL_RETURN_IF_ERROR(write(rpc::kTxn, txn, &response));
     keys_ += static_cast<uint64_t>(txn.success_size());
     txn.Clear();
     return {};
