@@ -66,7 +66,6 @@ void status_fields(Output& out, const EndpointStatus& item) {
   out.field("Leader", status.leader());
   out.flag_field("IsLearner", status.islearner());
   out.field("RaftIndex", status.raftindex());
-  out.field("RaftTerm", status.raftterm());
   out.field("RaftAppliedIndex", status.raftappliedindex());
   std::string errors;
   for (const std::string& error : status.errors()) errors += (errors.empty() ? "" : " ") + error;

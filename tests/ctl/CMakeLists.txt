@@ -44,3 +44,5 @@ if(TARGET gatehouse-member)
     --ctl $<TARGET_FILE:gatehousectl> --member $<TARGET_FILE:gatehouse-member>)
   set_tests_properties(ctl/import-v2 PROPERTIES TIMEOUT 180 LABELS ctl SKIP_RETURN_CODE 77)
 endif()
+
+gatehouse_script_tests(ctl)

@@ -273,6 +273,8 @@ def maintenance(pair):
         """Sizes of databases, indexes of entries: what two clusters may differ in."""
         text = re.sub(r'("?(?:dbSize|dbSizeInUse|raftIndex|raftAppliedIndex|raftTerm)"?:)\d+', r"\1<n>", text)
         text = re.sub(r'("(?:DBSize|DBSizeInUse|RaftIndex|RaftTerm|RaftAppliedIndex)" : )\d+', r"\1<n>", text)
+        # etcdctl 3.7.1 prints the term a second time; 3.7.5 does not. ctl/endpoints checks our list of fields.
+        text = re.sub(r'("RaftIndex" : <n>\n)"RaftTerm" : .*\n', r"\1", text)
         text = re.sub(r"\d+(\.\d)? [kM]?B|\b\d+%", "<size>", text)
         return re.sub(r"(true|false)( ?[,│] ?)(true|false)( ?[,│] ?)\d+( ?[,│] ?)\d+( ?[,│] ?)\d+", r"\1\2\3 <raft>", text)
 
