@@ -4,6 +4,7 @@
     lint.py format               the lines of C++, by clang-format
     lint.py tidy [--all]         the lines of C++ since TIDIED, or all, which takes half an hour, by clang-tidy
     lint.py python               new files of Python, by ruff and mypy
+    lint.py includes             the direction of includes between directories
 """
 
 import argparse
@@ -24,6 +25,16 @@ SKIPPED = 77
 # move this on to a commit at which lint/tidy has passed.
 TIDIED = "26176bd"
 SOURCES = ("*.cc", "*.h")
+# What each directory may include. The first entry that a path begins with applies.
+LAYERS = {
+    "common/base/": ("common/base/",),
+    "common/": ("common/", "proto/health.", "proto/reflection_"),
+    "etcd/": ("etcd/", "common/", "proto/"),
+    "member/": ("member/", "etcd/", "common/", "proto/"),
+    "proxy/": ("proxy/", "etcd/", "common/", "proto/"),
+    "ctl/offline/": ("ctl/", "member/", "etcd/", "common/", "proto/"),
+    "ctl/": ("ctl/", "etcd/", "common/", "proto/"),
+}
 
 
 class NotHereError(Exception):
@@ -42,14 +53,16 @@ def git(*words: str) -> str:
 
 
 def check_history(commit: str) -> None:
+    if shutil.which("git") is None or not (ROOT / ".git").exists():
+        raise NotHereError("without the Git history, new code cannot be told from old")
     known = subprocess.run(["git", "-C", ROOT, "cat-file", "-e", f"{commit}^{{commit}}"], capture_output=True, check=False)
     if known.returncode != 0:
-        raise NotHereError(f"the history does not reach back to {commit}")
+        raise NotHereError(f"the Git history does not reach back to {commit}")
 
 
 def changes(since: str) -> str:
     check_history(since)
-    return git("diff", "-U0", since, "--", *SOURCES)
+    return git("diff", "-U0", "-M", "-l0", since, "--", *SOURCES)
 
 
 def format_lines() -> int:
@@ -62,16 +75,29 @@ def format_lines() -> int:
 
 
 def new_lines(since: str) -> dict[str, list[list[int]]]:
-    """{file: [[first, last], ...]}"""
+    """{file: [[first, last], ...]}, without moved lines, includes, comments and blank lines."""
+    check_history(since)
+    # Git reports moved lines only by color. Here, the lines that are really new are the only green ones.
+    colors = {"new": "green", "newMoved": "blue", "meta": "normal", "frag": "normal"}
+    diff = git(*(word for slot, color in colors.items() for word in ("-c", f"color.diff.{slot}={color}")),
+               "diff", "-U0", "-M", "-l0", "--color=always", "--color-moved=blocks", "--color-moved-ws=ignore-all-space",
+               since, "--", *SOURCES)
     lines: dict[str, list[list[int]]] = {}
-    path = ""
-    for line in changes(since).splitlines():
+    path, number = "", 0
+    for colored in diff.split("\n"):
+        line = re.sub(r"\x1b\[[\d;]*m", "", colored)
         if line.startswith("+++ "):
             path = line[6:]
-        elif found := re.match(r"@@ -\S+ \+(\d+)(?:,(\d+))? @@", line):
-            first, count = int(found[1]), int(found[2] or 1)
-            if count > 0:
-                lines.setdefault(path, []).append([first, first + count - 1])
+        elif found := re.match(r"@@ -\S+ \+(\d+)", line):
+            number = int(found[1])
+        elif line.startswith("+"):
+            if colored.startswith("\x1b[32m") and not re.match(r"\+\s*(#include|//|$)", line):
+                spans = lines.setdefault(path, [])
+                if spans and spans[-1][1] == number - 1:
+                    spans[-1][1] = number
+                else:
+                    spans.append([number, number])
+            number += 1
     return lines
 
 
@@ -82,7 +108,7 @@ def sources_by_unit(build: pathlib.Path) -> dict[pathlib.Path, set[str]]:
         path = pathlib.Path(unit["directory"], unit["file"])
         if path.parent.name == "units":
             found[path] = set(re.findall(r'"(.*)"', path.read_text()))
-        elif not path.is_relative_to(build):
+        elif path.is_relative_to(ROOT) and not path.is_relative_to(build):
             found[path] = {str(path.relative_to(ROOT))}
     return found
 
@@ -93,17 +119,36 @@ def tidy(build: pathlib.Path, everything: bool) -> int:
     lines = new_lines(RELEASE if everything else TIDIED)
     # A header is looked at with the source beside it.
     wanted = {re.sub(r"\.h$", ".cc", name) for name in lines}
-    only = json.dumps([{"name": name, "lines": spans} for name, spans in lines.items()], separators=(",", ":"))
+    units = sources_by_unit(build)
+    # Clang cannot read GCC's precompiled headers. Parsing without them also finds the missing includes that they hide.
+    database = build / "tidy"
+    database.mkdir(exist_ok=True)
+    commands = (build / "compile_commands.json").read_text()
+    (database / "compile_commands.json").write_text(re.sub(r" -include .*?cmake_pch\.hxx\S*| -fpch-preprocess", "", commands))
 
     def passes(unit: pathlib.Path) -> bool:
-        done = subprocess.run([program, "-p", build, "--quiet", f"--line-filter={only}", "--warnings-as-errors=*",
+        only = json.dumps([{"name": name, "lines": spans} for name, spans in lines.items()
+                           if name in units[unit] or name.endswith(".h")], separators=(",", ":"))
+        done = subprocess.run([program, "-p", database, "--quiet", f"--line-filter={only}", "--warnings-as-errors=*",
                                "--extra-arg=-Wno-unknown-warning-option", "--extra-arg=-Qunused-arguments", unit],
                               capture_output=True, text=True, check=False)
         print(done.stdout, end="", flush=True)
         return done.returncode == 0
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        verdicts = list(pool.map(passes, [unit for unit, sources in sources_by_unit(build).items() if sources & wanted]))
+        verdicts = list(pool.map(passes, [unit for unit, sources in units.items() if sources & wanted]))
     return 0 if all(verdicts) else 1
+
+
+def wrong_includes() -> list[str]:
+    tops = {layer.partition("/")[0] for layer in LAYERS}
+    problems = []
+    for file in sorted(file for top in tops for kind in SOURCES for file in (ROOT / top).rglob(kind)):
+        name = file.relative_to(ROOT).as_posix()
+        layer = next(layer for layer in LAYERS if name.startswith(layer))
+        for header in re.findall(r'^\s*#\s*include\s*[<"]([^>"]+)', file.read_text(encoding="utf-8"), re.MULTILINE):
+            if header.partition("/")[0] in (*tops, "proto", "tests", "..") and not header.startswith(LAYERS[layer]):
+                problems.append(f"{name} includes {header}, but {layer} may only include {', '.join(LAYERS[layer])}")
+    return problems
 
 
 def python() -> int:
@@ -131,10 +176,14 @@ def python() -> int:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("what", choices=("format", "tidy", "python"))
+    parser.add_argument("what", choices=("format", "tidy", "python", "includes"))
     parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build/release", help="where compile_commands.json is")
     parser.add_argument("--all", action="store_true")
     options = parser.parse_args()
+    if options.what == "includes":
+        problems = wrong_includes()
+        print(*problems, sep="\n")
+        return 1 if problems else 0
     try:
         check_history(RELEASE)
         if options.what == "format":
