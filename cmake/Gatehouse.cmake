@@ -1,13 +1,6 @@
 # The two helpers every directory uses, a third for fuzz targets, and the flags they share.
 
-find_program(CCACHE_PROGRAM ccache)
-if(CCACHE_PROGRAM)
-  set(CMAKE_C_COMPILER_LAUNCHER ${CCACHE_PROGRAM})
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CCACHE_PROGRAM})
-endif()
-
-# GCC's garbage collector takes a sixth of the time when it starts at its default of 128 MB.
-add_compile_options(-pipe $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=600000>)
+include(CompileTime)
 
 # A request makes some hundred calls of libc, nghttp2 and the allocator: without a stub in between, 1 to 3 % less CPU.
 add_compile_options($<$<CONFIG:Release>:-fno-plt>)
@@ -24,9 +17,16 @@ elseif(GATEHOUSE_SANITIZE)
 endif()
 
 # Warnings are errors in our code; generated and third-party sources do not link this.
+# Newer compilers bring new warnings, which must not stop a user's build.
+set(tested_compiler OFF)
+if("${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 12|Clang 14)\\.")
+  set(tested_compiler ON)
+endif()
+option(GATEHOUSE_WERROR "Treat compiler warnings as errors" ${tested_compiler})
 add_library(gatehouse_warnings INTERFACE)
 target_compile_options(gatehouse_warnings INTERFACE
-  -Wall -Wextra -Werror -Wshadow -Wnon-virtual-dtor -Woverloaded-virtual -Wno-missing-field-initializers
+  -Wall -Wextra $<$<BOOL:${GATEHOUSE_WERROR}>:-Werror> -Wshadow -Wnon-virtual-dtor
+  -Woverloaded-virtual -Wno-missing-field-initializers
   $<$<CXX_COMPILER_ID:Clang>:-Wthread-safety>
   # GCC takes the sources that a unit includes for headers, where a type of an unnamed namespace would be a mistake.
   $<$<AND:$<BOOL:${GATEHOUSE_UNITY}>,$<CXX_COMPILER_ID:GNU>>:-Wno-subobject-linkage>)
@@ -81,6 +81,9 @@ function(gatehouse_library name)
   target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR})
   target_link_libraries(${name} PUBLIC ${arg_DEPS}
     PRIVATE ${arg_PRIVATE_DEPS} $<BUILD_INTERFACE:gatehouse_warnings>)
+  gatehouse_uses_protobuf(exposes ${arg_DEPS})
+  set_property(GLOBAL PROPERTY GATEHOUSE_EXPOSES_PROTOBUF_${name} ${exposes})
+  gatehouse_precompile(${name} library ${arg_DEPS} ${arg_PRIVATE_DEPS})
 endfunction()
 
 # gatehouse_program(name SOURCES ... DEPS ... COMPONENT ...): a binary in build/<preset>/bin, installed by the package of
@@ -114,7 +117,9 @@ function(gatehouse_test name)
   target_link_libraries(${name} PRIVATE ${arg_DEPS} common_sim GTest::gmock GTest::gtest_main gatehouse_warnings)
   # Optimising GoogleTest's macros doubles the compiler's time, for code that runs once. What is tested stays optimised.
   target_compile_options(${name} PRIVATE -O0)
-  gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST TEST_PREFIX "${name}/"
+  target_link_options(${name} PRIVATE ${GATEHOUSE_TEST_LINKER})
+  gatehouse_precompile(${name} gtest ${arg_DEPS})
+  gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60 TEST_PREFIX "${name}/"
     PROPERTIES TIMEOUT ${arg_TIMEOUT} LABELS "${arg_LABELS}")
 endfunction()
 
@@ -154,9 +159,11 @@ function(gatehouse_script_tests suite)
   file(GLOB scripts CONFIGURE_DEPENDS *_test.py)
   foreach(script ${scripts})
     string(REGEX REPLACE ".*/(.*)_test\\.py" "${suite}/\\1" name ${script})
-    if(NOT TEST ${name})
+    string(REGEX REPLACE "^/" "" name ${name})
+    string(REPLACE _ - hyphenated ${name})
+    if(NOT TEST ${name} AND NOT TEST ${hyphenated})
       add_test(NAME ${name} COMMAND /usr/bin/python3 ${script} ${ARGN})
-      set_tests_properties(${name} PROPERTIES TIMEOUT 300 LABELS ${suite} SKIP_RETURN_CODE 77 ENVIRONMENT "${programs}")
+      set_tests_properties(${name} PROPERTIES TIMEOUT 300 LABELS "${suite}" SKIP_RETURN_CODE 77 ENVIRONMENT "${programs}")
     endif()
   endforeach()
 endfunction()

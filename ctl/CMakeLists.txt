@@ -2,7 +2,7 @@
 # For backups and data directories (database_file.cc, data_directory.cc and what includes them) it links rooms of the
 # member, which know those files.
 
-gatehouse_library(ctl
+gatehouse_library(ctl COLD
   SOURCES cli/completion.cc cli/discovery.cc cli/dispatch.cc cli/findings.cc cli/flags.cc cli/go_text.cc cli/help.cc
           cli/invocation.cc cli/json.cc cli/man.cc cli/output.cc cli/process.cc cli/progress.cc cli/statistics.cc
           cli/words.cc client/connections.cc client/http_get.cc client/key_pair.cc client/lease_renewer.cc

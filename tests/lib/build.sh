@@ -4,6 +4,9 @@
 # one compiled.
 export CCACHE_BASEDIR=$root CCACHE_NOHASHDIR=1
 
+# configure_preset PRESET [CMAKE-OPTION...]
+configure_preset() { (cd "$root" && quietly "Configuring $1" cmake --preset "$@"); }
+
 # build_preset PRESET [CMAKE-OPTION...] -- NINJA-TARGET...
 # Options count only for a directory that is not configured yet, unless the first one is --again.
 build_preset() {
@@ -14,14 +17,16 @@ build_preset() {
   shift
   local directory=$root/build/$preset began=$SECONDS
   if [[ -n $again || ! -f $directory/build.ninja ]]; then
-    (cd "$root" && quietly "Configuring $preset" cmake --preset "$preset" "${llhttp_options[@]}" "${options[@]}") || return 1
+    configure_preset "$preset" "${options[@]}" || return 1
   fi
+  # Ninja's default of more jobs than cores only costs memory and cache.
+  set -- -j "$(nproc)" "$@"
   if [[ -t 1 ]]; then
     ninja -C "$directory" "$@" || return 1
   else
     build_with_periodic_line "$directory" "$@" || return 1
   fi
-  say "Built $preset ($*) in $((SECONDS - began)) s"
+  say "Built $preset in $((SECONDS - began)) s"
 }
 
 building_pid=  # of a build that runs in the background, for those who must end it

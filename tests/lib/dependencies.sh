@@ -2,12 +2,14 @@
 #
 #   install_dependencies build         what it takes to build and run the programs
 #   install_dependencies build tests   and to build and run the tests
-#   unpack_package PACKAGE DIRECTORY   a package's files under DIRECTORY, nothing installed; needs no root
-#   find_llhttp                        sets the array llhttp_options for cmake
+#   install_dependencies GROUP         for one stage of the tests: fuzz, browser or chroot
+#   unpack_package PACKAGE DIRECTORY [RELEASE]
+#                                      a package's files under DIRECTORY, nothing installed; needs no root
+#   find_llhttp                        installs or unpacks llhttp where CMake finds it
 #
 # Nothing here calls apt when nothing is missing. Needs bash; `root` is the top of the source tree.
 
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd -P)
 
 build_packages=(
   cmake ninja-build g++ pkg-config ccache ca-certificates curl
@@ -17,11 +19,14 @@ build_packages=(
 )
 test_packages=(
   python3 python3-yaml openssl nghttp2-client libgrpc++-dev protobuf-compiler-grpc libgtest-dev libgmock-dev
-  libcli11-dev debootstrap dpkg-dev iproute2 bind9-dnsutils
+  libcli11-dev iproute2 bind9-dnsutils git procps groff-base
 )
-# What not every release of Debian has, or not every machine can do with: a clang for the fuzz targets and what is new, a client for
-# Python, a browser and pip, which brings Playwright. Without it those tests are skipped.
-optional_packages=(clang-14 libclang-rt-14-dev clang-format-14 clang-tidy-14 python3-etcd3 chromium python3-pip)
+# Not every release of Debian has these. Tests that need a missing one are skipped.
+optional_test_packages=(clang-format-14 clang-tidy-14 python3-grpcio python3-etcd3 python3-pip mold)
+fuzz_packages=(clang-14 libclang-rt-14-dev)
+browser_packages=(chromium)
+chroot_packages=(debootstrap dpkg-dev file)
+optional_packages=("${optional_test_packages[@]}" "${fuzz_packages[@]}" "${browser_packages[@]}" "${chroot_packages[@]}")
 
 say() { printf '%s\n' "$*" >&2; }
 
@@ -34,6 +39,8 @@ has_candidate() {
   policy=$(LC_ALL=C apt-cache policy "$1" 2>/dev/null)
   [[ $policy == *Candidate:* && $policy != *'Candidate: (none)'* ]]
 }
+
+has_package_lists() { [[ -n $(apt-get indextargets 'Identifier: Packages') ]]; }
 
 # as_root COMMAND...: fails with 1 when there is no way to become root without a question.
 as_root() {
@@ -65,7 +72,10 @@ install_dependencies() {
   for group in "$@"; do
     case $group in
       build) wanted+=("${build_packages[@]}") ;;
-      tests) wanted+=("${test_packages[@]}" "${optional_packages[@]}") ;;
+      tests) wanted+=("${test_packages[@]}" "${optional_test_packages[@]}") ;;
+      fuzz) wanted+=("${fuzz_packages[@]}") ;;
+      browser) wanted+=("${browser_packages[@]}") ;;
+      chroot) wanted+=("${chroot_packages[@]}") ;;
       *) say "install_dependencies: unknown group $group" && return 2 ;;
     esac
   done
@@ -74,7 +84,10 @@ install_dependencies() {
     return 0
   fi
   for package in "${wanted[@]}"; do
-    is_installed "$package" || missing+=("$package")
+    if is_installed "$package"; then continue; fi
+    # Do not ask for sudo on every run for a package that this release does not have.
+    if [[ " ${optional_packages[*]} " == *" $package "* ]] && ! has_candidate "$package" && has_package_lists; then continue; fi
+    missing+=("$package")
   done
   if ((${#missing[@]} == 0)); then return 0; fi
 
@@ -108,18 +121,29 @@ install_dependencies() {
   quietly "apt-get install" as_root "${apt[@]}" install -y --no-install-recommends "${available[@]}"
 }
 
-# The archive's index may be absent (containers) and not ours to refresh (not root): then keep a private one.
+# The archive's index may be absent (containers), not ours to refresh (not root) or of another release: then keep a private
+# one.
 download_package() {
-  local package=$1 to=$2
+  local package=$1 to=$2 release=${3:-}
   (
     cd "$to" || exit 1
-    apt-get -qq download "$package" >/dev/null 2>&1 && exit 0
-    state=$root/build/apt
+    source /etc/os-release
+    if [[ $ID != debian || $release == "${VERSION_CODENAME:-}" ]]; then release=; fi
+    [[ -z $release ]] && apt-get -qq download "$package" >/dev/null 2>&1 && exit 0
+    state=$root/build/apt${release:+-$release}
     mkdir -p "$state/lists/partial" "$state/cache/archives/partial"
     private=(apt-get -qq -o "Dir::State::Lists=$state/lists" -o "Dir::Cache=$state/cache"
              -o APT::Sandbox::User= -o Acquire::Retries=3)
-    quietly "apt-get update" "${private[@]}" update || exit 1
-    quietly "apt-get download $package" "${private[@]}" download "$package"
+    if [[ -n $release ]]; then
+      # The same mirrors as this system. Those of third parties fail to update, which does no harm.
+      apt-get indextargets --no-release-info 'Component: main' \
+        --format "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] \$(REPO_URI) $release main" |
+        sort -u >"$state/sources.list"
+      private+=(-o "Dir::Etc::SourceList=$state/sources.list" -o Dir::Etc::SourceParts=/dev/null
+                -o Dir::State::Status=/dev/null -o APT::Default-Release=)
+    fi
+    updated=$("${private[@]}" update 2>&1) || true
+    quietly "apt-get download $package" "${private[@]}" download "$package" || { say "$updated" && exit 1; }
   )
 }
 
@@ -129,7 +153,7 @@ unpack_package() {
   mkdir -p "$to"
   stage=$(mktemp -d "$to/.stage-XXXXXX")
   chmod 755 "$stage"
-  if ! download_package "$package" "$stage" || ! dpkg-deb -x "$stage"/*.deb "$to"; then
+  if ! download_package "$package" "$stage" "${3:-}" || ! dpkg-deb -x "$stage"/*.deb "$to"; then
     rm -rf "$stage"
     say "Could not fetch the Debian package $package."
     return 1
@@ -141,14 +165,12 @@ unpack_package() {
 # llhttp is a library of its own from Debian 13. Debian 12 ships its C sources inside node-llhttp, which would pull in
 # node.js or clash with one from elsewhere: so only its files are taken, and nothing is installed.
 find_llhttp() {
-  llhttp_options=()
+  if ! command -v dpkg-query >/dev/null; then return 0; fi
   if is_installed libllhttp-dev || [[ -e /usr/share/llhttp/llhttp.c ]]; then return 0; fi
   if has_candidate libllhttp-dev && as_root true; then
     quietly "apt-get install libllhttp-dev" as_root env DEBIAN_FRONTEND=noninteractive \
       apt-get -qq install -y --no-install-recommends libllhttp-dev
     return
   fi
-  unpack_package node-llhttp "$root/build/deps/llhttp" || return 1
-  llhttp_options=("-DLLHTTP_SOURCE_DIR=$root/build/deps/llhttp/usr/share/llhttp"
-                  "-DLLHTTP_INCLUDE_DIR=$root/build/deps/llhttp/usr/share/include/llhttp")
+  unpack_package node-llhttp "$root/build/deps/llhttp"
 }

@@ -1,0 +1,78 @@
+# What keeps builds short: the compiler cache, precompiled headers, and a fast linker for the unit tests.
+
+option(GATEHOUSE_PCH "Precompile the headers of the standard library, protobuf and GoogleTest" OFF)
+
+find_program(CCACHE_PROGRAM ccache)
+if(CCACHE_PROGRAM)
+  set(launcher ${CCACHE_PROGRAM})
+  if(GATEHOUSE_PCH)
+    # ccache needs the first two for precompiled headers, and the others to accept one that was written a moment ago.
+    list(PREPEND launcher env CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime)
+  endif()
+  set(CMAKE_C_COMPILER_LAUNCHER ${launcher})
+  set(CMAKE_CXX_COMPILER_LAUNCHER ${launcher})
+endif()
+
+# GCC's garbage collector takes a sixth of the time when it starts at its default of 128 MB.
+add_compile_options(-pipe $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=600000>)
+
+# With a warm cache, linking the unit tests is most of the build.
+find_program(MOLD_PROGRAM mold)
+if(MOLD_PROGRAM AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12.1)
+  set(GATEHOUSE_TEST_LINKER -fuse-ld=mold)
+endif()
+
+# gatehouse_uses_protobuf(variable LIBRARY...): whether these libraries, or their public dependencies, have generated messages.
+function(gatehouse_uses_protobuf variable)
+  set(${variable} OFF PARENT_SCOPE)
+  foreach(library ${ARGN})
+    get_property(exposes GLOBAL PROPERTY GATEHOUSE_EXPOSES_PROTOBUF_${library})
+    if(exposes OR library MATCHES "^proto_")
+      set(${variable} ON PARENT_SCOPE)
+    endif()
+  endforeach()
+endfunction()
+
+# gatehouse_precompile(target kind LIBRARY...): uses the precompiled header that suits a target with these dependencies.
+# `kind` is "library" (optimized), "gtest" or "grpc" (both -O0).
+#
+# The headers are named in angle brackets, because CMake would otherwise write absolute paths, and ccache could not serve
+# another clone. Our own headers stay out, so that editing one does not rebuild everything.
+function(gatehouse_precompile target kind)
+  if(NOT GATEHOUSE_PCH OR NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    return()
+  endif()
+  set(shared pch_${kind})
+  set(headers algorithm array atomic charconv chrono condition_variable cstring deque filesystem functional list map memory
+              mutex optional set span string string_view thread unordered_map utility variant vector)
+  set(generated)
+  gatehouse_uses_protobuf(protobuf ${ARGN})
+  if(kind STREQUAL "grpc")
+    list(APPEND headers grpcpp/grpcpp.h proto/rpc.grpc.pb.h)
+    set(generated proto_etcd_grpc)
+  elseif(protobuf)
+    string(APPEND shared _protobuf)
+    list(APPEND headers proto/rpc.pb.h)
+    set(generated proto_etcd)
+  endif()
+  if(kind STREQUAL "gtest")
+    list(APPEND headers gmock/gmock.h gtest/gtest.h)
+  endif()
+
+  if(NOT TARGET ${shared})
+    file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/empty.cc CONTENT "")
+    add_library(${shared} OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/empty.cc)
+    list(TRANSFORM headers REPLACE "(.+)" "<\\1>")
+    target_precompile_headers(${shared} PRIVATE ${headers})
+    target_link_libraries(${shared} PRIVATE ${generated})
+    if(NOT kind STREQUAL "library")
+      target_compile_options(${shared} PRIVATE -O0)
+    endif()
+    if(kind STREQUAL "gtest")
+      target_link_libraries(${shared} PRIVATE GTest::gmock)
+    endif()
+  endif()
+  target_precompile_headers(${target} REUSE_FROM ${shared})
+  # A target whose flags do not match parses the headers as usual.
+  target_compile_options(${target} PRIVATE -fpch-preprocess -Wno-error=invalid-pch)
+endfunction()
