@@ -17,3 +17,9 @@ add_subdirectory(fuzz)
 add_subdirectory(tsan)
 add_subdirectory(lint)
 add_subdirectory(bench)
+add_subdirectory(runner)
+
+# The tests of the README and the other pages.
+if(NOT GATEHOUSE_FUZZ AND NOT GATEHOUSE_SANITIZE)
+  gatehouse_script_tests("")
+endif()

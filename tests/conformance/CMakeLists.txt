@@ -31,6 +31,7 @@ add_executable(conformance-grpc-client
 set_target_properties(conformance-grpc-client PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 target_include_directories(conformance-grpc-client PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(conformance-grpc-client PRIVATE proto_etcd_grpc crypto gatehouse_warnings)
+gatehouse_precompile(conformance-grpc-client grpc)
 
 add_executable(conformance-odd-values odd_values/main.cc odd_values/requests.cc)
 add_executable(conformance-odd-traffic odd_values/traffic.cc odd_values/requests.cc)
@@ -38,6 +39,7 @@ foreach(program conformance-odd-values conformance-odd-traffic)
   set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   target_include_directories(${program} PRIVATE ${CMAKE_SOURCE_DIR})
   target_link_libraries(${program} PRIVATE proto_etcd_grpc Threads::Threads gatehouse_warnings)
+  gatehouse_precompile(${program} grpc)
 endforeach()
 
 add_test(NAME conformance/transcript COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/transcript_test.py)
@@ -149,13 +151,3 @@ foreach(session etcdctl rest grpc)
 endforeach()
 conformance_test(namespace-mirror-grpc grpc --oracle etcd-3.7 --namespace ns/ --mirror * --skip txn-rules
   --proxy $<TARGET_FILE:gatehouse-proxy>)
-
-add_test(NAME pages COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tests/pages_test.py)
-set_tests_properties(pages PROPERTIES LABELS conformance)
-
-# In build/release the quickstart finds its own build; elsewhere it is told what to run, and builds nothing.
-add_test(NAME readme COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tests/readme_test.py)
-set_tests_properties(readme PROPERTIES TIMEOUT 300 LABELS conformance)
-if(NOT CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")
-  set_tests_properties(readme PROPERTIES ENVIRONMENT GATEHOUSE_PROXY=$<TARGET_FILE:gatehouse-proxy>)
-endif()

@@ -348,9 +348,10 @@ class Lifecycle(Case):
         if not (build / "cmake_install.cmake").exists():
             self.skipTest(f"{support.PROXY} is not in a build directory")
         prefix = self.scratch()
-        code, out, err = command("cmake", "--install", build, "--prefix", prefix)
+        # DESTDIR also redirects the files that go to /etc.
+        code, out, err = command("env", f"DESTDIR={prefix}", "cmake", "--install", build, "--prefix", "/usr")
         self.assertEqual(code, 0, err)
-        installed = prefix / "bin" / "gatehouse-proxy"
+        installed = prefix / "usr/bin" / "gatehouse-proxy"
         self.assertTrue(os.access(installed, os.X_OK), out)
         self.assertEqual(command(installed, "--version"), command(support.PROXY, "--version"))
         self.assertEqual(subprocess.run([installed, "--version"], stdout=subprocess.DEVNULL).returncode, 0)

@@ -1,0 +1,177 @@
+"""Builds and runs the tests. Without arguments, runs the default stage. Unknown options are passed to CTest."""
+
+import argparse
+import os
+import pathlib
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+import time
+
+import catalog
+import stages
+from catalog import ROOT, Test
+from report import Report
+from stages import STAGES
+
+SKIPPED = 77
+# CTest keeps 1 kB of a passed test's output by default, which would hide skipped cases.
+OUTPUT_BYTES = 4 << 20
+
+
+def shell(*words: str) -> None:
+    """Calls one of the shell functions that the quickstart also uses."""
+    script = 'source tests/lib/dependencies.sh; source tests/lib/build.sh; "$@"'
+    subprocess.run(["bash", "-euo", "pipefail", "-c", script, "bash", *words], check=True)
+
+
+def outputs_of(build: pathlib.Path) -> dict[str, str]:
+    """The files that the build makes, with their Ninja rules."""
+    listing = subprocess.check_output(["ninja", "-C", build, "-t", "targets", "all"], text=True)
+    pairs = (line.rpartition(": ") for line in listing.splitlines())
+    return {path: rule for path, _, rule in pairs if rule != "phony" and not path.startswith("/")}
+
+
+class Runner:
+    def __init__(self, options: argparse.Namespace, ctest_options: list[str]) -> None:
+        self.options = options
+        self.ctest_options = ctest_options
+        self.report = Report()
+        self.catalogs: dict[str, list[Test]] = {}
+        self.times: list[str] = []
+
+    def select(self, name: str) -> list[Test]:
+        preset, include, exclude = STAGES[name].preset, self.options.include, self.options.exclude
+        if preset not in self.catalogs:
+            shell("configure_preset", preset, "-DGATEHOUSE_TESTS=ON")
+            self.catalogs[preset] = catalog.read(ROOT / "build" / preset)
+        return [test for test in self.catalogs[preset] if stages.stage_of(test, preset) == name
+                and (not include or test.matches(include)) and not (exclude and re.search(exclude, test.name))]
+
+    def run_stage(self, name: str) -> None:
+        stage, began = STAGES[name], time.monotonic()
+        if stage.preset == "fuzz":
+            shell("install_dependencies", *stage.packages)
+            if not shutil.which("clang++-14"):
+                self.report.skip("fuzz/*", "clang++-14 is not installed")
+                return
+        tests = self.select(name)
+        if not tests:
+            return
+        print(f"== {name}: {stage.summary}", flush=True)
+        outputs = outputs_of(tests[0].build)
+        targets = sorted({target for test in tests for target in stages.targets_of(test, outputs)})
+        if not self.options.include:
+            targets += stage.targets
+        if self.options.list:
+            print(*(test.name for test in tests), f"Builds in {stage.preset}: {' '.join(targets)}", sep="\n")
+            return
+        shell("install_dependencies", *stage.packages)
+        self.fetch_prerequisites(tests)
+        if targets:
+            shell("build_preset", stage.preset, "--", *targets)
+        built = time.monotonic()
+        self.run_ctest(name, tests)
+        self.times.append(f"Stage {name}: {built - began:.0f} s to build, {time.monotonic() - built:.0f} s to test")
+
+    def fetch_prerequisites(self, tests: list[Test]) -> None:
+        if "GATEHOUSE_ORACLE" not in os.environ:
+            subprocess.run(["tests/oracle/unpack"], stdout=subprocess.DEVNULL, check=True)
+        for command in stages.prerequisites_of(tests):
+            print(f"Running {command}", flush=True)
+            done = subprocess.run(shlex.split(command), capture_output=True, text=True, check=False)
+            if done.returncode == SKIPPED:
+                # Some tests silently leave out the comparisons that they cannot make.
+                self.report.skip(f"checks that need {command}", done.stderr.strip())
+            elif done.returncode != 0:
+                print(done.stderr, file=sys.stderr)
+                self.report.failed.append(command)
+
+    def run_ctest(self, name: str, tests: list[Test]) -> None:
+        directory = ROOT / "build/stages" / name
+        directory.mkdir(parents=True, exist_ok=True)
+        # Scripts start first, so that the short unit tests fill the idle time at the end.
+        ordered = sorted(tests, key=lambda test: test.is_gtest)
+        (directory / "CTestTestfile.cmake").write_text("".join(test.definition for test in ordered), encoding="utf-8")
+        results = directory / "results.xml"
+        results.unlink(missing_ok=True)
+        jobs = self.options.jobs or int(len(os.sched_getaffinity(0)) * STAGES[name].jobs_per_core)
+        command = ["ctest", "--test-dir", str(directory), "-j", str(jobs), "--output-on-failure", "--progress",
+                   "--output-junit", str(results), "--test-output-size-passed", str(OUTPUT_BYTES)]
+        for flag, pattern in (("-R", self.options.include), ("-E", self.options.exclude)):
+            command += [flag, pattern] if pattern else []
+        code = subprocess.run([*command, *self.ctest_options], stdin=subprocess.DEVNULL, check=False).returncode
+        failed_before = len(self.report.failed)
+        if results.exists():
+            self.report.read_junit(name, results)
+        if code != 0 and len(self.report.failed) == failed_before:
+            self.report.failed.append(f"CTest exited with {code} in stage {name}")
+
+
+def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
+    parser = argparse.ArgumentParser(
+        prog="tests/run", description=__doc__, allow_abbrev=False, formatter_class=argparse.RawDescriptionHelpFormatter,
+        epilog="stages:\n" + "\n".join(f"  {name:10}{stage.summary}" for name, stage in STAGES.items()))
+    parser.add_argument("--full", nargs="*", choices=list(STAGES), metavar="STAGE", help="run these stages, or all of them")
+    parser.add_argument("--ci", action="store_true", help=f"run the stages {', '.join(stages.CI_STAGES)}; fail on any skip")
+    parser.add_argument("-R", dest="include", metavar="REGEX",
+                        help="build and run only the matching tests, by default from every stage of the release build")
+    parser.add_argument("-E", dest="exclude", metavar="REGEX", help="exclude the matching tests")
+    parser.add_argument("-j", dest="jobs", type=int, help="number of tests to run at once")
+    parser.add_argument("-N", "--list", action="store_true", help="list the tests and their targets without building")
+    options, ctest_options = parser.parse_known_args()
+    if ctest_options and not ctest_options[0].startswith("-"):
+        parser.error(f"unexpected argument {ctest_options[0]}; use --full STAGE or -R REGEX")
+    for pattern in (options.include, options.exclude):
+        try:
+            re.compile(pattern or "")
+        except re.error as error:
+            parser.error(f"invalid regular expression {pattern}: {error}")
+    return options, ctest_options
+
+
+def chosen_stages(options: argparse.Namespace) -> list[str]:
+    if options.full is not None:
+        return options.full or list(STAGES)
+    if options.ci:
+        return list(stages.CI_STAGES)
+    return [name for name, stage in STAGES.items() if stage.preset == "release"] if options.include else ["default"]
+
+
+def main() -> int:
+    options, ctest_options = parse_arguments()
+    os.chdir(ROOT)
+    # Debian keeps tc and other tools that work in a user namespace off an ordinary user's PATH.
+    os.environ["PATH"] += ":/usr/sbin:/sbin"
+    runner, names, began = Runner(options, ctest_options), chosen_stages(options), time.monotonic()
+    report, failed_stages = runner.report, []
+    try:
+        subprocess.run(["cmake/install-dependencies", "tests"], check=True)
+        for name in names:
+            failed_before = len(report.failed)
+            runner.run_stage(name)
+            if len(report.failed) > failed_before:
+                failed_stages.append(name)
+    except subprocess.CalledProcessError:
+        report.failed.append("installing or building; see the error above")
+    if options.list and not report.failed:
+        return 0
+    if not (report.passed or report.failed or report.skips):
+        report.failed.append("no test matches; tests/run --full --list shows the names")
+
+    for name in failed_stages:
+        subprocess.run([sys.executable, "tests/lib/failures.py", f"build/stages/{name}"], check=False)
+    print("", *runner.times, f"Total: {time.monotonic() - began:.0f} s", sep="\n")
+    if others := [name for name in STAGES if name not in names]:
+        print(f"Stages not run: {', '.join(others)}. Run one with tests/run --full STAGE.")
+    print(report.text(options.ci))
+    return 0 if report.succeeded(options.ci) else 1
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except KeyboardInterrupt:
+        sys.exit(130)

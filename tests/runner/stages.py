@@ -1,0 +1,102 @@
+"""Which stage runs which test, and what the tests need besides the build.
+
+A test of the release build belongs to the first stage with a pattern that matches its whole name. A test that no pattern
+matches belongs to the default stage, so a new test needs no entry here.
+"""
+
+import dataclasses
+import re
+
+from catalog import Test
+
+
+@dataclasses.dataclass(frozen=True)
+class Stage:
+    summary: str
+    patterns: tuple[str, ...] = ()
+    preset: str = "release"
+    packages: tuple[str, ...] = ()  # groups of tests/lib/dependencies.sh
+    targets: tuple[str, ...] = ()  # built with the whole stage although no test runs them
+    jobs_per_core: float = 1.5  # tests of whole programs mostly wait for timers
+
+
+STAGES = {
+    "default": Stage("unit tests, lint, simulator seeds and the main tests of whole programs", jobs_per_core=2),
+    "etcd": Stage("comparisons with etcd 3.7", (
+        r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)",
+        r"conformance/(auth-matrix|odd-values|member-metrics|slow-log|old-data)",
+        r"ctl/differential-member", r"cluster/mixed", r"clients/go-member", r"crash/cluster-five",
+    )),
+    "asan": Stage("unit tests under AddressSanitizer and UndefinedBehaviorSanitizer", preset="asan-ubsan", jobs_per_core=1),
+    "extended": Stage("the remaining conformance, cluster, crash and end-to-end tests, examples and dashboards", (
+        r"conformance/(oracles|cluster|namespace|mirror-part)-.*", r"conformance/(etcdctl|rest|grpc)-(3|1-tls)",
+        r"conformance/mirror-((etcdctl|random|rest)-.*|grpc-etcd-3\.7)", r"conformance/v2-(etcd-.*|proxy-.*|cluster)",
+        r"conformance/(lock-election|grpc-1|etcdctl-1)", r"member/transport-interop", r"test_member_(wal|backend)/interop",
+        r"clients/.*-oracle", r"ctl/(differential-.*|backups|data_directory|connection)",
+        r"cluster/(corruption|many_keys|auth|taken_over|restart|backups|downgrade|lease)",
+        r"crash/(kill-oracle|cluster-.*|failover|stall|disk)",
+        r"e2e/(lifecycle|slow_clients|discovery|gateway|registration|proxy_weaknesses|proxy_faults|mirror_consistency)",
+        r"e2e/(client_limits|range_stream|serializable_ordering|tracing|compaction|balancing|mirrors_by_use|gone_clients)",
+        r"e2e/(frozen_members|mirror_truth|odd_requests|renewal|memory|in_place|deadlines|rolling|faults)",
+        r"examples/.*", r"dashboards/.*", r"bench/operations",
+    ), targets=("all",)),
+    "soak": Stage("long runs of the simulator, of crashes and of mixed clusters", (
+        r".*soak.*", r"sim/(more-seeds|planted.*)", r"cluster/(mixed_for_long|stops)", r"crash/kill(-few-writers)?",
+    )),
+    "tsan": Stage("unit tests with threads under ThreadSanitizer", preset="tsan", jobs_per_core=1),
+    "fuzz": Stage("every fuzz target, briefly", preset="fuzz", packages=("fuzz",), targets=("fuzz-targets",), jobs_per_core=1),
+    "browser": Stage("the web page in Chromium", (r"ui/.*",), packages=("browser",)),
+    "bare": Stage("the quickstart on freshly installed Debian 12 and 13", (r"packages/quickstart-.*",), packages=("chroot",)),
+    "packages": Stage("packages and deployment manifests", (r"packages/(?!manuals$).*",), packages=("chroot",)),
+}
+CI_STAGES = ("default", "etcd", "asan")
+
+# Scripts that fetch or compile other projects' programs, each with a pattern for the text of the tests that use it. Tests
+# call these scripts themselves; running them first keeps the time out of the tests' limits.
+PREREQUISITES = {
+    "tests/oracle/build_go": r"etcd-3\.7|ETCD_37|oracle_go_bin\(\)",
+    "tests/oracle/build_go 3.6": r"etcd-3\.6|ETCD_36",
+    "tests/clients/build_go": r"clients/(build_go|go_test)",
+    "tests/crash/build_go": r"crash/(build_go|cluster_test)",
+    "tests/dashboards/unpack": r"tests/dashboards/",
+}
+# Other scripts may start any of the programs without naming it on their command line.
+PROGRAMS = {"gatehouse-member", "gatehouse-proxy", "gatehousectl"}
+WITHOUT_PROGRAMS = r"lint/.*|runner/.*|pages|conformance/transcript|bench/(paired|side_by_side)"
+WITH_ALL_INSTALLED_PROGRAMS = r"packages/(?!manuals$|quickstart-).*|e2e/lifecycle"
+
+
+def stage_of(test: Test, preset: str) -> str | None:
+    """Returns None for a test that this preset registers but that only runs in another one."""
+    if preset == "release":
+        return next((name for name, stage in STAGES.items()
+                     if any(re.fullmatch(pattern, test.name) for pattern in stage.patterns)), "default")
+    if preset == "asan-ubsan":
+        return "asan" if test.is_gtest and test.suite in ("common", "etcd", "member", "proxy") else None
+    return preset if test.name.startswith(f"{preset}/") else None
+
+
+def runs_programs(test: Test) -> bool:
+    return bool(test.scripts()) and not re.fullmatch(WITHOUT_PROGRAMS, test.name)
+
+
+def targets_of(test: Test, outputs: dict[str, str]) -> set[str]:
+    """The Ninja targets that a test needs. `outputs` maps the build's files to their rules."""
+    if test.is_gtest:
+        return {test.name}
+    if test.name == "lint/tidy":
+        return {path for path, rule in outputs.items() if rule == "CUSTOM_COMMAND" and path.endswith((".h", ".inc"))}
+    if re.fullmatch(WITHOUT_PROGRAMS, test.name):
+        return set()
+    targets = {path for path in test.built_paths() if path in outputs}
+    if re.fullmatch(WITH_ALL_INSTALLED_PROGRAMS, test.name):
+        targets.add("programs")
+    if test.suite == "packages":
+        targets.add("gatehouse-manuals")
+    return targets | PROGRAMS if runs_programs(test) else targets
+
+
+def prerequisites_of(tests: list[Test]) -> list[str]:
+    text = "".join(test.definition + script.read_text(encoding="utf-8")
+                   for test in tests if runs_programs(test) for script in test.scripts())
+    return [command for command, pattern in PREREQUISITES.items() if re.search(pattern, text)]
