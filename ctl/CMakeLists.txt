@@ -2,7 +2,7 @@
 # For backups and data directories (database_file.cc, data_directory.cc and what includes them) it links rooms of the
 # member, which know those files.
 
-gatehouse_library(ctl COLD
+gatehouse_library(ctl
   SOURCES cli/completion.cc cli/discovery.cc cli/dispatch.cc cli/findings.cc cli/flags.cc cli/go_text.cc cli/help.cc
           cli/invocation.cc cli/json.cc cli/man.cc cli/output.cc cli/process.cc cli/progress.cc cli/statistics.cc
           cli/words.cc client/connections.cc client/http_get.cc client/key_pair.cc client/lease_renewer.cc
@@ -19,6 +19,8 @@ gatehouse_library(ctl COLD
   PRIVATE_DEPS common_codec common_env common_httpio common_log common_loop common_net common_rpc etcd_transcode
                etcd_v2keys_layout etcd member_apply member_backend member_membership member_mvcc member_options
                member_replica member_schema member_snap member_wal PkgConfig::openssl Threads::Threads)
+# The tool waits for servers, so -O2 would only lengthen the build.
+target_compile_options(ctl PRIVATE $<$<CONFIG:Release>:-O1>)
 
 # The constants of client/methods.h: one for each `rpc` line of the contract.
 set(contract ${CMAKE_SOURCE_DIR}/proto/rpc.proto)

@@ -128,8 +128,7 @@ class Metrics(Case):
         self.assertEqual(helped, typed)
         promtool = shutil.which("promtool", path=f"{os.environ['PATH']}:{cluster.ROOT / 'build/prometheus/usr/bin'}")
         if not promtool:
-            print("promtool is not there: its check is skipped")
-            return
+            self.skipTest("promtool is missing; tests/dashboards/unpack fetches it")
         theirs = cluster.Proxy(self.etcd.endpoints, cluster.oracle_bin() / "etcd", self.scratch())
         self.keep(theirs)
         theirs.start()

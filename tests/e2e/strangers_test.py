@@ -128,6 +128,8 @@ class Strangers(Case):
             self.assert_counts(proxy, "handshake_time", lambda: read_all(silent))
 
     def test_connections_beyond_the_descriptors(self):
+        if os.geteuid() != 0:
+            self.skipTest("only root can count the descriptors of a server")
         for server in self.each():
             pid = server.daemon.process.pid
             used = len(os.listdir(f"/proc/{pid}/fd"))

@@ -19,6 +19,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 START_TIMEOUT_S = 60.0  # generous: two cores may be busy compiling
@@ -92,7 +93,7 @@ KINDS = (ETCD_34, ETCD_36, ETCD_37, OURS)
 SKIPPED = 77  # the exit code by which a test says that it could not run here
 
 
-class NotHere(RuntimeError):
+class NotHere(RuntimeError, unittest.SkipTest):
     """A program that this machine cannot have, such as what takes Go to build. A test that needs it is skipped."""
 
 

@@ -58,7 +58,7 @@ PREREQUISITES = {
     "tests/oracle/build_go 3.6": r"etcd-3\.6|ETCD_36",
     "tests/clients/build_go": r"clients/(build_go|go_test)",
     "tests/crash/build_go": r"crash/(build_go|cluster_test)",
-    "tests/dashboards/unpack": r"tests/dashboards/",
+    "tests/dashboards/unpack": r"tests/dashboards/|promtool",
 }
 # Other scripts may start any of the programs without naming it on their command line.
 PROGRAMS = {"gatehouse-member", "gatehouse-proxy", "gatehousectl"}
