@@ -43,7 +43,7 @@ function(gatehouse_precompile target kind)
     return()
   endif()
   set(shared pch_${kind})
-  set(headers algorithm array atomic charconv chrono condition_variable cstring deque filesystem functional list map memory
+  set(headers algorithm array atomic charconv chrono condition_variable cstring deque functional list map memory
               mutex optional set span string string_view thread unordered_map utility variant vector)
   set(generated)
   gatehouse_uses_protobuf(protobuf ${ARGN})
