@@ -135,6 +135,15 @@ class Discovery(Case):
         self.assertEqual({(member["endpoint"], member["priority"]) for member in members},
                          {(f"http://127-0-0-1.example.test:{self.member_port}", 10), (f"http://localhost:{self.member_port}", 20)})
 
+    def test_the_tool_orders_endpoints_by_priority_and_weight(self):
+        tool = os.environ.get("GATEHOUSECTL", os.path.join(os.path.dirname(support.PROXY), "gatehousectl"))
+        words = (tool, "--discovery-srv=example.test", "--insecure-discovery", "snapshot", "save", self.scratch() / "db")
+        self.assertIn("lookup _etcd-client._tcp.example.test: no such host", support.command(*words)[2])
+        self.server.services["_etcd-client._tcp.example.test"] = [
+            (1, 9, 3, "localhost"), (0, 1, 2, "localhost"), (0, 5, 1, "localhost")]
+        # This command refuses several endpoints, and lists them.
+        self.assertIn("[http://localhost:1 http://localhost:2 http://localhost:3]", support.command(*words)[2])
+
     def test_clear_text_needs_insecure_discovery(self):
         self.server.services["_etcd-client._tcp.example.test"] = [(0, 0, self.member_port, "localhost")]
         proxy = self.discover()
