@@ -25,7 +25,7 @@ STAGES = {
     "etcd": Stage("comparisons with etcd 3.7", (
         r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)",
         r"conformance/(auth-matrix|odd-values|member-metrics|slow-log|old-data)",
-        r"ctl/differential-member", r"cluster/mixed", r"clients/go-member", r"crash/cluster-five",
+        r"ctl/differential-member", r"cluster/mixed", r"clients/go-member", r"crash/cluster-five", r"e2e/certificate_table",
     )),
     "asan": Stage("unit tests under AddressSanitizer and UndefinedBehaviorSanitizer", preset="asan-ubsan", jobs_per_core=1),
     "extended": Stage("the remaining conformance, cluster, crash and end-to-end tests, examples and dashboards", (
@@ -41,7 +41,7 @@ STAGES = {
         r"examples/.*", r"dashboards/.*", r"bench/operations",
     ), targets=("all",)),
     "soak": Stage("long runs of the simulator, of crashes and of mixed clusters", (
-        r".*soak.*", r"sim/(more-seeds|planted.*)", r"cluster/(mixed_for_long|stops)", r"crash/kill(-few-writers)?",
+        r".*soak.*", r"sim/planted-bugs", r"cluster/(mixed_for_long|stops)", r"crash/kill(-few-writers)?",
     )),
     "tsan": Stage("unit tests with threads under ThreadSanitizer", preset="tsan", jobs_per_core=1),
     "fuzz": Stage("every fuzz target, briefly", preset="fuzz", packages=("fuzz",), targets=("fuzz-targets",), jobs_per_core=1),
@@ -63,6 +63,7 @@ PREREQUISITES = {
 # Other scripts may start any of the programs without naming it on their command line.
 PROGRAMS = {"gatehouse-member", "gatehouse-proxy", "gatehousectl"}
 WITHOUT_PROGRAMS = r"lint/.*|runner/.*|pages|conformance/transcript|bench/(paired|side_by_side)"
+WITH_BOTH_TLS_ENGINES = r"(import|from) pki\b"  # in the text of a script
 WITH_ALL_INSTALLED_PROGRAMS = r"packages/(?!manuals$|quickstart-).*|e2e/lifecycle"
 
 
@@ -91,6 +92,8 @@ def targets_of(test: Test, outputs: dict[str, str]) -> set[str]:
     targets = {path for path in test.built_paths() if path in outputs}
     if re.fullmatch(WITH_ALL_INSTALLED_PROGRAMS, test.name):
         targets.add("programs")
+    if any(re.search(WITH_BOTH_TLS_ENGINES, script.read_text(encoding="utf-8")) for script in test.scripts()):
+        targets |= {f"gatehouse-{server}-{engine}" for server in ("member", "proxy") for engine in ("mbedtls", "openssl")}
     if test.suite == "packages":
         targets.add("gatehouse-manuals")
     return targets | PROGRAMS if runs_programs(test) else targets
