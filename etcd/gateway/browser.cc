@@ -4,6 +4,8 @@
 #include <string>
 #include <string_view>
 
+#include "common/base/trim.h"
+
 namespace gatehouse::gateway {
 
 namespace {
@@ -13,16 +15,11 @@ namespace {
 constexpr std::string_view kBearer = "Bearer";
 constexpr std::string_view kTokenCookie = "token=";
 
-std::string_view trim(std::string_view text) {
-  text.remove_prefix(std::min(text.find_first_not_of(' '), text.size()));
-  return text.substr(0, text.find_last_not_of(' ') + 1);
-}
-
 // The part of a list after `prefix`, up to the separator; "" where no part begins so.
 std::string_view part_after(std::string_view list, char separator, std::string_view prefix) {
   while (!list.empty()) {
     const size_t end = std::min(list.find(separator), list.size());
-    const std::string_view part = trim(list.substr(0, end));
+    const std::string_view part = trim(list.substr(0, end), " ");
     if (part.starts_with(prefix)) return part.substr(prefix.size());
     list.remove_prefix(std::min(end + 1, list.size()));
   }
@@ -35,7 +32,7 @@ std::string authorization(const http::Headers& headers) {
   if (!cookie.empty()) return "Bearer " + std::string(cookie);
   const std::string_view offered = headers.get("sec-websocket-protocol").value_or("");
   if (offered.starts_with("Bearer,")) {
-    return "Bearer " + std::string(trim(offered.substr(kBearer.size() + 1)));
+    return "Bearer " + std::string(trim(offered.substr(kBearer.size() + 1), " "));
   }
   return std::string(headers.get("authorization").value_or(""));
 }
