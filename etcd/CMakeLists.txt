@@ -3,6 +3,7 @@ gatehouse_library(etcd
   DEPS common_base common_codec)
 
 add_subdirectory(transcode)
+add_subdirectory(access)
 add_subdirectory(ui)
 add_subdirectory(gateway)
 add_subdirectory(v2keys)

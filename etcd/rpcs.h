@@ -9,6 +9,8 @@
 #include <span>
 #include <string_view>
 
+#include "etcd/required.h"
+
 namespace gatehouse::etcd {
 
 enum class RpcKind : uint8_t { kUnary, kServerStream, kBidiStream };
@@ -20,8 +22,21 @@ enum class KeysIn : uint8_t {
   kWholeStore,  // shows all there is, and cannot be cut down to a namespace
 };
 
+// Who may call an RPC while authentication is on. The variants of "root" differ in when the check
+// is made, which decides the error that a request with two faults gets; that order is etcd's.
+enum class Permission : uint8_t {
+  kRoot,                 // the role root; checked before the handler runs
+  kRootAfterValidation,  // checked by the handler, after the request's fields
+  kRootOnApply,          // checked when the log entry is applied (member/apply/auth_layer.cc)
+  kSelfOrRoot,           // the same, but users may ask about themselves and their own roles
+  kUser,    // any authenticated user; checked before the handler, which may require more
+  kKeys,    // permission for the keys involved; checked where they are read or written
+  kPublic,  // anyone
+};
+
 struct Rpc {
   std::string_view path;  // "/etcdserverpb.KV/Range"
+  Required<Permission> permission;
   RpcKind kind = RpcKind::kUnary;
   // May be sent again when the answer got lost: it changes nothing, or twice is as good as once.
   bool repeatable = false;

@@ -65,7 +65,9 @@ std::vector<debug::PageInfo> debug_pages() {
       {kConnectionsPage, "clients: streams, and bytes that they have not taken"},
       {kPeersPage, "members: streams and queues to them, and at the leader how far each is"},
       {kQueuesPage, "what waits to be written, applied or answered"},
-      {kWatchersPage, "watches: their range, who is synced, behind or parked, and since which revision"},
+      {kWatchersPage,
+       "watches: their range, who is synced, behind or parked, and since which revision",
+       /*has_keys=*/true},
   };
 }
 

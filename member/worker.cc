@@ -1,6 +1,8 @@
 #include "member/worker.h"
 
+#include "common/base/check.h"
 #include "common/rpc/reflection.h"
+#include "etcd/rpcs.h"
 #include "member/api/services.h"
 #include "member/debug_pages.h"
 
@@ -78,6 +80,7 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
                watch_options(shared, options, entropy_, lane_->progress())),
       watch_service_(watches_, watch_context(options, lane_->progress(), callers_)),
       local_(server_, loop),
+      internal_(server_, loop, api::internal_peer()),
       lock_(local_),
       election_(local_),
       cluster_status_(loop, local_, shared.transcoder, shared.ask_peers),
@@ -94,7 +97,7 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
               options_.access, shared.cors) {
   if (spans_) server_.trace_with(spans_->tracer());
   if (options.v2 && index == 0) {
-    v2_expiry_.emplace(loop, entropy_, local_, local_, options.v2->prefix);
+    v2_expiry_.emplace(loop, entropy_, internal_, internal_, options.v2->prefix);
   }
   api::add_kv(services_, context_);
   api::add_watch(services_, watch_service_);
@@ -109,6 +112,9 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
   lock_.add_to(services_);
   election_.add_to(services_);
   api::add_gated(services_, gate_, server_);
+  for (const rpc::Method& method : services_.methods()) {
+    CHECK_MSG(etcd::find_rpc(method.path()) != nullptr, "a method without a permission");
+  }
   rpc::add_reflection(server_);
   lasting_.watch_over(server_);
 

@@ -134,6 +134,7 @@ class Worker final : private admin::State {
   watch::WatchGroup watches_;
   api::WatchService watch_service_;
   rpc::LocalTarget local_;
+  rpc::LocalTarget internal_;  // calls run as root: never for a client's request
   api::LockService lock_;
   api::ElectionService election_;
   ClusterStatus cluster_status_;

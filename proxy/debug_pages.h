@@ -18,12 +18,14 @@ inline std::vector<debug::PageInfo> debug_pages() {
   return {
       {kConnectionsPage, "clients: streams, and bytes that they have not taken"},
       {kMirrorsPage,
-       "key ranges held here: why, state, revision, keys, age, how much they are used"},
+       "key ranges held here: why, state, revision, keys, age, how much they are used",
+       /*has_keys=*/true},
       {kQueuesPage, "what waits for a member's answer"},
       {kServicesPage,
        "services of this host: healthy or not, for how long, what the last check said"},
       {kUpstreamsPage, "members, as each loop sees them: state, calls and streams under way"},
-      {kWatchersPage, "watches: their range, from a mirror or a member, synced, behind or parked"},
+      {kWatchersPage, "watches: their range, from a mirror or a member, synced, behind or parked",
+       /*has_keys=*/true},
   };
 }
 

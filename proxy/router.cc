@@ -1,8 +1,11 @@
 #include "proxy/router.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/web/answer.h"
+#include "etcd/access/debug_access.h"
+#include "etcd/access/http_routes.h"
 #include "etcd/gateway/gateway.h"
 #include "etcd/transcode/envelope.h"
 #include "etcd/ui/members.h"
@@ -32,18 +35,25 @@ Router::Router(loop::EventLoop& loop, size_t index, Process& process, const Rout
       spans_(tracing ? std::make_unique<otlp::Exporter>(loop, entropy_, to_collector_, *tracing,
                                                         process.logger, process.registry)
                      : nullptr),
-      unrouted_(process.registry.counter("gatehouse_proxy_unrouted_requests_total",
-                                         "Requests refused because no route takes their host.")) {
+      unrouted_(
+          process.registry.counter("gatehouse_proxy_unrouted_requests_total",
+                                   "Requests rejected because no route matches their host.")) {
   for (const auto& shared : routes) {
     RouteOptions options = shared->options;
     options.upstream.tell_health = index == 0;
     options.feeds_mirrors = index == 0;
     options.ends_v2_nodes = index == 0;
-    options.name = "loop " + std::to_string(index);
-    if (!shared->name.empty()) options.name += ", " + shared->name;
+    const std::string suffix = shared->name.empty() ? "" : ", " + shared->name;
+    options.name = "loop " + std::to_string(index) + suffix;
     if (index != 0) options.registration.reset();
     routes_.push_back(std::make_unique<Route>(loop, *shared, options,
                                               spans_ ? &spans_->tracer() : nullptr, lasting_));
+    Route& route = *routes_.back();
+    RouteAccess& access = access_.try_emplace(&route, route, suffix).first->second;
+    if (shared->voucher) {
+      access.certificate_users.emplace(loop, *shared->voucher, access.members, process.logger,
+                                       /*polls=*/index == 0);
+    }
     for (const std::string& host : options.hosts) by_host_.emplace(host, routes_.back().get());
     if (shared->name.empty()) others_ = routes_.back().get();
   }
@@ -65,6 +75,14 @@ void Router::declare(const local_services::Declared& declared) {
 void Router::withdraw_registration(UniqueFunction<void()> done) {
   if (others_ == nullptr) return loop_.post(std::move(done));
   others_->withdraw_registration(std::move(done));
+}
+
+template <typename Start>
+std::unique_ptr<http::StreamHandler> Router::as_caller(http::ServerStream& stream,
+                                                       const Route* route, const Start& start) {
+  if (route == nullptr || !stream.peer().certificate_verified) return start(stream);
+  std::optional<identity::CertificateUsers>& users = access_.at(route).certificate_users;
+  return users ? users->start(stream, start) : start(stream);
 }
 
 std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream,
@@ -100,15 +118,48 @@ std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream,
       return web::answer_now(stream, web::redirect(head, std::string(path) + '/'));
     }
   }
-  if (!grpc && !rest) {
-    if (auto handler = admin::start_own(stream, process_.registry)) return handler;
-    if (auto handler = process_.pages.start(stream, loop_)) return handler;
-  }
-
   Route* const route = route_for(head, entrance);
-  if (route == nullptr) return refuse_host(stream, grpc);
-  if (grpc) return route->start_call(stream);
-  if (rest) return route->start_rest(stream);
+  if (!grpc) {
+    const etcd::HttpRoute* const known =
+        etcd::find_http_route(etcd::ServedBy::kProxy, web::path_of(head));
+    if (known == nullptr) {
+      if (route == nullptr) return refuse_host(stream, grpc);
+      return web::answer_now(stream, web::text_error(404, "404 page not found"));
+    }
+    if (const auto refusal = known->refusal(stream)) {
+      return web::answer_now(stream, *refusal, web::Cors::none());
+    }
+    if (known->permission == etcd::HttpPermission::kPublic) {
+      return start_plain(stream, entrance, route);
+    }
+  }
+  return as_caller(stream, route, [&](http::ServerStream& request) {
+    if (!grpc && !rest) return start_plain(request, entrance, route);
+    if (route == nullptr) return refuse_host(request, grpc);
+    return grpc ? route->start_call(request) : route->start_rest(request);
+  });
+}
+
+std::unique_ptr<http::StreamHandler> Router::start_debug(http::ServerStream& stream,
+                                                         const Route* route) {
+  std::vector<etcd::DebugCluster> clusters;
+  clusters.reserve(routes_.size());
+  for (const auto& each : routes_) {
+    RouteAccess& access = access_.at(each.get());
+    clusters.push_back({&access.members, each.get() == route, [&access](std::string_view source) {
+                          return source.substr(std::min(source.find(','), source.size())) ==
+                                 access.debug_source;
+                        }});
+  }
+  return etcd::start_debug_page(stream, loop_, process_.pages, std::move(clusters));
+}
+
+std::unique_ptr<http::StreamHandler> Router::start_plain(http::ServerStream& stream,
+                                                         const Entrance& entrance, Route* route) {
+  const http::RequestHead& head = stream.request();
+  if (auto handler = admin::start_own(stream, process_.registry)) return handler;
+  if (auto handler = start_debug(stream, route)) return handler;
+  if (route == nullptr) return refuse_host(stream, /*grpc=*/false);
   // Not on the plain surface, where the page would find no gateway to ask. Scripts of other origins
   // have no business with it.
   if (!entrance.admin && head.method == "GET" && ui::is_page(web::path_of(head))) {

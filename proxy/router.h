@@ -28,6 +28,7 @@
 #include "common/otlp/exporter.h"
 #include "common/rpc/lasting_calls.h"
 #include "common/rpc/server.h"
+#include "proxy/identity/certificate_users.h"
 #include "proxy/process.h"
 #include "proxy/route.h"
 
@@ -68,6 +69,24 @@ class Router {
   }
 
  private:
+  // What it takes to identify and authorize the callers of one route.
+  struct RouteAccess {
+    RouteAccess(Route& route, std::string source)
+        : members(route.members(), {.repeat = upstream::Repeat::kUntilAnswered}),
+          debug_source(std::move(source)) {}
+
+    upstream::Target members;        // without the proxy's account
+    const std::string debug_source;  // what follows "loop N" in the names of its sources
+    std::optional<identity::CertificateUsers> certificate_users;
+  };
+
+  // The only place in a proxy that turns a client certificate into a user. `route` may be null.
+  template <typename Start>
+  std::unique_ptr<http::StreamHandler> as_caller(http::ServerStream& stream, const Route* route,
+                                                 const Start& start);
+  std::unique_ptr<http::StreamHandler> start_plain(http::ServerStream& stream,
+                                                   const Entrance& entrance, Route* route);
+  std::unique_ptr<http::StreamHandler> start_debug(http::ServerStream& stream, const Route* route);
   Route* route_for(const http::RequestHead& head, const Entrance& entrance) const;
   std::unique_ptr<http::StreamHandler> refuse_in_excess(http::ServerStream& stream) const;
   std::unique_ptr<http::StreamHandler> refuse_host(http::ServerStream& stream, bool grpc);
@@ -80,6 +99,7 @@ class Router {
   rpc::LastingCalls lasting_;
   std::vector<std::unique_ptr<Route>> routes_;
   std::unordered_map<std::string, Route*> by_host_;
+  std::unordered_map<const Route*, RouteAccess> access_;
   Route* others_ = nullptr;
   rpc::Server own_;  // what is asked of the process, when there is no route
   const metrics::Counter unrouted_;

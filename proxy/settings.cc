@@ -219,9 +219,9 @@ Result<Routes> load_routes(const Options& options, Process& process) {
     }
     GATEHOUSE_RETURN_IF_ERROR(open_mirror_copies(destination, shared));
     if (!destination.user.empty()) shared.account.emplace(destination.user, destination.password);
-    if (!options.user_token_key.empty()) {
+    if (!destination.user_token_key.empty()) {
       Result<std::unique_ptr<identity::Voucher>> voucher =
-          identity::Voucher::open({options.user_token_method, options.user_token_key},
+          identity::Voucher::open({destination.user_token_method, destination.user_token_key},
                                   [] { return static_cast<int64_t>(std::time(nullptr)); });
       if (!voucher.ok()) return voucher.status().with_context("--user-token-key");
       shared.voucher = *std::move(voucher);
@@ -242,6 +242,13 @@ Status check_new_endpoints(const Destination& destination, const Shared& shared)
   }
   if (destination.nowhere()) {
     return Status(StatusCode::kFailedPrecondition, "there are none");
+  }
+  // The new endpoints may be another cluster, which must not get the credentials of the old one.
+  if ((shared.voucher && shared.voucher->key_file() != destination.user_token_key) ||
+      (shared.account && (shared.account->name() != destination.user ||
+                          shared.account->password() != destination.password))) {
+    return Status(StatusCode::kFailedPrecondition,
+                  "--user or --user-token-key differs for the new endpoints: restart the proxy");
   }
   if (want_tls(destination.endpoints) && shared.member_tls == nullptr) {
     return Status(StatusCode::kFailedPrecondition,

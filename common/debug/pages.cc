@@ -6,7 +6,6 @@
 
 #include "common/base/check.h"
 #include "common/web/answer.h"
-#include "common/web/browsers.h"
 
 namespace gatehouse::debug {
 namespace {
@@ -26,7 +25,7 @@ struct Pages::Entry {
 class Pages::Gathering final : public http::StreamHandler {
  public:
   Gathering(http::ServerStream& stream, env::Executor& executor, std::string_view page,
-            const std::vector<std::shared_ptr<Entry>>& sources)
+            const std::vector<std::shared_ptr<Entry>>& sources, const SourceFilter& show_keys)
       : stream_(stream),
         page_(page),
         inbox_(std::make_shared<Inbox>()),
@@ -35,8 +34,9 @@ class Pages::Gathering final : public http::StreamHandler {
     for (const auto& source : sources) silent_.push_back(source->name);
     patience_.arm(kPatienceMs);
     for (const auto& source : sources) {
-      source->executor.post([source, &executor, inbox = inbox_] {
-        Part part(source->name);
+      const bool with_keys = show_keys && show_keys(source->name);
+      source->executor.post([source, with_keys, &executor, inbox = inbox_] {
+        Part part(source->name, with_keys);
         if (source->tell) source->tell(part);
         executor.post([name = source->name, part = std::move(part), inbox]() mutable {
           if (inbox->gathering != nullptr) inbox->gathering->take(name, std::move(part));
@@ -133,6 +133,14 @@ std::vector<std::shared_ptr<Pages::Entry>> Pages::sources_of(std::string_view pa
   return found;
 }
 
+bool Pages::shows_keys(const http::RequestHead& head) const {
+  const std::string_view path = web::path_of(head);
+  if (head.method != "GET" || !path.starts_with(kRoot)) return false;
+  return std::any_of(infos_.begin(), infos_.end(), [&](const PageInfo& info) {
+    return info.has_keys && info.name == path.substr(kRoot.size());
+  });
+}
+
 std::string Pages::index() const {
   size_t width = 0;
   for (const PageInfo& info : infos_) width = std::max(width, info.name.size());
@@ -145,7 +153,8 @@ std::string Pages::index() const {
 }
 
 std::unique_ptr<http::StreamHandler> Pages::start(http::ServerStream& stream,
-                                                  env::Executor& executor) {
+                                                  env::Executor& executor,
+                                                  const SourceFilter& show_keys) {
   const http::RequestHead& head = stream.request();
   const std::string_view path = web::path_of(head);
   if (!path.starts_with(kRoot)) return nullptr;
@@ -153,13 +162,8 @@ std::unique_ptr<http::StreamHandler> Pages::start(http::ServerStream& stream,
   if (!page.empty() && !has(page)) return nullptr;
 
   if (head.method != "GET") return web::only_get(stream, web::Cors::none());
-  if (!web::is_from_this_host(stream)) {
-    return web::answer_now(
-        stream, web::text_error(403, "pages below /debug/ are for clients on this host"),
-        web::Cors::none());
-  }
   if (!page.empty()) {
-    return std::make_unique<Gathering>(stream, executor, page, sources_of(page));
+    return std::make_unique<Gathering>(stream, executor, page, sources_of(page), show_keys);
   }
   web::Answer answer;
   answer.content_type = "text/plain; charset=utf-8";

@@ -9,8 +9,7 @@
 //
 // A source that has not answered in kPatienceMs is named in "silent": its thread hangs.
 //
-// Pages show keys and addresses, and nobody is asked who he is: they are for clients on this host
-// that call it "localhost" or by a number; a name may be what led a browser here (DNS rebinding).
+// Access is not checked here: the router decides who reaches the pages and who sees keys on them.
 #pragma once
 
 #include <functional>
@@ -30,6 +29,7 @@ namespace gatehouse::debug {
 struct PageInfo {
   std::string_view name;
   std::string_view help;
+  bool has_keys = false;  // its sources use Part::add_key()
 };
 
 class Pages {
@@ -37,6 +37,7 @@ class Pages {
   static constexpr uint64_t kPatienceMs = 1000;
 
   using Tell = std::function<void(Part& part)>;
+  using SourceFilter = std::function<bool(std::string_view source)>;
   class Source;
 
   // `infos` are literals, one for each page.
@@ -49,8 +50,11 @@ class Pages {
                               Tell tell);
 
   // Null when the path is not /debug/ or a page. `executor` is the stream's, and outlives what is
-  // posted to it.
-  std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream, env::Executor& executor);
+  // posted to it. Keys are hidden except in the sources that `show_keys` accepts.
+  std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream, env::Executor& executor,
+                                             const SourceFilter& show_keys = nullptr);
+  // Whether the request is a GET of a page that has keys.
+  bool shows_keys(const http::RequestHead& head) const;
 
  private:
   struct Entry;

@@ -16,7 +16,8 @@ class Part {
   static constexpr size_t kMaxItems = 1000;
 
   // `source` is in every item: "loop 0".
-  explicit Part(std::string_view source) : source_(source) {}
+  explicit Part(std::string_view source, bool show_keys = false)
+      : source_(source), show_keys_(show_keys) {}
 
   // Begins an item; add() goes on with it. False: there are enough, and add() does nothing until
   // the next.
@@ -29,6 +30,10 @@ class Part {
   Part& add(std::string_view name, std::integral auto number) {
     return add_number(name, std::to_string(number));
   }
+  // For names that clients have chosen, which not every reader of the page may see.
+  Part& add_key(std::string_view name, std::string_view key) {
+    return add(name, show_keys_ ? key : "(hidden: needs permission to read all keys)");
+  }
 
   // The items with commas and line feeds between them; "" without any.
   std::string take();
@@ -39,6 +44,7 @@ class Part {
   void add_name(std::string_view name);
 
   const std::string source_;
+  const bool show_keys_;
   std::string text_;
   size_t items_ = 0;
   size_t left_out_ = 0;

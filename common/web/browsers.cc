@@ -28,6 +28,10 @@ bool is_named_so(std::string_view authority) {
 }  // namespace
 
 bool is_from_this_host(const http::ServerStream& stream) {
+  for (const std::string_view name : {"origin", "forwarded", "via", "x-forwarded-for",
+                                      "x-forwarded-host", "x-forwarded-proto", "x-real-ip"}) {
+    if (stream.request().headers.get(name)) return false;
+  }
   return is_local(stream.peer().address) && is_named_so(stream.request().authority);
 }
 

@@ -12,7 +12,8 @@
 namespace gatehouse::web {
 
 // Whether the client came by loopback or a Unix socket and calls this host "localhost" or by a
-// number: another name may be what led a browser here (DNS rebinding).
+// number: another name may be what led a browser here (DNS rebinding). False if a header shows that
+// a local reverse proxy or browser makes the request for someone else.
 bool is_from_this_host(const http::ServerStream& stream);
 
 struct BrowserRules {

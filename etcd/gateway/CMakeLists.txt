@@ -1,4 +1,4 @@
 gatehouse_library(etcd_gateway
   SOURCES browser.cc gateway.cc on_behalf.cc stream.cc unary.cc watch_get.cc websocket.cc
   DEPS common_base common_env common_http common_metrics common_rpc etcd_transcode common_web common_websocket
-  PRIVATE_DEPS common_codec)
+  PRIVATE_DEPS common_codec etcd_access)

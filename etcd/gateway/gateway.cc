@@ -46,14 +46,14 @@ Result<transcode::BytesAs> form_of(std::string_view query) {
 }
 
 Metrics::Metrics(metrics::Registry& registry, const std::string& prefix)
-    : requests(registry.counter_family(prefix + "_requests_total",
-                                       "REST requests, by path and HTTP status.",
-                                       {"path", "code"})),
-      duration(registry.histogram_family(prefix + "_request_duration_seconds",
-                                         "Time from a REST request's head to its answer.", {"path"},
-                                         metrics::exponential_buckets(0.0001, 2, 18))),
+    : requests(registry.counter_family(
+          prefix + "_requests_total", "REST requests, by path and HTTP status.", {"path", "code"})),
+      duration(registry.histogram_family(
+          prefix + "_request_duration_seconds",
+          "Time from receiving a REST request's headers to sending the response.", {"path"},
+          metrics::exponential_buckets(0.0001, 2, 18))),
       in_flight(registry.up_down_counter(prefix + "_requests_in_flight",
-                                         "REST requests and streams under way.")) {}
+                                         "REST requests and streams in flight.")) {}
 
 RouteInfo::RouteInfo(const transcode::Route& the_route, rpc::CallTarget& the_target,
                      const Metrics& metrics)

@@ -1,18 +1,17 @@
 #include "etcd/gateway/on_behalf.h"
 
-#include <string>
-
+#include "etcd/access/credentials.h"
 #include "etcd/gateway/exchange.h"
 #include "etcd/transcode/envelope.h"
-#include "etcd/transcode/headers.h"
 
 namespace gatehouse::gateway {
 
 rpc::CallOptions on_behalf_of(const http::ServerStream& stream, uint64_t deadline_ms) {
-  rpc::CallOptions options{.deadline_ms = deadline_ms, .peer = &stream.peer()};
-  if (const auto credential = stream.request().headers.get("authorization")) {
-    const auto headers = transcode::call_headers({{"authorization", std::string(*credential)}}, "");
-    if (headers.ok()) options.metadata = headers->metadata;
+  rpc::CallOptions options = etcd::options_as_caller(stream);
+  options.deadline_ms = deadline_ms;
+  // No login is made here, so a password counts as an invalid token, as in the gateway.
+  if (etcd::credentials_of(stream).kind == etcd::Credentials::Kind::kPassword) {
+    options.metadata.emplace_back("authorization", "Basic");
   }
   return options;
 }

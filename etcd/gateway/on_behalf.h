@@ -10,7 +10,7 @@
 
 namespace gatehouse::gateway {
 
-// With the client's address and its Authorization header. Valid while the stream is.
+// With the client's address and credentials. Valid while the stream is.
 rpc::CallOptions on_behalf_of(const http::ServerStream& stream, uint64_t deadline_ms);
 
 // The HTTP status and the body that the gateway gives an error.

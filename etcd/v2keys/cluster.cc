@@ -272,7 +272,7 @@ class ClusterRequest final : public http::StreamHandler {
   const std::string path_;
   std::string body_;
   uint64_t id_ = 0;  // of the member in the path
-  Caller caller_{service_, stream_};
+  etcd::HttpCaller caller_ = service_.caller(stream_);
 };
 
 std::string_view methods_for(std::string_view path) {

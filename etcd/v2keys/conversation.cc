@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "etcd/access/credentials.h"
+
 namespace gatehouse::v2keys {
 
 using etcdserverpb::Compare;
@@ -24,8 +26,10 @@ Error error_of(const Status& status) {
     default:
       break;
   }
-  if (says("user name is empty") || says("invalid user ID or password"))
+  if (etcd::is_token_error(message) || says("authentication failed") ||
+      says("user name not found")) {
     return {ErrorCode::kUnauthorized, "Insufficient credentials"};
+  }
   if (says("request is too large") || says("message larger than max")) {
     return {ErrorCode::kInvalidForm, "http: POST too large"};
   }

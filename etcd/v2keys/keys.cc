@@ -80,9 +80,10 @@ class Keys final : public http::StreamHandler {
   }
 
   void answer(const Response& response) {
-    if (response.wait_from) return poll_->begin(response, caller_.watch_options());
+    const rpc::CallOptions as_caller = caller_.watch_options();  // reads the request
+    if (response.wait_from) return poll_->begin(response, as_caller);
     web::send(stream_, service_.answer_of(response), service_.cors());
-    service_.tidy(response, caller_.watch_options());
+    service_.tidy(response, as_caller);
   }
 
   Service& service_;
@@ -93,7 +94,7 @@ class Keys final : public http::StreamHandler {
   std::unique_ptr<http::StreamHandler> rest_;  // once the body is too large: reads what still comes
   std::unique_ptr<Operation> operation_;
   std::unique_ptr<Poll> poll_;  // of a wait
-  Caller caller_{service_, stream_};
+  etcd::HttpCaller caller_ = service_.caller(stream_);
 };
 
 }  // namespace

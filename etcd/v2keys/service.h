@@ -16,7 +16,7 @@
 #include "common/http/exchange.h"
 #include "common/rpc/client.h"
 #include "common/web/answer.h"
-#include "etcd/v2keys/caller.h"
+#include "etcd/access/http_caller.h"
 #include "etcd/v2keys/feeds.h"
 #include "etcd/v2keys/layout.h"
 #include "etcd/v2keys/response.h"
@@ -51,14 +51,13 @@ class Service {
   // ---- for the exchanges
 
   const Layout& layout() const { return layout_; }
-  env::Executor& executor() { return executor_; }
-  rpc::CallTarget& store() { return store_; }
   Feeds& feeds() { return feeds_; }
   const web::Cors& cors() const { return cors_; }
   bool one_member() const { return options_.one_member; }
-  Tokens& tokens() { return tokens_; }
-  // Of a call that starts now; by Executor::now_ms().
-  uint64_t deadline_ms() const { return executor_.now_ms() + options_.request_timeout_ms; }
+  // Makes calls as the client of this request.
+  etcd::HttpCaller caller(const http::ServerStream& stream) {
+    return {stream, executor_, store_, tokens_, options_.request_timeout_ms};
+  }
 
   // The answer in HTTP's form.
   web::Answer answer_of(const Response& response);
@@ -72,7 +71,7 @@ class Service {
   const Layout layout_{options_.prefix};
   const web::Cors& cors_;
   Feeds feeds_{store_, layout_};
-  Tokens tokens_;
+  etcd::TokenCache tokens_;
   uint64_t cluster_id_ = 0;  // 0: not known yet
 
   // Calls that nobody waits for.

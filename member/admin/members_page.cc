@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "etcd/access/credentials.h"
 #include "etcd/transcode/envelope.h"
 #include "etcd/ui/members.h"
 
@@ -13,7 +14,9 @@ namespace {
 class Statuses final : public http::StreamHandler {
  public:
   Statuses(http::ServerStream& stream, State& state) : stream_(stream) {
-    const std::string token(stream.request().headers.get("authorization").value_or(""));
+    // Like the REST gateway, which the rest of the page uses, this accepts tokens only.
+    const etcd::Credentials credentials = etcd::credentials_of(stream);
+    const std::string token(credentials.in_header() ? credentials.value : "");
     state.member_statuses(token, [this, waits = std::weak_ptr<bool>(waits_)](
                                      const Result<std::vector<MemberStatus>>& members) {
       if (!waits.expired()) answer(members);

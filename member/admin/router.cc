@@ -4,6 +4,9 @@
 #include <string>
 #include <string_view>
 
+#include "etcd/access/debug_access.h"
+#include "etcd/access/http_routes.h"
+
 namespace gatehouse::admin {
 
 std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream, Surface surface) {
@@ -12,9 +15,14 @@ std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream, S
     return web::answer_now(stream, with, cors);
   };
   const auto not_found = [] { return web::text_error(404, "404 page not found"); };
+  const std::string_view path = web::path_of(head);
   if (surface == Surface::kMetrics) {
     if (const auto clean = web::redirect_to_clean_path(head))
       return answer(*clean, web::Cors::none());
+    const etcd::HttpRoute* const route = etcd::find_http_route(etcd::ServedBy::kMember, path);
+    if (route == nullptr || route->permission != etcd::HttpPermission::kPublic) {
+      return answer(not_found(), web::Cors::none());
+    }
     if (auto handler = paths_.start(stream, web::Cors::none(), /*metrics_surface=*/true)) return handler;
     return answer(not_found(), web::Cors::none());
   }
@@ -38,7 +46,9 @@ std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream, S
   }
   if (const auto refusal = access_.refuse_origin(head)) return answer(*refusal, cors_);
   if (const auto clean = web::redirect_to_clean_path(head)) return answer(*clean, cors_);
-  const std::string_view path = web::path_of(head);
+  const etcd::HttpRoute* const route = etcd::find_http_route(etcd::ServedBy::kMember, path);
+  if (route == nullptr) return answer(not_found(), cors_);
+  if (const auto refusal = route->refusal(stream)) return answer(*refusal, web::Cors::none());
   if (gateway_ != nullptr) {
     if (gateway::Gateway::is_for(path)) return gateway_->start(stream);
     if (gateway::Gateway::is_root(path)) {
@@ -47,7 +57,14 @@ std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream, S
   }
   if (v2_ != nullptr && v2keys::Service::is_for(path)) return v2_->start(stream);
   if (auto handler = paths_.start(stream, cors_, /*metrics_surface=*/false)) return handler;
-  if (auto handler = pages_.start(stream, executor_)) return handler;
+  const etcd::DebugCluster cluster{&local_, /*addressed=*/true,
+                                   [](std::string_view) { return true; }};
+  // Not by a call while authentication is off: a learner would refuse it.
+  if (auto handler = state_.auth_enabled()
+                         ? etcd::start_debug_page(stream, executor_, pages_, {cluster})
+                         : pages_.start(stream, executor_, cluster.sources)) {
+    return handler;
+  }
   return answer(not_found(), cors_);
 }
 

@@ -10,6 +10,7 @@
 #include "common/debug/pages.h"
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
+#include "common/rpc/local_target.h"
 #include "common/rpc/server.h"
 #include "common/web/answer.h"
 #include "common/web/browsers.h"
@@ -65,6 +66,7 @@ class Router {
   env::Executor& executor_;
   const Access& access_;
   const web::Cors& cors_;  // of access.origins; the gateway has the same
+  rpc::LocalTarget local_{grpc_, executor_};
 };
 
 }  // namespace gatehouse::admin

@@ -28,9 +28,6 @@ class LoggedCall final : public Unary {
   using Unary::Unary;
 
  private:
-  Access access() const override {
-    return kKind == apply::Kind::kAuthStatus ? Access::kOpen : Access::kLater;
-  }
   void run() override {
     Message message;
     if (!parse_or_fail(message)) return;
@@ -43,7 +40,6 @@ class RoleAdd final : public Unary {
   using Unary::Unary;
 
  private:
-  Access access() const override { return Access::kLater; }
   void run() override {
     etcdserverpb::AuthRoleAddRequest message;
     if (!parse_or_fail(message)) return;
@@ -61,8 +57,6 @@ class WithPassword : public Unary {
   ~WithPassword() override { auth::wipe(*message_.mutable_password()); }
 
  protected:
-  Access access() const override { return Access::kLater; }
-
   bool parse() {
     const bool parsed = rpc::parse_message(request(), message_).ok();
     wipe_request();

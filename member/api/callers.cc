@@ -2,37 +2,70 @@
 
 #include <utility>
 
+#include "common/base/check.h"
+#include "etcd/access/credentials.h"
 #include "etcd/errors.h"
+#include "etcd/rpcs.h"
 
 namespace gatehouse::api {
+namespace {
+
+// No socket has such an address.
+constexpr std::string_view kInternalAddress = "(internal)";
+
+}  // namespace
+
+env::PeerInfo internal_peer() { return {.address = std::string(kInternalAddress)}; }
+
+Access access_of(const rpc::Method& method) {
+  const etcd::Rpc* const rpc = etcd::find_rpc(method.path());
+  CHECK_MSG(rpc != nullptr, "every method needs a row in etcd/rpcs.cc");
+  switch (rpc->permission) {
+    case etcd::Permission::kRoot:
+      break;
+    case etcd::Permission::kRootOnApply:
+    case etcd::Permission::kSelfOrRoot:
+      return Access::kLater;
+    case etcd::Permission::kUser:
+      return Access::kUser;
+    case etcd::Permission::kRootAfterValidation:
+    case etcd::Permission::kKeys:
+    case etcd::Permission::kPublic:
+      return Access::kOpen;
+  }
+  return Access::kAdmin;
+}
 
 std::optional<std::string_view> token_of(const rpc::ServerCall& call) {
-  std::optional<std::string_view> token = rpc::find(call.metadata(), "token");
-  if (!token) token = rpc::find(call.metadata(), "authorization");
-  constexpr std::string_view kScheme = "Bearer ";
-  if (token && token->starts_with(kScheme)) token->remove_prefix(kScheme.size());
-  return token;
+  const etcd::Credentials credentials = etcd::credentials_of(call.metadata(), call.peer());
+  if (credentials.kind != etcd::Credentials::Kind::kToken) return std::nullopt;
+  return credentials.value;
 }
 
 Result<Identity> Callers::identify(const rpc::ServerCall& call) const {
   if (!users_.enabled()) return Identity();
   // Before the token is looked at: what changes meanwhile makes the caller's revision an old one.
   const uint64_t revision = users_.revision();
-  if (const std::optional<std::string_view> token = token_of(call)) {
+  using Kind = etcd::Credentials::Kind;
+  const etcd::Credentials credentials = etcd::credentials_of(call.metadata(), call.peer());
+  if (credentials.kind == Kind::kPassword) return etcd::errors::kInvalidToken.status();
+  if (credentials.kind == Kind::kToken) {
     if (options_.web_tokens != nullptr) {
-      std::optional<auth::WebTokens::Login> login = options_.web_tokens->find(*token);
+      std::optional<auth::WebTokens::Login> login = options_.web_tokens->find(credentials.value);
       if (!login) return etcd::errors::kInvalidToken.status();
       return Identity{true, std::move(login->user), login->revision};
     }
     std::optional<std::string> user;
-    if (options_.simple_tokens) user = users_.tokens().find(*token);
+    if (options_.simple_tokens) user = users_.tokens().find(credentials.value);
     if (!user) return etcd::errors::kInvalidToken.status();
     return Identity{true, *std::move(user), revision};
   }
-  const env::PeerInfo& peer = call.peer();
-  if (options_.certificates && peer.certificate_verified &&
+  if (credentials.kind == Kind::kCertificate && options_.certificates &&
       !rpc::find(call.metadata(), "grpcgateway-accept")) {
-    return Identity{true, peer.certificate_common_name, revision};
+    return Identity{true, std::string(credentials.value), revision};
+  }
+  if (call.peer().address == kInternalAddress) {
+    return Identity{true, std::string(auth::kRoot), revision};
   }
   return Identity();
 }

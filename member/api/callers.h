@@ -1,8 +1,7 @@
 // Callers: who calls, and whether they may call at all.
 //
-//   metadata "token", else "authorization"     a login's token, with or without "Bearer " before it
-//   the client's certificate                   its common name, where --client-cert-auth asks for
-//   one neither                                    nobody
+// This is the only place in a member that turns credentials into a user. etcd/access/credentials.h
+// picks them; a certificate counts only with --client-cert-auth.
 //
 // A bad token is an error, whatever certificate there is. A call that came through the REST gateway
 // is never its certificate's. What a user may do with keys is decided elsewhere: by the entry's
@@ -41,6 +40,12 @@ enum class Access : uint8_t {
   kUser,   // to be somebody
   kAdmin,  // to hold the role root
 };
+
+// What the table in etcd/rpcs.cc requires before the method's handler runs. The method has a row.
+Access access_of(const rpc::Method& method);
+
+// The peer of in-process calls that the member makes for itself. They run as root.
+env::PeerInfo internal_peer();
 
 class Callers {
  public:

@@ -49,7 +49,6 @@ class MemberList final : public Unary {
   using Unary::Unary;
 
  private:
-  Access access() const override { return Access::kUser; }
   void run() override {
     etcdserverpb::MemberListRequest message;
     if (!parse_or_fail(message)) return;

@@ -174,7 +174,6 @@ class Compact final : public Unary {
   using Unary::Unary;
 
  private:
-  Access access() const override { return Access::kAdmin; }
   void run() override {
     etcdserverpb::CompactionRequest message;
     if (!parse_or_fail(message)) return;

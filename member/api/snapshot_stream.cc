@@ -28,7 +28,7 @@ Status gone() { return Status(StatusCode::kCanceled, "context canceled"); }
 }  // namespace
 
 void SnapshotStream::on_half_close() {
-  const Status allowed = context_.callers.check(call_, Access::kAdmin);
+  const Status allowed = context_.callers.check(call_, access_);
   if (!allowed.ok()) return call_.finish(allowed);
   pipe_ = std::make_shared<Pipe>();
   const auto result = std::make_shared<Status>();

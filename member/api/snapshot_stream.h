@@ -24,6 +24,8 @@ class SnapshotStream final : public rpc::ServerHandler {
   SnapshotStream(rpc::ServerCall& call, Context& context) : call_(call), context_(context) {}
   ~SnapshotStream() override { abandon(); }
 
+  void require(Access access) { access_ = access; }
+
   void on_message(std::string_view) override {}
   void on_half_close() override;
   void on_can_send() override { send_pieces(); }
@@ -44,6 +46,7 @@ class SnapshotStream final : public rpc::ServerHandler {
 
   rpc::ServerCall& call_;
   Context& context_;
+  Access access_ = Access::kAdmin;
   std::shared_ptr<Pipe> pipe_;
   std::shared_ptr<Status> result_;  // once the thread is done
 };

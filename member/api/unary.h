@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/check.h"
 #include "common/rpc/server.h"
 #include "common/rpc/typed.h"
 #include "etcd/errors.h"
@@ -20,6 +21,9 @@ namespace gatehouse::api {
 class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
  public:
   Unary(rpc::ServerCall& call, Context& context) : call_(call), context_(context) {}
+
+  // What the caller needs before run(); set by add_method().
+  void require(Access access) { access_ = access; }
 
   void on_message(std::string_view message) final { request_.assign(message); }
   void on_half_close() final {
@@ -36,7 +40,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   // The request is whole, in request().
   virtual void run() = 0;
   // What is asked of the caller before run().
-  virtual Access access() const { return Access::kOpen; }
+  virtual Access access() const { return access_; }
 
   const std::string& request() const { return request_; }
   // False when the request is no such message: the call has then failed.
@@ -148,6 +152,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   rpc::ServerCall& call_;
   Context& context_;
   std::string request_;
+  Access access_ = Access::kAdmin;
   Identity caller_;
   uint64_t proposal_ = 0;
   uint64_t read_ = 0;
@@ -155,13 +160,25 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   std::shared_ptr<bool> alive_;
 };
 
-// Registers a handler class whose constructor takes (ServerCall&, Context&).
+template <typename Handler>
+concept EnforcesAccess = requires(Handler& handler) {
+  handler.require(Access::kAdmin);
+};
+
+// Registers a handler class whose constructor takes (ServerCall&, Context&). The permission in
+// etcd/rpcs.cc is passed to its require(); a class without one checks the keys of each request.
 template <typename Handler>
 void add_method(rpc::Server& server, Context& context, std::string service, std::string name,
                 rpc::MethodKind kind = rpc::MethodKind::kUnary) {
-  server.add(rpc::Method{std::move(service), std::move(name), kind},
-             [&context](rpc::ServerCall& call) -> std::unique_ptr<rpc::ServerHandler> {
-               return std::make_unique<Handler>(call, context);
+  rpc::Method method{std::move(service), std::move(name), kind};
+  const Access access = access_of(method);
+  CHECK_MSG(EnforcesAccess<Handler> || access == Access::kOpen,
+            "the handler ignores its permission");
+  server.add(std::move(method),
+             [=, &context](rpc::ServerCall& call) -> std::unique_ptr<rpc::ServerHandler> {
+               auto handler = std::make_unique<Handler>(call, context);
+               if constexpr (EnforcesAccess<Handler>) handler->require(access);
+               return handler;
              });
 }
 

@@ -82,11 +82,14 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
       part.add("client", call_.peer().address)
           .add("can_send", can_send)
           .add("watch_id", id)
-          .add("key", watcher->range->key)
-          .add("range_end", watcher->range->end)
-          .add("state", synced ? "synced" : watcher->index == nullptr ? "parked" : "behind")
-          .add("next_revision", synced ? std::max(watcher->next, service_.group_.known_revision() + 1)
-                                       : watcher->next);
+          .add_key("key", watcher->range->key)
+          .add_key("range_end", watcher->range->end)
+          .add("state", synced                      ? "synced"
+                        : watcher->index == nullptr ? "parked"
+                                                    : "behind")
+          .add("next_revision", synced
+                                    ? std::max(watcher->next, service_.group_.known_revision() + 1)
+                                    : watcher->next);
     }
   }
 

@@ -3,6 +3,7 @@
 // tokens, which members forget at different times.
 #include <utility>
 
+#include "etcd/errors.h"
 #include "member/apply/layers.h"
 #include "member/apply/permissions.h"
 #include "member/mvcc/range.h"
@@ -74,10 +75,24 @@ class Auth final : public Applier {
         const bool held = parse(request, get) && users_.has_role(request.username, get.role());
         return held ? Status() : users_.check_admin(caller);
       }
-      default:
-        // Members ask for these themselves, or have checked who did.
+      // The member that proposes these has checked the caller, or acts for itself. etcd applies
+      // them unchecked, and members of a mixed cluster must agree.
+      case Kind::kCompaction:
+      case Kind::kLeaseGrant:
+      case Kind::kAlarm:
+      case Kind::kLeaseCheckpoint:
+      case Kind::kAuthenticate:
+      case Kind::kAuthStatus:
+      case Kind::kClusterVersionSet:
+      case Kind::kClusterMemberAttrSet:
+      case Kind::kDowngradeInfoSet:
+      case Kind::kDowngradeVersionTest:
         return Status();
+      case Kind::kNone:
+        break;
     }
+    // The switch has no default, so that the compiler reports a kind without a rule.
+    return etcd::errors::kPermissionDenied.status();
   }
 
   template <typename Message>

@@ -6,6 +6,7 @@
 
 #include "common/httpio/one_request.h"
 #include "common/web/answer.h"
+#include "etcd/access/credentials.h"
 #include "etcd/ui/members.h"
 
 namespace gatehouse::admin {
@@ -34,8 +35,8 @@ class Statuses final : public http::StreamHandler {
   std::unique_ptr<httpio::OneRequest> ask(const std::string& address,
                                           httpio::OneRequest::Content content, uint64_t timeout_ms,
                                           httpio::OneRequest::Done done) {
-    if (const auto token = stream_.request().headers.get("authorization")) {
-      content.headers.add("authorization", *token);
+    if (const etcd::Credentials caller = etcd::credentials_of(stream_); caller.in_header()) {
+      content.headers.add("authorization", caller.value);
     }
     return std::make_unique<httpio::OneRequest>(parts_.upstream.executor(),
                                                 parts_.http_dialer_for(address), address,

@@ -3,22 +3,13 @@
 #include <string>
 #include <utility>
 
-#include "common/rpc/typed.h"
-#include "proto/rpc.pb.h"
-#include "proxy/upstream/account.h"
+#include "etcd/access/credentials.h"
 
 namespace gatehouse::identity {
 namespace {
 
 // Longer ones are no refusals: a watch says its own in a message, REST in a body.
 constexpr size_t kMaxRefusalBytes = 512;
-
-bool names_a_user(const http::ServerStream& stream) {
-  const env::PeerInfo& peer = stream.peer();
-  if (!peer.certificate_verified || peer.certificate_common_name.empty()) return false;
-  const http::Headers& headers = stream.request().headers;
-  return !headers.get("token") && !headers.get("authorization");
-}
 
 }  // namespace
 
@@ -70,40 +61,31 @@ class CertificateUsers::Vouched final : public http::StreamHandler, private http
 };
 
 CertificateUsers::CertificateUsers(env::Executor& executor, Voucher& voucher,
-                                   rpc::CallTarget& members)
+                                   rpc::CallTarget& members, log::Logger logger, bool polls)
     : voucher_(voucher),
-      members_(members),
-      ask_again_(executor, [this] { ask_revision(); }),
-      self_(std::make_shared<CertificateUsers*>(this)) {
-  ask_again_.arm(0);
-}
+      revision_(executor, voucher, members, std::move(logger), polls),
+      self_(std::make_shared<CertificateUsers*>(this)) {}
 
 CertificateUsers::~CertificateUsers() { *self_ = nullptr; }
 
 std::unique_ptr<http::StreamHandler> CertificateUsers::start(http::ServerStream& stream,
                                                              const Start& start) {
-  if (!names_a_user(stream)) return start(stream);
-  const std::string token = voucher_.token_for(stream.peer().certificate_common_name);
+  const etcd::Credentials caller = etcd::credentials_of(stream);
+  if (caller.kind != etcd::Credentials::Kind::kCertificate || caller.value.empty()) {
+    return start(stream);
+  }
+  const std::string token = voucher_.token_for(std::string(caller.value));
   if (token.empty()) return start(stream);
   return std::make_unique<Vouched>(stream, self_, token, start);
 }
 
 void CertificateUsers::look_at(std::string_view text) {
-  if (text.size() <= kMaxRefusalBytes && upstream::Account::is_about_token(text)) ask_revision();
-}
-
-void CertificateUsers::ask_revision() {
-  if (std::exchange(asking_, true)) return;
-  question_ = rpc::call_unary_typed<etcdserverpb::AuthStatusResponse>(
-      members_, "/etcdserverpb.Auth/AuthStatus", {}, etcdserverpb::AuthStatusRequest(),
-      [this](const rpc::CallResult& result, const etcdserverpb::AuthStatusResponse& status) {
-        asking_ = false;
-        if (result.status.ok()) {
-          voucher_.set_revision(status.authrevision());
-        } else if (voucher_.revision() == 0) {
-          ask_again_.arm(kAskAgainMs);
-        }
-      });
+  if (text.size() > kMaxRefusalBytes) return;
+  // The v2 API has one text for all refusals.
+  if (etcd::is_auth_error(text) ||
+      text.find("Insufficient credentials") != std::string_view::npos) {
+    revision_.verify();
+  }
 }
 
 }  // namespace gatehouse::identity

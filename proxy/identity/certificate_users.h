@@ -16,6 +16,7 @@
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
 #include "common/rpc/client.h"
+#include "proxy/identity/auth_revision.h"
 #include "proxy/identity/voucher.h"
 
 namespace gatehouse::identity {
@@ -24,8 +25,9 @@ class CertificateUsers {
  public:
   using Start = std::function<std::unique_ptr<http::StreamHandler>(http::ServerStream&)>;
 
-  // `members` takes the proxy's own calls. All outlive it.
-  CertificateUsers(env::Executor& executor, Voucher& voucher, rpc::CallTarget& members);
+  // The arguments are those of AuthRevision.
+  CertificateUsers(env::Executor& executor, Voucher& voucher, rpc::CallTarget& members,
+                   log::Logger logger = {}, bool polls = false);
   ~CertificateUsers();
 
   // What `start` makes of the request, which has a token where its client needs one.
@@ -33,17 +35,12 @@ class CertificateUsers {
 
  private:
   class Vouched;
-  static constexpr uint64_t kAskAgainMs = 500;
 
   // A member's text, perhaps about the token.
   void look_at(std::string_view text);
-  void ask_revision();
 
   Voucher& voucher_;
-  rpc::CallTarget& members_;
-  std::unique_ptr<rpc::ClientCall> question_;  // of the revision
-  bool asking_ = false;
-  env::Timer ask_again_;
+  AuthRevision revision_;
   const std::shared_ptr<CertificateUsers*> self_;  // for streams that outlive it
 };
 

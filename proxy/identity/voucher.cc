@@ -13,12 +13,18 @@ Result<std::unique_ptr<Voucher>> Voucher::open(const Options& options, Clock now
   // A key that cannot sign so is found now, not by the first client.
   const Result<std::string> trial = (*signature)->sign("");
   if (!trial.ok()) return trial.status();
-  return std::unique_ptr<Voucher>(
-      new Voucher(options.algorithm, *std::move(signature), std::move(now)));
+  return std::unique_ptr<Voucher>(new Voucher(options, *std::move(signature), std::move(now)));
 }
 
-Voucher::Voucher(std::string algorithm, std::unique_ptr<tls::WebSignature> signature, Clock now)
-    : algorithm_(std::move(algorithm)), signature_(std::move(signature)), now_(std::move(now)) {}
+Voucher::Voucher(Options options, std::unique_ptr<tls::WebSignature> signature, Clock now)
+    : options_(std::move(options)), signature_(std::move(signature)), now_(std::move(now)) {}
+
+std::string Voucher::sign(const std::string& user, uint64_t revision) const {
+  const std::string text =
+      etcd::web_token_text(options_.algorithm, {user, revision, now_() + kLifeS});
+  const Result<std::string> signature = signature_->sign(text);
+  return signature.ok() ? etcd::signed_web_token(text, *signature) : "";
+}
 
 std::string Voucher::token_for(const std::string& user) {
   const uint64_t revision = this->revision();
@@ -31,11 +37,8 @@ std::string Voucher::token_for(const std::string& user) {
       return known->second.text;
     }
   }
-  Token token{"", revision, now_s + kLifeS};
-  const std::string text = etcd::web_token_text(algorithm_, {user, revision, token.ends_s});
-  const Result<std::string> signature = signature_->sign(text);
-  if (!signature.ok()) return "";
-  token.text = etcd::signed_web_token(text, *signature);
+  Token token{sign(user, revision), revision, now_s + kLifeS};
+  if (token.text.empty()) return "";
   const MutexLock lock(mutex_);
   if (tokens_.size() >= kMaxTokens) tokens_.clear();
   return tokens_.insert_or_assign(user, std::move(token)).first->second.text;

@@ -31,6 +31,9 @@ class Voucher {
   // Takes milliseconds when the user is a new one, or the revision. Empty where the key is not good
   // for the algorithm.
   std::string token_for(const std::string& user);
+  // A token of any revision; not cached.
+  std::string sign(const std::string& user, uint64_t revision) const;
+  const std::string& key_file() const { return options_.key_file; }
 
   // Of users and roles, as the members have them: tokens hold it.
   uint64_t revision() const { return revision_.load(std::memory_order_relaxed); }
@@ -46,12 +49,12 @@ class Voucher {
     int64_t ends_s = 0;
   };
 
-  Voucher(std::string algorithm, std::unique_ptr<tls::WebSignature> signature, Clock now);
+  Voucher(Options options, std::unique_ptr<tls::WebSignature> signature, Clock now);
 
-  const std::string algorithm_;
+  const Options options_;
   const std::unique_ptr<tls::WebSignature> signature_;
   const Clock now_;
-  std::atomic<uint64_t> revision_{0};
+  std::atomic<uint64_t> revision_{1};  // that of a new cluster; 0 would mean "no user"
   Mutex mutex_;
   std::unordered_map<std::string, Token> tokens_ GUARDED_BY(mutex_);  // by user
 };

@@ -2,6 +2,7 @@ gatehouse_test(test_etcd
   SOURCES fields_test.cc messages_test.cc rpcs_test.cc watch_index_test.cc
   DEPS common_env etcd proto_etcd proto_internal)
 
+add_subdirectory(access)
 add_subdirectory(transcode)
 add_subdirectory(gateway)
 add_subdirectory(v2keys)

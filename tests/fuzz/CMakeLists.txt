@@ -1,3 +1,4 @@
+add_subdirectory(access)
 add_subdirectory(backend)
 add_subdirectory(dns)
 add_subdirectory(options)

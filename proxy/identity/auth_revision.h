@@ -1,0 +1,55 @@
+// AuthRevision: keeps the voucher's revision of users and roles equal to the members'. They refuse
+// a signed token that holds any other.
+//
+//   verify   an empty transaction with a token of the known revision. It needs no permission and
+//            writes nothing, and fails if the revision or the key is wrong
+//   ask      AuthStatus, which etcd 3.4 lacks and 3.5 and 3.6 reserve for root
+//   search   for those: a read by a user who does not exist is refused as too old below the current
+//            revision and for lack of permission from it on, so bisection finds the revision
+//
+// Thread: the executor's.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "common/env/executor.h"
+#include "common/log/log.h"
+#include "common/rpc/client.h"
+#include "proxy/identity/voucher.h"
+
+namespace gatehouse::identity {
+
+class AuthRevision {
+ public:
+  static constexpr uint64_t kPollMs = 1000;
+
+  // `members` must add no credentials to a call. One instance per voucher `polls`. All references
+  // outlive it.
+  AuthRevision(env::Executor& executor, Voucher& voucher, rpc::CallTarget& members,
+               log::Logger logger, bool polls);
+
+  // Starts an update unless one is running.
+  void verify();
+
+ private:
+  static constexpr uint64_t kTimeoutMs = 3000;
+
+  void ask();
+  // The revision is above `too_old`, and at most `accepted` unless that is 0.
+  void search(uint64_t too_old, uint64_t accepted);
+  void finish(const Status& status);
+  rpc::CallOptions options_with(std::string token) const;
+
+  env::Executor& executor_;
+  Voucher& voucher_;
+  rpc::CallTarget& members_;
+  const log::Logger logger_;
+  const bool polls_;
+  bool key_refused_ = false;
+  std::unique_ptr<rpc::ClientCall> call_;  // while an update is running
+  env::Timer poll_timer_;
+};
+
+}  // namespace gatehouse::identity
