@@ -32,11 +32,10 @@ void add_traffic_metrics(metrics::Registry& registry, const httpio::HttpServer& 
   registry.computed_counter("gatehouse_proxy_client_connections_total",
                             "Connections accepted from clients.",
                             [&] { return double(server.traffic().connections_opened); });
-  registry.computed_gauge("gatehouse_proxy_client_connections",
-                          "Connections from clients that are open.",
+  registry.computed_gauge("gatehouse_proxy_client_connections", "Open client connections.",
                           [&] { return double(server.traffic().open()); });
   registry.computed_counter("gatehouse_proxy_client_handshake_failures_total",
-                            "Connections refused for their TLS, or the want of it.",
+                            "Connections rejected because the TLS handshake failed or was missing.",
                             [&] { return double(server.traffic().handshakes_failed); });
 }
 

@@ -5,6 +5,7 @@
 
 #include "common/base/prefix.h"
 #include "common/codec/proto_fields.h"
+#include "etcd/access/credentials.h"
 #include "etcd/fields.h"
 #include "etcd/response_header.h"
 #include "proxy/mirror/reader.h"
@@ -13,14 +14,12 @@ namespace gatehouse::services {
 
 namespace {
 
+using etcd::is_credential;
 using etcd::KeyRange;
 namespace fields = etcd::fields;
 
 constexpr std::string_view kTxnPath = "/etcdserverpb.KV/Txn";
 constexpr size_t kAsWanted = std::string::npos;
-
-// Names under which members look for a token.
-bool is_credential(std::string_view name) { return name == "token" || name == "authorization"; }
 
 // All that says who the caller is, as one text: a value has no line ends.
 std::string_view credentials_of(const rpc::Metadata& metadata) {

@@ -5,8 +5,12 @@
 
 #include "common/base/check.h"
 #include "common/codec/proto_fields.h"
+#include "etcd/access/credentials.h"
 #include "etcd/errors.h"
+#include "etcd/fields.h"
+#include "proto/rpc.pb.h"
 #include "proxy/services/authorizer.h"
+#include "proxy/services/resumption.h"
 
 namespace gatehouse::services {
 
@@ -14,7 +18,7 @@ namespace {
 
 constexpr std::string_view kKeepAlivePath = "/etcdserverpb.Lease/LeaseKeepAlive";
 
-// Of LeaseKeepAliveRequest (1) or LeaseKeepAliveResponse (2).
+// `number` is that of the ID field, which differs between request and response.
 bool parse_lease(std::string_view message, uint32_t number, int64_t& lease) {
   lease = 0;
   codec::ProtoFields fields(message);
@@ -40,7 +44,7 @@ class KeepAliveCall final : public rpc::ServerHandler {
 
   void on_message(std::string_view message) override {
     int64_t lease = 0;
-    if (!parse_lease(message, 1, lease)) {
+    if (!parse_lease(message, etcdserverpb::LeaseKeepAliveRequest::kIDFieldNumber, lease)) {
       return finish(etcd::errors::kUndecodable.status(), {});
     }
     lease_ = lease;
@@ -137,7 +141,7 @@ void KeepAlives::open() {
 void KeepAlives::send(int64_t lease) {
   metrics_.keepalives_out.add();
   std::string request;
-  codec::append_int64_field(request, 1, lease);
+  codec::append_int64_field(request, etcdserverpb::LeaseKeepAliveRequest::kIDFieldNumber, lease);
   stream_->send(request);
 }
 
@@ -151,8 +155,9 @@ void KeepAlives::forget(KeepAliveCall& call) {
 
 void KeepAlives::on_message(std::string_view response) {
   attempts_ = 0;
+  resumed_ = false;
   int64_t lease = 0;
-  if (parse_lease(response, 2, lease)) {
+  if (parse_lease(response, etcd::fields::LeaseKeepAliveResponse::kID, lease)) {
     if (const auto found = waiting_.find(lease); found != waiting_.end()) {
       const std::list<KeepAliveCall*> calls = std::move(found->second);
       waiting_.erase(found);
@@ -163,7 +168,12 @@ void KeepAlives::on_message(std::string_view response) {
 }
 
 void KeepAlives::on_finish(const rpc::CallResult& result) {
-  const rpc::CallResult kept = result;
+  rpc::CallResult kept = result;
+  if (std::exchange(resumed_, true) && client_ != nullptr &&
+      etcd::is_token_error(kept.status.message())) {
+    kept.status = must_reopen();
+    attempts_ = kMaxAttempts;
+  }
   stream_.reset();
   if (waiting_.empty()) {
     // Nothing to send again: only what the member itself has to say concerns the client.

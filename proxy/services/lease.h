@@ -63,6 +63,7 @@ class KeepAlives final : private rpc::ClientHandler {
   const rpc::CallOptions options_;
   KeepAliveCall* const client_ = nullptr;  // null: all those without a stream of their own
   std::unique_ptr<rpc::ClientCall> stream_;
+  bool resumed_ = false;  // the stream replaces another and has had no answer yet
   int attempts_ = 0;  // streams in a row that broke before an answer
   std::unordered_map<int64_t, std::list<KeepAliveCall*>> waiting_;  // by lease; none is empty
 };

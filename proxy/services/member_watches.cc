@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "etcd/access/credentials.h"
+
 namespace gatehouse::services {
 
 namespace {
@@ -156,6 +158,9 @@ void MemberWatches::on_created(const WatchResponseHead& head, std::string_view r
   const int64_t id = creation.watched.id;
   if (creation.quiet) {
     if (!head.canceled) return;
+    if (etcd::is_auth_error(head.cancel_reason)) {
+      return owner_.on_member_finished({must_reopen(), {}, rpc::Executed::kMaybe});
+    }
     remove(creation.member_id);
     owner_.on_member_ended(id);
     return owner_.send(as_end_of(response, id));

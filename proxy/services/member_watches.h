@@ -5,7 +5,8 @@
 // When that stream ends, because its member dies, stops or does not answer, another one takes its
 // place, with all watchers from where the client has them: it misses nothing and is told nothing
 // twice. It hears of the end when no member takes them for too long (resumption.h), and when a
-// response was under way in fragments, whose rest would have to come from the same member.
+// response was under way in fragments, whose rest would have to come from the same member. It also
+// ends when the new member refuses the stream's token, which may have expired long ago.
 //
 // A member answers creations in the order in which they come to it.
 //

@@ -7,6 +7,10 @@
 #include <utility>
 
 #include "common/codec/proto_fields.h"
+#include "etcd/access/credentials.h"
+#include "etcd/fields.h"
+#include "proto/v3election.pb.h"
+#include "proxy/services/authorizer.h"
 #include "proxy/services/resumption.h"
 
 namespace gatehouse::services {
@@ -27,11 +31,11 @@ Proclamation proclamation_of(std::string_view response) {
   Proclamation found;
   codec::ProtoFields fields(response);
   while (fields.next()) {
-    if (fields.number() != 2) continue;
+    if (fields.number() != v3electionpb::LeaderResponse::kKvFieldNumber) continue;
     codec::ProtoFields pair(fields.bytes());
     while (pair.next()) {
-      if (pair.number() == 1) found.key.assign(pair.bytes());
-      if (pair.number() == 3) found.revision = pair.int64();
+      if (pair.number() == etcd::fields::KeyValue::kKey) found.key.assign(pair.bytes());
+      if (pair.number() == etcd::fields::KeyValue::kModRevision) found.revision = pair.int64();
     }
   }
   return found;
@@ -67,6 +71,7 @@ class ObserveCall final : public rpc::ServerHandler {
  private:
   void open() {
     resumption_.on_opened();
+    answered_ = false;
     member_ =
         upstream_.start(kObservePath, {.stream = true, .repeat = upstream::Repeat::kUntilAnswered},
                         onward_options(client_, limits_), member_side_);
@@ -91,6 +96,7 @@ class ObserveCall final : public rpc::ServerHandler {
   void on_response(std::string_view response) {
     resumption_.on_heard();
     began_ = true;
+    answered_ = true;
     Proclamation proclamation = proclamation_of(response);
     if (proclamation != last_) client_.send(response);
     last_ = std::move(proclamation);
@@ -106,6 +112,12 @@ class ObserveCall final : public rpc::ServerHandler {
     // The stream has no end of its own. A member that finds no leader ends it nevertheless
     // (etcd 3.4 with OK, later ones with these words), and so does one whose client may not read
     // the election: with OK, before any message.
+    if (lasts_ && !answered_ && has_credentials(client_.metadata()) &&
+        (kept.status.ok() || etcd::is_auth_error(kept.status.message()))) {
+      member_.reset();
+      resumption_.cancel();
+      return client_.finish(must_reopen());
+    }
     const bool refused = kept.status.ok() && last_ == Proclamation();
     if (kept.status.message() == kClosedEarly || (kept.status.ok() && !refused)) {
       kept.status = unavailable(std::string(kClosedEarly));
@@ -126,6 +138,7 @@ class ObserveCall final : public rpc::ServerHandler {
   Resumption resumption_;
   Proclamation last_;
   bool began_ = false;  // to answer
+  bool answered_ = false;  // by the current member
   bool lasts_ = false;
   bool member_waits_ = false;  // for room towards the client
 };

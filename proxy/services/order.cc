@@ -120,8 +120,8 @@ class InOrder final : public rpc::ServerHandler, private rpc::ServerCall {
 
 Order::Order(metrics::Registry& registry)
     : asked_again_(registry.counter("gatehouse_proxy_reads_put_in_order_total",
-                                    "Serializable reads that were asked again, because a member "
-                                    "showed less than its client had seen.")) {}
+                                    "Serializable reads retried because a member returned an older "
+                                    "revision than the client had seen.")) {}
 
 std::atomic<int64_t>& Order::told(std::string_view client) {
   return told_[std::hash<std::string_view>()(client) % kPlaces];

@@ -16,6 +16,14 @@
 
 namespace gatehouse::services {
 
+// Ends a client's stream whose credentials a member refuses when the proxy resumes it. Clients
+// treat Unavailable as a lost connection: they log in again and get the member's own verdict.
+inline Status must_reopen() {
+  return unavailable(
+      "gatehouse-proxy: the stream cannot be resumed with its credentials; authenticate and open "
+      "it again");
+}
+
 class Resumption {
  public:
   static constexpr uint64_t kPatienceMs = 10'000;

@@ -9,6 +9,7 @@
 #include "common/base/check.h"
 #include "etcd/errors.h"
 #include "proxy/services/member_watches.h"
+#include "proxy/services/provisional_watch.h"
 #include "proxy/services/watch_wire.h"
 
 namespace gatehouse::services {
@@ -21,7 +22,8 @@ using mirror::Watcher;
 
 constexpr std::string_view kDuplicate = "mvcc: duplicate watch ID provided on the WatchStream";
 constexpr std::string_view kAnotherCluster =
-    "gatehouse: another cluster answers, of which the watcher has no place";
+    "gatehouse: the history of the cluster has changed, for example by a restore; read the keys "
+    "again";
 
 }  // namespace
 
@@ -59,8 +61,8 @@ class WatchCall final : public rpc::ServerHandler,
       }
       const bool synced = watcher->group->synced(*watcher);
       part.add("from", "mirror")
-          .add("key", watcher->range->key)
-          .add("range_end", watcher->range->end)
+          .add_key("key", watcher->range->key)
+          .add_key("range_end", watcher->range->end)
           .add("state", synced            ? "synced"
                         : watcher->parked ? "parked"
                                           : "behind")
@@ -126,6 +128,7 @@ class WatchCall final : public rpc::ServerHandler,
     std::unique_ptr<Watcher> watcher;  // null: a member's
     Mirror* mirror = nullptr;          // of the watcher
     int64_t member_id = 0;
+    std::unique_ptr<ProvisionalWatch> provisional;  // if no member had confirmed the watcher
   };
 
   // mirror::WatchOwner
@@ -212,9 +215,10 @@ class WatchCall final : public rpc::ServerHandler,
     if (mirror == nullptr || !may_begin(*mirror, request.start)) {
       return members_.create(request, id);
     }
-    if (!named_ && request.start > mirror->store.revision()) return add(*mirror, request, id);
     creating_ = Creating{mirror, request, id};
-    if (!named_) return service_.reader_.wait_current(*mirror, *this, request.start);
+    // The probe is anonymous, too: it fails once authentication is on.
+    const int64_t history = request.start <= mirror->store.revision() ? request.start : 0;
+    if (!named_) return service_.reader_.wait_current(*mirror, *this, history);
     service_.authorizer_.ask(call_.metadata(), *mirror, range, /*serializable=*/false, *this);
   }
 
@@ -265,7 +269,7 @@ class WatchCall final : public rpc::ServerHandler,
       // that the start is compacted.
       if (status.code() != StatusCode::kOutOfRange &&
           may_begin(*creating.mirror, creating.request.start)) {
-        add(*creating.mirror, creating.request, creating.id);
+        add(*creating.mirror, creating.request, creating.id, /*confirmed=*/named_ || status.ok());
       } else {
         members_.create(creating.request, creating.id);
       }
@@ -275,8 +279,13 @@ class WatchCall final : public rpc::ServerHandler,
     want_next();
   }
 
-  void add(Mirror& mirror, const WatchCreate& request, int64_t id) {
-    const int64_t revision = watch(mirror, new_slot(request, id), id, request.start);
+  void add(Mirror& mirror, const WatchCreate& request, int64_t id, bool confirmed) {
+    Slot& slot = new_slot(request, id);
+    if (!confirmed) {
+      mirror::WatchOwner& stream = *this;
+      slot.provisional = std::make_unique<ProvisionalWatch>(stream, mirror, provisional_timer_);
+    }
+    const int64_t revision = watch(mirror, slot, id, request.start);
     send(etcd::encode_control(mirror.header(),
                               {.watch_id = id, .revision = revision, .created = true}));
   }
@@ -287,6 +296,7 @@ class WatchCall final : public rpc::ServerHandler,
     slot.mirror = &mirror;
     Watcher& watcher = *slot.watcher;
     watcher.owner = this;
+    if (slot.provisional) watcher.owner = slot.provisional.get();
     watcher.id = id;
     watcher.range = std::make_shared<const etcd::WatchedRange>(
         etcd::WatchedRange{slot.request.key, slot.request.range_end});
@@ -296,6 +306,18 @@ class WatchCall final : public rpc::ServerHandler,
     watcher.progress_notify = slot.request.progress_notify;
     ++mirror_watchers_;
     return service_.group_of(mirror).add(watcher);
+  }
+
+  void move_provisional_watchers() {
+    for (auto it = slots_.begin(); it != slots_.end();) {
+      Slot& slot = (it++)->second;  // on_left() may erase it
+      if (!slot.provisional) continue;
+      const ProvisionalWatch::State state = slot.provisional->state();
+      if (state == ProvisionalWatch::State::kLostEvents) return finish(must_reopen());
+      if (state == ProvisionalWatch::State::kWaiting || slot.watcher == nullptr) continue;
+      slot.watcher->group->remove(*slot.watcher);
+      on_left(*slot.watcher);
+    }
   }
 
   void cancel(int64_t id) {
@@ -387,6 +409,7 @@ class WatchCall final : public rpc::ServerHandler,
     if (mirror == nullptr || !may_begin(*mirror, next)) return;
     Slot& slot = slots_.find(id)->second;
     members_.give_up(slot.member_id);
+    slot.provisional.reset();
     watch(*mirror, slot, id, next);
   }
 
@@ -437,6 +460,8 @@ class WatchCall final : public rpc::ServerHandler,
 
   int64_t progress_revision_ = INT64_MAX;  // what the mirrors have, while a member is asked
   MemberWatches members_;
+  env::Timer provisional_timer_{service_.reader_.executor(),
+                                [this] { move_provisional_watchers(); }};
 };
 
 WatchService::WatchService(mirror::Reader& reader, Authorizer& authorizer,

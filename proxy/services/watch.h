@@ -8,6 +8,7 @@
 // negative start) and what the window does not reach is a member's. Requests are answered one after
 // the other, with no header older than what the client's connection has seen. Who comes with a
 // token is authorised (authorizer.h) for each watcher that he makes, and not again, as at a member.
+// An anonymous watcher needs an anonymous probe to succeed; see provisional_watch.h for outages.
 //
 // "From now on" is not before what the client can know of: a watcher with start_revision 0 is made
 // after a probe for the cluster's revision. A progress request is answered when the mirrors have
@@ -15,11 +16,10 @@
 // its own.
 //
 // A watcher goes on at a member, from the revision that it has got to, when its place falls out of
-// the window because its client does not read, and when its mirror goes. One that is a member's goes
-// on from a mirror when there is one by then, with the next event. The client sees one watcher all
-// the time. With "hasleader: true" a stream
-// with watchers of mirrors ends with Unavailable "etcdserver: no leader" after three seconds
-// without any upstream watch.
+// the window because its client does not read, and when its mirror goes. One that is a member's
+// goes on from a mirror when there is one by then, with the next event. The client sees one watcher
+// all the time. With "hasleader: true" a stream with watchers of mirrors ends with Unavailable
+// "etcdserver: no leader" after three seconds without any upstream watch.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,7 @@
 #include "proxy/services/watch_wire.h"
 
 #include "common/codec/proto_fields.h"
+#include "etcd/fields.h"
 #include "etcd/response_header.h"
 
 namespace gatehouse::services {
@@ -9,6 +10,9 @@ namespace {
 
 using codec::ProtoFields;
 using codec::WireType;
+using CreateField = etcd::fields::WatchCreateRequest;
+using RequestField = etcd::fields::WatchRequest;
+using ResponseField = etcd::fields::WatchResponse;
 
 void append_as_it_is(const ProtoFields& field, std::string& out) {
   if (field.is_bytes()) {
@@ -31,13 +35,14 @@ std::string rewritten(std::string_view response, int64_t watch_id, uint32_t drop
   bool written = false;
   ProtoFields fields(response);
   while (fields.next()) {
-    if (fields.number() > 1 && !written) {
-      codec::append_int64_field(out, 2, watch_id);
+    if (fields.number() > ResponseField::kHeader && !written) {
+      codec::append_int64_field(out, ResponseField::kWatchId, watch_id);
       written = true;
     }
-    if (fields.number() != 2 && fields.number() != dropped) append_as_it_is(fields, out);
+    if (fields.number() != ResponseField::kWatchId && fields.number() != dropped)
+      append_as_it_is(fields, out);
   }
-  if (!written) codec::append_int64_field(out, 2, watch_id);
+  if (!written) codec::append_int64_field(out, ResponseField::kWatchId, watch_id);
   return out;
 }
 
@@ -46,19 +51,19 @@ bool parse_create(std::string_view bytes, WatchCreate& out) {
   ProtoFields fields(bytes);
   while (fields.next()) {
     switch (fields.number()) {
-      case 1:
+      case CreateField::kKey:
         out.key.assign(fields.bytes());
         break;
-      case 2:
+      case CreateField::kRangeEnd:
         out.range_end.assign(fields.bytes());
         break;
-      case 3:
+      case CreateField::kStartRevision:
         out.start = fields.int64();
         break;
-      case 4:
+      case CreateField::kProgressNotify:
         out.progress_notify = fields.boolean();
         break;
-      case 5:
+      case CreateField::kFilters:
         if (fields.is_varint()) {
           set_filter(fields.uint64(), out.shape);
         } else {
@@ -70,13 +75,13 @@ bool parse_create(std::string_view bytes, WatchCreate& out) {
           }
         }
         break;
-      case 6:
+      case CreateField::kPrevKv:
         out.shape.prev_kv = fields.boolean();
         break;
-      case 7:
+      case CreateField::kWatchId:
         out.watch_id = fields.int64();
         break;
-      case 8:
+      case CreateField::kFragment:
         out.fragment = fields.boolean();
         break;
       default:
@@ -94,18 +99,19 @@ std::optional<WatchRequest> parse_watch_request(std::string_view bytes) {
   ProtoFields fields(bytes);
   while (fields.next()) {
     if (!fields.is_bytes()) continue;
-    if (fields.number() == 1) {
+    if (fields.number() == RequestField::kCreateRequest) {
       request.kind = WatchRequest::Kind::kCreate;
       request.create = WatchCreate();
       if (!parse_create(fields.bytes(), request.create)) return std::nullopt;
-    } else if (fields.number() == 2) {
+    } else if (fields.number() == RequestField::kCancelRequest) {
       request.kind = WatchRequest::Kind::kCancel;
       ProtoFields cancel(fields.bytes());
       while (cancel.next()) {
-        if (cancel.number() == 1) request.cancel_id = cancel.int64();
+        if (cancel.number() == etcd::fields::WatchCancelRequest::kWatchId)
+          request.cancel_id = cancel.int64();
       }
       if (!cancel.ok()) return std::nullopt;
-    } else if (fields.number() == 3) {
+    } else if (fields.number() == RequestField::kProgressRequest) {
       request.kind = WatchRequest::Kind::kProgress;
     }
   }
@@ -118,27 +124,29 @@ std::string encode_create(const WatchCreate& create, int64_t watch_id, int64_t s
   ProtoFields fields(create.bytes);
   while (fields.next()) {
     const uint32_t number = fields.number();
-    if (number != 3 && number != 4 && number != 7) append_as_it_is(fields, body);
+    if (number != CreateField::kStartRevision && number != CreateField::kProgressNotify &&
+        number != CreateField::kWatchId)
+      append_as_it_is(fields, body);
   }
-  codec::append_int64_field(body, 3, start);
-  codec::append_bool_field(body, 4, true);  // progress_notify
-  codec::append_int64_field(body, 7, watch_id);
+  codec::append_int64_field(body, CreateField::kStartRevision, start);
+  codec::append_bool_field(body, CreateField::kProgressNotify, true);
+  codec::append_int64_field(body, CreateField::kWatchId, watch_id);
   std::string request;
-  codec::append_bytes_field(request, 1, body);
+  codec::append_bytes_field(request, RequestField::kCreateRequest, body);
   return request;
 }
 
 std::string encode_cancel(int64_t watch_id) {
   std::string body;
-  codec::append_int64_field(body, 1, watch_id);
+  codec::append_int64_field(body, etcd::fields::WatchCancelRequest::kWatchId, watch_id);
   std::string request;
-  codec::append_bytes_field(request, 2, body);
+  codec::append_bytes_field(request, RequestField::kCancelRequest, body);
   return request;
 }
 
 std::string encode_progress() {
   std::string request;
-  codec::append_bytes_field(request, 3, "");
+  codec::append_bytes_field(request, RequestField::kProgressRequest, "");
   return request;
 }
 
@@ -147,11 +155,12 @@ WatchResponseHead parse_watch_response(std::string_view bytes) {
   head.revision = etcd::header_revision(bytes);
   ProtoFields fields(bytes);
   while (fields.next()) {
-    if (fields.number() == 2) head.watch_id = fields.int64();
-    if (fields.number() == 3) head.created = fields.boolean();
-    if (fields.number() == 4) head.canceled = fields.boolean();
-    if (fields.number() == 7) head.fragment = fields.boolean();
-    if (fields.number() != 11) continue;
+    if (fields.number() == ResponseField::kWatchId) head.watch_id = fields.int64();
+    if (fields.number() == ResponseField::kCreated) head.created = fields.boolean();
+    if (fields.number() == ResponseField::kCanceled) head.canceled = fields.boolean();
+    if (fields.number() == ResponseField::kCancelReason) head.cancel_reason = fields.bytes();
+    if (fields.number() == ResponseField::kFragment) head.fragment = fields.boolean();
+    if (fields.number() != ResponseField::kEvents) continue;
     head.events = true;
     break;  // they are last
   }
@@ -163,22 +172,22 @@ std::string with_watch_id(std::string_view response, int64_t watch_id) {
 }
 
 std::string as_end_of(std::string_view response, int64_t watch_id) {
-  return rewritten(response, watch_id, /*dropped=*/3);  // created
+  return rewritten(response, watch_id, /*dropped=*/ResponseField::kCreated);
 }
 
 int64_t next_revision(std::string_view response) {
   std::string_view last;
   ProtoFields fields(response);
   while (fields.next()) {
-    if (fields.number() == 7 && fields.boolean()) return 0;  // fragment
-    if (fields.number() == 11) last = fields.bytes();
+    if (fields.number() == ResponseField::kFragment && fields.boolean()) return 0;
+    if (fields.number() == ResponseField::kEvents) last = fields.bytes();
   }
   ProtoFields event(last);
   while (event.next()) {
-    if (event.number() != 2) continue;
+    if (event.number() != etcd::fields::Event::kKv) continue;
     ProtoFields pair(event.bytes());
     while (pair.next()) {
-      if (pair.number() == 3) return pair.int64() + 1;
+      if (pair.number() == etcd::fields::KeyValue::kModRevision) return pair.int64() + 1;
     }
   }
   return 0;

@@ -45,6 +45,7 @@ struct WatchResponseHead {
   bool canceled = false;
   bool fragment = false;
   bool events = false;
+  std::string_view cancel_reason;  // a view into the response
 
   // Only tells how far the watcher is.
   bool progress() const { return !created && !canceled && !events; }

@@ -1,0 +1,132 @@
+#!/usr/bin/python3
+"""Streams and tokens at the proxy while authentication or the members change.    auth_streams_test.py [--proxy PROGRAM] [TEST]"""
+
+import time
+
+import support
+from auth_support import PASSWORD, AuthCase, Code, RpcError, etcd_grpc
+from support import b64, cluster, wait_for
+
+from relay import Relay
+
+
+class AnonymousWatch(AuthCase):
+    def setUp(self):
+        super().setUp()
+        self.admin = self.users(enabled=False)
+        self.revision = self.admin.put("/k", "public")
+        self.relay = Relay(self.admin.member.endpoint)
+        self.addCleanup(self.relay.close)
+        self.front = self.proxy([self.relay.endpoint], "--mirror=*", f"--user=root:{PASSWORD}")
+        self.wait_for_mirror(self.front, '"serving"')
+        self.watch = self.client(self.front.endpoint).watch()
+
+    def cut(self):
+        self.relay.cut()
+        self.wait_for_mirror(self.front, "cut_off_for_ms")
+
+    def test_future_revision_just_after_auth_enable(self):
+        self.admin.switch(True)
+        answer = self.watch.create("/k", start=self.revision + 1)
+        self.assertTrue(answer.canceled)
+        self.assertIn("user name is empty", answer.reason)
+
+    def test_opened_during_an_outage_in_which_authentication_was_enabled(self):
+        self.cut()
+        self.admin.switch(True)
+        self.assertFalse(self.watch.create("/k").canceled)
+        self.admin.put("/k", "secret")
+        self.relay.mend()
+        self.assertIsNone(self.watch.receive())
+        self.assertEqual(self.watch.stream.error.code(), Code.UNAVAILABLE)
+        self.assertTrue(self.client(self.front.endpoint).watch().create("/k", start=self.revision + 1).canceled)
+
+    def test_opened_during_an_outage_without_authentication(self):
+        self.cut()
+        self.assertFalse(self.watch.create("/k").canceled)
+        self.admin.put("/k", "during")
+        self.relay.mend()
+        events = self.watch.events(1)
+        self.admin.put("/k", "after")
+        events += self.watch.events(1)
+        self.assertEqual([kv.value for _, kv, _ in events], [b"during", b"after"])
+        wait_for(lambda: support.total(support.metrics(self.front.port), "gatehouse_proxy_watchers", source="mirror") == 1,
+                 "the watcher to return to the mirror")
+
+
+class Tokens:
+    KIND = None
+
+    def test_streams_end_with_unavailable_when_the_member_has_lost_their_token(self):
+        admin = self.users(kind=self.KIND)
+        relay = Relay(admin.member.endpoint)
+        self.addCleanup(relay.close)
+        proxy = self.proxy([relay.endpoint], "--mirror-by-use=false")
+        client = self.client(proxy.endpoint, admin.login("app"))
+        lease = client.grant(300)
+        admin.as_root("election/campaign", name=b64("/election"), lease=lease, value=b64("leader"))
+        watch, observe, renew = client.watch(), client.stream("/v3electionpb.Election/Observe"), client.stream(etcd_grpc.KEEP_ALIVE)
+        self.assertFalse(watch.create("/k").canceled)
+        observe.send(etcd_grpc.message(f1="/election"))
+        observe.half_close()
+        renew.send(etcd_grpc.message(f1=lease))
+        self.assertTrue(observe.receive() and renew.receive())
+        admin.as_root("auth/user/changepw", name="app", password=PASSWORD)  # drops the token, as a restart does
+        relay.cut()
+        relay.mend()
+        streams = {"watch": watch.stream, "observe": observe}
+        if self.KIND != cluster.ETCD_34:  # which checks no keep-alives
+            streams["keep-alive"] = renew
+        for name, stream in streams.items():
+            with self.subTest(name):
+                if stream is renew:
+                    renew.send(etcd_grpc.message(f1=lease))
+                self.assertIsNone(stream.receive())
+                self.assertEqual(stream.error.code(), Code.UNAVAILABLE)
+                self.assertIn("authenticate and open it again", stream.error.details())
+
+    def test_a_token_in_use_stays_valid_at_every_member(self):
+        ttl_s = 5
+        admin = self.users(f"--auth-token-ttl={ttl_s}", size=3, kind=self.KIND)
+        proxy = self.proxy(admin.etcd.endpoints, "--mirror-by-use=false", f"--preferred-endpoints={admin.member.endpoint}")
+        used, idle = admin.login("app"), admin.login("app")
+        self.client(proxy.endpoint, idle).put("/k", "v")
+        writer = self.client(proxy.endpoint, used)
+        end = time.monotonic() + ttl_s + 3
+        while time.monotonic() < end:
+            writer.put("/k", "v")
+            time.sleep(0.1)
+        for endpoint in admin.etcd.endpoints:
+            self.assertEqual(self.client(endpoint, used).value("/k"), b"v")
+            with self.assertRaisesRegex(RpcError, "invalid auth token"):
+                self.client(endpoint, idle).value("/k")
+
+
+class TokensOfOurs(Tokens, AuthCase):
+    KIND = cluster.OURS
+
+
+class TokensOfEtcd34(Tokens, AuthCase):
+    KIND = cluster.ETCD_34
+
+
+class TokensOfEtcd37(Tokens, AuthCase):
+    KIND = cluster.ETCD_37
+
+    def test_etcdctl_watch_survives_a_restart_of_its_member(self):
+        admin = self.users()
+        proxy = self.proxy(admin.etcd.endpoints, "--mirror-by-use=false")
+        try:
+            etcdctl = cluster.oracle_go_bin() / "etcdctl"
+        except cluster.NotHere as missing:
+            self.skipTest(str(missing))
+        watch = self.daemon(etcdctl, f"--endpoints={proxy.endpoint}", f"--user=app:{PASSWORD}", "watch", "/k", "--rev=1", name="etcdctl")
+        admin.put("/k", "first value")
+        self.assert_logs(watch, "first value", 30)
+        admin.restart()
+        admin.put("/k", "second value")
+        wait_for(lambda: watch.check_alive() and "second value" in watch.log(), "the event after the restart")
+
+
+if __name__ == "__main__":
+    support.main()
