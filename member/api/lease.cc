@@ -52,7 +52,6 @@ class LeaseGrant final : public Unary {
   using Unary::Unary;
 
  private:
-  Access access() const override { return Access::kUser; }
   void run() override {
     etcdserverpb::LeaseGrantRequest message;
     if (!parse_or_fail(message)) return;
@@ -67,7 +66,6 @@ class LeaseRevoke final : public Unary {
   using Unary::Unary;
 
  private:
-  Access access() const override { return Access::kUser; }
   void run() override {
     etcdserverpb::LeaseRevokeRequest message;
     if (!parse_or_fail(message)) return;
@@ -92,7 +90,6 @@ class LeaseTimeToLive final : public Unary {
       : Unary(call, context), wait_(context, [this] { look(); }) {}
 
  private:
-  Access access() const override { return Access::kUser; }
   void run() override {
     if (!parse_or_fail(message_)) return;
     // As of everything acknowledged before.
@@ -163,7 +160,6 @@ class LeaseLeases final : public Unary {
   using Unary::Unary;
 
  private:
-  Access access() const override { return Access::kUser; }
   void run() override {
     const std::vector<int64_t> leases = context().lessor.leases();
     if (context().callers.users().enabled()) {

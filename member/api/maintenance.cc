@@ -40,7 +40,6 @@ class GetStatus final : public Unary {
   using Unary::Unary;
 
  private:
-  Access access() const override { return Access::kUser; }
   void run() override {
     const std::string fields = replica::status_fields(
         {context().lane.progress(), context().backend, context().cluster, context().alarms,
@@ -54,7 +53,6 @@ class Defragment final : public Unary {
   using Unary::Unary;
 
  private:
-  Access access() const override { return Access::kAdmin; }
   void run() override {
     LOG_INFO(context().logger, "starting defragment");
     const auto result = std::make_shared<Status>();
@@ -101,7 +99,6 @@ class Hash final : public Unary {
   using Unary::Unary;
 
  private:
-  Access access() const override { return Access::kAdmin; }
   void run() override {
     const auto result = std::make_shared<uint32_t>();
     run_in_background(
@@ -123,7 +120,6 @@ class HashKv final : public Unary {
   using Unary::Unary;
 
  private:
-  Access access() const override { return Access::kAdmin; }
   void run() override {
     etcdserverpb::HashKVRequest message;
     if (!parse_or_fail(message)) return;
@@ -147,7 +143,6 @@ class MoveLeader final : public Unary {
   using Unary::Unary;
 
  private:
-  Access access() const override { return Access::kAdmin; }
   void run() override {
     etcdserverpb::MoveLeaderRequest message;
     if (!parse_or_fail(message)) return;
@@ -169,7 +164,6 @@ class Downgrade final : public Unary {
   using Unary::Unary;
 
  private:
-  Access access() const override { return Access::kAdmin; }
   void run() override {
     if (!parse_or_fail(message_)) return;
     switch (message_.action()) {
