@@ -17,6 +17,7 @@
 #include "common/loop/signals.h"
 #include "common/metrics/limits.h"
 #include "common/tls/faults.h"
+#include "common/tls/file_metrics.h"
 #include "etcd/errors.h"
 #include "proxy/entrances.h"
 #include "proxy/process.h"
@@ -138,6 +139,7 @@ Status run(const Options& options, const std::function<ParsedOptions()>& parse,
 
   process.registry.add_process_metrics();
   metrics::add_limits(process.registry);
+  tls::add_file_metrics(process.registry, "client", client_tls->get());
   metrics::add_dropped_log_lines(process.registry, [logger] { return logger.dropped_lines(); });
   process.registry
       .gauge_family("gatehouse_proxy_build_info", "Always 1; the label holds the running version.",
