@@ -149,6 +149,7 @@ void Feed::on_list_failed(const Status& why) {
     copy_.reset();
     cancel_unverified_watchers();
     mirror_.set_state(State::kDenied);
+    mirror_.set_locked_out(true);
     tell_denial(why);
   }
   pause(Phase::kListing, why.message());
@@ -224,6 +225,7 @@ void Feed::go_on() { next_phase_ == Phase::kListing ? list() : watch(); }
 // ---- the history
 
 void Feed::on_wake() {
+  release_held();
   if (verifier_) verifier_->verify();
   ask_progress();
 }
@@ -300,13 +302,31 @@ void Feed::watch() {
   watch_call_->send(watch_request(mirror_.range(), mirror_.store.revision() + 1));
 }
 
+// A watch outlives "auth enable". After a partition, its backlog can arrive before the check that
+// would close the mirror to anonymous clients.
+bool Feed::must_hold(std::string_view response) const {
+  return watch_created_ && mirror_.state() == State::kServing &&
+         executor_.now_ms() > cleared_ms_ + 2 * kCheckMs &&
+         etcd::header_revision(response) > cleared_revision_;
+}
+
+void Feed::release_held() {
+  if (held_ && !must_hold(*held_)) on_message(*std::exchange(held_, std::nullopt));
+}
+
 void Feed::on_message(std::string_view response) {
+  if (must_hold(response)) {
+    held_ = response;
+    if (check_timer_.armed()) check_timer_.arm(0);
+    return;
+  }
   if (take_response(response) && watch_call_) watch_call_->want_message();
 }
 
 void Feed::end_watch() {
   if (watch_call_) metrics_.upstream_watches.sub();
   watch_call_.reset();
+  held_.reset();
   progress_timer_.cancel();
   if (mirror_.cut_off_since_ms() == 0) mirror_.set_cut_off(executor_.now_ms());
 }
@@ -500,6 +520,7 @@ int64_t Feed::oldest_shown() const {
 }
 
 void Feed::on_checked(bool named, const rpc::CallResult& result, std::string_view response) {
+  if (held_) wake_->ring();
   if (!result.status.ok()) {
     const bool denied = is_denial(result.status);
     const bool ask_with_name = denied && !named && upstream_.options().account != nullptr;
@@ -507,6 +528,7 @@ void Feed::on_checked(bool named, const rpc::CallResult& result, std::string_vie
     if (denied && !ask_with_name) {
       guarded_ = false;
       tell_denial(result.status);
+      mirror_.set_locked_out(!watch_call_ || !watch_created_);
     }
     open_or_deny();
     if (ask_with_name) return ask_revision(true);
@@ -521,7 +543,12 @@ void Feed::on_checked(bool named, const rpc::CallResult& result, std::string_vie
   mirror_.settle_revisions(revision);
   guarded_ = named;
   denial_told_ = false;
-  if (!named) cleared_suspicions_ = asked_suspicions_;
+  mirror_.set_locked_out(false);
+  if (!named) {
+    cleared_suspicions_ = asked_suspicions_;
+    cleared_ms_ = asked_ms_;
+    cleared_revision_ = revision;
+  }
   open_or_deny();
   if (mirror_.store.revision() >= revision) {
     mirror_.confirm(revision, asked_ms_);

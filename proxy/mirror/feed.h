@@ -24,6 +24,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -97,6 +98,8 @@ class Feed final : private rpc::ClientHandler,
   // rpc::ClientHandler, of the watch
   void on_message(std::string_view response) override;
   void on_finish(const rpc::CallResult& result) override;
+  bool must_hold(std::string_view response) const;
+  void release_held();
   bool take_response(std::string_view response);
   bool take_event(std::string_view bytes);
   void apply(int64_t progress);
@@ -149,6 +152,7 @@ class Feed final : private rpc::ClientHandler,
   std::unique_ptr<rpc::ClientCall> watch_call_;
   bool watch_created_ = false;
   std::vector<Event> events_;  // until the last fragment of a response came
+  std::optional<std::string> held_;  // a response that waits for the next check
   env::Timer progress_timer_;
 
   // The check.
@@ -161,6 +165,8 @@ class Feed final : private rpc::ClientHandler,
   uint64_t asked_suspicions_ = 0;
   // Of the last question without a name that was answered, when it was asked.
   uint64_t cleared_suspicions_ = UINT64_MAX;
+  uint64_t cleared_ms_ = 0;
+  int64_t cleared_revision_ = 0;  // in its answer
   bool guarded_ = false;  // the last answer was to the proxy's account
   uint32_t named_checks_ = 0;
   bool denial_told_ = false;  // in the log

@@ -98,6 +98,8 @@ class Mirror {
   bool has(int64_t revision) const { return verified() && store.revision() >= revision; }
   // The range is about to be listed again, which takes too long for a read to wait.
   bool reloading() const { return reloading_.load(); }
+  // It has no watch, and the members deny it a new one: its watchers have to go to a member.
+  bool locked_out() const { return locked_out_.load(); }
   // A write or a linearizable read has succeeded.
   void note_quorum(uint64_t now_ms);
   // It is unverified although the cluster serves, so clients may have seen another history, and
@@ -171,6 +173,9 @@ class Mirror {
   // The proof began when doubts() had this value.
   void set_verified(uint64_t doubts);
   void set_reloading();
+  void set_locked_out(bool locked_out) {
+    if (locked_out_.exchange(locked_out) != locked_out) tell();
+  }
   // Around a linearizable read: forgets written and wanted revisions of a lost history.
   void mark_revisions();
   void settle_revisions(int64_t cluster_revision);
@@ -198,6 +203,7 @@ class Mirror {
   std::atomic<uint64_t> verified_doubts_{0};
   std::atomic<uint64_t> disputed_until_ms_{0};
   std::atomic<bool> reloading_{false};
+  std::atomic<bool> locked_out_{false};
   HighWater wanted_;
   HighWater written_;
   std::atomic<uint64_t> written_ms_{0};

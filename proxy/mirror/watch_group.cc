@@ -69,7 +69,7 @@ void WatchGroup::want_step() {
 // ---- live
 
 void WatchGroup::on_changed() {
-  if (mirror_.state() == State::kTooLarge) return dismiss();
+  if (mirror_.state() == State::kTooLarge || mirror_.locked_out()) return dismiss();
   follow_history();
   if (watchers_ > 0) deliver_live();
   if (!behind_.empty()) want_step();

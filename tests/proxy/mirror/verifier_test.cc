@@ -83,6 +83,17 @@ TEST_F(Reconnection, SpreadsTheListsOfManyProxies) {
   EXPECT_EQ(member.reads, 50);
 }
 
+TEST_F(Reconnection, HandsWatchersToAMemberIfTheProxyIsDenied) {
+  WatchClient client(rig, *proxy);
+  client.create("/k");
+  member.denies = true;
+  rig.network.reset_all(kMember);
+  rig.sim.advance(2000);
+  member.put("/k", "second");
+  rig.sim.advance(10);
+  EXPECT_EQ(client.told(), "0@3 ");
+}
+
 TEST(HighWater, ForgetsALostRevisionButNotAConcurrentWrite) {
   HighWater written;
   written.note(100);
