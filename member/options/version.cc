@@ -1,6 +1,7 @@
 #include "member/options/version.h"
 
 #include "common/base/version.h"
+#include "common/tls/library.h"
 
 namespace gatehouse::member {
 
@@ -12,6 +13,7 @@ std::string version_text() {
   text.append("\nGo Version: ").append(go_version());
   text.append("\nGo OS/Arch: ").append(system_and_machine());
   text.append("\nGatehouse Version: ").append(kVersion).append("\n");
+  text.append("TLS: ").append(tls::library_name()).append("\n");
   return text;
 }
 

@@ -1,6 +1,7 @@
 #include "proxy/options/version.h"
 
 #include "common/base/version.h"
+#include "common/tls/library.h"
 
 namespace gatehouse::proxy {
 
@@ -9,6 +10,7 @@ std::string version_text() {
   text.append(kVersion).append("\nGit SHA: ").append(git_commit());
   text.append("\nCompiler: ").append(compiler());
   text.append("\nOS/Arch: ").append(system_and_machine()).append("\n");
+  text.append("TLS: ").append(tls::library_name()).append("\n");
   return text;
 }
 

@@ -52,7 +52,7 @@ TEST(Refusals, TheVersionIsFiveLinesOfWhichFourAreEtcds) {
                                                  "Git SHA: [0-9a-z]+\n"
                                                  "Go Version: none \\(C\\+\\+20, .*\\)\n"
                                                  "Go OS/Arch: [a-z]+/[a-z0-9_]+\n"
-                                                 "Gatehouse Version: [0-9.]+\n"));
+                                                 "Gatehouse Version: [0-9.]+\nTLS: .+\n"));
   }
   EXPECT_EQ(ending({"--version", "word"}).code, 1);
   EXPECT_EQ(ending({"--version", "--xyz"}).code, 2);

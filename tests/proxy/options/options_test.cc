@@ -520,7 +520,7 @@ TEST(Options, PrintTheVersion) {
   EXPECT_THAT(exit.text, ::testing::MatchesRegex(
                              "gatehouse-proxy Version: " + std::string(gatehouse::kVersion) +
                              "\nGit SHA: [0-9a-z]+\nCompiler: .+\nOS/Arch: "
-                             "[a-z]+/[a-z0-9_]+\n"));
+                             "[a-z]+/[a-z0-9_]+\nTLS: .+\n"));
   // In the file or the environment it would be an odd wish.
   EXPECT_EQ(options({}, {"GATEHOUSE_PROXY_VERSION=true"}).warnings.size(), 1U);
 }
