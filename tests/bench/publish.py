@@ -130,7 +130,7 @@ def tables(results: Results) -> dict[str, str]:
 
 
 def chart(results: Results) -> Iterator[str]:
-    ratios = {load[0]: float(ratio) for load in MEMBER_LOADS if (ratio := results.figure(load, 2, 1)) != MISSING}
+    ratios = {load[0]: float(text) for load in MEMBER_LOADS if (text := results.figure(load, 2, 1)) != MISSING}
     left, top, step = 250, 44, 24
     bottom = top + step * len(ratios)
     unit = 440 / max([1.0, *ratios.values()])

@@ -66,10 +66,11 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     bench.add_options(parser)
     bench.add_peer_option(parser)
-    parser.add_argument("--openssl", type=pathlib.Path, default=bench.ROOT / "build/release-openssl/bin/gatehouse-member",
-                        help="the member that was built with GATEHOUSE_TLS=openssl")
+    parser.add_argument("--openssl", type=pathlib.Path,
+                        help="the OpenSSL member (default: BIN/openssl/gatehouse-member, target gatehouse-member-openssl)")
     options = parser.parse_args()
-    ours = {"mbed TLS": options.bin / "gatehouse-member", "OpenSSL": options.openssl}
+    ours = {"mbed TLS": options.bin / "mbedtls/gatehouse-member",
+            "OpenSSL": options.openssl or options.bin / "openssl/gatehouse-member"}
     kinds = ours | dict(bench.peer(given) for given in (None, options.vs))  # etcd, and --vs in a further column
     samples: dict[str, dict[str, list[float]]] = {name: {kind: [] for kind in kinds} for name in (ONE_SIDED, MUTUAL, *LOADS)}
     with contextlib.ExitStack() as stack:
