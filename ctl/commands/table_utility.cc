@@ -71,7 +71,7 @@ Command service_commands() {
                 {"fall", kString, "", "consecutive failed checks to become unhealthy (default 3)"},
                 {"priority", kString, "", "SRV record priority (default 10)"},
                 {"weight", kString, "", "SRV record weight (default 100)"},
-                {"ttl", kString, "", "DNS record TTL in seconds (default 5)"},
+                {"ttl", kString, "", "DNS record TTL, in seconds or as a duration (default 5)"},
                 {"text", kString, "", "TXT record content"},
                 {"tags", kString, "", "comma-separated tags"}},
            .run = run_service_add,
