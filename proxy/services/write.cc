@@ -47,11 +47,11 @@ std::string_view rpc_of(uint32_t operation) {
   }
 }
 
-bool operation_may_change(std::string_view operation, const KeyRange& range) {
+bool operation_may_change(std::string_view operation, const KeyRange& range, int depth) {
   codec::ProtoFields fields(operation);
   while (fields.next()) {
     const std::string_view rpc = rpc_of(fields.number());
-    if (!rpc.empty() && may_change(rpc, fields.bytes(), range)) return true;
+    if (!rpc.empty() && may_change(rpc, fields.bytes(), range, depth)) return true;
   }
   return false;
 }
@@ -116,16 +116,19 @@ class Write final : public rpc::ServerHandler {
 
 }  // namespace
 
-bool may_change(std::string_view rpc_name, std::string_view request, const KeyRange& range) {
+bool may_change(std::string_view rpc_name, std::string_view request, const KeyRange& range,
+                int depth) {
   if (rpc_name == "Put") return overlap(written_range(request, false), range);
   if (rpc_name == "DeleteRange") return overlap(written_range(request, true), range);
   if (rpc_name != "Txn") return false;
+  constexpr int kMaxDepth = 32;  // a client must not be able to overflow the stack
+  if (depth > kMaxDepth) return true;
   codec::ProtoFields fields(request);
   while (fields.next()) {
     const uint32_t number = fields.number();
     const bool branch = number == etcd::fields::TxnRequest::kSuccess ||
                         number == etcd::fields::TxnRequest::kFailure;
-    if (branch && operation_may_change(fields.bytes(), range)) return true;
+    if (branch && operation_may_change(fields.bytes(), range, depth + 1)) return true;
   }
   return false;
 }

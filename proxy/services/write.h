@@ -21,7 +21,9 @@ rpc::Server::HandlerFactory write_factory(const Rpc& rpc, upstream::Upstream& up
 // change any key.
 Observer floor_raiser(mirror::Reader& reader, bool keys);
 
-// Whether a PutRequest, DeleteRangeRequest or TxnRequest may change a key of the range.
-bool may_change(std::string_view rpc_name, std::string_view request, const mirror::KeyRange& range);
+// Whether a PutRequest, DeleteRangeRequest or TxnRequest may change a key of the range. `depth`
+// counts the transactions around the request; one that is nested too deeply may change any key.
+bool may_change(std::string_view rpc_name, std::string_view request, const mirror::KeyRange& range,
+                int depth = 0);
 
 }  // namespace gatehouse::services
