@@ -9,6 +9,7 @@
 
 #include "common/net/address.h"
 #include "common/tls/faults.h"
+#include "common/tls/file_metrics.h"
 #include "common/tls/reload_log.h"
 #include "common/tls/self_signed.h"
 #include "proxy/discovery/discovery.h"
@@ -134,6 +135,7 @@ Status load_member_tls(const Destination& destination, const std::vector<std::st
   }
   shared.member_tls = std::move(*for_calls);
   shared.member_http_tls = std::move(*for_http);
+  tls::add_file_metrics(shared.registry, "member-dial", shared.member_tls.get());
   return Status();
 }
 
