@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "etcd/errors.h"
 #include "proxy/upstream/account.h"
 #include "proxy/upstream/call.h"
 
@@ -172,6 +173,20 @@ void Endpoint::evacuate() {
   // Backwards and by index, because the handler of one call may end or start others.
   for (size_t i = in_flight_.size(); i-- > 0;) {
     if (i < in_flight_.size() && in_flight_[i]->movable()) in_flight_[i]->move_away(why);
+  }
+}
+
+void Endpoint::end_orphaned_calls() {
+  const uint64_t resumed_us = read_probe_.resumed_us();
+  // Those that the new leader has received get a round to complete.
+  if (executor_.now_us() < resumed_us + LagMonitor::kRoundMs * 1000) return;
+  for (size_t i = in_flight_.size(); i-- > 0;) {
+    if (i >= in_flight_.size()) continue;
+    Call& call = *in_flight_[i];
+    const bool forwarded = call.for_leader_ || call.kind_.stream;
+    if (forwarded && call.movable() && call.waiting_since_us().value_or(resumed_us) < resumed_us) {
+      call.move_away(etcd::errors::kLeaderFailed.status());
+    }
   }
 }
 

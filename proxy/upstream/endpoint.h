@@ -92,6 +92,9 @@ class Endpoint final : private rpc::Subchannel::Listener {
   Backlog backlog() const;
   // Moves those calls to other members, or ends them with Unavailable.
   void evacuate();
+  // The same for calls that this member has forwarded to a leader that was then replaced. etcd
+  // neither repeats nor fails those until its own timeout of 7 s.
+  void end_orphaned_calls();
 
   void tell(debug::Part& part) const;
 

@@ -31,6 +31,7 @@ void ReadProbe::send() {
                           [this](const rpc::CallResult& result, std::string_view) {
                             const std::unique_ptr<rpc::ClientCall> done = std::move(call_);
                             if (!shows_current(result.status)) return;
+                            if (waited_ms() >= kInterruptionMs) resumed_us_ = executor_.now_us();
                             reset();
                             succeeded_ = true;
                           });

@@ -26,6 +26,7 @@ bool shows_current(const Status& status);
 class ReadProbe {
  public:
   static constexpr uint64_t kTimeoutMs = 2000;
+  static constexpr uint64_t kInterruptionMs = 400;
 
   // All outlive it. `account` may be null.
   ReadProbe(env::Executor& executor, rpc::CallTarget& member, const Account* account)
@@ -39,6 +40,9 @@ class ReadProbe {
   // A read was sent, and none has succeeded since.
   bool waiting() const { return waiting_since_ms_.has_value(); }
   uint64_t waited_ms() const { return waiting() ? executor_.now_ms() - *waiting_since_ms_ : 0; }
+  // Executor::now_us() when a read last succeeded after a wait of kInterruptionMs or more, as at
+  // the end of an election; 0 if none has.
+  uint64_t resumed_us() const { return resumed_us_; }
 
   // A read has succeeded in the current round of probes.
   bool succeeded() const { return succeeded_; }
@@ -53,6 +57,7 @@ class ReadProbe {
   const Account* const account_;
   std::unique_ptr<rpc::ClientCall> call_;
   std::optional<uint64_t> waiting_since_ms_;
+  uint64_t resumed_us_ = 0;
   bool succeeded_ = false;
   uint32_t rounds_lost_ = 0;
 };

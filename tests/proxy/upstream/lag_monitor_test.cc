@@ -78,6 +78,18 @@ TEST_F(ImpairedMember, WithAStalledDiskIsLeftOnceItHasHandedOverLeadership) {
   EXPECT_EQ(ended(writes), 1);
 }
 
+TEST_F(ImpairedMember, ThatLedHoldsNoWritesThatOthersForwardedToIt) {
+  cluster.refuses_status = true;  // so that writes go to all members
+  cluster.rig.sim.advance(2500);
+  cluster.failing = {kMembers.begin(), kMembers.end()};
+  for (Recorder& write : writes) cluster.begin(write, kWrite, "/etcdserverpb.KV/Put");
+  cluster.rig.sim.advance(1200);
+  EXPECT_EQ(ended(writes), 0);
+  cluster.failing = {"m1:1"};  // the election is over
+  cluster.rig.sim.advance(700);
+  EXPECT_EQ(ended(writes), 3);
+}
+
 TEST_F(ImpairedMember, KeepsItsCallsWhenAllAreSlow) {
   open_streams();
   start_slow_writes();
