@@ -158,7 +158,6 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
                          options.key_namespace + options.v2->prefix);
     }
   }
-  if (shared.voucher) certificate_users_.emplace(loop, *shared.voucher, own_calls_);
   if (options.member_sync_interval_ms > 0) {
     member_sync_ =
         std::make_unique<upstream::MemberSync>(upstream_, options.member_sync_interval_ms);
@@ -226,16 +225,10 @@ Result<net::Address> Route::listen_for_dns(const net::Address& address, dns::Zon
 }
 
 std::unique_ptr<http::StreamHandler> Route::start_call(http::ServerStream& stream) {
-  if (!certificate_users_) return server_.start(stream, loop_);
-  return certificate_users_->start(
-      stream, [this](http::ServerStream& as_user) { return server_.start(as_user, loop_); });
+  return server_.start(stream, loop_);
 }
 std::unique_ptr<http::StreamHandler> Route::start_rest(http::ServerStream& stream) {
-  if (gateway::Gateway::is_for(web::path_of(stream.request()))) {
-    if (!certificate_users_) return gateway_.start(stream);
-    return certificate_users_->start(
-        stream, [this](http::ServerStream& as_user) { return gateway_.start(as_user); });
-  }
+  if (gateway::Gateway::is_for(web::path_of(stream.request()))) return gateway_.start(stream);
   if (v2_) return v2_->start(stream);
   return web::answer_now(stream, web::text_error(404, "404 page not found"));
 }
@@ -243,13 +236,10 @@ std::unique_ptr<http::StreamHandler> Route::start_services(http::ServerStream& s
   const std::string_view path = web::path_of(stream.request());
   const bool list = stream.request().method == "GET" && path == "/services";
   if (!options_.local_services || (!list && !local_services::is_api_path(path))) return nullptr;
-  const auto start = [this, list](http::ServerStream& as_user) {
-    if (list) return dns::start_service_list(as_user, loop_, local_, options_.service_prefix);
-    return local_services::start_api(
-        as_user, {loop_, local_, *shared_.process.catalog, options_.service_prefix,
-                  options_.local_services->services.domain});
-  };
-  return certificate_users_ ? certificate_users_->start(stream, start) : start(stream);
+  if (list) return dns::start_service_list(stream, loop_, local_, options_.service_prefix);
+  return local_services::start_api(
+      stream, {loop_, local_, *shared_.process.catalog, options_.service_prefix,
+               options_.local_services->services.domain});
 }
 std::unique_ptr<http::StreamHandler> Route::start_plain(http::ServerStream& stream) {
   return admin_.start(stream);

@@ -30,7 +30,7 @@
 #include "proxy/admin/admin.h"
 #include "proxy/call_log.h"
 #include "proxy/dns/server.h"
-#include "proxy/identity/certificate_users.h"
+#include "proxy/identity/voucher.h"
 #include "proxy/key_space/key_space.h"
 #include "proxy/local_services/agent.h"
 #include "proxy/mirror/keeper.h"
@@ -170,7 +170,6 @@ class Route {
   upstream::Target own_calls_;
   upstream::Target own_watches_;
   std::optional<v2keys::Expiry> v2_expiry_;
-  std::optional<identity::CertificateUsers> certificate_users_;
   admin::Admin admin_;
   std::unique_ptr<upstream::MemberSync> member_sync_;
   std::unique_ptr<registration::Roster> roster_;

@@ -5,7 +5,6 @@
 
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
-#include "common/web/browsers.h"
 #include "etcd/gateway/on_behalf.h"
 #include "proto/rpc.pb.h"
 #include "proxy/dns/name.h"
@@ -141,16 +140,8 @@ bool is_api_path(std::string_view path) {
 
 std::unique_ptr<http::StreamHandler> start_api(http::ServerStream& stream,
                                                const ApiContext& context) {
-  // Browsers and reverse proxies are on this host, and speak for those who are not.
-  const http::Headers& headers = stream.request().headers;
-  const bool for_another = headers.get("origin") || headers.get("forwarded") ||
-                           headers.get("x-forwarded-for") || headers.get("x-real-ip");
-  if (web::is_from_this_host(stream) && !for_another) {
-    return std::make_unique<ApiRequest>(stream, context);
-  }
-  const Status refusal(StatusCode::kPermissionDenied,
-                       "/local/services is for programs of this host, by loopback or Unix socket");
-  return web::answer_now(stream, gateway::error_answer(refusal), web::Cors::none());
+  // The router has refused clients that are not on this host (etcd/access/http_routes.cc).
+  return std::make_unique<ApiRequest>(stream, context);
 }
 
 }  // namespace gatehouse::local_services

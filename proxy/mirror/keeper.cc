@@ -177,8 +177,12 @@ void Keeper::tell(debug::Part& part) const {
   for (const Kept& kept : kept_) {
     if (!part.item()) continue;
     const Mirror& mirror = *kept.mirror;
-    part.add(mirror.extent().one_key ? "key" : "prefix", mirror.prefix())
-        .add("state", state_name(mirror.state()))
+    if (mirror.by_use()) {
+      part.add_key(mirror.extent().one_key ? "key" : "prefix", mirror.prefix());
+    } else {
+      part.add("prefix", mirror.prefix());  // configured, and a label of the metrics
+    }
+    part.add("state", state_name(mirror.state()))
         .add("made_for", origin_name(mirror.origin()))
         .add("revision", mirror.store.revision())
         .add("window_from", mirror.store.oldest() + 1)
@@ -196,7 +200,7 @@ void Keeper::tell(debug::Part& part) const {
   }
   for (const Resting& one : resting_) {
     if (!part.item()) continue;
-    part.add(one.extent.one_key ? "key" : "prefix", one.extent.prefix)
+    part.add_key(one.extent.one_key ? "key" : "prefix", one.extent.prefix)
         .add("state", "passes through")
         .add("because", one.reason)
         .add("for_ms", one.until_ms - std::min(now, one.until_ms));

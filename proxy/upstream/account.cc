@@ -1,5 +1,7 @@
 #include "proxy/upstream/account.h"
 
+#include "etcd/access/credentials.h"
+
 namespace gatehouse::upstream {
 
 void Account::sign(rpc::CallOptions& options) const {
@@ -7,13 +9,6 @@ void Account::sign(rpc::CallOptions& options) const {
   if (!token.empty()) options.metadata.emplace_back("token", std::move(token));
 }
 
-bool Account::is_about_token(std::string_view message) {
-  // None; unknown or expired; older than the last change of users and roles, which a JWT may be.
-  for (const std::string_view words :
-       {"user name is empty", "invalid auth token", "revision of auth store is old"}) {
-    if (message.find(words) != std::string_view::npos) return true;
-  }
-  return false;
-}
+bool Account::is_about_token(std::string_view message) { return etcd::is_token_error(message); }
 
 }  // namespace gatehouse::upstream

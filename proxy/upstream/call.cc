@@ -89,6 +89,10 @@ void Call::on_initial_metadata(const rpc::Metadata& metadata) {
 }
 
 void Call::on_message(std::string_view message) {
+  // Members check the token of every call and keep-alive, but not when they send an event.
+  if (!kind_.stream || path_.ends_with("/LeaseKeepAlive")) {
+    upstream_.refresh_token(options_.metadata, *endpoint_);
+  }
   answered();
   responding_ = true;
   if (unanswered_ > 0 && --unanswered_ > 0) progress_us_ = upstream_.executor().now_us();

@@ -27,6 +27,7 @@
 #include "proxy/upstream/metrics.h"
 #include "proxy/upstream/outlier.h"
 #include "proxy/upstream/read_probe.h"
+#include "proxy/upstream/token_refresher.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::upstream {
@@ -45,6 +46,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
 
   const std::string& address() const { return address_; }
   rpc::Subchannel& connection() { return connection_; }
+  TokenRefresher& tokens() { return tokens_; }
   EndpointMetrics& metrics() { return metrics_; }
 
   bool connected() const { return connection_.state() == rpc::ChannelState::kReady; }
@@ -155,6 +157,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   bool tells_health_;
   bool was_ready_ = false;
   rpc::Subchannel connection_;
+  TokenRefresher tokens_{executor_, connection_};
   uint64_t number_ = kAnyConnection;
   ReadProbe read_probe_;
   env::Timer probe_timer_;

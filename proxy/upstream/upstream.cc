@@ -93,6 +93,14 @@ void Upstream::set_endpoints(const std::vector<std::string>& addresses) {
   on_attempt_ended();
 }
 
+void Upstream::refresh_token(const rpc::Metadata& metadata, const Endpoint& used) {
+  const std::string_view token = TokenRefresher::simple_token(metadata);
+  if (token.empty()) return;
+  for (const auto& endpoint : endpoints_) {
+    if (endpoint->connected() && endpoint.get() != &used) endpoint->tokens().refresh(token);
+  }
+}
+
 void Upstream::on_attempt_ended() {
   if (!leaving_.empty()) executor_.at_turn_end(*this);
 }

@@ -136,6 +136,8 @@ class Upstream final : private env::TurnEndHook {
   // is running.
   void on_turn_end() override;
   void on_attempt_ended();
+  // Keeps the token of a call that `used` has accepted alive at the other members.
+  void refresh_token(const rpc::Metadata& metadata, const Endpoint& used);
   // It has failed too many calls in a row; the last one with `why`.
   void on_outlier(Endpoint& endpoint, const Status& why);
   // A member was lost. Those that were lost before it may be back although their pauses between
