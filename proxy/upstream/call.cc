@@ -94,6 +94,7 @@ void Call::on_message(std::string_view message) {
     upstream_.refresh_token(options_.metadata, *endpoint_);
   }
   answered();
+  endpoint_->on_response();
   responding_ = true;
   if (unanswered_ > 0 && --unanswered_ > 0) progress_us_ = upstream_.executor().now_us();
   handler_.on_message(message);
@@ -104,7 +105,8 @@ void Call::on_finish(const rpc::CallResult& result) {
   // Behind a load balancer, the end of a stream is all that shows that a member has restarted.
   if (kind_.stream && kind_.max_connection != kAnyConnection &&
       !etcd::errors::kNoLeader.matches(kept.status)) {
-    endpoint_->renumber();
+    endpoint_->drop_number();
+    endpoint_->probe_soon();
   }
   end_attempt(&kept);
   if (!may_repeat(kept) || !spend_retry() || !repeat()) handler_.on_finish(kept);

@@ -229,9 +229,9 @@ void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view r
   probe_timer_.arm(options_.probe_interval_ms);
   status_.reset();
   if (result.executed != rpc::Executed::kYes || result.status.code() == StatusCode::kUnavailable) {
-    number_ = kAnyConnection;
-  } else if (number_ == kAnyConnection) {
-    renumber();
+    drop_number();
+  } else {
+    on_response();
   }
   // The token may be from before a restore; see Upstream::on_member_lost().
   if (!known_ && options_.account != nullptr &&

@@ -53,6 +53,11 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // See Upstream::last_connection(). kAnyConnection while there is no working connection.
   uint64_t connection_number() const { return connected() ? number_ : kAnyConnection; }
   void renumber();
+  // The member behind the connection may have changed. Its next response gives it a new number.
+  void drop_number() { number_ = kAnyConnection; }
+  void on_response() {
+    if (number_ == kAnyConnection) renumber();
+  }
 
   // Lower is better; calls go to the best there is. kUnknown: connected, and not yet asked whether
   // it serves. A learner refuses nearly everything, so it comes after members that cannot be

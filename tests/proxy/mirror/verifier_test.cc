@@ -94,6 +94,20 @@ TEST_F(Reconnection, HandsWatchersToAMemberIfTheProxyIsDenied) {
   EXPECT_EQ(client.told(), "0@3 ");
 }
 
+TEST_F(Reconnection, ServesAWatchFromItsWindowDuringAnOutage) {
+  etcdserverpb::WatchRequest request;
+  request.mutable_create_request()->set_key("/k");
+  request.mutable_create_request()->set_start_revision(member.put("/k", "second"));
+  rig.sim.advance(10);
+  rig.hosts.at(kMember)->stop_listening();
+  rig.network.reset_all(kMember);
+  rig.sim.advance(1000);
+  WatchClient client(rig, *proxy);
+  client.send(request);
+  rig.sim.advance(100);
+  EXPECT_EQ(client.told(), "0@3 ");
+}
+
 TEST(HighWater, ForgetsALostRevisionButNotAConcurrentWrite) {
   HighWater written;
   written.note(100);
