@@ -236,7 +236,9 @@ std::unique_ptr<http::StreamHandler> Route::start_services(http::ServerStream& s
   const std::string_view path = web::path_of(stream.request());
   const bool list = stream.request().method == "GET" && path == "/services";
   if (!options_.local_services || (!list && !local_services::is_api_path(path))) return nullptr;
-  if (list) return dns::start_service_list(stream, loop_, local_, options_.service_prefix);
+  if (list)
+    return dns::start_service_list(stream, loop_, local_, service_list_tokens_,
+                                   options_.service_prefix);
   return local_services::start_api(
       stream, {loop_, local_, *shared_.process.catalog, options_.service_prefix,
                options_.local_services->services.domain});

@@ -24,6 +24,7 @@
 #include "common/rpc/server_metrics.h"
 #include "common/tls/reloading_context.h"
 #include "common/trace/tracer.h"
+#include "etcd/access/http_caller.h"
 #include "etcd/gateway/gateway.h"
 #include "etcd/v2keys/expiry.h"
 #include "etcd/v2keys/service.h"
@@ -170,6 +171,7 @@ class Route {
   upstream::Target own_calls_;
   upstream::Target own_watches_;
   std::optional<v2keys::Expiry> v2_expiry_;
+  etcd::TokenCache service_list_tokens_;
   admin::Admin admin_;
   std::unique_ptr<upstream::MemberSync> member_sync_;
   std::unique_ptr<registration::Roster> roster_;

@@ -10,5 +10,5 @@ gatehouse_library(proxy_dns_records
 # Served by UDP and TCP.
 gatehouse_library(proxy_dns
   SOURCES connection.cc lease_times.cc responder.cc server.cc service_list.cc
-  DEPS common_env common_loop common_metrics common_net common_rpc proxy_dns_records proxy_feed proxy_upstream
+  DEPS common_env common_loop common_metrics common_net common_rpc etcd_access proxy_dns_records proxy_feed proxy_upstream
   PRIVATE_DEPS common_codec etcd_gateway common_web proto_etcd)

@@ -24,29 +24,31 @@ constexpr uint64_t kListTimeoutMs = 5000;
 class ServiceList final : public http::StreamHandler {
  public:
   ServiceList(http::ServerStream& stream, env::Executor& executor, rpc::CallTarget& target,
-              const std::string& prefix)
-      : stream_(stream), prefix_(prefix) {
+              etcd::TokenCache& tokens, const std::string& prefix)
+      : stream_(stream),
+        prefix_(prefix),
+        caller_(stream, executor, target, tokens, kListTimeoutMs) {
     for (auto& [name, value] : web::query_pairs(web::query_of(stream.request()))) {
       if (name == "service") options_.service = fold(value);
       if (name == "labels") options_.meta_labels = value == "meta";
       if (name == "tag") tag_ = std::move(value);
     }
-    const rpc::CallOptions options =
-        gateway::on_behalf_of(stream, executor.now_ms() + kListTimeoutMs);
     etcdserverpb::RangeRequest request;
     request.set_key(prefix + '/');
     request.set_range_end(prefix_end(prefix + '/'));
     request.set_serializable(true);  // the list is wanted also while the members have no leader
-    call_ = rpc::call_unary_typed<etcdserverpb::RangeResponse>(
-        target, kRangePath, options, request,
-        [this](const rpc::CallResult& result, const etcdserverpb::RangeResponse& range) {
-          answer(result.status, range);
-        });
+    caller_.call(kRangePath, rpc::serialize_message(request),
+                 [this](const rpc::CallResult& result, std::string_view response) {
+                   etcdserverpb::RangeResponse range;
+                   const Status status =
+                       result.status.ok() ? rpc::parse_message(response, range) : result.status;
+                   answer(status, range);
+                 });
   }
 
   void on_body(std::string_view bytes) override { stream_.consumed(bytes.size()); }
   void on_end(const http::Headers&) override {}
-  void on_abort(const http::Abort&) override { call_.reset(); }
+  void on_abort(const http::Abort&) override { caller_.cancel(); }
 
  private:
   void answer(const Status& status, const etcdserverpb::RangeResponse& range) {
@@ -66,7 +68,7 @@ class ServiceList final : public http::StreamHandler {
   const std::string& prefix_;
   std::string tag_;
   ListOptions options_;
-  std::unique_ptr<rpc::ClientCall> call_;
+  etcd::HttpCaller caller_;
 };
 
 }  // namespace
@@ -100,8 +102,9 @@ std::string target_item(std::string_view path, std::string_view value, std::stri
 std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream,
                                                         env::Executor& executor,
                                                         rpc::CallTarget& target,
+                                                        etcd::TokenCache& tokens,
                                                         const std::string& prefix) {
-  return std::make_unique<ServiceList>(stream, executor, target, prefix);
+  return std::make_unique<ServiceList>(stream, executor, target, tokens, prefix);
 }
 
 }  // namespace gatehouse::dns

@@ -17,6 +17,7 @@
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
 #include "common/rpc/client.h"
+#include "etcd/access/http_caller.h"
 
 namespace gatehouse::dns {
 
@@ -35,6 +36,7 @@ std::string target_item(std::string_view path, std::string_view value, std::stri
 std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream,
                                                         env::Executor& executor,
                                                         rpc::CallTarget& target,
+                                                        etcd::TokenCache& tokens,
                                                         const std::string& prefix);
 
 }  // namespace gatehouse::dns

@@ -121,7 +121,7 @@ class LeasedRecords {
   std::set<std::string> conflicts_;      // of written_: somebody else has overwritten them
   std::set<std::string> drained_;        // of written_: to be deleted also if they have no lease
   std::string refusal_;                  // why the members deny our calls; empty if they do not
-  int64_t lease_ = 0;  // 0: none
+  int64_t lease_ = 0;                    // 0: none
   uint64_t renew_at_ms_ = 0;
   uint64_t retry_at_ms_ = 0;
   uint64_t audit_at_ms_ = 0;

@@ -42,6 +42,17 @@ class Consumers(Case):
         query[11] = 1
         wait_for(lambda: struct.unpack("!3H", dns_message.ask(port, query)[6:12]) == (40, 0, 41), "all records", 10)
 
+    def test_the_list_takes_basic_authentication_and_a_filter(self):
+        proxy = self.proxy(self.etcd.endpoints)
+        for name in ("db", "web"):
+            support.put(proxy.port, f"/skydns/local/cluster/{name}/a", json.dumps({"host": name, "port": 80}))
+        for command in ("user add root:pw", "auth enable"):
+            self.assertEqual(support.etcdctl(proxy.endpoint, *command.split())[0], 0)
+        url = f"{proxy.url}/services?service=web&labels=meta"
+        self.assertEqual(json.loads(support.curl("-u", "root:pw", url)[2]), [{"targets": ["web:80"], "labels": {
+            "__meta_gatehouse_service": "web.cluster.local", "__meta_gatehouse_name": "a.web.cluster.local"}}])
+        self.assertIn("authentication failed", support.curl("-u", "root:wrong", url)[2])
+
     def test_a_private_file_stays_private(self):
         out = self.files / "out"
         out.touch(0o600)
