@@ -13,8 +13,9 @@ from support import Case, wait_for
 import cluster
 
 try:
-    import etcd_grpc
     import grpc
+
+    import etcd_grpc
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)

@@ -16,8 +16,9 @@ import dns_message
 from relay import Relay
 
 try:
-    import etcd_grpc
     import grpc
+
+    import etcd_grpc
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)
