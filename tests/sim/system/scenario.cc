@@ -22,8 +22,13 @@ class Incidents {
         lease_ttl_ms_(static_cast<uint64_t>(lease_ttl_s) * 1000) {}
 
   void hung_disk() {
-    deployment_.victim().set_sync_time(kNever);
+    MemberHost& member = deployment_.victim();
+    member.set_sync_time(kNever);
     outlast_bounds();
+    // Proxies route around such a leader, so their clients need not notice it.
+    if (member.running() && member.progress().is_leader) {
+      kernel_.fail_progress(member.name() + " still leads with a hung disk");
+    }
   }
 
   void slow_disk() {
