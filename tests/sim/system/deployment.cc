@@ -19,7 +19,7 @@ constexpr uint64_t kRecoveryMs = 30'000;
 Deployment::Deployment(World& world, const Options& options)
     : world_(world), kernel_(world.kernel), sync_ms_(kernel_.between(1, 8)) {
   kernel_.sockets().set_max_delay(kernel_.one_in(3) ? kernel_.between(2, 10) : 1);
-  const HostId members = kernel_.one_in(8) ? 5 : 3;
+  const HostId members = kernel_.one_in(12) ? 5 : 3;
   description_ = std::to_string(members) + " members";
   for (HostId host = 1; host <= members; ++host) {
     const MemberHost& member = world_.members.emplace_back(kernel_, host);
@@ -34,7 +34,7 @@ Deployment::Deployment(World& world, const Options& options)
     description_ += " with frequent snapshots";
   }
   add_proxy(kFirstProxy, options);
-  if (kernel_.one_in(5)) add_proxy(kFirstProxy + 1, options);
+  if (kernel_.one_in(10)) add_proxy(kFirstProxy + 1, options);
   repair();
 }
 
@@ -57,8 +57,11 @@ void Deployment::add_proxy(HostId host, const Options& options) {
   const ProxyHost& proxy = world_.proxies.emplace_back(kernel_, host, flags, disk_copies);
 
   Session& root = sessions_.emplace_back(world_, host, "root");
-  clients_.push_back(make_writer(root, kernel_.between(150, 400)));
-  clients_.push_back(make_reader(root, kernel_.between(100, 300)));
+  // Most seeds have a light load, which keeps them cheap.
+  const uint64_t interval_ms =
+      kernel_.one_in(10) ? kernel_.between(80, 200) : kernel_.between(300, 600);
+  clients_.push_back(make_writer(root, interval_ms));
+  clients_.push_back(make_reader(root, interval_ms));
   clients_.push_back(make_lease_holder(root, options.lease_ttl_s));
   for (const char* area : kAreas) add_watcher(root, area);
   add_watcher(root, std::string(kAreas[0]) + kAccess[0]);

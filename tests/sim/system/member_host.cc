@@ -63,7 +63,7 @@ class TimedWriter final : public wal::LogWriter {
 class MemberHost::Process final : private replica::Host {
  public:
   Process(MemberHost& machine, const Flags& flags)
-      : machine_(machine), options_(parse_flags(member::parse_options, flags)) {}
+      : machine_(machine), options_(parse_flags<member::Options>(member::parse_options, flags)) {}
   ~Process();
 
   Status start();
@@ -90,7 +90,7 @@ class MemberHost::Process final : private replica::Host {
   uint64_t unix_ms() override { return machine_.kernel_.unix_ms(); }
 
   MemberHost& machine_;
-  const member::Options options_;
+  const member::Options& options_;
   const log::Logger& logger_ = machine_.logger_;
   env::FileSystem& files_ = *machine_.disk_;
   bool ready_ = false;

@@ -35,7 +35,7 @@ class ProxyHost::Process {
  public:
   explicit Process(ProxyHost& machine)
       : machine_(machine),
-        options_(parse_flags(proxy::parse_options, machine.flags_)),
+        options_(parse_flags<proxy::Options>(proxy::parse_options, machine.flags_)),
         process_(machine.logger_, proxy::max_body_bytes(options_)),
         routes_(*proxy::load_routes(options_, process_)),
         loops_(options_.threads) {
@@ -81,7 +81,7 @@ class ProxyHost::Process {
 
  private:
   ProxyHost& machine_;
-  const proxy::Options options_;
+  const proxy::Options& options_;
   ImmediateExecutor disk_thread_;
   proxy::Process process_;
   const proxy::Routes routes_;

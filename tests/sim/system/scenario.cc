@@ -161,7 +161,7 @@ class Incidents {
   // For the checks, a fault that lasts longer than every bound and lease is permanent.
   void outlast_bounds() {
     const uint64_t longest_ms = std::max(world_.bounds.read_ms, lease_ttl_ms_);
-    pause(longest_ms + 1000, longest_ms + 3000);
+    pause(longest_ms + 1000, longest_ms + 2000);
   }
 
   void cut_from_members(HostId host) {
@@ -254,7 +254,7 @@ sim::Life run_scenario(const sim::LifeOptions& options) {
         plan.back().run == &Incidents::peer_partition) {
       setup.lease_ttl_s = 10;
     }
-  } while (plan.size() < 3 && kernel.one_in(5));
+  } while (plan.size() < 3 && kernel.one_in(8));
 
   sim::Life life;
   Deployment deployment(world, setup);

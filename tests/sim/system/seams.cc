@@ -12,6 +12,7 @@
 #include "common/loop/internals.h"
 #include "common/net/listener.h"
 #include "common/net/tcp_dialer.h"
+#include "member/auth/password.h"
 #include "member/auth/password_pool.h"
 #include "member/replica/storage.h"
 #include "member/transport/snapshot.h"
@@ -174,6 +175,16 @@ std::unique_ptr<transport::SnapshotSource> transport::read_on_thread(
 std::unique_ptr<transport::SnapshotSink> transport::write_on_thread(
     env::Executor& executor, UniqueFunction<Status(std::string_view)> take) {
   return std::make_unique<InlineSink>(executor, std::move(take));
+}
+
+// --- Passwords. Even at its lowest cost, bcrypt would dominate the seeds with authentication.
+
+Result<std::string> auth::hash_password(std::string_view password, uint32_t, std::string_view) {
+  return std::string(password);
+}
+
+bool auth::password_matches(std::string_view password, std::string_view hash) {
+  return password == hash;
 }
 
 // --- Storage. replica::open_storage is wrapped (ld --wrap) to set options that have no flag.
