@@ -11,6 +11,7 @@ import unittest
 import support
 from support import wait_for
 
+import certificates
 import cluster
 import community
 import load
@@ -43,16 +44,21 @@ def setUpModule():
     ports = [int(endpoint.rsplit(":")[-1]) for endpoint in etcd.endpoints]
     Live.members = [(port, "/metrics") for port in ports]
     Live.proxies = [(proxy.port, "/proxy/metrics")]
+    tls = certificates.make(support.WORK / "tls")
+    secure = cluster.EtcdCluster(1, support.WORK / "secure", kind=program["member"], tls=tls,
+                                 flags=[f"--client-crl-file={certificates.empty_crl(tls)}"])
+    secure_port = unittest.enterModuleContext(secure).members[0].health_port
+    Live.secure = [(secure_port, "/metrics")]
     work = load.Load([*ports, proxy.port], proxy.endpoint, dns_port)
     Live.load = unittest.enterModuleContext(work)
-    Live.prometheus = support.Prometheus({"etcd": ("/metrics", etcd.endpoints),
+    Live.prometheus = support.Prometheus({"etcd": ("/metrics", etcd.endpoints), "secure": ("/metrics", [f"127.0.0.1:{secure_port}"]),
                                           "gatehouse-proxy": ("/proxy/metrics", [proxy.endpoint])})
     unittest.enterModuleContext(Live.prometheus)
     Live.deadline = time.monotonic() + DATA_TIMEOUT_S
 
 
 class Live(unittest.TestCase):
-    members = proxies = prometheus = load = deadline = None
+    members = proxies = secure = prometheus = load = deadline = None
 
     def exported(self, where):
         families = {}
@@ -96,7 +102,7 @@ class Live(unittest.TestCase):
             wait_for(lambda: self.prometheus.ask(f"count by (job, instance) ({dashboard.probe})"), dashboard.title)
 
     def test_rules(self):
-        families = self.exported(self.members + self.proxies)
+        families = self.exported(self.members + self.proxies + self.secure)
         rules = support.rules_of(self.prometheus)
         self.assertEqual(len(rules), len(support.rules()))
         problems = [(rule.get("alert") or rule["record"], problem) for rule in rules
