@@ -379,6 +379,30 @@ TEST_F(VerificationTest, AListSpeaksOnlyOfItsOwnIssuersNumbers) {
   EXPECT_TRUE(run(presenting(authority_->issue(spec)), server).both_done());
 }
 
+// RFC 5280 section 5.3.3. The signature is a placeholder, as it is not verified.
+TEST_F(VerificationTest, AnIndirectListRevokesForOtherIssuers) {
+  const auto name = [](std::string_view common_name) {
+    return der(0x30, der(0x31, der(0x30, der(0x06, "\x55\x04\x03") + der(0x0c, common_name))));
+  };
+  const std::string algorithm = der(0x30, der(0x06, "\x2a\x86\x48\xce\x3d\x04\x03\x02"));
+  const std::string date = der(0x17, "200101000000Z");
+  const std::string certificate_issuer =
+      der(0x30, der(0x06, "\x55\x1d\x1d") + der(0x01, "\xff") +
+                    der(0x04, der(0x30, der(0xa4, name("gatehouse test authority")))));
+  const std::string entry = der(0x30, der(0x02, "\x05") + date + der(0x30, certificate_issuer));
+  const std::string body =
+      der(0x30, der(0x02, "\x01") + algorithm + name("CRL signer") + date + der(0x30, entry));
+  ServerOptions server = asking(ClientAuth::kRequire);
+  server.crl_file = authority_->write(
+      "indirect.crl", der(0x30, body + algorithm + der(0x03, std::string(2, '\0'))));
+  CertificateSpec spec = TestCertificates::client_spec("root");
+  spec.serial = 5;
+  expect_server_refuses(presenting(authority_->issue(spec)), server, "is revoked",
+                        "revoked certificate");
+  spec.serial = 6;
+  EXPECT_TRUE(run(presenting(authority_->issue(spec)), server).both_done());
+}
+
 TEST_F(VerificationTest, AnEmptyListRevokesNobody) {
   ServerOptions server = asking(ClientAuth::kRequire);
   server.crl_file = authority_->revocation_list({});

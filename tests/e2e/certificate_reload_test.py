@@ -1,0 +1,103 @@
+#!/usr/bin/env python3
+"""CRLs and certificates that change under running servers.    certificate_reload_test.py [--proxy PROGRAM] [TEST]
+
+A member and a proxy of each TLS engine share one set of files, so that they wait for each change together.
+"""
+
+import socket
+import ssl
+import time
+
+import pki
+
+import support
+from support import wait_for
+
+import cluster
+
+DAY_S = 24 * 3600
+DISTRIBUTION_POINT = "issuingDistributionPoint=critical,@point\n[point]\nfullname=URI:http://crl.test/1"
+DELTA = "2.5.29.27=critical,DER:020101"
+
+
+class Reload(support.Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.root = pki.issue(None, pki.CA, days=100)
+        self.own, self.good, self.first, self.second = (pki.issue(self.root, pki.LOOPBACK) for _ in range(4))
+        self.crl = pki.crl(self.root, [self.first])
+        self.members, self.ports = {}, []
+        self.pages = []  # (engine, port, path, use)
+        for engine in pki.ENGINES:
+            member = self.members[engine] = pki.Member(self, pki.member_program(engine), self.own, self.root.file, revoked=self.crl)
+            member.start()
+            port, metrics_port = cluster.free_port(), cluster.free_port()
+            self.serving(pki.proxy_program(engine), "grpc-proxy", "start", f"--endpoints=http://127.0.0.1:{member.health_port}",
+                         f"--listen-addr=127.0.0.1:{port}", f"--metrics-addr=http://127.0.0.1:{metrics_port}",
+                         f"--cert-file={self.own.file}", f"--key-file={self.own.key}", f"--trusted-ca-file={self.root.file}",
+                         f"--client-crl-file={self.crl}", f"--cacert={self.root.file}")
+            self.ports += [*member.ports.values(), port]
+            self.pages += [(engine, member.health_port, "/metrics", use) for use in ("client", "peer", "peer-dial")]
+            self.pages += [(engine, metrics_port, "/proxy/metrics", use) for use in ("client", "member-dial")]
+
+    def admitted(self, client: pki.Certificate) -> set[bool]:
+        context = pki.presenting([client])
+        return {not pki.refusal(port, context) for port in self.ports}
+
+    def served(self) -> set[str]:
+        found = set()
+        for port in self.ports:
+            with pki.presenting([self.good]).wrap_socket(socket.create_connection(("127.0.0.1", port), 20)) as connection:
+                found.add(ssl.DER_cert_to_PEM_cert(connection.getpeercert(binary_form=True) or b""))
+        return found
+
+    def gauges(self, name: str, kind: str, only: str = "") -> set[float]:
+        """The values of all series that must exist."""
+        file = {"certificate": self.own.file, "ca": self.root.file, "crl": self.crl}[kind]
+        unused = {"certificate": ["member-dial"], "ca": [], "crl": ["member-dial", "peer-dial"]}[kind]
+        return {support.metrics(port, path)[f'gatehouse_tls_{name}{{file="{file}",kind="{kind}",use="{use}"}}']
+                for engine, port, path, use in self.pages if use not in unused and only in ("", engine)}
+
+    def loaded(self, kind: str, only: str = "") -> set[float]:
+        return self.gauges("last_reload_successful", kind, only)
+
+    def days_left(self, kind: str) -> set[int]:
+        return {round((expiry - time.time()) / DAY_S) for expiry in self.gauges("expiry_timestamp_seconds", kind)}
+
+    def test_a_crl_with_a_distribution_point_revokes(self) -> None:
+        self.assertEqual((self.admitted(self.first), self.admitted(self.second)), ({False}, {True}))
+        pki.crl(self.root, [self.second], DISTRIBUTION_POINT, days=5).replace(self.crl)
+        wait_for(lambda: self.admitted(self.second) == {False}, "the revocation", 30)
+        self.assertEqual(self.admitted(self.first), {True})
+        self.assertEqual(self.loaded("crl"), {1})
+        self.assertEqual([self.days_left(kind) for kind in ("certificate", "ca", "crl")], [{30}, {100}, {5}])
+
+    def test_one_broken_file_blocks_no_other(self) -> None:
+        pki.write(b"not a CRL").replace(self.crl)
+        pki.issue(self.root, pki.LOOPBACK, key=self.own.key, days=60).file.replace(self.own.file)
+        renewed = {self.own.file.read_text()}
+        wait_for(lambda: self.served() == renewed, "the renewed certificate", 30)
+        self.assertEqual(self.admitted(self.first), {False})
+        self.assertEqual((self.loaded("crl"), self.loaded("certificate"), self.days_left("certificate")), ({0}, {1}, {60}))
+
+        pki.write(b"not a key").replace(self.own.key)
+        pki.crl(self.root, [self.second]).replace(self.crl)
+        wait_for(lambda: self.admitted(self.second) == {False}, "the revocation", 30)
+        self.assertEqual(self.served(), renewed)
+        self.assertEqual((self.loaded("crl"), self.loaded("certificate")), ({1}, {0}))
+
+    def test_an_unsupported_crl_still_revokes(self) -> None:
+        pki.crl(self.root, [self.second], DELTA).replace(self.crl)
+        wait_for(lambda: self.admitted(self.second) == {False}, "the revocation", 30)
+        self.assertEqual(self.admitted(self.good), {True})
+        self.assertEqual((self.loaded("crl", "mbedtls"), self.loaded("crl", "openssl")), ({0}, {1}))
+        member = self.members["mbedtls"]
+        self.assertTrue(pki.refusal(member.ports["client"], pki.presenting([self.first])))
+        self.assertIn("OpenSSL build", self.assert_logs(member, "deltaCRLIndicator"))
+        member.kill()
+        with self.assertRaisesRegex(cluster.StartError, "deltaCRLIndicator.*OpenSSL build"):
+            member.start()
+
+
+if __name__ == "__main__":
+    support.main()
