@@ -294,7 +294,9 @@ Status MbedTlsSession::fail_with(int error) {
                        cannot_check(std::string("tls: a certificate of the peer has ") + feature)),
                 MBEDTLS_SSL_ALERT_MSG_BAD_CERT);
   }
-  if (error == MBEDTLS_ERR_SSL_FEATURE_UNAVAILABLE && state == State::kHandshake) {
+  // 2.28 cannot reassemble a handshake message; 3.6 can, up to the size of its input buffer.
+  if ((error == MBEDTLS_ERR_SSL_FEATURE_UNAVAILABLE || error == MBEDTLS_ERR_SSL_BAD_INPUT_DATA) &&
+      state == State::kHandshake) {
     return fail(closed("the handshake needs a feature that " + library_name() +
                        " lacks, such as certificate chains over 16 KiB" + kUseOpenSsl),
                 MBEDTLS_SSL_ALERT_MSG_HANDSHAKE_FAILURE);
