@@ -96,7 +96,8 @@ void HttpCall::fail_unsent(Status status) {
 // ---- what the caller sends
 
 void HttpCall::send(std::string_view message) {
-  if (state_ == State::kOver) return;
+  // The server may have ended the stream while the handler still has messages to read.
+  if (state_ == State::kOver || ended_) return;
   if (stream_ == nullptr) {
     // Before wait() or opened() nobody but Subchannel::start has seen the call.
     append_message(kept_->body, message);

@@ -247,6 +247,23 @@ TEST_P(CallTest, AStalledClientStopsTheServer) {
   EXPECT_EQ(recorder.bytes, 4'000'000u);
 }
 
+TEST_P(CallTest, SendIsIgnoredAfterTheServerEndedWithUnreadMessages) {
+  Recorder recorder;
+  recorder.reading = false;
+  rig_.begin(*subchannel_, recorder, "/test.Echo/List");
+  recorder.call->send("3 10");
+  recorder.call->half_close();
+  settle();
+  ASSERT_FALSE(recorder.finished());
+
+  recorder.call->send("late");
+  recorder.reading = true;
+  recorder.call->want_message();
+  settle();
+  EXPECT_EQ(recorder.status(), "OK");
+  EXPECT_EQ(recorder.messages.size(), 3u);
+}
+
 TEST_P(CallTest, AStalledServerStopsTheClient) {
   Recorder recorder;
   rig_.begin(*subchannel_, recorder, "/test.Echo/Sleep");
