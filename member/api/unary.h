@@ -27,7 +27,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
 
   void on_message(std::string_view message) final { request_.assign(message); }
   void on_half_close() final {
-    const Status allowed = context_.callers.check(call_, access());
+    const Status allowed = context_.callers.check(call_, access_);
     allowed.ok() ? run() : fail(allowed);
   }
   Status too_late() const final {
@@ -39,8 +39,6 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
  protected:
   // The request is whole, in request().
   virtual void run() = 0;
-  // What is asked of the caller before run().
-  virtual Access access() const { return access_; }
 
   const std::string& request() const { return request_; }
   // False when the request is no such message: the call has then failed.
