@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "etcd/access/credentials.h"
+#include "proxy/identity/issued_token.h"
 
 namespace gatehouse::identity {
 namespace {
@@ -20,6 +21,7 @@ class CertificateUsers::Vouched final : public http::StreamHandler, private http
           const std::string& token, const Start& start)
       : stream_(stream), users_(std::move(users)), request_(stream.request()) {
     request_.headers.add("authorization", token);
+    request_.headers.add(kIssuedTokenHeader, "true");
     handler_ = start(*this);
   }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "etcd/access/credentials.h"
+#include "proxy/identity/issued_token.h"
 
 namespace gatehouse::services {
 
@@ -152,15 +153,24 @@ void MemberWatches::on_message(std::string_view response) {
   owner_.on_member_ready();
 }
 
+bool MemberWatches::needs_new_token(const Creation& creation, std::string_view refusal) const {
+  if (creation.quiet) return etcd::is_auth_error(refusal);
+  if (!rpc::find(client_.metadata(), identity::kIssuedTokenHeader)) return false;
+  // On a young stream the token cannot have expired: the key is wrong, and reopening would loop.
+  constexpr uint64_t kYoungMs = 60'000;
+  const bool young = upstream_.executor().now_ms() < started_ms_ + kYoungMs;
+  return young ? etcd::is_old_auth_revision(refusal) : etcd::is_token_error(refusal);
+}
+
 void MemberWatches::on_created(const WatchResponseHead& head, std::string_view response) {
   Creation creation = std::move(creations_.front());
   creations_.pop_front();
   const int64_t id = creation.watched.id;
+  if (head.canceled && needs_new_token(creation, head.cancel_reason)) {
+    return owner_.on_member_finished({must_reopen(), {}, rpc::Executed::kMaybe});
+  }
   if (creation.quiet) {
     if (!head.canceled) return;
-    if (etcd::is_auth_error(head.cancel_reason)) {
-      return owner_.on_member_finished({must_reopen(), {}, rpc::Executed::kMaybe});
-    }
     remove(creation.member_id);
     owner_.on_member_ended(id);
     return owner_.send(as_end_of(response, id));

@@ -101,6 +101,7 @@ class MemberWatches final : private rpc::ClientHandler {
   void note_position(Watched& watched, const WatchResponseHead& head, std::string_view response);
   void add(int64_t member_id, Watched watched);
   void remove(int64_t member_id);
+  bool needs_new_token(const Creation& creation, std::string_view refusal) const;
   void on_created(const WatchResponseHead& head, std::string_view response);
 
   // rpc::ClientHandler
@@ -116,6 +117,7 @@ class MemberWatches final : private rpc::ClientHandler {
   upstream::Upstream& upstream_;
   const mirror::Metrics& metrics_;
   const UpstreamLimits limits_;
+  const uint64_t started_ms_ = upstream_.executor().now_ms();
   std::unique_ptr<rpc::ClientCall> call_;  // while there is something to watch or to ask
   Resumption resumption_;
   std::map<int64_t, Watched> watchers_;  // by the member's id

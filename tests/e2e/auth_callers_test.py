@@ -5,7 +5,7 @@ import json
 import re
 
 import support
-from auth_support import AuthCase, RpcError, basic, etcd_grpc, fetch
+from auth_support import AuthCase, Code, RpcError, basic, etcd_grpc, fetch, grpc
 from support import b64, cluster, wait_for
 
 import certificates
@@ -70,6 +70,21 @@ class Certificates(AuthCase):
                     self.assertIn("raftTerm", fetch(proxy.endpoint, "/ui/members", certificate=self.named["root"])[1])
                     for role in range(20):
                         admin.as_root("auth/role/add", name=f"role-{change}-{role}")
+
+    def test_a_watch_stream_is_reopened_when_its_issued_token_is_outdated(self):
+        admin, app = self.signing(), self.named["app"]
+        proxy = self.front(admin)
+        client = self.client(proxy.endpoint)
+        credentials = grpc.ssl_channel_credentials(app.ca.read_bytes(), app.key.read_bytes(), app.cert.read_bytes())
+        client.channel = grpc.secure_channel(proxy.endpoint, credentials, [("grpc.enable_http_proxy", 0)])
+        for change in range(2):
+            wait_for(lambda: self.read(proxy, "app")[0] == 200, "the proxy to sign valid tokens")
+            watch = client.watch()
+            self.assertFalse(watch.create("/a").canceled)
+            self.assertIn("permission denied", watch.create("forbidden").reason)
+            admin.as_root("auth/role/add", name=f"role-{change}")
+            self.assertIsNone(watch.create("/b"))
+            self.assertEqual(watch.stream.error.code(), Code.UNAVAILABLE)
 
     def test_the_log_says_why_members_refuse_certificate_users(self):
         for admin in (self.signing(self.other_key), self.users(kind=cluster.ETCD_34)):

@@ -55,7 +55,7 @@ class AnonymousWatch(AuthCase):
 
 
 class Tokens:
-    KIND = None
+    KIND: str
 
     def test_streams_end_with_unavailable_when_the_member_has_lost_their_token(self):
         admin = self.users(kind=self.KIND)
