@@ -27,7 +27,7 @@ class CertificateUsers {
 
   // The arguments are those of AuthRevision.
   CertificateUsers(env::Executor& executor, Voucher& voucher, rpc::CallTarget& members,
-                   log::Logger logger = {}, bool polls = false);
+                   log::Logger logger, bool polls);
   ~CertificateUsers();
 
   // What `start` makes of the request, which has a token where its client needs one.

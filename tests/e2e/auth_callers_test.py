@@ -4,8 +4,9 @@
 import json
 import re
 
-import support
 from auth_support import AuthCase, Code, RpcError, basic, etcd_grpc, fetch, grpc
+
+import support
 from support import b64, cluster, wait_for
 
 import certificates

@@ -11,8 +11,9 @@ import os
 import socket
 import time
 
-import support
 from auth_support import PASSWORD, AuthCase, RpcError, basic, etcd_grpc, fetch
+
+import support
 from support import b64, cluster, wait_for
 
 import dns_message

@@ -3,8 +3,9 @@
 
 import time
 
-import support
 from auth_support import PASSWORD, AuthCase, Code, RpcError, etcd_grpc
+
+import support
 from support import b64, cluster, wait_for
 
 from relay import Relay
@@ -17,11 +18,12 @@ class AnonymousWatch(AuthCase):
         self.revision = self.admin.put("/k", "public")
         self.relay = Relay(self.admin.member.endpoint)
         self.addCleanup(self.relay.close)
-        self.front = self.proxy([self.relay.endpoint], "--mirror=*", f"--user=root:{PASSWORD}")
+        self.front = self.proxy([self.relay.endpoint], "--mirror=*", "--threads=1", f"--user=root:{PASSWORD}")
         self.wait_for_mirror(self.front, '"serving"')
         self.watch = self.client(self.front.endpoint).watch()
 
     def cut(self):
+        self.client(self.front.endpoint).value("/k")  # waits until the mirror is verified
         self.relay.cut()
         self.wait_for_mirror(self.front, "cut_off_for_ms")
 
@@ -34,24 +36,32 @@ class AnonymousWatch(AuthCase):
     def test_opened_during_an_outage_in_which_authentication_was_enabled(self):
         self.cut()
         self.admin.switch(True)
-        self.assertFalse(self.watch.create("/k").canceled)
+        watches = {start: self.client(self.front.endpoint).watch() for start in (0, self.revision + 1)}
+        for start, watch in watches.items():
+            self.assertFalse(watch.create("/k", start=start).canceled)
         self.admin.put("/k", "secret")
         self.relay.mend()
-        self.assertIsNone(self.watch.receive())
-        self.assertEqual(self.watch.stream.error.code(), Code.UNAVAILABLE)
-        self.assertTrue(self.client(self.front.endpoint).watch().create("/k", start=self.revision + 1).canceled)
+        for watch in watches.values():
+            self.assertIsNone(watch.receive())
+            self.assertEqual(watch.stream.error.code(), Code.UNAVAILABLE)
+        self.assertTrue(self.watch.create("/k", start=self.revision + 1).canceled)
 
     def test_opened_during_an_outage_without_authentication(self):
+        first = self.admin.put("/k", "before")
         self.cut()
-        self.assertFalse(self.watch.create("/k").canceled)
+        self.assertFalse(self.watch.create("/k", start=first).canceled)
+        events = self.watch.events(1)
         self.admin.put("/k", "during")
         self.relay.mend()
-        events = self.watch.events(1)
+        events += self.watch.events(1)
         self.admin.put("/k", "after")
         events += self.watch.events(1)
-        self.assertEqual([kv.value for _, kv, _ in events], [b"during", b"after"])
-        wait_for(lambda: support.total(support.metrics(self.front.port), "gatehouse_proxy_watchers", source="mirror") == 1,
-                 "the watcher to return to the mirror")
+        self.assertEqual([kv.value for _, kv, _ in events], [b"before", b"during", b"after"])
+
+        def back_on_the_mirror():
+            self.admin.put("/k", "again")  # a watcher moves at an event, once the mirror is verified
+            return support.total(support.metrics(self.front.port), "gatehouse_proxy_watchers", source="mirror") == 1
+        wait_for(back_on_the_mirror, "the watcher to return to the mirror")
 
 
 class Tokens:
