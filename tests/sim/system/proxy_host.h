@@ -29,7 +29,8 @@ class ProxyHost {
   void stop(bool crash);
   bool running() const { return process_ != nullptr; }
 
-  // How many watchers are served from mirrors.
+  // How many watchers are served from mirrors. 0 without --mirror: the proxy then merges
+  // overlapping mirrors at any time, which moves their watchers to a member.
   size_t mirror_watchers() const;
 
   // Declares the service with another port.
