@@ -137,6 +137,8 @@ class Table:
             Row("cross-signed with SHA-1", False, [issue(cross, LOOPBACK), foreign, weak]),
             Row("first root of one name", True, [issue(twins[0], LOOPBACK, *NO_KEY_IDS)]),
             Row("second root of one name", True, [issue(twins[1], LOOPBACK, *NO_KEY_IDS)]),
+            Row("leaf with the name of its root", True, [issue(twins[0], LOOPBACK, *NO_KEY_IDS, name="twin")]),
+            Row("self-signed leaf with the name of a root", False, [issue(None, LOOPBACK, *NO_KEY_IDS, name="twin")]),
             Row("untrusted root of that name", False, [issue(impostor, LOOPBACK, *NO_KEY_IDS), impostor]),
             Row("reissued root", True, [issue(original, LOOPBACK, "authorityKeyIdentifier=keyid,issuer:always")]),
         ]

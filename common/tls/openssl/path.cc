@@ -97,6 +97,22 @@ int is_signed_by(X509_STORE_CTX* /*attempt*/, X509* certificate, X509* issuer) {
   return names_issuer(certificate, issuer) && key != nullptr && X509_verify(certificate, key) == 1;
 }
 
+// OpenSSL takes a leaf with its issuer's name and no key identifiers for self-signed, and never
+// looks for the issuer. It classifies a certificate once, so a copy is classified under another
+// name. The signature is checked with the real name; if the classification is repeated, the leaf is
+// refused.
+Handle<X509, X509_free> copy_as_issued(X509* leaf) {
+  if (!names_issuer(leaf, leaf)) return nullptr;
+  Handle<X509, X509_free> copy(X509_dup(leaf));
+  const Handle<X509_NAME, X509_NAME_free> empty(X509_NAME_new());
+  if (!copy || !empty || X509_set_subject_name(copy.get(), empty.get()) != 1 ||
+      X509_check_purpose(copy.get(), -1, 0) != 1 ||
+      X509_set_subject_name(copy.get(), X509_get_subject_name(leaf)) != 1) {
+    return nullptr;
+  }
+  return copy;
+}
+
 // OpenSSL commits to the first plausible issuer, whereas etcd tries them all. That matters while a
 // CA is rotated under the same name or is cross-signed. This only enumerates paths: each one goes
 // through the same validation as the first.
@@ -135,6 +151,8 @@ class PathSearch {
   }
 
   Verifier validate_with(X509* anchor) const {
+    const Handle<X509, X509_free> copy = copy_as_issued(path_.front());
+    X509* const leaf = copy ? copy.get() : path_.front();
     const Handle<X509_STORE, X509_STORE_free> store(X509_STORE_new());
     const OwnedStack chain(sk_X509_new_null());
     const Handle<X509_STORE_CTX, X509_STORE_CTX_free> attempt(X509_STORE_CTX_new());
@@ -142,7 +160,7 @@ class PathSearch {
     X509_STORE_set_check_issued(store.get(), is_signed_by);
     X509_STORE_add_cert(store.get(), anchor);
     for (X509* certificate : path_) X509_add_cert(chain.get(), certificate, X509_ADD_FLAG_UP_REF);
-    if (X509_STORE_CTX_init(attempt.get(), store.get(), path_.front(), chain.get()) != 1 ||
+    if (X509_STORE_CTX_init(attempt.get(), store.get(), leaf, chain.get()) != 1 ||
         X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(attempt.get()),
                                X509_STORE_CTX_get0_param(presented_)) != 1) {
       return unused_;
