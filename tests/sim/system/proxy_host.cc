@@ -114,7 +114,7 @@ void ProxyHost::stop(bool crash) {
 }
 
 size_t ProxyHost::mirror_watchers() const {
-  if (!running() || process_->mirrors().options().prefixes.empty()) return 0;
+  if (!running()) return 0;
   size_t watchers = 0;
   const auto mirrors = process_->mirrors().list();
   for (const auto& mirror : *mirrors) watchers += static_cast<size_t>(mirror->watchers());

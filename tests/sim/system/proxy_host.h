@@ -29,8 +29,7 @@ class ProxyHost {
   void stop(bool crash);
   bool running() const { return process_ != nullptr; }
 
-  // How many watchers are served from mirrors. 0 without --mirror: the proxy then merges
-  // overlapping mirrors at any time, which moves their watchers to a member.
+  // How many watchers are served from mirrors.
   size_t mirror_watchers() const;
 
   // Declares the service with another port.
