@@ -30,7 +30,7 @@ struct Limits {
   uint64_t quota_bytes = 0;           // 0: none
   // --warning-unary-request-duration
   std::chrono::nanoseconds warn_request = std::chrono::milliseconds(300);
-  uint32_t bcrypt_cost = 10;          // --bcrypt-cost
+  uint32_t bcrypt_cost = 10;  // --bcrypt-cost
 };
 
 // What services ask of the member beside proposals and reads. Any loop's thread; answers come on

@@ -137,7 +137,7 @@ class ObserveCall final : public rpc::ServerHandler {
   std::unique_ptr<rpc::ClientCall> member_;
   Resumption resumption_;
   Proclamation last_;
-  bool began_ = false;  // to answer
+  bool began_ = false;     // to answer
   bool answered_ = false;  // by the current member
   bool lasts_ = false;
   bool member_waits_ = false;  // for room towards the client
