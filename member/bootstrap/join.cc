@@ -85,8 +85,7 @@ Status check_versions(const Options& options, const std::vector<std::string>& ur
                       const tls::ReloadingContext* dialing, const log::Logger& logger) {
   const Result<transport::Fetched> answer =
       ask_patiently(options, urls, "/version", dialing, false, logger);
-  const Status incompatible(StatusCode::kFailedPrecondition,
-                            "incompatible with current running cluster");
+  Status incompatible(StatusCode::kFailedPrecondition, "incompatible with current running cluster");
   if (!answer.ok()) return answer.status().with_context("cannot fetch the cluster version");
   const Result<std::string> version = parse_cluster_version(answer->body);
   if (!version.ok()) return incompatible;

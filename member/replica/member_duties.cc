@@ -45,7 +45,8 @@ void MemberDuties::publish() {
   publishing_ =
       propose(apply::Kind::kClusterMemberAttrSet, message, [this](const apply::Outcome& outcome) {
         publishing_ = 0;
-        if (outcome.status.ok()) return host_.on_ready();
+        published_ = outcome.status.ok();
+        if (published_) return host_.on_ready();
         LOG_WARN(logger_, "failed to publish local member to cluster through raft",
                  {"error", outcome.status.message()});
         publish_timer_.arm(options_.election_timeout_ms);

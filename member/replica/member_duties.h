@@ -38,6 +38,8 @@ class MemberDuties {
 
   // Once the pump runs.
   void start();
+  // This member has applied an entry that it proposed since it started.
+  bool published() const { return published_; }
   // This member leads from now on (the first entry of its term was applied), or no more.
   void on_leading();
   void on_not_leading();
@@ -72,6 +74,7 @@ class MemberDuties {
   const log::Logger logger_;
 
   uint64_t publishing_ = 0;  // the proposal that waits for its answer
+  bool published_ = false;
   bool leading_ = false;
   std::set<alarm::Alarm> raising_;
   bool version_under_way_ = false;

@@ -93,7 +93,7 @@ bool Pump::takes_proposals() const {
 // The commit index of a heartbeat never exceeds what its receiver has acknowledged.
 bool Pump::proves_truncation(const raft::Message& message) const {
   if (message.type != raft::MessageType::kHeartbeat || message.term < core_->term() ||
-      message.commit <= core_->log().last_index()) {
+      message.commit <= core_->log().last_index() || !handler_.may_have_lost_entries()) {
     return false;
   }
   // A sole voter has no leader but itself, whatever the members of a former cluster believe.

@@ -54,6 +54,9 @@ class PumpHandler : public ReadHandler {
   // The leader knows that this member acknowledged entries up to `acknowledged`, beyond the end of
   // its log. Called once; the pump then neither receives nor sends.
   virtual void on_log_truncated(uint64_t /*acknowledged*/) {}
+  // False once this member has caught up since it started. Entries are only lost while it is down,
+  // so from then on such a claim is the sender's error and must not stop it.
+  virtual bool may_have_lost_entries() const { return false; }
 
  protected:
   ~PumpHandler() = default;

@@ -144,6 +144,7 @@ class Replica final : private ApplyHandler,
   void on_soft_state(const raft::SoftState& before, const raft::SoftState& now) override;
   void on_tick() override;
   void on_log_truncated(uint64_t acknowledged) override;
+  bool may_have_lost_entries() const override { return !duties_->published(); }
   void on_lost(size_t lane, uint64_t up_to_id) override;
   void release_reads(size_t lane, uint64_t ticket) override;
 

@@ -188,6 +188,7 @@ class BadPeers(PeersCase):
         seed = int(os.environ.get("GATEHOUSE_SEED") or random.randrange(1 << 32))
         print(f"GATEHOUSE_SEED={seed}")
         random_ = random.Random(seed)
+        wait_for(lambda: all("ready to serve" in member.log() for member in self.members), "the members to have caught up")
         numbers = [0, 1, 2, 5, 9, 1000, 1 << 32, (1 << 63) - 1, (1 << 64) - 1]
         for _ in range(400):
             message = field(1, random_.randrange(-1, 26)) + field(2, self.ids["m0"])
