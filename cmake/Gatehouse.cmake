@@ -102,10 +102,14 @@ function(gatehouse_program name)
 endfunction()
 
 # gatehouse_test(name SOURCES ... DEPS ... LABELS ...): a GoogleTest binary, each case a CTest test.
+# FILTER, as for --gtest_filter, selects the cases that apply to this binary.
 function(gatehouse_test name)
-  cmake_parse_arguments(arg "" "TIMEOUT" "SOURCES;DEPS;LABELS" ${ARGN})
+  cmake_parse_arguments(arg "" "TIMEOUT;FILTER" "SOURCES;DEPS;LABELS" ${ARGN})
   if(GATEHOUSE_FUZZ)
     return()
+  endif()
+  if(NOT arg_FILTER)
+    set(arg_FILTER "*")
   endif()
   if(NOT arg_TIMEOUT)
     set(arg_TIMEOUT 120)
@@ -119,7 +123,7 @@ function(gatehouse_test name)
   target_compile_options(${name} PRIVATE -O0)
   target_link_options(${name} PRIVATE ${GATEHOUSE_TEST_LINKER})
   gatehouse_precompile(${name} gtest ${arg_DEPS})
-  gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60 TEST_PREFIX "${name}/"
+  gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60 TEST_PREFIX "${name}/" TEST_FILTER "${arg_FILTER}"
     PROPERTIES TIMEOUT ${arg_TIMEOUT} LABELS "${arg_LABELS}")
 endfunction()
 

@@ -9,7 +9,8 @@ endif()
 gatehouse_test(test_common_tls
   SOURCES interop_test.cc names_test.cc options_test.cc reloading_context_test.cc self_signed_test.cc session_test.cc
           verification_test.cc
-  DEPS tls_test_certificates mbedtls)
+  DEPS tls_test_certificates mbedtls
+  FILTER "-*WithOpenSslEngine")
 set_target_properties(test_common_tls PROPERTIES GATEHOUSE_TLS mbedtls)
 
 if(TARGET common_tls_openssl)

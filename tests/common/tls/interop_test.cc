@@ -354,7 +354,7 @@ TEST_F(OpenSslClientTest, ItGetsRecordsAsSmallAsItAsksFor) {
   EXPECT_THAT(client.wait_for("the end"), HasSubstr(text));
 }
 
-TEST_F(OpenSslClientTest, HandshakeMessagesAreFragmentedOnRequest) {
+TEST_F(OpenSslClientTest, HandshakeMessagesAreFragmentedOnRequestWithOpenSslEngine) {
   if (!is_openssl()) GTEST_SKIP() << "mbed TLS does not fragment handshake messages";
   for (const char* version : {"-tls1_2", "-tls1_3"}) {
     const std::unique_ptr<Session> server = server_session(server_options(files_));
@@ -371,7 +371,7 @@ TEST_F(OpenSslClientTest, HandshakeMessagesAreFragmentedOnRequest) {
   }
 }
 
-TEST_F(OpenSslClientTest, DataFlowsBothWaysAfterAKeyUpdate) {
+TEST_F(OpenSslClientTest, DataFlowsBothWaysAfterAKeyUpdateWithOpenSslEngine) {
   if (!is_openssl()) GTEST_SKIP() << "mbed TLS does not implement KeyUpdate";
   const std::unique_ptr<Session> server = server_session(server_options(files_));
   Process client(client_command({"-tls1_3"}));

@@ -179,10 +179,8 @@ TEST_F(ReloadingContextTest, EveryTruncatedRevocationListIsAnError) {
   EXPECT_FALSE(loads(pem + pem.substr(0, pem.size() / 2)));
 }
 
+#if !defined(__SANITIZE_ADDRESS__)  // the sanitizers need descriptors of their own
 TEST_F(ReloadingContextTest, AReloadIsRetriedAfterALackOfDescriptors) {
-#if defined(__SANITIZE_ADDRESS__)
-  GTEST_SKIP() << "the sanitizers need descriptors of their own";
-#endif
   const auto reloading = open(options_);
   const TestCertificates::Files next = renewed("renewed");
   replace(options_.cert_file, next.cert_file);
@@ -201,6 +199,7 @@ TEST_F(ReloadingContextTest, AReloadIsRetriedAfterALackOfDescriptors) {
   EXPECT_TRUE(reloading->file_statuses().at(0).loaded);
   EXPECT_EQ(served_name(reloading->current()), "renewed");
 }
+#endif
 
 TEST_F(ReloadingContextTest, AClientsRootsAreReloaded) {
   const TestCertificates other("another authority");
