@@ -178,7 +178,7 @@ Exit observe(Invocation& in, Holding& holding) {
     const Status status = watcher.wait_for_event();
     holding.on_stop({});
     if (holding.told()) return {};
-    CTL_RETURN_IF_ERROR(status);
+    if (!status.ok()) return failed(status);
   }
 }
 

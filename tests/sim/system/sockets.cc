@@ -164,8 +164,8 @@ class Sockets::Dial final : public net::Dial {
   env::Timer timer_;
 };
 
-void Sockets::listen(HostId host, uint16_t port, Port listener) {
-  const bool added = ports_.try_emplace({host, port}, std::move(listener)).second;
+void Sockets::listen(HostId host, uint16_t port, const Port& listener) {
+  const bool added = ports_.try_emplace({host, port}, listener).second;
   CHECK(added);
 }
 

@@ -36,7 +36,7 @@ class Sockets {
 
   explicit Sockets(env::Entropy& entropy) : entropy_(entropy) {}
 
-  void listen(HostId host, uint16_t port, Port listener);
+  void listen(HostId host, uint16_t port, const Port& listener);
   void close(const void* owner);
   std::unique_ptr<net::Dial> dial(HostId from, env::Executor& executor, const std::string& address,
                                   uint64_t timeout_ms, net::Dialer::Done done);
