@@ -1,62 +1,39 @@
 // ProvisionalWatch: guards an anonymous watcher that was created on a mirror while no member could
-// confirm that authentication is off. The watcher gets the history that the mirror had when it lost
-// the members, which serializable reads show as well, and nothing newer. At the first newer event
-// it has to move to a member, which decides whether it may continue.
+// confirm that authentication is off. The mirror sends it no events. At the first one it moves,
+// with its position, to a member, which decides whether it may continue.
 //
 // Thread: the watcher's loop.
 #pragma once
 
-#include <cstdint>
 #include <string_view>
 
+#include "common/base/check.h"
 #include "common/env/executor.h"
-#include "proxy/mirror/mirror.h"
 #include "proxy/mirror/watch_group.h"
 
 namespace gatehouse::services {
 
 class ProvisionalWatch final : public mirror::WatchOwner {
  public:
-  enum class State : uint8_t {
-    kWaiting,
-    kNeedsMember,  // an event is held back; the watcher has kept its position
-    kLostEvents,   // a response was withheld after the position had advanced: end the stream
-  };
+  // `on_event` is armed when needs_member() becomes true. Both outlive it.
+  ProvisionalWatch(mirror::WatchOwner& stream, env::Timer& on_event)
+      : stream_(stream), on_event_(on_event) {}
 
-  // `on_change` is armed when the state changes. All references outlive it.
-  ProvisionalWatch(mirror::WatchOwner& stream, const mirror::Mirror& mirror, env::Timer& on_change)
-      : stream_(stream),
-        mirror_(mirror),
-        on_change_(on_change),
-        revision_(mirror.store.revision()) {}
+  bool needs_member() const { return needs_member_; }
 
-  State state() const { return state_; }
-
+  // The group asks only when it has something for the watcher, and must not be called back here.
   bool can_send() const override {
-    const bool frozen = mirror_.cut_off_since_ms() != 0 && mirror_.store.revision() == revision_;
-    if (state_ == State::kWaiting && !frozen) change(State::kNeedsMember);
-    return state_ == State::kWaiting && stream_.can_send();
+    needs_member_ = true;
+    if (!on_event_.armed()) on_event_.arm(0);
+    return false;
   }
-
-  void send(std::string_view response) override {
-    // Another thread feeds the mirror, which may have advanced since can_send().
-    if (mirror_.store.revision() != revision_) change(State::kLostEvents);
-    if (state_ != State::kLostEvents) stream_.send(response);
-  }
-
+  void send(std::string_view) override { CHECK_MSG(false, "an event for an unconfirmed watcher"); }
   void on_left(mirror::Watcher& watcher) override { stream_.on_left(watcher); }
 
  private:
-  void change(State state) const {
-    state_ = state;
-    if (!on_change_.armed()) on_change_.arm(0);
-  }
-
   mirror::WatchOwner& stream_;
-  const mirror::Mirror& mirror_;
-  env::Timer& on_change_;
-  const int64_t revision_;
-  mutable State state_ = State::kWaiting;
+  env::Timer& on_event_;
+  mutable bool needs_member_ = false;
 };
 
 }  // namespace gatehouse::services

@@ -283,7 +283,7 @@ class WatchCall final : public rpc::ServerHandler,
     Slot& slot = new_slot(request, id);
     if (!confirmed) {
       mirror::WatchOwner& stream = *this;
-      slot.provisional = std::make_unique<ProvisionalWatch>(stream, mirror, provisional_timer_);
+      slot.provisional = std::make_unique<ProvisionalWatch>(stream, provisional_timer_);
     }
     const int64_t revision = watch(mirror, slot, id, request.start);
     send(etcd::encode_control(mirror.header(),
@@ -311,10 +311,7 @@ class WatchCall final : public rpc::ServerHandler,
   void move_provisional_watchers() {
     for (auto it = slots_.begin(); it != slots_.end();) {
       Slot& slot = (it++)->second;  // on_left() may erase it
-      if (!slot.provisional) continue;
-      const ProvisionalWatch::State state = slot.provisional->state();
-      if (state == ProvisionalWatch::State::kLostEvents) return finish(must_reopen());
-      if (state == ProvisionalWatch::State::kWaiting || slot.watcher == nullptr) continue;
+      if (!slot.watcher || !slot.provisional || !slot.provisional->needs_member()) continue;
       slot.watcher->group->remove(*slot.watcher);
       on_left(*slot.watcher);
     }

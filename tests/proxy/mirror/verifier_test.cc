@@ -94,7 +94,7 @@ TEST_F(Reconnection, HandsWatchersToAMemberIfTheProxyIsDenied) {
   EXPECT_EQ(client.told(), "0@3 ");
 }
 
-TEST_F(Reconnection, ServesAWatchFromItsWindowDuringAnOutage) {
+TEST_F(Reconnection, AcceptsAWatchFromItsWindowDuringAnOutage) {
   etcdserverpb::WatchRequest request;
   request.mutable_create_request()->set_key("/k");
   request.mutable_create_request()->set_start_revision(member.put("/k", "second"));
@@ -105,6 +105,10 @@ TEST_F(Reconnection, ServesAWatchFromItsWindowDuringAnOutage) {
   WatchClient client(rig, *proxy);
   client.send(request);
   rig.sim.advance(100);
+  ASSERT_EQ(client.responses().size(), 1U);
+  EXPECT_TRUE(client.responses().front().created());
+  rig.hosts.at(kMember)->listen();  // events wait until a member has allowed the watch
+  rig.sim.advance(5000);
   EXPECT_EQ(client.told(), "0@3 ");
 }
 
