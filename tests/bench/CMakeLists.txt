@@ -23,3 +23,8 @@ if(NOT GATEHOUSE_FUZZ AND NOT GATEHOUSE_SANITIZE)
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/side_by_side_test.py)
   set_tests_properties(bench/paired bench/side_by_side PROPERTIES TIMEOUT 30 LABELS bench)
 endif()
+
+if(TEST bench/side_by_side)
+  # It starts a process at idle priority, which gets no CPU while other tests run.
+  set_tests_properties(bench/side_by_side PROPERTIES RUN_SERIAL ON)
+endif()

@@ -23,7 +23,7 @@ VERSION = 14  # others lay out code in other ways
 SKIPPED = 77
 # The lines from RELEASE up to this commit have passed clang-tidy. It takes ten seconds for each unit that has changed since:
 # move this on to a commit at which lint/tidy has passed.
-TIDIED = "1a335c7"
+TIDIED = "d2899a1"
 SOURCES = ("*.cc", "*.h")
 # What each directory may include. The first entry that a path begins with applies.
 LAYERS = {
