@@ -87,10 +87,8 @@ std::string_view Keeper::reason_to_drop(const Kept& kept) const {
       kept.changes > kChangesPerRead * kept.reads) {
     return kHot;
   }
-  // Its watchers would move to a member, and never learn of a restore that is being detected.
-  if (mirror.watchers() > 0 &&
-      (!mirror.verified() || mirror.cut_off_since_ms() != 0 || !mirror.serving(/*named=*/true)))
-    return {};
+  // Merging would move its watchers to a member, where they do not learn of a restore.
+  if (mirror.watchers() > 0) return {};
   for (const Kept& other : kept_) {
     if (&other == &kept || !other.mirror->serving(/*named=*/true)) continue;
     if (other.mirror->extent().has(mirror.extent())) return kWithin;
