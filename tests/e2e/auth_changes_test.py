@@ -23,6 +23,8 @@ CTL = os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehouse
 MIRRORED, UNMIRRORED = "/skydns/local/cluster/web/a", "/v2/k"
 # The proxy may take one second to apply a change to these, and to DNS. The rest of the bound is for a busy machine.
 CACHED, CACHE_BOUND_S = ("serializable read", "/services"), 5
+# Each event loop has its own cache, so one refusal says nothing about the next connection until all entries have expired.
+CACHE_EXPIRY_S = 1.2
 
 
 class Changes(AuthCase):
@@ -128,6 +130,7 @@ class Changes(AuthCase):
         enabled, renewals = self.admin.enabled, self.renewer.log().count("keepalived")
         if enabled:
             strangers.update(anonymous={}, guest=self.admin.login("guest"))
+            time.sleep(CACHE_EXPIRY_S)
         self.write_secret()
         for server in (self.front, self.admin.member):
             for name, surface in self.surfaces(server).items():
@@ -148,6 +151,7 @@ class Changes(AuthCase):
         return token
 
     def check_outage(self, *tokens):
+        time.sleep(CACHE_EXPIRY_S)
         self.assertFalse(self.in_dns())
         for name, surface in self.surfaces(self.front).items():
             for token in ({}, *tokens):
