@@ -15,7 +15,10 @@ struct ClusterStatus::Question {
 
 ClusterStatus::ClusterStatus(env::Executor& executor, rpc::CallTarget& own,
                              const transcode::Transcoder& transcoder, AskPeers ask_peers)
-    : executor_(executor), own_(own), transcoder_(transcoder), ask_peers_(std::move(ask_peers)) {}
+    : executor_(executor),
+      own_(executor, own, tokens_),
+      transcoder_(transcoder),
+      ask_peers_(std::move(ask_peers)) {}
 
 ClusterStatus::~ClusterStatus() = default;
 

@@ -12,6 +12,7 @@
 
 #include "common/env/executor.h"
 #include "common/rpc/client.h"
+#include "etcd/access/password_target.h"
 #include "etcd/transcode/transcoder.h"
 #include "member/admin/state.h"
 #include "member/peers/statuses.h"
@@ -41,7 +42,8 @@ class ClusterStatus {
   Result<std::string> json(std::string_view response) const;
 
   env::Executor& executor_;
-  rpc::CallTarget& own_;
+  etcd::TokenCache tokens_;
+  etcd::PasswordTarget own_;
   const transcode::Transcoder& transcoder_;
   const AskPeers ask_peers_;
   Questions questions_;

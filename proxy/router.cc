@@ -4,9 +4,11 @@
 #include <utility>
 
 #include "common/web/answer.h"
+#include "common/web/compression.h"
 #include "etcd/access/debug_access.h"
 #include "etcd/access/http_routes.h"
 #include "etcd/gateway/gateway.h"
+#include "etcd/gateway/openapi.h"
 #include "etcd/transcode/envelope.h"
 #include "etcd/ui/members.h"
 #include "etcd/ui/page.h"
@@ -87,6 +89,13 @@ std::unique_ptr<http::StreamHandler> Router::as_caller(http::ServerStream& strea
 
 std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream,
                                                    const Entrance& entrance) {
+  if (rpc::Server::is_grpc(stream.request())) return dispatch(stream, entrance);
+  return web::start_compressed(
+      stream, loop_, [&](http::ServerStream& request) { return dispatch(request, entrance); });
+}
+
+std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream,
+                                                      const Entrance& entrance) {
   const http::RequestHead& head = stream.request();
   const bool grpc = !entrance.admin && rpc::Server::is_grpc(head);
   const bool rest =
@@ -146,10 +155,12 @@ std::unique_ptr<http::StreamHandler> Router::start_debug(http::ServerStream& str
   clusters.reserve(routes_.size());
   for (const auto& each : routes_) {
     RouteAccess& access = access_.at(each.get());
-    clusters.push_back({&access.members, each.get() == route, [&access](std::string_view source) {
+    clusters.push_back({&access.members, each.get() == route,
+                        [&access](std::string_view source) {
                           return source.substr(std::min(source.find(','), source.size())) ==
                                  access.debug_source;
-                        }});
+                        },
+                        &access.debug_tokens});
   }
   return etcd::start_debug_page(stream, loop_, process_.pages, std::move(clusters));
 }
@@ -160,6 +171,9 @@ std::unique_ptr<http::StreamHandler> Router::start_plain(http::ServerStream& str
   if (auto handler = admin::start_own(stream, process_.registry)) return handler;
   if (auto handler = start_debug(stream, route)) return handler;
   if (route == nullptr) return refuse_host(stream, /*grpc=*/false);
+  if (!entrance.admin && web::path_of(head) == gateway::kOpenApiPath) {
+    return gateway::start_openapi(stream, web::Cors::any());
+  }
   // Not on the plain surface, where the page would find no gateway to ask. Scripts of other origins
   // have no business with it.
   if (!entrance.admin && head.method == "GET" && ui::is_page(web::path_of(head))) {

@@ -77,8 +77,12 @@ class Router {
 
     upstream::Target members;        // without the proxy's account
     const std::string debug_source;  // what follows "loop N" in the names of its sources
+    etcd::TokenCache debug_tokens;
     std::optional<identity::CertificateUsers> certificate_users;
   };
+
+  std::unique_ptr<http::StreamHandler> dispatch(http::ServerStream& stream,
+                                                const Entrance& entrance);
 
   // The only place in a proxy that turns a client certificate into a user. `route` may be null.
   template <typename Start>

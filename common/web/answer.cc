@@ -18,6 +18,7 @@ void add_head(http::Headers& headers, const http::RequestHead& request, const An
   cors.add_to(headers, request);
   if (!answer.content_type.empty()) headers.add("content-type", answer.content_type);
   for (const auto field : answer.headers) headers.add(field.name, field.value);
+  if (answer.status == 204 || answer.status == 304) return;  // RFC 9110 section 8.6
   headers.add("content-length", std::to_string(answer.body.size()));
 }
 
@@ -173,7 +174,14 @@ void Cors::add_to(http::Headers& headers, const http::RequestHead& request) cons
     origin = request.headers.get("origin").value_or("");
     if (std::find(origins_.begin(), origins_.end(), origin) == origins_.end()) return;
   }
-  headers.add("access-control-allow-headers", "accept, content-type, authorization");
+  // The list is etcd's, unless a preflight asks for a conditional request.
+  const bool conditional =
+      request.method == "OPTIONS" &&
+      request.headers.get("access-control-request-headers").value_or("").find("if-") !=
+          std::string_view::npos;
+  headers.add("access-control-allow-headers",
+              conditional ? "accept, content-type, authorization, if-match, if-none-match"
+                          : "accept, content-type, authorization");
   headers.add("access-control-allow-methods", "POST, GET, OPTIONS, PUT, DELETE");
   headers.add("access-control-allow-origin", origin);
 }

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <string_view>
 
+#include "common/base/trim.h"
+#include "common/http/fields.h"
+
 namespace gatehouse::web {
 namespace {
 
@@ -25,7 +28,26 @@ bool is_named_so(std::string_view authority) {
   return authority.find_first_not_of("0123456789.:") == std::string_view::npos;
 }
 
+bool is_own_origin(std::string_view origin, const http::RequestHead& head) {
+  const size_t scheme = origin.find("://");
+  return scheme != std::string_view::npos && origin.substr(scheme + 3) == head.authority;
+}
+
 }  // namespace
+
+bool may_be_forged(const http::RequestHead& head) {
+  if (head.method != "POST") return false;
+  const std::string_view type = head.headers.get("content-type").value_or("");
+  if (http::equals_ignoring_case(trim(type.substr(0, type.find(';'))), "application/json")) {
+    return false;
+  }
+  // Preferred, because a reverse proxy may have rewritten the host.
+  if (const auto site = head.headers.get("sec-fetch-site")) {
+    return *site != "same-origin" && *site != "none";
+  }
+  const auto origin = head.headers.get("origin");
+  return origin && !is_own_origin(*origin, head);
+}
 
 bool is_from_this_host(const http::ServerStream& stream) {
   for (const std::string_view name : {"origin", "forwarded", "via", "x-forwarded-for",
@@ -50,9 +72,7 @@ std::optional<Answer> BrowserRules::refuse_origin(const http::RequestHead& head)
   if (origins.empty() || lists(origins, "*")) return std::nullopt;
   const std::optional<std::string_view> origin = head.headers.get("origin");
   if (!origin || lists(origins, *origin)) return std::nullopt;
-  const size_t scheme = origin->find("://");
-  const bool own = scheme != std::string_view::npos && origin->substr(scheme + 3) == head.authority;
-  if (own) return std::nullopt;
+  if (is_own_origin(*origin, head)) return std::nullopt;
   return text_error(403, "--cors does not name the page that calls");
 }
 

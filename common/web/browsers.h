@@ -16,6 +16,12 @@ namespace gatehouse::web {
 // a local reverse proxy or browser makes the request for someone else.
 bool is_from_this_host(const http::ServerStream& stream);
 
+// Whether a page of another origin may have made the browser send this request with a password that
+// the browser remembers (cross-site request forgery). Responses never allow credentials in CORS, so
+// such a page can neither pass a preflight nor read a response. That leaves a POST that needs no
+// preflight, and a WebSocket, which must be presented here as such a POST.
+bool may_be_forged(const http::RequestHead& head);
+
 struct BrowserRules {
   // --host-whitelist, without ports; "*" or an empty list let every Host pass. Looked at on clear
   // connections only: answers pages whose own name was made to lead to this port (DNS rebinding).

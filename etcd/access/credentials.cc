@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "common/rpc/server.h"
+#include "common/web/browsers.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::etcd {
@@ -59,7 +60,18 @@ Credentials credentials_of(const http::ServerStream& stream) {
   HeaderValue token = headers.get("grpc-metadata-token");
   if (!token) token = after_scheme(authorization, kBearerScheme);
   if (!authorization) authorization = headers.get("grpc-metadata-authorization");
-  return resolve(token, authorization, stream.peer());
+  Credentials credentials = resolve(token, authorization, stream.peer());
+  if (credentials.kind == Credentials::Kind::kPassword && web::may_be_forged(stream.request())) {
+    credentials.value = kCrossSitePassword;
+  }
+  return credentials;
+}
+
+std::string authorization_of(const http::ServerStream& stream) {
+  const Credentials credentials = credentials_of(stream);
+  if (!credentials.in_header()) return "";
+  const bool password = credentials.kind == Credentials::Kind::kPassword;
+  return std::string(password ? "Basic " : "").append(credentials.value);
 }
 
 rpc::CallOptions options_as_caller(const http::ServerStream& stream) {

@@ -12,6 +12,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 #include "common/env/byte_stream.h"
@@ -31,6 +32,9 @@ struct Credentials {
   bool in_header() const { return kind == Kind::kToken || kind == Kind::kPassword; }
 };
 
+// Replaces the name and password of a request that may be forged (web::may_be_forged).
+inline constexpr std::string_view kCrossSitePassword = "(cross-site)";
+
 // Whether gRPC metadata of this name carries credentials.
 inline bool is_credential(std::string_view name) {
   return name == "token" || name == "authorization";
@@ -39,6 +43,10 @@ inline bool is_credential(std::string_view name) {
 Credentials credentials_of(const rpc::Metadata& metadata, const env::PeerInfo& peer);
 // For any HTTP request, gRPC included.
 Credentials credentials_of(const http::ServerStream& stream);
+
+// The request's token or password as the metadata "authorization" of a call to a PasswordTarget.
+// Empty if it has neither.
+std::string authorization_of(const http::ServerStream& stream);
 
 // Options for a call with the token or the certificate of the request. A password makes the call
 // anonymous: HttpCaller exchanges it for a token. Valid while the stream is.

@@ -47,7 +47,7 @@ class PageWithKeys final : public http::StreamHandler {
       if (++answers_ == clusters_.size()) show();
     };
     if (cluster.addressed) {
-      caller_.emplace(stream_, executor_, *cluster.members, tokens_, kKeyCheckTimeoutMs);
+      caller_.emplace(stream_, executor_, *cluster.members, *cluster.tokens, kKeyCheckTimeoutMs);
       return caller_->call(kTxnMethod, may_read_all_request(), done);
     }
     rpc::CallOptions options;
@@ -69,7 +69,6 @@ class PageWithKeys final : public http::StreamHandler {
   const std::vector<DebugCluster> clusters_;
   std::vector<const DebugCluster*> readable_;
   size_t answers_ = 0;
-  TokenCache tokens_;
   std::optional<HttpCaller> caller_;
   std::vector<std::unique_ptr<rpc::ClientCall>> calls_;
   std::unique_ptr<http::StreamHandler> page_;

@@ -12,6 +12,7 @@
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
 #include "common/rpc/client.h"
+#include "etcd/access/token_cache.h"
 
 namespace gatehouse::etcd {
 
@@ -22,6 +23,7 @@ struct DebugCluster {
   // caller's credentials.
   bool addressed = false;
   debug::Pages::SourceFilter sources;  // those that show its keys
+  TokenCache* tokens = nullptr;        // required if `addressed`; outlives the request
 };
 
 // Like Pages::start(): null if the path is not a page.

@@ -45,7 +45,8 @@ http::RequestHead post_for(const http::RequestHead& request) {
   post.path = request.path;
   post.scheme = request.scheme;
   post.authority = request.authority;
-  for (const std::string_view name : {"origin", "referer"}) {
+  for (const std::string_view name :
+       {"origin", "referer", "sec-fetch-site", "grpc-metadata-token"}) {
     if (const auto value = request.headers.get(name)) post.headers.add(name, *value);
   }
   if (const std::string token = authorization(request.headers); !token.empty()) {

@@ -12,6 +12,7 @@
 #include "common/rpc/client.h"
 #include "common/web/answer.h"
 #include "etcd/gateway/gateway.h"
+#include "etcd/gateway/query_fields.h"
 #include "etcd/transcode/transcoder.h"
 
 namespace gatehouse::gateway {
@@ -26,6 +27,10 @@ struct Context {
   const web::Cors& cors;
   rpc::CallOptions options;
   transcode::BytesAs form = transcode::BytesAs::kBase64;  // both ways
+  QueryFields query = {};
+
+  // The encoded request message for one JSON value of the body.
+  Result<std::string> request_from(std::string_view json) const;
 };
 
 // Waits for the whole body, calls, answers.

@@ -8,7 +8,9 @@
 
 #include "common/web/answer.h"
 #include "common/websocket/handshake.h"
+#include "etcd/access/credentials.h"
 #include "etcd/gateway/exchange.h"
+#include "etcd/gateway/key_resource.h"
 #include "etcd/gateway/watch_get.h"
 #include "etcd/transcode/envelope.h"
 #include "etcd/transcode/headers.h"
@@ -35,7 +37,34 @@ bool waits_for_others(const transcode::Route& route) {
   return std::find(std::begin(kPaths), std::end(kPaths), route.grpc_path) != std::end(kPaths);
 }
 
+// /v3/key is not an RPC. It has a route so that it is dispatched and counted like one.
+const transcode::Route& key_route() {
+  static const transcode::Route route{std::string(kKeyResourcePath), "",
+                                      transcode::Streaming::kUnary, nullptr, nullptr};
+  return route;
+}
+
+Result<const transcode::Route*> route_of(const http::RequestHead& head) {
+  const std::string_view path = web::path_of(head);
+  if (path.substr(std::min(path.find('/', 1), path.size())) == kKeyResourcePath)
+    return &key_route();
+  return transcode::RouteTable::instance().find(head.method, head.path);
+}
+
+// Leaves one copy of a password in the metadata, which the PasswordTarget removes.
+void set_password(rpc::Metadata& metadata, const http::ServerStream& stream) {
+  if (etcd::credentials_of(stream).kind != etcd::Credentials::Kind::kPassword) return;
+  std::erase_if(metadata, [](const auto& entry) { return entry.first.ends_with("authorization"); });
+  metadata.emplace_back("authorization", etcd::authorization_of(stream));
+}
+
 }  // namespace
+
+Result<std::string> Context::request_from(std::string_view json) const {
+  Result<std::string> request = transcoder.json_to_proto(info.route, json, form);
+  if (request.ok()) GATEHOUSE_RETURN_IF_ERROR(query.apply(*request));
+  return request;
+}
 
 Result<transcode::BytesAs> form_of(std::string_view query) {
   if (!web::query_has(query, "encoding")) return transcode::BytesAs::kBase64;
@@ -90,8 +119,10 @@ Gateway::Gateway(env::Executor& executor, const TargetFor& target_for,
       limits_(limits),
       cors_(cors) {
   for (const transcode::Route& route : transcode::RouteTable::instance().routes()) {
-    routes_.try_emplace(&route, route, target_for(route), metrics_);
+    const auto target = targets_.try_emplace(route.grpc_path, executor, target_for(route), tokens_);
+    routes_.try_emplace(&route, route, target.first->second, metrics_);
   }
+  routes_.try_emplace(&key_route(), key_route(), any_method_, metrics_);
 }
 
 std::unique_ptr<http::StreamHandler> Gateway::start(http::ServerStream& stream) {
@@ -113,7 +144,7 @@ std::unique_ptr<http::StreamHandler> Gateway::start_request(http::ServerStream& 
     return web::answer_now(stream, answer, cors_);
   };
 
-  const auto route = transcode::RouteTable::instance().find(head.method, head.path);
+  const auto route = route_of(head);
   // Paths come from clients: only those of the table are labels.
   if (!route.ok()) return refuse(route.status(), "unknown");
   auto headers = transcode::call_headers(fields_of(head), stream.peer().ip());
@@ -124,12 +155,17 @@ std::unique_ptr<http::StreamHandler> Gateway::start_request(http::ServerStream& 
   const RouteInfo& info = routes_.at(*route);
   Context context{stream, info, executor_, transcoder_, limits_, cors_, /*options=*/{}, *form};
   context.options.metadata = std::move(headers->metadata);
+  set_password(context.options.metadata, stream);
   context.options.max_receive_bytes = limits_.max_receive_bytes;
   if (headers->timeout) {
     // Rounded up: a deadline must not come before its time.
     const auto timeout = std::chrono::ceil<std::chrono::milliseconds>(*headers->timeout);
     context.options.deadline_ms = executor_.now_ms() + static_cast<uint64_t>(timeout.count());
   }
+  if (*route == &key_route()) return start_key_resource(std::move(context));
+  Result<QueryFields> query = QueryFields::parse(info.route, web::query_of(head));
+  if (!query.ok()) return refuse(query.status(), info.route.path);
+  context.query = *std::move(query);
   return info.route.streaming == transcode::Streaming::kUnary ? start_unary(std::move(context))
                                                               : start_stream(std::move(context));
 }

@@ -23,6 +23,7 @@
 #include "common/metrics/metrics.h"
 #include "common/rpc/client.h"
 #include "common/web/answer.h"
+#include "etcd/access/password_target.h"
 #include "etcd/transcode/route_table.h"
 #include "etcd/transcode/transcoder.h"
 
@@ -90,6 +91,16 @@ class Gateway {
   std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream);
 
  private:
+  // Sends each call to the target of its method, for paths that use several methods.
+  struct AnyMethod final : rpc::CallTarget {
+    explicit AnyMethod(Gateway& gateway) : owner(gateway) {}
+    std::unique_ptr<rpc::ClientCall> start(std::string_view path, const rpc::CallOptions& options,
+                                           rpc::ClientHandler& handler) override {
+      return owner.targets_.at(path).start(path, options, handler);
+    }
+    Gateway& owner;
+  };
+
   std::unique_ptr<http::StreamHandler> start_request(http::ServerStream& stream);
 
   env::Executor& executor_;
@@ -97,6 +108,9 @@ class Gateway {
   const Metrics& metrics_;
   const Limits limits_;
   const web::Cors& cors_;
+  etcd::TokenCache tokens_;
+  std::unordered_map<std::string_view, etcd::PasswordTarget> targets_;  // by gRPC path
+  AnyMethod any_method_{*this};
   std::unordered_map<const transcode::Route*, RouteInfo> routes_;
 };
 

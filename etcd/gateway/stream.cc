@@ -78,8 +78,7 @@ class Stream final : public http::StreamHandler {
       if (!*whole) break;
       // What follows the one request of a server stream is ignored, as in a unary call.
       if (context_.info.route.streaming == Streaming::kServerStream && sent_any_) continue;
-      const Result<std::string> request =
-          context_.transcoder.json_to_proto(context_.info.route, json, context_.form);
+      const Result<std::string> request = context_.request_from(json);
       if (!request.ok()) return fail(request.status());
       const Status size = rpc::check_send_size(request->size(), context_.limits.max_send_bytes);
       if (!size.ok()) return fail(size);
@@ -98,6 +97,10 @@ class Stream final : public http::StreamHandler {
     if (!status.ok()) return fail(status);
     if (context_.info.route.streaming == Streaming::kServerStream && !sent_any_) {
       call_->send("");  // an empty body is an empty message
+    }
+    if (!sent_any_ && context_.info.route.streaming == Streaming::kBidirectional) {
+      const Result<std::string> request = context_.request_from("");  // it may be all in the URL
+      if (request.ok() && !request->empty()) call_->send(*request);
     }
     if (!outlives_its_request(context_.info.route)) call_->half_close();
   }

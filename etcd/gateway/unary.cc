@@ -39,8 +39,7 @@ class Unary final : public http::StreamHandler {
 
   void on_end(const http::Headers& trailers) override {
     if (rest_) return rest_->on_end(trailers);
-    Result<std::string> request =
-        context_.transcoder.json_to_proto(context_.info.route, body_, context_.form);
+    Result<std::string> request = context_.request_from(body_);
     free_buffer(body_);
     if (!request.ok()) {
       fail(request.status());

@@ -1,9 +1,9 @@
 #include "etcd/gateway/watch_get.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -15,6 +15,7 @@
 #include "common/base/prefix.h"
 #include "common/base/result.h"
 #include "common/codec/base64.h"
+#include "common/web/parameters.h"
 #include "etcd/gateway/browser.h"
 #include "etcd/gateway/exchange.h"
 #include "etcd/transcode/envelope.h"
@@ -37,35 +38,28 @@ struct Asked {
   transcode::BytesAs form = transcode::BytesAs::kBase64;  // of the answer
 };
 
-std::optional<int64_t> integer(std::string_view text) {
-  int64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
-
 Result<Asked> read_query(std::string_view query) {
   Asked asked;
   const Result<transcode::BytesAs> form = form_of(query);
   if (!form.ok()) return form.status();
   asked.form = *form;
   bool prefix = false;
+  const std::map<std::string_view, bool*> flags{{"prefix", &prefix},
+                                                {"prev_kv", &asked.prev_kv},
+                                                {"progress_notify", &asked.progress_notify}};
   std::set<std::string_view> seen;
   for (const auto& [name, value] : web::query_pairs(query)) {
     if (!seen.insert(name).second) continue;  // of several the first counts
-    const bool on = value.empty() || value == "true" || value == "1";
     if (name == "key") {
       asked.key = value;
     } else if (name == "range_end") {
       asked.range_end = value;
-    } else if (name == "prefix") {
-      prefix = on;
-    } else if (name == "prev_kv") {
-      asked.prev_kv = on;
-    } else if (name == "progress_notify") {
-      asked.progress_notify = on;
+    } else if (const auto flag = flags.find(name); flag != flags.end()) {
+      const Result<bool> on = web::parse_flag(name, value);
+      if (!on.ok()) return on.status();
+      *flag->second = *on;
     } else if (name == "start_revision") {
-      const std::optional<int64_t> revision = integer(value);
+      const std::optional<int64_t> revision = web::parse_int64(value);
       if (!revision) return invalid_argument("start_revision=" + value + ": not a number");
       asked.start_revision = *revision;
     } else if (name == "timeout") {
@@ -113,7 +107,7 @@ int64_t number_after(std::string_view line, std::string_view name) {
   const size_t at = line.find(name);
   if (at == std::string_view::npos) return 0;
   const std::string_view digits = line.substr(at + name.size());
-  return integer(digits.substr(0, digits.find('"'))).value_or(0);
+  return web::parse_int64(digits.substr(0, digits.find('"'))).value_or(0);
 }
 
 bool is_result(std::string_view line) { return line.starts_with("{\"result\""); }
@@ -300,7 +294,7 @@ std::unique_ptr<http::StreamHandler> start_watch_get(
   Result<Asked> asked = read_query(web::query_of(head));
   const std::string last_id(head.headers.get("last-event-id").value_or(""));
   if (asked.ok() && !last_id.empty()) {
-    const std::optional<int64_t> revision = integer(last_id);
+    const std::optional<int64_t> revision = web::parse_int64(last_id);
     if (!revision || *revision < 0) {
       asked = invalid_argument("Last-Event-ID: " + last_id + ": not a revision");
     } else {

@@ -31,7 +31,8 @@ file(WRITE "${OUT}" "// Made by etcd/ui/embed.cmake.
 
 namespace gatehouse::ui {
 
-inline constexpr std::string_view kPageSource = R\"page(${page})page\";
+inline constexpr char kPageText[] = R\"page(${page})page\";
+inline constexpr std::string_view kPageSource{kPageText, sizeof kPageText - 1};
 
 }  // namespace gatehouse::ui
 ")

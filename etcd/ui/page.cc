@@ -12,7 +12,7 @@ namespace gatehouse::ui {
 namespace {
 
 // What stands between <tag> and </tag>, as the browser hashes it.
-constexpr std::string_view content_of(std::string_view open, std::string_view close) {
+std::string_view content_of(std::string_view open, std::string_view close) {
   const size_t begin = kPageSource.find(open) + open.size();
   return kPageSource.substr(begin, kPageSource.find(close, begin) - begin);
 }
@@ -50,7 +50,10 @@ web::Answer make_page(std::string_view role) {
 
 }  // namespace
 
-bool is_page(std::string_view path) { return path == "/ui" || path == "/ui/"; }
+bool is_page(std::string_view path) {
+  return path == "/ui" || path == "/ui/" || path == "/ui/cluster" || path == "/ui/services" ||
+         path == "/ui/keys" || path == "/ui/usage" || path == "/ui/proxy";
+}
 
 const web::Answer& page(Role role) {
   static const web::Answer member = make_page("member");

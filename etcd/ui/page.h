@@ -15,7 +15,7 @@ namespace gatehouse::ui {
 
 enum class Role : uint8_t { kMember, kProxy };
 
-// Whether the path (without its query) is the page's: "/ui" or "/ui/".
+// Whether the path (without its query) is /ui or one of its views, which all serve the same page.
 bool is_page(std::string_view path);
 
 // The page with its headers. Content-Security-Policy lets nothing run but the page's own script, by

@@ -20,6 +20,7 @@ void Poll::send_head() {
   service_.cors().add_to(headers, stream_.request());
   headers.add("content-type", answer.content_type);
   for (const auto field : answer.headers) headers.add(field.name, field.value);
+  headers.add("x-accel-buffering", "no");  // a live stream: neither buffered nor compressed
   stream_.send_head(answer.status, headers);
   head_sent_ = true;
 }

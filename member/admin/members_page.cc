@@ -14,9 +14,8 @@ namespace {
 class Statuses final : public http::StreamHandler {
  public:
   Statuses(http::ServerStream& stream, State& state) : stream_(stream) {
-    // Like the REST gateway, which the rest of the page uses, this accepts tokens only.
-    const etcd::Credentials credentials = etcd::credentials_of(stream);
-    const std::string token(credentials.in_header() ? credentials.value : "");
+    // Like the REST gateway, which the rest of the page uses, this ignores certificates.
+    const std::string token = etcd::authorization_of(stream);
     state.member_statuses(token, [this, waits = std::weak_ptr<bool>(waits_)](
                                      const Result<std::vector<MemberStatus>>& members) {
       if (!waits.expired()) answer(members);

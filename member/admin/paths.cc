@@ -9,7 +9,6 @@
 #include <string>
 #include <utility>
 
-#include "common/rpc/gzip.h"
 #include "etcd/transcode/envelope.h"
 #include "etcd/ui/members.h"
 #include "etcd/ui/page.h"
@@ -24,11 +23,6 @@ std::string json_string(std::string_view text) {
   std::string out;
   transcode::append_json_string(text, out);
   return out;
-}
-
-bool accepts_gzip(const http::RequestHead& head) {
-  // Whoever writes "gzip;q=0" to say no gets a body that it can read all the same.
-  return head.headers.get("accept-encoding").value_or("").find("gzip") != std::string_view::npos;
 }
 
 // The arguments of this process, as the kernel has them.
@@ -68,7 +62,7 @@ std::unique_ptr<http::StreamHandler> Paths::start(http::ServerStream& stream, co
                                                   bool metrics_surface) {
   const http::RequestHead& head = stream.request();
   const std::string_view path = web::path_of(head);
-  if (path == "/metrics") return web::answer_now(stream, metrics_answer(head), cors);
+  if (path == "/metrics") return web::answer_now(stream, metrics_answer(), cors);
 
   const bool health = path == "/health";
   const bool check = is_check(path);
@@ -88,17 +82,13 @@ std::unique_ptr<http::StreamHandler> Paths::start(http::ServerStream& stream, co
   return health ? start_health(context) : start_checks(context, path);
 }
 
-web::Answer Paths::metrics_answer(const http::RequestHead& head) const {
+web::Answer Paths::metrics_answer() const {
   web::Answer answer;
   answer.content_type = metrics::kTextContentType;
   metrics_.scrapes_in_flight.add();
   answer.body = registry_.serialize();
   metrics_.scrapes_in_flight.sub();
   metrics_.scrapes.add();
-  if (accepts_gzip(head)) {
-    answer.body = rpc::gzip_compress(answer.body);
-    answer.headers.add("content-encoding", "gzip");
-  }
   return answer;
 }
 

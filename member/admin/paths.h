@@ -33,7 +33,7 @@ class Paths {
                                              bool metrics_surface);
 
  private:
-  web::Answer metrics_answer(const http::RequestHead& head) const;
+  web::Answer metrics_answer() const;
   web::Answer version_answer() const;
   web::Answer debug_variables_answer() const;
 

@@ -4,12 +4,20 @@
 #include <string>
 #include <string_view>
 
+#include "common/web/compression.h"
 #include "etcd/access/debug_access.h"
 #include "etcd/access/http_routes.h"
+#include "etcd/gateway/openapi.h"
 
 namespace gatehouse::admin {
 
 std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream, Surface surface) {
+  if (rpc::Server::is_grpc(stream.request())) return dispatch(stream, surface);
+  return web::start_compressed(
+      stream, executor_, [&](http::ServerStream& request) { return dispatch(request, surface); });
+}
+
+std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream, Surface surface) {
   const http::RequestHead& head = stream.request();
   const auto answer = [&](const web::Answer& with, const web::Cors& cors) {
     return web::answer_now(stream, with, cors);
@@ -51,6 +59,7 @@ std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream, S
   if (const auto refusal = route->refusal(stream)) return answer(*refusal, web::Cors::none());
   if (gateway_ != nullptr) {
     if (gateway::Gateway::is_for(path)) return gateway_->start(stream);
+    if (path == gateway::kOpenApiPath) return gateway::start_openapi(stream, cors_);
     if (gateway::Gateway::is_root(path)) {
       return answer(web::redirect(head, std::string(path) + "/"), cors_);
     }
@@ -58,7 +67,7 @@ std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream, S
   if (v2_ != nullptr && v2keys::Service::is_for(path)) return v2_->start(stream);
   if (auto handler = paths_.start(stream, cors_, /*metrics_surface=*/false)) return handler;
   const etcd::DebugCluster cluster{&local_, /*addressed=*/true,
-                                   [](std::string_view) { return true; }};
+                                   [](std::string_view) { return true; }, &debug_tokens_};
   // Not by a call while authentication is off: a learner would refuse it.
   if (auto handler = state_.auth_enabled()
                          ? etcd::start_debug_page(stream, executor_, pages_, {cluster})

@@ -55,6 +55,7 @@ class Router {
   std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream, Surface surface);
 
  private:
+  std::unique_ptr<http::StreamHandler> dispatch(http::ServerStream& stream, Surface surface);
   bool name_would_be_lost(const http::ServerStream& stream) const;
 
   const rpc::Server& grpc_;
@@ -66,6 +67,7 @@ class Router {
   env::Executor& executor_;
   const Access& access_;
   const web::Cors& cors_;  // of access.origins; the gateway has the same
+  etcd::TokenCache debug_tokens_;
   rpc::LocalTarget local_{grpc_, executor_};
 };
 

@@ -21,6 +21,7 @@
 #include "common/http/exchange.h"
 #include "common/metrics/metrics.h"
 #include "common/net/dialer.h"
+#include "etcd/access/token_cache.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::admin {
@@ -61,6 +62,7 @@ class Admin {
 
  private:
   Parts parts_;
+  etcd::TokenCache tokens_;
 };
 
 }  // namespace gatehouse::admin

@@ -6,7 +6,9 @@
 
 #include "common/httpio/one_request.h"
 #include "common/web/answer.h"
-#include "etcd/access/credentials.h"
+#include "etcd/access/http_caller.h"
+#include "etcd/gateway/on_behalf.h"
+#include "etcd/ui/member_urls.h"
 #include "etcd/ui/members.h"
 
 namespace gatehouse::admin {
@@ -19,24 +21,46 @@ constexpr int kNotFound = 404;
 
 class Statuses final : public http::StreamHandler {
  public:
-  Statuses(http::ServerStream& stream, const Admin::Parts& parts) : stream_(stream), parts_(parts) {
-    all_ = ask(parts_.upstream.preferred_address(),
-               {.method = "GET", .path = std::string(ui::kMembersPath)}, kAllMs,
-               [this](Result<httpio::Response> response) { on_all(std::move(response)); });
+  Statuses(http::ServerStream& stream, const Admin::Parts& parts, etcd::TokenCache& tokens)
+      : stream_(stream),
+        parts_(parts),
+        members_(parts.upstream, {.repeat = upstream::Repeat::kUntilAnswered}),
+        caller_(stream, parts.upstream.executor(), members_, tokens, kAllMs) {
+    // This comes first because it also exchanges a password for a token.
+    caller_.call("/etcdserverpb.Cluster/MemberList", "",
+                 [this](const rpc::CallResult& result, std::string_view list) {
+                   on_member_list(result.status, list);
+                 });
   }
   void on_body(std::string_view bytes) override { stream_.consumed(bytes.size()); }
   void on_end(const http::Headers&) override {}
   void on_abort(const http::Abort&) override {
     all_.reset();
+    caller_.cancel();
     each_.clear();
   }
 
  private:
+  void on_member_list(const Status& status, std::string_view list) {
+    if (status.code() == StatusCode::kUnauthenticated) {
+      return web::send(stream_, gateway::error_answer(status), web::Cors::none());
+    }
+    member_list_ = list;  // empty after other errors: the statuses are useful without URLs
+    all_ = ask(parts_.upstream.preferred_address(),
+               {.method = "GET", .path = std::string(ui::kMembersPath)}, kAllMs,
+               [this](Result<httpio::Response> response) { on_all(std::move(response)); });
+  }
+
+  void send(web::Answer answer) {
+    if (answer.status == 200) answer.body = ui::add_member_urls(answer.body, member_list_);
+    web::send(stream_, answer, web::Cors::none());
+  }
+
   std::unique_ptr<httpio::OneRequest> ask(const std::string& address,
                                           httpio::OneRequest::Content content, uint64_t timeout_ms,
                                           httpio::OneRequest::Done done) {
-    if (const etcd::Credentials caller = etcd::credentials_of(stream_); caller.in_header()) {
-      content.headers.add("authorization", caller.value);
+    if (const std::string token = caller_.token(); !token.empty()) {
+      content.headers.add("authorization", token);
     }
     return std::make_unique<httpio::OneRequest>(parts_.upstream.executor(),
                                                 parts_.http_dialer_for(address), address,
@@ -81,7 +105,7 @@ class Statuses final : public http::StreamHandler {
   // Who may not ask any member is told so in its words.
   void answer() {
     if (!any_ && refusal_.status != 0) return pass_on(std::move(refusal_));
-    web::send(stream_, statuses_.answer(), web::Cors::none());
+    send(statuses_.answer());
   }
 
   void pass_on(httpio::Response response) {
@@ -89,11 +113,14 @@ class Statuses final : public http::StreamHandler {
     answer.status = response.status;
     answer.content_type = response.content_type;
     answer.body = std::move(response.body);
-    web::send(stream_, answer, web::Cors::none());
+    send(std::move(answer));
   }
 
   http::ServerStream& stream_;
   const Admin::Parts& parts_;
+  upstream::Target members_;
+  etcd::HttpCaller caller_;
+  std::string member_list_;
   std::unique_ptr<httpio::OneRequest> all_;
   std::vector<std::unique_ptr<httpio::OneRequest>> each_;
   size_t left_ = 0;
@@ -105,8 +132,9 @@ class Statuses final : public http::StreamHandler {
 }  // namespace
 
 std::unique_ptr<http::StreamHandler> start_member_statuses(http::ServerStream& stream,
-                                                           const Admin::Parts& parts) {
-  return std::make_unique<Statuses>(stream, parts);
+                                                           const Admin::Parts& parts,
+                                                           etcd::TokenCache& tokens) {
+  return std::make_unique<Statuses>(stream, parts, tokens);
 }
 
 }  // namespace gatehouse::admin

@@ -13,6 +13,7 @@ namespace gatehouse::admin {
 
 // For a GET. `parts` outlives it.
 std::unique_ptr<http::StreamHandler> start_member_statuses(http::ServerStream& stream,
-                                                           const Admin::Parts& parts);
+                                                           const Admin::Parts& parts,
+                                                           etcd::TokenCache& tokens);
 
 }  // namespace gatehouse::admin

@@ -1,0 +1,191 @@
+#include "common/web/compression.h"
+
+#define ZLIB_CONST
+#include <zlib.h>
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "common/base/check.h"
+#include "common/base/trim.h"
+#include "common/http/fields.h"
+#include "common/http/send_buffer.h"
+#include "common/web/parameters.h"
+
+namespace gatehouse::web {
+namespace {
+
+constexpr int64_t kMinCompressedBytes = 1024;
+// Incompressible input of this size occupies the loop for about a millisecond.
+constexpr size_t kSliceBytes = size_t{32} * 1024;
+
+class GzipEncoder {
+ public:
+  GzipEncoder() {
+    constexpr int kGzipWindow = MAX_WBITS + 16;
+    CHECK(deflateInit2(&zlib_, Z_DEFAULT_COMPRESSION, Z_DEFLATED, kGzipWindow, /*memLevel=*/8,
+                       Z_DEFAULT_STRATEGY) == Z_OK);
+  }
+  ~GzipEncoder() { deflateEnd(&zlib_); }
+  GzipEncoder(const GzipEncoder&) = delete;
+  GzipEncoder& operator=(const GzipEncoder&) = delete;
+
+  std::string encode(std::string_view input, int flush) {
+    zlib_.next_in = reinterpret_cast<const Bytef*>(input.data());
+    zlib_.avail_in = static_cast<uInt>(input.size());
+    std::string output;
+    std::array<char, kSliceBytes> block;
+    do {
+      zlib_.next_out = reinterpret_cast<Bytef*>(block.data());
+      zlib_.avail_out = kSliceBytes;
+      CHECK(deflate(&zlib_, flush) != Z_STREAM_ERROR);
+      output.append(block.data(), block.size() - zlib_.avail_out);
+    } while (zlib_.avail_out == 0);
+    return output;
+  }
+
+ private:
+  z_stream zlib_{};
+};
+
+bool should_compress(int status, const http::Headers& headers) {
+  if (status != 200 || headers.get("content-encoding") || headers.get("x-accel-buffering")) {
+    return false;
+  }
+  const std::optional<int64_t> length = parse_int64(headers.get("content-length").value_or(""));
+  return !length || *length >= kMinCompressedBytes;
+}
+
+class CompressedResponse final : public StreamDecorator {
+ public:
+  CompressedResponse(http::ServerStream& stream, env::Executor& executor, const StartHandler& start)
+      : StreamDecorator(stream), next_slice_(executor, [this] { send_slice(); }) {
+    start_handler(start);
+  }
+  ~CompressedResponse() override { destroy_handler(); }
+
+  void on_body(std::string_view bytes) override {
+    if (handler_is_done()) return consumed(bytes.size());
+    StreamDecorator::on_body(bytes);
+  }
+  void on_end(const http::Headers& trailers) override {
+    if (!handler_is_done()) StreamDecorator::on_end(trailers);
+  }
+  void on_writable() override {
+    if (state_ == State::kUnchanged) return StreamDecorator::on_writable();
+    schedule();
+  }
+  void on_abort(const http::Abort& why) override {
+    close();
+    StreamDecorator::on_abort(why);
+  }
+
+  void send_head(int status, const http::Headers& headers) override {
+    if (handler_is_done()) return;
+    if (!should_compress(status, headers)) return StreamDecorator::send_head(status, headers);
+    http::Headers changed{{"content-encoding", "gzip"}, {"vary", "accept-encoding"}};
+    for (const auto field : headers) {
+      if (field.name != "content-length") changed.add(field.name, field.value);
+    }
+    state_ = State::kCompressing;
+    StreamDecorator::send_head(status, changed);
+  }
+  void send_body(std::string_view bytes) override {
+    if (state_ == State::kUnchanged) return StreamDecorator::send_body(bytes);
+    if (handler_is_done()) return;
+    input_.append(bytes);
+    if (unsent() > kLowWater) owes_writable_ = true;
+    schedule();
+  }
+  void send_end(const http::Headers& trailers) override {
+    if (state_ == State::kUnchanged) return StreamDecorator::send_end(trailers);
+    if (handler_is_done()) return;
+    state_ = State::kFinishing;
+    trailers_ = trailers;
+    send_slice();  // most responses are one slice and need no further turn
+  }
+  size_t unsent() const override { return input_.size() + StreamDecorator::unsent(); }
+  void abort(http::ErrorCode code) override {
+    close();
+    StreamDecorator::abort(code);
+  }
+
+ private:
+  enum class State : uint8_t { kUnchanged, kCompressing, kFinishing, kClosed };
+
+  bool handler_is_done() const { return state_ == State::kFinishing || state_ == State::kClosed; }
+
+  void schedule() {
+    if (state_ != State::kClosed && !next_slice_.armed()) next_slice_.arm(0);
+  }
+
+  void send_slice() {
+    if (StreamDecorator::unsent() > kLowWater) return;  // on_writable() resumes
+    if (!input_.empty() || state_ == State::kFinishing) encode_slice();
+    if (!input_.empty()) {
+      schedule();
+    } else if (state_ == State::kFinishing) {
+      close();
+      StreamDecorator::send_end(trailers_);
+    }
+    if (state_ != State::kCompressing) return;
+    if (unsent() > kLowWater) {
+      owes_writable_ = true;
+    } else if (std::exchange(owes_writable_, false)) {
+      StreamDecorator::on_writable();
+    }
+  }
+
+  void encode_slice() {
+    const std::string_view slice = input_.front(kSliceBytes);
+    // Whenever the handler pauses, the client must be able to decode all that it has sent.
+    int flush = state_ == State::kFinishing ? Z_FINISH : Z_SYNC_FLUSH;
+    if (slice.size() < input_.size()) flush = Z_NO_FLUSH;
+    if (!encoder_) encoder_.emplace();
+    const std::string output = encoder_->encode(slice, flush);
+    input_.drop(slice.size());
+    if (!output.empty()) StreamDecorator::send_body(output);
+  }
+
+  void close() {
+    state_ = State::kClosed;
+    next_slice_.cancel();
+    encoder_.reset();
+    input_.reset();
+  }
+
+  State state_ = State::kUnchanged;
+  bool owes_writable_ = false;
+  http::SendBuffer input_;
+  http::Headers trailers_;
+  std::optional<GzipEncoder> encoder_;
+  env::Timer next_slice_;
+};
+
+}  // namespace
+
+bool accepts_gzip(const http::RequestHead& head) {
+  bool wildcard = false;
+  for (const std::string_view item : header_items(head.headers, "accept-encoding")) {
+    const size_t semicolon = std::min(item.find(';'), item.size());
+    const std::string_view coding = trim(item.substr(0, semicolon));
+    // A weight without such a digit is zero, which means "not acceptable".
+    const bool accepted = semicolon == item.size() ||
+                          item.find_first_of("123456789", semicolon) != std::string_view::npos;
+    if (http::equals_ignoring_case(coding, "gzip")) return accepted;
+    if (coding == "*") wildcard = accepted;
+  }
+  return wildcard;
+}
+
+std::unique_ptr<http::StreamHandler> start_compressed(http::ServerStream& stream,
+                                                      env::Executor& executor,
+                                                      const StartHandler& start) {
+  if (stream.request().method == "HEAD" || !accepts_gzip(stream.request())) return start(stream);
+  return std::make_unique<CompressedResponse>(stream, executor, start);
+}
+
+}  // namespace gatehouse::web

@@ -1,0 +1,25 @@
+// Parsers for the values of query parameters and headers. Pure; any thread.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "common/base/result.h"
+#include "common/http/headers.h"
+
+namespace gatehouse::web {
+
+// The whole text as a decimal integer.
+std::optional<int64_t> parse_int64(std::string_view text);
+
+// A boolean parameter: true for "", "1" and "true", false for "0" and "false", in any case.
+// Otherwise InvalidArgument, which names the parameter.
+Result<bool> parse_flag(std::string_view name, std::string_view value);
+
+// The non-empty, trimmed items of a comma-separated header, from all of its lines. They point into
+// `headers`.
+std::vector<std::string_view> header_items(const http::Headers& headers, std::string_view name);
+
+}  // namespace gatehouse::web
