@@ -1,5 +1,7 @@
 # cmake -DOUT=header -P embed.cmake -- page.html file.css file.js…: puts styles and scripts, in their order, where the
 # page has @STYLE@ and @SCRIPT@, and the whole into a header as kPageSource.
+#
+# The scripts are ES modules that become one script: each must follow those it imports, and top-level names must be unique.
 
 set(style "")
 set(script "\"use strict\";\n")
@@ -17,6 +19,8 @@ foreach(at RANGE ${CMAKE_ARGC})
     elseif(file MATCHES "\\.css$")
       string(APPEND style "${text}")
     else()
+      string(REGEX REPLACE "\nimport [^\n]*" "" text "${text}")
+      string(REPLACE "\nexport " "\n" text "${text}")
       string(APPEND script "${text}")
     endif()
   endif()

@@ -1,9 +1,9 @@
 // Bytes, numbers and times as people read them; elements as they are made. Everything foreign (keys, values, names,
 // errors) gets into the page as text: nothing here or elsewhere makes markup of a string.
 
-const $ = (id) => document.getElementById(id);
+export const $ = (id) => document.getElementById(id);
 
-function element(tag, attributes = {}, ...children) {
+export function element(tag, attributes = {}, ...children) {
   const made = document.createElement(tag);
   for (const [name, value] of Object.entries(attributes)) made.setAttribute(name, value);
   made.append(...children);
@@ -11,42 +11,58 @@ function element(tag, attributes = {}, ...children) {
 }
 
 // Leaves what is right alone, so that selections and screen readers are not disturbed each second.
-function setText(node, text, className) {
+export function setText(node, text, className) {
   if (node.textContent !== text) node.textContent = text;
   if (className !== undefined && node.className !== className) node.className = className;
 }
-const show = (id, text, className) => setText($(id), text, className);
+export const show = (id, text, className) => setText($(id), text, className);
 
-// Rows by key: those that stay keep their elements and with them the focus. `cells`: [text | {text, className, href}].
-function setRows(body, rows) {
+// Rows by key: those that stay keep their elements and with them the focus. `cells`: [text | {text, className, href, pill}].
+// Narrow screens show each row as a card, with data-label in place of the column heads.
+export function setRows(body, rows) {
+  const heads = [...body.parentElement.tHead.rows[0].cells];
   const known = new Map([...body.rows].map((row) => [row.dataset.key, row]));
   rows.forEach(({key, cells}, at) => {
-    const row = known.get(key) ?? element("tr", {"data-key": key}, ...cells.map(() => element("td")));
+    const row = known.get(key) ?? element("tr", {"data-key": key}, ...heads.map((head) => element("td", {"data-label": head.textContent})));
     known.delete(key);
     if (body.rows[at] !== row) body.insertBefore(row, body.rows[at] ?? null);
     cells.forEach((cell, column) => setCell(row.cells[column], typeof cell === "object" ? cell : {text: cell}));
   });
-  for (const row of known.values()) row.remove();
+  while (body.rows.length > rows.length) body.deleteRow(-1);
 }
 
-function setCell(cell, {text, className = "", href}) {
-  if (!href) return setText(cell, text, className);
-  let link = cell.querySelector("a");
-  if (!link) cell.replaceChildren(link = element("a"));
-  if (link.getAttribute("href") !== href) link.setAttribute("href", href);
-  setText(link, text);
+function setCell(cell, {text, className = "", href, pill}) {
+  if (!href && !pill) return setText(cell, text, className);
+  const tag = href ? "a" : "span";
+  if (!cell.querySelector(tag)) cell.replaceChildren(element(tag));
+  if (href) cell.firstChild.setAttribute("href", href);
+  setText(cell.firstChild, text, pill ? `pill ${className}` : className);
+}
+
+export const numberCell = (text) => ({text, className: "n"});
+export const wrappedCell = (text, className = "") => ({text, className: `wrap ${className}`});
+export const stateCell = (text, className = "") => ({text, className, pill: true});
+
+export function latencyCells(history, metric, wanted, bar = Infinity) {
+  const [half, most] = [0.5, 0.99].map((q) => history.quantile(q, metric, wanted));
+  return [{text: formatSeconds(half), className: "n"}, {text: formatSeconds(most), className: most !== null && most > bar ? "n bad" : "n"}];
 }
 
 const isNumber = (value) => value !== null && value !== undefined && Number.isFinite(Number(value));
-function formatCount(value) { return isNumber(value) ? Number(value).toLocaleString("en-US").replaceAll(",", " ") : "–"; }
-function formatRate(value) { return isNumber(value) ? (value < 10 ? value.toFixed(1) : Math.round(value).toString()) : "–"; }
-function formatPercent(part) { return isNumber(part) ? `${(100 * part).toFixed(1)} %` : "–"; }
+export function formatCount(value) { return isNumber(value) ? Number(value).toLocaleString("en-US").replaceAll(",", " ") : "–"; }
+export function formatRate(value) { return isNumber(value) ? (value < 10 ? value.toFixed(1) : Math.round(value).toString()) : "–"; }
+export function formatPercent(part) { return isNumber(part) ? `${(100 * part).toFixed(1)} %` : "–"; }
 function formatSeconds(value) {
   if (!isNumber(value)) return "–";
   if (value < 0.001) return `${(value * 1e6).toFixed(0)} µs`;
   return value < 1 ? `${(value * 1e3).toFixed(value < 0.01 ? 1 : 0)} ms` : `${value.toFixed(1)} s`;
 }
-function formatBytes(value) {
+export function formatDuration(seconds) {
+  const [size, unit] = [[86400, "days"], [3600, "h"], [60, "min"]].find(([each]) => seconds >= 2 * each) ?? [1, "s"];
+  return `${Math.round(seconds / size)} ${unit}`;
+}
+export function formatTime(unixMs) { return new Date(unixMs).toLocaleString("en-GB"); }
+export function formatBytes(value) {
   if (!isNumber(value)) return "–";
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];
   let size = Number(value), unit = 0;
@@ -54,13 +70,13 @@ function formatBytes(value) {
   return `${size < 10 && unit ? size.toFixed(1) : Math.round(size)} ${units[unit]}`;
 }
 // IDs are 64-bit numbers in JSON's strings; people know them in hex.
-function formatId(decimal) { return decimal && decimal !== "0" ? BigInt(decimal).toString(16) : ""; }
+export function formatId(decimal) { return decimal && decimal !== "0" ? BigInt(decimal).toString(16) : ""; }
 
-function fromBase64(text) { return Uint8Array.from(atob(text ?? ""), (c) => c.charCodeAt(0)); }
-function toBase64(bytes) { return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")); }
+export function fromBase64(text) { return Uint8Array.from(atob(text ?? ""), (c) => c.charCodeAt(0)); }
+export function toBase64(bytes) { return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")); }
 
 // Text where it is text, with \xNN for other bytes and \u{N} for characters that do not show or that reorder what does.
-function escapedText(bytes, keepLines = false) {
+export function escapedText(bytes, keepLines = false) {
   let text;
   try {
     text = new TextDecoder("utf-8", {fatal: true, ignoreBOM: true}).decode(bytes);
@@ -73,7 +89,7 @@ function escapedText(bytes, keepLines = false) {
 }
 
 // The bytes of what escapedText shows.
-function unescapedBytes(text) {
+export function unescapedBytes(text) {
   const bytes = [];
   const utf8 = new TextEncoder();
   for (const [, byte, point, backslash, other] of text.matchAll(/\\x([0-9a-fA-F]{2})|\\u\{([0-9a-fA-F]{1,6})\}|(\\\\)|([^])/gu)) {
@@ -84,7 +100,7 @@ function unescapedBytes(text) {
   return Uint8Array.from(bytes);
 }
 
-function hexDump(bytes) {
+export function hexDump(bytes) {
   const lines = [];
   for (let at = 0; at < bytes.length; at += 16) {
     const row = bytes.subarray(at, at + 16);

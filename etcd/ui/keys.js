@@ -1,9 +1,13 @@
-// The key browser: lists keys by prefix, shows one with its value. Only ever reads.
+// The Keys view: a read-only list of keys. The URL holds the prefix and the selected key, as escapedText() writes them.
+
+import {call, session} from "./api.js";
+import {$, element, escapedText, formatCount, fromBase64, show, toBase64, unescapedBytes} from "./format.js";
+import {reporting} from "./session.js";
+import {selectKey} from "./value.js";
+import {navigate, onEnter, parameter, viewUrl} from "./views.js";
 
 const KEYS_AT_ONCE = 100;
-const VALUE_SHOWN = 64 * 1024;
-let range = null;   // {next, end}: where the list goes on
-let chosen = null;  // the bytes of the value that is shown
+let listed = null;  // {prefix, token, next, end}: what the list shows and where it continues
 
 // The first key after all that begin with `prefix`; a single zero byte means: no end.
 function endOf(prefix) {
@@ -14,47 +18,51 @@ function endOf(prefix) {
   return Uint8Array.from(end);
 }
 
-function explain(error) {
-  const mayHelp = isAccessError(error);
-  if (mayHelp) $("sign-in").open = true;
-  return error instanceof ApiError ? error.message + (mayHelp ? " – sign in as a user with read permission." : "") : "No response.";
-}
-
-async function listKeys(event) {
-  event?.preventDefault();
-  const prefix = unescapedBytes($("prefix").value);
-  range = {next: prefix.length ? prefix : Uint8Array.of(0), end: endOf(prefix)};
-  $("key-list").replaceChildren();
-  $("value").hidden = true;
-  await moreKeys();
-}
-
-async function moreKeys() {
-  const focusFrom = $("key-list").childElementCount;
-  try {
-    const found = await call("/v3/kv/range", {key: toBase64(range.next), range_end: toBase64(range.end), limit: KEYS_AT_ONCE, keys_only: true});
-    const keys = (found.kvs ?? []).map((each) => fromBase64(each.key));
-    $("key-list").append(...keys.map(keyItem));
-    if (keys.length) range.next = Uint8Array.from([...keys.at(-1), 0]);
-    $("more").hidden = !found.more;
-    const shown = $("key-list").childElementCount;
-    const left = Number(found.count ?? 0) - keys.length;
-    show("key-status", shown === 0 ? "No matching keys." : `${formatCount(shown)} of ${formatCount(shown + left)} keys`, "");
-    const first = $("key-list").children[focusFrom]?.firstElementChild;
-    if (first) {
-      for (const other of $("key-list").querySelectorAll("button")) other.tabIndex = -1;
-      first.tabIndex = 0;
-      if (focusFrom > 0) first.focus();
-    }
-  } catch (error) {
-    show("key-status", explain(error), "bad");
+function enterKeys() {
+  const prefix = parameter("prefix") ?? "";
+  if (listed?.prefix !== prefix || listed.token !== session.token) {
+    const bytes = unescapedBytes(prefix);
+    listed = {prefix, token: session.token, next: bytes.length ? bytes : Uint8Array.of(0), end: endOf(bytes)};
+    $("prefix").value = prefix;
+    $("key-list").replaceChildren();
     $("more").hidden = true;
+    show("key-status", "Loading…", "note");
+    moreKeys();
   }
+  markSelected();
+  selectKey(parameter("key"));
+}
+
+const moreKeys = reporting("key-status", "the keys", async (isLatest) => {
+  const request = {key: toBase64(listed.next), range_end: toBase64(listed.end), limit: KEYS_AT_ONCE, keys_only: true};
+  const found = await call("/v3/kv/range", request).catch((error) => {
+    if (error.code === 7) error.message += ". Enter a prefix that you may read.";
+    throw error;
+  });
+  if (!isLatest()) return "";
+  const before = $("key-list").childElementCount;
+  const keys = (found.kvs ?? []).map((each) => fromBase64(each.key));
+  $("key-list").append(...keys.map(keyItem));
+  $("more").hidden = !found.more;
+  markSelected();
+  if (keys.length) {
+    listed.next = Uint8Array.from([...keys.at(-1), 0]);
+    const buttons = [...$("key-list").querySelectorAll("button")];
+    buttons.forEach((button, at) => { button.tabIndex = at === before ? 0 : -1; });
+    if (before > 0) buttons[before].focus();
+  }
+  const total = before + Number(found.count ?? 0);
+  return total === 0 ? "No matching keys." : `${formatCount(before + keys.length)} of ${formatCount(total)} keys`;
+});
+
+function markSelected() {
+  const selected = parameter("key");
+  for (const button of $("key-list").querySelectorAll("button")) button.setAttribute("aria-current", button.textContent === selected);
 }
 
 function keyItem(key) {
   const button = element("button", {type: "button", tabindex: "-1"}, escapedText(key));
-  button.addEventListener("click", () => showKey(key, button));
+  button.addEventListener("click", () => navigate(viewUrl("keys", {prefix: listed.prefix, key: escapedText(key)})));
   return element("li", {}, button);
 }
 
@@ -70,74 +78,20 @@ function moveInList(event) {
   buttons[to].focus();
 }
 
-async function showKey(key, button) {
-  try {
-    const found = (await call("/v3/kv/range", {key: toBase64(key)})).kvs?.[0];
-    if (!found) {
-      $("value").hidden = true;
-      return show("key-status", "This key has been deleted.", "bad");
-    }
-    for (const other of $("key-list").querySelectorAll("[aria-current]")) other.removeAttribute("aria-current");
-    button.setAttribute("aria-current", "true");
-    chosen = fromBase64(found.value);
-    show("value-key", escapedText(key));
-    const facts = {Created: formatCount(found.create_revision), Modified: formatCount(found.mod_revision), Version: formatCount(found.version),
-                   Lease: formatId(found.lease) || "none", Size: formatBytes(chosen.length)};
-    $("value-facts").replaceChildren(...Object.entries(facts).map(([name, text]) => element("div", {}, element("dt", {}, name), element("dd", {}, text))));
-    showValue();
-    $("value").hidden = false;
-  } catch (error) {
-    show("key-status", explain(error), "bad");
-  }
-}
-
-function showValue() {
-  const part = chosen.subarray(0, VALUE_SHOWN);
-  show("value-note", part.length < chosen.length ? `Showing the first ${formatBytes(part.length)}` : "");
-  show("value-text", $("as-hex").checked ? hexDump(part) : escapedText(part, true));
-}
-
-async function signIn(event) {
-  event.preventDefault();
-  const user = $("user").value;
-  try {
-    token = "";
-    token = (await call("/v3/auth/authenticate", {name: user, password: $("password").value})).token ?? "";
-    show("who", `Signed in as ${user}`);
-    show("key-status", "", "");
-    show("auth-status", "", "");
-    $("sign-in").open = false;
-    $("who").focus();
-  } catch (error) {
-    show("who", "Not signed in");
-    show("auth-status", explain(error), "bad");
-  }
-  $("password").value = "";
-}
-
-function signOut() {
-  token = "";
-  show("who", "Not signed in");
-  $("key-list").replaceChildren();
-  $("value").hidden = true;
-  $("more").hidden = true;
-  show("key-status", "", "");
-}
-
-function startKeys() {
-  $("key-form").addEventListener("submit", listKeys);
-  $("auth-form").addEventListener("submit", signIn);
-  $("sign-out").addEventListener("click", signOut);
+export function startKeys() {
+  onEnter("keys", enterKeys);
+  $("key-form").addEventListener("submit", (event) => {
+    event.preventDefault();
+    listed = null;
+    navigate(viewUrl("keys", {prefix: $("prefix").value}));
+  });
   $("more").addEventListener("click", moreKeys);
   $("key-list").addEventListener("keydown", moveInList);
-  $("as-hex").addEventListener("change", showValue);
   document.addEventListener("keydown", (event) => {
     const typing = event.target instanceof HTMLInputElement && event.target.type !== "checkbox";
     if (event.key !== "/" || typing || event.ctrlKey || event.metaKey || event.altKey) return;
     event.preventDefault();
+    if ($("keys").hidden) navigate("/ui/keys");
     $("prefix").focus();
   });
 }
-
-startPage();
-startKeys();

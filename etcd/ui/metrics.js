@@ -4,7 +4,7 @@
 const WINDOW_MS = 60000;
 
 // {name: [{labels: {…}, value}]}
-function parseMetrics(text) {
+export function parseMetrics(text) {
   const families = new Map();
   for (const line of text.split("\n")) {
     if (line === "" || line.startsWith("#")) continue;
@@ -22,7 +22,7 @@ function parseMetrics(text) {
 
 const matches = (labels, wanted) => Object.entries(wanted).every(([name, value]) => labels[name] === value);
 
-class History {
+export class MetricHistory {
   #pages = [];  // {at, families}, oldest first
 
   add(at, families) {
@@ -81,7 +81,7 @@ function sumOf(families, name, wanted = {}) {
   return sum;
 }
 
-function labelOf(families, name, label) { return families.get(name)?.[0]?.labels[label] ?? ""; }
-function labelsOf(families, name, label) {
+export function labelOf(families, name, label) { return families.get(name)?.[0]?.labels[label] ?? ""; }
+export function labelsOf(families, name, label) {
   return [...new Set((families.get(name) ?? []).map((sample) => sample.labels[label]))].filter((value) => value !== undefined);
 }

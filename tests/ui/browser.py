@@ -23,8 +23,8 @@ def find():
     if path is None:
         print("Chromium is not there, which leaves these tests out")
         sys.exit(cluster.SKIPPED)
-    done = subprocess.run([HERE / "install_playwright", sys.executable], stdin=subprocess.DEVNULL,
-                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, check=False)
+    done = subprocess.run([HERE.parent / "lib/pip_install", sys.executable, "playwright", "playwright==1.65.2"],
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, check=False)
     if done.returncode != 0:
         print(f"Playwright is not there, which leaves these tests out: {done.stderr.strip()}")
         sys.exit(cluster.SKIPPED)
@@ -35,7 +35,7 @@ def find():
 class Page:
     """A page of /ui in a context of its own, and all that the browser complained about or asked for."""
 
-    def __init__(self, browser, port, **context):
+    def __init__(self, browser, port, path="/ui", **context):
         self.context = browser.new_context(viewport={"width": 1280, "height": 900}, **context)
         self.context.set_default_timeout(WAIT_MS)
         self.page = self.context.new_page()
@@ -44,7 +44,7 @@ class Page:
         self.page.on("pageerror", lambda error: self.errors.append(str(error)))
         self.page.on("request", lambda request: self.requests.append(request.url))
         self.origin = f"http://127.0.0.1:{port}"
-        self.answer = self.page.goto(f"{self.origin}/ui")
+        self.answer = self.page.goto(f"{self.origin}{path}")
 
     def _on_console(self, message):
         if message.type in ("error", "warning"):
@@ -64,6 +64,18 @@ class Page:
     def wait_for_text(self, selector, text, timeout_ms=WAIT_MS):
         """Until the element's text is exactly `text`."""
         self.wait("([s, t]) => document.querySelector(s)?.textContent === t", [selector, text], timeout_ms)
+
+    def wait_for_part(self, selector: str, text: str) -> None:
+        self.wait("([s, t]) => document.querySelector(s)?.textContent.includes(t)", [selector, text])
+
+    def go(self, view: str) -> None:
+        self.page.click(f"nav a[href='/ui/{view}']")
+
+    def sign_in(self, user: str, password: str) -> None:
+        self.page.fill("#user", user)
+        self.page.fill("#password", password)
+        self.page.press("#password", "Enter")
+        self.wait_for_text("#who", f"Signed in as {user}")
 
     def focused(self):
         """The id of what has the focus, else its text."""

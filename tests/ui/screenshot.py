@@ -19,7 +19,7 @@ def main() -> None:
         for number in range(600):
             ui_test.put(port, f"/config/{number}", "x" * 256)
             page.wait_for_timeout(20)
-        height = page.locator("#keys").bounding_box()["y"]
+        height = page.locator("section:has(#events)").bounding_box()["y"]
         page.screenshot(path=cluster.ROOT / "docs/images/ui.png", full_page=True,
                         clip={"x": 0, "y": 0, "width": page.viewport_size["width"], "height": height})
     ui_test.WORK.rmdir()

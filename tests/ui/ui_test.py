@@ -59,7 +59,8 @@ def setUpModule():
     Ui.etcd = cluster.EtcdCluster(3, WORK / "members", kind=PROGRAMS["member"], flags=["--metrics=extensive"])
     unittest.addModuleCleanup(Ui.etcd.stop)
     Ui.etcd.start()
-    Ui.proxy = cluster.Proxy(Ui.etcd.endpoints, PROGRAMS["proxy"], WORK / "proxy", flags=["--mirror=mirrored/"])
+    Ui.proxy = cluster.Proxy(Ui.etcd.endpoints, PROGRAMS["proxy"], WORK / "proxy",
+                             flags=["--mirror=mirrored/", "--advertise-client-url=http://127.0.0.1:1"])
     unittest.addModuleCleanup(Ui.proxy.stop)
     Ui.proxy.start()
     from playwright.sync_api import sync_playwright
@@ -73,14 +74,18 @@ def setUpModule():
 class Ui(unittest.TestCase):
     etcd = proxy = chromium = path = None
 
-    def open(self, port, **context):
-        page = browser.Page(self.chromium, port, **context)
+    def open(self, port, path="/ui", **context):
+        page = browser.Page(self.chromium, port, path, **context)
         self.addCleanup(page.close)
         return page
 
     def keep_screenshot(self, page, name):
         if PROGRAMS["screenshots"]:
-            page.page.screenshot(path=f"{PROGRAMS['screenshots']}/{name}.png", full_page=True)
+            size = page.page.viewport_size
+            for width in (390, 1280):
+                page.page.set_viewport_size({"width": width, "height": 600})
+                page.page.screenshot(path=f"{PROGRAMS['screenshots']}/{name}-{width}.png", full_page=True)
+            page.page.set_viewport_size(size)
 
     def leader_by(self, member):
         """Who leads, as that member has it: a name, None while there is nobody."""
@@ -105,9 +110,7 @@ class Ui(unittest.TestCase):
                 # show the metrics of another, which has none then.
                 page.wait("Number(document.querySelector('#calls').textContent) " + ("> 0" if role == "member" else ">= 0"))
                 page.wait("document.querySelector('#latencies').textContent.includes('WAL fsync')")
-                self.assertEqual(page.page.locator("#proxy").is_visible(), role == "proxy")
-                if role == "proxy":
-                    page.wait("document.querySelectorAll('#upstreams tr').length === 3")
+                self.assertEqual(page.page.locator("#proxy-link").is_visible(), role == "proxy")
                 # Whoever is asked shows all of them.
                 page.wait("[...document.querySelectorAll('#members tr')].every(row => row.cells[9].textContent === 'now'"
                           " && [...row.cells].every(cell => cell.textContent !== '–'))")
@@ -116,7 +119,11 @@ class Ui(unittest.TestCase):
                                          "Size in use", "Version", "Last response", "Client URL"])
                 roles = page.page.locator("#members td:nth-child(3)").all_text_contents()
                 self.assertEqual(sorted(roles), ["follower", "follower", "leader"])
+                self.assertCountEqual(page.page.locator("#members a").all_text_contents(), [each.client_url for each in self.etcd.members])
                 self.keep_screenshot(page, role)
+                if role == "proxy":
+                    page.go("proxy")
+                    page.wait("document.querySelectorAll('#upstreams tr').length === 3")
                 self.assertEqual(page.errors, [])
                 outside = [url for url in page.requests if not url.startswith((page.origin, "data:"))]
                 self.assertEqual(outside, [])
@@ -132,13 +139,19 @@ class Ui(unittest.TestCase):
         proxy = self.enterContext(cluster.Proxy(self.etcd.endpoints, PROGRAMS["proxy"]))
         entry = {"name": "web", "instance": "a", "port": web.server_port, "check": {"http": "/", "fall": 1}}
         wait_for(lambda: post(proxy.port, "/local/services", entry), "the service to be added")
-        page = self.open(proxy.port)
+        page = self.open(proxy.port, "/ui/proxy")
         page.wait("document.querySelector('#service-list').textContent.includes('HTTP 503')")
         *who, since, why = page.page.locator("#service-list td").all_text_contents()
         self.assertEqual(who, ["web", "a", "unhealthy"])
         self.assertRegex(since, r"/20\d\d, \d\d:")
         self.assertEqual(why, f"127.0.0.1:{web.server_port}: HTTP 503: {HOSTILE}")
-        self.keep_screenshot(page, "services")
+        for port in (proxy.port, port_of(self.etcd.members[0])):
+            whole = self.open(port, "/ui/services?filter=failing")
+            whole.wait_for_part("#instances", HOSTILE)
+            self.assertEqual(whole.text("#failing-count"), "1")
+            self.keep_screenshot(whole, "services")
+            whole.page.fill("#filter", "absent")
+            self.assertEqual((whole.page.locator("#instances tr").count(), whole.errors), (0, []))
         self.assertEqual(page.errors, [])
 
     def test_nothing_but_its_own_script_runs(self):
@@ -155,7 +168,7 @@ class Ui(unittest.TestCase):
     def test_mirrors_are_shown(self):
         put(self.proxy.port, "mirrored/a", "1")
         self.assertTrue(self.open(port_of(self.etcd.members[0])).page.locator("#mirrors").is_hidden())
-        page = self.open(self.proxy.port)
+        page = self.open(self.proxy.port, "/ui/proxy")
         page.wait("document.querySelector('#mirror-list').textContent.startsWith('mirrored/yes')")
 
         def told():
@@ -189,9 +202,9 @@ class Ui(unittest.TestCase):
         page = self.open(self.proxy.port)
         press = page.page.keyboard.press
         press("Tab")
-        self.assertEqual(page.focused(), "Skip to the keys")
+        self.assertEqual(page.focused(), "Skip to the content")
         press("Enter")
-        self.assertEqual(page.focused(), "keys")
+        self.assertEqual(page.focused(), "content")
         press("/")
         self.assertEqual(page.focused(), "prefix")
         page.page.keyboard.type("keyboard/")
@@ -221,7 +234,7 @@ class Ui(unittest.TestCase):
         put(port, "x/" + HOSTILE, HOSTILE)
         put(port, b"x/\x00\xff\\", b"\xfe\x01")
         put(port, "x/\u202egnp", "\u202e\u0007tab\there\nline")
-        page = self.open(port)
+        page = self.open(port, "/ui/keys")
         page.page.fill("#prefix", "x/")
         page.page.press("#prefix", "Enter")
         page.wait_for_text("#key-status", "3 of 3 keys")
@@ -244,7 +257,7 @@ class Ui(unittest.TestCase):
     def test_many_keys_come_in_parts(self):
         for number in range(130):
             put(self.proxy.port, f"many/{number:03}")
-        page = self.open(self.proxy.port)
+        page = self.open(self.proxy.port, "/ui/keys")
         page.page.fill("#prefix", "many/")
         page.page.press("#prefix", "Enter")
         page.wait_for_text("#key-status", "100 of 130 keys")
@@ -262,9 +275,9 @@ class Ui(unittest.TestCase):
             for words in (("user", "add", "root:pass"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
                 subprocess.run([cluster.oracle_bin() / "etcdctl", "--endpoints", proxy.endpoint, *words], check=True,
                                env={**os.environ, "ETCDCTL_API": "3"}, stdout=subprocess.DEVNULL)
-            page = self.open(proxy.port)
+            page = self.open(proxy.port, "/ui/keys")
             page.page.press("#prefix", "Enter")
-            page.wait("document.querySelector('#key-status').textContent.includes('sign in')")
+            page.wait("document.querySelector('#key-status').textContent.includes('Sign in')")
             self.assertEqual(page.page.locator("#key-list button").count(), 0)
             self.assertTrue(page.page.locator("#user").is_visible(), "the form opens by itself")
             page.page.fill("#user", "root")
@@ -281,28 +294,136 @@ class Ui(unittest.TestCase):
             page.wait_for_text("#value-text", "42")
             self.assertEqual(page.page.evaluate("[localStorage.length, sessionStorage.length, document.cookie]"), [0, 0, ""])
 
-    def test_sign_in_comes_first_when_authentication_is_enabled(self) -> None:
-        members = self.enterContext(cluster.EtcdCluster(1, WORK / "sign-in", kind=PROGRAMS["member"]))
+    def locked_member(self) -> int:
+        """The port of a member with the key "secret" and the users root and guest."""
+        members = self.enterContext(cluster.EtcdCluster(1, kind=PROGRAMS["member"], flags=["--bcrypt-cost=4"]))
         port = port_of(members.members[0])
-        for path, body in (("user/add", {"name": "root", "password": "pw"}), ("user/grant", {"user": "root", "role": "root"}),
-                           ("enable", {})):
+        put(port, "secret", "window.hit = 1")
+        for path, body in (("user/add", {"name": "root", "password": "pw"}), ("user/add", {"name": "guest", "password": "pw"}),
+                           ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
             self.assertTrue(post(port, f"/v3/auth/{path}", body))
-        page = self.open(port)
+        return port
+
+    def test_sign_in_comes_first_when_authentication_is_enabled(self) -> None:
+        page = self.open(self.locked_member(), "/ui/keys?key=secret")
         page.wait_for_text("#pulse", "Sign in to see the cluster.")
-        self.assertEqual(page.page.locator(".bad:not(td)").all_text_contents(), [])
+        self.assertEqual(page.page.locator(".bad").all_text_contents(), [])
         self.assertLess(page.page.locator("#user").bounding_box()["y"], page.page.locator("main").bounding_box()["y"])
-        page.page.fill("#user", "root")
-        page.page.fill("#password", "pw")
-        page.page.press("#password", "Enter")
+        self.keep_screenshot(page, "sign-in")
+        page.sign_in("root", "pw")
+        page.wait_for_text("#value-text", "window.hit = 1")
         page.wait_for_text("#leader", "m0")
+        with page.page.expect_navigation():
+            page.page.click("#sign-out")
+        page.wait_for_text("#key-status", "Sign in to see the keys.")
+        self.assertNotIn("window.hit", page.page.text_content("main"))
+
+    def test_usage_is_for_root_only(self) -> None:
+        page = self.open(self.locked_member(), "/ui/usage")
+        page.sign_in("guest", "pw")
+        page.page.click("#du-form button")
+        for note in ("#top-note", "#du-note"):
+            page.wait_for_text(note, "This requires the root role.")
+        page.page.click("#who")
+        page.sign_in("root", "pw")
+        page.page.select_option("#top-by", "users")
+        page.wait_for_part("#top", "guest")
+
+    def test_space_by_prefix(self) -> None:
+        put(self.proxy.port, "space/inner/a", "x" * 5000)
+        page = self.open(self.proxy.port, "/ui/usage")
+        page.wait_for_part("#top", "127.0.0.1")
+        self.assertFalse([url for url in page.requests if "/usage/du" in url], "no scan without a click")
+        page.page.click("#du-form button")
+        page.page.click("#du a:text-is('space/')")
+        page.wait_for_part("#du", "space/inner/")
+        self.keep_screenshot(page, "usage")
+        self.assertEqual(page.errors, [])
+
+    def test_views_have_urls(self) -> None:
+        page = self.open(self.proxy.port, "/ui/proxy")
+        for view in ("keys", "services", "usage", "cluster"):
+            page.go(view)
+            self.assertEqual(page.page.url, f"{page.origin}/ui/{view}")
+            page.page.reload()
+            self.assertEqual(page.page.locator(".view:visible").get_attribute("id"), view)
+        page.go("keys")
+        page.page.go_back()
+        page.wait("!document.querySelector('#cluster').hidden")
+
+    def test_history_and_leases(self) -> None:
+        port = self.proxy.port
+        self.assertTrue(post(port, "/v3/lease/grant", {"ID": 0xabc, "TTL": 3600}))
+        revisions = [post(port, f"/v3/kv/put?key=history/a%26b&value=v{n}", {"lease": 0xabc})["header"]["revision"] for n in range(14)]
+        page = self.open(port, "/ui/keys")
+        page.page.click("#list-leases")
+        page.page.click("#leases a:text-is('history/a&b')")
+        page.wait_for_part("#value-facts", "of 60 min left")
+        page.page.click("#older")
+        page.wait_for_part("#history-note", "all versions")
+        self.assertEqual(page.page.locator("#versions button").all_text_contents()[::-1],
+                         [f"revision {revision} v{n}" for n, revision in enumerate(revisions)])
+        page.page.locator("#versions button").nth(2).click()
+        self.assertEqual((page.text("#value-text"), page.errors), ("v11", []))
+        self.keep_screenshot(page, "keys")
+        self.assertTrue(post(port, "/v3/kv/compaction", {"revision": revisions[-2]}))
+        page.page.reload()
+        page.wait_for_part("#history-note", "compacted")
+        self.assertEqual(page.page.locator("#versions button").count(), 2)
+
+    def test_failing_templates_and_rejected_declarations(self) -> None:
+        if os.geteuid() != 0:
+            self.skipTest("templates need root")
+        directory = pathlib.Path(tempfile.mkdtemp(dir=WORK))
+        (directory / "source").write_text("text")
+        template = {"source": f"{directory}/source", "destination": f"{directory}/out", "keys": "/config/", "check": ["false"]}
+        (directory / "good.yaml").write_text(json.dumps({"templates": [template]}))
+        proxy = self.enterContext(cluster.Proxy(self.etcd.endpoints, PROGRAMS["proxy"], flags=[f"--services-dir={directory}"]))
+        page = self.open(proxy.port, "/ui/proxy")
+        page.wait_for_part("#template-list", "/outfailing")
+        (directory / "bad.yaml").write_text("services: [{name: web, prot: 80}]")
+        page.wait_for_part("#rejected-list", "bad.yaml")
+        self.keep_screenshot(page, "templates")
+        page.page.route("**/debug/*", lambda route: route.fulfill(status=403))  # as for a browser on another host
+        page.wait_for_part("#rejected-list", "1 rejected")
+        page.wait_for_part("#template-list", "not current")
+
+    def test_backup_age_and_autopilot_actions(self) -> None:
+        flags = [f"--backup-to={tempfile.mkdtemp(dir=WORK)}", "--autopilot"]
+        port = port_of(self.enterContext(cluster.EtcdCluster(1, kind=PROGRAMS["member"], flags=flags)).members[0])
+        page = self.open(port)
+        page.wait_for_part("#backup", " s ago")
+        page.wait("!document.querySelector('#autopilot').hidden")
+        action = {"unix_ms": 1, "action": "remove", "member": "m9", "reason": HOSTILE, "error": ""}
+        page.page.route("**/ui/members", lambda route: route.fulfill(json={"members": [], "autopilot": {"actions": [action]}}))
+        page.wait_for_part("#actions", f"removem9{HOSTILE}done")
+        self.keep_screenshot(page, "autopilot")
+
+    def test_a_browser_that_remembers_a_password(self) -> None:
+        port = self.locked_member()
+        page = self.open(port, "/version", http_credentials={"username": "root", "password": "pw"})
+        self.assertEqual(page.page.evaluate("fetch('/v3/key?key=secret').then(answer => answer.text())"), "window.hit = 1")
+        self.assertEqual(page.page.evaluate("""new Promise(done => document.head.append(Object.assign(document.createElement('script'),
+            {src: '/v3/key?key=secret', onload: () => done('ran'), onerror: () => done('blocked')})))"""), "blocked")
+        for origin, status in ((page.origin, 200), (self.proxy.url, 403)):
+            page.page.goto(f"{origin}/version")
+            with page.page.expect_navigation() as submitted:
+                page.page.evaluate("action => document.body.appendChild(Object.assign(document.createElement('form'),"
+                                   " {method: 'post', action})).submit()", f"{page.origin}/v3/kv/put?key=k")
+            self.assertEqual(submitted.value.status, status)
 
     def test_fits_a_phone(self) -> None:
-        page = self.open(self.proxy.port)
+        put(self.proxy.port, "long/" + "k" * 200, "v" * 2000)
+        page = self.open(self.proxy.port, "/ui/keys?prefix=long/&key=long/" + "k" * 200)
         page.page.set_viewport_size({"width": 390, "height": 844})
         page.page.click("#who")
-        page.wait("['#upstreams', '#latencies', '#members'].every(table => document.querySelector(table).rows.length > 0)")
-        self.keep_screenshot(page, "phone")
-        self.assertEqual(page.page.evaluate("document.documentElement.scrollWidth"), 390)
+        for view, filled in ((None, "#versions li"), ("cluster", "#latencies tr"), ("proxy", "#upstreams tr"), ("services", "#filter"),
+                             ("usage", "#top tr")):
+            if view:
+                page.go(view)
+            page.page.locator(filled).first.wait_for()
+            self.assertEqual(page.page.evaluate("[...document.querySelectorAll('html, nav, section, .scroll')]"
+                                                ".filter(node => node.scrollWidth > node.clientWidth).map(node => node.tagName)"), [], view)
 
     def test_without_a_gateway_it_says_so(self):
         with cluster.EtcdCluster(1, WORK / "plain", kind=PROGRAMS["member"], flags=["--enable-grpc-gateway=false"]) as plain:
@@ -340,7 +461,7 @@ class Ui(unittest.TestCase):
             const colour = getComputedStyle(node).backgroundColor;
             return colour === "rgba(0, 0, 0, 0)" ? behind(node.parentElement) : colour;
           };
-          return Object.fromEntries(["h1", "#host", "#pulse", "#leader", "dt", "td", "caption", ".note", "#members a", "#theme", ".badge"]
+          return Object.fromEntries(["h1", "#host", "#pulse", "#leader", "dt", "td", "th", "nav a", ".pill", ".note", "#members a", "#theme", ".badge"]
             .map((selector) => [selector, document.querySelector(selector)]).filter(([, node]) => node).map(([selector, node]) => {
               const [a, b] = [light(getComputedStyle(node).color), light(behind(node))].sort((x, y) => y - x);
               return [selector, (a + .05) / (b + .05)];

@@ -1,0 +1,137 @@
+// The Cluster view: leader, members, alarms and autopilot.
+
+import {call, get} from "./api.js";
+import {$, element, formatBytes, formatCount, formatId, formatTime, setRows, show, stateCell, wrappedCell} from "./format.js";
+import {reporting} from "./session.js";
+import {isProxy, poll} from "./views.js";
+
+const STATUS_MS = 1000, MEMBERS_MS = 2000, SLOW_MS = 5000;
+const FRESH_MS = 6000;  // the age of a member's line that is still "now": a question and its time limit
+const EVENTS_KEPT = 100;
+
+const told = new Map();      // by member ID: {status, at}
+const failures = new Map();  // by member ID in hexadecimal: why it did not answer
+let members = [];
+let leader = null, term = 0n;  // as of the highest term heard of
+const memberUrls = new Map();  // by member ID; a proxy puts its own URL in the member list
+
+export const nameOf = (id) => {
+  const member = members.find((each) => each.ID === id);
+  return member?.name || formatId(id) || "none";
+};
+
+function happened(text, bad = false) {
+  const item = element("li", bad ? {class: "bad"} : {}, `${new Date().toLocaleTimeString("en-GB")}  ${text}`);
+  $("events").prepend(item);
+  if ($("events").childElementCount > EVENTS_KEPT) $("events").lastElementChild.remove();
+}
+
+async function askStatus() {
+  const status = await call("/v3/maintenance/status", {});
+  take(status);
+  const heard = BigInt(status.raftTerm ?? 0);
+  const leads = status.leader ?? "0";
+  // What a member says of an older term is no news.
+  if (heard >= term && leads !== leader) {
+    if (leader !== null) {
+      happened(leads === "0" ? `${nameOf(status.header.member_id)} has no leader` : `${nameOf(leads)} is the leader, term ${heard}`, leads === "0");
+    }
+    leader = leads;
+  }
+  if (heard > term) term = heard;
+  showCluster(status);
+  return "live";
+}
+
+function take(status) {
+  told.set(status.header.member_id, {status, at: Date.now()});
+  failures.delete(formatId(status.header.member_id));
+}
+
+// Whoever is asked asks the others, too.
+async function askAll() {
+  const all = await get("/ui/members");
+  showAutopilot(all.autopilot);
+  for (const {status, who, error, id, url} of all.members) {
+    if (url) memberUrls.set(id, url);
+    if (status?.header) take(status);
+    else if (who) failures.set(formatId(id) || who, error);
+  }
+  showMembers();
+}
+
+function roleOf(id, member, status) {
+  if (id === leader) return {text: "leader", className: "good"};
+  if (member.isLearner ?? status?.isLearner) return {text: "learner", className: ""};
+  if (member.name === undefined && !status) return {text: "not started", className: ""};
+  return failures.has(formatId(id)) ? {text: "unknown", className: "bad"} : {text: "follower", className: ""};
+}
+
+function lastAnswerOf(id, at) {
+  const age = at ? Date.now() - at : Infinity;
+  if (age < FRESH_MS) return {text: "now", className: ""};
+  const why = failures.has(formatId(id)) ? "no response" : "–";
+  return {text: at ? `${Math.round(age / 1000)} s ago` : why, className: at || why !== "–" ? "bad" : ""};
+}
+
+function showCluster(status) {
+  show("leader", leader === "0" ? "none" : nameOf(leader), leader === "0" ? "bad" : "");
+  show("term", term.toString());
+  show("raft-index", formatCount(status.raftIndex));
+  show("applied", formatCount(status.raftAppliedIndex));
+  show("revision", formatCount(status.header.revision));
+  const quota = Number(status.dbSizeQuota ?? 0), size = Number(status.dbSize ?? 0);
+  show("database", quota ? `${formatBytes(size)} of ${formatBytes(quota)}` : formatBytes(size));
+  $("quota").value = quota ? size / quota : 0;
+}
+
+function showMembers() {
+  const ids = new Set([...members.map((each) => each.ID), ...told.keys()]);
+  setRows($("members"), [...ids].map((id) => {
+    const member = members.find((each) => each.ID === id) ?? {};
+    const {status, at} = told.get(id) ?? {};
+    return {key: id, cells: [
+      nameOf(id), {text: formatId(id), className: "mono"}, {...roleOf(id, member, status), pill: true},
+      {text: formatCount(status?.raftTerm), className: "n"}, {text: formatCount(status?.raftIndex), className: "n"},
+      {text: formatCount(status?.raftAppliedIndex), className: "n"}, {text: formatBytes(status?.dbSize), className: "n"},
+      {text: formatBytes(status?.dbSizeInUse), className: "n"}, status?.version ?? "–",
+      lastAnswerOf(id, at),
+      clientLink(member)]};
+  }));
+}
+
+// A member's own page. Its URL is what a member said of itself: only what is HTTP becomes a link.
+function clientLink(member) {
+  const text = (isProxy ? memberUrls.get(member.ID) : member.clientURLs?.[0]) ?? "–";
+  try {
+    const url = new URL("/ui", text);
+    if (url.protocol === "http:" || url.protocol === "https:") return {text, href: url.href};
+  } catch { /* shown as text */ }
+  return text;
+}
+
+async function askMembers() {
+  const list = await call("/v3/cluster/member/list", {linearizable: false});
+  members = list.members ?? [];
+  for (const id of told.keys()) if (!members.some((each) => each.ID === id)) told.delete(id);
+  const alarms = (await call("/v3/maintenance/alarm", {action: "GET"})).alarms ?? [];
+  show("alarms", alarms.length ? alarms.map((each) => `${each.alarm} (${nameOf(each.memberID)})`).join(", ") : "none",
+       alarms.length ? "bad" : "good");
+  showMembers();
+}
+
+function showAutopilot(autopilot) {
+  $("autopilot").hidden = !autopilot;
+  if (!autopilot) return;
+  show("autopilot-note", autopilot.waiting ? `Waiting: ${autopilot.waiting}` : "", "warn");
+  setRows($("actions"), (autopilot.actions ?? []).map((each) => ({key: `${each.unix_ms} ${each.action}`, cells: [
+    formatTime(each.unix_ms), each.action, each.member || "–", wrappedCell(each.reason),
+    each.error ? wrappedCell(each.error, "bad") : stateCell("done", "good")]})));
+}
+
+export function startCluster() {
+  // In every view, so that the header stays live and no leader change is missed.
+  poll(null, STATUS_MS, reporting("pulse", "the cluster", () => askStatus().finally(showMembers)));
+  poll(null, SLOW_MS, reporting("members-note", "the members", askMembers));
+  poll("cluster", MEMBERS_MS, () => askAll().catch(showMembers));  // the age of each row shows the failure
+}

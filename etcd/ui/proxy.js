@@ -1,0 +1,92 @@
+// The "This proxy" view: upstream members, mirrors, and the services and templates of its host.
+
+import {get, metricsOf} from "./api.js";
+import {$, formatBytes, formatCount, formatPercent, formatRate, formatTime, latencyCells, setRows, show, stateCell, wrappedCell} from "./format.js";
+import {MetricHistory, labelsOf} from "./metrics.js";
+import {reporting} from "./session.js";
+import {METRICS_MS, callRates} from "./traffic.js";
+import {poll} from "./views.js";
+
+const proxy = new MetricHistory();
+
+// Details are served only to the proxy's own host. Returns null elsewhere.
+async function debugItems(name) {
+  if (!/^(localhost|127\.[\d.]+|\[::1\])$/.test(location.hostname)) return null;
+  return get(`/debug/${name}`).then((page) => page.items, () => null);
+}
+
+async function askProxy() {
+  proxy.add(performance.now(), await metricsOf("/proxy/metrics"));
+  show("connections", formatCount(proxy.value("gatehouse_proxy_client_connections")));
+  show("proxy-calls", formatRate(callRates(proxy).all));
+  show("proxy-rest", formatRate(proxy.rate("gatehouse_proxy_rest_requests_total", {}, 2)));
+  show("retries", formatRate(proxy.rate("gatehouse_proxy_upstream_retries_total", {}, 2)));
+  show("refused", formatCount(proxy.value("gatehouse_proxy_upstream_retries_refused_total")));
+  setRows($("upstreams"), labelsOf(proxy.latest, "gatehouse_proxy_upstream_healthy", "endpoint").map((endpoint) => {
+    const healthy = proxy.value("gatehouse_proxy_upstream_healthy", {endpoint}) > 0;
+    return {key: endpoint, cells: [
+      endpoint, healthy ? stateCell("yes", "good") : stateCell("no", "bad"),
+      {text: formatCount(proxy.value("gatehouse_proxy_upstream_requests_in_flight", {endpoint})), className: "n"},
+      {text: formatRate(proxy.rate("gatehouse_proxy_upstream_requests_total", {endpoint})), className: "n"},
+      ...latencyCells(proxy, "gatehouse_proxy_upstream_request_duration_seconds", {endpoint})]};
+  }));
+  showMirrors();
+  await Promise.all([showLocalServices(), showTemplates(), showRejected()]);
+}
+
+async function showLocalServices() {
+  const services = proxy.latest.get("gatehouse_proxy_service_healthy") ?? [];
+  $("local-services").hidden = services.length === 0;
+  const checks = (services.length > 0 && await debugItems("services")) || [];
+  setRows($("service-list"), services.map(({labels, value}) => {
+    const {service, service_instance: instance} = labels;
+    const drained = proxy.value("gatehouse_proxy_service_drained", labels) > 0;
+    const since = formatTime(1000 * proxy.value("gatehouse_proxy_service_changed_timestamp_seconds", labels));
+    const check = checks.find((each) => each.service === service && each.instance === instance);
+    const [health, className] = value > 0 ? ["healthy", "good"] : ["unhealthy", "bad"];
+    return {key: `${instance}.${service}`, cells: [
+      service, instance, drained ? stateCell(`${health}, drained`, "warn") : stateCell(health, className), since,
+      wrappedCell(check?.last_check ?? "See the Services view.")]};
+  }));
+}
+
+function showMirrors() {
+  const mirrors = proxy.latest.get("gatehouse_proxy_cache_serving") ?? [];
+  $("mirrors").hidden = mirrors.length === 0 && !proxy.value("gatehouse_proxy_mirrors_by_use");
+  const asked = (wanted) => proxy.rate("gatehouse_proxy_cache_requests_total", wanted) ?? 0;
+  const reads = asked({});
+  show("mirror-reads", reads > 0 ? formatPercent((asked({result: "hit"}) + asked({result: "stale_wait"})) / reads) : "–");
+  show("mirror-keys", formatCount(proxy.value("etcd_grpc_proxy_cache_keys_total")));
+  show("mirror-bytes", formatBytes(proxy.value("gatehouse_proxy_cache_bytes")));
+  show("mirror-watchers", formatCount(proxy.value("gatehouse_proxy_watchers", {source: "mirror"})));
+  show("mirror-watches", formatCount(proxy.value("gatehouse_proxy_upstream_watches")));
+  const events = (direction) => formatRate(proxy.rate(`gatehouse_proxy_watch_events_${direction}_total`, {}, 2));
+  show("mirror-events", `${events("in")}, ${events("out")}`);
+  setRows($("mirror-list"), mirrors.map(({labels: {prefix, route}, value}) => {
+    const keys = prefix === "" ? "all keys" : prefix;
+    return {key: `${route ?? ""} ${prefix}`, cells: [
+      route ? `${keys} (route ${route})` : keys,
+      value > 0 ? stateCell("yes", "good") : stateCell("no", "bad"),
+      {text: formatCount(proxy.value("gatehouse_proxy_cache_revision", {prefix, route})), className: "n"}]};
+  }));
+}
+
+async function showTemplates() {
+  const files = proxy.latest.get("gatehouse_proxy_template_current") ?? [];
+  $("templates").hidden = files.length === 0;
+  if (files.length === 0) return;
+  const items = await debugItems("templates") ?? files.map(({labels, value}) => (
+    {destination: labels.file, state: value > 0 ? "current" : "not current", error: value > 0 ? "" : "See the proxy's log."}));
+  setRows($("template-list"), items.map(({destination, state, error}) => ({key: destination, cells: [
+    wrappedCell(destination, "mono"), stateCell(state, {current: "good", waiting: "warn"}[state] ?? "bad"), wrappedCell(error || "–")]})));
+}
+
+async function showRejected() {
+  const count = proxy.value("gatehouse_proxy_declarations_rejected");
+  $("rejected").hidden = count === 0;
+  if (count === 0) return;
+  const items = await debugItems("declarations") ?? [{error: `${count} rejected. See the proxy's log, or open this page on its host.`}];
+  setRows($("rejected-list"), items.map(({error}) => ({key: error, cells: [wrappedCell(error, "bad")]})));
+}
+
+export function startProxy() { poll("proxy", METRICS_MS, reporting("proxy-note", "this proxy", askProxy)); }

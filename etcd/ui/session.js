@@ -1,0 +1,63 @@
+// Signing in and out, and the display of failed requests.
+
+import {ApiError, call, needsSignIn, session} from "./api.js";
+import {$, show} from "./format.js";
+import {showView} from "./views.js";
+
+function showSignIn(visible) {
+  $("sign-in").hidden = !visible;
+  $("who").setAttribute("aria-expanded", visible);
+}
+
+function setUser(user, token) {
+  session.token = token;
+  show("who", token ? `Signed in as ${user}` : "Sign in");
+  $("sign-out").hidden = !token;
+}
+
+// Wraps `work` so that the element `id` shows the text that it returns, or why it failed. `what` completes "Sign in to see".
+// `work` receives a function that says whether this is still its latest run; an older run must not change the page.
+export function reporting(id, what, work) {
+  let runs = 0;
+  return async (...rest) => {
+    const run = ++runs, token = session.token;
+    const isLatest = () => run === runs && token === session.token;
+    try {
+      const text = await work(isLatest, ...rest);
+      if (isLatest()) show(id, text ?? "", "note");
+    } catch (error) {
+      if (!isLatest()) return;
+      if (!needsSignIn(error)) return show(id, error instanceof ApiError ? error.message : `No response: ${error.message}`, "bad");
+      if (token) show("auth-status", "Your session has expired.", "note");
+      setUser("", "");
+      showSignIn(true);
+      show(id, `Sign in to see ${what}.`, "locked");
+    }
+  };
+}
+
+async function signIn(event) {
+  event.preventDefault();
+  const name = $("user").value, password = $("password").value;
+  $("password").value = "";
+  setUser("", "");
+  try {
+    setUser(name, (await call("/v3/auth/authenticate", {name, password})).token);
+    show("auth-status", "", "note");
+    showSignIn(false);
+    $("who").focus();
+    showView();
+  } catch (error) {
+    show("auth-status", error.message, "bad");
+  }
+}
+
+export function startSession() {
+  $("auth-form").addEventListener("submit", signIn);
+  $("who").addEventListener("click", () => {
+    showSignIn($("sign-in").hidden);
+    $("user").focus();
+  });
+  // Reloading discards the token and everything that was read with it.
+  $("sign-out").addEventListener("click", () => location.reload());
+}

@@ -1,0 +1,81 @@
+// The parts of the Cluster view that come from one member's metrics.
+
+import {metricsOf} from "./api.js";
+import {nameOf} from "./cluster.js";
+import {$, formatCount, formatDuration, formatRate, latencyCells, setRows, setText, show} from "./format.js";
+import {MetricHistory, labelOf, labelsOf} from "./metrics.js";
+import {reporting} from "./session.js";
+import {poll} from "./views.js";
+
+export const METRICS_MS = 2000;
+const DISK_BAR_S = 0.010, BACKUP_BAR_S = 60;
+const cluster = new MetricHistory();
+const lines = {calls: [], failed: []};
+
+export function callRates(history) {
+  const all = history.rate("grpc_server_handled_total", {}, 2);
+  const good = history.rate("grpc_server_handled_total", {grpc_code: "OK"}, 2);
+  return {all, failed: all === null ? null : Math.max(0, all - good)};
+}
+
+function drawLine(id, values, value) {
+  if (value === null) return;
+  values.push(value);
+  if (values.length > 60) values.shift();
+  const most = Math.max(...values, 1);
+  const points = values.map((each, at) => `${(at * 120) / Math.max(values.length - 1, 1)},${23 - (each / most) * 22}`).join(" ");
+  const line = $(id).firstElementChild ?? $(id).appendChild(document.createElementNS("http://www.w3.org/2000/svg", "polyline"));
+  line.setAttribute("points", points);
+}
+
+async function askMetrics() {
+  cluster.add(performance.now(), await metricsOf("/metrics"));
+  const id = labelOf(cluster.latest, "etcd_server_id", "server_id");
+  for (const each of document.querySelectorAll(".source")) setText(each, id ? `on member ${nameOf(BigInt("0x" + id).toString())}` : "");
+  const {all, failed} = callRates(cluster);
+  show("calls", formatRate(all));
+  show("failed", formatRate(failed));
+  drawLine("calls-line", lines.calls, all);
+  drawLine("failed-line", lines.failed, failed);
+  show("rest", formatRate(cluster.rate("gatehouse_rest_requests_total", {}, 2)));
+  show("pending", formatCount(cluster.value("etcd_server_proposals_pending")));
+  show("key-count", formatCount(cluster.value("etcd_debugging_mvcc_keys_total")));
+  show("watchers", formatCount(cluster.value("etcd_debugging_mvcc_watcher_total")));
+  show("streams", formatCount(cluster.value("etcd_debugging_mvcc_watch_stream_total")));
+  show("events-rate", formatRate(cluster.rate("etcd_debugging_mvcc_events_total", {}, 2)));
+  show("slow", formatCount(cluster.value("etcd_debugging_mvcc_slow_watcher_total")));
+  showBackup();
+  showMethods();
+  showLatencies();
+}
+
+function showMethods() {
+  const methods = new Map();
+  for (const {labels} of cluster.latest.get("grpc_server_started_total") ?? []) methods.set(labels.grpc_service + "/" + labels.grpc_method, labels);
+  const busy = [...methods].map(([key, {grpc_service, grpc_method}]) => {
+    const wanted = {grpc_service, grpc_method};
+    return {key, wanted, rate: cluster.rate("grpc_server_started_total", wanted) ?? 0};
+  }).filter((each) => each.rate > 0).sort((a, b) => b.rate - a.rate).slice(0, 6);
+  setRows($("methods"), busy.map(({key, wanted, rate}) => ({key, cells: [
+    key, {text: formatRate(rate), className: "n"}, ...latencyCells(cluster, "grpc_server_handling_seconds", wanted)]})));
+}
+
+function showLatencies() {
+  const row = (key, metric, wanted, bar) => ({key, cells: [
+    key, {text: formatRate(cluster.rate(metric + "_count", wanted)), className: "n"}, ...latencyCells(cluster, metric, wanted, bar)]});
+  const peer = "etcd_network_peer_round_trip_time_seconds";
+  setRows($("latencies"), [
+    row("WAL fsync", "etcd_disk_wal_fsync_duration_seconds", {}, DISK_BAR_S),
+    row("Backend commit", "etcd_disk_backend_commit_duration_seconds", {}),
+    ...labelsOf(cluster.latest, peer + "_count", "To").map((To) => row(`Round trip to ${nameOf(BigInt("0x" + To).toString())}`, peer, {To})),
+  ]);
+}
+
+function showBackup() {
+  if (!cluster.value("gatehouse_backup_enabled")) return show("backup", "not enabled", "soft");
+  const age = cluster.value("gatehouse_backup_age_seconds");
+  const exists = cluster.value("gatehouse_backup_revision") > 0;
+  show("backup", exists ? `${formatDuration(age)} ago` : "none yet", age > BACKUP_BAR_S ? "bad" : exists ? "good" : "warn");
+}
+
+export function startTraffic() { poll("cluster", METRICS_MS, reporting("metrics-note", "the metrics", askMetrics)); }

@@ -1,0 +1,56 @@
+// Views and their URLs, /ui/NAME. Only the visible view sends requests.
+
+import {$} from "./format.js";
+
+export const isProxy = document.body.dataset.role === "proxy";
+const enterHooks = [];
+let currentView = "";
+
+export const parameter = (name) => new URLSearchParams(location.search).get(name);
+export const viewUrl = (view, parameters) => `/ui/${view}?${new URLSearchParams(parameters)}`.replaceAll("%2F", "/");
+
+// Runs `hook` when the view opens, when its URL changes and after a sign-in. `view` is null for all views.
+export function onEnter(view, hook) { enterHooks.push({view, hook}); }
+
+export function showView() {
+  const links = [...document.querySelectorAll("nav a:not([hidden])")];
+  const active = links.find((link) => link.pathname === location.pathname) ?? links[0];
+  currentView = active.pathname.slice("/ui/".length);
+  for (const link of links) link.setAttribute("aria-current", link === active ? "page" : "false");
+  for (const view of document.querySelectorAll(".view")) view.hidden = view.id !== currentView;
+  document.title = `${active.textContent} – Gatehouse ${location.host}`;
+  for (const {view, hook} of enterHooks) if (view === null || view === currentView) hook();
+}
+
+// Does not load the page again, which would lose the token.
+export function navigate(url) {
+  if (new URL(url, location.href).href !== location.href) history.pushState(null, "", url);
+  showView();
+}
+
+// Runs `work` on entering the view, and then every `everyMs` while the view is visible. Runs never overlap.
+export function poll(view, everyMs, work) {
+  let timer, running = false, again = false;
+  const turn = async () => {
+    clearTimeout(timer);
+    again = running;
+    if (running || (view !== null && view !== currentView)) return;
+    running = true;
+    if (!document.hidden) await work();
+    running = false;
+    timer = setTimeout(turn, again ? 0 : everyMs);
+  };
+  onEnter(view, turn);
+}
+
+export function startViews() {
+  $("proxy-link").hidden = !isProxy;
+  window.addEventListener("popstate", showView);
+  document.addEventListener("click", (event) => {
+    const link = event.target.closest("a[href^='/ui/']");
+    if (!link || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
+    event.preventDefault();
+    navigate(link.href);
+  });
+  showView();
+}

@@ -1,0 +1,7 @@
+module.exports = [
+  require("@eslint/js").configs.recommended,
+  {
+    languageOptions: {globals: require("globals").browser},
+    rules: {"eqeqeq": "error", "no-var": "error", "prefer-const": "error", "no-implied-eval": "error"},
+  },
+];
