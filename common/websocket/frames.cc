@@ -35,6 +35,12 @@ void append_frame(std::string& out, Opcode opcode, std::string_view payload) {
   out.append(payload);
 }
 
+void append_fragment(std::string& out, Opcode opcode, std::string_view payload) {
+  const size_t begin = out.size();
+  append_frame(out, opcode, payload);
+  out[begin] = static_cast<char>(opcode);  // without kFinal
+}
+
 void append_close(std::string& out, CloseCode code, std::string_view reason) {
   std::string payload;
   codec::append_big_endian(payload, static_cast<uint16_t>(code));

@@ -28,6 +28,8 @@ enum class CloseCode : uint16_t {
 
 // Appends one unfragmented frame, unmasked as a server's are.
 void append_frame(std::string& out, Opcode opcode, std::string_view payload);
+// Appends a frame that is not the last of its message. The frames after it are kContinuation.
+void append_fragment(std::string& out, Opcode opcode, std::string_view payload);
 void append_close(std::string& out, CloseCode code, std::string_view reason = {});
 
 class FrameReader {

@@ -92,6 +92,11 @@ ApiOperation rpc_operation(const transcode::Route& route, OpenApiSchemas& schema
                             json_content(schemas.stream_line(response))},
                            {"default", "An error.", json_content(schemas.stream_error())}};
   }
+  if (operation.tag == "Lock" || operation.tag == "Election") {
+    operation.responses.push_back(
+        {"500", "As in etcd, this includes invalid requests and an election without a leader.",
+         operation.responses.back().content});
+  }
   return operation;
 }
 
@@ -171,6 +176,32 @@ void add_monitoring_operations(ApiPaths& paths) {
   add("/version", "Version", "Returns the etcd versions of a member and its cluster.", object);
 }
 
+void add_report_operations(ApiPaths& paths, OpenApiSchemas& schemas) {
+  const auto add = [&](const char* path, const char* id, const char* description,
+                       std::vector<ApiParameter> parameters) {
+    paths[path]["get"] = {
+        .id = id,
+        .tag = "Reports",
+        .description = description,
+        .parameters = std::move(parameters),
+        .responses = {{"200", "The report.", json_content(OpenApiSchemas::scalar("object"))},
+                      {"default", "An error.", json_content(schemas.error())}}};
+  };
+  constexpr ApiParameter kLimit{"limit", "integer", "The maximum number of rows."};
+  add("/cluster/services", "ListServices", "Lists the service instances of the cluster.",
+      {{"service", "string", "Only instances of this service."},
+       {"tag", "string", "Only instances with this tag."},
+       {"state", "string", "Only instances that are healthy, failing or drained."}});
+  add("/usage/top", "Top", "Lists the busiest clients, users and prefixes. Requires the root role.",
+      {kLimit,
+       {"window", "integer", "The period to report, in seconds."},
+       {"sort", "string", "One of requests, bytes and watches."}});
+  add("/usage/du", "DiskUsage", "Measures the space used by each prefix. Requires the root role.",
+      {kLimit,
+       {"prefix", "string", "Only keys with this prefix."},
+       {"depth", "integer", "The number of path segments to group by."}});
+}
+
 void write_content(codec::JsonWriter& json, const Content& content) {
   if (content.empty()) return;
   json.key("content").begin_object();
@@ -211,7 +242,7 @@ void write_operation(codec::JsonWriter& json, const ApiOperation& operation) {
   }
   json.end_array();
   if (!operation.body.empty()) {
-    write_content(json.key("requestBody").begin_object(), operation.body);
+    write_content(json.key("requestBody").begin_object().field("required", true), operation.body);
     json.end_object();
   }
   json.key("responses").begin_object();
@@ -228,6 +259,7 @@ std::string openapi_document() {
   add_key_operations(paths, schemas);
   add_watch_operation(paths, schemas);
   add_monitoring_operations(paths);
+  add_report_operations(paths, schemas);
 
   codec::JsonWriter json;
   json.begin_object().field("openapi", "3.0.3");

@@ -19,6 +19,8 @@ using websocket::FrameReader;
 using websocket::Opcode;
 
 constexpr std::string_view kBearerProtocol = "Bearer";
+// An unfinished line of this size is sent as a fragment, so that back-pressure reaches its writer.
+constexpr size_t kFragmentBytes = size_t{1} << 20;
 
 class WebSocket final : public http::StreamHandler, private http::ServerStream {
  public:
@@ -145,10 +147,15 @@ class WebSocket final : public http::StreamHandler, private http::ServerStream {
       }
     }
     line_.append(bytes);
+    if (line_.size() < kFragmentBytes) return;
+    websocket::append_fragment(frame_, std::exchange(next_opcode_, Opcode::kContinuation), line_);
+    line_.clear();
+    send_frame();
   }
 
   void say_line(std::string_view line) {
-    if (!line.empty()) say(Opcode::kText, line);
+    if (line.empty() && next_opcode_ == Opcode::kText) return;
+    say(std::exchange(next_opcode_, Opcode::kText), line);
   }
 
   void send_end(const http::Headers&) override {
@@ -178,6 +185,7 @@ class WebSocket final : public http::StreamHandler, private http::ServerStream {
   // Null once this is gone, for what comes late.
   const std::shared_ptr<WebSocket*> alive_;
   bool one_message_ = false;
+  Opcode next_opcode_ = Opcode::kText;
   FrameReader reader_;
   std::unique_ptr<http::StreamHandler> handler_;
   std::string frame_;  // on its way out

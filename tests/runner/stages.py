@@ -38,7 +38,7 @@ STAGES = {
         r"e2e/(lifecycle|slow_clients|discovery|gateway|registration|proxy_weaknesses|proxy_faults|mirror_consistency)",
         r"e2e/(client_limits|range_stream|serializable_ordering|tracing|compaction|balancing|mirrors_by_use|gone_clients)",
         r"e2e/(frozen_members|mirror_truth|odd_requests|renewal|memory|in_place|deadlines|rolling|faults)",
-        r"examples/.*", r"dashboards/.*", r"bench/operations",
+        r"examples/.*", r"dashboards/.*", r"bench/operations", r"e2e/openapi",
     ), targets=("all",)),
     "soak": Stage("long runs of the simulator, of crashes and of mixed clusters", (
         r".*soak.*", r"sim/planted-bugs", r"cluster/(mixed_for_long|stops)", r"crash/kill(-few-writers)?",

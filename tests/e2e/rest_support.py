@@ -1,0 +1,32 @@
+"""Shared by the tests of the REST API for web tools."""
+
+import contextlib
+import http.client
+import json
+
+from auth_support import AuthCase
+
+
+def request(server, method, path, body=None, headers=None):
+    """The response, with its body in `data`. A dict is sent as JSON."""
+    with contextlib.closing(http.client.HTTPConnection(server.endpoint, timeout=20)) as connection:
+        connection.request(method, path, json.dumps(body) if isinstance(body, dict) else body, headers or {})
+        response = connection.getresponse()
+        response.data = response.read()
+        return response
+
+
+class RestCase(AuthCase):
+    def servers(self, admin):
+        """The member, a plain proxy and a proxy with a mirror."""
+        mirrored = self.proxy(admin.etcd.endpoints, "--mirror=*", *(["--user=root:secret"] if admin.enabled else []))
+        self.wait_for_mirror(mirrored, '"guarded"' if admin.enabled else '"serving"')
+        return [admin.member, self.proxy(admin.etcd.endpoints), mirrored]
+
+    def expect(self, status, server, method, path, body=None, headers=None):
+        response = request(server, method, path, body, headers)
+        self.assertEqual(response.status, status, (server.argv[-1], method, path, headers, response.data[:300]))
+        return response
+
+    def post(self, server, path, body=None, headers=None):
+        return json.loads(self.expect(200, server, "POST", path, body, headers).data)
