@@ -23,7 +23,7 @@ OUTPUT_BYTES = 4 << 20
 
 def shell(*words: str) -> None:
     """Calls one of the shell functions that the quickstart also uses."""
-    script = 'source tests/lib/dependencies.sh; source tests/lib/build.sh; "$@"'
+    script = 'source tests/lib/dependencies.sh; source cmake/build.sh; "$@"'
     subprocess.run(["bash", "-euo", "pipefail", "-c", script, "bash", *words], check=True)
 
 

@@ -1,4 +1,4 @@
-# Sourced by tests/run and examples/quickstart, after dependencies.sh: configures and builds one preset.
+# Sourced after dependencies.sh: configures and builds one preset.
 
 # One compiler cache for all work trees: paths below the root count as relative, so a second clone finds what the first
 # one compiled.
