@@ -13,11 +13,13 @@
 #include "common/log/nonblocking.h"
 #include "member/member.h"
 #include "member/options/options.h"
+#include "member/options/proxy_commands.h"
 #include "member/options/start_line.h"
 
 int main(int argc, char** argv) {
   using namespace gatehouse;
   const env::CommandLine command(argc, argv);
+  if (member::is_proxy_command(command.words())) return member::exec_proxy(command.words());
   env::forbid_core_files();
   // It would write a raw line between ours for each string of a client that is not UTF-8.
   const google::protobuf::LogSilencer quiet_protobuf;
