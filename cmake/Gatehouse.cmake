@@ -5,6 +5,11 @@ include(CompileTime)
 # A request makes some hundred calls of libc, nghttp2 and the allocator: without a stub in between, 1 to 3 % less CPU.
 add_compile_options($<$<CONFIG:Release>:-fno-plt>)
 
+# Members of different architectures must compute the same results, and `char` is unsigned on most but x86.
+if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  add_compile_options(-fsigned-char)
+endif()
+
 if(GATEHOUSE_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all)
   add_link_options(-fsanitize=address,undefined)

@@ -8,6 +8,9 @@
 
 #if defined(__x86_64__)
 #include <nmmintrin.h>
+#elif defined(__aarch64__) && !defined(__clang__)  // clang 14 hides the intrinsics without -march
+#include <arm_acle.h>
+#include <sys/auxv.h>
 #endif
 
 namespace gatehouse::codec {
@@ -50,6 +53,16 @@ __attribute__((target("sse4.2"))) uint32_t crc32c_by_instruction(std::string_vie
   for (; left > 0; ++at, --left) tail = _mm_crc32_u8(tail, static_cast<uint8_t>(*at));
   return ~tail;
 }
+#elif defined(HWCAP_CRC32)
+__attribute__((target("+crc"))) uint32_t crc32c_by_instruction(std::string_view bytes,
+                                                               uint32_t previous) {
+  uint32_t crc = ~previous;
+  for (; bytes.size() >= 8; bytes.remove_prefix(8)) {
+    crc = __crc32cd(crc, load_little_endian<uint64_t>(bytes.data()));
+  }
+  for (const char byte : bytes) crc = __crc32cb(crc, static_cast<uint8_t>(byte));
+  return ~crc;
+}
 #endif
 
 using Implementation = uint32_t (*)(std::string_view, uint32_t);
@@ -57,6 +70,8 @@ using Implementation = uint32_t (*)(std::string_view, uint32_t);
 Implementation choose_implementation() {
 #if defined(__x86_64__)
   if (__builtin_cpu_supports("sse4.2")) return crc32c_by_instruction;
+#elif defined(HWCAP_CRC32)
+  if ((getauxval(AT_HWCAP) & HWCAP_CRC32) != 0) return crc32c_by_instruction;
 #endif
   return crc32c_by_table;
 }
