@@ -1,14 +1,24 @@
-# Both programs on Debian 12:   docker build -t gatehouse -f examples/Dockerfile .   from the top of the tree.
+# Builds the image of packaging/image on any machine with Docker. From the top of the tree:
+#
+#   docker build -f examples/Dockerfile -t gatehouse:0.1.0 .
+#   docker build -f examples/Dockerfile -t gatehouse:0.1.0-nonroot --target nonroot .
 FROM debian:12 AS build
 COPY . /gatehouse
 WORKDIR /gatehouse
-RUN bash -euc 'source tests/lib/dependencies.sh; source tests/lib/build.sh; install_dependencies build; find_llhttp; \
-    build_preset release -DGATEHOUSE_TESTS=OFF -DGATEHOUSE_TLS=openssl -- gatehouse-member gatehouse-proxy'
+RUN packaging/archive
+RUN packaging/image build/dist/*.tar.gz --rootfs rootfs.tar && mkdir rootfs && tar -xf rootfs.tar -C rootfs
+RUN cp -a rootfs nonroot && chown 2379:2379 nonroot/var/lib/etcd nonroot/var/etcd
 
-FROM debian:12-slim
-RUN apt-get update && apt-get install -y --no-install-recommends \
-      libc-ares2 libfmt9 libgmp10 libjemalloc2 libmbedcrypto7 libmbedtls14 libmbedx509-1 libhogweed6 libnettle8 libnghttp2-14 libprometheus-cpp-core1.0 \
-      libprotobuf32 libspdlog1.10 libssl3 libstdc++6 libuv1 libyaml-cpp0.7 zlib1g \
-    && rm -rf /var/lib/apt/lists/*
-COPY --from=build /gatehouse/build/release/bin/gatehouse-member /gatehouse/build/release/bin/gatehouse-proxy /usr/local/bin/
-CMD ["gatehouse-member"]
+FROM scratch AS settings
+ENV PATH=/usr/local/bin
+EXPOSE 2379 2380
+CMD ["/usr/local/bin/etcd"]
+
+FROM settings AS nonroot
+COPY --from=build /gatehouse/nonroot /
+USER 2379:2379
+WORKDIR /var/lib/etcd
+
+# The default runs as root, which kubeadm's static pod requires.
+FROM settings
+COPY --from=build /gatehouse/rootfs /

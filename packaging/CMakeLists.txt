@@ -2,6 +2,9 @@
 # makes one package of each component. packaging/build does both.
 
 add_subdirectory(manuals)
+if(TARGET gatehousectl AND NOT GATEHOUSE_SANITIZE AND NOT GATEHOUSE_FUZZ)
+  add_subdirectory(static)
+endif()
 
 # All that has to be built before cpack can pack it.
 get_property(programs GLOBAL PROPERTY GATEHOUSE_PROGRAMS)
@@ -23,13 +26,19 @@ set(ENVIRONMENT_SUFFIX @%i)
 configure_file(gatehouse-member.service.in ${PACKAGE_DIR}/gatehouse-member@.service @ONLY)
 configure_file(gatehouse-proxy.service.in ${PACKAGE_DIR}/gatehouse-proxy.service @ONLY)
 
-install(FILES ${PACKAGE_DIR}/gatehouse-member.service ${PACKAGE_DIR}/gatehouse-member@.service
-  DESTINATION lib/systemd/system COMPONENT member)
-install(FILES ${PACKAGE_DIR}/gatehouse-proxy.service DESTINATION lib/systemd/system COMPONENT proxy)
+# The units name the programs by absolute path, and the prefix is not known until installation.
+foreach(unit member member@ proxy)
+  string(REPLACE @ "" component ${unit})
+  install(FILES ${PACKAGE_DIR}/gatehouse-${unit}.service DESTINATION lib/systemd/system COMPONENT ${component})
+  install(CODE "set(unit gatehouse-${unit}.service)" SCRIPT RelocateUnit.cmake COMPONENT ${component})
+endforeach()
 install(PROGRAMS gatehouse-setup DESTINATION bin COMPONENT tools)
 foreach(component member proxy)
+  # Only the packages write to /etc. A plain `cmake --install` stays inside its prefix.
   install(FILES gatehouse-${component}.default DESTINATION /etc/default RENAME gatehouse-${component}
-    COMPONENT ${component})
+    COMPONENT ${component} EXCLUDE_FROM_ALL)
+  install(FILES gatehouse-${component}.default DESTINATION share/gatehouse/default RENAME gatehouse-${component}
+    COMPONENT unpackaged)
 endforeach()
 foreach(component member proxy tools)
   install(FILES ${CMAKE_SOURCE_DIR}/LICENSE DESTINATION share/doc/gatehouse-${component} RENAME copyright

@@ -1,5 +1,9 @@
 #include "ctl/client/tls.h"
 
+#include <openssl/x509.h>
+#include <unistd.h>
+
+#include <cstdlib>
 #include <utility>
 
 #include "common/net/address.h"
@@ -35,6 +39,12 @@ std::string verified_host(std::string_view endpoint) {
   return address.ok() && !address->host.empty() ? address->host : "localhost";
 }
 
+// OpenSSL looks for CAs where the distribution that built it keeps them. A statically linked tool
+// may be running on another one.
+bool openssl_finds_system_roots() {
+  return std::getenv("SSL_CERT_DIR") != nullptr || ::access(X509_get_default_cert_dir(), F_OK) == 0;
+}
+
 }  // namespace
 
 Result<std::shared_ptr<const tls::Context>> make_tls_context(const Credentials& credentials,
@@ -52,6 +62,9 @@ Result<std::shared_ptr<const tls::Context>> make_tls_context(const Credentials& 
     for (const tls::CertificateInfo& authority : loaded.trusted->certificates) {
       if (authority.subject != authority.issuer) loaded.complete_chain = true;
     }
+  } else if (credentials.verify && !openssl_finds_system_roots()) {
+    GATEHOUSE_RETURN_IF_ERROR(
+        tls::load({tls::CredentialSource::Kind::kTrusted, "--cacert"}, loaded));
   }
   const tls::ClientOptions options = {.insecure_skip_verify = !credentials.verify,
                                       .cipher_suites = offered_cipher_suites(),

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""examples/docker-compose.yml starts a cluster of three members and a proxy, and its image has the libraries they need.
+"""examples/docker-compose.yml starts a cluster of three members and a proxy.
 
 Docker is not used. Each service gets a loopback address of its own, as it gets a host name of its own from Docker, and a
 directory in place of its volume."""
@@ -7,7 +7,6 @@ directory in place of its volume."""
 import random
 import re
 import shlex
-import subprocess
 import sys
 
 import support
@@ -53,34 +52,4 @@ def check_volumes(name, service, file):
             raise AssertionError(f"the volume {volume} of {name} is not declared")
 
 
-def check_image():
-    """The packages that the Dockerfile installs are those whose libraries the programs load, where this is Debian 12."""
-    text = (support.EXAMPLES / "Dockerfile").read_text(encoding="utf-8")
-    base = re.search(r"^FROM debian:(\d+)", text, re.M)[1]
-    try:
-        here = open("/etc/debian_version", encoding="utf-8").read().split(".")[0]
-    except OSError:
-        return
-    if here != base:
-        return
-    last_stage = text.rpartition("\nFROM ")[2]
-    installs = re.search(r"--no-install-recommends(.*?)&&", last_stage, re.S)[1].replace("\\\n", " ").split()
-    missing, files = [], set()
-    for package in installs:
-        listed = subprocess.run(["dpkg-query", "-L", package], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
-                                check=False)
-        if listed.returncode:
-            missing.append(f"{package}, which is no package installed here")
-        files.update(line.rpartition("/")[2] for line in listed.stdout.splitlines())
-    for program in ("gatehouse-member", "gatehouse-proxy"):
-        path = next((word for word in sys.argv if word.endswith(program)), support.cluster.ROOT / f"build/release/bin/{program}")
-        dynamic = subprocess.run(["ldd", path], stdout=subprocess.PIPE, text=True, check=True).stdout
-        for library in re.findall(r"^\s*(\S+) =>", dynamic, re.M):
-            if library not in files and not re.match(r"lib(c|m|gcc_s|pthread|dl|rt)\.", library):
-                missing.append(f"a package with {library}, which {program} loads")
-    if missing:
-        raise AssertionError("examples/Dockerfile lacks " + "; ".join(missing))
-
-
-check_image()
 sys.exit(support.main(__doc__, read))

@@ -1,0 +1,36 @@
+# The programs of the archive and the image, in bin/static: the libraries of the ordinary build, linked again into static
+# position-independent executables with the OpenSSL engine. The target `static-programs` builds them.
+
+# sources_of(variable target): the target's sources, with absolute paths.
+function(sources_of variable target)
+  get_target_property(sources ${target} SOURCES)
+  get_target_property(directory ${target} SOURCE_DIR)
+  list(TRANSFORM sources PREPEND ${directory}/ REGEX "^[^/]")
+  set(${variable} ${sources} PARENT_SCOPE)
+endfunction()
+
+# Debian has no static spdlog or fmt, so common/log, their only user, is compiled again with their header-only variants.
+# The linker takes these objects first and then needs nothing from libcommon_log.a.
+sources_of(log_sources common_log)
+add_library(static_support OBJECT EXCLUDE_FROM_ALL no_host_modules.cc ${log_sources})
+target_compile_definitions(static_support PRIVATE FMT_HEADER_ONLY)
+target_link_libraries(static_support PRIVATE common_base spdlog::spdlog_header_only PkgConfig::openssl)
+
+add_custom_target(static-programs)
+foreach(program gatehouse-member gatehouse-proxy gatehousectl)
+  sources_of(sources ${program})
+  get_target_property(libraries ${program} LINK_LIBRARIES)
+  add_executable(${program}-static EXCLUDE_FROM_ALL ${sources} $<TARGET_OBJECTS:static_support>)
+  target_link_libraries(${program}-static PRIVATE ${libraries})
+  # The launcher puts these last: a static library does not name the libraries that it needs.
+  list(JOIN openssl_STATIC_LIBRARIES "," indirect)
+  set_target_properties(${program}-static PROPERTIES
+    GATEHOUSE_TLS openssl
+    OUTPUT_NAME ${program}
+    RUNTIME_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/static
+    EXPORT_COMPILE_COMMANDS OFF
+    SKIP_BUILD_RPATH ON
+    CXX_LINKER_LAUNCHER "${CMAKE_CURRENT_SOURCE_DIR}/link;gmp,z,${indirect}"
+    LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/link)
+  add_dependencies(static-programs ${program}-static)
+endforeach()
