@@ -1,4 +1,4 @@
-# Three members. Each keeps its name, its volume and its DNS name for life, whichever node it runs on.
+# The members. Each keeps its name, volume and DNS name, whichever node it runs on. See docs/kubernetes.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -30,6 +30,7 @@ spec:
   serviceName: gatehouse-member
   replicas: 3
   podManagementPolicy: Parallel  # one alone is never ready: it waits for a quorum
+  minReadySeconds: 10
   selector:
     matchLabels: {app.kubernetes.io/name: gatehouse-member}
   template:
@@ -37,10 +38,11 @@ spec:
       labels: {app.kubernetes.io/name: gatehouse-member}
       annotations:
         prometheus.io/scrape: "true"
-        prometheus.io/port: "2379"
+        prometheus.io/port: "2381"
     spec:
       terminationGracePeriodSeconds: 30
       automountServiceAccountToken: false
+      enableServiceLinks: false  # a Service named etcd would add ETCD_* variables
       securityContext:
         runAsNonRoot: true
         runAsUser: 2379
@@ -56,7 +58,8 @@ spec:
             matchLabels: {app.kubernetes.io/name: gatehouse-member}
       containers:
         - name: member
-          image: gatehouse  # examples/Dockerfile
+          image: gatehouse:0.1.0-nonroot
+          imagePullPolicy: IfNotPresent
           command: [gatehouse-member]
           env:
             - name: ETCD_NAME
@@ -65,8 +68,15 @@ spec:
             - {name: ETCD_DATA_DIR, value: /var/lib/etcd/data}
             - {name: ETCD_LISTEN_CLIENT_URLS, value: "http://0.0.0.0:2379"}
             - {name: ETCD_LISTEN_PEER_URLS, value: "http://0.0.0.0:2380"}
+            - {name: ETCD_LISTEN_METRICS_URLS, value: "http://0.0.0.0:2381"}  # probes have no client certificate
             - {name: ETCD_ADVERTISE_CLIENT_URLS, value: "http://$(ETCD_NAME).gatehouse-member:2379"}
             - {name: ETCD_INITIAL_ADVERTISE_PEER_URLS, value: "http://$(ETCD_NAME).gatehouse-member:2380"}
+            # The first three pods create the cluster. Further pods, and pods that lost their volume, join it.
+            # Neither list changes with the number of replicas.
+            - {name: ETCD_AUTOPILOT, value: "true"}
+            - name: ETCD_JOIN
+              value: >-
+                http://gatehouse-member-0.gatehouse-member:2380,http://gatehouse-member-1.gatehouse-member:2380,http://gatehouse-member-2.gatehouse-member:2380
             - name: ETCD_INITIAL_CLUSTER
               value: >-
                 gatehouse-member-0=http://gatehouse-member-0.gatehouse-member:2380,gatehouse-member-1=http://gatehouse-member-1.gatehouse-member:2380,gatehouse-member-2=http://gatehouse-member-2.gatehouse-member:2380
@@ -77,17 +87,18 @@ spec:
           ports:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
-          startupProbe:  # a large log is read first
-            httpGet: {path: /livez, port: client}
+            - {name: metrics, containerPort: 2381}
+          startupProbe:  # 30 minutes to find the other members and to load the data
+            httpGet: {path: /livez, port: metrics}
             periodSeconds: 5
-            failureThreshold: 60
+            failureThreshold: 360
           livenessProbe:
-            httpGet: {path: /livez, port: client}
+            httpGet: {path: /livez, port: metrics}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: client}
+            httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:

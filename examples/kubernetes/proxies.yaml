@@ -1,7 +1,17 @@
-# One proxy on every node, at the node's own port 23790: a pod reaches it at $(HOST_IP):23790, and never leaves its node
-# for it. In the pod's manifest:
-#
-#   env: [{name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}]
+# One proxy on every node. Pods reach the proxy of their own node at gatehouse-proxy:23790, or at port 23790 of
+# status.hostIP.
+apiVersion: v1
+kind: Service
+metadata:
+  name: gatehouse-proxy
+  labels: {app.kubernetes.io/name: gatehouse-proxy}
+spec:
+  internalTrafficPolicy: Local
+  publishNotReadyAddresses: true  # there is no other proxy to use, and mirrors can serve reads without the members
+  selector: {app.kubernetes.io/name: gatehouse-proxy}
+  ports:
+    - {name: client, port: 23790}
+---
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -17,11 +27,12 @@ spec:
       labels: {app.kubernetes.io/name: gatehouse-proxy}
       annotations:
         prometheus.io/scrape: "true"
-        prometheus.io/port: "23790"
+        prometheus.io/port: "23791"
         prometheus.io/path: /proxy/metrics
     spec:
       terminationGracePeriodSeconds: 30  # more than the 10 s in which running requests may end
       automountServiceAccountToken: false
+      enableServiceLinks: false  # the Service would add GATEHOUSE_PROXY_* variables
       priorityClassName: system-node-critical
       tolerations:
         - operator: Exists
@@ -32,25 +43,31 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: proxy
-          image: gatehouse  # examples/Dockerfile
+          image: gatehouse:0.1.0-nonroot
+          imagePullPolicy: IfNotPresent
           command: [gatehouse-proxy]
           env:
             - name: GATEHOUSE_PROXY_ENDPOINTS
               value: gatehouse-member-0.gatehouse-member:2379,gatehouse-member-1.gatehouse-member:2379,gatehouse-member-2.gatehouse-member:2379
             - {name: GATEHOUSE_PROXY_LISTEN_ADDR, value: "0.0.0.0:23790"}
+            - {name: GATEHOUSE_PROXY_METRICS_ADDR, value: "http://0.0.0.0:23791"}  # probes have no client certificate
+            - {name: GATEHOUSE_PROXY_ENDPOINTS_AUTO_SYNC_INTERVAL, value: 15s}  # finds added members
+            - {name: GATEHOUSE_PROXY_MIRROR_MAX_BYTES, value: 256MiB}  # at most half of the memory limit
+            - {name: GATEHOUSE_PROXY_DATA_DIR, value: /var/lib/gatehouse-proxy}
             - name: HOST_IP
               valueFrom:
                 fieldRef: {fieldPath: status.hostIP}
             - {name: GATEHOUSE_PROXY_ADVERTISE_CLIENT_URL, value: "$(HOST_IP):23790"}
           ports:
             - {name: client, containerPort: 23790, hostPort: 23790}
+            - {name: metrics, containerPort: 23791}
           livenessProbe:
-            httpGet: {path: /livez, port: client}
+            httpGet: {path: /livez, port: metrics}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:  # no member answers: not the proxy's fault, and a restart would not help
-            httpGet: {path: /readyz, port: client}
+            httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
@@ -60,3 +77,7 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: state, mountPath: /var/lib/gatehouse-proxy}
+      volumes:
+        - {name: state, emptyDir: {}}
