@@ -13,11 +13,21 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 # Debian's packages (YAML) are for Debian's Python.
 add_test(NAME packages/deb
   COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/packages_test.py --build ${CMAKE_BINARY_DIR})
-add_test(NAME packages/kubernetes COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/kubernetes_test.py)
 add_test(NAME packages/manuals
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/manuals_test.py
           $<TARGET_FILE_DIR:gatehouse-manuals>/man8 $<TARGET_FILE:gatehouse-member> $<TARGET_FILE:gatehouse-proxy>)
-set_tests_properties(packages/deb packages/kubernetes packages/manuals PROPERTIES TIMEOUT 400 LABELS packages SKIP_RETURN_CODE 77)
+set_tests_properties(packages/deb packages/manuals PROPERTIES TIMEOUT 400 LABELS packages SKIP_RETURN_CODE 77)
+
+set(static_programs GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member-static> GATEHOUSE_PROXY=$<TARGET_FILE:gatehouse-proxy-static>
+                    GATEHOUSECTL=$<TARGET_FILE:gatehousectl-static>)
+foreach(name archive kubeadm kubernetes arm64 source_install)
+  add_test(NAME packages/${name} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
+  set_tests_properties(packages/${name} PROPERTIES TIMEOUT 900 LABELS packages SKIP_RETURN_CODE 77)
+endforeach()
+set_tests_properties(packages/archive packages/kubeadm packages/kubernetes packages/arm64
+  PROPERTIES ENVIRONMENT "${static_programs}")
+set_tests_properties(packages/arm64 packages/source_install PROPERTIES TIMEOUT 5400 RESOURCE_LOCK compiler)
+
 # They compile, at low priority: begun first and one after the other, they take what the tests beside them leave.
 foreach(release bookworm trixie)
   add_test(NAME packages/quickstart-${release}

@@ -1,160 +1,151 @@
 #!/usr/bin/env python3
-"""examples/kubernetes: the manifests are what Kubernetes' schemas allow, refer to each other by the right names, and the
-programs take the settings in them and answer the probes."""
+"""examples/kubernetes: a real API server accepts the manifests, and the pods that it stores survive scaling and a lost volume.
 
-import argparse
-import os
-import pathlib
+The test plays the controllers, the kubelet and the cluster's DNS.
+"""
+
+import dataclasses
+import json
 import re
-import subprocess
-import sys
-import tempfile
+import shutil
+import signal
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster  # noqa: E402
+import containers
+import control_plane
+import yaml
+from chroot import cluster, run
 
 MANIFESTS = cluster.ROOT / "examples/kubernetes"
-SCHEMAS, VERSION = "kubernetes-validate==1.31.0", "1.31"  # from PyPI; has the schemas in it
-PACKAGES = cluster.ROOT / "build/kubernetes-validate"
+MEMBERS, PROXIES = "statefulset/gatehouse-member", "daemonset/gatehouse-proxy"
 
 
-def load_validator():
-    """From where an earlier run put it, else from PyPI into the build directory. Raises NotHere."""
-    stamp = PACKAGES / ".complete"
-    if not stamp.exists():
-        done = subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--target", PACKAGES, "--upgrade", SCHEMAS],
-                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                              check=False)
-        if done.returncode != 0:
-            raise cluster.NotHere(f"{SCHEMAS} cannot be installed: {cluster.tail(done.stdout, 1)}")
-        stamp.touch()
-    sys.path.insert(0, str(PACKAGES))
-    import kubernetes_validate
-    import yaml
-    return kubernetes_validate, yaml
+class Manifests(control_plane.Case):
+    def apply(self, *overlays, replicas=3):
+        copy = shutil.copytree(MANIFESTS, self.work / "manifests", dirs_exist_ok=True)
+        settings = yaml.safe_load((copy / "Kustomization").read_text())
+        settings["components"], settings["replicas"][0]["count"] = list(overlays), replicas
+        (copy / "Kustomization").write_text(yaml.safe_dump(settings))
+        self.kubectl("apply", "--validate=strict", "--warnings-as-errors", "-k", copy)
 
+    def start_member(self, ordinal):
+        members, name = self.get(MEMBERS)["spec"], f"gatehouse-member-{ordinal}"
+        spec, service = members["template"]["spec"], members["serviceName"]
+        self.assertLess(ordinal, members["replicas"])
+        for claim in (template["metadata"]["name"] for template in members["volumeClaimTemplates"]):
+            spec.setdefault("volumes", []).append({"name": claim, "persistentVolumeClaim": {"claimName": f"{claim}-{name}"}})
+        self.pods[ordinal] = pod = self.start_pod(name, {**spec, "subdomain": service})
+        self.wait(pod.daemon, pod.daemon.log)  # a pod is running before DNS knows it
+        self.publish(pod.address, f"{name}.{service}", service)
+        return pod
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--member", default=cluster.ROOT / "build/release/bin/gatehouse-member")
-    parser.add_argument("--proxy", default=cluster.ROOT / "build/release/bin/gatehouse-proxy")
-    options = parser.parse_args()
-    try:
-        validator, yaml = load_validator()
-    except cluster.NotHere as why:
-        print(f"skipped: {why}")
-        return cluster.SKIPPED
-    objects = {}
-    for file in sorted(MANIFESTS.glob("*.yaml")):
-        for document in yaml.safe_load_all(file.read_text(encoding="utf-8")):
-            validator.validate(document, VERSION, strict=True)
-            objects[document["kind"]] = document
-            print(f"{file.name}: a {document['kind']} as in Kubernetes {VERSION}")
-    # The test would not notice a validator that takes anything.
-    try:
-        validator.validate({**objects["Service"], "spec": {"ports": [{"prot": 1}]}}, VERSION, strict=True)
-        raise AssertionError("the validator takes a port without a number")
-    except validator.ValidationError:
-        pass
-    check_references(objects)
-    serve(objects, options)
-    return 0
+    def start_cluster(self, *client_flags):
+        self.pods, self.written, self.client_flags = {}, [], client_flags
+        self.wait_ready(*map(self.start_member, range(3)))
+        self.proxy = self.start_pod("gatehouse-proxy", self.get(PROXIES)["spec"]["template"]["spec"])
+        self.publish(self.proxy.address, "gatehouse-proxy")
+        self.wait_ready(self.proxy)
+        self.client = dataclasses.replace(self.proxy.container, network="",
+                                          mounts={**self.proxy.container.mounts, "/client": self.work}, user=0)
 
+    def ctl(self, *words, ordinal=1):
+        """kubectl exec"""
+        pod = self.pods[ordinal]
+        return self.wait(pod.daemon, lambda: pod.container.attempt("gatehousectl", *words))
 
-def check_references(objects):
-    members = objects["StatefulSet"]
-    expect(members["spec"]["serviceName"], objects["Service"]["metadata"]["name"])
-    labels = members["spec"]["template"]["metadata"]["labels"]
-    for selector in (objects["Service"]["spec"]["selector"], members["spec"]["selector"]["matchLabels"],
-                     objects["PodDisruptionBudget"]["spec"]["selector"]["matchLabels"]):
-        expect(selector, labels)
-    proxies = objects["DaemonSet"]["spec"]
-    expect(proxies["selector"]["matchLabels"], proxies["template"]["metadata"]["labels"])
-    container = container_of(members)
-    expect([mount["name"] for mount in container["volumeMounts"]],
-           [claim["metadata"]["name"] for claim in members["spec"]["volumeClaimTemplates"]])
+    def settle(self, step):
+        """Waits until exactly the pods are voters, writes through the proxy, reads at every pod, and returns the IDs."""
+        def voters():
+            listed = json.loads(self.ctl("member", "list", "-w", "json"))["members"]
+            names = sorted("" if member.get("isLearner") else member.get("name", "") for member in listed)
+            return names == [f"gatehouse-member-{i}" for i in sorted(self.pods)] and listed
 
+        self.wait_ready(*self.pods.values())
+        members = cluster.wait_for(voters, f"the voters after the step {step}", 120)
+        self.wait(self.proxy.daemon, lambda: self.client.attempt(
+            "etcdctl", "--endpoints=gatehouse-proxy:23790", *self.client_flags, "put", f"step/{step}", "done"))
+        self.written.append(f"step/{step}")
+        for ordinal in self.pods:
+            self.assertEqual(self.ctl("get", "step/", "--prefix", "--keys-only", ordinal=ordinal).split(), sorted(self.written))
+        return {int(member["name"].rpartition("-")[2]): member["ID"] for member in members}
 
-def container_of(workload):
-    (container,) = workload["spec"]["template"]["spec"]["containers"]
-    return container
+    def lose_volume(self, ordinal):
+        containers.stop(self.pods[ordinal].daemon, signal.SIGKILL)
+        shutil.rmtree(self.work / f"data-gatehouse-member-{ordinal}")
 
+    def grow_and_repair(self, *overlays):
+        self.settle("created")
+        template = self.get(MEMBERS)["spec"]["template"]
+        self.apply(*overlays, replicas=5)
+        self.assertEqual(self.get(MEMBERS)["spec"]["template"], template)  # so no pod restarts
+        self.wait_ready(*map(self.start_member, (3, 4)))
+        before = self.settle("scaled")
 
-def environment(container, fields):
-    """The variables of a container, with the downward API's fields as given and $(NAME) replaced, as Kubernetes does."""
-    variables = {}
-    for entry in container["env"]:
-        value = entry["value"] if "value" in entry else fields[entry["valueFrom"]["fieldRef"]["fieldPath"]]
-        variables[entry["name"]] = re.sub(r"\$\((\w+)\)", lambda match: variables[match[1]], value)
-    return variables
+        self.lose_volume(0)
+        self.start_member(0)
+        after = self.settle("repaired")
+        self.assertEqual([ordinal for ordinal in before if before[ordinal] != after[ordinal]], [0])
 
+        self.assertEqual(containers.stop(self.pods[3].daemon), 0)
+        self.start_member(3)
+        self.assertEqual(self.settle("rescheduled"), after)
 
-def serve(objects, options):
-    """Each pod gets a loopback address in place of its DNS name, and a directory in place of its volume."""
-    members, proxies = objects["StatefulSet"], objects["DaemonSet"]
-    names = [f"{members['metadata']['name']}-{i}" for i in range(members["spec"]["replicas"])]
-    block = os.getpid() % 250 + 1
-    hosts = {f"{name}.{members['spec']['serviceName']}": f"127.77.{block}.{i + 1}" for i, name in enumerate(names)}
-    node = f"127.77.{block}.100"
+        for pod, workload in ((self.pods[0], MEMBERS), (self.proxy, PROXIES)):
+            notes = self.get(workload)["spec"]["template"]["metadata"]["annotations"]
+            self.assertIn("process_cpu_seconds_total", control_plane.http_get(
+                pod.address, int(notes["prometheus.io/port"]), notes.get("prometheus.io/path", "/metrics")))
+            self.assertNotIn("unrecognized environment variable", pod.daemon.log())
+        self.wait(self.proxy.daemon, lambda: "gatehouse-member-4" in self.proxy.daemon.log())
+        return after
 
-    with tempfile.TemporaryDirectory(prefix="gatehouse-kubernetes-") as directory:
-        def here(text, own, name):
-            for host, address in hosts.items():
-                text = text.replace(f"{host}:", f"{address}:")
-            return text.replace("0.0.0.0", own).replace("/var/lib/etcd", f"{directory}/{name}")
+    def check_objects(self):
+        misspelled = self.work / "misspelled.yaml"
+        misspelled.write_text((MANIFESTS / "members.yaml").read_text().replace("runAsUser", "runAsUsr"))
+        with self.assertRaisesRegex(AssertionError, "unknown field"):
+            self.kubectl("create", "--validate=strict", "--dry-run=server", "-f", misspelled)
+        self.kubectl("create", "namespace", "strict")
+        self.kubectl("label", "namespace/strict", "pod-security.kubernetes.io/warn=restricted")
+        self.kubectl("apply", "-n", "strict", "--warnings-as-errors", "-f", MANIFESTS / "members.yaml")
 
-        daemons = []
-        for name in names:
-            own = hosts[f"{name}.{members['spec']['serviceName']}"]
-            container = container_of(members)
-            daemons.append(daemon(name, options.member, container, {"metadata.name": name}, directory,
-                                  lambda text, own=own, name=name: here(text, own, name)))
-            daemons[-1].probes = (own, container)
-        container = container_of(proxies)
-        daemons.append(daemon("proxy", options.proxy, container, {"status.hostIP": node}, directory,
-                              lambda text: here(text, node, "proxy")))
-        daemons[-1].probes = (node, container)
-        try:
-            for each in daemons:
-                each.spawn()
-            for each in daemons:
-                address, container = each.probes
-                for probe in ("livenessProbe", "readinessProbe"):
-                    wanted = container[probe]["httpGet"]
-                    (port,) = [p["containerPort"] for p in container["ports"] if p["name"] == wanted["port"]]
-                    cluster.wait_for(lambda: each.check_alive() and answers(address, port, wanted["path"]),
-                                     f"{each.name} to answer {wanted['path']}")
-            print("three members and a proxy take these settings and answer their probes")
-        except BaseException:
-            for each in daemons:
-                print(f"==== {each.name}\n{cluster.tail(each.log(), 3)}", file=sys.stderr)
-            raise
-        finally:
-            for each in daemons:
-                each.kill()
+        self.kubectl("apply", "--validate=strict", "-f", MANIFESTS)
+        for workload in map(self.get, (MEMBERS, PROXIES)):
+            template, service = workload["spec"]["template"], self.get(f"service/{workload['metadata']['name']}")["spec"]
+            self.assertEqual(service["selector"], template["metadata"]["labels"])
+            self.assertTrue(service["publishNotReadyAddresses"])
+            self.assertTrue(template["spec"]["securityContext"]["runAsNonRoot"])
+            self.assertEqual(template["spec"]["containers"][0]["imagePullPolicy"], "IfNotPresent")
+        members = self.get(MEMBERS)["spec"]
+        self.assertEqual(members["podManagementPolicy"], "Parallel")
+        self.assertEqual(self.get("pdb/gatehouse-member")["spec"]["selector"], members["selector"])
 
+    def test_plain(self):
+        self.check_objects()
+        self.start_cluster()
+        budget, limit = (int(re.fullmatch(r"(\d+)MiB?", size)[1]) for size in (
+            self.proxy.container.environment["GATEHOUSE_PROXY_MIRROR_MAX_BYTES"],
+            self.proxy.spec["resources"]["limits"]["memory"]))
+        self.assertLessEqual(2 * budget, limit)
+        ids = self.grow_and_repair()
+        for ordinal in (4, 3):
+            self.apply(replicas=ordinal)
+            containers.stop(self.pods.pop(ordinal).daemon)
+            self.ctl("member", "remove", f"{ids[ordinal]:x}")
+            self.settle(f"removed-{ordinal}")
 
-def daemon(name, program, container, fields, directory, here):
-    expect(container["command"], [pathlib.Path(program).name])
-    variables = {key: here(value) for key, value in environment(container, fields).items()}
-    return cluster.Daemon(name, [pathlib.Path(program).resolve()], directory, variables)
-
-
-def answers(address, port, path):
-    try:
-        import urllib.request
-        with urllib.request.urlopen(f"http://{address}:{port}{path}", timeout=5) as answer:
-            return answer.status == 200
-    except OSError:
-        return False
-
-
-def expect(value, wanted):
-    if value != wanted:
-        raise AssertionError(f"{value!r} where {wanted!r} was expected")
+    def test_overlays(self):
+        run(MANIFESTS / "tls/make-certificates", self.work / "pki", "default")
+        for secret in (self.work / "pki").glob("*-tls"):
+            self.kubectl("create", "secret", "generic", secret.name, f"--from-file={secret}")
+        #BACKUP
+        self.apply("tls")
+        client = "/client/pki/gatehouse-client-tls"
+        self.start_cluster(f"--cacert={client}/ca.crt", f"--cert={client}/tls.crt", f"--key={client}/tls.key")
+        self.grow_and_repair("tls")
+        for endpoint in ("gatehouse-proxy:23790", "gatehouse-member:2379"):
+            get = ("etcdctl", f"--endpoints={endpoint}", "get", "step/created")
+            self.assertIn("done", self.client.run(*get, *self.client_flags))
+            with self.assertRaisesRegex(AssertionError, "no --cert was given"):
+                self.client.run(*get, self.client_flags[0])
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    containers.main()

@@ -47,7 +47,9 @@ STAGES = {
     "fuzz": Stage("every fuzz target, briefly", preset="fuzz", packages=("fuzz",), targets=("fuzz-targets",), jobs_per_core=1),
     "browser": Stage("the web page in Chromium", (r"ui/.*",), packages=("browser",)),
     "bare": Stage("the quickstart on freshly installed Debian 12 and 13", (r"packages/quickstart-.*",), packages=("chroot",)),
-    "packages": Stage("packages and deployment manifests", (r"packages/(?!manuals$).*",), packages=("chroot",)),
+    "arm64": Stage("the arm64 archive, cross-compiled and run under qemu-user", (r"packages/arm64",), packages=("arm64",)),
+    "packages": Stage("the archive, the image, packages, source installs and Kubernetes", (r"packages/(?!manuals$).*",),
+                      packages=("chroot", "image")),
 }
 CI_STAGES = ("default", "etcd", "asan")
 
@@ -64,7 +66,7 @@ PREREQUISITES = {
 PROGRAMS = {"gatehouse-member", "gatehouse-proxy", "gatehousectl"}
 WITHOUT_PROGRAMS = r"lint/.*|runner/.*|pages|conformance/transcript|bench/(paired|side_by_side)"
 WITH_BOTH_TLS_ENGINES = r"(import|from) pki\b"  # in the text of a script
-WITH_ALL_INSTALLED_PROGRAMS = r"packages/(?!manuals$|quickstart-).*|e2e/lifecycle"
+WITH_ALL_INSTALLED_PROGRAMS = r"packages/(deb|source_install)|e2e/lifecycle"
 
 
 def stage_of(test: Test, preset: str) -> str | None:
