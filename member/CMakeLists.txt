@@ -14,6 +14,7 @@ add_subdirectory(auth)
 add_subdirectory(apply)
 add_subdirectory(transport)
 add_subdirectory(replica)
+add_subdirectory(backup)
 add_subdirectory(api)
 add_subdirectory(admin)
 add_subdirectory(peers)
@@ -24,5 +25,5 @@ gatehouse_library(member_run
   DEPS common_base common_debug common_env etcd_gateway common_httpio common_log common_loop common_metrics common_net common_otlp common_rpc
        common_rpc_metrics common_rpc_services common_tls etcd_transcode etcd_v2keys common_web member_admin member_api
        member_api_concurrency member_api_watch member_bootstrap member_options member_peers member_replica member_transport
-  PRIVATE_DEPS member_schema proto_etcd proto_internal)
+  PRIVATE_DEPS member_backup member_schema proto_etcd proto_internal)
 gatehouse_server(gatehouse-member SOURCES main.cc DEPS member_run server_allocator COMPONENT member)

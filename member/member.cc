@@ -25,6 +25,7 @@
 #include "common/tls/faults.h"
 #include "common/tls/file_metrics.h"
 #include "etcd/errors.h"
+#include "member/backup/service.h"
 #include "member/debug_pages.h"
 #include "member/metrics.h"
 #include "member/mvcc/metrics.h"
@@ -111,6 +112,9 @@ class Member final : private replica::Host, private CorruptionCheck::Host {
   void on_leases_expired(size_t count) override { metrics_.leases_expired.add(count); }
   void on_members_changed() override { peers_->follow_members(); }
   void on_leader_changed() override;
+  void on_entry_applied(const raft::Entry& entry) override {
+    if (backup_) backup_->on_entry_applied(entry);
+  }
   void on_restoring(bool under_way) override { cluster_metrics_.snapshot_applying.set(under_way); }
   uint64_t entropy() override { return entropy_.next(); }
   uint64_t unix_ms() override;
@@ -161,6 +165,7 @@ class Member final : private replica::Host, private CorruptionCheck::Host {
   std::unique_ptr<replica::Replica> replica_;
   std::atomic<replica::Replica*> replica_seen_{nullptr};  // for threads that outlive a start
   std::unique_ptr<wal::LogWriter> log_writer_;
+  std::unique_ptr<backup::Service> backup_;  // null without --backup-to
   std::unique_ptr<Operations> operations_;
   std::unique_ptr<CorruptionCheck> corruption_check_;
 
@@ -366,6 +371,10 @@ Status Member::start() {
     for (const std::string& warning : tls::warnings(*files->current())) LOG_WARN(logger_, warning);
   }
 
+  auto backup = backup::Service::create(options_.backup, registry_, logger_);
+  if (!backup.ok()) return backup.status();
+  backup_ = std::move(*backup);
+
   warn_of_readers(options_.data_dir);
   GATEHOUSE_RETURN_IF_ERROR(state_.open(dialing_tls_.get(), [this] {
     if (replica::Replica* replica = replica_seen_.load()) replica->wake_writer();
@@ -390,6 +399,13 @@ Status Member::start() {
            {"listen-client-urls", url_texts(options_.listen_client_urls)},
            {"listen-metrics-urls", url_texts(options_.listen_metrics_urls)});
   run_on(replica_loop(), [this] {
+    if (backup_) {
+      const int64_t minimum_ttl =
+          lease::minimum_ttl(static_cast<uint64_t>(options_.election_ticks()),
+                             static_cast<uint64_t>(options_.heartbeat_interval.count()));
+      backup_->start(
+          {replica_loop(), *replica_, state_.parts(), quota_bytes(options_), minimum_ttl});
+    }
     replica_->start();
     check_for_corruption();
     replica_pages_ =
@@ -501,6 +517,7 @@ void Member::tear_down() {
     loop_.run();
   }
   servers_.clear();
+  if (backup_) backup_->stop();
   for (size_t i = 0; i < workers_.size(); ++i) {
     if (workers_[i])
       run_on((*loops_)[i], [&] { workers_[i]->stop(etcd::errors::kStopped.status()); });

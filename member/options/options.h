@@ -22,6 +22,7 @@
 #include "common/log/log.h"
 #include "common/otlp/exporter.h"
 #include "common/tls/options.h"
+#include "member/backup/options.h"
 #include "member/options/feature_gates.h"
 #include "member/options/url.h"
 
@@ -125,6 +126,8 @@ struct Options {
   bool enable_grpc_gateway = true;
   bool enable_v2 = false;
   std::string v2_key_prefix = "/v2";
+
+  backup::Options backup;
 
   // -- checks and warnings
   FeatureGates gates;

@@ -192,6 +192,32 @@ OptionList logging() {
   return options;
 }
 
+OptionList backups() {
+  const std::string group = "Backup";
+  return {
+      {"backup-to", Type::kString, "", group,
+       "back up continuously to this directory or s3://bucket/prefix; S3 credentials come from the "
+       "AWS_* variables"},
+      {.name = "backup-snapshot-interval",
+       .type = Type::kDuration,
+       .default_text = "1h",
+       .group = group,
+       .help = "interval between full snapshots in the backup",
+       .validate = above_zero_rule},
+      {.name = "backup-retention",
+       .type = Type::kDuration,
+       .default_text = "24h",
+       .group = group,
+       .help = "how far back the backup can restore; older snapshots and log are deleted",
+       .validate = above_zero_rule},
+      {"backup-s3-endpoint", Type::kString, "", group,
+       "URL of the S3 server; defaults to AWS_ENDPOINT_URL, or Amazon S3"},
+      {"backup-s3-sse", Type::kString, "", group,
+       "server-side encryption, AES256 or aws:kms; defaults to the bucket's setting"},
+      {"backup-s3-kms-key-id", Type::kString, "", group, "KMS key for server-side encryption"},
+  };
+}
+
 OptionList checks() {
   const std::string group = "Maintenance and diagnostics";
   return {
@@ -274,7 +300,7 @@ OptionList of_the_process() {
 OptionList service_options() {
   OptionList all;
   for (OptionList& part :
-       std::vector<OptionList>{security(), logging(), checks(), of_the_process()}) {
+       std::vector<OptionList>{security(), logging(), backups(), checks(), of_the_process()}) {
     std::move(part.begin(), part.end(), std::back_inserter(all));
   }
   return all;

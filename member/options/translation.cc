@@ -335,6 +335,10 @@ void translate_timing(const OptionValues& values, Options* options, config::Mist
 }
 
 void translate_storage(const OptionValues& values, Options* options, config::Mistakes* mistakes) {
+  options->backup = {{values.string("backup-to"), values.string("backup-s3-endpoint"),
+                      values.string("backup-s3-sse"), values.string("backup-s3-kms-key-id")},
+                     values.duration("backup-snapshot-interval"),
+                     values.duration("backup-retention")};
   options->snapshot_count = number_or(values.uint64("snapshot-count"), kDefaultSnapshotCount);
   options->snapshot_catchup_entries =
       number_or(values.uint64("snapshot-catchup-entries"), kDefaultSnapshotCatchupEntries);

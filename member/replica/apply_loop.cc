@@ -71,7 +71,7 @@ void ApplyLoop::run() {
     }
     times_.begin();
     while (!waiting_ && !next_slice_.armed() && batch.next < batch.entries.size()) {
-      if (apply(batch.entries[batch.next])) ++batch.next;
+      if (apply(batch.entries[batch.next])) handler_.on_entry_applied(batch.entries[batch.next++]);
     }
     if (waiting_) break;
     if (batch.next == batch.entries.size()) batches_.pop_front();
@@ -159,7 +159,8 @@ void ApplyLoop::apply_in_background(const raft::Entry& entry, const apply::Reque
         if (alive.expired() || stopped_) return;
         waiting_ = away_ = false;
         settle(request, std::move(work->outcome));
-        ++batches_.front().next;
+        Batch& batch = batches_.front();
+        handler_.on_entry_applied(batch.entries[batch.next++]);
         tell(std::move(work->changes));
         parts_.store.run_writer_tasks();  // what it asked for meanwhile
         run();

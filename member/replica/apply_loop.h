@@ -41,6 +41,8 @@ class ApplyHandler {
   virtual Result<raftpb::ConfState> change_configuration(const raftpb::ConfChangeV2& change) = 0;
   // The state machine has everything up to here.
   virtual void on_applied(uint64_t index) = 0;
+  // See Host::on_entry_applied().
+  virtual void on_entry_applied(const raft::Entry& /*entry*/) {}
   // The first entry of a term: if this member leads it, it leads from here on.
   virtual void on_term_began(uint64_t term) = 0;
   // A membership change took effect, or was refused: to its proposer, to the transport.

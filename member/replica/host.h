@@ -6,6 +6,7 @@
 #include <string>
 
 #include "common/base/status.h"
+#include "member/raft/types.h"
 
 namespace gatehouse::replica {
 
@@ -23,6 +24,8 @@ class Host {
   // The members, or their URLs, are others now.
   virtual void on_members_changed() {}
   virtual void on_leader_changed() {}
+  // Called for every entry in order, when the store's writer sees its effects and no later ones.
+  virtual void on_entry_applied(const raft::Entry& /*entry*/) {}
   // A snapshot from the leader is being put in place, or is not any more.
   virtual void on_restoring(bool /*under_way*/) {}
   // Random bits.

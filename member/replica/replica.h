@@ -131,6 +131,7 @@ class Replica final : private ApplyHandler,
   // ApplyHandler
   Result<raftpb::ConfState> change_configuration(const raftpb::ConfChangeV2& change) override;
   void on_applied(uint64_t index) override { pump_->on_applied(index); }
+  void on_entry_applied(const raft::Entry& entry) override { host_.on_entry_applied(entry); }
   void on_term_began(uint64_t term) override;
   void on_conf_change(uint64_t id, const Status& status) override;
   void on_unsupported(const Status& why) override { host_.on_fatal(why); }

@@ -1,5 +1,6 @@
 add_subdirectory(access)
 add_subdirectory(backend)
+add_subdirectory(backup)
 add_subdirectory(dns)
 add_subdirectory(options)
 add_subdirectory(rpc)

@@ -1,0 +1,23 @@
+// Wall-clock times, in milliseconds since the Unix epoch.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace gatehouse::backup {
+
+uint64_t wall_clock_ms();
+
+// Symmetric, so that a clock that is set back makes work due early instead of suspending it.
+inline uint64_t distance_ms(uint64_t a, uint64_t b) { return a > b ? a - b : b - a; }
+
+// "2026-03-01T12:00:00.250Z"
+std::string format_time(uint64_t time_ms);
+// "20260301T120000Z"
+std::string format_basic_time(uint64_t time_ms);
+// RFC 3339, with "T" or a space. The time zone is required.
+std::optional<uint64_t> parse_time(std::string_view text);
+
+}  // namespace gatehouse::backup

@@ -1,0 +1,135 @@
+#include "member/backup/directory_target.h"
+
+#include <unistd.h>
+
+#include <atomic>
+#include <filesystem>
+#include <system_error>
+#include <thread>
+
+#include "common/env/disk_file_system.h"
+#include "common/env/entropy.h"
+#include "common/env/whole_file.h"
+#include "member/backup/clock.h"
+#include "member/backup/waiter.h"
+
+namespace gatehouse::backup {
+namespace {
+
+// Bounds the threads and the memory that a hung mount can hold.
+constexpr int kMaxFileOperations = 12;
+constexpr uint64_t kAbandonedFileMs = 3'600'000;
+constexpr std::string_view kIncomingDirectory = ".incoming";
+
+std::string parent_of(const std::string& path) { return std::filesystem::path(path).parent_path(); }
+
+Status write_atomically(const std::string& root, const std::string& path, std::string_view bytes) {
+  env::DiskFileSystem files;
+  const std::string incoming = env::join_path(root, kIncomingDirectory);
+  GATEHOUSE_RETURN_IF_ERROR(env::create_directories_durably(files, incoming));
+  const std::string temporary =
+      env::join_path(incoming, generation_name(wall_clock_ms(), env::SystemEntropy().next()));
+  GATEHOUSE_RETURN_IF_ERROR(env::write_new_file(temporary, bytes, 0600));
+  Status status = env::create_directories_durably(files, parent_of(path));
+  if (status.ok()) status = files.rename(temporary, path);
+  if (status.ok()) return files.sync_directory(parent_of(path));
+  static_cast<void>(files.remove_file(temporary));
+  return status;
+}
+
+// Removes the temporary files of writers that crashed. Their names start with a time.
+void remove_abandoned_files(const std::string& root) {
+  env::DiskFileSystem files;
+  const std::string incoming = env::join_path(root, kIncomingDirectory);
+  const Result<Listing> entries = files.list(incoming);
+  if (!entries.ok()) return;
+  const std::string limit = format_basic_time(wall_clock_ms() - kAbandonedFileMs);
+  for (const env::DirectoryEntry& entry : *entries) {
+    if (is_generation_name(entry.name) && entry.name < limit) {
+      static_cast<void>(files.remove_file(env::join_path(incoming, entry.name)));
+    }
+  }
+}
+
+Status remove_with_empty_parents(const std::string& root, const std::string& path) {
+  Status status = env::DiskFileSystem().remove_file(env::join_path(root, path));
+  if (!status.ok() && status.code() != StatusCode::kNotFound) return status;
+  std::string parent = parent_of(path);
+  while (!parent.empty() && ::rmdir(env::join_path(root, parent).c_str()) == 0) {
+    parent = parent_of(parent);
+  }
+  return {};
+}
+
+class DirectoryTarget final : public Target {
+ public:
+  explicit DirectoryTarget(std::string root) : root_(std::move(root)) {}
+
+  Status put(const std::string& path, std::string bytes) override {
+    const size_t size = bytes.size();
+    return run<Status>(path, size, [root = root_, bytes = std::move(bytes)](const auto& file) {
+      return write_atomically(root, file, bytes);
+    });
+  }
+
+  Result<std::string> get(const std::string& path, size_t expected_bytes) override {
+    return run<Result<std::string>>(
+        path, expected_bytes, [](const auto& file) -> Result<std::string> {
+          Result<env::WholeFile> whole = env::read_whole_file(file, kMaxObjectBytes);
+          GATEHOUSE_RETURN_IF_ERROR(whole.status());
+          return std::move(whole->bytes);
+        });
+  }
+
+  Result<Listing> list(const std::string& directory) override {
+    auto entries = run<Result<Listing>>(
+        directory, kChunkBytes, [](const auto& path) { return env::DiskFileSystem().list(path); });
+    if (entries.status().code() == StatusCode::kNotFound) return Listing();
+    return entries;
+  }
+
+  Status remove(const std::string& path) override {
+    return run<Status>(path, 0, [root = root_, path](const auto&) {
+      remove_abandoned_files(root);
+      return remove_with_empty_parents(root, path);
+    });
+  }
+
+  void cancel() override { waiter_.cancel(); }
+
+ private:
+  // A system call on a hung mount cannot be interrupted. Each operation therefore runs on a
+  // detached thread, and must own everything that it uses.
+  template <typename T, typename Operation>
+  T run(const std::string& path, size_t bytes, Operation operation) {
+    const std::string file = env::join_path(root_, path);
+    if (*running_ >= kMaxFileOperations) {
+      return unavailable(root_ + ": the file system is not responding");
+    }
+    return waiter_.wait<T>(file, transfer_timeout_ms(bytes), [&](const auto& deliver) {
+      ++*running_;
+      try {
+        std::thread([operation = std::move(operation), file, deliver, running = running_] {
+          T result = operation(file);
+          --*running;
+          deliver(std::move(result));
+        }).detach();
+      } catch (const std::system_error& error) {
+        --*running_;
+        deliver(unavailable(file + ": cannot start a thread: " + error.what()));
+      }
+    });
+  }
+
+  const std::string root_;
+  const std::shared_ptr<std::atomic<int>> running_ = std::make_shared<std::atomic<int>>(0);
+  Waiter waiter_;
+};
+
+}  // namespace
+
+std::unique_ptr<Target> open_directory_target(std::string root) {
+  return std::make_unique<DirectoryTarget>(std::move(root));
+}
+
+}  // namespace gatehouse::backup

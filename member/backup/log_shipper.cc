@@ -1,0 +1,236 @@
+#include "member/backup/log_shipper.h"
+
+#include <algorithm>
+
+#include "member/backup/catalog.h"
+#include "member/backup/clock.h"
+
+namespace gatehouse::backup {
+namespace {
+
+using Match = LogBuffer::Match;
+
+constexpr uint64_t kWriterDelayMs = 500;
+constexpr uint64_t kStandbyDelayMs = 1'000;
+// Members that would otherwise act at the same moment wait this long per rank.
+constexpr uint64_t kStaggerMs = 200;
+constexpr size_t kMaxStandbyRank = 2;
+constexpr uint64_t kHeadPollMs = 1'000;
+// An idle cluster rewrites its head to show that the generation is active.
+constexpr uint64_t kIdleRefreshMs = 10'000;
+constexpr uint64_t kActiveMs = 3 * kIdleRefreshMs;
+// Long enough for any other member to advance the head.
+constexpr uint64_t kUndecidedWaitMs = 2'000;
+constexpr uint64_t kFirstMergeMs = 500;
+constexpr uint64_t kMaxMergeIntervalMs = 600'000;
+constexpr size_t kMergeCandidates = 3;
+
+}  // namespace
+
+Status LogShipper::step() {
+  now_ms_ = source_.now_ms();
+  member_ = source_.member();
+  backlog_ = false;
+  // After a Raft snapshot, no request identifies the member's state until the next one is applied.
+  if (!buffer_.at(member_.applied_index)) {
+    return member_.current && !buffer_.at(source_.member().applied_index) ? source_.commit_marker()
+                                                                          : Status();
+  }
+  if (state_.generation.empty()) return member_.current ? join_or_start() : Status();
+  const bool due = is_write_due();
+  if (!due && distance_ms(now_ms_, polled_ms_) < kHeadPollMs && buffer_.bytes() < 4 * kChunkBytes) {
+    return {};
+  }
+  if (due && member_.current && distance_ms(now_ms_, merged_ms_) >= merge_interval_ms_) {
+    GATEHOUSE_RETURN_IF_ERROR(merge());
+  }
+  return synchronize(/*flushing=*/false);
+}
+
+Status LogShipper::flush() {
+  now_ms_ = source_.now_ms();
+  member_ = source_.member();
+  while (!state_.generation.empty() && oldest_pending_ms()) {
+    GATEHOUSE_RETURN_IF_ERROR(synchronize(/*flushing=*/true));
+  }
+  return {};
+}
+
+Status LogShipper::join_or_start() {
+  if (distance_ms(now_ms_, polled_ms_) < kStaggerMs) return {};
+  const Result<std::vector<std::string>> generations = list_generations(target_);
+  GATEHOUSE_RETURN_IF_ERROR(generations.status());
+  const Result<Search> found = search(*generations);
+  GATEHOUSE_RETURN_IF_ERROR(found.status());
+  polled_ms_ = now_ms_;
+  if (!found->generation.empty()) {
+    join(found->generation, found->head);
+    return {};
+  }
+  if (!searching_since_ms_) searching_since_ms_ = now_ms_;
+  const uint64_t wait_ms =
+      2 * kStaggerMs * member_.rank + (found->undecided && !member_.alone ? kUndecidedWaitMs : 0);
+  const std::optional<Record> last = buffer_.at(member_.applied_index);
+  if (distance_ms(now_ms_, *searching_since_ms_) < wait_ms || !last) return {};
+
+  const std::string generation = generation_name(now_ms_, source_.random());
+  const Header head = make_header(last->point());
+  GATEHOUSE_RETURN_IF_ERROR(target_.put(head_path(generation), encode_object(Kind::kHead, head)));
+  join(generation, head);
+  return {};
+}
+
+// Members that start at the same moment can each create a generation. They converge on the one
+// whose name sorts first. This runs just before a write, when the buffer reaches back furthest.
+Status LogShipper::merge() {
+  merged_ms_ = now_ms_;
+  merge_interval_ms_ = std::min(2 * merge_interval_ms_, kMaxMergeIntervalMs);
+  Result<std::vector<std::string>> earlier = list_generations(target_);
+  GATEHOUSE_RETURN_IF_ERROR(earlier.status());
+  std::erase_if(*earlier, [this](const std::string& name) { return name >= state_.generation; });
+  const Result<Search> found =
+      search(std::span(*earlier).last(std::min(earlier->size(), kMergeCandidates)));
+  GATEHOUSE_RETURN_IF_ERROR(found.status());
+  if (found->generation.empty()) return {};
+  // Never trade a generation that can be restored for one that cannot.
+  const auto snapshots = list_snapshots(target_, found->generation);
+  if (snapshots.ok() && !snapshots->empty()) join(found->generation, found->head);
+  return snapshots.status();
+}
+
+Result<LogShipper::Search> LogShipper::search(std::span<const std::string> generations) {
+  Search found;
+  for (const std::string& generation : generations) {
+    const Result<Object> object = read_object(target_, Kind::kHead, head_path(generation));
+    const Status status = object.status();
+    if (is_damage(status) || status.code() == StatusCode::kUnimplemented) continue;
+    GATEHOUSE_RETURN_IF_ERROR(status);
+    const Header& head = object->header;
+    if (head.cluster_id != member_.cluster_id) continue;
+    const Result<Match> result = match(head.last);
+    GATEHOUSE_RETURN_IF_ERROR(result.status());
+    if (*result == Match::kSame && head.last.index > found.head.last.index) {
+      found.generation = generation;
+      found.head = head;
+    }
+    found.undecided |=
+        *result == Match::kTooOld && distance_ms(now_ms_, head.written_ms) < kActiveMs;
+  }
+  return found;
+}
+
+// Never returns kTooNew: a point that is ahead of the whole cluster is from another history.
+Result<Match> LogShipper::match(const Point& point) {
+  Match result = buffer_.match(point);
+  if (result != Match::kTooNew) return result;
+  GATEHOUSE_RETURN_IF_ERROR(source_.catch_up());
+  const uint64_t applied = source_.member().applied_index;
+  result = buffer_.match(point);
+  if (result != Match::kTooNew) return result;
+  return point.index <= applied ? Match::kTooOld : Match::kDifferent;
+}
+
+void LogShipper::join(const std::string& generation, const Header& head) {
+  LOG_INFO(logger_, "using backup generation", {"generation", generation},
+           {"revision", head.last.revision});
+  state_ = {};
+  state_.generation = generation;
+  accept_head(head);
+  searching_since_ms_.reset();
+  polled_ms_ = 0;
+  merged_ms_ = now_ms_;
+  merge_interval_ms_ = kFirstMergeMs;
+}
+
+void LogShipper::leave(const std::string& reason) {
+  LOG_WARN(logger_, "cannot continue backup generation", {"generation", state_.generation},
+           {"reason", reason});
+  state_ = {};
+}
+
+Status LogShipper::synchronize(bool flushing) {
+  GATEHOUSE_RETURN_IF_ERROR(read_head());
+  if (state_.generation.empty()) return {};
+  if (flushing || is_write_due()) {
+    GATEHOUSE_RETURN_IF_ERROR(write_segment());
+    const Header head = make_header(state_.shipped);
+    GATEHOUSE_RETURN_IF_ERROR(
+        target_.put(head_path(state_.generation), encode_object(Kind::kHead, head)));
+    accept_head(head);
+    backlog_ = oldest_pending_ms().has_value();
+  }
+  polled_ms_ = now_ms_;
+  if (member_.current && buffer_.at(state_.shipped.index)) {
+    state_.complete_ms = oldest_pending_ms().value_or(now_ms_);
+  }
+  return {};
+}
+
+Status LogShipper::read_head() {
+  const Result<Object> object = read_object(target_, Kind::kHead, head_path(state_.generation));
+  if (object.status().code() == StatusCode::kNotFound) {
+    leave(object.status().message());
+    return {};
+  }
+  if (!object.ok() && !is_damage(object.status())) return object.status();
+  // A head that is damaged, or that a slower writer has set back, is written again.
+  const Header head = object.ok() ? object->header : Header();
+  const bool behind = head.last.index < state_.shipped.index;
+  const Result<Match> result = match(behind ? state_.shipped : head.last);
+  GATEHOUSE_RETURN_IF_ERROR(result.status());
+  if (*result == Match::kTooOld) {
+    leave("this member no longer has the entries that follow it");
+  } else if (*result == Match::kDifferent) {
+    leave("a member with a different history has written to it");
+  } else if (behind) {
+    head_ = head;
+  } else {
+    accept_head(head);
+  }
+  return {};
+}
+
+void LogShipper::accept_head(const Header& head) {
+  head_ = head;
+  state_.writer = head.writer == member_.member_id;
+  state_.shipped = head.last;
+  buffer_.release_before(head.last.index);
+}
+
+Status LogShipper::write_segment() {
+  const std::vector<Record> records =
+      buffer_.read(state_.shipped.index, member_.applied_index, kChunkBytes);
+  if (records.empty()) return {};
+  Header header = make_header(records.back().point());
+  header.after = state_.shipped;
+  header.changes_hash = source_.changes_hash(header.after.revision, header.last.revision);
+  const SegmentName name{header.after.index, header.last};
+  std::string bytes = encode_object(Kind::kSegment, header, encode_records(header.after, records));
+  GATEHOUSE_RETURN_IF_ERROR(target_.put(name.path(state_.generation), std::move(bytes)));
+  state_.shipped = header.last;
+  return {};
+}
+
+Header LogShipper::make_header(const Point& last) const {
+  return {member_.cluster_id, member_.member_id, now_ms_, last};
+}
+
+std::optional<uint64_t> LogShipper::oldest_pending_ms() const {
+  const std::vector<Record> next = buffer_.read(state_.shipped.index, member_.applied_index, 1);
+  if (next.empty()) return std::nullopt;
+  return next.front().time_ms;
+}
+
+bool LogShipper::is_write_due() const {
+  if (head_.last.index < state_.shipped.index) return true;
+  const uint64_t delay_ms =
+      state_.writer ? kWriterDelayMs
+                    : kStandbyDelayMs + kStaggerMs * std::min(member_.rank, kMaxStandbyRank);
+  if (const std::optional<uint64_t> oldest_ms = oldest_pending_ms()) {
+    return distance_ms(now_ms_, *oldest_ms) >= delay_ms ||
+           (state_.writer && buffer_.bytes() >= kChunkBytes);
+  }
+  return member_.current && distance_ms(now_ms_, head_.written_ms) >= kIdleRefreshMs + delay_ms;
+}
+
+}  // namespace gatehouse::backup

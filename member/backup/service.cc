@@ -1,0 +1,227 @@
+#include "member/backup/service.h"
+
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <future>
+#include <optional>
+
+#include "common/base/thread_name.h"
+#include "common/env/entropy.h"
+#include "member/backup/clock.h"
+#include "member/backup/log_shipper.h"
+#include "member/backup/snapshot_uploader.h"
+#include "member/backup/state_hash.h"
+#include "member/backup/waiter.h"
+#include "member/replica/replica.h"
+
+namespace gatehouse::backup {
+namespace {
+
+constexpr std::chrono::seconds kFlushTimeout{2};
+constexpr uint64_t kRetryPauseMs = 250;
+constexpr uint64_t kUploaderStepMs = 100;
+constexpr uint64_t kWarningIntervalMs = 30'000;
+constexpr int kUploaderNice = 10;
+
+struct ServiceMetrics {
+  ServiceMetrics(metrics::Registry& registry, bool enabled)
+      : revision(registry.gauge("gatehouse_backup_revision",
+                                "Last revision that can be restored from the backup; 0 if none.")),
+        writer(registry.gauge("gatehouse_backup_writer",
+                              "Whether this member is the one that writes the backup.")),
+        snapshot_time(registry.gauge("gatehouse_backup_snapshot_timestamp_seconds",
+                                     "Unix time of the backup's latest snapshot; 0 if none.")),
+        failures(registry.counter("gatehouse_backup_failures_total",
+                                  "Failed attempts to read, write or prune the backup.")) {
+    registry.gauge("gatehouse_backup_enabled", "Whether --backup-to is set.").set(enabled ? 1 : 0);
+    registry.computed_gauge(
+        "gatehouse_backup_age_seconds",
+        "Age of the last restorable point, or the member's uptime if there is none; 0 without "
+        "--backup-to.",
+        [enabled, since_ms = restorable_ms] {
+          return enabled ? static_cast<double>(distance_ms(wall_clock_ms(), *since_ms)) / 1000 : 0;
+        });
+  }
+
+  metrics::Gauge revision;
+  metrics::Gauge writer;
+  metrics::Gauge snapshot_time;
+  metrics::Counter failures;
+  std::shared_ptr<std::atomic<uint64_t>> restorable_ms =
+      std::make_shared<std::atomic<uint64_t>>(wall_clock_ms());
+};
+
+class ThreadedService final : public Service, private Source {
+ public:
+  ThreadedService(Options options, std::unique_ptr<Target> target, ServiceMetrics metrics,
+                  log::Logger logger)
+      : options_(std::move(options)),
+        target_(std::move(target)),
+        metrics_(std::move(metrics)),
+        logger_(std::move(logger)) {}
+
+  void start(const Deps& deps) override {
+    deps_.emplace(deps);
+    // The last request before a restart lets the member continue its generation.
+    const raft::Log& log = deps.replica.pump().core().log();
+    uint64_t index = log.applied();
+    while (index >= log.first_index() && !is_request(log.at(index))) --index;
+    for (; index >= log.first_index() && index <= log.applied(); ++index) {
+      on_entry_applied(log.at(index));
+    }
+    shipper_ = std::async(std::launch::async, [this] { run_shipper(); });
+    uploader_ = std::async(std::launch::async, [this] { run_uploader(); });
+  }
+
+  void on_entry_applied(const raft::Entry& entry) override {
+    if (deps_) buffer_.append(entry, deps_->state.store.read().revision(), wall_clock_ms());
+  }
+
+  void stop() override {
+    if (!deps_) return;
+    waiter_.cancel();
+    if (shipper_.wait_for(kFlushTimeout) != std::future_status::ready) {
+      LOG_WARN(logger_, "backup target is not responding; stopping without a final write",
+               {"target", options_.target.location});
+    }
+    target_->cancel();
+    shipper_.get();
+    uploader_.get();
+  }
+
+ private:
+  void run_shipper() {
+    name_this_thread("backup-log");
+    LogShipper shipper(*this, buffer_, *target_, logger_);
+    uint64_t warned_ms = 0;
+    for (uint64_t pause_ms = 0; waiter_.sleep(pause_ms);) {
+      const Status status = shipper.step();
+      report(status, warned_ms);
+      pause_ms = !status.ok() ? kRetryPauseMs : shipper.has_backlog() ? 0 : LogShipper::kStepMs;
+      publish(shipper.state(), status.ok());
+    }
+    warned_ms = 0;
+    report(shipper.flush(), warned_ms);
+  }
+
+  void publish(const ShipperState& state, bool ok) {
+    const MutexLock lock(mutex_);
+    if (failing_ && state.shipped.index > state_.shipped.index) {
+      LOG_INFO(logger_, "backup resumed", {"revision", state.shipped.revision});
+      failing_ = false;
+    }
+    failing_ |= !ok;
+    state_ = state;
+    metrics_.writer.set(state.writer ? 1 : 0);
+    if (state.complete_ms > 0 && state.generation == restorable_generation_) {
+      *metrics_.restorable_ms = state.complete_ms;
+      metrics_.revision.set(static_cast<double>(state.shipped.revision));
+    }
+  }
+
+  void run_uploader() {
+    name_this_thread("backup-snapshot");
+    setpriority(PRIO_PROCESS, gettid(), getpriority(PRIO_PROCESS, 0) + kUploaderNice);
+    SnapshotUploader uploader(options_,
+                              {*this, buffer_, *target_, deps_->state.backend, deps_->quota_bytes,
+                               static_cast<uint64_t>(deps_->minimum_lease_ttl)},
+                              logger_);
+    uint64_t warned_ms = 0;
+    while (waiter_.sleep(kUploaderStepMs)) {
+      MutexLock lock(mutex_);
+      const ShipperState state = state_;
+      // On a full target, no member can become the writer until one of them makes room.
+      const bool prunes = state.writer || failing_;
+      lock.unlock();
+      report(uploader.upload_if_due(state), warned_ms);
+      metrics_.snapshot_time.set(static_cast<double>(uploader.latest_snapshot_ms()) / 1000);
+      lock.lock();
+      restorable_generation_ = uploader.restorable_generation();
+      lock.unlock();
+      if (prunes) report(uploader.prune_if_due(), warned_ms);
+    }
+  }
+
+  void report(const Status& status, uint64_t& warned_ms) const {
+    if (status.ok() || status.code() == StatusCode::kCanceled) return;
+    metrics_.failures.add();
+    if (distance_ms(now_ms(), warned_ms) < kWarningIntervalMs) return;
+    warned_ms = now_ms();
+    LOG_WARN(logger_, "backup failed", {"target", options_.target.location},
+             {"error", status.message()});
+  }
+
+  // Source
+  MemberState member() const override {
+    const membership::Cluster& cluster = deps_->state.cluster;
+    const replica::Progress& progress = deps_->replica.progress();
+    const auto members = cluster.members();
+    const auto self = members->by_id.lower_bound(cluster.local_id());
+    return {.cluster_id = cluster.id(),
+            .member_id = cluster.local_id(),
+            .rank = static_cast<size_t>(std::distance(members->by_id.begin(), self)),
+            .alone = members->by_id.size() == 1,
+            .current = progress.leader != 0 && !progress.lagging,
+            .corrupt = deps_->state.alarms.any(alarm::kCorrupt),
+            .applied_index = progress.applied};
+  }
+
+  uint64_t now_ms() const override { return wall_clock_ms(); }
+  uint64_t random() override { return env::SystemEntropy().next(); }
+
+  Status catch_up() override {
+    return ask_cluster([](replica::Lane& lane, const auto& done) { lane.read_index(done); });
+  }
+
+  Status commit_marker() override {
+    return ask_cluster([](replica::Lane& lane, const auto& done) {
+      apply::Request request;
+      request.kind = apply::Kind::kAlarm;  // with an empty body, it lists the alarms
+      lane.propose(request, [done](const apply::Outcome& outcome) { done(outcome.status); });
+    });
+  }
+
+  uint64_t changes_hash(int64_t after, int64_t last) const override {
+    return hash_changes(*deps_->state.store.view(), after, last);
+  }
+
+  template <typename Ask>
+  Status ask_cluster(Ask ask) {
+    replica::Replica& replica = deps_->replica;
+    return waiter_.wait<Status>("the cluster", replica.timeout_ms(), [&](const auto& done) {
+      deps_->raft_loop.post([&replica, ask, done] { ask(replica.own_lane(), done); });
+    });
+  }
+
+  const Options options_;
+  const std::unique_ptr<Target> target_;
+  const ServiceMetrics metrics_;
+  const log::Logger logger_;
+  std::optional<Deps> deps_;
+  LogBuffer buffer_;
+  Waiter waiter_;
+
+  Mutex mutex_;
+  ShipperState state_ GUARDED_BY(mutex_);
+  bool failing_ GUARDED_BY(mutex_) = false;
+  std::string restorable_generation_ GUARDED_BY(mutex_);
+
+  std::future<void> shipper_;
+  std::future<void> uploader_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Service>> Service::create(const Options& options,
+                                                 metrics::Registry& registry, log::Logger logger) {
+  const bool enabled = !options.target.location.empty();
+  ServiceMetrics metrics(registry, enabled);
+  if (!enabled) return std::unique_ptr<Service>();
+  Result<std::unique_ptr<Target>> target = open_target(options.target);
+  GATEHOUSE_RETURN_IF_ERROR(target.status().with_context("--backup-to"));
+  return std::unique_ptr<Service>(std::make_unique<ThreadedService>(
+      options, *std::move(target), std::move(metrics), std::move(logger)));
+}
+
+}  // namespace gatehouse::backup

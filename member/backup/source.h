@@ -1,0 +1,37 @@
+// Source: what the backup threads need from the member that they run in. Thread-safe.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "common/base/status.h"
+
+namespace gatehouse::backup {
+
+struct MemberState {
+  uint64_t cluster_id = 0;
+  uint64_t member_id = 0;
+  size_t rank = 0;  // position among the members, by id
+  bool alone = false;
+  bool current = false;  // it has a leader and keeps up with it
+  bool corrupt = false;  // the CORRUPT alarm is active
+  uint64_t applied_index = 0;
+};
+
+class Source {
+ public:
+  virtual MemberState member() const = 0;
+  virtual uint64_t now_ms() const = 0;  // wall clock
+  virtual uint64_t random() = 0;
+  // Waits until the member has applied everything that the cluster committed before the call.
+  virtual Status catch_up() = 0;
+  // Commits a request that changes nothing, and waits until the member has applied it.
+  virtual Status commit_marker() = 0;
+  // hash_changes() of the member's store.
+  virtual uint64_t changes_hash(int64_t after, int64_t last) const = 0;
+
+ protected:
+  ~Source() = default;
+};
+
+}  // namespace gatehouse::backup

@@ -1,0 +1,52 @@
+// Target: the directory or S3 prefix that holds a backup, as a store of whole objects.
+//
+// Thread-safe. Calls block, but every one has a time limit, even on a hung mount. Paths are
+// relative to the target. Errors name the object and never contain credentials.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "common/base/result.h"
+#include "common/env/file_system.h"
+#include "member/backup/format.h"
+#include "member/backup/options.h"
+
+namespace gatehouse::backup {
+
+using Listing = std::vector<env::DirectoryEntry>;
+
+class Target {
+ public:
+  virtual ~Target() = default;
+
+  // Atomic, and durable on return. After an error the object may still appear.
+  virtual Status put(const std::string& path, std::string bytes) = 0;
+  // NotFound only if the object does not exist. `expected_bytes` sets the time limit.
+  virtual Result<std::string> get(const std::string& path, size_t expected_bytes) = 0;
+  // The direct children, in any order; none if the directory does not exist. "" is the root.
+  virtual Result<Listing> list(const std::string& directory) = 0;
+  // OK if the object does not exist.
+  virtual Status remove(const std::string& path) = 0;
+  // Calls in flight and all later ones fail immediately.
+  virtual void cancel() = 0;
+};
+
+// Checks the options and the AWS_* variables without accessing the target. `attempts` is how often
+// an S3 request is sent if it fails for a transient reason.
+Result<std::unique_ptr<Target>> open_target(const TargetOptions& options, int attempts = 1);
+
+// NotFound, "PATH is missing", or DataLoss, "PATH is damaged: ...", or the target's error.
+Result<Object> read_object(Target& target, Kind kind, const std::string& path);
+
+// Whether the error is a fault of the backup itself, so that retrying cannot help.
+inline bool is_damage(const Status& status) {
+  return status.code() == StatusCode::kNotFound || status.code() == StatusCode::kDataLoss;
+}
+
+// The time limit for transferring an object: 5 s, plus 1 s per 128 kB.
+inline uint64_t transfer_timeout_ms(size_t bytes) { return 5'000 + bytes / 128; }
+
+}  // namespace gatehouse::backup

@@ -1,0 +1,41 @@
+// Arbitrary bytes as a backup object, a name, an S3 response and a credentials file.
+#include <cstddef>
+#include <cstdint>
+
+#include "common/codec/crc32c.h"
+#include "common/codec/fixed.h"
+#include "member/backup/format.h"
+#include "member/backup/s3_protocol.h"
+
+namespace gatehouse::backup {
+namespace {
+
+void fuzz_records(const Object& segment) {
+  const auto records = decode_records(segment);
+  if (!records.ok()) return;
+  CHECK(*decode_records({segment.header, encode_records(segment.header.after, *records)}) ==
+        *records);
+}
+
+void run(std::string_view bytes) {
+  // A valid checksum lets the input reach the code behind it.
+  std::string sealed(bytes);
+  codec::append_little_endian(sealed, codec::crc32c(bytes));
+  if (const auto object = decode_object(Kind::kSegment, sealed); object.ok()) fuzz_records(*object);
+  fuzz_records({{}, std::string(bytes)});
+
+  if (const auto name = SegmentName::parse(bytes)) CHECK(name->path("g").ends_with(bytes));
+  if (const auto name = SnapshotName::parse(bytes)) CHECK(name->path("g").ends_with(bytes));
+  static_cast<void>(SnapshotName::parse_part(bytes));
+  static_cast<void>(parse_s3_page(bytes, "p/"));
+  CHECK(!parse_s3_error({.status = 404, .body = std::string(bytes)}).ok());
+  static_cast<void>(parse_credentials_file(bytes, "default"));
+}
+
+}  // namespace
+}  // namespace gatehouse::backup
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  gatehouse::backup::run({reinterpret_cast<const char*>(data), size});
+  return 0;
+}

@@ -1,0 +1,3 @@
+gatehouse_test(test_member_backup
+  SOURCES format_test.cc log_shipper_test.cc replayer_test.cc retention_test.cc s3_test.cc
+  DEPS member_backup common_codec)

@@ -1,0 +1,159 @@
+#include <deque>
+#include <random>
+#include <set>
+
+#include "tests/member/backup/support.h"
+
+namespace gatehouse::backup {
+namespace {
+
+class LogShipperTest : public testing::Test {
+ protected:
+  void add_members(size_t count) {
+    while (members_.size() < count) members_.emplace_back(members_.size(), target_, now_ms_);
+  }
+
+  // All members apply one request per step, but those in busy_ do not run their shipper.
+  void run(uint64_t duration_ms, bool load = true) {
+    for (const uint64_t end = now_ms_ + duration_ms; now_ms_ < end;) {
+      now_ms_ += LogShipper::kStepMs;
+      for (FakeMember& member : members_) {
+        if (load) member.apply(forked_ ? std::to_string(member.state.rank) : "put");
+      }
+      for (size_t rank = 0; rank < members_.size(); ++rank) step(rank);
+    }
+  }
+
+  void step(size_t rank) {
+    if (!busy_.insert(rank).second) return;
+    static_cast<void>(members_[rank].shipper.step());
+    busy_.erase(rank);
+  }
+
+  std::vector<Generation> catalog() { return *read_catalog(target_); }
+  const std::string& generation(size_t rank) { return members_[rank].shipper.state().generation; }
+
+  void expect_one_complete_log() {
+    ASSERT_EQ(catalog().size(), 1u);
+    Generation only = catalog()[0];
+    only.snapshots.push_back({{.index = 1}});
+    EXPECT_EQ(only.windows()[0].last.index, members_[0].state.applied_index);
+    EXPECT_EQ(only.head.last.index, members_[0].state.applied_index);
+  }
+
+  uint64_t now_ms_ = kTestStartMs;
+  MemoryTarget target_;
+  std::deque<FakeMember> members_;
+  std::set<size_t> busy_;
+  bool forked_ = false;
+};
+
+TEST_F(LogShipperTest, OneMemberWritesAndAllKnowTheAge) {
+  add_members(3);
+  run(10'000);
+  run(60'000, /*load=*/false);
+  expect_one_complete_log();
+  EXPECT_LE(catalog()[0].segments.size(), 20u);
+  for (const FakeMember& member : members_) {
+    EXPECT_EQ(member.shipper.state().writer, member.state.rank == 0);
+    EXPECT_LE(now_ms_ - member.shipper.state().complete_ms, 1'000u);
+    EXPECT_LT(member.buffer.bytes(), 100u);
+  }
+}
+
+TEST_F(LogShipperTest, TheBackupStaysRecentWhileWritersFail) {
+  add_members(5);
+  run(3'000);
+  for (size_t rank = 0; rank < 4; ++rank) {
+    busy_.insert(rank);
+    for (int i = 0; i < 60; ++i) {
+      run(LogShipper::kStepMs);
+      ASSERT_LE(now_ms_ - catalog()[0].end().time_ms, 1'500u);
+    }
+  }
+  run(2'000, /*load=*/false);
+  expect_one_complete_log();
+}
+
+TEST_F(LogShipperTest, SlowAndFailingWritesOverlapButLeaveNoGap) {
+  const unsigned seed = std::random_device()();
+  SCOPED_TRACE("seed " + std::to_string(seed));
+  std::mt19937 random(seed);
+  add_members(3);
+  run(2'000);
+  target_.before_put = [&](const std::string&) {
+    if (random() % 3 == 0) run(random() % 2'000);  // the others go on meanwhile
+    return random() % 4 == 0 ? unavailable("injected") : Status();
+  };
+  run(120'000);
+  target_.before_put = nullptr;
+  run(3'000, /*load=*/false);
+  expect_one_complete_log();
+}
+
+TEST_F(LogShipperTest, HistoriesWithEqualIndexesAndTermsSeparate) {
+  add_members(2);
+  run(2'000);
+  ASSERT_EQ(generation(0), generation(1));
+  forked_ = true;
+  run(10'000);
+  EXPECT_NE(generation(0), generation(1));
+  EXPECT_EQ(catalog().size(), 2u);
+}
+
+TEST_F(LogShipperTest, GenerationsThatStartedTogetherMerge) {
+  add_members(2);
+  target_.before_put = [&](const std::string&) {
+    if (busy_.size() == 1 && target_.objects.empty()) run(600);
+    return Status();
+  };
+  run(700);
+  ASSERT_EQ(catalog().size(), 2u);
+  target_.objects[SnapshotName{{.index = 1}}.path(generation(0))] = "";
+  run(10'000);
+  EXPECT_EQ(generation(0), generation(1));
+}
+
+TEST_F(LogShipperTest, AnOutageThatOverflowsTheBufferStartsAGeneration) {
+  members_.emplace_back(0, target_, now_ms_, 4'000);
+  run(2'000);
+  target_.before_put = [](const std::string&) { return unavailable("down"); };
+  run(10'000);
+  EXPECT_LT(members_[0].buffer.bytes(), 4'100u);
+  EXPECT_GE(now_ms_ - members_[0].shipper.state().complete_ms, 10'000u);
+  target_.before_put = nullptr;
+  run(1'000);
+  ASSERT_EQ(catalog().size(), 2u);
+  EXPECT_EQ(generation(0), catalog()[1].name);
+}
+
+TEST_F(LogShipperTest, ARaftSnapshotOnAnIdleMemberStartsAGeneration) {
+  add_members(1);
+  run(2'000);
+  members_[0].state.applied_index += 100;
+  run(5'000, /*load=*/false);
+  ASSERT_EQ(catalog().size(), 2u);
+  EXPECT_EQ(catalog()[1].head.last.index, members_[0].state.applied_index);
+}
+
+TEST_F(LogShipperTest, SurvivesAClockThatIsSetBackAndADamagedHead) {
+  add_members(1);
+  run(2'000);
+  now_ms_ -= 3'600'000;
+  target_.objects[head_path(generation(0))] = "garbage";
+  run(1'000);
+  run(1'000, /*load=*/false);
+  expect_one_complete_log();
+}
+
+TEST_F(LogShipperTest, AnIsolatedMemberDoesNotReportARecentBackup) {
+  add_members(1);
+  run(2'000);
+  members_[0].state.current = false;
+  run(5'000, /*load=*/false);
+  expect_one_complete_log();
+  EXPECT_GE(now_ms_ - members_[0].shipper.state().complete_ms, 5'000u);
+}
+
+}  // namespace
+}  // namespace gatehouse::backup
