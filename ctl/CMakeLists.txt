@@ -8,6 +8,8 @@ gatehouse_library(ctl
           cli/words.cc client/connections.cc client/http_get.cc client/key_pair.cc client/lease_renewer.cc
           client/network.cc client/rpc.cc
           client/session.cc client/tls.cc client/watcher.cc commands/auth.cc commands/check_disk.cc commands/check_load.cc
+          commands/backup_commands.cc commands/rollback.cc offline/backup.cc offline/backup_keys.cc offline/backup_reader.cc
+          offline/backup_verify.cc
           commands/command_table.cc commands/compaction.cc commands/endpoint.cc commands/kv.cc commands/lease.cc
           commands/lock.cc commands/maintenance.cc commands/member.cc commands/mirror.cc commands/role.cc
           commands/service.cc commands/snapshot.cc commands/table_access.cc commands/table_cluster.cc
@@ -17,7 +19,7 @@ gatehouse_library(ctl
           offline/migrate_directory.cc offline/restore.cc offline/snapshot_file.cc offline/v2_tree.cc
   DEPS common_base common_tls proto_etcd
   PRIVATE_DEPS common_codec common_env common_httpio common_log common_loop common_net common_rpc etcd_transcode
-               etcd_v2keys_layout etcd member_apply member_backend member_membership member_mvcc member_options
+               etcd_v2keys_layout etcd member_apply member_backend member_backup member_membership member_mvcc member_options
                member_replica member_schema member_snap member_wal PkgConfig::openssl Threads::Threads)
 # The tool waits for servers, so -O2 would only lengthen the build.
 target_compile_options(ctl PRIVATE $<$<CONFIG:Release>:-O1>)

@@ -1,3 +1,4 @@
+#include "ctl/commands/backup_commands.h"
 #include "ctl/commands/command_table.h"
 #include "ctl/commands/families.h"
 
@@ -167,6 +168,7 @@ std::vector<Command> maintenance_commands() {
        .summary = "Lists or clears alarms",
        .commands = {{.name = "disarm", .summary = "Clears all alarms", .run = run_alarm_disarm},
                     {.name = "list", .summary = "Lists the alarms", .run = run_alarm_list}}},
+      backup_commands(snapshot_commands()),
       {.name = "defrag",
        .summary = "Defragments the endpoints' databases to release unused disk space",
        .flags = {{"cluster", kBool, "", "use all endpoints in the cluster's member list"},
@@ -188,6 +190,7 @@ std::vector<Command> maintenance_commands() {
        .arguments = "<transferee-member-id>",
        .summary = "Transfers leadership to another member",
        .run = run_move_leader},
+      rollback_command(),
       snapshot_commands(),
   };
 }

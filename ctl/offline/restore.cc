@@ -1,5 +1,7 @@
 // snapshot restore: a data directory for the first start of a member of a new cluster. Its log says
 // that the cluster's members were added, one entry each, at term 1; a snapshot of that comes next.
+#include "ctl/offline/restore.h"
+
 #include <filesystem>
 #include <optional>
 
@@ -37,8 +39,7 @@ struct Plan {
   std::vector<Member> members;
   uint64_t member_id = 0;
   uint64_t cluster_id = 0;
-  bool check_hash = true;
-  uint64_t bump = 0;  // revisions; 0: none
+  RestoreChanges changes;
 
   uint64_t last_index() const { return members.size(); }
   std::string member() const { return data_directory + "/member"; }
@@ -130,11 +131,6 @@ Exit plan_members(const Invocation& in, Plan& plan) {
 
 Exit make_plan(const Invocation& in, Plan& plan) {
   plan.source = in.words[0];
-  plan.check_hash = !in.flags.boolean("skip-hash-check");
-  plan.bump = in.flags.unsigned_integer("bump-revision");
-  if ((plan.bump > 0) != in.flags.boolean("mark-compacted")) {
-    return bad_arguments("--mark-compacted required if --revision-bump > 0");
-  }
   CTL_RETURN_IF_FAILED(plan_members(in, plan));
   plan.data_directory = in.flags.text("data-dir");
   if (plan.data_directory.empty()) plan.data_directory = in.flags.text("name") + ".etcd";
@@ -177,16 +173,24 @@ Status rewrite_database(env::FileSystem& files, const Plan& plan) {
   backend::Writer& writer = database.writer();
   clear(database, Bucket::kMembers);
   clear(database, Bucket::kMembersRemoved);
+  if (plan.changes.clear_alarms) clear(database, Bucket::kAlarm);
   for (const Member& member : plan.members) {
     writer.put(Bucket::kMembers, schema::id_text(member.id), schema::member_json(member));
   }
   writer.put(Bucket::kMeta, schema::kConsistentIndex, schema::encode_number(plan.last_index()));
   writer.put(Bucket::kMeta, schema::kTerm, schema::encode_number(kTerm));
-  if (plan.bump > 0) {
+  if (plan.changes.bump > 0) {
     // A row without a key, at the revision to go on after; the compaction takes it away.
-    const Result<mvcc::RowSummary> rows = mvcc::summarize_rows(*database.read());
-    GATEHOUSE_RETURN_IF_ERROR(rows.status());
-    const schema::RevisionKey last({rows->revision + static_cast<int64_t>(plan.bump), 0});
+    int64_t revision = plan.changes.revision;
+    if (revision == 0) {
+      const Result<mvcc::RowSummary> rows = mvcc::summarize_rows(*database.read());
+      GATEHOUSE_RETURN_IF_ERROR(rows.status());
+      revision = rows->revision;
+    }
+    if (plan.changes.bump >= static_cast<uint64_t>(INT64_MAX - revision)) {
+      return invalid_argument("--bump-revision is too large: the revision would overflow");
+    }
+    const schema::RevisionKey last({revision + static_cast<int64_t>(plan.changes.bump), 0});
     writer.append(Bucket::kKey, last, "");
     writer.put(Bucket::kMeta, schema::kScheduledCompaction, last);
   }
@@ -253,9 +257,7 @@ void log_members(const Plan& plan) {
 
 }  // namespace
 
-Exit run_snapshot_restore(Invocation& in) {
-  if (in.words.size() != 1) return bad_arguments("snapshot restore requires exactly one argument");
-  CTL_RETURN_IF_FAILED(in.prepare_output());
+Exit restore_directory(const Invocation& in, const WriteDatabase& write) {
   Plan plan;
   CTL_RETURN_IF_FAILED(make_plan(in, plan));
   log_step(plan, "restoring snapshot");
@@ -263,7 +265,8 @@ Exit run_snapshot_restore(Invocation& in) {
   Undo undo(plan);
   CTL_RETURN_IF_ERROR(files.remove_tree(plan.unfinished()));
   CTL_RETURN_IF_ERROR(env::create_directories_durably(files, plan.new_snap()));
-  CTL_RETURN_IF_ERROR(copy_database(files, plan.source, plan.new_snap() + "/db", plan.check_hash));
+  CTL_RETURN_IF_FAILED(write(plan.new_snap() + "/db", plan.changes));
+  plan.cluster_id ^= plan.changes.cluster_id_mask;
   CTL_RETURN_IF_ERROR(rewrite_database(files, plan));
   CTL_RETURN_IF_ERROR(write_log(files, plan));
   CTL_RETURN_IF_ERROR(put_in_place(files, plan));
@@ -271,6 +274,22 @@ Exit run_snapshot_restore(Invocation& in) {
   log_members(plan);
   log_step(plan, "restored snapshot");
   return {};
+}
+
+Exit run_snapshot_restore(Invocation& in) {
+  if (in.words.size() != 1) return bad_arguments("snapshot restore requires exactly one argument");
+  CTL_RETURN_IF_FAILED(in.prepare_output());
+  const uint64_t bump = in.flags.unsigned_integer("bump-revision");
+  if ((bump > 0) != in.flags.boolean("mark-compacted")) {
+    return bad_arguments("--mark-compacted required if --revision-bump > 0");
+  }
+  return restore_directory(in, [&](const std::string& path, RestoreChanges& changes) {
+    changes.bump = bump;
+    env::DiskFileSystem files;
+    CTL_RETURN_IF_ERROR(
+        copy_database(files, in.words[0], path, !in.flags.boolean("skip-hash-check")));
+    return Exit();
+  });
 }
 
 }  // namespace gatehouse::ctl

@@ -23,7 +23,7 @@ class Stage:
 STAGES = {
     "default": Stage("unit tests, lint, simulator seeds and the main tests of whole programs", jobs_per_core=2),
     "etcd": Stage("comparisons with etcd 3.7", (
-        r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)",
+        r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)", r"e2e/backup_etcd",
         r"conformance/(auth-matrix|odd-values|member-metrics|slow-log|old-data)",
         r"ctl/differential-member", r"cluster/mixed", r"clients/go-member", r"crash/cluster-five", r"e2e/certificate_table",
     )),
@@ -31,6 +31,7 @@ STAGES = {
     "extended": Stage("the remaining conformance, cluster, crash and end-to-end tests, examples and dashboards", (
         r"conformance/(oracles|cluster|namespace|mirror-part)-.*", r"conformance/(etcdctl|rest|grpc)-(3|1-tls)",
         r"conformance/mirror-((etcdctl|random|rest)-.*|grpc-etcd-3\.7)", r"conformance/v2-(etcd-.*|proxy-.*|cluster)",
+        r"e2e/backup_faults",
         r"conformance/(lock-election|grpc-1|etcdctl-1)", r"member/transport-interop", r"test_member_(wal|backend)/interop",
         r"clients/.*-oracle", r"ctl/(differential-.*|backups|data_directory|connection)",
         r"cluster/(corruption|many_keys|auth|taken_over|restart|backups|downgrade|lease)",
@@ -45,6 +46,7 @@ STAGES = {
     )),
     "tsan": Stage("unit tests with threads under ThreadSanitizer", preset="tsan", jobs_per_core=1),
     "fuzz": Stage("every fuzz target, briefly", preset="fuzz", packages=("fuzz",), targets=("fuzz-targets",), jobs_per_core=1),
+    "s3": Stage("backup and restore with a real S3 server", (r"e2e/backup_s3",)),
     "browser": Stage("the web page in Chromium", (r"ui/.*",), packages=("browser",)),
     "bare": Stage("the quickstart on freshly installed Debian 12 and 13", (r"packages/quickstart-.*",), packages=("chroot",)),
     "arm64": Stage("the arm64 archive, cross-compiled and run under qemu-user", (r"packages/arm64",), packages=("arm64",)),
@@ -58,6 +60,7 @@ CI_STAGES = ("default", "etcd", "asan")
 PREREQUISITES = {
     "tests/oracle/build_go": r"etcd-3\.7|ETCD_37|oracle_go_bin\(\)",
     "tests/oracle/build_go 3.6": r"etcd-3\.6|ETCD_36",
+    "tests/oracle/seaweedfs": r"oracle/seaweedfs",
     "tests/clients/build_go": r"clients/(build_go|go_test)",
     "tests/crash/build_go": r"crash/(build_go|cluster_test)",
     "tests/dashboards/unpack": r"tests/dashboards/|promtool",

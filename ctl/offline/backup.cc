@@ -1,0 +1,156 @@
+// backup list and backup restore.
+#include "common/codec/json_writer.h"
+#include "ctl/cli/invocation.h"
+#include "ctl/commands/backup_commands.h"
+#include "ctl/offline/backup_reader.h"
+#include "ctl/offline/restore.h"
+#include "member/backup/clock.h"
+
+namespace gatehouse::ctl {
+namespace {
+
+void write_backup_point(codec::JsonWriter& json, const backup::Point& point) {
+  json.begin_object().field("revision", point.revision);
+  json.field("time", backup::format_time(point.time_ms)).end_object();
+}
+
+std::string generations_json(const std::vector<backup::Generation>& generations) {
+  codec::JsonWriter json;
+  json.begin_array();
+  for (const backup::Generation& generation : generations) {
+    json.begin_object().field("generation", generation.name);
+    json.field("cluster_id", hex(generation.head.cluster_id)).field("bytes", generation.bytes);
+    json.field("updated", backup::format_time(generation.updated_ms()));
+    json.field("segments", generation.segments.size()).key("snapshots").begin_array();
+    for (const auto& snapshot : generation.snapshots) write_backup_point(json, snapshot.point);
+    json.end_array().key("restorable").begin_array();
+    for (const backup::Window& window : generation.windows()) {
+      write_backup_point(json.begin_object().key("from"), window.first);
+      write_backup_point(json.key("to"), window.last);
+      json.end_object();
+    }
+    json.end_array().end_object();
+  }
+  return json.end_array().take();
+}
+
+std::string generations_table(const std::vector<backup::Generation>& generations) {
+  std::vector<std::vector<std::string>> rows;
+  for (const backup::Generation& generation : generations) {
+    for (const backup::Window& window : generation.windows()) {
+      rows.push_back({generation.name, hex(generation.head.cluster_id),
+                      backup::describe(window.first), backup::describe(window.last)});
+    }
+  }
+  return draw_table({"generation", "cluster id", "from", "to"}, rows);
+}
+
+void print_generation(Output& out, const backup::Generation& generation) {
+  out.line("Generation " + generation.name + " of cluster " + hex(generation.head.cluster_id));
+  out.line("  updated:    " + backup::format_time(generation.updated_ms()));
+  out.line("  size:       " + humanize_bytes(generation.bytes) +
+           " (snapshots: " + std::to_string(generation.snapshots.size()) +
+           ", log segments: " + std::to_string(generation.segments.size()) + ")");
+  if (!generation.head_status.ok()) out.line("  problem:    " + generation.head_status.message());
+  if (generation.snapshots.empty()) out.line("  restorable: nothing; it has no complete snapshot");
+  for (const backup::Window& window : generation.windows()) {
+    out.line("  restorable: " + backup::describe(window.first) + " to " +
+             backup::describe(window.last));
+    if (window.last.index < generation.head.last.index) {
+      out.line("  problem:    " + generation.missing_after(window.last).message());
+    }
+  }
+}
+
+Exit parse_restore_goal(const FlagValues& flags, backup::Goal& goal) {
+  if (flags.given("to-revision")) {
+    if (flags.given("to-time")) return bad_arguments("use either --to-time or --to-revision");
+    goal.revision = flags.integer("to-revision");
+    if (goal.revision < 1) return bad_arguments("--to-revision must be 1 or greater");
+  } else if (flags.given("to-time")) {
+    const std::optional<uint64_t> time_ms = backup::parse_time(flags.text("to-time"));
+    if (!time_ms) {
+      return bad_arguments("--to-time must be an RFC 3339 time with a time zone, such as " +
+                           backup::format_time(backup::wall_clock_ms()));
+    }
+    goal.time_ms = *time_ms;
+  }
+  return {};
+}
+
+// After a second restore, clients may have seen the revisions that the first one bumped to.
+void warn_of_reused_revisions(const BackupReader& reader, uint64_t first_revision) {
+  for (const backup::Generation& generation : reader.generations()) {
+    if (static_cast<uint64_t>(generation.end().revision) < first_revision) continue;
+    BackupReader::warn("generation " + generation.name + " has already reached " +
+                       backup::describe(generation.end()) +
+                       "; restart the clients, or restore with a larger --bump-revision");
+  }
+}
+
+}  // namespace
+
+Exit run_backup_list(Invocation& in) {
+  CTL_RETURN_IF_FAILED(in.prepare_output());
+  BackupReader reader;
+  CTL_RETURN_IF_ERROR(reader.open(in, in.words[0]));
+  switch (in.out.format) {
+    case Format::kSimple:
+      for (const auto& generation : reader.generations()) print_generation(in.out, generation);
+      return {};
+    case Format::kJson:
+      in.out.line(generations_json(reader.generations()));
+      return {};
+    case Format::kTable:
+      in.out.write(generations_table(reader.generations()));
+      return {};
+    default:
+      return unsupported(in.out.format);
+  }
+}
+
+Exit run_backup_restore(Invocation& in) {
+  CTL_RETURN_IF_FAILED(in.prepare_output());
+  backup::Goal goal;
+  CTL_RETURN_IF_FAILED(parse_restore_goal(in.flags, goal));
+  const uint64_t bump = in.flags.unsigned_integer("bump-revision");
+  if (in.flags.given("mark-compacted") && in.flags.boolean("mark-compacted") != (bump > 0)) {
+    return bad_arguments("--mark-compacted must be true if and only if --bump-revision is not 0");
+  }
+  BackupReader reader;
+  CTL_RETURN_IF_ERROR(reader.open(in, in.words[0]));
+  const Result<const backup::Generation*> generation = reader.select(goal);
+  CTL_RETURN_IF_ERROR(generation.status());
+
+  backup::Point point;
+  const auto write = [&](const std::string& path, RestoreChanges& changes) {
+    const Result<BackupReader::Replay> replay = reader.replay(
+        **generation, goal, {.path = path, .check_results = !in.flags.boolean("skip-hash-check")});
+    CTL_RETURN_IF_ERROR(replay.status());
+    backup::Database& database = (*replay)->database();
+    CTL_RETURN_IF_ERROR(database.commit());
+    point = (*replay)->point();
+    point.revision = database.revision();
+    // Raft would not notice that members start from different data. With the point in the cluster
+    // id, they refuse each other instead. Alarms name members of the old cluster.
+    changes = {.bump = bump,
+               .revision = point.revision,
+               .cluster_id_mask = point.fingerprint + bump,
+               .clear_alarms = true};
+    return Exit();
+  };
+  CTL_RETURN_IF_FAILED(restore_directory(in, write));
+
+  const uint64_t first_revision = static_cast<uint64_t>(point.revision) + bump;
+  if (bump > 0) warn_of_reused_revisions(reader, first_revision);
+  const std::string limit = in.flags.given("to-time")
+                                ? " --to-time " + backup::format_time(goal.time_ms)
+                                : " --to-revision " + std::to_string(point.revision);
+  in.out.line("Restored " + backup::describe(point) + ". The cluster starts at revision " +
+              std::to_string(first_revision) + ".");
+  in.out.line("Restore all other members to the same point: --generation " + (*generation)->name +
+              limit);
+  return {};
+}
+
+}  // namespace gatehouse::ctl

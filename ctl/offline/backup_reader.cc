@@ -1,0 +1,198 @@
+#include "ctl/offline/backup_reader.h"
+
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstdlib>
+
+#include "common/env/file_error.h"
+#include "ctl/cli/invocation.h"
+#include "ctl/cli/progress.h"
+#include "member/backup/clock.h"
+
+namespace gatehouse::ctl {
+namespace {
+
+constexpr int kS3Attempts = 4;
+constexpr std::chrono::seconds kProgressLineInterval{5};
+
+// Shows a bar on a terminal. Restores also run in init containers, so elsewhere it prints lines.
+template <typename Work>
+Status with_backup_progress(const std::string& title, const std::string& unit, Work work) {
+  ProgressBar bar(title, 0, unit);
+  const bool terminal = isatty(STDERR_FILENO) != 0;
+  const auto start = std::chrono::steady_clock::now();
+  std::chrono::seconds printed{0};
+  return work([&](uint64_t done, uint64_t total) {
+    bar.set_total(total);
+    bar.set(done);
+    const auto elapsed =
+        std::chrono::floor<std::chrono::seconds>(std::chrono::steady_clock::now() - start);
+    if (terminal || elapsed < printed + kProgressLineInterval) return;
+    printed = elapsed;
+    std::fprintf(stderr, "%s\n", bar_text(title, done, total, unit, elapsed).c_str());
+  });
+}
+
+bool contains_goal(const backup::Generation& generation, const backup::Goal& goal) {
+  return !generation.snapshots.empty() && goal.includes(generation.snapshots.front().point) &&
+         (goal.revision == INT64_MAX || goal.revision <= generation.end().revision);
+}
+
+std::string describe_windows(const std::vector<backup::Generation>& generations) {
+  std::string text;
+  for (const backup::Generation& generation : generations) {
+    if (generation.snapshots.empty()) {
+      text += "\n  " + generation.name + "/snapshots: the first snapshot is missing or unfinished";
+    }
+    for (const backup::Window& window : generation.windows()) {
+      text += "\n  " + generation.name + ": " + backup::describe(window.first) + " to " +
+              backup::describe(window.last);
+    }
+  }
+  return text;
+}
+
+}  // namespace
+
+BackupReader::~BackupReader() {
+  if (scratch_directory_.empty()) return;
+  const Status removed = env::DiskFileSystem().remove_tree(scratch_directory_);
+  if (!removed.ok()) warn(removed.message());
+}
+
+void BackupReader::warn(const std::string& message) {
+  std::fprintf(stderr, "Warning: %s\n", message.c_str());
+}
+
+Status BackupReader::open(const Invocation& in, const std::string& location) {
+  auto target = backup::open_target({location, in.flags.text("s3-endpoint")}, kS3Attempts);
+  GATEHOUSE_RETURN_IF_ERROR(target.status());
+  target_ = *std::move(target);
+  const Waiting waiting("listing the backup");
+  auto catalog = backup::read_catalog(*target_);
+  GATEHOUSE_RETURN_IF_ERROR(catalog.status());
+  if (catalog->empty()) {
+    return not_found("no backup found in " + go_quote(location) +
+                     "; use the value of the members' --backup-to");
+  }
+  const std::string& wanted = in.flags.text("generation");
+  for (backup::Generation& generation : *catalog) {
+    if (wanted.empty() || generation.name == wanted) generations_.push_back(std::move(generation));
+  }
+  if (!generations_.empty()) return {};
+  return not_found("--generation " + go_quote(wanted) +
+                   " does not exist; the backup has:" + describe_windows(*catalog));
+}
+
+Result<const backup::Generation*> BackupReader::select(const backup::Goal& goal) const {
+  const backup::Generation* chosen = nullptr;
+  for (const backup::Generation& generation : generations_) {
+    if (!contains_goal(generation, goal)) continue;
+    if (chosen == nullptr || generation.updated_ms() >= chosen->updated_ms()) chosen = &generation;
+  }
+  if (chosen == nullptr) {
+    return not_found("the backup does not contain the requested point; it has:" +
+                     describe_windows(generations_));
+  }
+  GATEHOUSE_RETURN_IF_ERROR(check_choice(*chosen, goal));
+  if (!chosen->head_status.ok()) {
+    warn(chosen->head_status.message() + "; cannot check that the end of the log is complete");
+  }
+  if (goal.time_ms != UINT64_MAX && goal.time_ms > chosen->updated_ms()) {
+    warn("generation " + chosen->name + " was last updated at " +
+         backup::format_time(chosen->updated_ms()) + ", before the requested time");
+  }
+  return chosen;
+}
+
+Status BackupReader::check_choice(const backup::Generation& chosen,
+                                  const backup::Goal& goal) const {
+  const auto refuse = [this](const std::string& reason) {
+    return invalid_argument(reason +
+                            "; choose one with --generation:" + describe_windows(generations_));
+  };
+  for (const backup::Generation& other : generations_) {
+    if (other.snapshots.empty() && other.updated_ms() > chosen.updated_ms()) {
+      warn("generation " + other.name + " is more recent, but has no complete snapshot");
+    }
+    if (&other == &chosen || !contains_goal(other, goal)) continue;
+    if (other.updated_ms() > chosen.snapshots.front().point.time_ms) {
+      if (other.head.cluster_id != chosen.head.cluster_id) {
+        return refuse("different clusters wrote generations at the same time");
+      }
+      warn("generation " + other.name + " was written at the same time as " + chosen.name);
+    }
+    if (goal.revision != INT64_MAX) {
+      warn("the earlier generation " + other.name + " also has this revision; see --generation");
+    } else if (other.end().revision > chosen.end().revision) {
+      if (chosen.end().revision == 1) return refuse("the latest generation is an empty cluster");
+      warn("the earlier generation " + other.name + " ends at the higher " +
+           backup::describe(other.end()) + "; see --generation");
+    }
+  }
+  return {};
+}
+
+Result<backup::Replayer::Options> BackupReader::scratch(const Invocation& in) {
+  CHECK(scratch_directory_.empty());
+  std::string parent = in.flags.text("work-dir");
+  if (const char* variable = std::getenv("TMPDIR"); parent.empty() && variable != nullptr) {
+    parent = variable;
+  }
+  if (parent.empty()) parent = "/var/tmp";  // /tmp is often in memory
+  std::string directory = env::join_path(parent, "gatehouse-backup-XXXXXX");
+  if (mkdtemp(directory.data()) == nullptr) {
+    return env::file_error("create a directory in", parent, errno).with_context("--work-dir");
+  }
+  scratch_directory_ = directory;
+  return backup::Replayer::Options{.path = directory + "/db", .temporary = true};
+}
+
+Result<BackupReader::Replay> BackupReader::load(const backup::Generation& generation,
+                                                const backup::SnapshotName& snapshot,
+                                                const backup::Replayer::Options& options) {
+  auto replayer = std::make_unique<backup::Replayer>(*target_, generation, options);
+  const auto work = [&](const auto& progress) { return replayer->load(snapshot, progress); };
+  GATEHOUSE_RETURN_IF_ERROR(with_backup_progress("reading the snapshot", "bytes", work));
+  return replayer;
+}
+
+Status BackupReader::advance(backup::Replayer& replayer, const backup::Goal& goal) {
+  const auto work = [&](const auto& progress) { return replayer.advance(goal, progress); };
+  return with_backup_progress("replaying the log", "entries", work);
+}
+
+Result<BackupReader::Replay> BackupReader::replay(const backup::Generation& generation,
+                                                  const backup::Goal& goal,
+                                                  backup::Replayer::Options options) {
+  options.on_bypassed = [](const Status& damage) { warn(damage.message()); };
+  Status damage;
+  for (auto at = generation.snapshots.rbegin(); at != generation.snapshots.rend(); ++at) {
+    if (!goal.includes(at->point)) continue;
+    if (!damage.ok()) warn(damage.message() + "; trying the previous snapshot");
+    Result<Replay> loaded = load(generation, *at, options);
+    damage = loaded.status();
+    if (backup::is_damage(damage)) continue;
+    GATEHOUSE_RETURN_IF_ERROR(damage);
+
+    backup::Replayer& replayer = **loaded;
+    Status status = advance(replayer, goal);
+    if (status.ok()) return loaded;
+    if (!backup::is_damage(status)) return status;
+    const backup::Point& reached = replayer.point();
+    if (reached.revision == goal.revision && replayer.database().revision() == goal.revision) {
+      warn(status.message() + "; the requested revision precedes the damage");
+      return loaded;
+    }
+    return backup::data_loss(status.message() + "\nThe last restorable point before it is " +
+                             backup::describe(reached) + ": use --generation " + generation.name +
+                             " --to-revision " + std::to_string(reached.revision));
+  }
+  return backup::data_loss(damage.message() + "\nGeneration " + generation.name +
+                           " has no earlier snapshot. Run \"backup verify\" to find the points "
+                           "that can be restored.");
+}
+
+}  // namespace gatehouse::ctl

@@ -1,0 +1,52 @@
+// BackupReader: a continuous backup as the commands read it, with progress and warnings on stderr.
+// It never writes to the backup.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "member/backup/replayer.h"
+
+namespace gatehouse::ctl {
+
+class Invocation;
+
+class BackupReader {
+ public:
+  BackupReader() = default;
+  ~BackupReader();
+  BackupReader(const BackupReader&) = delete;
+  BackupReader& operator=(const BackupReader&) = delete;
+
+  // Uses --s3-endpoint and --generation. Fails if there is no backup at the location.
+  Status open(const Invocation& in, const std::string& location);
+  const std::vector<backup::Generation>& generations() const { return generations_; }
+
+  // The most recent generation that contains the goal. Fails if that is probably not the one that
+  // the operator means.
+  Result<const backup::Generation*> select(const backup::Goal& goal) const;
+
+  // Options for a database in a private directory under --work-dir, which is removed at the end.
+  Result<backup::Replayer::Options> scratch(const Invocation& in);
+
+  // Replayers must not outlive the reader.
+  using Replay = std::unique_ptr<backup::Replayer>;
+  Result<Replay> load(const backup::Generation& generation, const backup::SnapshotName& snapshot,
+                      const backup::Replayer::Options& options);
+  static Status advance(backup::Replayer& replayer, const backup::Goal& goal);
+  // Loads the latest intact snapshot before the goal and advances to the goal.
+  Result<Replay> replay(const backup::Generation& generation, const backup::Goal& goal,
+                        backup::Replayer::Options options);
+
+  static void warn(const std::string& message);
+
+ private:
+  Status check_choice(const backup::Generation& chosen, const backup::Goal& goal) const;
+
+  std::unique_ptr<backup::Target> target_;
+  std::vector<backup::Generation> generations_;
+  std::string scratch_directory_;
+};
+
+}  // namespace gatehouse::ctl

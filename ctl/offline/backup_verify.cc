@@ -1,0 +1,122 @@
+// backup verify: replays each generation from its first snapshot, and compares the result with
+// every later snapshot.
+#include <optional>
+
+#include "ctl/cli/invocation.h"
+#include "ctl/commands/backup_commands.h"
+#include "ctl/offline/backup_reader.h"
+
+namespace gatehouse::ctl {
+namespace {
+
+class BackupVerifier {
+ public:
+  BackupVerifier(BackupReader& reader, backup::Replayer::Options options, Output& out)
+      : reader_(reader), options_(std::move(options)), out_(out) {
+    options_.on_bypassed = [this](const Status& damage) { report(damage.message()); };
+  }
+
+  // Damage is printed and counted. An error means that the check could not be completed.
+  Status verify(const backup::Generation& generation, bool latest) {
+    print("Generation " + generation.name);
+    last_.reset();
+    if (!generation.head_status.ok()) report(generation.head_status.message());
+    if (generation.snapshots.empty() && latest) {
+      report(generation.name + "/snapshots: the first snapshot is missing or unfinished");
+    }
+    for (const backup::SnapshotName& snapshot : generation.snapshots) {
+      GATEHOUSE_RETURN_IF_ERROR(verify_snapshot(generation, snapshot));
+    }
+    GATEHOUSE_RETURN_IF_ERROR(advance(generation, UINT64_MAX));
+    if (replay_) {
+      const Result<mvcc::HashResult> hash = replay_->database().hash_kv();
+      GATEHOUSE_RETURN_IF_ERROR(hash.status());
+      print("  ok    log replayed to revision " + std::to_string(hash->revision) + ", hashkv " +
+            std::to_string(hash->hash));
+      replay_.reset();
+    }
+    print("  Last restorable point: " + (last_ ? backup::describe(*last_) : "none"));
+    return {};
+  }
+
+  size_t problems() const { return problems_; }
+
+ private:
+  Status verify_snapshot(const backup::Generation& generation,
+                         const backup::SnapshotName& snapshot) {
+    GATEHOUSE_RETURN_IF_ERROR(advance(generation, snapshot.point.index));
+    Result<BackupReader::Replay> loaded = reader_.load(generation, snapshot, options_);
+    if (backup::is_damage(loaded.status())) {
+      report(loaded.status().message());
+      return {};
+    }
+    GATEHOUSE_RETURN_IF_ERROR(loaded.status());
+    if (replay_ && replay_->database().state_hash() != (*loaded)->database().state_hash()) {
+      report(snapshot.path(generation.name) + " has a different hash than the replayed log");
+    } else {
+      print("  ok    snapshot at " + backup::describe(snapshot.point) +
+            (replay_ ? " matches the replayed log" : ""));
+    }
+    replay_ = *std::move(loaded);
+    return {};
+  }
+
+  // Drops the replay if it cannot reach the index.
+  Status advance(const backup::Generation& generation, uint64_t index) {
+    if (!replay_) return {};
+    Status status = BackupReader::advance(*replay_, {.index = index});
+    last_ = replay_->point();
+    if (!backup::is_damage(status)) return status;
+    replay_.reset();
+    // A new snapshot can be ahead of the log.
+    if (status.code() != StatusCode::kNotFound || last_->index < generation.head.last.index ||
+        !generation.head_status.ok()) {
+      report(status.message() + "; the last restorable point before it is " +
+             backup::describe(*last_));
+    }
+    return {};
+  }
+
+  void report(const std::string& problem) {
+    ++problems_;
+    print("  FAIL  " + problem);
+  }
+
+  void print(const std::string& line) {
+    out_.line(line);
+    out_.flush();
+  }
+
+  BackupReader& reader_;
+  backup::Replayer::Options options_;
+  Output& out_;
+  BackupReader::Replay replay_;
+  std::optional<backup::Point> last_;
+  size_t problems_ = 0;
+};
+
+}  // namespace
+
+Exit run_backup_verify(Invocation& in) {
+  CTL_RETURN_IF_FAILED(in.prepare_output());
+  if (in.out.format != Format::kSimple) return unsupported(in.out.format);
+  BackupReader reader;
+  CTL_RETURN_IF_ERROR(reader.open(in, in.words[0]));
+  const Result<backup::Replayer::Options> options = reader.scratch(in);
+  CTL_RETURN_IF_ERROR(options.status());
+  uint64_t latest_ms = 0;
+  for (const backup::Generation& generation : reader.generations()) {
+    latest_ms = std::max(latest_ms, generation.updated_ms());
+  }
+  BackupVerifier verifier(reader, *options, in.out);
+  for (const backup::Generation& generation : reader.generations()) {
+    CTL_RETURN_IF_ERROR(verifier.verify(generation, generation.updated_ms() == latest_ms));
+  }
+  if (verifier.problems() > 0) {
+    return {kExitError, "problems found in the backup: " + std::to_string(verifier.problems())};
+  }
+  in.out.line("The backup is intact.");
+  return {};
+}
+
+}  // namespace gatehouse::ctl

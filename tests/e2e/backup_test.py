@@ -1,0 +1,134 @@
+#!/usr/bin/env python3
+"""Continuous backup of a single member, and `gatehousectl backup`."""
+
+import datetime
+import json
+import pathlib
+
+import backup_support
+from backup_support import BUMP, call, metric, pairs, put, put_all, values, wait_for_backup
+from s3_server import S3Server
+
+import support
+from support import wait_for
+
+
+def flip_bit(path):
+    content = bytearray(path.read_bytes())
+    content[len(content) // 2] ^= 1
+    path.write_bytes(content)
+
+
+class Backup(backup_support.Case):
+    def files(self, pattern):
+        return sorted(self.target.glob("*/" + pattern))
+
+    def test_restores_keys_leases_users_and_roles(self):
+        member = self.member()
+        call(member, "lease/grant", ID=7, TTL=600)
+        put(member, "app/leased", lease=7)
+        call(member, "kv/compaction", revision=put_all(member, {f"many/{i}": "x" for i in range(300)}))
+        self.ctl(member, "del", "many/", "--prefix")  # large enough to be applied in the background
+        self.enable_auth(member)
+        self.ctl(member, "--user=app:pw2", "put", "denied", "x", code=1)
+        self.ctl(member, "--user=app:pw2", "put", "app/last", "x")
+        read = ("--user=root:pw", "get", "", "--prefix", "-w", "json")
+        before = json.loads(self.ctl(member, *read))
+        hashed = json.loads(self.ctl(member, "--user=root:pw", "endpoint", "hashkv", "-w", "json"))[0]["HashKV"]["hash"]
+        wait_for_backup(member, before["header"]["revision"])
+        member.kill()
+
+        self.assertIn(f"hashkv {hashed}", self.tool("backup", "verify", self.target))
+        self.assertEqual([path for path in [self.target, *self.target.rglob("*")] if path.stat().st_mode & 0o077], [])
+        restored = self.restored()
+        after = json.loads(self.ctl(restored, *read))
+        self.assertEqual(after["kvs"], before["kvs"])
+        self.assertEqual(after["header"]["revision"], before["header"]["revision"] + BUMP)
+        self.assertRegex(self.ctl(restored, "--user=app:pw2", "lease", "timetolive", "7", "--keys"), r"TTL\(600s\).*app/leased")
+        self.assertIn("permission denied", self.ctl(restored, "--user=app:pw2", "get", "other", code=1))
+
+    def test_restores_a_revision_or_time_across_a_restart(self):
+        member = self.member()
+        wait_for_backup(member, put(member, "k", "first"))
+        moment = datetime.datetime.now(datetime.timezone(datetime.timedelta(hours=2)))
+        member.stop()
+        member.start()
+        wait_for_backup(member, 2)
+        second = put(member, "k", "second")
+        put(member, "k", "third")
+        member.stop()  # ships the rest
+        self.assertEqual(len(self.generations()), 1)
+        self.assertEqual(values(self.restored()), {"k": "third"})
+        self.assertEqual(values(self.restored("--to-time", moment.isoformat())), {"k": "first"})
+        unbumped = self.restored("--to-revision", second, "--bump-revision=0")
+        self.assertEqual(values(unbumped), {"k": "second"})
+        self.assertEqual(put(unbumped, "k"), second + 1)
+        for flag in ("--to-revision=99", "--to-time=2001-01-01T00:00:00Z"):
+            self.assertRegex(self.restore(member, flag, code=1), r"does not contain.*\n.*revision 1 .* to revision 4 ")
+        self.assertIn("time zone", self.restore(member, "--to-time=2026-01-01T00:00:00", code=128))
+
+    def test_names_damage_and_the_last_restorable_point(self):
+        member = self.member()
+        for key in "abc":
+            wait_for_backup(member, put(member, key))
+        member.stop()
+        *_, middle, last = self.files("log/*")
+
+        def expect(text, revision):
+            self.assertRegex(self.tool("backup", "verify", self.target, code=1),
+                             rf"(?s){text}.*Last restorable point: revision {revision} ")
+            self.assertRegex(self.restore(member, code=1), rf"(?s){text}.*--to-revision {revision}\b")
+            self.assertFalse(member.data_dir.exists())
+
+        last.unlink()
+        expect("log is missing", 3)
+        flip_bit(middle)
+        expect(middle.name + " is damaged", 2)
+        self.assertEqual(values(self.restored("--to-revision=2")), {"a": "v"})
+        (part,) = self.files("parts/*")
+        part.unlink()
+        self.assertIn(part.name + " is missing", self.restore(member, code=1))
+
+    def test_bypasses_a_damaged_snapshot(self):
+        member = self.member("--backup-snapshot-interval=500ms")
+        revision = put(member, "k")
+        wait_for_backup(member, revision)
+        wait_for(lambda: self.generations()[0]["snapshots"][-1]["revision"] == revision, "another snapshot")
+        member.stop()
+        self.assertIn("matches the replayed log", self.tool("backup", "verify", self.target))
+        flip_bit(self.files("parts/*")[-1])
+        self.assertIn(".part is damaged", self.tool("backup", "verify", self.target, code=1))
+        self.assertEqual(values(self.restored()), {"k": "v"})
+
+    def test_s3_with_encryption_and_retention(self):
+        server = S3Server()
+        self.addCleanup(server.stop)
+        self.target, self.environment = "s3://backups/a b&c/", server.environment
+        member = self.member("--backup-s3-kms-key-id=alias/k", "--backup-snapshot-interval=500ms", "--backup-retention=500ms")
+        first = {key for key in list(server.objects) if key.endswith((".part", ".snapshot"))}
+        self.assertTrue(first)
+        wait_for_backup(member, put(member, "k"))
+        wait_for(lambda: not first & set(server.objects), "the first snapshot to expire")
+        self.assertEqual(metric(member, "failures_total"), 0)
+        expected = pairs(member)
+        member.stop()
+        self.assertEqual(pairs(self.restored()), expected)
+        self.assertEqual({(each["x-amz-server-side-encryption"], each["x-amz-server-side-encryption-aws-kms-key-id"])
+                          for each in server.put_headers}, {("aws:kms", "alias/k")})
+        self.assertIn("NoSuchBucket", self.tool("backup", "list", "s3://other", code=1))
+
+    def test_reads_format_version_1(self):
+        self.target = pathlib.Path(__file__).resolve().with_name("backup_format_1")
+        self.assertIn("revision 4, hashkv 1339665656", self.tool("backup", "verify", self.target))
+        self.assertEqual(values(self.restored()), {"k": "new", "leased": "v"})
+
+    def test_refuses_invalid_locations(self):
+        self.assertIn("no backup found", self.tool("backup", "list", self.target, code=1))
+        (member,) = self.members(1, "--backup-to=s3:/typo", backup=False)
+        member.spawn()
+        self.assertEqual(member.process.wait(30), 1)
+        self.assertIn("--backup-to: expected a directory or s3://bucket/prefix", member.log())
+
+
+if __name__ == "__main__":
+    support.main()
