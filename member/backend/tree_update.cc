@@ -73,6 +73,7 @@ std::unique_ptr<TreeUpdate::Draft> TreeUpdate::apply(const PageView& page,
     slots[i].draft = apply(child, changes.first(count));
     changes = changes.subspan(count);
   }
+  if (fill_ == kAppendFill) join_thinned_leaves(*branch);
   merge_small_children(*branch);
   return branch;
 }
@@ -102,6 +103,24 @@ void TreeUpdate::merge(const PageView& page, std::span<const Change> changes, Dr
 bool TreeUpdate::too_small(const Draft& draft) const {
   return draft.count() <= (draft.leaf ? 1u : 2u) ||
          static_cast<double>(draft.bytes()) <= static_cast<double>(image_.page_bytes) * fill_ / 2;
+}
+
+// A compaction thins out long stretches of leaves that will never grow again. They are rewritten
+// anyway, so cutting each stretch as a whole writes fewer pages and leaves them full.
+void TreeUpdate::join_thinned_leaves(Draft& branch) const {
+  const auto full = static_cast<size_t>(static_cast<double>(image_.page_bytes) * fill_);
+  Draft* stretch = nullptr;
+  for (Slot& slot : branch.slots) {
+    Draft* leaf = slot.draft.get();
+    if (leaf == nullptr || !leaf->leaf || !leaf->shrunk || leaf->bytes() > full) {
+      stretch = nullptr;
+    } else if (stretch == nullptr) {
+      stretch = leaf;
+    } else {
+      stretch->pairs.insert(stretch->pairs.end(), leaf->pairs.begin(), leaf->pairs.end());
+      leaf->pairs.clear();  // merge_small_children() drops it
+    }
+  }
 }
 
 void TreeUpdate::merge_small_children(Draft& branch) {

@@ -90,6 +90,7 @@ class TreeUpdate {
   static void merge(const PageView& page, std::span<const Change> changes, Draft& draft);
   std::unique_ptr<Draft> updated_root(const PageView& root, std::span<const Change> changes);
   bool too_small(const Draft& draft) const;
+  void join_thinned_leaves(Draft& branch) const;
   void merge_small_children(Draft& branch);
   void write_children(Draft& branch);
   // Cuts the draft, writes the pieces and appends a slot for each.

@@ -217,6 +217,27 @@ TEST(Backend, PagesAreUsedAgainOnceNobodyReadsThem) {
   EXPECT_EQ(value_of(*backend->read(), Bucket::kLease, "49"), std::string(200, 'a' + 49 % 26));
 }
 
+TEST(Backend, RowsThatSurviveACompactionArePacked) {
+  constexpr uint64_t kRows = 3000;
+  env::SimFileSystem disk;
+  auto backend = open_backend(disk);
+  const auto commit = [&] {
+    backend->writer().end();
+    ASSERT_TRUE(backend->commit().ok());
+  };
+  const std::string value(1100, 'v');  // three to a page
+  for (uint64_t i = 1; i <= kRows; ++i)
+    backend->writer().append(Bucket::kKey, revision_key(i), value);
+  commit();
+  const uint64_t before = backend->size_in_use_bytes();
+  for (uint64_t i = 1; i <= kRows; i += 3) backend->writer().remove(Bucket::kKey, revision_key(i));
+  commit();
+  backend->writer().put(Bucket::kMeta, "k", "v");  // the next commit releases the old pages
+  commit();
+  EXPECT_LT(backend->size_in_use_bytes(), before * 3 / 4);
+  EXPECT_EQ(value_of(*backend->read(), Bucket::kKey, revision_key(kRows)), value);
+}
+
 TEST(Backend, ItIsKnownBeforeACommitHowLargeTheFileWillBe) {
   for (const size_t value_bytes : {size_t{40}, size_t{1000}, size_t{3000}, size_t{256} << 10}) {
     SCOPED_TRACE(value_bytes);
