@@ -10,6 +10,7 @@ namespace gatehouse::backend {
 namespace {
 
 constexpr std::chrono::milliseconds kRetiredPoll{20};
+constexpr size_t kMaxWaiting = 4;
 constexpr uint64_t kSmallStep = uint64_t{512} << 10;
 constexpr uint64_t kLargeStep = uint64_t{4} << 20;
 constexpr uint64_t kManySteps = 4096;  // each is a sync, which a slow disk takes long for
@@ -33,6 +34,13 @@ void RetiredFiles::add(Image image) {
   images_.push_back(std::move(image));
   if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
   changed_.notify_one();
+}
+
+void RetiredFiles::add_unmapped(std::unique_ptr<env::File> file) {
+  if (const MutexLock lock(mutex_); images_.size() >= kMaxWaiting) return;
+  Image image;
+  image.file = std::move(file);
+  add(std::move(image));
 }
 
 // While a file system frees blocks the log's syncs wait: 100 ms for a gigabyte on ext4, 1 ms

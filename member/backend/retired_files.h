@@ -1,5 +1,6 @@
-// RetiredFiles: closes database files that were replaced. Unmapping and freeing gigabytes takes
-// seconds, which would otherwise fall on the last reader of the file: an event loop. Any thread.
+// RetiredFiles: closes database files that were replaced, and log segments that were purged.
+// Unmapping and freeing gigabytes takes seconds, which would otherwise fall on the last reader of
+// the file: an event loop. Any thread.
 #pragma once
 
 #include <condition_variable>
@@ -20,6 +21,9 @@ class RetiredFiles {
 
   // Closes it on a thread of its own, once nobody else holds it.
   void add(Image image);
+  // The same for a file that is not mapped. If files are piling up it is closed immediately, so
+  // that they cannot fill the disk.
+  void add_unmapped(std::unique_ptr<env::File> file);
 
  private:
   void run();

@@ -39,7 +39,7 @@ void Snapshotter::on_batch(uint64_t index, uint64_t applied_bytes, const Describ
     last_bytes_ = applied_bytes;
     forced_ = false;
     take(std::make_shared<const raft::Snapshot>(describe()));
-    purge();
+    purge(nullptr);
     return;
   }
   {
@@ -57,12 +57,16 @@ void Snapshotter::run() {
   name_this_thread("snapshotter");
   const std::chrono::milliseconds interval(options_.purge_interval_ms);
   auto next_purge = std::chrono::steady_clock::now();  // what an earlier start left
+  backend::RetiredFiles retired;
   MutexLock lock(mutex_);
   while (!stopping_) {
     if (wanted_) {
       const auto snapshot = std::exchange(wanted_, nullptr);
       busy_ = true;
       lock.unlock();
+      // A few segments now rather than many at the next interval. Before the new snapshot, whose
+      // predecessor is needed until the log records it.
+      purge(&retired);
       take(snapshot);
       lock.lock();
       busy_ = false;
@@ -70,7 +74,7 @@ void Snapshotter::run() {
     }
     if (std::chrono::steady_clock::now() >= next_purge) {
       lock.unlock();
-      purge();
+      purge(&retired);
       lock.lock();
       next_purge = std::chrono::steady_clock::now() + interval;
       continue;
@@ -94,7 +98,10 @@ void Snapshotter::take(const std::shared_ptr<const raft::Snapshot>& snapshot) {
   handler_.on_snapshot(snapshot, compact_to);
 }
 
-void Snapshotter::purge() {
+void Snapshotter::purge(backend::RetiredFiles* retired) {
+  const wal::Dispose dispose = [retired](std::unique_ptr<env::File> segment) {
+    if (retired != nullptr) retired->add_unmapped(std::move(segment));
+  };
   struct Kind {
     const std::string& directory;
     const char* suffix;
@@ -105,7 +112,7 @@ void Snapshotter::purge() {
                            Kind{options_.snap_directory, ".snap.db", options_.max_snapshots}}) {
     if (kind.keep == 0) continue;
     const Result<std::vector<std::string>> removed =
-        wal::purge(files_, kind.directory, kind.suffix, kind.keep);
+        wal::purge(files_, kind.directory, kind.suffix, kind.keep, dispose);
     if (!removed.ok()) {
       LOG_WARN(logger_, "old files could not be removed", {"error", removed.status().message()});
       continue;

@@ -21,6 +21,7 @@
 #include "common/env/file_system.h"
 #include "common/log/log.h"
 #include "member/backend/backend.h"
+#include "member/backend/retired_files.h"
 #include "member/raft/types.h"
 #include "member/snap/snap.h"
 
@@ -77,7 +78,7 @@ class Snapshotter {
  private:
   void run();
   void take(const std::shared_ptr<const raft::Snapshot>& snapshot);
-  void purge();
+  void purge(backend::RetiredFiles* retired);
 
   env::FileSystem& files_;
   backend::Backend& backend_;

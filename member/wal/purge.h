@@ -2,6 +2,8 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,7 +17,11 @@ namespace gatehouse::wal {
 // name until `keep` are left. A ".wal" that is locked is still needed, and so are all after it.
 // Each removal is durable before the next, so that a crash leaves no gap. Returns the names
 // removed; stops at the first error, and returns it when nothing was removed. Blocking, any thread.
+// `dispose` receives each removed segment, still open: closing it frees its blocks, which can stall
+// other files' syncs.
+using Dispose = std::function<void(std::unique_ptr<env::File>)>;
 Result<std::vector<std::string>> purge(env::FileSystem& files, const std::string& directory,
-                                       std::string_view suffix, size_t keep);
+                                       std::string_view suffix, size_t keep,
+                                       const Dispose& dispose = nullptr);
 
 }  // namespace gatehouse::wal

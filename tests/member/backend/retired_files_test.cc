@@ -104,6 +104,19 @@ TEST(RetiredFiles, AFileThatOthersHaveStaysWholeAndIsClosedAfterItsLastReader) {
   EXPECT_TRUE(closed.get().empty());
 }
 
+TEST(RetiredFiles, SegmentsDoNotPileUpBehindASlowDisk) {
+  RetiredFiles retired;
+  int still_open = 0;
+  for (int i = 0; i < 20; ++i) {
+    auto file = std::make_unique<CutFile>(1024 * kMegabyte, true, std::chrono::milliseconds(10));
+    const std::future<Steps> closed = file->closed();
+    retired.add_unmapped(std::move(file));
+    if (closed.wait_for(Clock::duration()) == std::future_status::timeout) ++still_open;
+  }
+  EXPECT_GE(still_open, 4);
+  EXPECT_LE(still_open, 5);
+}
+
 TEST(RetiredFiles, AMemberThatStopsDoesNotWaitForAllSteps) {
   std::future<Steps> closed;
   {
