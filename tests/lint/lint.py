@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What is newer than release 0.1.0 is written as the project's tools want it. Older lines change where work takes one.
 
-    lint.py format               the lines of C++, by clang-format
+    lint.py format [--all]       the lines of C++ in files changed since TIDIED, or in all, by clang-format
     lint.py tidy [--all]         the lines of C++ since TIDIED, or all, which takes half an hour, by clang-tidy
     lint.py python               new files of Python, by ruff and mypy
     lint.py includes             the direction of includes between directories
@@ -21,8 +21,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 RELEASE = "ea38c88"
 VERSION = 14  # others lay out code in other ways
 SKIPPED = 77
-# The lines from RELEASE up to this commit have passed clang-tidy. It takes ten seconds for each unit that has changed since:
-# move this on to a commit at which lint/tidy has passed.
+# The lines from RELEASE up to this commit have passed clang-format and clang-tidy. Each unit that has changed since
+# takes up to 30 seconds: move this on to a commit at which lint/format and lint/tidy have passed.
 TIDIED = "d2899a1"
 SOURCES = ("*.cc", "*.h")
 # What each directory may include. The first entry that a path begins with applies.
@@ -60,14 +60,19 @@ def check_history(commit: str) -> None:
         raise NotHereError(f"the Git history does not reach back to {commit}")
 
 
-def changes(since: str) -> str:
-    check_history(since)
-    return git("diff", "-U0", "-M", "-l0", since, "--", *SOURCES)
+def changes(everything: bool) -> str:
+    """The diff since RELEASE. Unless `everything`, without the files that are unchanged since TIDIED."""
+    diff = git("diff", "-U0", "-M", "-l0", RELEASE, "--", *SOURCES)
+    if everything:
+        return diff
+    check_history(TIDIED)
+    recent = set(git("diff", "--name-only", TIDIED).split())
+    return "".join(part for part in re.split(r"(?m)^(?=diff --git )", diff) if part.partition("\n")[0].partition(" b/")[2] in recent)
 
 
-def format_lines() -> int:
+def format_lines(everything: bool) -> int:
     command = [tool("clang-format-diff"), "-p1", "-style=file", "-binary", tool("clang-format")]
-    done = subprocess.run(command, input=changes(RELEASE), capture_output=True, text=True, cwd=ROOT, check=True)
+    done = subprocess.run(command, input=changes(everything), capture_output=True, text=True, cwd=ROOT, check=True)
     print(done.stdout)
     if done.stdout:
         print("Mend it: git diff -U0 " + RELEASE + " -- '*.cc' '*.h' | " + f"clang-format-diff-{VERSION} -p1 -i")
@@ -187,7 +192,7 @@ def main() -> int:
     try:
         check_history(RELEASE)
         if options.what == "format":
-            return format_lines()
+            return format_lines(options.all)
         return tidy(options.build.resolve(), options.all) if options.what == "tidy" else python()
     except NotHereError as why:
         print(f"skipped: {why}")
