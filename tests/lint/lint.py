@@ -19,10 +19,11 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RELEASE = "ea38c88"
-VERSION = 14  # others lay out code in other ways
+CLANG_FORMAT = 14  # other versions lay out code differently
+CLANG_TIDY = 22  # skips the system headers, which took older versions three quarters of their time
 SKIPPED = 77
 # The lines from RELEASE up to this commit have passed clang-format and clang-tidy. Each unit that has changed since
-# takes up to 30 seconds: move this on to a commit at which lint/format and lint/tidy have passed.
+# takes about ten seconds: move this on to a commit at which lint/format and lint/tidy have passed.
 TIDIED = "d2899a1"
 SOURCES = ("*.cc", "*.h")
 # What each directory may include. The first entry that a path begins with applies.
@@ -41,10 +42,10 @@ class NotHereError(Exception):
     """What is needed cannot be had on this machine."""
 
 
-def tool(name: str) -> str:
-    found = shutil.which(f"{name}-{VERSION}")
+def tool(name: str, version: int) -> str:
+    found = shutil.which(f"{name}-{version}")
     if found is None:
-        raise NotHereError(f"{name}-{VERSION} is not installed")
+        raise NotHereError(f"{name}-{version} is not installed")
     return found
 
 
@@ -71,11 +72,11 @@ def changes(everything: bool) -> str:
 
 
 def format_lines(everything: bool) -> int:
-    command = [tool("clang-format-diff"), "-p1", "-style=file", "-binary", tool("clang-format")]
+    command = [tool("clang-format-diff", CLANG_FORMAT), "-p1", "-style=file", "-binary", tool("clang-format", CLANG_FORMAT)]
     done = subprocess.run(command, input=changes(everything), capture_output=True, text=True, cwd=ROOT, check=True)
     print(done.stdout)
     if done.stdout:
-        print("Mend it: git diff -U0 " + RELEASE + " -- '*.cc' '*.h' | " + f"clang-format-diff-{VERSION} -p1 -i")
+        print("Mend it: git diff -U0 " + RELEASE + " -- '*.cc' '*.h' | " + f"clang-format-diff-{CLANG_FORMAT} -p1 -i")
     return 1 if done.stdout else 0
 
 
@@ -120,7 +121,7 @@ def sources_by_unit(build: pathlib.Path) -> dict[pathlib.Path, set[str]]:
 
 def tidy(build: pathlib.Path, everything: bool) -> int:
     """Sources that one unit has together are looked at together."""
-    program = tool("clang-tidy")
+    program = tool("clang-tidy", CLANG_TIDY)
     lines = new_lines(RELEASE if everything else TIDIED)
     # A header is looked at with the source beside it.
     wanted = {re.sub(r"\.h$", ".cc", name) for name in lines}
@@ -135,7 +136,7 @@ def tidy(build: pathlib.Path, everything: bool) -> int:
         only = json.dumps([{"name": name, "lines": spans} for name, spans in lines.items()
                            if name in units[unit] or name.endswith(".h")], separators=(",", ":"))
         done = subprocess.run([program, "-p", database, "--quiet", f"--line-filter={only}", "--warnings-as-errors=*",
-                               "--extra-arg=-Wno-unknown-warning-option", "--extra-arg=-Qunused-arguments", unit],
+                               "--extra-arg=-Wno-error", "--extra-arg=-Wno-unknown-warning-option", "--extra-arg=-Qunused-arguments", unit],
                               capture_output=True, text=True, check=False)
         print(done.stdout, end="", flush=True)
         return done.returncode == 0

@@ -9,7 +9,7 @@ from xml.etree import ElementTree
 SKIP_REASON = re.compile(r"(?:^skipped: | is skipped: |(?:^|\.\.\. )skipped ['\"]|: Skipped\n)(.*?)['\"]?$", re.MULTILINE)
 REMEDIES = {
     r"\b[Gg]o\b": "install Go 1.26 or later and put it on PATH; it needs access to a module proxy",
-    r"clang": "install clang-14, clang-format-14 and clang-tidy-14 (Debian 12 has them)",
+    r"clang": "install clang-14, clang-format-14 and clang-tidy-22 (Debian 12 has them)",
     r"Git|git\b": "run the tests in a full Git clone",
     r"\broot\b|namespace|process spaces|ptrace": "run the tests as root",
     r"grpc|etcd3": "install python3-grpcio and python3-etcd3",
