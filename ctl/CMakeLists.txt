@@ -19,7 +19,7 @@ gatehouse_library(ctl
           offline/migrate_directory.cc offline/restore.cc offline/snapshot_file.cc offline/v2_tree.cc
   DEPS common_base common_tls proto_etcd
   PRIVATE_DEPS common_codec common_env common_httpio common_log common_loop common_net common_rpc etcd_transcode
-               etcd_v2keys_layout etcd member_apply member_backend member_backup member_membership member_mvcc member_options
+               etcd_services etcd_v2keys_layout etcd member_apply member_backend member_backup member_membership member_mvcc member_options
                member_replica member_schema member_snap member_wal PkgConfig::openssl Threads::Threads)
 # The tool waits for servers, so -O2 would only lengthen the build.
 target_compile_options(ctl PRIVATE $<$<CONFIG:Release>:-O1>)

@@ -8,21 +8,26 @@
 namespace gatehouse::proxy {
 
 inline constexpr char kConnectionsPage[] = "connections";
+inline constexpr char kDeclarationsPage[] = "declarations";
 inline constexpr char kMirrorsPage[] = "mirrors";
 inline constexpr char kQueuesPage[] = "queues";
 inline constexpr char kServicesPage[] = "services";
+inline constexpr char kTemplatesPage[] = "templates";
 inline constexpr char kUpstreamsPage[] = "upstreams";
 inline constexpr char kWatchersPage[] = "watchers";
 
 inline std::vector<debug::PageInfo> debug_pages() {
   return {
       {kConnectionsPage, "clients: streams, and bytes that they have not taken"},
+      {kDeclarationsPage, "rejected declarations of services and templates"},
       {kMirrorsPage,
        "key ranges held here: why, state, revision, keys, age, how much they are used",
        /*has_keys=*/true},
       {kQueuesPage, "what waits for a member's answer"},
       {kServicesPage,
        "services of this host: healthy or not, for how long, what the last check said"},
+      {kTemplatesPage, "templates: current, waiting for keys, or failing and why",
+       /*has_keys=*/true},
       {kUpstreamsPage, "members, as each loop sees them: state, calls and streams under way"},
       {kWatchersPage, "watches: their range, from a mirror or a member, synced, behind or parked",
        /*has_keys=*/true},

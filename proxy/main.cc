@@ -14,6 +14,7 @@
 #include "common/env/service.h"
 #include "common/log/log.h"
 #include "common/log/nonblocking.h"
+#include "proxy/dry_run.h"
 #include "proxy/layer4/gateway.h"
 #include "proxy/options/options.h"
 #include "proxy/proxy.h"
@@ -64,7 +65,11 @@ int main(int argc, char** argv) {
   const auto parse = [&command] {
     return proxy::parse_options(command.argc(), command.argv(), environ);
   };
-  return serve(parse(), "starting gatehouse-proxy",
+  const proxy::ParsedOptions parsed = parse();
+  if (const auto* options = std::get_if<proxy::Options>(&parsed)) {
+    if (!options->dry_run_template.empty()) return proxy::dry_run_templates(*options);
+  }
+  return serve(parsed, "starting gatehouse-proxy",
                [&parse](const proxy::Options& options, const log::Logger& logger) {
                  return proxy::run(options, parse, logger);
                });

@@ -6,6 +6,7 @@
 #include "common/net/address.h"
 #include "common/rpc/reflection.h"
 #include "common/web/answer.h"
+#include "etcd/services/handler.h"
 #include "proxy/dns/service_list.h"
 #include "proxy/key_space/confined.h"
 #include "proxy/local_services/api.h"
@@ -180,12 +181,20 @@ void Route::show() {
   });
   add(kWatchersPage, [this](debug::Part& part) { from_mirrors_.watch.tell(part); });
   if (keeper_) add(kMirrorsPage, [this](debug::Part& part) { keeper_->tell(part); });
+  add(kDeclarationsPage, [this](debug::Part& part) {
+    if (agent_) agent_->describe_rejected(part);
+  });
+  add(kTemplatesPage, [this](debug::Part& part) {
+    if (templates_) templates_->describe(part);
+  });
 }
 
 void Route::begin_registration() {
   if (options_.local_services) {
+    const std::optional<local_services::Catalog>& catalog = shared_.process.catalog;
     agent_ = std::make_unique<local_services::Agent>(loop_, upstream_, *options_.local_services,
-                                                     shared_.registry, shared_.logger);
+                                                     shared_.registry, shared_.logger,
+                                                     catalog ? &catalog->heartbeats() : nullptr);
     sources_.push_back(
         shared_.process.pages.add(kServicesPage, options_.name, loop_,
                                   [this](debug::Part& part) { agent_->describe(part); }));
@@ -198,7 +207,7 @@ void Route::begin_registration() {
 }
 
 void Route::declare(const local_services::Declared& declared) {
-  agent_->declare(declared.services, declared.drained);
+  agent_->declare(declared);
   if (!templates_ && !declared.templates.empty()) {
     const auto& records = options_.local_services->services;
     templates_.emplace(
@@ -234,14 +243,22 @@ std::unique_ptr<http::StreamHandler> Route::start_rest(http::ServerStream& strea
 }
 std::unique_ptr<http::StreamHandler> Route::start_services(http::ServerStream& stream) {
   const std::string_view path = web::path_of(stream.request());
-  const bool list = stream.request().method == "GET" && path == "/services";
-  if (!options_.local_services || (!list && !local_services::is_api_path(path))) return nullptr;
-  if (list)
-    return dns::start_service_list(stream, loop_, local_, service_list_tokens_,
-                                   options_.service_prefix);
+  etcd::TokenCache& tokens = service_list_tokens_;
+  if (!options_.local_services) {
+    if (path != etcd::kClusterServicesPath) return nullptr;
+    return etcd::start_cluster_services(stream, loop_, local_, tokens);
+  }
+  const std::string& prefix = options_.service_prefix;
+  const std::string& domain = options_.local_services->services.domain;
+  if (path == etcd::kClusterServicesPath) {
+    return etcd::start_cluster_services(stream, loop_, local_, tokens, prefix, domain);
+  }
+  if (path == "/services" && stream.request().method == "GET") {
+    return dns::start_service_list(stream, loop_, local_, tokens, prefix, domain);
+  }
+  if (!local_services::is_api_path(path)) return nullptr;
   return local_services::start_api(
-      stream, {loop_, local_, *shared_.process.catalog, options_.service_prefix,
-               options_.local_services->services.domain});
+      stream, {loop_, local_, tokens, *shared_.process.catalog, prefix, domain});
 }
 std::unique_ptr<http::StreamHandler> Route::start_plain(http::ServerStream& stream) {
   return admin_.start(stream);

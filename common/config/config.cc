@@ -321,6 +321,8 @@ class Loader {
           entry.value = settings_.find(entry.name).value;
         }
       }
+      item.items_ = std::move(items_[n].items);
+      item.settle_items(path);
       std::move(item.settings_.warnings_.begin(), item.settings_.warnings_.end(),
                 std::back_inserter(settings_.warnings_));
       for (Mistake& mistake : item.mistakes_) {

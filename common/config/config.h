@@ -78,6 +78,9 @@ struct Option {
   bool secret = false;
   // An item of Schema::items may give it, too.
   bool in_items = false;
+  // kList in a file: a single value is one element even if it has commas, and a mapping is a list
+  // of "key: value".
+  bool verbatim = false;
 };
 inline constexpr std::string_view kNoEnvironment = "-";
 inline constexpr std::string_view kNoKey = "-";
@@ -104,6 +107,8 @@ struct Items {
   // Those that only items have. Beside them an item may give the options that are marked in_items;
   // where it does not, it has the program's value, from whichever source that came.
   std::vector<Option> options;
+  // At most one: a list within each item, available as the item's Settings::items().
+  std::vector<Items> nested = {};
 };
 
 struct Schema {

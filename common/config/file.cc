@@ -45,6 +45,21 @@ std::string indentation_hint(const std::string& text, std::string_view blank, co
   return "";
 }
 
+// The same for other artifacts of text that was copied from a web page.
+std::string paste_hint(const std::string& text) {
+  std::istringstream lines(text);
+  const std::string colon_and_blank = ':' + std::string(kNoBreakSpace);
+  int number = 1;
+  for (std::string line; std::getline(lines, line); ++number) {
+    const std::string start = " (line " + std::to_string(number);
+    if (line.starts_with("```")) return start + " is a Markdown fence; remove it)";
+    if (line.find(colon_and_blank) != std::string::npos) {
+      return start + " has a no-break space after a colon; use an ordinary space)";
+    }
+  }
+  return "";
+}
+
 std::string second_document_warning(const Schema& schema) {
   if (schema.keys_of_others.empty())
     return "a second document, ignored; only the first one is read";
@@ -147,7 +162,7 @@ class Reader {
     if (!node.IsSequence()) return wrong(name, schema_.items.key, "expected a list of mappings");
     const Schema schema = item_schema(schema_);
     for (const YAML::Node& item : node) {
-      Reader reader(schema, name_, item_prefix(schema_, content_.items.size()));
+      Reader reader(schema, name_, prefix_ + item_prefix(schema_, content_.items.size()));
       if (!item.IsMap()) {
         wrong(item, schema_.items.key, "expected a mapping of keys to values for each item");
         continue;
@@ -169,7 +184,8 @@ class Reader {
                    const std::string& key) {
     if (node.IsNull()) return;  // "key:" alone leaves the default, as in etcd
     const Option& option = schema_.options[index];
-    Result<Value> value = node.IsScalar() ? from_scalar(option, node) : from_other(option, node);
+    const bool scalar = node.IsScalar() && !option.verbatim;
+    Result<Value> value = scalar ? from_scalar(option, node) : from_other(option, node);
     if (!value.ok()) return wrong(name, key, value.status().message(), option.name);
     content_.values[index] = FileValue{*std::move(value), name.Mark().line + 1};
   }
@@ -198,11 +214,21 @@ class Reader {
 
   static Result<Value> from_other(const Option& option, const YAML::Node& node) {
     if (option.type != Type::kList) return invalid_argument("expected a single value");
-    if (!node.IsSequence()) return invalid_argument("expected a list or a comma-separated string");
     std::vector<std::string> items;
-    for (const YAML::Node& item : node) {
-      if (!item.IsScalar()) return invalid_argument("expected a list of strings");
-      items.push_back(item.Scalar());
+    if (node.IsSequence()) {
+      for (const YAML::Node& item : node) {
+        if (!item.IsScalar()) return invalid_argument("expected a list of strings");
+        items.push_back(item.Scalar());
+      }
+    } else if (!option.verbatim) {
+      return invalid_argument("expected a list or a comma-separated string");
+    } else if (node.IsScalar()) {
+      items.push_back(node.Scalar());
+    } else {
+      for (const auto& [key, text] : merged_entries(node)) {
+        if (!text.IsScalar()) return invalid_argument("expected a single value for each key");
+        items.push_back(key.Scalar() + ": " + text.Scalar());
+      }
     }
     Value value(std::move(items));
     if (option.validate) GATEHOUSE_RETURN_IF_ERROR(option.validate(value));
@@ -239,6 +265,7 @@ Result<std::string> read_all(const std::string& path) {
 Schema item_schema(const Schema& schema) {
   Schema item;
   item.options = schema.items.options;
+  if (!schema.items.nested.empty()) item.items = schema.items.nested.front();
   for (const Option& option : schema.options) {
     if (option.in_items) item.options.push_back(option);
   }
@@ -254,6 +281,7 @@ Result<FileContent> parse_config_text(const Schema& schema, const std::string& n
   Result<PlainText> plain = plain_text(text);
   if (!plain.ok()) return invalid_argument(name + ":" + plain.status().message());
   std::string hint = indentation_hint(plain->text, kNoBreakSpace, "no-break spaces");
+  if (hint.empty()) hint = paste_hint(plain->text);
   try {
     Result<FileContent> content = Reader(schema, name).read(plain->text, documents);
     if (content.ok() && !content->mistakes.empty()) content->mistakes.front().text += hint;

@@ -52,6 +52,7 @@ class OneRequest::Exchange final : public ClientConnection::Listener,
       head.path = content_.path;
       head.scheme = connection.peer().tls ? "https" : "http";
       head.authority = authority_of(connection.address());
+      if (const auto host = content_.headers.get("host")) head.authority = *host;
       head.headers = content_.headers;
       if (!content_.body.empty()) {
         head.headers.add("content-length", std::to_string(content_.body.size()));

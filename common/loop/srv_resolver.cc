@@ -143,8 +143,13 @@ Result<std::unique_ptr<SrvResolver>> SrvResolver::create(EventLoop& loop,
   settings.sock_state_cb = [](void* data, ares_socket_t fd, int readable, int writable) {
     static_cast<State*>(data)->on_socket(fd, readable != 0, writable != 0);
   };
+  char root[] = "";
+  char* domains[] = {root};  // older versions of ares_getaddrinfo ignore ARES_FLAG_NOSEARCH
+  settings.domains = domains;
+  settings.ndomains = 1;
   int result = ares_init_options(&state->channel, &settings,
-                                 ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_SOCK_STATE_CB);
+                                 (options.search ? 0 : ARES_OPT_DOMAINS) | ARES_OPT_TIMEOUTMS |
+                                     ARES_OPT_TRIES | ARES_OPT_SOCK_STATE_CB);
   if (result != ARES_SUCCESS) {
     state->channel = nullptr;
     return unavailable(std::string("DNS resolver: ") + ares_strerror(result));
@@ -181,6 +186,73 @@ std::unique_ptr<Attempt> SrvResolver::lookup(const std::string& name, LookupDone
       lookup->begin());
   state_->set_timer();
   return lookup;
+}
+
+// Has its own resolver, so that every lookup uses the current /etc/resolv.conf.
+class HostLookup final : public Attempt {
+ public:
+  HostLookup(EventLoop& loop, const std::string& host,
+             UniqueFunction<void(Result<HostRecords>)> done)
+      : context_("lookup " + host),
+        done_(std::move(done)),
+        later_(loop, [this] { std::exchange(done_, nullptr)(std::move(result_)); }),
+        resolver_(SrvResolver::create(loop, {.timeout_ms = 1000, .search = false})) {
+    if (!resolver_.ok()) {
+      finish(resolver_.status());
+      return;
+    }
+    const ares_addrinfo_hints hints{.ai_flags = ARES_AI_NOSORT, .ai_family = AF_UNSPEC};
+    ares_getaddrinfo((*resolver_)->state_->channel, host.c_str(), nullptr, &hints, on_answer, this);
+    (*resolver_)->state_->set_timer();
+  }
+
+ private:
+  static void on_answer(void* data, int status, int /*timeouts*/, ares_addrinfo* found) {
+    auto& lookup = *static_cast<HostLookup*>(data);
+    if (status == ARES_SUCCESS) {
+      lookup.finish(records_of(*found));
+    } else if (status == ARES_ENOTFOUND || status == ARES_ENODATA) {
+      lookup.finish(not_found(ares_strerror(status)));
+    } else if (status != ARES_EDESTRUCTION) {
+      lookup.finish(unavailable(ares_strerror(status)));
+    }
+    if (found != nullptr) ares_freeaddrinfo(found);
+  }
+
+  static HostRecords records_of(const ares_addrinfo& found) {
+    HostRecords records;
+    int ttl = INT32_MAX;
+    for (const ares_addrinfo_cname* alias = found.cnames; alias != nullptr; alias = alias->next) {
+      ttl = std::min(ttl, alias->ttl);
+    }
+    const auto add = [&](const auto& address) {
+      records.addresses.emplace_back(reinterpret_cast<const char*>(&address), sizeof(address));
+    };
+    for (const ares_addrinfo_node* node = found.nodes; node != nullptr; node = node->ai_next) {
+      ttl = std::min(ttl, node->ai_ttl);
+      if (node->ai_family == AF_INET) add(reinterpret_cast<sockaddr_in*>(node->ai_addr)->sin_addr);
+      if (node->ai_family == AF_INET6)
+        add(reinterpret_cast<sockaddr_in6*>(node->ai_addr)->sin6_addr);
+    }
+    records.ttl_s = static_cast<uint32_t>(std::max(ttl, 0));
+    return records;
+  }
+
+  void finish(Result<HostRecords> result) {
+    result_ = result.ok() ? std::move(result) : result.status().with_context(context_);
+    later_.arm(0);
+  }
+
+  const std::string context_;
+  UniqueFunction<void(Result<HostRecords>)> done_;
+  Result<HostRecords> result_ = HostRecords();
+  env::Timer later_;
+  Result<std::unique_ptr<SrvResolver>> resolver_;  // last: destroying it calls on_answer()
+};
+
+std::unique_ptr<Attempt> look_up_host(EventLoop& loop, const std::string& host,
+                                      UniqueFunction<void(Result<HostRecords>)> done) {
+  return std::make_unique<HostLookup>(loop, host, std::move(done));
 }
 
 Result<std::vector<SrvRecord>> look_up_srv(const std::string& name) {

@@ -1,4 +1,4 @@
-// DNS SRV lookups (RFC 2782), by c-ares on the loop.
+// DNS lookups of SRV records (RFC 2782) and addresses, by c-ares on the loop.
 #pragma once
 
 #include <cstdint>
@@ -25,6 +25,7 @@ struct SrvRecord {
 struct SrvResolverOptions {
   std::string servers;          // "10.0.0.2:53,[fd00::2]:53"; empty: those of /etc/resolv.conf
   uint64_t timeout_ms = 5'000;  // of the first try of a server; there are kTries
+  bool search = true;           // also try the search domains
 };
 
 class SrvResolver {
@@ -45,10 +46,21 @@ class SrvResolver {
                                   UniqueFunction<void(Result<std::vector<SrvRecord>>)> done);
 
  private:
+  friend class HostLookup;
   struct State;
   explicit SrvResolver(std::unique_ptr<State> state);
   std::unique_ptr<State> state_;
 };
+
+struct HostRecords {
+  std::vector<std::string> addresses;  // 4 or 16 bytes each
+  uint32_t ttl_s = 0;
+};
+
+// Looks a fully qualified name up in /etc/hosts and DNS. Unlike resolve(), it reports the TTL, uses
+// no search domains and occupies no thread. `done` and errors as in SrvResolver::lookup().
+std::unique_ptr<Attempt> look_up_host(EventLoop& loop, const std::string& host,
+                                      UniqueFunction<void(Result<HostRecords>)> done);
 
 // One lookup on a loop of its own, for a program's start: blocks until it is over.
 Result<std::vector<SrvRecord>> look_up_srv(const std::string& name);

@@ -76,7 +76,9 @@ Exit run_role_revoke_permission(Invocation& in);
 // service.cc
 Exit run_service_add(Invocation& in);
 Exit run_service_drain(Invocation& in);
+Exit run_service_fail(Invocation& in);
 Exit run_service_list(Invocation& in);
+Exit run_service_pass(Invocation& in);
 Exit run_service_remove(Invocation& in);
 Exit run_service_resume(Invocation& in);
 

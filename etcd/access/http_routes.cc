@@ -33,6 +33,7 @@ constexpr HttpRoute kHttpRoutes[] = {
     {.path = "/ui/", .permission = HttpPermission::kPublic},
     {.path = "/ui/members", .permission = HttpPermission::kAsCaller},
     {.path = "/services", .permission = HttpPermission::kAsCaller, .served_by = ServedBy::kProxy},
+    {.path = "/cluster/services", .permission = HttpPermission::kAsCaller},
     {.path = "/local/services",
      .permission = HttpPermission::kLocalAsCaller,
      .subtree = true,

@@ -8,6 +8,7 @@
 #include "etcd/access/debug_access.h"
 #include "etcd/access/http_routes.h"
 #include "etcd/gateway/openapi.h"
+#include "etcd/services/handler.h"
 
 namespace gatehouse::admin {
 
@@ -58,6 +59,9 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
   if (route == nullptr) return answer(not_found(), cors_);
   if (const auto refusal = route->refusal(stream)) return answer(*refusal, web::Cors::none());
   if (gateway_ != nullptr) {
+    if (path == etcd::kClusterServicesPath) {
+      return etcd::start_cluster_services(stream, executor_, local_, service_tokens_);
+    }
     if (gateway::Gateway::is_for(path)) return gateway_->start(stream);
     if (path == gateway::kOpenApiPath) return gateway::start_openapi(stream, cors_);
     if (gateway::Gateway::is_root(path)) {

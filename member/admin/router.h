@@ -14,6 +14,7 @@
 #include "common/rpc/server.h"
 #include "common/web/answer.h"
 #include "common/web/browsers.h"
+#include "etcd/access/http_caller.h"
 #include "etcd/gateway/gateway.h"
 #include "etcd/v2keys/service.h"
 #include "member/admin/paths.h"
@@ -69,6 +70,7 @@ class Router {
   const web::Cors& cors_;  // of access.origins; the gateway has the same
   etcd::TokenCache debug_tokens_;
   rpc::LocalTarget local_{grpc_, executor_};
+  etcd::TokenCache service_tokens_;
 };
 
 }  // namespace gatehouse::admin

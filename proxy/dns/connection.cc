@@ -28,19 +28,37 @@ void Connection::on_end() {
 
 void Connection::on_drained() {
   idle_.arm(kIdleMs);
-  stream_->resume_reading();
+  if (!waiting_) stream_->resume_reading();
   answer();
 }
 
 void Connection::on_broken(const Status&) { end(); }
 
-void Connection::answer() {
+void Connection::wait_for(const std::string& host) {
+  waiting_ = std::make_shared<bool>();
+  idle_.arm(kIdleMs);
+  responder_.wait(host, [this, alive = std::weak_ptr(waiting_)] {
+    if (alive.expired() || !ended_) return;
+    waiting_.reset();
+    stream_->resume_reading();
+    answer(/*may_wait=*/false);
+  });
+}
+
+void Connection::answer(bool may_wait) {
+  if (waiting_) return;
   constexpr size_t kLengthBytes = sizeof(uint16_t);
   std::string_view rest = received_;
   while (ended_ && stream_->unsent() < kMaxUnsentBytes && rest.size() >= kLengthBytes) {
     const size_t bytes = codec::load_big_endian<uint16_t>(rest.data());
     if (rest.size() - kLengthBytes < bytes) break;
-    std::string response = responder_.respond(rest.substr(kLengthBytes, bytes), Transport::kTcp);
+    std::string awaited;
+    std::string response = responder_.respond(rest.substr(kLengthBytes, bytes), Transport::kTcp,
+                                              std::exchange(may_wait, true) ? &awaited : nullptr);
+    if (!awaited.empty()) {
+      wait_for(awaited);
+      break;
+    }
     if (response.empty()) return end();
     std::string length;
     codec::append_big_endian(length, static_cast<uint16_t>(response.size()));
@@ -49,7 +67,7 @@ void Connection::answer() {
     idle_.arm(kIdleMs);
   }
   received_.erase(0, received_.size() - rest.size());
-  if (stream_->unsent() >= kMaxUnsentBytes) return stream_->pause_reading();
+  if (waiting_ || stream_->unsent() >= kMaxUnsentBytes) return stream_->pause_reading();
   if (last_ && stream_->unsent() == 0) end();
 }
 

@@ -38,7 +38,8 @@ class Connection final : private env::ByteStream::Sink {
   void on_drained() override;
   void on_broken(const Status& why) override;
 
-  void answer();
+  void answer(bool may_wait = true);
+  void wait_for(const std::string& host);
   void end();
 
   const std::unique_ptr<env::ByteStream> stream_;
@@ -47,6 +48,7 @@ class Connection final : private env::ByteStream::Sink {
   std::string received_;  // and not answered
   bool last_ = false;     // the client sends no more
   env::Timer idle_;
+  std::shared_ptr<bool> waiting_;  // set while the first query waits for an external host
 };
 
 }  // namespace gatehouse::dns

@@ -51,6 +51,13 @@ bool is_nested(const Found& found, size_t labels) {
   return static_cast<size_t>(std::count(found.key.begin(), found.key.end(), '/')) > labels + 1;
 }
 
+// HAProxy queries SRV records only for names that begin with an underscore.
+bool has_tag(const Service& service, const std::string& wanted) {
+  return std::any_of(service.tags.begin(), service.tags.end(), [&](const std::string& tag) {
+    return fold(tag) == wanted || '_' + fold(tag) == wanted;
+  });
+}
+
 class LookUp {
  public:
   LookUp(const Zones& zones, const mirror::View& view, const SecondsLeft& seconds_left,
@@ -74,6 +81,7 @@ class LookUp {
     Services services = directory_.find(near ? *near : owner);
     warn_of_nested_services(near ? *near : owner, services.all);
     if (!services.exists) services = find_by_service_name(near ? *near : owner);
+    if (!services.exists) services = find_by_tags(near ? *near : owner);
     if (!services.exists) services = find_by_address(question);
     if (question.type == Type::kA || question.type == Type::kAaaa) follow_aliases(owner, services);
     if (near) sort_by_distance(services.all, query.id);
@@ -110,6 +118,36 @@ class LookUp {
     std::erase_if(services.all,
                   [&](const Found& each) { return is_nested(each, labels.size() - 1); });
     declared_weights_ = true;
+    return services;
+  }
+
+  // A tag may have dots. The name exists whenever the service does, also without any match,
+  // because a longer name may match (RFC 8020).
+  Services find_by_tags(const Name& name) {
+    std::vector<std::string> tags;
+    std::string pending;
+    size_t offset = 0;
+    size_t service_offset = 0;
+    for (const std::string_view label : name.labels()) {
+      offset += label.size() + 1;
+      if (fold(label) == "_tag") {
+        tags.push_back(std::exchange(pending, ""));
+        service_offset = offset;
+      } else {
+        pending.append(pending.empty() ? "" : ".").append(fold(label));
+      }
+    }
+    if (tags.empty()) return {};
+    const std::optional<Name> service = Name::read(name.wire(), service_offset);
+    if (!service || zones_.around(*service) == nullptr) return {};
+    Services services = directory_.find(*service);
+    if (!services.exists) services = find_by_service_name(*service);
+    const size_t labels = service->labels().size();
+    for (const std::string& tag : tags) {
+      std::erase_if(services.all, [&](const Found& each) {
+        return is_nested(each, labels) || !has_tag(each.service, tag);
+      });
+    }
     return services;
   }
 

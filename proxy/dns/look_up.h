@@ -2,7 +2,7 @@
 //
 //   question    answer
 //   A AAAA      the addresses. Host names in our zones are followed; where there is only one of
-//               another zone the answer is a CNAME, for the client to follow
+//               another zone the answer is a CNAME, which responder.h completes
 //   SRV         a record for each service, weighted in percent of its priority; the target of an
 //               address is the name of its key. The targets' addresses come additionally
 //   TXT CNAME   the text; what an A is answered with, where that is a CNAME
@@ -11,6 +11,8 @@
 //
 // _<service>._tcp.<name> and _udp (RFC 2782) are the instances of <service>.<name>, without deeper
 // names and with the weights as declared, unless there are keys for that very name.
+//
+// <tag>._tag.<name> are the instances of <name> that have the tag; it may have a leading "_".
 //
 // _near.<name> is <name> with the nearest addresses first; for SRV, first within their priority.
 //

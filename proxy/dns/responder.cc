@@ -1,5 +1,7 @@
 #include "proxy/dns/responder.h"
 
+#include <algorithm>
+
 #include "common/base/check.h"
 #include "common/base/prefix.h"
 
@@ -33,14 +35,16 @@ Responder::Responder(env::Executor& executor, Zones zones, const mirror::Mirrors
       leases_(executor, members),
       seconds_left_([this](int64_t lease) { return leases_.seconds_left(lease); }) {}
 
-std::string Responder::respond(std::string_view message, Transport transport) {
+std::string Responder::respond(std::string_view message, Transport transport,
+                               std::string* awaited) {
   const uint64_t started_us = executor_.now_us();
   const std::optional<Query> query = parse_query(message);
   if (!query) {
     metrics_.dropped.add();
     return {};
   }
-  const Response response = answer(*query);
+  Response response = answer(*query);
+  if (!follow_external_alias(*query, response, awaited)) return {};
   const size_t most = transport == Transport::kLoopbackUdp ? kMaxLoopbackUdpBytes : kMaxUdpBytes;
   std::string bytes = encode_response(
       *query, response, transport == Transport::kTcp ? kMaxTcpBytes : udp_limit(*query, most));
@@ -66,6 +70,32 @@ Response Responder::answer(const Query& query) {
                    {"stale", stale});
   response.rcode = Rcode::kServFail;
   return response;
+}
+
+bool Responder::follow_external_alias(const Query& query, Response& response,
+                                      std::string* awaited) {
+  if (!external_ || !query.recursion_desired || !query.question || response.answers.empty()) {
+    return true;
+  }
+  const Type type = query.question->type;
+  const Record& last = response.answers.back();
+  if (last.type != Type::kCname || (type != Type::kA && type != Type::kAaaa)) return true;
+  size_t at = 0;
+  const std::optional<Name> target = Name::read(last.data, at);
+  if (!target || zones_.around(*target) != nullptr) return true;
+  const std::string host = fold(target->text());
+  if (host.empty()) return true;
+  if (external_->refresh(host) && awaited != nullptr) {
+    *awaited = host;
+    return false;
+  }
+  const loop::HostRecords records = external_->find(host);
+  for (const std::string& address : records.addresses) {
+    if ((address.size() == 4) != (type == Type::kA)) continue;
+    response.answers.push_back({*target, type, address});
+    response.ttl_s = std::min(response.ttl_s, records.ttl_s);
+  }
+  return true;
 }
 
 const Vicinity& Responder::vicinity() {

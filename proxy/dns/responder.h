@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -16,6 +17,7 @@
 #include "common/env/executor.h"
 #include "common/log/log.h"
 #include "common/rpc/client.h"
+#include "proxy/dns/external_hosts.h"
 #include "proxy/dns/lease_times.h"
 #include "proxy/dns/look_up.h"
 #include "proxy/dns/metrics.h"
@@ -31,14 +33,28 @@ class Responder {
   Responder(env::Executor& executor, Zones zones, const mirror::Mirrors& mirrors,
             rpc::CallTarget& members, metrics::Registry& registry, log::Logger logger);
 
-  // "": there is nothing to answer.
-  std::string respond(std::string_view message, Transport transport);
+  // From now on, a CNAME that leaves the zones is followed for queries that ask for recursion.
+  void resolve_external_hosts(ExternalHosts::Resolve resolve) {
+    external_.emplace(executor_, std::move(resolve), logger_);
+  }
+
+  // "": there is nothing to answer. A caller that can wait passes `awaited`. If that is set to a
+  // host name, there is no response yet: call wait(), then respond() again without `awaited`.
+  std::string respond(std::string_view message, Transport transport,
+                      std::string* awaited = nullptr);
+  void wait(const std::string& awaited, UniqueFunction<void()> ready) {
+    if (external_) external_->wait(awaited, std::move(ready));
+  }
+  // The number of queries in wait().
+  size_t pending() const { return external_ ? external_->waiters() : 0; }
 
   const Metrics& metrics() const { return metrics_; }
   const LeaseTimes& leases() const { return leases_; }
 
  private:
   Response answer(const Query& query);
+  // False if the response has to wait.
+  bool follow_external_alias(const Query& query, Response& response, std::string* awaited);
   const Vicinity& vicinity();
   void count(const Query& query, Rcode rcode);
 
@@ -50,6 +66,7 @@ class Responder {
   const log::Logger logger_;
   LeaseTimes leases_;
   const SecondsLeft seconds_left_;
+  std::optional<ExternalHosts> external_;
   Vicinity vicinity_;
   uint64_t vicinity_until_ms_ = 0;
   std::map<std::pair<std::string_view, Rcode>, metrics::Counter> counters_;  // those used so far

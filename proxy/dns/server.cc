@@ -33,7 +33,24 @@ Server::Server(loop::EventLoop& loop, Zones zones, const mirror::Mirrors& mirror
     : loop_(loop),
       logger_(upstream.logger()),
       members_(upstream, {.repeat = upstream::Repeat::kUntilAnswered, .own = true}),
-      responder_(loop, std::move(zones), mirrors, members_, registry, logger_) {}
+      responder_(loop, std::move(zones), mirrors, members_, registry, logger_) {
+  responder_.resolve_external_hosts([&loop](const std::string& host, ExternalHosts::Done done) {
+    return loop::look_up_host(loop, host, std::move(done));
+  });
+}
+
+void Server::answer(std::string_view query, const loop::DatagramSocket::Route& from,
+                    bool may_wait) {
+  std::string awaited;
+  const std::string response =
+      responder_.respond(query, transport_from(from.peer), may_wait ? &awaited : nullptr);
+  if (!awaited.empty()) {
+    return responder_.wait(awaited, [this, query = std::string(query), from] {
+      answer(query, from, /*may_wait=*/false);
+    });
+  }
+  if (!response.empty() && !datagrams_->send(response, from)) responder_.metrics().dropped.add();
+}
 
 Result<net::Address> Server::listen(const net::Address& address) {
   const Result<std::vector<loop::SocketAddress>> candidates = net::local_addresses(address);
@@ -56,9 +73,7 @@ Result<net::Address> Server::listen(const net::Address& address) {
 Status Server::bind(const loop::SocketAddress& address) {
   auto datagrams = loop::DatagramSocket::bind(
       loop_, address, [this](std::string_view query, const loop::DatagramSocket::Route& from) {
-        const std::string response = responder_.respond(query, transport_from(from.peer));
-        if (response.empty() || datagrams_->send(response, from)) return;
-        responder_.metrics().dropped.add();
+        answer(query, from, /*may_wait=*/query.size() <= kMaxUdpBytes);
       });
   if (!datagrams.ok()) return datagrams.status();
   auto acceptor = loop::Acceptor::listen(

@@ -41,6 +41,7 @@ class Server {
  private:
   Status bind(const loop::SocketAddress& address);
   void accept(loop::UniqueFd fd);
+  void answer(std::string_view query, const loop::DatagramSocket::Route& from, bool may_wait);
 
   loop::EventLoop& loop_;
   const log::Logger logger_;

@@ -32,7 +32,7 @@ struct Service {
   bool mail = false;
   // Labels to leave out on the left of the name that an address gets from its key.
   uint32_t target_strip = 0;
-  std::vector<std::string> tags;  // no concern of DNS: for lists
+  std::vector<std::string> tags;
 
   bool has_host() const { return name || !address.empty(); }
   // Of one that has a host: "10.0.0.1", "fd00::1", "db.example.com".

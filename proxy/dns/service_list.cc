@@ -1,6 +1,5 @@
 #include "proxy/dns/service_list.h"
 
-#include <algorithm>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -24,14 +23,14 @@ constexpr uint64_t kListTimeoutMs = 5000;
 class ServiceList final : public http::StreamHandler {
  public:
   ServiceList(http::ServerStream& stream, env::Executor& executor, rpc::CallTarget& target,
-              etcd::TokenCache& tokens, const std::string& prefix)
+              etcd::TokenCache& tokens, const std::string& prefix, const std::string& domain)
       : stream_(stream),
         prefix_(prefix),
         caller_(stream, executor, target, tokens, kListTimeoutMs) {
-    for (auto& [name, value] : web::query_pairs(web::query_of(stream.request()))) {
-      if (name == "service") options_.service = fold(value);
+    options_.filter.domain = domain;
+    for (const auto& [name, value] : web::query_pairs(web::query_of(stream.request()))) {
+      if (name == "service" || name == "tag") static_cast<void>(options_.filter.add(name, value));
       if (name == "labels") options_.meta_labels = value == "meta";
-      if (name == "tag") tag_ = std::move(value);
     }
     etcdserverpb::RangeRequest request;
     request.set_key(prefix + '/');
@@ -56,8 +55,8 @@ class ServiceList final : public http::StreamHandler {
     web::Answer answer;
     for (const auto& pair : range.kvs()) {
       if (!pair.key().starts_with(prefix_)) continue;
-      const std::string item = target_item(std::string_view(pair.key()).substr(prefix_.size()),
-                                           pair.value(), tag_, options_);
+      const std::string item =
+          target_item(std::string_view(pair.key()).substr(prefix_.size()), pair.value(), options_);
       if (!item.empty()) answer.body.append(answer.body.empty() ? "[" : ",\n").append(item);
     }
     answer.body += answer.body.empty() ? "[]\n" : "]\n";
@@ -66,26 +65,20 @@ class ServiceList final : public http::StreamHandler {
 
   http::ServerStream& stream_;
   const std::string& prefix_;
-  std::string tag_;
   ListOptions options_;
   etcd::HttpCaller caller_;
 };
 
 }  // namespace
 
-std::string target_item(std::string_view path, std::string_view value, std::string_view tag,
-                        const ListOptions& options) {
+std::string target_item(std::string_view path, std::string_view value, const ListOptions& options) {
   Result<Service> service = parse_service(value);
   if (!service.ok() || !service->has_host() || service->port == 0) return "";
   const std::vector<std::string> tags = std::move(service->tags);
-  if (!tag.empty() && std::find(tags.begin(), tags.end(), tag) == tags.end()) return "";
   const net::Address address{.host = service->host_text(), .port = service->port};
   service->target_strip = 0;
   const std::optional<Name> name = Found{*std::move(service), path}.own_name();
-  if (!name) return "";
-  const bool wanted =
-      options.service.empty() || (fold(name->text(1)) + '.').starts_with(options.service + '.');
-  if (!wanted) return "";
+  if (!name || !options.filter.matches(name->text(1), {.tags = tags})) return "";
   const std::string label = options.meta_labels ? "__meta_gatehouse_" : "";
   codec::JsonWriter json;
   json.begin_object().key("targets").begin_array().value(address.to_string()).end_array();
@@ -99,12 +92,10 @@ std::string target_item(std::string_view path, std::string_view value, std::stri
   return json.end_object().end_object().take();
 }
 
-std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream,
-                                                        env::Executor& executor,
-                                                        rpc::CallTarget& target,
-                                                        etcd::TokenCache& tokens,
-                                                        const std::string& prefix) {
-  return std::make_unique<ServiceList>(stream, executor, target, tokens, prefix);
+std::unique_ptr<http::StreamHandler> start_service_list(
+    http::ServerStream& stream, env::Executor& executor, rpc::CallTarget& target,
+    etcd::TokenCache& tokens, const std::string& prefix, const std::string& domain) {
+  return std::make_unique<ServiceList>(stream, executor, target, tokens, prefix, domain);
 }
 
 }  // namespace gatehouse::dns

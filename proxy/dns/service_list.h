@@ -18,25 +18,23 @@
 #include "common/http/exchange.h"
 #include "common/rpc/client.h"
 #include "etcd/access/http_caller.h"
+#include "etcd/services/listing.h"
 
 namespace gatehouse::dns {
 
 struct ListOptions {
-  std::string service;  // its full name or its first labels, in lower case; "": all
+  etcd::ServiceFilter filter;
   bool meta_labels = false;
 };
 
-// The item of one key, `path` as Found::key has it. "" for what is no target, or lacks the tag ("":
-// none is asked for).
-std::string target_item(std::string_view path, std::string_view value, std::string_view tag,
+// The item of one key, `path` as Found::key has it. "" for what is no target, or is filtered out.
+std::string target_item(std::string_view path, std::string_view value,
                         const ListOptions& options = {});
 
 // For a GET. The keys below `prefix` ("/skydns") are read by a call to `target`, as the client that
 // asks and with its rights. All that is referred to outlives the stream.
-std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream,
-                                                        env::Executor& executor,
-                                                        rpc::CallTarget& target,
-                                                        etcd::TokenCache& tokens,
-                                                        const std::string& prefix);
+std::unique_ptr<http::StreamHandler> start_service_list(
+    http::ServerStream& stream, env::Executor& executor, rpc::CallTarget& target,
+    etcd::TokenCache& tokens, const std::string& prefix, const std::string& domain);
 
 }  // namespace gatehouse::dns

@@ -1,5 +1,6 @@
 #include "proxy/local_services/agent.h"
 
+#include <functional>
 #include <utility>
 
 namespace gatehouse::local_services {
@@ -18,7 +19,7 @@ bool is_loopback(const std::string& address) {
 }  // namespace
 
 Agent::Agent(loop::EventLoop& loop, upstream::Upstream& upstream, const AgentOptions& options,
-             metrics::Registry& registry, const log::Logger& logger)
+             metrics::Registry& registry, const log::Logger& logger, const Heartbeats* heartbeats)
     : loop_(loop),
       upstream_(upstream),
       logger_(logger),
@@ -27,19 +28,29 @@ Agent::Agent(loop::EventLoop& loop, upstream::Upstream& upstream, const AgentOpt
       members_(upstream, {.repeat = upstream::Repeat::kUntilAnswered, .own = true}),
       dialer_(loop, {.timeout_ms = kDialTimeoutMs}),
       commands_(loop),
-      services_(loop, members_, dialer_, commands_, options.services, metrics_, logger) {
+      tls_dialers_(loop, kDialTimeoutMs, logger),
+      services_(loop, members_, dialer_, commands_, options.services, metrics_, logger,
+                {std::bind_front(&TlsDialers::make, &tls_dialers_), heartbeats}) {
   address_ = options.host_address;
   services_.set_host_address(address_);
 }
 
-void Agent::declare(std::vector<Declaration> services, std::set<std::string> drained) {
-  if (address_.empty() && !host_address_ && !services.empty()) {
+void Agent::declare(const Declared& declared) {
+  rejected_ = declared.rejected;
+  metrics_.rejected.set(static_cast<double>(rejected_.size()));
+  if (address_.empty() && !host_address_ && !declared.services.empty()) {
     host_address_.emplace(
         loop_, [this] { return upstream_.endpoints(); },
         [this](const std::string& address) { on_address(address); });
   }
   if (!connection_timer_.armed()) check_connections();
-  services_.declare(std::move(services), std::move(drained));
+  services_.declare(declared.services, declared.drained);
+}
+
+void Agent::describe_rejected(debug::Part& part) const {
+  for (const std::string& error : rejected_) {
+    if (part.item()) part.add("error", error);
+  }
 }
 
 // A new connection may lead to a restored cluster.

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -18,6 +17,7 @@
 #include "common/net/tcp_dialer.h"
 #include "proxy/local_services/host_address.h"
 #include "proxy/local_services/local_services.h"
+#include "proxy/local_services/tls_dialers.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::local_services {
@@ -29,14 +29,18 @@ struct AgentOptions {
 
 class Agent {
  public:
-  // All that is referred to outlives it.
+  // All that is referred to outlives it. `heartbeats` may be null if there are no TTL checks.
   Agent(loop::EventLoop& loop, upstream::Upstream& upstream, const AgentOptions& options,
-        metrics::Registry& registry, const log::Logger& logger);
+        metrics::Registry& registry, const log::Logger& logger, const Heartbeats* heartbeats);
 
   // As LocalServices has them.
-  void declare(std::vector<Declaration> services, std::set<std::string> drained);
+  void declare(const Declared& declared);
+  std::string hand_over() { return services_.hand_over(); }
+  void take_over(const std::string& state) { services_.take_over(state); }
   void withdraw(UniqueFunction<void()> done) { services_.withdraw(std::move(done)); }
   void describe(debug::Part& part) const { services_.describe(part); }
+  // An item for each error in the declarations.
+  void describe_rejected(debug::Part& part) const;
 
  private:
   void on_address(const std::string& address);
@@ -49,7 +53,9 @@ class Agent {
   upstream::Target members_;
   net::TcpDialer dialer_;
   loop::ChildProcesses commands_;
+  TlsDialers tls_dialers_;
   LocalServices services_;
+  std::vector<std::string> rejected_;
   uint64_t seen_connection_ = 0;
   env::Timer connection_timer_{loop_, [this] { check_connections(); }};
   std::string address_;

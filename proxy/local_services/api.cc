@@ -1,8 +1,9 @@
 #include "proxy/local_services/api.h"
 
-#include <functional>
+#include <optional>
 #include <utility>
 
+#include "common/codec/json_writer.h"
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
 #include "etcd/gateway/on_behalf.h"
@@ -15,27 +16,58 @@ namespace gatehouse::local_services {
 namespace {
 
 constexpr std::string_view kApiRoot = "/local/services";
-constexpr std::string_view kDrainPart = "/drain";
 constexpr uint64_t kAuthorizeTimeoutMs = 3000;
+// After this long, the write permission of a heartbeat's sender is verified again.
+constexpr uint64_t kReauthorizeMs = 600'000;
+// How long a known sender's heartbeat waits for members that do not respond.
+constexpr uint64_t kHeartbeatGraceMs = 1000;
 
 struct Change {
+  enum class Action : uint8_t { kAdd, kRemove, kDrain, kResume, kPass, kFail };
+
+  Action action = Action::kAdd;
   Declaration service;  // its name and instance at least
-  std::function<Status(Catalog& catalog, const Declaration& service)> apply;
+  std::string text;     // the entry to add, or the reason
+  Heartbeat heartbeat;
+
+  bool is_heartbeat() const { return action == Action::kPass || action == Action::kFail; }
+
+  Status apply(Catalog& catalog) const {
+    if (action == Action::kAdd) return catalog.add(service, text);
+    if (action == Action::kRemove) return catalog.remove(service.id());
+    if (is_heartbeat()) return catalog.report(service.id(), heartbeat);
+    return catalog.set_drained(service.id(), action == Action::kDrain, text);
+  }
 };
 
-Result<Declaration> service_in_path(std::string_view name, const http::RequestHead& head,
-                                    const std::string& host_name) {
-  Declaration service{.name = dns::fold(name), .instance = host_label(host_name)};
+struct ApiRoute {
+  std::string_view method;
+  std::string_view suffix;  // after the service's name
+  Change::Action action;
+  bool takes_reason = false;
+};
+constexpr ApiRoute kApiRoutes[] = {
+    {"DELETE", "", Change::Action::kRemove},       {"PUT", "/drain", Change::Action::kDrain, true},
+    {"DELETE", "/drain", Change::Action::kResume}, {"PUT", "/pass", Change::Action::kPass},
+    {"PUT", "/fail", Change::Action::kFail, true},
+};
+
+Result<Change> change_in_path(const ApiRoute& route, std::string_view name,
+                              const http::RequestHead& head, const std::string& host_name) {
+  Change change{route.action, {.name = dns::fold(name), .instance = host_label(host_name)}};
   for (const auto& [parameter, value] : web::query_pairs(web::query_of(head))) {
-    // Passing over a misspelt one would hit another instance.
-    if (parameter != "instance") {
+    if (parameter == "instance") {
+      change.service.instance = dns::fold(value);
+    } else if (parameter == "reason" && route.takes_reason) {
+      change.text = value.substr(0, kMaxReasonBytes);  // a long reason must not prevent the change
+    } else {
+      // Ignoring a misspelled "instance" would change another instance.
       return invalid_argument("unknown parameter " + std::string(parameter));
     }
-    service.instance = dns::fold(value);
   }
-  GATEHOUSE_RETURN_IF_ERROR(check_service_name(service.name).with_context("name"));
-  GATEHOUSE_RETURN_IF_ERROR(check_label(service.instance).with_context("instance"));
-  return service;
+  GATEHOUSE_RETURN_IF_ERROR(check_service_name(change.service.name).with_context("name"));
+  GATEHOUSE_RETURN_IF_ERROR(check_label(change.service.instance).with_context("instance"));
+  return change;
 }
 
 Result<Change> change_of(const http::RequestHead& head, const std::string& body,
@@ -45,30 +77,30 @@ Result<Change> change_of(const http::RequestHead& head, const std::string& body,
   if (rest.empty() && head.method == "POST") {
     const Result<Declaration> added = parse_declaration("service", body, host_name);
     if (!added.ok()) return added.status();
-    return Change{*added, [body](Catalog& catalog, const Declaration& service) {
-                    return catalog.add(service, body);
-                  }};
+    return Change{Change::Action::kAdd, *added, body};
   }
-  const bool of_drain = rest.ends_with(kDrainPart);
-  const bool drains = of_drain && head.method == "PUT";
-  if (rest.empty() || (!drains && head.method != "DELETE")) {
-    return invalid_argument(
-        "expected POST /local/services, DELETE /local/services/NAME, or PUT or DELETE "
-        "/local/services/NAME/drain; the list is at /debug/services");
+  const std::string_view name = rest.substr(0, rest.find('/'));
+  for (const ApiRoute& route : kApiRoutes) {
+    if (!name.empty() && head.method == route.method && rest.substr(name.size()) == route.suffix) {
+      return change_in_path(route, name, head, host_name);
+    }
   }
-  if (of_drain) rest.remove_suffix(kDrainPart.size());
-  const Result<Declaration> named = service_in_path(rest, head, host_name);
-  if (!named.ok()) return named.status();
-  return Change{*named, [of_drain, drains](Catalog& catalog, const Declaration& service) {
-                  return of_drain ? catalog.set_drained(service.id(), drains)
-                                  : catalog.remove(service.id());
-                }};
+  return invalid_argument(
+      "expected POST /local/services, DELETE /local/services/NAME, PUT or DELETE "
+      "/local/services/NAME/drain, or PUT /local/services/NAME/pass or /fail; the list is at "
+      "/debug/services");
 }
 
 class ApiRequest final : public http::StreamHandler {
  public:
   ApiRequest(http::ServerStream& stream, const ApiContext& context)
-      : stream_(std::make_shared<http::ServerStream*>(&stream)), context_(context) {}
+      : stream_(std::make_shared<http::ServerStream*>(&stream)),
+        context_(context),
+        caller_(stream, context.executor, context.members, context.tokens, kAuthorizeTimeoutMs),
+        grace_(context.executor, [this] {
+          caller_.cancel();
+          apply();
+        }) {}
   ~ApiRequest() override { *stream_ = nullptr; }
 
   void on_body(std::string_view bytes) override {
@@ -83,11 +115,14 @@ class ApiRequest final : public http::StreamHandler {
   void on_end(const http::Headers&) override {
     const Result<Change> change =
         change_of(stream().request(), body_, context_.catalog.host_name());
-    change.ok() ? authorize(*change) : refuse(change.status());
+    if (!change.ok()) return refuse(change.status());
+    change_ = *change;
+    change_.is_heartbeat() ? authorize_heartbeat() : authorize();
   }
 
   void on_abort(const http::Abort&) override {
-    call_.reset();
+    caller_.cancel();
+    grace_.cancel();
     *stream_ = nullptr;
   }
 
@@ -97,28 +132,59 @@ class ApiRequest final : public http::StreamHandler {
     web::send(stream(), gateway::error_answer(why), web::Cors::none());
   }
 
+  std::string key() const { return record_key(context_.prefix, context_.domain, change_.service); }
+
   // Members check both branches of a transaction, and without a comparison never take the second.
-  void authorize(const Change& change) {
+  void authorize() {
     etcdserverpb::TxnRequest request;
-    request.add_failure()->mutable_request_delete_range()->set_key(
-        record_key(context_.prefix, context_.domain, change.service));
-    call_ = rpc::call_unary(
-        context_.members, "/etcdserverpb.KV/Txn",
-        gateway::on_behalf_of(stream(), context_.executor.now_ms() + kAuthorizeTimeoutMs),
-        rpc::serialize_message(request),
-        [this, change](const rpc::CallResult& result, std::string_view) {
-          if (result.status.ok()) return apply(change);
-          refuse(result.status.with_context("the members have not allowed the change"));
-        });
+    request.add_failure()->mutable_request_delete_range()->set_key(key());
+    caller_.call("/etcdserverpb.KV/Txn", rpc::serialize_message(request),
+                 [this](const rpc::CallResult& result, std::string_view) {
+                   if (result.status.ok())
+                     change_.heartbeat.authorized_ms = context_.executor.now_ms();
+                   if (accepts(result.status)) return apply();
+                   grace_.cancel();
+                   refuse(result.status.with_context("the members have not allowed the change"));
+                 });
   }
 
-  void apply(const Change& change) {
-    context_.catalog.executor().post([change, context = context_, waiting = stream_] {
-      const Declaration& service = change.service;
-      const Status status = change.apply(context.catalog, service);
+  // authorize() costs a Raft entry and needs a quorum. For a sender that has passed it, a read
+  // shows that the credentials are still valid, and an outage does not fail the service.
+  void authorize_heartbeat() {
+    const uint64_t now = context_.executor.now_ms();
+    const etcd::Credentials credentials = etcd::credentials_of(stream());
+    change_.heartbeat = {.passing = change_.action == Change::Action::kPass,
+                         .reason = change_.text,
+                         .received_ms = static_cast<int64_t>(now),
+                         .sender = std::string(credentials.in_header() ? credentials.value : "")};
+    const std::optional<Heartbeat> last = context_.catalog.heartbeats().find(change_.service.id());
+    if (!last || last->sender != change_.heartbeat.sender) return authorize();
+    change_.heartbeat.authorized_ms = last->authorized_ms;
+    grace_.arm(kHeartbeatGraceMs);
+    if (credentials.in_header() && now > last->authorized_ms + kReauthorizeMs) return authorize();
+    etcdserverpb::RangeRequest request;
+    request.set_key(key());
+    request.set_serializable(true);
+    caller_.call("/etcdserverpb.KV/Range", rpc::serialize_message(request),
+                 [this](const rpc::CallResult& result, std::string_view) {
+                   if (accepts(result.status)) return apply();
+                   grace_.cancel();
+                   authorize();  // the role may be write-only
+                 });
+  }
+
+  bool accepts(const Status& status) const {
+    return status.ok() || (grace_.armed() && status.code() == StatusCode::kUnavailable);
+  }
+
+  void apply() {
+    grace_.cancel();
+    context_.catalog.executor().post([change = change_, context = context_, waiting = stream_] {
+      const Status status = change.apply(context.catalog);
+      codec::JsonWriter json;
+      json.begin_object().field("service", change.service.name);
       web::Answer answer;
-      answer.body =
-          R"({"service":")" + service.name + R"(","instance":")" + service.instance + "\"}\n";
+      answer.body = json.field("instance", change.service.instance).end_object().take() + '\n';
       if (!status.ok()) answer = gateway::error_answer(status);
       context.executor.post([waiting, answer = std::move(answer)] {
         if (*waiting != nullptr) web::send(**waiting, answer, web::Cors::none());
@@ -129,7 +195,9 @@ class ApiRequest final : public http::StreamHandler {
   const std::shared_ptr<http::ServerStream*> stream_;  // null once the client has gone
   const ApiContext context_;
   std::string body_;
-  std::unique_ptr<rpc::ClientCall> call_;
+  Change change_;
+  etcd::HttpCaller caller_;
+  env::Timer grace_;  // armed for the heartbeat of a known sender
 };
 
 }  // namespace

@@ -1,9 +1,13 @@
 // The local API: programs of this host change its services at run time.
 //
-//   POST   /local/services                          adds the entry in the body, JSON or YAML
-//   DELETE /local/services/NAME[?instance=I]        removes an added one
-//   PUT    /local/services/NAME/drain[?instance=I]  takes it out of the cluster, whatever its
-//   health DELETE /local/services/NAME/drain[?instance=I]  ends that
+//   POST   /local/services                        adds the entry in the body, JSON or YAML
+//   DELETE /local/services/NAME                   removes an added one
+//   PUT    /local/services/NAME/drain[?reason=R]  deregisters it, whatever its health
+//   DELETE /local/services/NAME/drain             resumes it
+//   PUT    /local/services/NAME/pass              refreshes its TTL check
+//   PUT    /local/services/NAME/fail[?reason=R]   fails its TTL check
+//
+// ?instance=I selects an instance other than the host's default.
 //
 // The answer is {"service":…,"instance":…}, or an error as the gateway's. Other hosts and pages in
 // browsers get 403. The members decide whether the client may write the service's key.
@@ -18,6 +22,7 @@
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
 #include "common/rpc/client.h"
+#include "etcd/access/http_caller.h"
 #include "proxy/local_services/catalog.h"
 
 namespace gatehouse::local_services {
@@ -26,6 +31,7 @@ namespace gatehouse::local_services {
 struct ApiContext {
   env::Executor& executor;   // the stream's
   rpc::CallTarget& members;  // for calls with the client's credentials
+  etcd::TokenCache& tokens;
   Catalog& catalog;
   const std::string& prefix;  // of the records' keys, as clients see them
   const std::string& domain;

@@ -35,9 +35,16 @@ class CrlfStream final : public env::ByteStream, private env::ByteStream::Sink {
     repaired += bytes;
     if (!repaired.empty()) sink_->on_bytes(repaired);
   }
-  void on_end() override { sink_->on_end(); }
+  void on_end() override {
+    if (in_head_ && last_ == '\n') on_bytes("\n");  // echo "HTTP/1.1 200 OK" | nc -l
+    sink_->on_end();
+  }
   void on_drained() override { sink_->on_drained(); }
-  void on_broken(const Status& why) override { sink_->on_broken(why); }
+  // Many HTTPS servers end a response by closing without close_notify. The parser still rejects a
+  // body that is shorter than announced.
+  void on_broken(const Status& why) override {
+    !in_head_&& peer().tls ? sink_->on_end() : sink_->on_broken(why);
+  }
 
   const std::unique_ptr<env::ByteStream> stream_;
   env::ByteStream::Sink* sink_ = nullptr;

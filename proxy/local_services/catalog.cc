@@ -31,20 +31,34 @@ void Catalog::open(DeclaredFiles::OnChange on_change) {
   if (Declared declared = all(); declared != Declared()) on_change_(std::move(declared));
 }
 
+void Catalog::reload() {
+  const Declared before = all();
+  load();
+  if (Declared declared = all(); declared != before) on_change_(std::move(declared));
+}
+
 void Catalog::load() {
-  const auto complain = [this](const Status& why) {
+  const std::vector<std::string> logged = std::exchange(unreadable_, {});
+  const auto complain = [&](const Status& why) {
+    unreadable_.push_back(why.message());
+    if (std::count(logged.begin(), logged.end(), why.message()) > 0) return;
     LOG_ERROR(logger_, "failed to read a service that was added or drained at run time",
               {"error", why.message()});
   };
   if (!file_state(directory_).exists()) return;
   const Result<std::vector<env::DirectoryEntry>> entries = env::DiskFileSystem().list(directory_);
   if (!entries.ok()) return complain(entries.status());
+  added_.clear();
+  drained_.clear();
   for (const env::DirectoryEntry& entry : *entries) {
-    if (entry.name.ends_with(kDrainedEnding)) {
-      drained_.insert(entry.name.substr(0, entry.name.size() - kDrainedEnding.size()));
-    }
-    if (!entry.name.ends_with(kAddedEnding)) continue;
     const std::string path = env::join_path(directory_, entry.name);
+    const std::string id = entry.name.substr(0, entry.name.rfind('.'));
+    if (entry.name.ends_with(kDrainedEnding)) {
+      const Result<env::WholeFile> reason = env::read_whole_file(path, kMaxReasonBytes);
+      drained_[id] = reason.ok() ? reason->bytes : "";
+    }
+    if (entry.name.ends_with(Heartbeats::kFileEnding)) heartbeats_.load(id, executor_.now_ms());
+    if (!entry.name.ends_with(kAddedEnding)) continue;
     const Result<env::WholeFile> file = env::read_whole_file(path, kMaxEntryBytes);
     const Result<Declaration> service =
         file.ok() ? parse_declaration(path, file->bytes, host_name()) : file.status();
@@ -77,6 +91,7 @@ Status Catalog::remove(const std::string& id) {
   if (!added_.contains(id)) return check_not_in_files(id);
   GATEHOUSE_RETURN_IF_ERROR(env::remove_durably(added_.at(id).path));
   added_.erase(id);
+  if (check_not_in_files(id).ok()) heartbeats_.forget(id);
   Status status;
   if (check_not_in_files(id).ok() && drained_.erase(id) > 0) {
     status = env::remove_durably(path_for(id, kDrainedEnding));
@@ -86,18 +101,36 @@ Status Catalog::remove(const std::string& id) {
   return status;
 }
 
-Status Catalog::set_drained(const std::string& id, bool drained) {
+Status Catalog::set_drained(const std::string& id, bool drained, const std::string& reason) {
   GATEHOUSE_RETURN_IF_ERROR(check_known(id));
   const std::string path = path_for(id, kDrainedEnding);
-  GATEHOUSE_RETURN_IF_ERROR(drained ? store(path, "") : env::remove_durably(path));
+  GATEHOUSE_RETURN_IF_ERROR(drained ? store(path, reason) : env::remove_durably(path));
   if (drained) {
-    drained_.insert(id);
+    drained_[id] = reason;
   } else {
     drained_.erase(id);
   }
   LOG_INFO(logger_, drained ? "drained a service of this host" : "resumed a service of this host",
            {"id", id});
   on_change_(all());
+  return Status();
+}
+
+Status Catalog::report(const std::string& id, const Heartbeat& heartbeat) {
+  GATEHOUSE_RETURN_IF_ERROR(check_known(id));
+  const std::vector<Declaration>& declared = from_files_.services;
+  const auto found = std::find_if(declared.begin(), declared.end(),
+                                  [&](const Declaration& each) { return each.id() == id; });
+  const Declaration& service = found != declared.end() ? *found : added_.at(id).service;
+  if (std::none_of(service.checks.begin(), service.checks.end(),
+                   [](const CheckOptions& check) { return check.ttl_ms != 0; })) {
+    return Status(StatusCode::kFailedPrecondition,
+                  id + " has no TTL check; declare one with \"check: {ttl: 30s}\"");
+  }
+  if (const Status saved = heartbeats_.record(id, heartbeat); !saved.ok()) {
+    LOG_WARN_LIMITED(logger_, "cannot save a heartbeat in --data-dir; a restart will lose it",
+                     {"error", saved.message()});
+  }
   return Status();
 }
 
@@ -139,6 +172,7 @@ Declared Catalog::all() {
     if (declared.places.emplace(id, added.path).second) declared.services.push_back(added.service);
   }
   declared.drained = drained_;
+  declared.rejected.insert(declared.rejected.end(), unreadable_.begin(), unreadable_.end());
   return declared;
 }
 

@@ -3,7 +3,8 @@
 // brings back a drained one. In the catalog's directory, which the first change makes:
 //
 //   <instance>.<name>.yaml      an added service, as its client sent it
-//   <instance>.<name>.drained   empty
+//   <instance>.<name>.drained   the reason, which may be empty
+//   <instance>.<name>.heartbeat see heartbeats.h
 //
 // Of a file's service and an added one with the same id, the file's holds.
 //
@@ -13,12 +14,13 @@
 #include <cstddef>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
+#include <vector>
 
 #include "common/env/executor.h"
 #include "common/log/log.h"
 #include "proxy/local_services/declared_files.h"
+#include "proxy/local_services/heartbeats.h"
 
 namespace gatehouse::local_services {
 
@@ -31,17 +33,22 @@ class Catalog {
 
   env::Executor& executor() const { return executor_; }
   const std::string& host_name() const { return sources_.host_name; }
+  const Heartbeats& heartbeats() const { return heartbeats_; }
 
   // Once, before any change. `on_change` comes from inside it if anything is declared, from inside
   // the functions below, and when a file has changed.
   void open(DeclaredFiles::OnChange on_change);
+  // After open(): reads the directory again, which another process may have changed.
+  void reload();
 
   // `service` is what parse_declaration() makes of `text`. Replaces one that was added before.
   // FailedPrecondition where a file declares it; that goes for remove(), too.
   Status add(const Declaration& service, const std::string& text);
   // By Declaration::id(). NotFound names the instances that there are.
   Status remove(const std::string& id);
-  Status set_drained(const std::string& id, bool drained);
+  Status set_drained(const std::string& id, bool drained, const std::string& reason = "");
+  // FailedPrecondition unless the service has a TTL check. Does not call `on_change`.
+  Status report(const std::string& id, const Heartbeat& heartbeat);
 
  private:
   struct Added {
@@ -63,7 +70,9 @@ class Catalog {
   DeclaredFiles::OnChange on_change_;
   Declared from_files_;
   std::map<std::string, Added> added_;  // by id
-  std::set<std::string> drained_;
+  Drains drained_;
+  std::vector<std::string> unreadable_;  // errors of load()
+  Heartbeats heartbeats_{directory_};
   std::optional<DeclaredFiles> files_;
 };
 

@@ -4,8 +4,10 @@
 #include <string_view>
 #include <utility>
 
+#include "common/base/check.h"
 #include "common/env/entropy.h"
 #include "common/httpio/one_request.h"
+#include "common/net/address.h"
 #include "common/rpc/subchannel.h"
 #include "common/rpc/typed.h"
 #include "proto/health.pb.h"
@@ -49,22 +51,47 @@ std::string first_words(std::string_view body) {
   return std::string(body.substr(0, std::min(body.find_first_of("\r\n"), kMaxWordsBytes)));
 }
 
+// The Host header, or else the TLS server name. "": the address.
+std::string virtual_host(const CheckOptions& options, const std::string& address) {
+  for (const auto& [name, value] : options.headers) {
+    if (name == "host") return value;
+  }
+  const Result<net::Address> parsed = net::parse_address(address);
+  if (!options.tls || options.tls->server_name.empty() || !parsed.ok()) return "";
+  return net::Address{.host = options.tls->server_name, .port = parsed->port}.to_string();
+}
+
+httpio::OneRequest::Content check_request(const CheckOptions& options, const std::string& address) {
+  httpio::OneRequest::Content request{.path = options.path};
+  if (const std::string host = virtual_host(options, address); !host.empty()) {
+    request.headers.add("host", host);
+  }
+  for (const auto& [name, value] : options.headers) {
+    if (name != "host") request.headers.add(name, value);
+  }
+  return request;
+}
+
 class HttpCheck final : public Check {
  public:
   HttpCheck(env::Executor& executor, net::Dialer& dialer, const CheckOptions& options,
             const std::string& address, CheckDone done)
       : dialer_(dialer),
-        request_(
-            executor, dialer_, address, {.path = options.path}, options.timeout_ms,
-            [address, done = std::move(done)](const Result<httpio::Response>& response) mutable {
-              CheckDone last = std::move(done);
-              last(verdict(address, response));
-            }) {}
+        request_(executor, dialer_, address, check_request(options, address), options.timeout_ms,
+                 [address, expected = options.statuses,
+                  done = std::move(done)](const Result<httpio::Response>& response) mutable {
+                   CheckDone last = std::move(done);
+                   last(verdict(address, expected, response));
+                 }) {}
 
  private:
-  static Status verdict(const std::string& address, const Result<httpio::Response>& response) {
+  static Status verdict(const std::string& address,
+                        const std::vector<std::pair<int, int>>& expected,
+                        const Result<httpio::Response>& response) {
     if (!response.ok()) return response.status();
-    if (response->status >= 200 && response->status < 400) return Status();
+    for (const auto& [low, high] : expected) {
+      if (response->status >= low && response->status <= high) return Status();
+    }
     const std::string words = first_words(response->body);
     return unavailable(address + ": HTTP " + std::to_string(response->status) +
                        (words.empty() ? "" : ": " + words));
@@ -79,14 +106,19 @@ class GrpcCheck final : public Check {
  public:
   GrpcCheck(env::Executor& executor, net::Dialer& dialer, const CheckOptions& options,
             const std::string& address, CheckDone done)
-      : channel_(executor, dialer, entropy_, address),
+      : channel_(executor, dialer, entropy_, address,
+                 {.authority = virtual_host(options, address), .tls = options.tls.has_value()}),
         // Not from within the call's callback, where the channel must not be destroyed.
         timer_(executor, [this, done = std::move(done)]() mutable { done(Status(verdict_)); }) {
     grpc::health::v1::HealthCheckRequest request;
     request.set_service(options.path);
+    rpc::CallOptions call{.deadline_ms = executor.now_ms() + options.timeout_ms,
+                          .max_receive_bytes = 4096};
+    for (const auto& [name, value] : options.headers) {
+      if (name != "host") call.metadata.emplace_back(name, value);
+    }
     call_ = rpc::call_unary_typed<Response>(
-        channel_, "/grpc.health.v1.Health/Check",
-        {.deadline_ms = executor.now_ms() + options.timeout_ms, .max_receive_bytes = 4096}, request,
+        channel_, "/grpc.health.v1.Health/Check", call, request,
         [this, address](const rpc::CallResult& result, const Response& response) {
           if (!result.status.ok()) {
             verdict_ = unavailable(address + ": gRPC: " + first_words(result.status.message()));
@@ -136,7 +168,9 @@ class NoCheck final : public Check {
 std::unique_ptr<Check> begin_check(env::Executor& executor, net::Dialer& dialer,
                                    env::CommandRunner& commands, const CheckOptions& options,
                                    const std::string& address, CheckDone done) {
+  CHECK(options.kind != CheckOptions::Kind::kTtl);
   switch (options.kind) {
+    case CheckOptions::Kind::kTtl:
     case CheckOptions::Kind::kNone:
       break;
     case CheckOptions::Kind::kTcp:

@@ -25,7 +25,8 @@ class Check {
 using CheckDone = UniqueFunction<void(const Status& status)>;
 
 // `address` is host:port. `done` comes once, from a later turn, within the check's timeout.
-// Executor, dialer and runner outlive it; the dialer's own time limit is the longer one.
+// Executor, dialer and runner outlive it; the dialer's own time limit is the longer one. The dialer
+// does the TLS, if any. Not for TTL checks.
 std::unique_ptr<Check> begin_check(env::Executor& executor, net::Dialer& dialer,
                                    env::CommandRunner& commands, const CheckOptions& options,
                                    const std::string& address, CheckDone done);

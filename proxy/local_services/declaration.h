@@ -11,23 +11,11 @@
 #include <vector>
 
 #include "common/base/result.h"
+#include "proxy/local_services/check_options.h"
 #include "proxy/local_services/fields.h"
 #include "proxy/local_services/template_declaration.h"
 
 namespace gatehouse::local_services {
-
-struct CheckOptions {
-  enum class Kind : uint8_t { kNone, kTcp, kHttp, kGrpc, kExec };
-  Kind kind = Kind::kTcp;
-  std::string path;  // kHttp; kGrpc: the service that is asked about, "" for the server
-  uint64_t interval_ms = 2000;
-  uint64_t timeout_ms = 2000;
-  uint32_t rise = 2;                 // so many successes in a row make it healthy
-  uint32_t fall = 3;                 // so many failures in a row make it unhealthy
-  std::vector<std::string> command;  // kExec
-
-  friend bool operator==(const CheckOptions&, const CheckOptions&) = default;
-};
 
 struct Declaration {
   std::string name;      // labels in lower case: "db", "db.eu"
@@ -39,7 +27,7 @@ struct Declaration {
   uint32_t ttl_s = 5;
   std::string text;
   std::vector<std::string> tags;
-  CheckOptions check;
+  std::vector<CheckOptions> checks = {CheckOptions()};  // never empty; all must pass
   std::string owner;  // the host's full name, if `instance` is a shortened form of it
 
   // Unique on a host: "web1.db".
@@ -65,15 +53,12 @@ struct DeclaredFile {
 
 // Entries without an instance have that of `host_name`. The file may have other keys if it is the
 // proxy's own (`has_options`). InvalidArgument where it cannot be read as a whole. Commands
-// and templates are mistakes unless only root can write to the file.
+// and templates are mistakes unless only root can write to the file, or this is a dry run.
 Result<DeclaredFile> read_declarations(const std::string& path, const std::string& host_name,
-                                       bool has_options);
+                                       bool has_options, bool dry_run = false);
 
 // One entry by itself, which may not have a command. `source` is what messages call the text.
 Result<Declaration> parse_declaration(const std::string& source, const std::string& text,
                                       const std::string& host_name);
-
-// Whether the text is an IP address or a host name.
-Status check_host(const std::string& text);
 
 }  // namespace gatehouse::local_services

@@ -6,6 +6,7 @@
 #include <system_error>
 #include <utility>
 
+#include "common/tls/context.h"
 #include "proxy/dns/name.h"
 
 namespace gatehouse::local_services {
@@ -33,7 +34,8 @@ std::vector<std::string> paths_of(const Sources& sources) {
 }
 
 Result<DeclaredFile> read_file(const std::string& path, const Sources& sources) {
-  return read_declarations(path, sources.host_name, /*has_options=*/path == sources.config_file);
+  return read_declarations(path, sources.host_name, /*has_options=*/path == sources.config_file,
+                           sources.dry_run);
 }
 
 // Of all files together: their services, and what two of them have in common.
@@ -66,9 +68,7 @@ class Union {
 
 }  // namespace
 
-std::vector<std::string> find_mistakes(
-    const Sources& sources,
-    const std::function<Status(const TemplateDeclaration&)>& check_template) {
+Declared read_declared(const Sources& sources) {
   std::vector<std::string> mistakes;
   if (!sources.directory.empty() && !file_state(sources.directory).exists()) {
     mistakes.push_back("--services-dir: " + sources.directory + " does not exist");
@@ -84,11 +84,27 @@ std::vector<std::string> find_mistakes(
     }
   }
   std::move(all.mistakes.begin(), all.mistakes.end(), std::back_inserter(mistakes));
-  for (const TemplateDeclaration& each : all.declared.templates) {
-    const Status status = check_template(each);
-    if (status.ok()) continue;
-    mistakes.push_back(all.declared.places.at(each.destination) +
-                       ": templates: " + status.message());
+  all.declared.rejected = std::move(mistakes);
+  return std::move(all.declared);
+}
+
+std::vector<std::string> find_mistakes(
+    const Sources& sources,
+    const std::function<Status(const TemplateDeclaration&)>& check_template) {
+  const Declared declared = read_declared(sources);
+  std::vector<std::string> mistakes = declared.rejected;
+  const auto note = [&](const std::string& id, const char* key, const Status& status) {
+    if (status.ok()) return;
+    mistakes.push_back(status.with_context(key).with_context(declared.places.at(id)).message());
+  };
+  for (const Declaration& service : declared.services) {
+    for (const CheckOptions& check : service.checks) {
+      if (!check.tls) continue;
+      note(service.id(), "services", tls::Context::client(check.tls->client_options()).status());
+    }
+  }
+  for (const TemplateDeclaration& each : declared.templates) {
+    note(each.destination, "templates", check_template(each));
   }
   return mistakes;
 }
@@ -130,12 +146,14 @@ void DeclaredFiles::look() {
     // Not while it is being written: only what has not changed since the last look.
     const FileState now = file_state(path);
     const bool at_rest = std::exchange(file.seen, now) == now;
-    if (at_rest && now != file.read && now.exists()) changed = read(path, file) || changed;
+    if (!at_rest || now == file.read || !now.exists()) continue;
+    read(path, file);
+    changed = true;
   }
   if (changed) report();
 }
 
-bool DeclaredFiles::read(const std::string& path, File& file) {
+void DeclaredFiles::read(const std::string& path, File& file) {
   const bool first = file.content.entries.empty() && file.content.templates.empty();
   file.read = file.seen;
   Result<DeclaredFile> found = read_file(path, sources_);
@@ -151,18 +169,24 @@ bool DeclaredFiles::read(const std::string& path, File& file) {
                     : "a changed file of services has a mistake; what it declared before stays",
               {"error", mistake});
   }
-  if (!first && !content.mistakes.empty()) return false;
-  file.content = std::move(content);
-  return true;
+  if (first || content.mistakes.empty()) {
+    file.content = std::move(content);
+  } else {
+    file.content.mistakes = std::move(content.mistakes);
+  }
 }
 
 void DeclaredFiles::report() {
   Union all;
   for (const std::string& path : paths_of(sources_)) {
     const auto file = files_.find(path);
-    if (file != files_.end()) all.add(file->second.content);
+    if (file == files_.end()) continue;
+    const DeclaredFile& content = file->second.content;
+    all.add(content);
+    for (const std::string& mistake : content.mistakes) all.declared.rejected.push_back(mistake);
   }
   for (const std::string& mistake : all.mistakes) {
+    all.declared.rejected.push_back(mistake);
     LOG_ERROR(logger_, "an entry of a service has a mistake and is left out", {"error", mistake});
   }
   if (all.declared == reported_) return;

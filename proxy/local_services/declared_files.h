@@ -10,7 +10,6 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -26,9 +25,13 @@ struct Sources {
   // Its files end in .yaml, .yml or .json. "": none. It may come and go.
   std::string directory;
   std::string host_name;
+  bool dry_run = false;  // nothing is run or written, so the files may belong to anyone
 
   bool any() const { return !config_file.empty() || !directory.empty(); }
 };
+
+// The reason for each drain, which may be empty, by the id of the service.
+using Drains = std::map<std::string, std::string>;
 
 // All that is declared on a host.
 struct Declared {
@@ -36,10 +39,14 @@ struct Declared {
   std::vector<TemplateDeclaration> templates;
   // "<file>:<line>", by the id of a service or the destination of a template.
   std::map<std::string, std::string> places;
-  std::set<std::string> drained;  // ids
+  Drains drained;
+  std::vector<std::string> rejected;  // errors, each with its file and line
 
   friend bool operator==(const Declared&, const Declared&) = default;
 };
+
+// Reads the files once.
+Declared read_declared(const Sources& sources);
 
 // What a first start would refuse, but for a configuration file that nobody can read; and what
 // `check_template` says of each template.
@@ -64,8 +71,7 @@ class DeclaredFiles {
   };
 
   void look();
-  // Whether there is something else now.
-  bool read(const std::string& path, File& file);
+  void read(const std::string& path, File& file);
   void report();
 
   const Sources sources_;

@@ -14,7 +14,8 @@ class Health {
  public:
   enum class State : uint8_t { kUnknown, kHealthy, kUnhealthy };
 
-  Health(uint32_t rise, uint32_t fall) : rise_(rise), fall_(fall) {}
+  Health(uint32_t rise, uint32_t fall, State initial = State::kUnknown)
+      : rise_(rise), fall_(fall), state_(initial) {}
 
   // Whether this check has changed the state.
   bool observe(bool passed);
@@ -23,7 +24,7 @@ class Health {
  private:
   const uint32_t rise_;
   const uint32_t fall_;
-  State state_ = State::kUnknown;
+  State state_;
   uint32_t against_ = 0;  // checks in a row that speak against the state
 };
 

@@ -1,6 +1,5 @@
 #include "proxy/local_services/instance.h"
 
-#include <algorithm>
 #include <string_view>
 #include <utility>
 
@@ -27,20 +26,34 @@ double seconds_since_1970() {
   return std::chrono::duration<double>(now).count();
 }
 
+std::string host_and_port(const std::string& host, uint16_t port) {
+  return port == 0 ? host : net::Address{.host = host, .port = port}.to_string();
+}
+
+void append_failure(std::string& text, const Status& status) {
+  if (!status.ok()) text.append(text.empty() ? "" : "; ").append(status.message());
+}
+
 }  // namespace
 
 Instance::Instance(const Context& context, Declaration service, std::string host,
-                   OnChange on_change)
+                   Verdicts& inherited, OnChange on_change)
     : context_(context),
       service_(std::move(service)),
       host_(std::move(host)),
-      address_(service_.port == 0 ? host_
-                                  : net::Address{.host = host_, .port = service_.port}.to_string()),
+      address_(host_and_port(host_, service_.port)),
       on_change_(std::move(on_change)),
-      health_(service_.check.rise, service_.check.fall),
-      changed_ms_(context.executor.now_ms()),
-      timer_(context.executor, [this] { check(); }) {
-  check();
+      changed_ms_(context.executor.now_ms()) {
+  for (const CheckOptions& check : service_.checks) {
+    const auto verdict = inherited.extract(verdict_key(monitors_.size()));
+    monitors_.emplace_back(context_, check, service_.id(),
+                           check.port == 0 ? address_ : host_and_port(host_, check.port),
+                           verdict ? std::optional(verdict.mapped()) : std::nullopt, [this] {
+                             update_state();
+                             on_change_();
+                           });
+  }
+  update_state();
 }
 
 Instance::~Instance() {
@@ -54,48 +67,62 @@ void Instance::set_drained(bool drained) {
   context_.metrics.drained.with({service_.name, service_.instance}).set(drained ? 1 : 0);
 }
 
-void Instance::check() {
-  began_ms_ = context_.executor.now_ms();
-  check_ = begin_check(context_.executor, context_.dialer, context_.commands, service_.check,
-                       address_, [this](const Status& status) { on_checked(status); });
+std::string Instance::reason() const {
+  std::string text;
+  for (const Monitor& monitor : monitors_)
+    append_failure(text, monitor.verdict().value_or(Status()));
+  return text;
 }
 
-void Instance::on_checked(const Status& status) {
-  context_.executor.destroy_later(std::move(check_));
-  // Without a check there is nothing that could change.
-  if (service_.check.kind != CheckOptions::Kind::kNone) {
-    const uint64_t took_ms = context_.executor.now_ms() - began_ms_;
-    timer_.arm(service_.check.interval_ms - std::min(service_.check.interval_ms, took_ms));
+// A verdict is not inherited by a check of another kind or at another address.
+std::string Instance::verdict_key(size_t check) const {
+  const auto kind = static_cast<int>(service_.checks[check].kind);
+  return service_.id() + ' ' + address_ + ' ' + std::to_string(check) + ' ' + std::to_string(kind);
+}
+
+void Instance::save(Verdicts& verdicts) const {
+  for (size_t i = 0; i < monitors_.size(); ++i) {
+    if (const auto& verdict = monitors_[i].verdict()) verdicts[verdict_key(i)] = *verdict;
   }
-  last_ = status;
-  if (health_.observe(status.ok())) report_change();
 }
 
-void Instance::report_change() {
+void Instance::update_state() {
+  Health::State state = Health::State::kHealthy;
+  uint32_t failed_checks = 0;
+  for (size_t i = 0; i < monitors_.size() && failed_checks == 0; ++i) {
+    const std::optional<Status>& verdict = monitors_[i].verdict();
+    if (!verdict) {
+      state = Health::State::kUnknown;
+    } else if (!verdict->ok()) {
+      state = Health::State::kUnhealthy;
+      failed_checks = service_.checks[i].fall;
+    }
+  }
+  if (std::exchange(state_, state) == state || state == Health::State::kUnknown) return;
   const uint64_t now = context_.executor.now_ms();
   const std::chrono::milliseconds lasted(now - std::exchange(changed_ms_, now));
-  const bool healthy = health_.state() == Health::State::kHealthy;
+  const bool healthy = state == Health::State::kHealthy;
   if (healthy) {
     LOG_INFO(context_.logger, "a service of this host is healthy", {"service", service_.name},
              {"instance", service_.instance}, {"address", address_}, {"after", lasted});
   } else {
     LOG_WARN(context_.logger, "a service of this host is unhealthy", {"service", service_.name},
              {"instance", service_.instance}, {"address", address_}, {"after", lasted},
-             {"failed-checks", service_.check.fall}, {"error", last_.message()});
+             {"failed-checks", failed_checks}, {"error", reason()});
   }
   context_.metrics.healthy.with({service_.name, service_.instance}).set(healthy ? 1 : 0);
   context_.metrics.changed.with({service_.name, service_.instance}).set(seconds_since_1970());
-  on_change_();
 }
 
 void Instance::describe(debug::Part& part) const {
   if (!part.item()) return;
   part.add("service", service_.name).add("instance", service_.instance).add("address", address_);
-  part.add("state", state_name(health_.state())).add("drained", drained_);
+  part.add("state", state_name(state_)).add("drained", drained_);
   part.add("for_ms", context_.executor.now_ms() - changed_ms_);
-  part.add("last_check",
-           last_.ok() ? std::string_view(health_.state() == Health::State::kUnknown ? "" : "passed")
-                      : std::string_view(last_.message()));
+  std::string latest;
+  for (const Monitor& monitor : monitors_) append_failure(latest, monitor.latest());
+  if (latest.empty() && state_ != Health::State::kUnknown) latest = "passed";
+  part.add("last_check", latest);
 }
 
 }  // namespace gatehouse::local_services

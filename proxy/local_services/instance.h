@@ -1,14 +1,14 @@
-// Instance: a service of this host with its checks: one at a time, each `interval` after the one
-// before began. Every change of its health is a line in the log and in the metrics, with what the
-// last check said.
+// Instance: a service of this host with its checks. It is healthy when all of them are, and
+// unhealthy when any is. Every change is logged with its reason and shown in the metrics.
 //
 // Thread: the executor's.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <functional>
-#include <memory>
+#include <map>
 #include <string>
 
 #include "common/debug/part.h"
@@ -19,30 +19,37 @@
 #include "proxy/local_services/declaration.h"
 #include "proxy/local_services/health.h"
 #include "proxy/local_services/metrics.h"
+#include "proxy/local_services/monitor.h"
 
 namespace gatehouse::local_services {
 
+// The verdicts of checks, by a key that identifies a check across processes.
+using Verdicts = std::map<std::string, Status>;
+
 class Instance {
  public:
-  struct Context {
-    env::Executor& executor;
-    net::Dialer& dialer;
-    env::CommandRunner& commands;
+  struct Context : Monitor::Context {
     const Metrics& metrics;
     log::Logger logger;
   };
   using OnChange = std::function<void()>;
 
   // Begins at once to check `host`, an IP address or a name. `on_change` comes from later turns; it
-  // must not destroy the instance. What `context` refers to outlives it.
-  Instance(const Context& context, Declaration service, std::string host, OnChange on_change);
+  // must not destroy the instance. What `context` refers to outlives it. Its checks take their
+  // initial verdicts out of `inherited`.
+  Instance(const Context& context, Declaration service, std::string host, Verdicts& inherited,
+           OnChange on_change);
   ~Instance();
   Instance(const Instance&) = delete;
   Instance& operator=(const Instance&) = delete;
 
   const Declaration& service() const { return service_; }
   const std::string& host() const { return host_; }
-  Health::State state() const { return health_.state(); }
+  Health::State state() const { return state_; }
+  const std::string& address() const { return address_; }
+  // Why it is unhealthy; empty otherwise.
+  std::string reason() const;
+  void save(Verdicts& verdicts) const;
 
   // The checks of a drained instance go on.
   void set_drained(bool drained);
@@ -52,22 +59,18 @@ class Instance {
   void describe(debug::Part& part) const;
 
  private:
-  void check();
-  void on_checked(const Status& status);
-  void report_change();
+  std::string verdict_key(size_t check) const;
+  void update_state();
 
   const Context context_;
   const Declaration service_;
   const std::string host_;
   const std::string address_;  // host:port
   const OnChange on_change_;
-  Health health_;
+  Health::State state_ = Health::State::kUnknown;
   bool drained_ = false;
-  Status last_;  // of the last check
   uint64_t changed_ms_;
-  uint64_t began_ms_ = 0;
-  std::unique_ptr<Check> check_;
-  env::Timer timer_;
+  std::deque<Monitor> monitors_;  // as service_.checks
 };
 
 }  // namespace gatehouse::local_services

@@ -44,6 +44,7 @@ LeasedRecords::LeasedRecords(env::Executor& executor, rpc::CallTarget& members,
       options_(options),
       count_(written),
       logger_(std::move(logger)),
+      must_probe_(options.optional),
       timer_(executor, [this] {
         if (withdrawn_) return finish_withdrawal(unavailable("no answer in time"));
         step();
@@ -105,13 +106,25 @@ void LeasedRecords::step() {
   const uint64_t now = executor_.now_ms();
   if (now < retry_at_ms_) return timer_.arm(retry_at_ms_ - now);
   if (lease_ == 0) {
-    if (!wanted_.empty()) return grant();
+    if (!wanted_.empty()) return must_probe_ ? probe_permission() : grant();
     delete_inherited();
     return;
   }
   if (now >= renew_at_ms_) return renew();
   if (write_some() || delete_one() || delete_inherited() || audit()) return;
   timer_.arm(renew_at_ms_ - now);
+}
+
+void LeasedRecords::probe_permission() {
+  etcdserverpb::TxnRequest request;
+  request.add_success()->mutable_request_range()->set_key(wanted_.begin()->first);
+  call<etcdserverpb::TxnResponse>(kTxnPath, request,
+                                  [this](const Status& status, const etcdserverpb::TxnResponse&) {
+                                    if (!status.ok())
+                                      return on_failure("the records were not read", status);
+                                    must_probe_ = false;
+                                    step();
+                                  });
 }
 
 void LeasedRecords::grant() {
@@ -207,6 +220,7 @@ void LeasedRecords::on_written(const std::string& key, const std::string& value)
   written_[key] = value;
   conflicts_.erase(key);
   refusal_.clear();
+  if (options_.optional) return;
   LOG_INFO(logger_, "registered a service of this host", {"key", key}, {"value", value});
 }
 
@@ -231,7 +245,9 @@ bool LeasedRecords::delete_one() {
         written_.erase(key);
         drained_.erase(key);
         conflicts_.erase(key);
-        LOG_INFO(logger_, "took a service of this host out of the cluster", {"key", key});
+        if (!options_.optional) {
+          LOG_INFO(logger_, "took a service of this host out of the cluster", {"key", key});
+        }
         count();
         step();
       });
@@ -323,16 +339,32 @@ void LeasedRecords::on_read_back(const std::string& key, const std::string& valu
 void LeasedRecords::on_lease_lost() {
   LOG_WARN(logger_, "the lease of this host's services has ended; registering them anew",
            {"services", wanted_.size()});
+  forget_lease();
+  step();
+}
+
+void LeasedRecords::forget_lease() {
   lease_ = 0;
   written_.clear();
   conflicts_.clear();
   drained_.clear();
   audited_key_.reset();
   count();
-  step();
 }
 
 void LeasedRecords::on_failure(std::string_view what, const Status& why) {
+  if (options_.optional && why.code() == StatusCode::kPermissionDenied) {
+    if (refusal_ != why.message() && !wanted_.empty()) {
+      LOG_WARN(logger_, "cannot publish failing and drained services; registration is not affected",
+               {"key", wanted_.begin()->first}, {"error", why.message()},
+               {"advice", "grant --user read and write permission on --dns-prefix + -status/"});
+    }
+    refusal_ = why.message();
+    must_probe_ = true;
+    retry_at_ms_ = executor_.now_ms() + static_cast<uint64_t>(options_.ttl_s) * 1000;
+    forget_lease();
+    return step();
+  }
   LOG_WARN_LIMITED(logger_, "failed to register this host's services; will try again",
                    {"reason", what}, {"error", why.message()});
   retry_at_ms_ = executor_.now_ms() + kRetryMs;
@@ -350,6 +382,15 @@ void LeasedRecords::count() {
       std::count_if(written_.begin(), written_.end(), [this](const auto& record) {
         return record.second.has_value() && problem(record.first).empty();
       })));
+}
+
+void LeasedRecords::abandon() {
+  if (withdrawn_) return;
+  call_.reset();
+  timer_.cancel();
+  wanted_.clear();
+  inherited_.clear();
+  lease_ = 0;
 }
 
 void LeasedRecords::withdraw(UniqueFunction<void()> done) {
@@ -404,10 +445,11 @@ void LeasedRecords::revoke() {
 void LeasedRecords::finish_withdrawal(const Status& status) {
   timer_.cancel();
   call_.reset();
-  if (!status.ok() && lease_ != 0) {
+  const bool logs = lease_ != 0 && !options_.optional;
+  if (!status.ok() && logs) {
     LOG_WARN(logger_, "this host's services stay registered until their lease ends",
              {"ttl-seconds", options_.ttl_s}, {"error", status.message()});
-  } else if (lease_ != 0) {
+  } else if (logs) {
     LOG_INFO(logger_, "withdrew this host's services",
              {"gone-after-seconds", written_.empty() ? 0 : options_.linger_s});
   }

@@ -46,6 +46,9 @@ class LeasedRecords {
   struct Options {
     int64_t ttl_s = 15;
     int64_t linger_s = 10;  // how long keys outlive withdraw(); 0: not at all
+    // For status records, which the proxy's role need not allow. After a denial the lease is
+    // abandoned, and only reads are tried until one succeeds: a denied write is a Raft entry too.
+    bool optional = false;
   };
 
   // `members` take calls that may be sent twice. `written` counts the keys there. All outlive it.
@@ -74,12 +77,15 @@ class LeasedRecords {
   // Once, and nothing after it. `done` comes from a later turn, when all is in order or kWithdrawMs
   // have passed: then the keys stay until their lease ends.
   void withdraw(UniqueFunction<void()> done);
+  // Makes no more calls and leaves the lease to expire. Only withdraw() may follow.
+  void abandon();
 
  private:
   using Batch = std::vector<std::pair<std::string, std::string>>;  // keys and values
 
   // Does what is due next, if anything is.
   void step();
+  void probe_permission();
   void grant();
   void renew();
   bool write_some();
@@ -92,6 +98,7 @@ class LeasedRecords {
   bool read_back();
   void on_read_back(const std::string& key, const std::string& value, int64_t lease);
   void on_lease_lost();
+  void forget_lease();
   void on_failure(std::string_view what, const Status& why);
   void count();
 
@@ -122,6 +129,7 @@ class LeasedRecords {
   std::set<std::string> drained_;        // of written_: to be deleted also if they have no lease
   std::string refusal_;                  // why the members deny our calls; empty if they do not
   int64_t lease_ = 0;                    // 0: none
+  bool must_probe_;                      // optional records: no read has shown permission yet
   uint64_t renew_at_ms_ = 0;
   uint64_t retry_at_ms_ = 0;
   uint64_t audit_at_ms_ = 0;

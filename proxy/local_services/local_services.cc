@@ -1,20 +1,27 @@
 #include "proxy/local_services/local_services.h"
 
 #include <algorithm>
+#include <iomanip>
+#include <sstream>
 #include <utility>
 
+#include "etcd/services/listing.h"
 #include "proxy/local_services/record.h"
 
 namespace gatehouse::local_services {
 
 LocalServices::LocalServices(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer,
                              env::CommandRunner& commands, Options options, const Metrics& metrics,
-                             const log::Logger& logger)
+                             const log::Logger& logger, CheckSupport support)
     : options_(std::move(options)),
-      context_{executor, dialer, commands, metrics, logger},
-      records_(executor, members, options_.lease, metrics.registered, logger) {}
+      context_{{executor, dialer, commands, std::move(support)}, metrics, logger},
+      records_(executor, members, options_.lease, metrics.registered, logger),
+      statuses_(
+          executor, members,
+          {.ttl_s = options_.lease.ttl_s, .linger_s = options_.lease.linger_s, .optional = true},
+          metrics.unavailable, logger) {}
 
-void LocalServices::declare(std::vector<Declaration> services, std::set<std::string> drained) {
+void LocalServices::declare(std::vector<Declaration> services, Drains drained) {
   drained_ = std::move(drained);
   declared_.clear();
   for (Declaration& service : services) {
@@ -38,6 +45,7 @@ void LocalServices::update() {
       continue;
     }
     records_.erase(key_in_use(instance->first));
+    statuses_.erase(status_key(instance->first));
     moved_.erase(instance->first);
     instance = instances_.erase(instance);
   }
@@ -46,9 +54,10 @@ void LocalServices::update() {
     if (host.empty()) continue;
     std::unique_ptr<Instance>& instance = instances_[key];
     if (!instance || instance->service() != service || instance->host() != host) {
+      if (instance && instance->service().owner != service.owner) statuses_.erase(status_key(key));
       instance.reset();
-      instance =
-          std::make_unique<Instance>(context_, service, host, [this, key = key] { publish(key); });
+      instance = std::make_unique<Instance>(context_, service, host, inherited_,
+                                            [this, key = key] { publish(key); });
     }
     const bool drained = drained_.contains(service.id());
     if (drained && !instance->drained()) {
@@ -60,6 +69,7 @@ void LocalServices::update() {
     instance->set_drained(drained);
     publish(key);
   }
+  if (!declared_.empty() && instances_.size() == declared_.size()) inherited_.clear();
 }
 
 // The record stays as it is until the first check has passed, or enough have failed.
@@ -68,6 +78,16 @@ void LocalServices::publish(const std::string& key) {
   const Instance& instance = *instances_.at(key);
   if (instance.drained() || instance.state() == Health::State::kUnhealthy) {
     records_.erase(key_in_use(key));
+    etcd::ServiceInstance status{.address = instance.address(),
+                                 .state = "failing",
+                                 .reason = instance.reason(),
+                                 .tags = instance.service().tags};
+    if (instance.drained()) {
+      const std::string& reason = drained_.at(instance.service().id());
+      status.state = "drained";
+      status.reason = reason.empty() ? "drained by an operator" : reason;
+    }
+    statuses_.set(status_key(key), etcd::service_status_value(status));
   } else if (instance.state() == Health::State::kHealthy) {
     LeasedRecords::OnTaken taken;
     if (!instance.service().owner.empty() && !moved_.contains(key)) {
@@ -75,7 +95,13 @@ void LocalServices::publish(const std::string& key) {
     }
     records_.set(key_in_use(key), record_value(instance.service(), instance.host()),
                  std::move(taken));
+    statuses_.erase(status_key(key));
   }
+}
+
+std::string LocalServices::status_key(const std::string& key) const {
+  return etcd::service_status_key(options_.prefix, key_in_use(key),
+                                  instances_.at(key)->service().owner);
 }
 
 void LocalServices::on_taken(const std::string& key, const std::string& value) {
@@ -101,7 +127,41 @@ const std::string& LocalServices::key_in_use(const std::string& key) const {
 
 void LocalServices::withdraw(UniqueFunction<void()> done) {
   withdrawn_ = true;
-  records_.withdraw(std::move(done));
+  struct Pending {
+    int left;
+    UniqueFunction<void()> done;
+  };
+  const auto finish = [pending = std::make_shared<Pending>(Pending{2, std::move(done)})] {
+    if (--pending->left == 0) pending->done();
+  };
+  records_.withdraw(finish);
+  statuses_.withdraw(finish);
+}
+
+void LocalServices::reconcile() {
+  records_.reconcile();
+  statuses_.reconcile();
+}
+
+// One line for each check: its key and its failure, both quoted. A passing check has "".
+std::string LocalServices::hand_over() {
+  withdrawn_ = true;
+  records_.abandon();
+  statuses_.abandon();
+  Verdicts verdicts = inherited_;
+  for (const auto& [key, instance] : instances_) instance->save(verdicts);
+  std::ostringstream state;
+  for (const auto& [key, verdict] : verdicts) {
+    state << std::quoted(key) << ' ' << std::quoted(verdict.message()) << '\n';
+  }
+  return state.str();
+}
+
+void LocalServices::take_over(const std::string& state) {
+  std::istringstream lines(state);
+  for (std::string key, failure; lines >> std::quoted(key) >> std::quoted(failure);) {
+    inherited_[key] = failure.empty() ? Status() : unavailable(failure);
+  }
 }
 
 void LocalServices::describe(debug::Part& part) const {
@@ -110,6 +170,8 @@ void LocalServices::describe(debug::Part& part) const {
     const std::string problem = records_.problem(key_in_use(key));
     part.add("registered", records_.written(key_in_use(key)) && problem.empty());
     if (!problem.empty()) part.add("error", problem);
+    const std::string unpublished = statuses_.problem(status_key(key));
+    if (!unpublished.empty()) part.add("status_error", status_key(key) + ": " + unpublished);
     if (moved_.contains(key)) part.add("key", key_in_use(key));
   }
 }

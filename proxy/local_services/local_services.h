@@ -1,6 +1,10 @@
 // LocalServices: the services of this host, each in the cluster while its checks pass: what is
 // declared becomes instances that are checked, and their health becomes records.
 //
+// A failing or drained service has a status record instead (etcd/services/listing.h). Those are on
+// a lease of their own, because members check the permission for every key of a lease, and
+// registration must work with a role that does not cover them.
+//
 // A service that nobody has checked yet leaves the cluster as it is: its record may be there from
 // before this process.
 //
@@ -10,7 +14,6 @@
 #include <cstddef>
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -20,7 +23,7 @@
 #include "common/log/log.h"
 #include "common/net/dialer.h"
 #include "common/rpc/client.h"
-#include "proxy/local_services/declaration.h"
+#include "proxy/local_services/declared_files.h"
 #include "proxy/local_services/instance.h"
 #include "proxy/local_services/leased_records.h"
 #include "proxy/local_services/metrics.h"
@@ -38,18 +41,24 @@ class LocalServices {
   // `members` as LeasedRecords has them, `dialer` and `commands` as begin_check(). All outlive it.
   LocalServices(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer,
                 env::CommandRunner& commands, Options options, const Metrics& metrics,
-                const log::Logger& logger);
+                const log::Logger& logger, CheckSupport support = {});
 
   // All that is declared, in place of what was before. A service that is declared as before goes on
-  // as if nothing had happened. `drained`: the ids of those that stay out of the cluster.
-  void declare(std::vector<Declaration> services, std::set<std::string> drained = {});
+  // as if nothing had happened. The `drained` ones are not registered.
+  void declare(std::vector<Declaration> services, Drains drained = {});
   // Where others reach this host. Before that, only services with an address of their own are
   // there.
   void set_host_address(const std::string& address);
 
-  void reconcile() { records_.reconcile(); }
+  void reconcile();
   // As LeasedRecords::withdraw().
   void withdraw(UniqueFunction<void()> done);
+
+  // For an upgrade: stops all writes without deregistering anything, and returns the verdicts of
+  // the checks. A later withdraw() completes at once.
+  std::string hand_over();
+  // In the new process, before declare(): its records do not wait for the first checks.
+  void take_over(const std::string& state);
 
   // An item for each service.
   void describe(debug::Part& part) const;
@@ -57,6 +66,7 @@ class LocalServices {
  private:
   void update();
   void publish(const std::string& key);
+  std::string status_key(const std::string& key) const;
   void on_taken(const std::string& key, const std::string& value);
   std::string qualified_key(const Declaration& service) const;
   const std::string& key_in_use(const std::string& key) const;
@@ -66,11 +76,13 @@ class LocalServices {
   std::map<std::string, Declaration> declared_;                 // by the record's key
   std::map<std::string, std::unique_ptr<Instance>> instances_;  // the same
   std::string host_address_;                                    // "": not known yet
-  std::set<std::string> drained_;
+  Drains drained_;
+  Verdicts inherited_;
   // Keys held by another host with the same short name, and the keys used in their place.
   std::map<std::string, std::string> moved_;
   bool withdrawn_ = false;
   LeasedRecords records_;
+  LeasedRecords statuses_;
 };
 
 }  // namespace gatehouse::local_services

@@ -17,12 +17,18 @@ struct Metrics {
                                       "1 if a local service is drained.",
                                       {"service", "service_instance"})),
         registered(registry.gauge("gatehouse_proxy_services_registered",
-                                  "Local services registered in the cluster.")) {}
+                                  "Local services registered in the cluster.")),
+        unavailable(registry.gauge("gatehouse_proxy_services_unavailable",
+                                   "Local services published as failing or drained.")),
+        rejected(registry.gauge("gatehouse_proxy_declarations_rejected",
+                                "Errors in the declarations of local services and templates.")) {}
 
   metrics::Family<metrics::Gauge> healthy;
   metrics::Family<metrics::Gauge> changed;
   metrics::Family<metrics::Gauge> drained;
   metrics::Gauge registered;
+  metrics::Gauge unavailable;
+  metrics::Gauge rejected;
 };
 
 }  // namespace gatehouse::local_services

@@ -24,14 +24,9 @@ Status check_mode(const config::Value& value) {
   return invalid_argument("must be octal, from 0400 to 0777");
 }
 
-Status check_file_path(const config::Value& value) {
-  const std::string& text = std::get<std::string>(value);
-  if (text.starts_with('/') && !text.ends_with('/')) return Status();
-  return invalid_argument("must be the absolute path of a file");
-}
-
 Status check_service_names(const config::Value& value) {
   for (const std::string& name : std::get<std::vector<std::string>>(value)) {
+    if (name == kAllServices) continue;
     GATEHOUSE_RETURN_IF_ERROR(check_service_name(name).with_context(name));
   }
   return Status();
@@ -46,7 +41,8 @@ std::vector<config::Option> template_fields() {
       {.name = "destination", .type = Type::kString, .validate = check_file_path},
       {.name = "mode", .type = Type::kString, .validate = check_mode},
       {.name = "services", .type = Type::kList, .validate = check_service_names},
-      {.name = "keys", .type = Type::kString},
+      {.name = "tags", .type = Type::kList},
+      {.name = "keys", .type = Type::kList, .verbatim = true},
       {.name = "strict", .type = Type::kBool, .default_text = "false"},
       {.name = "check", .type = Type::kList, .validate = check_command},
       {.name = "reload", .type = Type::kList, .validate = check_command},
@@ -61,13 +57,15 @@ Result<TemplateDeclaration> template_of(const config::Settings& entry) {
       .destination = std::filesystem::path(entry.string("destination")).lexically_normal(),
       .mode = parse_mode(entry.string("mode")),
       .services = entry.list("services"),
-      .keys = entry.string("keys"),
+      .tags = entry.list("tags"),
+      .keys = entry.list("keys"),
       .check = entry.list("check"),
       .reload = entry.list("reload"),
       .interval_ms = whole_ms(entry.duration("interval")),
       .timeout_ms = whole_ms(entry.duration("timeout")),
       .strict = entry.boolean("strict")};
   for (std::string& name : declared.services) name = dns::fold(name);
+  std::erase(declared.keys, "");
   if (declared.source.empty() || declared.destination.empty()) {
     return invalid_argument("an entry needs a source and a destination");
   }
@@ -76,6 +74,9 @@ Result<TemplateDeclaration> template_of(const config::Settings& entry) {
   }
   if (declared.services.empty() && declared.keys.empty()) {
     return invalid_argument(declared.destination + " needs services or keys to be rendered from");
+  }
+  if (declared.services.empty() && !declared.tags.empty()) {
+    return invalid_argument("tags filter services; add services: [\"*\"] to select from all");
   }
   return declared;
 }

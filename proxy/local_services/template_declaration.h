@@ -18,12 +18,16 @@
 
 namespace gatehouse::local_services {
 
+// In TemplateDeclaration::services: every service of the domain.
+inline constexpr char kAllServices[] = "*";
+
 struct TemplateDeclaration {
   std::string source;  // absolute paths
   std::string destination;
   std::optional<uint32_t> mode;       // empty: that of the existing file, or 0644
   std::vector<std::string> services;  // names in lower case
-  std::string keys;                   // a prefix as clients see it; "": none
+  std::vector<std::string> tags;      // that an instance must have, all of them
+  std::vector<std::string> keys;      // prefixes as clients see them; later ones override
   std::vector<std::string> check;     // commands; empty: none
   std::vector<std::string> reload;
   uint64_t interval_ms = 1000;

@@ -458,6 +458,7 @@ class Translator {
 
   // After names().
   void services() {
+    options_.dry_run_template = settings_.string("dry-run-template");
     options_.services_dir = settings_.string("services-dir");
     options_.services_domain = settings_.string("services-domain");
     if (options_.services_domain.empty()) {

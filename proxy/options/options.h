@@ -125,6 +125,7 @@ struct Options : Destination {
   dns::Zones dns;                           // its prefix as clients see the keys
 
   // -- the services of this host (local_services/declaration.h), which config_file may have, too
+  std::string dry_run_template;                   // a path or "all"; "": serve
   std::string services_dir;                       // "": none
   std::string services_domain = "cluster.local";  // of their names
   std::string services_address;                   // "": that by which the members are reached

@@ -342,6 +342,12 @@ OptionList services() {
       {"services-dir", Type::kString, "", group,
        "directory of .yaml files that declare this host's services and templates; a service is "
        "registered while its health check passes"},
+      {.name = "dry-run-template",
+       .group = group,
+       .help = "print the result of the template with this source or destination, or of \"all\", "
+               "and exit; no file is written and no command is run",
+       .environment = std::string(config::kNoEnvironment),
+       .key = std::string(config::kNoKey)},
       {.name = "services-domain",
        .type = Type::kString,
        .group = group,

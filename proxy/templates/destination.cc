@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -31,6 +32,16 @@ Status write_contents(int fd, const std::string& path, std::string_view text) {
   return done ? Status() : env::file_error("write", path, errno);
 }
 
+// With an ACL, the group bits of the mode are its mask: keeping only the mode would lock out the
+// named users and let in the group.
+constexpr char kAclAttribute[] = "system.posix_acl_access";
+
+std::string read_acl(const std::string& path) {
+  std::string acl(size_t{64} * 1024, '\0');
+  const ssize_t size = ::lgetxattr(path.c_str(), kAclAttribute, acl.data(), acl.size());
+  return acl.substr(0, size < 0 ? 0 : static_cast<size_t>(size));
+}
+
 }  // namespace
 
 Result<Destination> Destination::find(const std::string& path, std::optional<uint32_t> mode,
@@ -55,6 +66,7 @@ Result<Destination> Destination::find(const std::string& path, std::optional<uin
   if (exists) {
     if (!S_ISREG(state.st_mode)) return invalid_argument(found.path_ + " is not a regular file");
     found.mode_ = state.st_mode & 0777;
+    found.acl_ = read_acl(found.path_);
     found.has_owner_ = true;
     found.owner_ = state.st_uid;
     found.group_ = state.st_gid;
@@ -80,6 +92,12 @@ Status Destination::stage(std::string text) {
   owner_kept_ = !has_owner_ || ::fchown(file.get(), owner_, group_) == 0;
   // An inherited mode was meant for the file's group, not for ours.
   const bool exposes = !owner_kept_ && !mode_declared_ && (mode_ & S_IROTH) == 0;
+  // ENOTSUP: the destination is bind-mounted from another file system and is overwritten in place.
+  if (!exposes && !acl_.empty() &&
+      ::fsetxattr(file.get(), kAclAttribute, acl_.data(), acl_.size(), 0) != 0 &&
+      errno != ENOTSUP) {
+    return env::file_error("set the ACL of", staged, errno);
+  }
   if (!exposes && ::fchmod(file.get(), mode_) != 0) return env::file_error("chmod", staged, errno);
   return write_contents(file.get(), staged, text_);
 }

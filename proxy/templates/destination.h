@@ -1,7 +1,7 @@
 // Destination: how a rendered text becomes the contents of a file.
 //
 // The text is staged in a hidden file next to the destination and renamed over it. An existing file
-// keeps its owner and group, and its mode unless one is declared. Where a rename cannot achieve
+// keeps its owner, group, ACL and its mode unless one is declared. Where a rename cannot achieve
 // that (a bind mount, or an owner that this process cannot assign), it is overwritten in place.
 //
 // Blocks on the disk. Thread: any.
@@ -42,6 +42,7 @@ class Destination {
   bool has_owner_ = false;
   uid_t owner_ = 0;
   gid_t group_ = 0;
+  std::string acl_;  // "": none
   std::string text_;
   bool owner_kept_ = true;  // by the staged file
 };

@@ -39,9 +39,13 @@ std::string as_one_word(std::string_view text) {
   return word;
 }
 
-std::optional<mustache::data> instance_of(const std::string& name, const std::string& record) {
+std::optional<mustache::data> instance_of(const std::string& name, const std::string& record,
+                                          const std::vector<std::string>& required_tags) {
   const Result<dns::Service> service = dns::parse_service(record);
   if (!service.ok() || !service->has_host()) return std::nullopt;
+  for (const std::string& tag : required_tags) {
+    if (std::count(service->tags.begin(), service->tags.end(), tag) == 0) return std::nullopt;
+  }
   const std::string host = service->host_text();
   if (host.empty() || host != as_one_word(host)) return std::nullopt;
   mustache::list tags;
@@ -65,35 +69,74 @@ mustache::data with_last_marked(mustache::list items) {
   return mustache::data(items);
 }
 
+mustache::data key_list(const Input::Values& values) {
+  mustache::list keys;
+  keys.reserve(values.size());
+  for (const auto& [name, value] : values) {
+    keys.emplace_back(mustache::object{{"name", name}, {"value", value}});
+  }
+  return with_last_marked(std::move(keys));
+}
+
+mustache::data instance_list(const Input::Values& records, const std::vector<std::string>& tags) {
+  mustache::list instances;
+  for (const auto& [name, record] : records) {
+    if (name.find('/') != std::string::npos) continue;  // of "admin.db", not of "db"
+    if (auto instance = instance_of(name, record, tags)) instances.push_back(*std::move(instance));
+  }
+  return with_last_marked(std::move(instances));
+}
+
+// The value of "services" or "services.NAME", each followed by any number of "@TAG".
+std::optional<mustache::data> select_services(const Input& input, std::string name) {
+  std::vector<std::string> tags = input.tags;
+  for (size_t at = name.rfind('@'); at != std::string::npos; at = name.rfind('@')) {
+    if (!input.is_sample) tags.push_back(name.substr(at + 1));
+    name.resize(at);
+  }
+  constexpr std::string_view kOne = "services.";
+  if (name.starts_with(kOne)) {
+    const auto found = input.services.find(dns::fold(name.substr(kOne.size())));
+    if (found != input.services.end()) return instance_list(found->second, tags);
+    if (!input.all_services) return std::nullopt;
+    return instance_list(input.is_sample ? input.services.begin()->second : Input::Values(), tags);
+  }
+  if (name != "services" || (input.services.empty() && !input.all_services)) return std::nullopt;
+  mustache::list services;
+  for (const auto& [service, records] : input.services) {
+    const mustache::data instances = instance_list(records, tags);
+    if (instances.is_empty_list()) continue;
+    services.emplace_back(
+        mustache::object{{"name", as_one_word(service)}, {"instances", instances}});
+  }
+  return with_last_marked(std::move(services));
+}
+
 // The library splits names at their dots, which keys and services have, too, and renders a misspelt
 // name as nothing.
 class Names final : public mustache::context<std::string> {
  public:
-  explicit Names(const Input& input) {
-    mustache::list keys;
+  explicit Names(const Input& input) : input_(input) {
+    for (const auto& [prefix, values] : input.prefixes) {
+      whole_.set("keys." + prefix, key_list(values));
+      const std::string stem = "key." + prefix;
+      for (const auto& [name, value] : values) whole_.set(stem + name, value);
+    }
     for (const auto& [name, value] : input.keys) {
       whole_.set("key." + name, value);
       // The prefix was declared without its last slash.
       if (name.starts_with('/') && !input.keys.contains(name.substr(1))) {
         whole_.set("key." + name.substr(1), value);
       }
-      keys.emplace_back(mustache::object{{"name", name}, {"value", value}});
     }
-    whole_.set("keys", with_last_marked(std::move(keys)));
-    for (const auto& [service, records] : input.services) {
-      mustache::list instances;
-      for (const auto& [name, record] : records) {
-        if (name.find('/') != std::string::npos) continue;  // of "admin.db", not of "db"
-        if (auto instance = instance_of(name, record)) instances.push_back(*std::move(instance));
-      }
-      whole_.set("services." + service, with_last_marked(std::move(instances)));
-    }
+    whole_.set("keys", key_list(input.keys));
     push(&whole_);
   }
 
   const mustache::data* get(const std::string& name) const override {
     latest_ = name;
     const mustache::data* found = whole_.get(name);
+    if (found == nullptr && name.starts_with("services")) found = selection(name);
     if (found == nullptr) found = context::get(name);
     if (found == nullptr && !name.starts_with("key.")) {
       refuse(name.starts_with("services.") ? "is not among the template's services" : "is unknown");
@@ -117,7 +160,18 @@ class Names final : public mustache::context<std::string> {
   const std::set<std::string>& missing() const { return missing_; }
 
  private:
+  const mustache::data* selection(const std::string& name) const {
+    auto found = selections_.find(name);
+    if (found == selections_.end()) {
+      found = selections_.emplace(name, select_services(input_, name)).first;
+    }
+    const std::optional<mustache::data>& value = found->second;
+    return value ? &*value : nullptr;
+  }
+
+  const Input& input_;
   mustache::data whole_;
+  mutable std::map<std::string, std::optional<mustache::data>> selections_;
   mutable std::string latest_;
   mutable Status status_;
   mutable std::set<std::string> missing_;
@@ -141,7 +195,7 @@ struct Prepared {
 };
 
 // The specification removes a line that holds only a comment or a change of delimiters. The library
-// does that for sections only. `source` has been accepted by the library.
+// does that only for sections, and only if it renders them. `source` has been accepted by the library.
 Prepared prepare(std::string_view source) {
   Prepared prepared;
   std::string open = "{{";
@@ -163,11 +217,15 @@ Prepared prepare(std::string_view source) {
     size_t left = begin;
     while (left > done && (source[left - 1] == ' ' || source[left - 1] == '\t')) --left;
     const size_t right = std::min(source.find_first_not_of(" \t\r", end), source.size());
-    const bool standalone = (tag.starts_with('!') || tag.starts_with('=')) &&
-                            (left == 0 || source[left - 1] == '\n') &&
-                            (right == source.size() || source[right] == '\n');
+    const bool alone = (left == 0 || source[left - 1] == '\n') &&
+                       (right == source.size() || source[right] == '\n');
+    const bool standalone = alone && (tag.starts_with('!') || tag.starts_with('='));
     prepared.source += source.substr(done, (standalone ? left : begin) - done);
     prepared.source += source.substr(begin, end - begin);
+    if (alone && tag.starts_with('/')) {
+      // An empty section that is always rendered makes the library remove the line.
+      prepared.source.append(open).append("#.").append(close).append(open).append("/.").append(close);
+    }
     done = standalone ? std::min(right + 1, source.size()) : end;
   }
   prepared.source += source.substr(done);
@@ -202,17 +260,34 @@ Result<std::string> render_source(const TemplateDeclaration& declared, const Inp
                                   std::set<std::string>* missing) {
   const Result<env::WholeFile> source = env::read_whole_file(declared.source, kMaxSourceBytes);
   if (!source.ok()) return source.status();
-  Result<std::string> text = render(utf8_of_saved_text(source->bytes), input, missing);
+  std::set<std::string> absent;
+  Result<std::string> text = render(utf8_of_saved_text(source->bytes), input, &absent);
   if (!text.ok()) return text.status().with_context(declared.source);
+  if (declared.strict && !absent.empty()) {
+    return not_found(describe_missing(declared, *absent.begin())).with_context(declared.source);
+  }
+  if (missing != nullptr) *missing = std::move(absent);
   return text;
+}
+
+std::string describe_missing(const TemplateDeclaration& declared, const std::string& name) {
+  std::string prefixes;
+  for (const std::string& prefix : declared.keys) {
+    prefixes.append(prefixes.empty() ? "" : " or ").append(prefix);
+  }
+  if (prefixes.empty()) prefixes = "any prefix: the template declares no keys";
+  return "{{" + name + "}} names no key below " + prefixes;
 }
 
 Status check_source(const TemplateDeclaration& declared) {
   Input sample{.keys = {{"name", "value"}}};
+  for (const std::string& prefix : declared.keys) sample.prefixes[prefix] = sample.keys;
   for (const std::string& name : declared.services) {
+    if (name == local_services::kAllServices) sample.all_services = true;
     sample.services[name]["instance"] = R"({"host":"localhost","tags":["tag"]})";
   }
-  return render_source(declared, sample).status();
+  sample.is_sample = true;
+  return render_source({.source = declared.source}, sample).status();
 }
 
 }  // namespace gatehouse::templates

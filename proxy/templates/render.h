@@ -4,24 +4,16 @@
 // Any thread.
 #pragma once
 
-#include <map>
 #include <set>
 #include <string>
 
 #include "common/base/result.h"
 #include "proxy/local_services/template_declaration.h"
+#include "proxy/templates/input.h"
 
 namespace gatehouse::templates {
 
 using local_services::TemplateDeclaration;
-
-struct Input {
-  using Values = std::map<std::string, std::string>;  // by what follows a prefix in the key
-
-  Values keys;
-  std::map<std::string, Values> services;  // by name: the records of its instances
-  Status error;  // why these are not being updated; only a refusal, not an outage
-};
 
 // InvalidArgument for a template that does not parse or uses an unknown name, and for a value with
 // control characters between two braces. No record makes it fail: an unfit one is left out.
@@ -29,9 +21,13 @@ struct Input {
 Result<std::string> render(const std::string& source, const Input& input,
                            std::set<std::string>* missing = nullptr);
 
-// Reads the template's file and renders it. Errors name the file.
+// Reads the template's file and renders it. Errors name the file. With `strict`, a missing key
+// is one.
 Result<std::string> render_source(const TemplateDeclaration& declared, const Input& input,
                                   std::set<std::string>* missing = nullptr);
+
+// The message for an element of `missing`.
+std::string describe_missing(const TemplateDeclaration& declared, const std::string& name);
 
 // What is wrong with the template, as far as that shows without a cluster.
 Status check_source(const TemplateDeclaration& declared);

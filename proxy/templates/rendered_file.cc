@@ -57,11 +57,9 @@ void RenderedFile::begin_pass() {
   Result<std::string> text = render_source(declared_, *input_, &missing);
   if (!text.ok()) return end_pass(text.status());
   for (const std::string& name : missing) {
-    const std::string message = "{{" + name + "}} names no key below " + declared_.keys;
-    if (declared_.strict) return end_pass(not_found(message).with_context(declared_.source));
     if (missing_.contains(name)) continue;
     LOG_WARN(context_.logger, "a template uses a missing key, which is rendered as empty",
-             {"template", declared_.source}, {"error", message});
+             {"template", declared_.source}, {"error", describe_missing(declared_, name)});
   }
   missing_ = std::move(missing);
   Result<Destination> found =
@@ -102,6 +100,7 @@ void RenderedFile::end_pass(const Status& status) {
     LOG_INFO(context_.logger, "a file is up to date again", {"file", declared_.destination});
   }
   last_ = status;
+  if (context_.on_pass) context_.on_pass(declared_.destination, status);
   context_.metrics.current.with({declared_.destination}).set(status.ok() ? 1 : 0);
   not_before_ms_ = context_.executor.now_ms() + declared_.interval_ms;
   schedule();

@@ -12,6 +12,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -39,6 +40,7 @@ class RenderedFile {
     env::CommandRunner& commands;
     const Metrics& metrics;
     log::Logger logger;
+    std::function<void(const std::string& destination, const Status&)> on_pass;  // may be empty
   };
 
   // Touches nothing before the first input. What `context` refers to outlives it.

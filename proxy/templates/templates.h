@@ -1,7 +1,7 @@
 // Templates: the files of this host that are rendered from keys and services.
 //
-//   the upstream's loop                             a thread of its own, which may wait for the
-//   disk a PrefixCopy for each input ── copies ───────>  a RenderedFile for each template
+// Each template has an InputFeed on the upstream's loop, which sends copies to a RenderedFile on a
+// separate thread that may wait for the disk.
 //
 // A file is left alone until all its inputs have been listed: a proxy that starts while the members
 // are away empties nothing.
@@ -14,9 +14,12 @@
 #include <string>
 #include <vector>
 
+#include "common/base/mutex.h"
+#include "common/debug/part.h"
 #include "common/loop/child_processes.h"
 #include "common/loop/loop_threads.h"
 #include "common/metrics/metrics.h"
+#include "proxy/templates/input_feed.h"
 #include "proxy/templates/rendered_file.h"
 #include "proxy/upstream/upstream.h"
 
@@ -24,11 +27,7 @@ namespace gatehouse::templates {
 
 class Templates {
  public:
-  struct Options {
-    std::string key_namespace;   // before the keys that templates name
-    std::string service_prefix;  // as local_services::service_key() takes them
-    std::string service_domain;
-  };
+  using Options = InputFeed::Options;
 
   // What is referred to outlives it.
   Templates(upstream::Upstream& upstream, Options options, metrics::Registry& registry);
@@ -37,12 +36,15 @@ class Templates {
   // All that is declared, in place of what was before. The file of a template that goes stays.
   void declare(const std::vector<TemplateDeclaration>& declared);
 
- private:
-  class Feed;
+  // An item for each template.
+  void describe(debug::Part& part) const;
 
+ private:
   upstream::Upstream& upstream_;
   const Options options_;
   const Metrics metrics_;
+  mutable Mutex mutex_;
+  std::map<std::string, Status> results_ GUARDED_BY(mutex_);  // of the last pass, by destination
   loop::LoopThreads thread_{"templates", 1};
 
   // Of that thread.
@@ -50,7 +52,7 @@ class Templates {
   const RenderedFile::Context context_;
   std::map<std::string, RenderedFile> files_;  // by destination
 
-  std::map<std::string, std::unique_ptr<Feed>> feeds_;  // by destination
+  std::map<std::string, InputFeed> feeds_;  // by destination
 };
 
 }  // namespace gatehouse::templates

@@ -29,7 +29,7 @@ void PrefixCopy::list() {
       [this](const rpc::CallResult& result, const etcdserverpb::RangeResponse& range) {
         const bool denied = result.status.code() == StatusCode::kPermissionDenied ||
                             Account::is_about_token(result.status.message());
-        if (denied && listed_ && refusal_.ok()) {
+        if (denied && refusal_.ok()) {
           refusal_ = result.status.with_context("the proxy's --user may not read " + prefix_);
           on_change_();
         }

@@ -25,7 +25,9 @@ class Answering final : public env::ByteStream::Sink {
   }
   void on_bytes(std::string_view bytes) override {
     received += bytes;
-    if (!answer_.empty() && received.ends_with("\r\n\r\n")) stream_->write(answer_);
+    if (answer_.empty() || !received.ends_with("\r\n\r\n")) return;
+    stream_->write(answer_);
+    stream_->finish_writing();
   }
   void on_end() override {}
   void on_drained() override {}
@@ -108,6 +110,11 @@ TEST_F(CheckTest, OfNothingPasses) { EXPECT_EQ(check({.kind = CheckOptions::Kind
 TEST_F(CheckTest, AcceptsBareLineFeeds) {
   EXPECT_EQ(get("HTTP/1.1 200 OK\nContent-Length: 3\n\nok\n"), "");
   EXPECT_EQ(get("HTTP/1.1 503 No\nContent-Length: 3\n\nno\n"), "10.0.0.1:80: HTTP 503: no");
+}
+
+TEST_F(CheckTest, AStatusLineAloneIsAResponse) {
+  EXPECT_EQ(get("HTTP/1.1 200 OK\n"), "");
+  EXPECT_EQ(get("HTTP/1.1 503 Down\n"), "10.0.0.1:80: HTTP 503");
 }
 
 }  // namespace

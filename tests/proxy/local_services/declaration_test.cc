@@ -51,7 +51,7 @@ TEST_F(DeclarationTest, NeedsANameAndAPort) {
   expected.port = 5432;
   expected.owner = "web1.example.com";
   EXPECT_EQ(services_.front(), expected);
-  EXPECT_EQ(expected.check.kind, Kind::kTcp);
+  EXPECT_EQ(expected.checks[0].kind, Kind::kTcp);
 }
 
 TEST_F(DeclarationTest, SaysWhatElseItLikes) {
@@ -78,7 +78,7 @@ TEST_F(DeclarationTest, SaysWhatElseItLikes) {
                              .ttl_s = 60,
                              .text = "v=1",
                              .tags = {"a", "b"},
-                             .check = {Kind::kHttp, "/healthz", 5000, 250, 1, 9}};
+                             .checks = {{Kind::kHttp, "/healthz", 5000, 250, 1, 9}}};
   EXPECT_EQ(services_.front(), expected);
 }
 
@@ -88,12 +88,12 @@ TEST_F(DeclarationTest, ChecksInAWord) {
       " {name: c, check: none}, {name: d, port: 1, check: {interval: 1s}}]");
   EXPECT_THAT(mistakes_, IsEmpty());
   ASSERT_EQ(services_.size(), 4u);
-  EXPECT_EQ(services_[0].check.kind, Kind::kTcp);
-  EXPECT_EQ(services_[1].check.kind, Kind::kHttp);
-  EXPECT_EQ(services_[1].check.path, "/");
-  EXPECT_EQ(services_[2].check.kind, Kind::kNone);
-  EXPECT_EQ(services_[3].check.kind, Kind::kTcp);
-  EXPECT_EQ(services_[3].check.interval_ms, 1000u);
+  EXPECT_EQ(services_[0].checks[0].kind, Kind::kTcp);
+  EXPECT_EQ(services_[1].checks[0].kind, Kind::kHttp);
+  EXPECT_EQ(services_[1].checks[0].path, "/");
+  EXPECT_EQ(services_[2].checks[0].kind, Kind::kNone);
+  EXPECT_EQ(services_[3].checks[0].kind, Kind::kTcp);
+  EXPECT_EQ(services_[3].checks[0].interval_ms, 1000u);
 }
 
 TEST_F(DeclarationTest, WrongEntriesLeaveTheOthers) {
@@ -136,6 +136,13 @@ TEST_F(DeclarationTest, OtherKeysAreThoseOfTheProxysFile) {
               ElementsAre("F:1: service: unknown key; services stand below \"services:\""));
   read("services: [{name: a\n");
   EXPECT_THAT(mistakes_, ElementsAre(::testing::StartsWith("F:2: ")));
+}
+
+TEST_F(DeclarationTest, NamesArtifactsOfPastedText) {
+  read("```yaml\nservices: []\n```\n");
+  EXPECT_THAT(mistakes_, ElementsAre(::testing::HasSubstr("line 1 is a Markdown fence")));
+  read("services:\n- name:\u00a0web\n  port: 1\n");
+  EXPECT_THAT(mistakes_, ElementsAre(::testing::HasSubstr("line 2 has a no-break space")));
 }
 
 TEST(HostLabel, IsOneLabel) {

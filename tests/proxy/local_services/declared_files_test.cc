@@ -66,6 +66,7 @@ TEST_F(DeclaredFilesTest, AreTheProxysAndThoseOfADirectory) {
 }
 
 TEST_F(DeclaredFilesTest, ComeAndGo) {
+  write("proxy.yaml", "");  // an unreadable file would be reported as rejected
   std::filesystem::remove(directory_ / "services.d");
   start();
   EXPECT_EQ(changes_, 0);

@@ -133,7 +133,7 @@ TEST_F(LocalServicesTest, ThatStayDeclaredAreNotTouched) {
 TEST_F(LocalServicesTest, ThatAreDrainedStayOutWhateverTheirHealth) {
   listen(5432);
   declare({service("db", 5432)});
-  services_->declare({service("db", 5432)}, {"web1.db"});
+  services_->declare({service("db", 5432)}, {{"web1.db", ""}});
   sim_.run_until_idle();
   EXPECT_FALSE(has(kDbKey));
   end(5432);
@@ -151,7 +151,7 @@ TEST_F(LocalServicesTest, ThatAreDrainedJustAfterARestartGoAtOnce) {
   declare({service("db", 5432)});
   start();
   cluster_.set_away(true);
-  services_->declare({service("db", 5432)}, {"web1.db"});
+  services_->declare({service("db", 5432)}, {{"web1.db", ""}});
   sim_.run_until_idle();
   EXPECT_THAT(page(), HasSubstr(R"("registered":true)"));
   cluster_.set_away(false);
@@ -162,7 +162,7 @@ TEST_F(LocalServicesTest, ThatAreDrainedJustAfterARestartGoAtOnce) {
 
 TEST_F(LocalServicesTest, ThatAreDrainedLeaveTheRecordOfAnotherHost) {
   cluster_.put(kDbKey, R"({"host":"10.0.0.2"})");
-  services_->declare({service("db", 5432)}, {"web1.db"});
+  services_->declare({service("db", 5432)}, {{"web1.db", ""}});
   sim_.run_until_idle();
   EXPECT_TRUE(has(kDbKey));
   EXPECT_THAT(page(), HasSubstr(R"("registered":false)"));
@@ -228,7 +228,7 @@ TEST_F(LocalServicesTest, OfHostsWithTheSameShortNameAreBothServed) {
   declare({fra});
   EXPECT_THAT(cluster_.keys()[kDbKey], HasSubstr(R"(:2","owner":"web1.fra")"));
   EXPECT_THAT(cluster_.keys()[std::string(kDbKey) + "-ams"], HasSubstr("web1.ams"));
-  other.declare({ams}, {"web1.db"});
+  other.declare({ams}, {{"web1.db", ""}});
   sim_.advance(60'000);
   EXPECT_THAT(cluster_.deleted, ::testing::ElementsAre(std::string(kDbKey) + "-ams"));
 }
@@ -239,7 +239,7 @@ TEST_F(LocalServicesTest, ThatWereOverwrittenAreReportedAndCanBeDrained) {
   cluster_.put(kDbKey, "edited by hand");
   sim_.advance(31'000);
   EXPECT_THAT(page(), HasSubstr(R"("registered":false,"error":"another host or client)"));
-  services_->declare({service("db", 1)}, {"web1.db"});
+  services_->declare({service("db", 1)}, {{"web1.db", ""}});
   sim_.run_until_idle();
   EXPECT_FALSE(has(kDbKey));
 }

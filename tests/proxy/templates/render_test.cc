@@ -67,6 +67,10 @@ TEST(Render, APrefixNeedsNoTrailingSlashAndMissingKeysAreListed) {
   EXPECT_EQ(missing, std::set<std::string>{"key.wp"});
 }
 
+TEST(Render, ASkippedSectionLeavesNoLine) {
+  EXPECT_EQ(rendered("a\n  {{#keys}}\nx\n  {{/keys}}\r\n\nb\n {{#keys}}\n {{/keys}}"), "a\n\nb\n");
+}
+
 TEST(Render, AServiceExcludesLongerNames) {
   Input input;
   input.services["db"] = {{"a", R"({"host":"a"})"}, {"admin/b", R"({"host":"b"})"}};

@@ -25,7 +25,7 @@ local_services::Declaration service_of(const ProxyHost& host, uint16_t port) {
   service.instance = host.name();
   service.address = ip_of(host.host());
   service.port = port;
-  service.check.kind = local_services::CheckOptions::Kind::kNone;
+  service.checks.front().kind = local_services::CheckOptions::Kind::kNone;
   return service;
 }
 

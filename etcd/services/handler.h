@@ -1,0 +1,25 @@
+// GET /cluster/services[?service=&tag=&state=&prefix=] on members and proxies: a ServiceListing,
+// read with the caller's permissions. The reads are serializable, so it works without a leader.
+//
+// Thread: the stream's.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "common/env/executor.h"
+#include "common/http/exchange.h"
+#include "common/rpc/client.h"
+#include "etcd/access/http_caller.h"
+
+namespace gatehouse::etcd {
+
+inline constexpr std::string_view kClusterServicesPath = "/cluster/services";
+
+// The executor, the target and the tokens outlive the stream.
+std::unique_ptr<http::StreamHandler> start_cluster_services(
+    http::ServerStream& stream, env::Executor& executor, rpc::CallTarget& target,
+    TokenCache& tokens, std::string prefix = "/skydns", std::string domain = "cluster.local");
+
+}  // namespace gatehouse::etcd

@@ -1,0 +1,115 @@
+#include "proxy/dry_run.h"
+
+#include <cstdio>
+#include <deque>
+#include <filesystem>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "common/loop/event_loop.h"
+#include "proxy/settings.h"
+#include "proxy/templates/input_feed.h"
+
+namespace gatehouse::proxy {
+namespace {
+
+using TemplateList = std::vector<templates::TemplateDeclaration>;
+using TemplateInputs = std::map<std::string, templates::Input>;  // by destination
+
+constexpr uint64_t kDryRunTimeoutS = 10;
+
+void print_diagnostic(const std::string& message) {
+  std::fprintf(stderr, "gatehouse-proxy: %s\n", message.c_str());
+}
+
+Result<TemplateList> select_templates(const TemplateList& declared, const std::string& wanted) {
+  std::error_code ignored;
+  const std::string path = std::filesystem::absolute(wanted, ignored).lexically_normal();
+  TemplateList selected;
+  std::string known;
+  for (const templates::TemplateDeclaration& each : declared) {
+    if (wanted == "all" || each.destination == path || each.source == path)
+      selected.push_back(each);
+    known.append(", ").append(each.destination);
+  }
+  if (!selected.empty()) return selected;
+  if (declared.empty()) return not_found("--config-file and --services-dir declare no template");
+  return not_found("--dry-run-template: " + wanted + " is not declared; use one of: all" + known);
+}
+
+Result<TemplateInputs> read_template_inputs(Options options, const TemplateList& selected) {
+  if (options.nowhere()) return invalid_argument("templates need --endpoints");
+  options.routes.clear();
+  options.mirror_dir.clear();
+  // Warnings explain why the members cannot be reached. They must not go to the real proxy's log.
+  const Result<log::Logger> logger = log::create({.level = log::Level::kWarn});
+  if (!logger.ok()) return logger.status();
+  loop::EventLoop loop;
+  Process process(*logger, max_body_bytes(options));
+  const Result<Routes> routes = load_routes(options, process);
+  if (!routes.ok()) return routes.status();
+  rpc::LastingCalls lasting;
+  Route route(loop, *routes->front(), routes->front()->options, nullptr, lasting);
+
+  const templates::InputFeed::Options where{options.key_namespace, dns_zones(options).prefix,
+                                            options.services_domain};
+  TemplateInputs inputs;
+  std::deque<templates::InputFeed> feeds;
+  for (const templates::TemplateDeclaration& each : selected) {
+    feeds.emplace_back(route.members(), where, each, [&](templates::Input input) {
+      inputs[each.destination] = std::move(input);
+      if (inputs.size() == selected.size()) loop.stop();
+    });
+  }
+  env::Timer deadline(loop, [&] { loop.stop(); });
+  deadline.arm(kDryRunTimeoutS * 1000);
+  loop.run();
+  if (inputs.size() == selected.size()) return inputs;
+  return unavailable("could not read the keys within " + std::to_string(kDryRunTimeoutS) +
+                     " s; check --endpoints and --user");
+}
+
+Status print_template(const templates::TemplateDeclaration& declared, const templates::Input& input,
+                      bool with_heading) {
+  GATEHOUSE_RETURN_IF_ERROR(input.error);
+  std::set<std::string> missing;
+  Result<std::string> text = templates::render_source(declared, input, &missing);
+  if (!text.ok()) return text.status();
+  for (const std::string& name : missing) {
+    print_diagnostic("warning: " + declared.source + ": " +
+                     templates::describe_missing(declared, name));
+  }
+  if (with_heading) *text = "==> " + declared.destination + " <==\n" + *text + '\n';
+  const bool written = std::fwrite(text->data(), 1, text->size(), stdout) == text->size();
+  return written && std::fflush(stdout) == 0 ? Status() : internal_error("cannot write to stdout");
+}
+
+}  // namespace
+
+int dry_run_templates(Options options) {
+  local_services::Sources sources = service_sources(options);
+  sources.dry_run = true;
+  const local_services::Declared declared = local_services::read_declared(sources);
+  for (const std::string& error : declared.rejected) print_diagnostic(error);
+  const Result<TemplateList> selected =
+      select_templates(declared.templates, options.dry_run_template);
+  const Result<TemplateInputs> inputs =
+      selected.ok() ? read_template_inputs(std::move(options), *selected) : selected.status();
+  if (!inputs.ok()) {
+    print_diagnostic(inputs.status().message());
+    return 1;
+  }
+  bool failed = !declared.rejected.empty();
+  for (const templates::TemplateDeclaration& each : *selected) {
+    const Status status = print_template(each, inputs->at(each.destination), selected->size() > 1);
+    if (status.ok()) continue;
+    print_diagnostic(status.with_context(each.destination).message());
+    failed = true;
+  }
+  return failed ? 1 : 0;
+}
+
+}  // namespace gatehouse::proxy

@@ -1,0 +1,27 @@
+#include "proxy/templates/input.h"
+
+namespace gatehouse::templates {
+
+void Input::add_keys(const std::string& prefix, const Values& values, bool layered) {
+  prefixes[prefix] = values;
+  const bool strips_slash = layered && !prefix.ends_with('/');
+  for (const auto& [name, value] : values) {
+    keys[strips_slash && name.starts_with('/') ? name.substr(1) : name] = value;
+  }
+}
+
+void Input::add_all_services(const Values& records) {
+  all_services = true;
+  for (const auto& [path, record] : records) {
+    std::string service;
+    size_t begin = 0;
+    for (size_t end = path.find('/'); end != std::string::npos; end = path.find('/', begin)) {
+      if (begin != 0) service.insert(service.begin(), '.');
+      service.insert(0, path, begin, end - begin);
+      begin = end + 1;
+    }
+    if (!service.empty()) services[service][path.substr(begin)] = record;
+  }
+}
+
+}  // namespace gatehouse::templates
