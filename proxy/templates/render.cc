@@ -195,7 +195,8 @@ struct Prepared {
 };
 
 // The specification removes a line that holds only a comment or a change of delimiters. The library
-// does that only for sections, and only if it renders them. `source` has been accepted by the library.
+// does that only for sections, and only if it renders them. `source` has been accepted by the
+// library.
 Prepared prepare(std::string_view source) {
   Prepared prepared;
   std::string open = "{{";
@@ -224,7 +225,8 @@ Prepared prepare(std::string_view source) {
     prepared.source += source.substr(begin, end - begin);
     if (alone && tag.starts_with('/')) {
       // An empty section that is always rendered makes the library remove the line.
-      prepared.source.append(open).append("#.").append(close).append(open).append("/.").append(close);
+      prepared.source.append(open).append("#.").append(close).append(open).append("/.").append(
+          close);
     }
     done = standalone ? std::min(right + 1, source.size()) : end;
   }

@@ -22,7 +22,7 @@ from relay import Relay
 CTL = os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl")
 MIRRORED, UNMIRRORED = "/skydns/local/cluster/web/a", "/v2/k"
 # The proxy may take one second to apply a change to these, and to DNS. The rest of the bound is for a busy machine.
-CACHED, CACHE_BOUND_S = ("serializable read", "/services"), 5
+CACHED, CACHE_BOUND_S = ("serializable read", "/services", "/cluster/services"), 5
 # Each event loop has its own cache, so one refusal says nothing about the next connection until all entries have expired.
 CACHE_EXPIRY_S = 1.2
 
@@ -95,6 +95,7 @@ class Changes(AuthCase):
                  "v2": page("/v2/keys/k"), "v2 wait": page(f"/v2/keys/k?wait=true&waitIndex={self.revision}")}
         if server is self.front:
             found["/services"] = page("/services")
+        found["/cluster/services"] = page("/cluster/services")
         return found
 
     def in_dns(self):
@@ -218,7 +219,7 @@ class Changes(AuthCase):
         token = self.used_token("former")
         self.relay.cut()
         self.admin.as_root("auth/user/revoke", name="former", role="app")
-        wait_for(lambda: not any(self.surfaces(self.front)[name](token) for name in ("serializable read", "/services")),
+        wait_for(lambda: not any(self.surfaces(self.front)[name](token) for name in ("serializable read", "/services", "/cluster/services")),
                  "the cached permission to expire", CACHE_BOUND_S)
         self.check_outage(token)
         self.relay.mend()

@@ -1,4 +1,4 @@
 gatehouse_fuzz(fuzz_proxy_dns
   SOURCES dns_fuzz.cc
-  DEPS proxy_dns_records
+  DEPS etcd_services proxy_dns_records
   CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/corpus)

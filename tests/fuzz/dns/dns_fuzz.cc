@@ -9,6 +9,8 @@
 #include <string_view>
 
 #include "common/base/check.h"
+#include "common/base/utf8.h"
+#include "etcd/services/listing.h"
 #include "proxy/dns/look_up.h"
 #include "tests/proxy/dns/names_for_test.h"
 #include "tests/proxy/dns/response_text.h"
@@ -20,6 +22,12 @@ void run(std::string_view input) {
   if (input.empty()) return;
   const size_t value_bytes = std::min<size_t>(static_cast<uint8_t>(input[0]), input.size() - 1);
   const std::string value(input.substr(1, value_bytes));
+  etcd::ServiceListing listing("/skydns", {});
+  const std::string path(input.substr(1 + value_bytes));
+  listing.add(listing.status_prefix() + path, value);
+  listing.add(listing.record_prefix() + path, value);
+  CHECK(is_utf8(listing.json()));
+
   const std::optional<Query> query = parse_query(input.substr(1 + value_bytes));
   if (!query) return;
 

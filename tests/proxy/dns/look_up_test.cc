@@ -318,5 +318,20 @@ TEST_F(LookUp, Rfc2782NamesHaveDeclaredWeightsAndNoNestedServices) {
   EXPECT_EQ(ask("_._tcp.cluster.local", Type::kSrv).rcode, kNxDomain);
 }
 
+TEST_F(LookUp, FiltersByTag) {
+  serve({{"/skydns/local/cluster/db/a", R"({"host":"10.0.0.1","weight":7,"tags":["EU","v1.2"]})"},
+         {"/skydns/local/cluster/db/b", R"({"host":"10.0.0.2","tags":["eu"]})"},
+         {"/skydns/local/cluster/db/c", R"({"host":"10.0.0.3"})"},
+         {"/skydns/local/cluster/db/admin/d", R"({"host":"10.0.0.4","tags":["eu"]})"}});
+  EXPECT_THAT(answers("eU._TAG.db.cluster.local", Type::kA), SizeIs(2));
+  EXPECT_THAT(answers("_near.eu._tag.v1.2._tag.db.cluster.local", Type::kA), SizeIs(1));
+  EXPECT_THAT(answers("_v1.2._tag._db._tcp.cluster.local", Type::kSrv),
+              ElementsAre(::testing::EndsWith("SRV 10 7 0 a.db.cluster.local.")));
+  EXPECT_THAT(answers("_tag.db.cluster.local", Type::kA), IsEmpty());
+  EXPECT_THAT(answers("us._tag.db.cluster.local", Type::kA), IsEmpty());
+  EXPECT_EQ(ask("eu._tag.web.cluster.local", Type::kA).rcode, kNxDomain);
+  EXPECT_EQ(ask("eu.db.cluster.local", Type::kA).rcode, kNxDomain);
+}
+
 }  // namespace
 }  // namespace gatehouse::dns

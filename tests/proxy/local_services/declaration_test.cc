@@ -160,5 +160,39 @@ TEST_F(DeclarationTest, TakesADurationAsTtlButNoWildcardAddress) {
   EXPECT_EQ(mistakes_.size(), 3U);
 }
 
+TEST(CheckDeclaration, ErrorsNameTheField) {
+  const std::pair<std::string, std::string> cases[] = {
+      {"check: {http: /, ca-file: /ca}", "check.ca-file needs https"},
+      {"check: {https: /, tls: false}", "check.tls cannot be false"},
+      {"check: {status: 200}", "check.status needs http"},
+      {"check: {http: /, status: 300-200}", "is not a code"},
+      {R"(check: {http: /, headers: {a: "1\r\nb: 2"}})", "the value of a has an invalid"},
+      {"check: {http: /, headers: {Content-Length: 1}}", "is set by the proxy"},
+      {"check: {ttl: 30}", "with a unit"},
+      {"check: {ttl: 30s, fall: 2}", "check.fall does not apply"},
+      {"check: {http: /, ttl: 1s}", "list several"},
+      {"check: http, checks: [{port: 2}]", "not both"},
+      {"checks: [{port: 2}, {htp: /}]", "checks[1].htp: unknown key"},
+      {"checks: [{ttl: 1s}, {ttl: 2s}]", "at most one ttl"},
+      {"checks: [{port: 2}, {exec: [id]}]", "that root owns"},
+      {"check: {https: /, cert-file: /c, key-file: /k}", "that root owns"},
+      {"address: 0", "wildcard"},
+      {"address: '*'", "wildcard"},
+      {"address: '::ffff:0.0.0.0'", "wildcard"},
+      {"address: 10.0.0.256", "must be an IP address"},
+  };
+  for (const auto& [fields, error] : cases) {
+    EXPECT_THAT(
+        parse_declaration("F", "{name: a, port: 1, " + fields + "}", "h").status().message(),
+        ::testing::HasSubstr(error));
+  }
+}
+
+TEST_F(DeclarationTest, AnInvalidCheckRejectsOnlyItsService) {
+  read("services:\n- {name: a, checks: [{port: 1}, {prot: 2}]}\n- {name: b, checks: [{port: 1}]}");
+  EXPECT_THAT(mistakes_, ElementsAre("F:2: services[0].checks[1].prot: unknown key"));
+  EXPECT_THAT(places_, ElementsAre("F:3"));
+}
+
 }  // namespace
 }  // namespace gatehouse::local_services

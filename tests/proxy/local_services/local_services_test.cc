@@ -13,6 +13,7 @@
 #include "common/log/capture.h"
 #include "common/sim/executor.h"
 #include "common/sim/memory_network.h"
+#include "etcd/services/listing.h"
 #include "proxy/dns/service.h"
 #include "tests/proxy/local_services/fake_cluster.h"
 #include "tests/proxy/local_services/fake_commands.h"
@@ -24,6 +25,7 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
 constexpr char kDbKey[] = "/skydns/local/cluster/db/web1";
+constexpr char kDbStatusKey[] = "/skydns-status/local/cluster/db/web1";
 
 Declaration service(const std::string& name, uint16_t port) {
   Declaration service;
@@ -253,6 +255,65 @@ TEST_F(LocalServicesTest, AreNotReportedAsRegisteredWhileTheMembersDenyTheProxy)
   cluster_.denies = false;
   sim_.advance(2000);
   EXPECT_THAT(page(), HasSubstr(R"("registered":true)"));
+}
+
+TEST_F(LocalServicesTest, PublishAFailureOnceForEachCause) {
+  Declaration db = service("db", 1);
+  db.checks = {{.kind = CheckOptions::Kind::kHttp, .path = "/"}};
+  declare({db});
+  sim_.advance(10'000);
+  EXPECT_THAT(cluster_.keys()[kDbStatusKey], HasSubstr("connection refused"));
+  EXPECT_FALSE(dns::parse_service(cluster_.keys()[kDbStatusKey])->has_host());
+  listen(1);  // closes without a response
+  sim_.advance(600'000);
+  EXPECT_THAT(cluster_.keys().at(kDbStatusKey), ::testing::Not(HasSubstr("connection refused")));
+  EXPECT_EQ(cluster_.writes, 2);
+
+  cluster_.revoke(cluster_.lease_of(kDbStatusKey));  // as by a restore
+  services_->reconcile();
+  sim_.advance(6000);
+  EXPECT_TRUE(has(kDbStatusKey));
+  declare({});
+  EXPECT_THAT(cluster_.keys(), IsEmpty());
+}
+
+TEST_F(LocalServicesTest, KeepTheirHealthAcrossAHandOver) {
+  std::vector<Declaration> services = {service("db", 1), service("web", 2)};
+  for (Declaration& each : services) each.checks.front().interval_ms = 60'000;
+  listen(2);
+  declare(services);
+  sim_.advance(200'000);
+  const auto before = cluster_.keys();
+  ASSERT_EQ(before.size(), 2U);
+
+  const std::string state = services_->hand_over();
+  bool done = false;
+  services_->withdraw([&] { done = true; });
+  sim_.run_until_idle();
+  EXPECT_TRUE(done);
+  end(2);  // one failed check must not deregister it
+  start();
+  services_->take_over(state);
+  declare(services);
+  sim_.advance(50'000);
+  EXPECT_EQ(cluster_.keys(), before);
+  EXPECT_THAT(cluster_.deleted, IsEmpty());
+}
+
+TEST(ServiceListing, ALiveRecordHidesOnlyTheStatusOfItsOwnHost) {
+  etcd::ServiceListing listing("/skydns/", {.services = {"db"}});
+  for (const char* owner : {"web1.fra", "web1.ams"}) {
+    listing.add(etcd::service_status_key("/skydns", kDbKey, owner),
+                etcd::service_status_value({.state = "failing", .reason = owner}));
+  }
+  listing.add(kDbKey, R"({"Host":"fd00::1","port":"1","owner":"web1.fra"})");
+  listing.add("/skydns/local/cluster/eu/db/a", R"({"host":"another service"})");
+  listing.add("/skydns/local/cluster/db/b", R"({"host":"truncated")");
+  EXPECT_EQ(listing.json(),
+            R"({"instances":[{"service":"db.cluster.local","instance":"web1","address":"",)"
+            R"("state":"failing","reason":"web1.ams","tags":[]},)"
+            R"({"service":"db.cluster.local","instance":"web1","address":"[fd00::1]:1",)"
+            R"("state":"healthy","reason":"","tags":[]}]})");
 }
 
 }  // namespace

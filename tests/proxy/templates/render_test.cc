@@ -83,5 +83,24 @@ TEST(Render, StandaloneCommentsAndDelimitersLeaveNoLine) {
   EXPECT_EQ(rendered("a\n {{=< >=}}\n<! gone >\n{{! text }}\n"), "a\n{{! text }}\n");
 }
 
+TEST(Render, SelectsByTag) {
+  Input input;
+  input.add_all_services({{"web/a", R"({"host":"a","tags":["v1.2","eu"]})"},
+                          {"web/b", R"({"host":"b","tags":["eu"]})"},
+                          {"d;b/c", R"({"host":"c"})"}});
+  EXPECT_EQ(rendered("{{#services}}{{name}}{{^last}},{{/last}}{{/services}}", input), "d%3Bb,web");
+  EXPECT_EQ(rendered("{{#services@eu}}{{name}}{{/services@eu}}", input), "web");
+  EXPECT_EQ(rendered("{{#services.web@eu@v1.2}}{{host}}{{/services.web@eu@v1.2}}", input), "a");
+  EXPECT_EQ(rendered("{{^services.absent}}none{{/services.absent}}", input), "none");
+}
+
+TEST(Render, LaterPrefixesOverride) {
+  Input input;
+  input.add_keys("/a/", {{"x", "1"}, {"y", "2"}}, /*layered=*/true);
+  input.add_keys("/b", {{"/y", "3"}}, /*layered=*/true);
+  EXPECT_EQ(rendered("{{#keys}}{{name}}={{value}} {{/keys}}{{key./a/y}}", input), "x=1 y=3 2");
+  EXPECT_EQ(rendered("{{#keys./a/}}{{value}}{{/keys./a/}}", input), "12");
+}
+
 }  // namespace
 }  // namespace gatehouse::templates

@@ -1,0 +1,97 @@
+#!/usr/bin/env python3
+"""Templates: the dry run, and how errors are reported.    templates_test.py [--proxy PROGRAM] [TEST]"""
+
+import json
+import os
+import struct
+import unittest
+
+import support
+from host_agent import AgentCase
+from support import wait_for
+
+as_root = unittest.skipUnless(os.geteuid() == 0, "templates are taken only from files of root")
+
+
+class Templates(AgentCase):
+    def template(self, text, **fields):
+        files = self.scratch()
+        (files / "in").write_text(text)
+        self.out = files / "out"
+        return self.config(templates=[{"source": str(files / "in"), "destination": str(self.out), **fields}])
+
+    def dry_run(self, *flags, which="all"):
+        return support.command(support.PROXY, f"--endpoints={self.member}", f"--dry-run-template={which}", *flags)
+
+    def test_dry_run(self):
+        for key, tags in (("web/a", ["eu"]), ("web/b", []), ("db/admin/c", ["eu"]), ("db/d", [])):
+            support.put(self.member_port, f"/ns/skydns/local/cluster/{key}", json.dumps({"host": "10.0.0.1", "tags": tags}))
+        for key, value in (("/base/x", "1"), ("/base/y", "2"), ("/site,1/y", "3")):
+            support.put(self.member_port, f"/ns{key}", value)
+        marker = self.scratch() / "ran"
+        config = self.template("{{#services}}{{name}}:{{#instances}}{{instance}}{{/instances}} {{/services}}{{key.x}}{{key.y}}",
+                               services=["*"], tags=["eu"], keys=["/base/", "/site,1"], reload=["touch", str(marker)])
+        self.assertEqual(self.dry_run(config, "--namespace=/ns", which=self.out)[:2], (0, "admin.db:c web:a 13"))
+        self.assertEqual((os.listdir(self.out.parent), marker.exists()), (["in"], False))
+        self.assertIn(f"use one of: all, {self.out}", self.dry_run(config, which="/absent")[2])
+        for strict, expected in ((False, (0, "3")), (True, (1, ""))):
+            code, out, err = self.dry_run(self.template("{{key.y}}{{key.z}}", keys="/ns/site,1", strict=strict))
+            self.assertEqual((code, out), expected)
+            self.assertIn("{{key.z}} names no key", err)
+
+    @as_root
+    def test_a_denied_template_is_reported_until_it_is_allowed(self):
+        self.admin("put /c/pw secret")
+        self.enable_auth()
+        config = self.template("{{key.pw}}", keys="/c")
+        self.assertIn("may not read /c", self.dry_run(config, "--user=host:pw")[2])
+        proxy = self.proxy([self.member], config, "--user=host:pw")
+        token = support.rest(proxy.port, "/v3/auth/authenticate", {"name": "root", "password": "pw"})[1]["token"]
+
+        def reported(field, *options):
+            return "".join(item[field] for item in self.fetch(proxy.port, "/debug/templates", *options)[1]["items"])
+
+        wait_for(lambda: reported("state") == "failing", "the failure")
+        self.assertIn("hidden", reported("error"))
+        self.assertIn("may not read /c", reported("error", "-H", f"Authorization: {token}"))
+        self.admin("role grant-permission host read --prefix /c")
+        wait_for(lambda: reported("state") == "current", "the file")
+        self.assertEqual(self.out.read_text(), "secret")
+
+    @as_root
+    def test_the_destination_keeps_its_acl(self):
+        config = self.template("text", keys="/c")
+        self.out.touch()
+        # user::rw-, user:33:r--, group::---, mask::r--, other::---
+        entries = ((1, 6, -1), (2, 4, 33), (4, 0, -1), (16, 4, -1), (32, 0, -1))
+        acl = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in entries)
+        try:
+            os.setxattr(self.out, "system.posix_acl_access", acl)
+        except OSError:
+            self.skipTest("the file system has no ACLs")
+        self.proxy([self.member], config)
+        wait_for(lambda: self.out.read_text() == "text", "the file")
+        self.assertEqual(os.getxattr(self.out, "system.posix_acl_access"), acl)
+
+    def test_a_missing_directory_and_rejected_declarations_are_reported(self):
+        directory = self.scratch() / "services.d"
+        code, out, err = support.command(support.PROXY, "--check-config", f"--services-dir={directory}")
+        self.assertEqual(code, 1)
+        self.assertIn(f"--services-dir: {directory} does not exist", out + err)
+        proxy = self.proxy([self.member], f"--services-dir={directory}")
+        self.assert_logs(proxy, "--services-dir does not exist")
+
+        def rejected():
+            return [item["error"] for item in self.fetch(proxy.port, "/debug/declarations")[1]["items"]]
+
+        directory.mkdir()
+        (directory / "a.yaml").write_text("services: [{name: a, prot: 1}]")
+        wait_for(lambda: rejected() == [f"{directory}/a.yaml:1: services[0].prot: unknown key"], "the error")
+        self.assertEqual(support.metrics(proxy.port)["gatehouse_proxy_declarations_rejected"], 1)
+        (directory / "a.yaml").write_text("services: [{name: a, check: none}]")
+        self.expect(a="healthy")
+        self.assertEqual(rejected(), [])
+
+
+if __name__ == "__main__":
+    support.main()
