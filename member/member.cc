@@ -148,6 +148,7 @@ class Member final : private replica::Host, private CorruptionCheck::Host {
   const watch::WatchMetrics watch_metrics_{registry_};
   const admin::Metrics admin_metrics_{registry_};
   const gateway::Metrics gateway_metrics_{registry_, "gatehouse_rest"};
+  const std::shared_ptr<usage::MemberUsage> usage_ = std::make_shared<usage::MemberUsage>();
 
   StateMachine state_{
       options_, files_, {metrics_, lease_metrics_, mvcc_metrics_, watch_metrics_}, logger_};
@@ -247,6 +248,7 @@ Status Member::start_replica() {
       return;
     }
     replica_ = std::move(*made);
+    peers_->share_traffic(usage_->meter);
     peers_->set_replica(replica_.get());
     operations_->set_replica(replica_.get(), peers_.get());
     replica_seen_ = replica_.get();
@@ -275,6 +277,12 @@ void Member::start_workers() {
   options.gateway.background = &background_;
   options.callers.web_tokens = state_.web_tokens.get();
   transcoder_.emplace(options.gateway.max_body_bytes);
+  options.usage = usage_;
+  usage_->collect = [this](std::string request, usage::ClusterTraffic::Done done) {
+    replica_loop().post([this, request = std::move(request), done = std::move(done)]() mutable {
+      peers_->collect_traffic(request, std::move(done));
+    });
+  };
   cors_.emplace(options.access.origins);
   shared_.emplace(Shared{logger_, registry_, pages_, metrics_, replica_metrics_, admin_metrics_,
                          gateway_metrics_, watch_metrics_, *transcoder_, *cors_, health_, *replica_,
@@ -353,6 +361,11 @@ Status Member::listen() {
 
 Status Member::start() {
   if (options_.memory_mlock) GATEHOUSE_RETURN_IF_ERROR(env::lock_memory());
+  auto audit = usage::AuditLog::open(options_.audit, registry_, logger_);
+  if (!audit.ok()) return audit.status();
+  usage_->audit = *std::move(audit);
+  // Rotation needs no signal, but logrotate scripts customarily send this one.
+  if (usage_->audit) std::signal(SIGHUP, SIG_IGN);
   std::vector<Url> client_urls = options_.listen_client_urls;
   for (const auto* more : {&options_.listen_client_http_urls, &options_.listen_metrics_urls}) {
     client_urls.insert(client_urls.end(), more->begin(), more->end());

@@ -3,6 +3,8 @@
 #include "common/base/check.h"
 #include "common/rpc/reflection.h"
 #include "etcd/rpcs.h"
+#include "etcd/usage/http_audit.h"
+#include "etcd/usage/pages.h"
 #include "member/api/services.h"
 #include "member/debug_pages.h"
 
@@ -115,8 +117,14 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
   for (const rpc::Method& method : services_.methods()) {
     CHECK_MSG(etcd::find_rpc(method.path()) != nullptr, "a method without a permission");
   }
+  usage::add_member_service(services_, context_, *options_.usage);
+  api::add_gated(services_, gate_, server_);
   rpc::add_reflection(server_);
   lasting_.watch_over(server_);
+  recorder_.attach_to(server_);
+  router_.set_usage_pages([this](http::ServerStream& stream) {
+    return usage::start_page(stream, loop_, local_, usage_tokens_);
+  });
 
   const std::string name = "loop " + std::to_string(index);
   sources_.push_back(shared.pages.add(
@@ -133,6 +141,14 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
 }
 
 Worker::~Worker() = default;
+
+std::unique_ptr<http::StreamHandler> Worker::start(http::ServerStream& stream,
+                                                   admin::Surface surface) {
+  const auto route = [&](http::ServerStream& request) { return router_.start(request, surface); };
+  usage::AuditLog* const audit = options_.usage->audit.get();
+  if (audit == nullptr) return route(stream);
+  return usage::start_audited(stream, *audit, etcd::ServedBy::kMember, &recorder_, route);
+}
 
 std::vector<admin::Alarm> Worker::alarms() const {
   std::vector<admin::Alarm> alarms;

@@ -38,6 +38,7 @@
 #include "member/cluster_status.h"
 #include "member/metrics.h"
 #include "member/replica/replica.h"
+#include "member/usage/service.h"
 #include "member/watch/feed.h"
 
 namespace gatehouse::member {
@@ -74,6 +75,7 @@ struct WorkerOptions {
   api::Callers::Options callers;
   std::optional<v2keys::Options> v2;  // --enable-v2
   std::optional<otlp::Options> tracing;
+  std::shared_ptr<usage::MemberUsage> usage = std::make_shared<usage::MemberUsage>();
   uint64_t max_request_bytes = 1536 * 1024;
   uint64_t election_timeout_ms = 1000;
   std::chrono::nanoseconds warn_apply = std::chrono::milliseconds(100);
@@ -86,9 +88,7 @@ class Worker final : private admin::State {
   Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& options, size_t index);
   ~Worker();
 
-  std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream, admin::Surface surface) {
-    return router_.start(stream, surface);
-  }
+  std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream, admin::Surface surface);
 
   // The member is about to end: first what would never end by itself, watches among it; later
   // whatever still waits for the replica.
@@ -128,6 +128,9 @@ class Worker final : private admin::State {
   env::SystemEntropy entropy_;
   net::TcpDialer to_collector_;
   std::unique_ptr<otlp::Exporter> spans_;  // where they are wanted
+  usage::Recorder recorder_{loop_, options_.usage->meter,
+                            usage::recorder_options(*options_.usage, callers_)};
+  etcd::TokenCache usage_tokens_;
   rpc::LastingCalls lasting_;
   rpc::Server services_;                   // without the gate
   rpc::Server server_;

@@ -58,7 +58,7 @@ if(GATEHOUSE_TESTS)
 endif()
 
 set(internal)
-foreach(name raft raft_internal membership lease record snap etcdserver)
+foreach(name raft raft_internal membership lease record snap etcdserver usage)
   set(base ${generated_root}/proto/${name})
   add_custom_command(
     OUTPUT ${base}.pb.cc ${base}.pb.h
@@ -69,6 +69,11 @@ foreach(name raft raft_internal membership lease record snap etcdserver)
   list(APPEND internal ${base}.pb.cc)
 endforeach()
 
+# proto_usage: Gatehouse's own service, #include "proto/usage.pb.h".
+list(REMOVE_ITEM internal ${generated_root}/proto/usage.pb.cc)
+add_library(proto_usage STATIC ${generated_root}/proto/usage.pb.cc)
+target_link_libraries(proto_usage PUBLIC proto_etcd)
+
 generated_unit(${CMAKE_CURRENT_BINARY_DIR}/internal.cc ${internal})
 add_library(proto_internal STATIC ${CMAKE_CURRENT_BINARY_DIR}/internal.cc)
 target_include_directories(proto_internal SYSTEM PUBLIC ${generated_root})
@@ -76,7 +81,7 @@ target_link_libraries(proto_internal PUBLIC proto_etcd)
 
 # What is generated is not what the sanitizers are to look at, and takes them longer than all else.
 if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE MATCHES "address")
-  foreach(generated proto_etcd proto_internal proto_etcd_grpc)
+  foreach(generated proto_etcd proto_internal proto_usage proto_etcd_grpc)
     if(TARGET ${generated})
       target_compile_options(${generated} PRIVATE -fno-sanitize=all -g0)
     endif()

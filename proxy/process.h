@@ -13,6 +13,7 @@
 #include "common/rpc/health.h"
 #include "common/web/browsers.h"
 #include "etcd/transcode/transcoder.h"
+#include "etcd/usage/audit_log.h"
 #include "proxy/debug_pages.h"
 #include "proxy/limits/client_limits.h"
 #include "proxy/local_services/catalog.h"
@@ -25,6 +26,7 @@ struct Process {
 
   const log::Logger logger;
   metrics::Registry registry;
+  std::unique_ptr<usage::AuditLog> audit;  // null if it is off
   debug::Pages pages{debug_pages()};
   const transcode::Transcoder transcoder;
   std::optional<limits::ClientLimits> client_limits;  // where there are any

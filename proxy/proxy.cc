@@ -137,6 +137,9 @@ Status run(const Options& options, const std::function<ParsedOptions()>& parse,
     }
   }
 
+  auto audit = usage::AuditLog::open(options.audit, process.registry, logger);
+  if (!audit.ok()) return audit.status();
+  process.audit = *std::move(audit);
   process.registry.add_process_metrics();
   metrics::add_limits(process.registry);
   tls::add_file_metrics(process.registry, "client", client_tls->get());

@@ -7,6 +7,7 @@
 #include "common/rpc/reflection.h"
 #include "common/web/answer.h"
 #include "etcd/services/handler.h"
+#include "etcd/usage/pages.h"
 #include "proxy/dns/service_list.h"
 #include "proxy/key_space/confined.h"
 #include "proxy/local_services/api.h"
@@ -113,7 +114,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
             const bool lasts = route.streaming != transcode::Streaming::kUnary ||
                                rpc::LastingCalls::lasts(route.grpc_path);
             if (knows || lasts) return local_;
-            return rest_targets_.target_for(route);
+            return recorder_.in_front_of(rest_targets_.target_for(route));
           },
           shared.process.transcoder, shared.gateway_metrics,
           [&] {
@@ -151,6 +152,9 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
   rpc::add_reflection(server_);
   lasting.watch_over(server_);
   server_metrics_.prepare(server_.methods());
+  usage::add_proxy_service(server_, upstream_, shared.usage, shared.process.background,
+                           options.key_namespace);
+  recorder_.attach_to(server_);
   if (options.v2) {
     for_v2_ = std::make_unique<rpc::LocalTarget>(server_, loop);
     v2_ = std::make_unique<v2keys::Service>(loop, *for_v2_, *options.v2, web::Cors::any());
@@ -262,6 +266,9 @@ std::unique_ptr<http::StreamHandler> Route::start_services(http::ServerStream& s
 }
 std::unique_ptr<http::StreamHandler> Route::start_plain(http::ServerStream& stream) {
   return admin_.start(stream);
+}
+std::unique_ptr<http::StreamHandler> Route::start_usage(http::ServerStream& stream) {
+  return usage::start_page(stream, loop_, local_, usage_tokens_);
 }
 
 net::Dialer& Route::dialer_for(const std::string& address, net::TcpDialer& over_tls) {

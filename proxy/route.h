@@ -44,6 +44,7 @@
 #include "proxy/upstream/account.h"
 #include "proxy/upstream/member_sync.h"
 #include "proxy/upstream/upstream.h"
+#include "proxy/usage/service.h"
 
 namespace gatehouse::proxy {
 
@@ -84,6 +85,7 @@ struct Shared {
   metrics::Registry& registry;
   const upstream::Metrics upstream_metrics{registry};
   const gateway::Metrics gateway_metrics{registry, "gatehouse_proxy_rest"};
+  usage::RouteUsage usage;
   mirror::Mirrors mirrors;
   // Null where mirrors leave nothing on disk; else with a thread that may wait for it.
   env::DiskFileSystem files;
@@ -122,6 +124,10 @@ class Route {
   // For /services and /local/services; null for other paths, and where the route has no services.
   std::unique_ptr<http::StreamHandler> start_services(http::ServerStream& stream);
 
+  // For /usage/top and /usage/du; null for other paths.
+  std::unique_ptr<http::StreamHandler> start_usage(http::ServerStream& stream);
+
+  usage::Recorder& recorder() { return recorder_; }
   upstream::Upstream& members() { return upstream_; }
 
   void set_endpoints(const std::vector<std::string>& endpoints) {
@@ -151,6 +157,10 @@ class Route {
   net::TcpDialer http_tls_;
   rpc::ServerMetrics server_metrics_;
   CallLog call_log_;
+  usage::Recorder recorder_{
+      loop_, *shared_.usage.meter,
+      usage::recorder_options(shared_.usage, shared_.process.audit.get(), shared_.name)};
+  etcd::TokenCache usage_tokens_;
   std::optional<key_space::KeySpace> key_space_;  // where there is a namespace
   std::optional<rpc::Server> confined_;           // the services, then: `server_` has them within it
   rpc::Server server_;

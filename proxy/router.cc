@@ -12,6 +12,7 @@
 #include "etcd/transcode/envelope.h"
 #include "etcd/ui/members.h"
 #include "etcd/ui/page.h"
+#include "etcd/usage/http_audit.h"
 #include "etcd/v2keys/service.h"
 #include "proxy/admin/admin.h"
 #include "proxy/options/options.h"
@@ -96,6 +97,15 @@ std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream,
 
 std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream,
                                                       const Entrance& entrance) {
+  if (!process_.audit) return start_unaudited(stream, entrance);
+  Route* const route = route_for(stream.request(), entrance);
+  return usage::start_audited(
+      stream, *process_.audit, etcd::ServedBy::kProxy, route ? &route->recorder() : nullptr,
+      [&](http::ServerStream& request) { return start_unaudited(request, entrance); });
+}
+
+std::unique_ptr<http::StreamHandler> Router::start_unaudited(http::ServerStream& stream,
+                                                             const Entrance& entrance) {
   const http::RequestHead& head = stream.request();
   const bool grpc = !entrance.admin && rpc::Server::is_grpc(head);
   const bool rest =
@@ -184,6 +194,7 @@ std::unique_ptr<http::StreamHandler> Router::start_plain(http::ServerStream& str
   }
   if (!entrance.admin) {
     if (auto handler = route->start_services(stream)) return handler;
+    if (auto handler = route->start_usage(stream)) return handler;
   }
   if (auto handler = route->start_plain(stream)) return handler;
   return web::answer_now(stream, web::text_error(404, "404 page not found"));

@@ -91,6 +91,8 @@ class Router {
   std::unique_ptr<http::StreamHandler> start_plain(http::ServerStream& stream,
                                                    const Entrance& entrance, Route* route);
   std::unique_ptr<http::StreamHandler> start_debug(http::ServerStream& stream, const Route* route);
+  std::unique_ptr<http::StreamHandler> start_unaudited(http::ServerStream& stream,
+                                                       const Entrance& entrance);
   Route* route_for(const http::RequestHead& head, const Entrance& entrance) const;
   std::unique_ptr<http::StreamHandler> refuse_in_excess(http::ServerStream& stream) const;
   std::unique_ptr<http::StreamHandler> refuse_host(http::ServerStream& stream, bool grpc);

@@ -49,6 +49,7 @@ bool is_outage(const Status& status) {
 }
 
 bool is_repeatable(std::string_view path) {
+  if (path.starts_with("/gatehousepb.Usage/")) return true;
   const etcd::Rpc* method = etcd::find_rpc(path);
   CHECK(method != nullptr);
   // This tool only lists and disarms alarms, and both are idempotent.

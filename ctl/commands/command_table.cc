@@ -1,5 +1,7 @@
 #include "ctl/commands/command_table.h"
 
+#include "ctl/commands/diagnostics.h"
+
 namespace gatehouse::ctl {
 namespace {
 
@@ -58,6 +60,7 @@ const Command& command_table() {
     root.shared_flags = global_flags();
     append(root.commands, key_value_commands(), Heading::kKeyValue);
     append(root.commands, maintenance_commands(), Heading::kMaintenance);
+    append(root.commands, diagnostic_commands(), Heading::kMaintenance);
     append(root.commands, concurrency_commands(), Heading::kConcurrency);
     append(root.commands, authentication_commands(), Heading::kAuthentication);
     append(root.commands, utility_commands(), Heading::kUtility);

@@ -1,7 +1,6 @@
 // migrate check: could this running cluster move to Gatehouse, and what would have to change? Reads
 // only.
 #include <algorithm>
-#include <map>
 #include <optional>
 #include <set>
 #include <sstream>
@@ -12,6 +11,7 @@
 #include "ctl/client/member_list.h"
 #include "ctl/client/methods.h"
 #include "ctl/commands/families.h"
+#include "ctl/doctor/consistency.h"
 #include "ctl/offline/data_directory.h"
 #include "etcd/transcode/json_cursor.h"
 #include "member/membership/release.h"
@@ -59,6 +59,7 @@ struct MemberState {
   std::string endpoint;
   pb::StatusResponse status;
   std::optional<Release> release;
+  std::unique_ptr<Client> client;
 };
 
 class ClusterCheck {
@@ -76,7 +77,7 @@ class ClusterCheck {
       for (const MemberState& state : states_) look_at_v2(state);
     }
     look_at_authentication();
-    look_at_alarms();
+    check_alarms(in_.client(), findings_);
     for (const MemberState& state : states_) look_at_flags(state);
     look_at_files();
     return emit_findings(in_.out, findings_);
@@ -102,6 +103,7 @@ class ClusterCheck {
       return add(Verdict::kProblem, "members", state.name + " does not answer: " + status.message(),
                  "all members must be well before one is replaced");
     }
+    state.client = *std::move(client);
     state.release = membership::parse_release(state.status.version());
     if (state.status.islearner()) {
       add(Verdict::kNote, "members", state.name + " is a learner",
@@ -162,37 +164,12 @@ class ClusterCheck {
 
   // The same history everywhere: a difference would be blamed on the move.
   void look_at_data() {
-    const auto oldest = std::min_element(
-        states_.begin(), states_.end(), [](const MemberState& a, const MemberState& b) {
-          return a.status.header().revision() < b.status.header().revision();
-        });
-    pb::HashKVRequest request;
-    request.set_revision(oldest->status.header().revision());
-    std::map<std::pair<uint32_t, int64_t>, std::string> hashes;
+    std::vector<HashSource> sources;
+    sources.reserve(states_.size());
     for (const MemberState& state : states_) {
-      pb::HashKVResponse response;
-      Result<std::unique_ptr<Client>> client = connect_to(in_, state.endpoint);
-      const Status status =
-          client.ok() ? (*client)->call(rpc::kHashKV, request, &response) : client.status();
-      if (!status.ok()) {
-        return add(Verdict::kNote, "data", state.name + " gives no hash: " + status.message());
-      }
-      std::string& names = hashes[{response.hash(), response.compact_revision()}];
-      names += (names.empty() ? "" : ", ") + state.name;
+      sources.push_back({state.name, state.client.get(), state.status.header().revision()});
     }
-    std::set<int64_t> compactions;
-    for (const auto& [hash, names] : hashes) compactions.insert(hash.second);
-    const std::string at = "at revision " + std::to_string(request.revision());
-    if (hashes.size() == 1) {
-      add(Verdict::kOk, "data", "the same on all members " + at);
-    } else if (compactions.size() > 1) {
-      add(Verdict::kNote, "data", "a compaction is under way " + at, "look again when it is over");
-    } else {
-      std::string groups;
-      for (const auto& [hash, names] : hashes) groups += (groups.empty() ? "" : " | ") + names;
-      add(Verdict::kProblem, "data", "differs " + at + ": " + groups,
-          "replace those that are wrong: member remove, member add");
-    }
+    findings_.push_back(compare_hashes(sources, "data", "all members"));
   }
 
   void look_at_v2(const MemberState& state) {
@@ -212,20 +189,6 @@ class ClusterCheck {
     // Releases before 3.5 do not tell; that this is asked without a user says that it is off.
     if (!asked.ok() || !status.enabled()) return add(Verdict::kOk, "authentication", "off");
     add(Verdict::kOk, "authentication", "on: users, roles and passwords go along");
-  }
-
-  void look_at_alarms() {
-    pb::AlarmResponse alarms;
-    const Status asked = in_.client().call(rpc::kAlarm, {}, &alarms);
-    if (!asked.ok()) return add(Verdict::kProblem, "alarms", asked.message());
-    if (alarms.alarms().empty()) return add(Verdict::kOk, "alarms", "none");
-    for (const pb::AlarmMember& alarm : alarms.alarms()) {
-      const bool space = alarm.alarm() == pb::NOSPACE;
-      add(Verdict::kProblem, "alarms",
-          hex(alarm.memberid()) + ": " + pb::AlarmType_Name(alarm.alarm()),
-          space ? "compact, defrag, then alarm disarm"
-                : "replace that member (member remove, member add), then alarm disarm");
-    }
   }
 
   void look_at_flags(const MemberState& state) {

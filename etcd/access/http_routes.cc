@@ -19,6 +19,8 @@ constexpr HttpRoute kHttpRoutes[] = {
     {.path = "/readyz", .permission = HttpPermission::kPublic, .subtree = true},
     {.path = "/metrics", .permission = HttpPermission::kPublic},
     {.path = "/version", .permission = HttpPermission::kPublic},
+    {.path = "/usage/top", .permission = HttpPermission::kAsCaller},
+    {.path = "/usage/du", .permission = HttpPermission::kAsCaller},
     {.path = "/proxy/health", .permission = HttpPermission::kPublic, .served_by = ServedBy::kProxy},
     {.path = "/proxy/metrics",
      .permission = HttpPermission::kPublic,

@@ -31,6 +31,8 @@ struct Context {
 
   // The encoded request message for one JSON value of the body.
   Result<std::string> request_from(std::string_view json) const;
+  // For options.peer: a gateway call has the client's address, but never its certificate.
+  std::shared_ptr<const env::PeerInfo> address_only = nullptr;
 };
 
 // Waits for the whole body, calls, answers.

@@ -69,6 +69,7 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
     }
   }
   if (v2_ != nullptr && v2keys::Service::is_for(path)) return v2_->start(stream);
+  if (auto handler = usage_pages_ ? usage_pages_(stream) : nullptr) return handler;
   if (auto handler = paths_.start(stream, cors_, /*metrics_surface=*/false)) return handler;
   const etcd::DebugCluster cluster{&local_, /*addressed=*/true,
                                    [](std::string_view) { return true; }, &debug_tokens_};

@@ -52,6 +52,10 @@ class Router {
         access_(access),
         cors_(cors) {}
 
+  // Returns null for paths that are not its own.
+  using UsagePages = std::function<std::unique_ptr<http::StreamHandler>(http::ServerStream&)>;
+  void set_usage_pages(UsagePages pages) { usage_pages_ = std::move(pages); }
+
   // Never null.
   std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream, Surface surface);
 
@@ -64,6 +68,7 @@ class Router {
   v2keys::Service* const v2_;
   Paths& paths_;
   debug::Pages& pages_;
+  UsagePages usage_pages_;
   const State& state_;
   env::Executor& executor_;
   const Access& access_;

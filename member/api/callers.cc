@@ -43,11 +43,15 @@ std::optional<std::string_view> token_of(const rpc::ServerCall& call) {
 }
 
 Result<Identity> Callers::identify(const rpc::ServerCall& call) const {
+  return users_.enabled() ? identify(call.metadata(), call.peer()) : Identity();
+}
+
+Result<Identity> Callers::identify(const rpc::Metadata& metadata, const env::PeerInfo& peer) const {
   if (!users_.enabled()) return Identity();
   // Before the token is looked at: what changes meanwhile makes the caller's revision an old one.
   const uint64_t revision = users_.revision();
   using Kind = etcd::Credentials::Kind;
-  const etcd::Credentials credentials = etcd::credentials_of(call.metadata(), call.peer());
+  const etcd::Credentials credentials = etcd::credentials_of(metadata, peer);
   if (credentials.kind == Kind::kPassword) return etcd::errors::kInvalidToken.status();
   if (credentials.kind == Kind::kToken) {
     if (options_.web_tokens != nullptr) {
@@ -61,10 +65,10 @@ Result<Identity> Callers::identify(const rpc::ServerCall& call) const {
     return Identity{true, *std::move(user), revision};
   }
   if (credentials.kind == Kind::kCertificate && options_.certificates &&
-      !rpc::find(call.metadata(), "grpcgateway-accept")) {
+      !rpc::find(metadata, "grpcgateway-accept")) {
     return Identity{true, std::string(credentials.value), revision};
   }
-  if (call.peer().address == kInternalAddress) {
+  if (peer.address == kInternalAddress) {
     return Identity{true, std::string(auth::kRoot), revision};
   }
   return Identity();

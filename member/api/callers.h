@@ -65,6 +65,7 @@ class Callers {
 
   // Nobody, while authentication is off. Unauthenticated for a bad token.
   Result<Identity> identify(const rpc::ServerCall& call) const;
+  Result<Identity> identify(const rpc::Metadata& metadata, const env::PeerInfo& peer) const;
   Status check(const Identity& who, Access access) const;
   // Both.
   Status check(const rpc::ServerCall& call, Access access) const;

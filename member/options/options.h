@@ -23,6 +23,7 @@
 #include "common/otlp/exporter.h"
 #include "common/tls/options.h"
 #include "member/backup/options.h"
+#include "etcd/usage/audit_options.h"
 #include "member/options/feature_gates.h"
 #include "member/options/url.h"
 
@@ -170,6 +171,7 @@ struct Options {
 
   // -- the process
   log::Options log;
+  usage::AuditOptions audit;
   bool extensive_metrics = false;
   std::optional<otlp::Options> tracing;
 

@@ -59,6 +59,10 @@ void translate_rotation(const OptionValues& values, Options* options, config::Mi
 }  // namespace
 
 void translate_log(const OptionValues& values, Options* options, config::Mistakes* mistakes) {
+  options->audit = {values.string("audit-log"), values.boolean("audit-log-reads")};
+  if (options->audit.reads && options->audit.path.empty()) {
+    mistakes->add("audit-log-reads", "--audit-log-reads requires --audit-log");
+  }
   const std::string& logger = values.string("logger");
   if (logger == "capnslog") {
     options->warnings.emplace_back(

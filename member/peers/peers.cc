@@ -111,6 +111,7 @@ void Peers::set_replica(replica::Replica* replica) {
   replica_ = replica;
   leader_.reset();
   versions_.reset();
+  traffic_.reset();
   hashes_.reset();
   statuses_.reset();
   if (replica == nullptr) return;
@@ -118,6 +119,7 @@ void Peers::set_replica(replica::Replica* replica) {
   versions_ = std::make_unique<PeerVersions>(loop_, dialer_, deps_.cluster,
                                              *membership::parse_release(kEtcdVersion),
                                              [replica] { replica->check_version(); });
+  traffic_.emplace(loop_, dialer_, deps_.cluster);
   hashes_ = std::make_unique<PeerHashes>(loop_, dialer_, deps_.cluster);
   statuses_ = std::make_unique<PeerStatuses>(loop_, dialer_, deps_.cluster);
 }

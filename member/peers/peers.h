@@ -33,6 +33,7 @@
 #include "member/replica/replica.h"
 #include "member/transport/peer_port.h"
 #include "member/transport/transport.h"
+#include "member/usage/cluster_traffic.h"
 
 namespace gatehouse::member {
 
@@ -88,6 +89,12 @@ class Peers final : public replica::PeerSender,
 
   std::vector<transport::Transport::PeerView> views() const { return transport_->peers(); }
 
+  // Peers can read the meter from now on. It outlives this object.
+  void share_traffic(const usage::Meter& meter) { meter_ = &meter; }
+  void collect_traffic(const std::string& request, usage::ClusterTraffic::Done done) {
+    traffic_ ? traffic_->collect(request, std::move(done)) : done({});
+  }
+
   // Valid while there is a replica.
   LeaderCalls& leader() { return *leader_; }
   PeerVersions& versions() { return *versions_; }
@@ -118,6 +125,10 @@ class Peers final : public replica::PeerSender,
   std::string status() override;
   void promote(std::string member_id, std::string token, Reply reply) override;
   void hash_kv(std::string request_json, Reply reply) override;
+  void traffic(const std::string& request, Reply reply) override {
+    if (meter_ == nullptr) return reply({.status = 503});
+    usage::answer_peer(*meter_, loop_, deps_.background, request, std::move(reply));
+  }
   void renew_lease(std::string request, Reply reply) override;
   void lease_time_to_live(std::string request, Reply reply) override;
   void downgrade_enabled(Reply reply) override;
@@ -144,6 +155,8 @@ class Peers final : public replica::PeerSender,
   replica::Replica* replica_ = nullptr;
   std::unique_ptr<LeaderCalls> leader_;
   std::unique_ptr<PeerVersions> versions_;
+  const usage::Meter* meter_ = nullptr;
+  std::optional<usage::ClusterTraffic> traffic_;
   std::unique_ptr<PeerHashes> hashes_;
   std::unique_ptr<PeerStatuses> statuses_;
 };

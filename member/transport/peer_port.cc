@@ -44,6 +44,7 @@ class PeerPort final : public http::RequestHandler {
     if (path == "/raft/snapshot") return snapshot(stream);
     if (path.starts_with("/raft/stream/")) return open_stream(stream, path);
     if (path == "/members") return members(stream);
+    if (path == "/members/traffic") return traffic(stream);  // ours, not etcd's
     if (path.starts_with(kPromotePrefix)) return promote(stream, path);
     if (path == "/members/hashkv") return hash_kv(stream);
     if (path == "/members/status") return status(stream);  // ours, not etcd's
@@ -195,6 +196,15 @@ class PeerPort final : public http::RequestHandler {
                       token = std::string(stream.request().headers.get("authorization").value_or(
                           ""))](std::string, PeerPortHooks::Reply reply) {
                        hooks_.promote(id, token, std::move(reply));
+                     });
+  }
+
+  Handler traffic(http::ServerStream& stream) {
+    if (Handler done = wrong_method(stream, "POST")) return done;
+    if (Handler done = not_for_us(stream)) return done;
+    return with_body(stream, kMaxSmallBodyBytes, 413, cluster_id_,
+                     [this](const std::string& body, PeerPortHooks::Reply reply) {
+                       hooks_.traffic(body, std::move(reply));
                      });
   }
 

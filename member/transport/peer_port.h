@@ -38,6 +38,8 @@ class PeerPortHooks {
   virtual std::string members_json() = 0;  // the array
   virtual std::string version_json() = 0;  // the object
   virtual std::string status() { return {}; }  // an etcdserverpb.StatusResponse
+  // Protobuf in and out: a TopRequest; this member's Traffic.
+  virtual void traffic(const std::string& /*request*/, Reply reply) { reply({.status = 404}); }
   // The text after /members/promote/, a decimal id, as it came, and the Authorization field.
   virtual void promote(std::string member_id, std::string token, Reply reply) = 0;
   virtual void hash_kv(std::string request_json, Reply reply) = 0;

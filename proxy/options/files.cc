@@ -37,6 +37,8 @@ std::vector<tls::Fault> members_side(const Destination& destination) {
 }  // namespace
 
 void check_files(const Options& options, config::Mistakes* mistakes) {
+  mistakes->add("audit-log",
+                config::check_log_output(options.audit.path).with_context("--audit-log"));
   for (const std::string& output : options.log.outputs) {
     mistakes->add("log-outputs", config::check_log_output(output).with_context("--log-outputs"));
   }

@@ -512,6 +512,10 @@ class Translator {
     wrong("log-format", format.status());
     if (level.ok()) options_.log.level = *level;
     if (format.ok()) options_.log.format = *format;
+    options_.audit = {settings_.string("audit-log"), settings_.boolean("audit-log-reads")};
+    if (options_.audit.reads && options_.audit.path.empty()) {
+      wrong("audit-log-reads", "--audit-log-reads requires --audit-log");
+    }
     options_.log.outputs = settings_.list("log-outputs");
     if (options_.log.outputs.empty()) wrong("log-outputs", "--log-outputs names no output");
     if (mistakes_.all().empty()) effective();

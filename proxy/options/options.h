@@ -24,6 +24,7 @@
 #include "common/otlp/exporter.h"
 #include "common/tls/options.h"
 #include "common/web/browsers.h"
+#include "etcd/usage/audit_options.h"
 #include "proxy/dns/zones.h"
 #include "proxy/limits/client_limits.h"
 #include "proxy/local_services/declared_files.h"
@@ -139,6 +140,7 @@ struct Options : Destination {
   bool enable_v2 = false;
   std::string v2_key_prefix = "/v2";
   std::optional<otlp::Options> tracing;
+  usage::AuditOptions audit;
   log::Options log;        // of --log-level, --log-format, --log-outputs, --debug
 
   // For the log: every option with its value, and what was odd.

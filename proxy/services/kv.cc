@@ -13,6 +13,7 @@
 #include "etcd/fields.h"
 #include "etcd/range_query.h"
 #include "etcd/response_header.h"
+#include "etcd/usage/forwarded.h"
 #include "proxy/mirror/range.h"
 
 namespace gatehouse::services {
@@ -101,7 +102,8 @@ class Range : public rpc::ServerHandler,
 
   virtual void ask_member(bool bypass) {
     const bool joined =
-        misses_.ask(call_.metadata(), request_, query_.serializable && !bounded_, *this);
+        misses_.ask(usage::forwarded_metadata(call_.metadata(), call_.peer().address), request_,
+                    query_.serializable && !bounded_, *this);
     const mirror::Metrics& metrics = reader_.metrics();
     (joined ? metrics.joined : bypass ? metrics.bypass : metrics.miss).add();
     metrics.cache_misses.add();

@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/codec/varint.h"
+#include "etcd/usage/forwarded.h"
 
 namespace gatehouse::services {
 
@@ -36,6 +37,7 @@ bool Misses::ask(const rpc::Metadata& metadata, std::string_view request, bool m
   std::string key;
   append_part(key, request);
   for (const auto& [name, value] : metadata) {
+    if (name == usage::kForwardedFor) continue;  // a shared read counts for its first client
     append_part(key, name);
     append_part(key, value);
   }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "etcd/errors.h"
+#include "etcd/usage/forwarded.h"
 
 namespace gatehouse::services {
 
@@ -131,7 +132,7 @@ rpc::Server::HandlerFactory passthrough_factory(upstream::Upstream& upstream, co
 
 rpc::CallOptions onward_options(const rpc::ServerCall& call, UpstreamLimits limits) {
   rpc::CallOptions options;
-  options.metadata = call.metadata();
+  options.metadata = usage::forwarded_metadata(call.metadata(), call.peer().address);
   options.deadline_ms = call.deadline_ms();
   options.max_receive_bytes = limits.max_receive_bytes;
   return options;

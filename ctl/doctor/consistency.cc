@@ -1,0 +1,67 @@
+#include "ctl/doctor/consistency.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "ctl/client/methods.h"
+#include "ctl/doctor/in_parallel.h"
+
+namespace gatehouse::ctl {
+
+Finding compare_hashes(const std::vector<HashSource>& members, const std::string& about,
+                       const std::string& scope) {
+  etcdserverpb::HashKVRequest request;
+  request.set_revision(members.front().revision);
+  for (const HashSource& member : members) {
+    request.set_revision(std::min(request.revision(), member.revision));
+  }
+  const auto answers =
+      in_parallel(members, [&](const HashSource& member) -> Result<etcdserverpb::HashKVResponse> {
+        etcdserverpb::HashKVResponse response;
+        GATEHOUSE_RETURN_IF_ERROR(member.client->call(rpc::kHashKV, request, &response));
+        return response;
+      });
+  std::map<uint32_t, std::string> names_by_hash;
+  std::set<int64_t> compactions;
+  for (size_t i = 0; i < members.size(); ++i) {
+    if (const Status status = answers[i].status(); !status.ok()) {
+      const bool compacted = status.code() == StatusCode::kOutOfRange;
+      return {Verdict::kNote, about, members[i].name + " gives no hash: " + status.message(),
+              compacted ? "try again after the next write"
+                        : "hashes need the root role, and a longer --command-timeout if the "
+                          "database is large"};
+    }
+    std::string& names = names_by_hash[answers[i]->hash()];
+    names += (names.empty() ? "" : ", ") + members[i].name;
+    compactions.insert(answers[i]->compact_revision());
+  }
+  const std::string at = " at revision " + std::to_string(request.revision());
+  if (compactions.size() > 1) {
+    return {Verdict::kNote, about, "a compaction is under way" + at, "look again when it is over"};
+  }
+  if (names_by_hash.size() == 1) return {Verdict::kOk, about, "the same on " + scope + at};
+  std::string groups;
+  for (const auto& [hash, names] : names_by_hash) groups += (groups.empty() ? "" : " | ") + names;
+  return {Verdict::kProblem, about, "differs" + at + ": " + groups,
+          "replace those that are wrong: member remove, member add"};
+}
+
+void check_alarms(Client& client, std::vector<Finding>& findings) {
+  etcdserverpb::AlarmResponse alarms;
+  if (const Status asked = client.call(rpc::kAlarm, {}, &alarms); !asked.ok()) {
+    return findings.push_back({Verdict::kProblem, "alarms", asked.message(),
+                               "check that the cluster accepts requests: endpoint health"});
+  }
+  if (alarms.alarms().empty()) findings.push_back({Verdict::kOk, "alarms", "none"});
+  for (const etcdserverpb::AlarmMember& alarm : alarms.alarms()) {
+    findings.push_back(
+        {Verdict::kProblem, "alarms",
+         hex(alarm.memberid()) + ": " + etcdserverpb::AlarmType_Name(alarm.alarm()),
+         alarm.alarm() == etcdserverpb::NOSPACE
+             ? "compact, defrag, then alarm disarm"
+             : "replace that member (member remove, member add), then alarm disarm"});
+  }
+}
+
+}  // namespace gatehouse::ctl

@@ -1,0 +1,307 @@
+#include "ctl/doctor/diagnosis.h"
+
+#include <algorithm>
+#include <cmath>
+#include <set>
+
+namespace gatehouse::ctl {
+namespace {
+
+constexpr double kSecondsPerDay = 86'400;
+constexpr double kExpiryNoteDays = 30;
+constexpr double kExpiryProblemDays = 7;
+constexpr double kQuotaNoteShare = 0.7;
+constexpr double kQuotaProblemShare = 0.9;
+constexpr double kSyncNoteSeconds = 0.016;  // bounds of the histogram's buckets
+constexpr double kSyncProblemSeconds = 0.512;
+constexpr double kMinSyncSamples = 100;
+constexpr double kDiskHeadroomBytes = 256e6;  // for new WAL segments
+constexpr double kWorthDefragBytes = 100e6;
+constexpr double kMaxBackupAgeSeconds = 60;
+constexpr char kRestoreQuorum[] =
+    "start or reconnect the missing members. If they are lost, restore a backup or restart one "
+    "member with --force-new-cluster";
+
+std::string rounded(double number) { return std::to_string(std::llround(number)); }
+
+std::string size_text(double bytes) {
+  return humanize_bytes(static_cast<uint64_t>(std::clamp(bytes, 0.0, 1e18)));
+}
+
+std::string time_text(double seconds) {
+  if (seconds >= 2 * kSecondsPerDay) return rounded(seconds / kSecondsPerDay) + " days";
+  if (seconds >= 7200) return rounded(seconds / 3600) + " hours";
+  return seconds >= 120 ? rounded(seconds / 60) + " minutes" : rounded(seconds) + " s";
+}
+
+class Diagnosis {
+ public:
+  explicit Diagnosis(const Survey& survey) : survey_(survey), members_(survey.members) {}
+
+  std::vector<Finding> run(double now_unix_s) {
+    check_endpoints();
+    if (!members_.empty()) {
+      check_quorum();
+      check_members();
+      check_lag();
+      check_disks();
+      check_quota();
+      check_backup();
+      check_alerts();
+    }
+    check_certificates(now_unix_s);
+    return std::move(findings_);
+  }
+
+ private:
+  void note(const char* about, std::string text, std::string remedy) {
+    findings_.push_back({Verdict::kNote, about, std::move(text), std::move(remedy)});
+  }
+  void problem(const char* about, std::string text, std::string remedy) {
+    findings_.push_back({Verdict::kProblem, about, std::move(text), std::move(remedy)});
+  }
+  // One line for all members, unless the subject has a finding.
+  void otherwise_ok(const char* about, std::string text) {
+    if (!findings_.empty() && findings_.back().about == about) return;
+    findings_.push_back({Verdict::kOk, about, std::move(text)});
+  }
+
+  void check_endpoints() {
+    for (const Survey::Failure& failure : survey_.failures) {
+      if (failure.leaderless) {
+        problem("quorum", failure.endpoint + " is running but has no leader", kRestoreQuorum);
+      } else {
+        problem("endpoints", failure.endpoint + ": " + failure.error.message(),
+                "check the address, the TLS flags and the server's log, or add other members to "
+                "--endpoints");
+      }
+    }
+  }
+
+  void check_quorum() {
+    size_t voters = 0, healthy = 0, unknown = 0;
+    for (const SurveyedMember& member : members_) {
+      if (member.learner) continue;
+      ++voters;
+      if (member.status && member.status->leader() != 0) ++healthy;
+      if (!member.status && member.error.empty()) ++unknown;
+    }
+    const size_t needed = voters / 2 + 1;
+    std::string text =
+        std::to_string(healthy) + " of " + std::to_string(voters) + " voters healthy";
+    if (healthy < needed && survey_.quorum_confirmed) {
+      return note("quorum", "the cluster has a quorum, but too few members answer this host",
+                  "run doctor from a host that reaches the members' client URLs");
+    }
+    if (healthy + unknown < needed) {
+      return problem("quorum", text + ", " + std::to_string(needed) + " needed", kRestoreQuorum);
+    }
+    if (unknown > 0) {
+      return note("quorum", text + ", " + std::to_string(unknown) + " not checked",
+                  "set --endpoints to a member instead of the proxy");
+    }
+    if (const SurveyedMember* leader = leader_of(survey_)) text += ", led by " + leader->name;
+    if (healthy > needed) {
+      return otherwise_ok("quorum", text + "; " + std::to_string(healthy - needed) + " may fail");
+    }
+    text += "; the next failure stops the cluster";
+    if (healthy == voters) return note("quorum", text, "run three members to tolerate a failure");
+    problem("quorum", text, "repair the members below before you restart any other");
+  }
+
+  void check_members() {
+    std::set<std::string> versions;
+    std::string indirect;
+    for (const SurveyedMember& member : members_) {
+      if (!member.status) {
+        if (member.error.empty()) continue;
+        problem("members", member.name + " does not answer: " + member.error,
+                "check its process and log. If it is lost: member remove " + hex(member.id) +
+                    ", then member add");
+        continue;
+      }
+      versions.insert(member.status->version());
+      if (!member.client) indirect += (indirect.empty() ? "" : ", ") + member.name;
+      if (member.status->leader() == 0) {
+        problem("members", member.name + " has no leader",
+                "check that it reaches the peer URLs of the other members");
+      } else if (member.learner) {
+        note("members", member.name + " is a learner and does not vote",
+             "to make it a voter: member promote " + hex(member.id));
+      }
+    }
+    if (!indirect.empty()) {
+      note("members", indirect + ": running, but only quorum and quota can be checked from here",
+           "run doctor from a host that reaches the client URLs, with a member in --endpoints");
+    }
+    if (versions.size() > 1) {
+      note("members", "versions range from " + *versions.begin() + " to " + *versions.rbegin(),
+           "finish the upgrade");
+    }
+  }
+
+  void check_lag() {
+    size_t measured = 0;
+    for (const SurveyedMember& member : members_) {
+      if (member.client) ++measured;
+      if (member.lag == 0) continue;
+      problem("lag", member.name + " is " + std::to_string(member.lag) + " or more entries behind",
+              "if it has just started, wait. Otherwise check its disk, CPU and network");
+    }
+    if (measured > 0) otherwise_ok("lag", "under 1 s on every member reached");
+  }
+
+  void check_disks() {
+    const std::string sync_metric = "etcd_disk_wal_fsync_duration_seconds";
+    double slowest = 0;
+    double least_free = INFINITY;
+    for (const SurveyedMember& member : members_) {
+      if (member.client && member.metrics.empty()) {
+        note("disks", member.name + " serves no /metrics on its client URL",
+             "check its disk, certificates and backup in your monitoring");
+      }
+      const double p99 = member.metrics.quantile(sync_metric, 0.99).value_or(0);
+      slowest = std::max(slowest, p99);
+      if (p99 > kSyncNoteSeconds &&
+          member.metrics.value(sync_metric + "_count") >= kMinSyncSamples) {
+        findings_.push_back(
+            {p99 > kSyncProblemSeconds ? Verdict::kProblem : Verdict::kNote, "disks",
+             member.name + ": WAL sync p99 is about " + rounded(p99 * 1000) + " ms",
+             "run check disk on its host; give the WAL a faster or dedicated disk"});
+      }
+      least_free = std::min(least_free, check_free_space(member));
+    }
+    if (slowest == 0 && std::isinf(least_free)) return;
+    otherwise_ok("disks",
+                 (slowest == 0 ? "no WAL syncs yet"
+                               : "WAL sync p99 within " + rounded(slowest * 1000) + " ms") +
+                     (std::isinf(least_free) ? "; free space is not reported"
+                                             : "; at least " + size_text(least_free) + " free"));
+  }
+
+  // Returns the least that it has seen.
+  double check_free_space(const SurveyedMember& member) {
+    double least = INFINITY;
+    for (const auto& disk : member.metrics.samples("gatehouse_disk_free_bytes")) {
+      least = std::min(least, disk.value);
+      // A defragmentation or a snapshot from the leader writes a second database.
+      const bool has_database = disk.label("directory") == "data" && member.status;
+      const double needed =
+          kDiskHeadroomBytes + (has_database ? static_cast<double>(member.status->dbsize()) : 0);
+      if (disk.value >= needed) continue;
+      problem("disks",
+              member.name + ": " + size_text(disk.value) + " free for its " +
+                  disk.label("directory") + " directory",
+              "free or add space until at least " + size_text(needed) + " is available");
+      break;  // both are usually on one disk
+    }
+    return least;
+  }
+
+  void check_quota() {
+    double largest = -1;
+    std::string summary;
+    for (const SurveyedMember& member : members_) {
+      if (!member.status) continue;
+      const auto size = static_cast<double>(member.status->dbsize());
+      const double unused = size - static_cast<double>(member.status->dbsizeinuse());
+      // etcd has the quota in its status only since 3.6.
+      const double quota = member.metrics.value("etcd_server_quota_backend_bytes")
+                               .value_or(static_cast<double>(member.status->dbsizequota()));
+      const double share = quota > 0 ? size / quota : 0;
+      std::string text = size_text(size);
+      if (quota > 0) text += " of " + size_text(quota) + " (" + rounded(share * 100) + "%)";
+      if (size > largest) {
+        largest = size;
+        summary = "the largest database takes " + text;
+      }
+      const bool fragmented = unused > size / 2;
+      if (share < kQuotaNoteShare && !(fragmented && unused > kWorthDefragBytes)) continue;
+      findings_.push_back({share >= kQuotaProblemShare ? Verdict::kProblem : Verdict::kNote,
+                           "quota", member.name + ": " + text,
+                           fragmented
+                               ? "run defrag on this member to free " + size_text(unused)
+                               : "delete keys (see du), then run compaction and defrag; or raise "
+                                 "--quota-backend-bytes"});
+    }
+    if (!summary.empty()) otherwise_ok("quota", summary);
+  }
+
+  void check_backup() {
+    bool observed = false, restorable = false;
+    double age = INFINITY;
+    for (const SurveyedMember& member : members_) {
+      observed = observed || !member.metrics.empty();
+      if (member.metrics.value("gatehouse_backup_enabled") != 1.0) continue;
+      age = std::min(age, member.metrics.value("gatehouse_backup_age_seconds").value_or(age));
+      restorable = restorable || member.metrics.value("gatehouse_backup_revision") > 0.0;
+    }
+    if (!observed) return;
+    if (std::isinf(age)) {
+      return note("backup", "no continuous backup",
+                  "set --backup-to on Gatehouse members, or schedule snapshot save");
+    }
+    const std::string text = restorable ? "the last restorable point is " + time_text(age) + " old"
+                                        : "nothing is restorable yet";
+    const char* const remedy = "look for \"backup failed\" in the members' logs";
+    if (age > kMaxBackupAgeSeconds) return problem("backup", text, remedy);
+    restorable ? otherwise_ok("backup", text) : note("backup", text, remedy);
+  }
+
+  void check_alerts() {
+    for (const SurveyedMember& member : members_) {
+      if (member.metrics.value("gatehouse_autopilot_blocked") == 1.0) {
+        problem("autopilot", member.name + " needs an operator", "read the reason in its log");
+      }
+      const double dropped =
+          member.metrics.value("gatehouse_audit_dropped_lines_total").value_or(0);
+      if (dropped > 0) {
+        note("audit log", member.name + " has dropped " + rounded(dropped) + " lines",
+             "check the speed and free space of the disk that holds --audit-log");
+      }
+      for (const auto& file : member.metrics.samples("gatehouse_tls_last_reload_successful")) {
+        if (file.value != 0) continue;
+        problem("certificates", member.name + " cannot reload " + file.label("file"),
+                "fix the file before the member restarts; its log has the reason");
+      }
+    }
+  }
+
+  void check_certificates(double now_unix_s) {
+    std::set<std::pair<double, std::string>> soonest_first;
+    for (const Expiry& expiry : survey_.expiries) {
+      soonest_first.emplace(expiry.unix_s - now_unix_s, expiry.what);
+    }
+    for (const auto& [left, what] : soonest_first) {
+      const std::string text = what + (left > 0 ? " expires in " + time_text(left)
+                                                : " expired " + time_text(-left) + " ago");
+      if (left > kExpiryNoteDays * kSecondsPerDay) return otherwise_ok("certificates", text);
+      findings_.push_back(
+          {left < kExpiryProblemDays * kSecondsPerDay ? Verdict::kProblem : Verdict::kNote,
+           "certificates", text, "renew it and replace the file"});
+    }
+    if (!members_.empty()) otherwise_ok("certificates", "none seen");
+  }
+
+  const Survey& survey_;
+  const std::vector<SurveyedMember>& members_;
+  std::vector<Finding> findings_;
+};
+
+}  // namespace
+
+std::vector<Finding> diagnose(const Survey& survey, double now_unix_s) {
+  return Diagnosis(survey).run(now_unix_s);
+}
+
+const SurveyedMember* leader_of(const Survey& survey) {
+  const SurveyedMember* leader = nullptr;
+  for (const SurveyedMember& member : survey.members) {
+    if (!member.status || member.status->leader() != member.id) continue;
+    if (leader == nullptr || member.status->raftterm() > leader->status->raftterm())
+      leader = &member;
+  }
+  return leader;
+}
+
+}  // namespace gatehouse::ctl

@@ -1,0 +1,282 @@
+#include "ctl/doctor/survey.h"
+
+#include <algorithm>
+#include <set>
+#include <thread>
+
+#include "common/net/address.h"
+#include "ctl/cli/go_text.h"
+#include "ctl/client/http_get.h"
+#include "ctl/client/methods.h"
+#include "ctl/doctor/in_parallel.h"
+#include "etcd/transcode/json_cursor.h"
+#include "etcd/transcode/transcoder.h"
+#include "etcd/ui/members.h"
+
+namespace gatehouse::ctl {
+namespace {
+
+constexpr std::chrono::seconds kCatchUpTime{1};
+
+struct EndpointProbe {
+  std::string endpoint;
+  Status error;
+  std::shared_ptr<Client> client;
+  etcdserverpb::StatusResponse status;
+  bool proxy = false;
+  MetricsPage metrics;  // of a proxy: its own
+};
+
+bool same_address(const std::string& a, const std::string& b) {
+  const Result<net::Address> first = net::parse_address(a);
+  const Result<net::Address> second = net::parse_address(b);
+  return first.ok() && second.ok() ? first->to_string() == second->to_string() : a == b;
+}
+
+EndpointProbe probe_endpoint(ClientOptions options, const std::string& endpoint) {
+  EndpointProbe probe;
+  probe.endpoint = endpoint;
+  // Metrics need no login, and so they are available without a quorum.
+  auto metrics = std::async(std::launch::async, [&probe, &endpoint, tls = options.tls] {
+    Result<httpio::Response> page = http_get(endpoint, tls, "/proxy/metrics");
+    probe.proxy = page.ok() && page->status == 200;
+    if (page.ok() && !probe.proxy) page = http_get(endpoint, tls, "/metrics");
+    if (page.ok() && page->status == 200) probe.metrics = MetricsPage(page->body);
+  });
+  options.endpoints = {endpoint};
+  options.dial_timeout = std::max(options.dial_timeout, options.command_timeout);  // for the login
+  Result<std::unique_ptr<Client>> client = Client::connect(std::move(options));
+  probe.error = client.ok() ? (*client)->call(rpc::kStatus, {}, &probe.status) : client.status();
+  if (probe.error.ok()) probe.client = *std::move(client);
+  metrics.get();
+  return probe;
+}
+
+// The statuses in the body that etcd/ui/members.h describes.
+std::vector<etcdserverpb::StatusResponse> relayed_statuses(std::string_view body) {
+  std::vector<etcdserverpb::StatusResponse> statuses;
+  transcode::JsonCursor cursor(body);
+  transcode::JsonString name;
+  std::string scratch;
+  bool first = true;
+  if (!cursor.take('{') || !cursor.next_member(first, name) || !cursor.take('[')) return statuses;
+  for (first = true; !cursor.failed() && cursor.next_element(first) && cursor.take('{');) {
+    for (bool first_field = true; cursor.next_member(first_field, name);) {
+      const size_t start = cursor.offset();
+      if (!cursor.skip_value(3)) return statuses;
+      if (name.text(scratch) != "status") continue;
+      etcdserverpb::StatusResponse status;
+      const Result<std::string> bytes = transcode::Transcoder().json_to_proto(
+          status, body.substr(start, cursor.offset() - start));
+      if (bytes.ok() && status.ParseFromString(*bytes)) statuses.push_back(std::move(status));
+    }
+  }
+  return statuses;
+}
+
+class Surveyor {
+ public:
+  explicit Surveyor(ClientOptions options) : options_(std::move(options)) {}
+
+  Survey run() {
+    probe_all(options_.endpoints);
+    for (const EndpointProbe& probe : probes_) {
+      if (probe.error.ok()) continue;
+      survey_.failures.push_back({probe.endpoint, probe.error, is_leaderless(probe)});
+    }
+    if (list_members()) {
+      // Learners and isolated members cannot serve a login, but may know the token.
+      options_.token = survey_.entry->token();
+      options_.user.clear();
+      probe_all(further_endpoints());
+      for (const etcdserverpb::Member& member : list_.members()) add_member(member);
+      std::sort(survey_.members.begin(), survey_.members.end(),
+                [](const auto& a, const auto& b) { return a.name < b.name; });
+      ask_entry_for_statuses();
+      confirm_quorum();
+      measure_lag();
+    }
+    collect_expiries();
+    return std::move(survey_);
+  }
+
+ private:
+  void probe_all(const std::vector<std::string>& endpoints) {
+    const auto one = [this](const std::string& endpoint) {
+      return probe_endpoint(options_, endpoint);
+    };
+    for (EndpointProbe& probe : in_parallel(endpoints, one)) probes_.push_back(std::move(probe));
+  }
+
+  bool is_leaderless(const EndpointProbe& probe) const {
+    const std::string metric = "etcd_server_has_leader";
+    if (!probe.proxy) return probe.metrics.value(metric) == 0.0;
+    const Result<httpio::Response> of_member = http_get(probe.endpoint, options_.tls, "/metrics");
+    return of_member.ok() && MetricsPage(of_member->body).value(metric) == 0.0;
+  }
+
+  bool list_members() {
+    // A member without a leader may have an outdated list.
+    std::stable_partition(probes_.begin(), probes_.end(), [](const EndpointProbe& probe) {
+      return !probe.proxy && probe.status.leader() != 0 && !probe.status.islearner();
+    });
+    for (const EndpointProbe& probe : probes_) {
+      if (!probe.client) continue;
+      const Status listed = probe.client->call(rpc::kMemberList, {}, &list_);
+      if (!listed.ok()) survey_.failures.push_back({probe.endpoint, listed});
+      if (!listed.ok() || list_.members().empty()) continue;
+      survey_.entry = probe.client;
+      // A proxy may give every member its own URL.
+      std::set<std::string> urls;
+      for (const etcdserverpb::Member& member : list_.members()) {
+        if (!member.clienturls().empty()) urls.insert(member.clienturls(0));
+      }
+      urls_are_hidden_ = probe.proxy && urls.size() == 1;
+      return true;
+    }
+    return false;
+  }
+
+  std::vector<std::string> further_endpoints() const {
+    std::vector<std::string> endpoints;
+    const auto add = [&](const std::string& url) {
+      for (const EndpointProbe& probe : probes_) {
+        const bool only_login_failed = !probe.error.ok() && !probe.metrics.empty();
+        if (same_address(probe.endpoint, url) && !only_login_failed) return;
+      }
+      const auto same = [&](const std::string& other) { return same_address(other, url); };
+      if (std::none_of(endpoints.begin(), endpoints.end(), same)) endpoints.push_back(url);
+    };
+    for (const etcdserverpb::Member& member : list_.members()) {
+      if (!urls_are_hidden_)
+        std::for_each(member.clienturls().begin(), member.clienturls().end(), add);
+    }
+    for (const EndpointProbe& probe : probes_) {
+      const auto upstreams = probe.metrics.samples("gatehouse_proxy_upstream_healthy");
+      // With routes, some of them belong to other clusters, which must not see the token.
+      const auto routed = [](const auto& sample) { return !sample.label("route").empty(); };
+      if (!urls_are_hidden_ || std::any_of(upstreams.begin(), upstreams.end(), routed)) continue;
+      for (const MetricsPage::Sample& upstream : upstreams) add(upstream.label("endpoint"));
+    }
+    return endpoints;
+  }
+
+  void add_member(const etcdserverpb::Member& listed) {
+    SurveyedMember& member = survey_.members.emplace_back();
+    member.name = listed.name().empty() ? hex(listed.id()) : listed.name();
+    member.id = listed.id();
+    member.learner = listed.islearner();
+    const auto is_its = [&](const auto& probe) {
+      return !urls_are_hidden_ &&
+             std::any_of(listed.clienturls().begin(), listed.clienturls().end(),
+                         [&](const std::string& url) { return same_address(url, probe.endpoint); });
+    };
+    std::erase_if(survey_.failures, is_its);
+    for (const EndpointProbe& probe : probes_) {
+      if (probe.proxy) continue;
+      if (probe.client && probe.status.header().member_id() == member.id) {
+        member.status = probe.status;
+        member.client = probe.client;
+        member.metrics = probe.metrics;
+        member.error.clear();
+        return;
+      }
+      if (is_its(probe) || (urls_are_hidden_ && !probe.client)) {
+        member.error =
+            probe.client ? "another member answers at " + probe.endpoint : probe.error.message();
+      }
+    }
+    if (listed.clienturls().empty()) member.error = "it was added but has never started";
+  }
+
+  bool has_every_status() const {
+    return std::all_of(survey_.members.begin(), survey_.members.end(),
+                       [](const SurveyedMember& member) { return member.status.has_value(); });
+  }
+
+  // A Gatehouse member or proxy may reach members that this host cannot.
+  void ask_entry_for_statuses() {
+    auto& members = survey_.members;
+    if (has_every_status()) return;
+    httpio::OneRequest::Content request{.path = std::string(ui::kMembersPath)};
+    if (!options_.token.empty()) request.headers.add("authorization", options_.token);
+    const Result<httpio::Response> answer =
+        http_ask(survey_.entry->options().endpoints.front(), options_.tls, std::move(request));
+    if (!answer.ok() || answer->status != 200) return;
+    for (const etcdserverpb::StatusResponse& status : relayed_statuses(answer->body)) {
+      for (SurveyedMember& member : members) {
+        if (!member.status && member.id == status.header().member_id()) member.status = status;
+      }
+    }
+    // The body names a member without a status only to report that it failed.
+    for (SurveyedMember& member : members) {
+      const bool named = answer->body.find('"' + hex(member.id) + '"') != std::string::npos;
+      if (named && member.error.empty()) member.error = "the other members cannot reach it";
+    }
+  }
+
+  // A firewall between this host and the members must not look like a lost quorum.
+  void confirm_quorum() {
+    if (has_every_status()) return;
+    etcdserverpb::RangeRequest request;
+    request.set_key("health");
+    request.set_count_only(true);
+    etcdserverpb::RangeResponse response;
+    const Status read = survey_.entry->call(rpc::kRange, request, &response);
+    survey_.quorum_confirmed = read.ok() || read.code() == StatusCode::kPermissionDenied;
+  }
+
+  // Under load, statuses of different moments differ by many entries. A member lags only if it
+  // fails to reach an index that was committed earlier.
+  void measure_lag() {
+    uint64_t committed = 0;
+    for (const SurveyedMember& member : survey_.members) {
+      if (member.status) committed = std::max(committed, member.status->raftindex());
+    }
+    const auto lags = in_parallel(survey_.members, [committed](const SurveyedMember& member) {
+      if (!member.client) return uint64_t{0};
+      uint64_t applied = member.status->raftappliedindex();
+      const auto deadline = std::chrono::steady_clock::now() + kCatchUpTime;
+      while (applied < committed && std::chrono::steady_clock::now() < deadline) {
+        std::this_thread::sleep_for(std::chrono::milliseconds(50));
+        etcdserverpb::StatusResponse again;
+        if (member.client->call(rpc::kStatus, {}, &again).ok()) applied = again.raftappliedindex();
+      }
+      return committed - std::min(committed, applied);
+    });
+    for (size_t i = 0; i < lags.size(); ++i) survey_.members[i].lag = lags[i];
+  }
+
+  // etcd has no metric for its certificates, so they are read from its ports.
+  void collect_expiries() {
+    survey_.expiries = own_expiries(options_.tls);
+    std::set<std::string> ports;
+    std::set<uint64_t> reporting;
+    for (const EndpointProbe& probe : probes_) {
+      const std::vector<Expiry> files = expiries_in(probe.metrics, probe.endpoint);
+      survey_.expiries.insert(survey_.expiries.end(), files.begin(), files.end());
+      if (!files.empty() && !probe.proxy) reporting.insert(probe.status.header().member_id());
+      if (files.empty() && takes_tls(probe.endpoint, options_.tls)) ports.insert(probe.endpoint);
+    }
+    for (const etcdserverpb::Member& member : list_.members()) {
+      for (const std::string& url : member.peerurls()) {
+        if (url.starts_with("https://") && !reporting.contains(member.id())) ports.insert(url);
+      }
+    }
+    for (const std::optional<Expiry>& expiry : in_parallel(ports, served_expiry)) {
+      if (expiry) survey_.expiries.push_back(*expiry);
+    }
+  }
+
+  ClientOptions options_;
+  std::vector<EndpointProbe> probes_;
+  etcdserverpb::MemberListResponse list_;
+  bool urls_are_hidden_ = false;
+  Survey survey_;
+};
+
+}  // namespace
+
+Survey survey_cluster(const ClientOptions& options) { return Surveyor(options).run(); }
+
+}  // namespace gatehouse::ctl

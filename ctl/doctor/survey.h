@@ -1,0 +1,46 @@
+// Survey: what doctor can find out about a cluster. Needs neither a quorum nor every member.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "ctl/client/rpc.h"
+#include "ctl/doctor/certificates.h"
+#include "ctl/doctor/metrics_page.h"
+#include "proto/rpc.pb.h"
+
+namespace gatehouse::ctl {
+
+struct SurveyedMember {
+  std::string name;  // or its ID, if it has never started
+  uint64_t id = 0;
+  bool learner = false;
+  std::optional<etcdserverpb::StatusResponse> status;
+  // Why it was not reached directly; it may still have a status that another server relayed. Empty
+  // if its address is not known.
+  std::string error;
+  std::shared_ptr<Client> client;  // null unless it was reached directly
+  MetricsPage metrics;
+  // Entries that it had not applied a second after they were committed.
+  uint64_t lag = 0;
+};
+
+struct Survey {
+  struct Failure {
+    std::string endpoint;
+    Status error;
+    bool leaderless = false;  // its metrics say so
+  };
+
+  std::vector<SurveyedMember> members;  // empty if no endpoint listed them
+  std::vector<Failure> failures;        // of --endpoints, except those reported with a member
+  std::shared_ptr<Client> entry;        // of the endpoint that listed the members
+  bool quorum_confirmed = false;        // by a read; tried only if some member has no status
+  std::vector<Expiry> expiries;
+};
+
+Survey survey_cluster(const ClientOptions& options);
+
+}  // namespace gatehouse::ctl

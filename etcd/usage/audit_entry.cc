@@ -1,0 +1,64 @@
+#include "etcd/usage/audit_entry.h"
+
+#include <ctime>
+
+#include "common/codec/json_writer.h"
+#include "etcd/usage/names.h"
+
+namespace gatehouse::usage {
+namespace {
+
+// RFC 3339 in UTC, with microseconds.
+std::string current_time() {
+  std::timespec now{};
+  std::timespec_get(&now, TIME_UTC);
+  std::tm utc{};
+  gmtime_r(&now.tv_sec, &utc);
+  char seconds[32];
+  std::string text(seconds, std::strftime(seconds, sizeof seconds, "%FT%T.", &utc));
+  return text.append(std::to_string(1'000'000 + now.tv_nsec / 1000), 1) + 'Z';
+}
+
+}  // namespace
+
+std::string audit_line(const AuditEntry& entry) {
+  codec::JsonWriter json(codec::JsonEscaping::kLog);
+  const auto optional = [&](std::string_view name, std::string_view text) {
+    if (!text.empty()) json.field(name, printable(text.substr(0, RequestDetails::kMaxKeyBytes)));
+  };
+  json.begin_object().field("time", current_time()).field("address", printable(entry.address));
+  optional("forwarded_for", entry.forwarded_for);
+  optional("certificate", entry.certificate);
+  json.field("user", printable(entry.user));
+  optional("route", entry.route);
+  optional("method", entry.method);
+  json.key("keys").begin_array();
+  for (const RequestDetails::Key& key : entry.request.keys) {
+    json.begin_object();
+    optional("op", key.op);
+    json.field("key", printable(key.key));
+    optional("range_end", key.range_end);
+    json.end_object();
+  }
+  json.end_array();
+  if (!entry.request.arguments.empty()) {
+    json.key("arguments").begin_object();
+    for (const auto& [name, text] : entry.request.arguments) optional(name, text);
+    json.end_object();
+  }
+  if (entry.request.truncated) json.field("truncated", true);
+  json.field("result", entry.result);
+  optional("error", entry.error);
+  if (entry.succeeded) json.field("succeeded", *entry.succeeded);
+  if (entry.deleted) json.field("deleted", *entry.deleted);
+  if (entry.revision != 0) json.field("revision", entry.revision);
+  return json.end_object().take() + '\n';
+}
+
+std::string dropped_line(uint64_t count) {
+  codec::JsonWriter json;
+  json.begin_object().field("time", current_time()).field("dropped", count);
+  return json.end_object().take() + '\n';
+}
+
+}  // namespace gatehouse::usage

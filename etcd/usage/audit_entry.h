@@ -1,0 +1,33 @@
+// One line of the audit log; docs/audit.md describes the fields. Any thread.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "etcd/usage/request_summary.h"
+
+namespace gatehouse::usage {
+
+struct AuditEntry {
+  std::string address;
+  std::string forwarded_for;
+  std::string certificate;
+  std::string user;
+  std::string_view route;
+  std::string method;
+  RequestDetails request;
+  std::string result;
+  std::string error;
+  int64_t revision = 0;
+  std::optional<bool> succeeded;    // of a transaction
+  std::optional<uint64_t> deleted;  // of DeleteRange
+};
+
+// JSON with the current time and a line feed.
+std::string audit_line(const AuditEntry& entry);
+// The line that marks a gap in the log.
+std::string dropped_line(uint64_t count);
+
+}  // namespace gatehouse::usage

@@ -1,0 +1,212 @@
+#include "etcd/usage/call_record.h"
+
+#include <utility>
+
+#include "common/codec/proto_fields.h"
+#include "etcd/access/credentials.h"
+#include "etcd/fields.h"
+#include "etcd/usage/forwarded.h"
+#include "proto/rpc.pb.h"
+
+namespace gatehouse::usage {
+namespace {
+
+// Short enough to leave room in a name for the real address.
+constexpr size_t kMaxForwardedBytes = 64;
+
+bool is_refusal(const Status& status) {
+  if (status.ok()) return false;
+  return status.code() == StatusCode::kPermissionDenied ||
+         status.code() == StatusCode::kUnauthenticated ||
+         status.code() == StatusCode::kResourceExhausted || etcd::is_auth_error(status.message());
+}
+
+// Proxies and load balancers send these without credentials, and take a refusal for a sign of life.
+bool is_health_probe(const AuditEntry& entry) {
+  const auto& keys = entry.request.keys;
+  if (keys.size() != 1) return entry.method == "Maintenance/Status";
+  return keys[0].range_end.empty() &&
+         (keys[0].key == "health" || keys[0].key == std::string_view("\0", 1));
+}
+
+int64_t revision_of(std::string_view response) {
+  codec::ProtoFields fields(response);
+  if (!fields.next() || fields.number() != etcd::fields::RangeResponse::kHeader) return 0;
+  return static_cast<int64_t>(
+      integer_field(fields.bytes(), etcd::fields::ResponseHeader::kRevision));
+}
+
+struct WatchFrame {
+  explicit WatchFrame(std::string_view message) {
+    using Field = etcd::fields::WatchResponse;
+    for (codec::ProtoFields fields(message); fields.next() && fields.number() != Field::kEvents;) {
+      if (fields.number() == Field::kWatchId) id = fields.int64();
+      if (fields.number() == Field::kCreated) created = fields.boolean();
+      if (fields.number() == Field::kCanceled) canceled = fields.boolean();
+      if (fields.number() == Field::kCancelReason) reason = fields.bytes();
+    }
+  }
+
+  Status status() const {
+    if (!canceled) return Status();
+    return {etcd::is_auth_error(reason) ? StatusCode::kPermissionDenied : StatusCode::kCanceled,
+            std::string(reason)};
+  }
+
+  int64_t id = 0;
+  bool created = false;
+  bool canceled = false;
+  std::string_view reason;
+};
+
+}  // namespace
+
+CallRecord::CallRecord(Recorder& recorder, const MethodInfo& method, const rpc::Metadata& metadata,
+                       const env::PeerInfo& peer)
+    : recorder_(recorder),
+      method_(method),
+      metadata_(metadata),
+      peer_(peer),
+      category_(method.category) {
+  const std::string_view forwarded =
+      rpc::find(metadata, kForwardedFor).value_or("").substr(0, kMaxForwardedBytes);
+  const HostAndPort origin = split_address(forwarded.empty() ? peer.address : forwarded);
+  client_.append(origin.host);
+  if (!forwarded.empty()) client_.append(" via ").append(split_address(peer.address).host);
+  pending_.port = origin.port;
+  user_.append(recorder.user_of(metadata, peer));
+  if (method.shape == MethodInfo::Shape::kWatch) watches_ = std::make_unique<Watches>();
+  if (recorder.options().audit == nullptr) return;
+  entry_ = std::make_unique<AuditEntry>();
+  entry_->address = peer.address;
+  entry_->forwarded_for = forwarded;
+  if (peer.certificate_verified) entry_->certificate = peer.certificate_common_name;
+  entry_->route = recorder.options().route;
+  entry_->method = method.name;
+}
+
+CallRecord::~CallRecord() {
+  if (!finished_) end(Status(StatusCode::kCanceled, "context canceled"));
+}
+
+void CallRecord::on_request(std::string_view message) {
+  if (finished_) return;
+  const RequestSummary summary = summarize(method_, message);
+  requested_ = true;
+  category_ = summary.category;
+  prefix_.clear().append(traffic_prefix(summary.key));
+  ++pending_.requests;
+  pending_.received_bytes += message.size();
+  if (category_ == Category::kWrite) ++pending_.writes;
+  if (method_.shape == MethodInfo::Shape::kLogin) {
+    login_ = bytes_field(message, etcdserverpb::AuthenticateRequest::kNameFieldNumber)
+                 .substr(0, kMaxNameBytes);
+  }
+  if (entry_) entry_->request = details_of(method_, message);
+  if (summary.creates_watch) {
+    watches_->requested.push_back({std::string(prefix_.view()),
+                                   entry_ ? std::exchange(entry_->request, {}) : RequestDetails()});
+  }
+  if (method_.streams) flush(prefix_.view());
+}
+
+void CallRecord::on_response(std::string_view start, size_t bytes) {
+  if (finished_) return;
+  identify_again();
+  pending_.sent_bytes += bytes;
+  if (watches_) return on_watch_response(start);
+  if (entry_) read_outcome(start);
+  if (method_.shape == MethodInfo::Shape::kLogin) {
+    user_.clear().append(login_);
+    if (TokenUsers* const logins = recorder_.options().logins) {
+      logins->add(bytes_field(start, etcdserverpb::AuthenticateResponse::kTokenFieldNumber),
+                  login_);
+    }
+  }
+  if (method_.streams) flush(prefix_.view());
+}
+
+void CallRecord::on_finish(const Status& status) {
+  if (finished_) return;
+  if (status.code() == StatusCode::kPermissionDenied) identify_again();
+  end(status);
+}
+
+// A follower may receive a new token before it has applied the login.
+void CallRecord::identify_again() {
+  // Open watches must be removed under the name with which they were added.
+  if (user_.view() != kUnknownUser || (watches_ && !watches_->open.empty())) return;
+  user_.clear().append(recorder_.user_of(metadata_, peer_));
+}
+
+void CallRecord::flush(std::string_view prefix) {
+  pending_.port_requests = pending_.requests;
+  recorder_.shard().count(recorder_.now_ms(), names(prefix), pending_);
+  pending_ = {.port = pending_.port};
+}
+
+void CallRecord::on_watch_response(std::string_view message) {
+  const WatchFrame frame(message);
+  if (frame.created && !watches_->requested.empty()) {
+    Watches::Requested& watch = watches_->requested.front();
+    if (frame.canceled) {
+      ++pending_.errors;
+    } else if (!watches_->open.contains(frame.id)) {
+      watches_->open.emplace(frame.id, recorder_.shard().add_watch(names(watch.prefix)));
+    }
+    flush(watch.prefix);
+    if (entry_) {
+      entry_->request = std::move(watch.details);
+      entry_->revision = revision_of(message);
+      audit(frame.status());
+    }
+    return watches_->requested.pop_front();
+  }
+  const auto watch = watches_->open.find(frame.id);
+  if (watch == watches_->open.end()) return flush("");
+  flush(watch->second);
+  if (!frame.canceled) return;
+  recorder_.shard().remove_watch(names(watch->second));
+  watches_->open.erase(watch);
+}
+
+void CallRecord::read_outcome(std::string_view response) {
+  namespace fields = etcd::fields;
+  if (method_.has_header && entry_->revision == 0) entry_->revision = revision_of(response);
+  if (method_.shape == MethodInfo::Shape::kTxn) {
+    entry_->succeeded = integer_field(response, fields::TxnResponse::kSucceeded) != 0;
+  } else if (method_.name == "KV/DeleteRange") {
+    entry_->deleted = integer_field(response, fields::DeleteRangeResponse::kDeleted);
+  } else if (method_.name == "Lease/LeaseGrant") {
+    entry_->request.arguments["ID"] =
+        hex_id(integer_field(response, fields::LeaseGrantResponse::kID));
+  }
+}
+
+bool CallRecord::should_audit(const Status& status) const {
+  if (category_ != Category::kRead || recorder_.options().audit->includes_reads()) return true;
+  return is_refusal(status) && !(user_.view().empty() && is_health_probe(*entry_));
+}
+
+void CallRecord::audit(const Status& status) {
+  if (!should_audit(status)) return;
+  // The name in a rejected token may be forged.
+  entry_->user = status.code() == StatusCode::kUnauthenticated ? kUnknownUser : user_.view();
+  entry_->result = status_code_name(status.code());
+  entry_->error = status.message();
+  recorder_.options().audit->write(audit_line(*entry_));
+}
+
+void CallRecord::end(const Status& status) {
+  finished_ = true;
+  if (!requested_) ++pending_.requests;
+  // Canceling is the normal way to end a stream.
+  const bool closed = method_.streams && status.code() == StatusCode::kCanceled;
+  if (!status.ok() && !closed) ++pending_.errors;
+  if (pending_.requests > 0 || pending_.errors > 0) flush(prefix_.view());
+  if (entry_ && (!watches_ || is_refusal(status))) audit(status);
+  if (!watches_) return;
+  for (const auto& [id, prefix] : watches_->open) recorder_.shard().remove_watch(names(prefix));
+}
+
+}  // namespace gatehouse::usage

@@ -1,0 +1,27 @@
+// How a proxy names its client to a member. Any client can send this metadata, so it grants nothing
+// and is always reported together with the address of the connection.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "common/rpc/metadata.h"
+
+namespace gatehouse::usage {
+
+inline constexpr std::string_view kForwardedFor = "x-gatehouse-for";
+
+// A copy of the client's metadata with its address, in place of any that it claimed.
+inline rpc::Metadata forwarded_metadata(const rpc::Metadata& metadata, std::string_view address) {
+  rpc::Metadata onward;
+  onward.reserve(metadata.size() + 1);
+  for (const auto& entry : metadata) {
+    if (entry.first != kForwardedFor) onward.push_back(entry);
+  }
+  // The path of a socket may hold bytes that a header cannot.
+  if (address.starts_with("unix") || address.starts_with('@')) address = "unix";
+  if (!address.empty()) onward.emplace_back(kForwardedFor, address);
+  return onward;
+}
+
+}  // namespace gatehouse::usage

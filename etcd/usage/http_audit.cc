@@ -1,0 +1,123 @@
+#include "etcd/usage/http_audit.h"
+
+#include <string>
+#include <utility>
+
+#include "common/codec/base64.h"
+#include "common/rpc/wire.h"
+#include "common/web/answer.h"
+#include "etcd/access/credentials.h"
+#include "etcd/gateway/gateway.h"
+#include "etcd/usage/audit_entry.h"
+
+namespace gatehouse::usage {
+namespace {
+
+bool is_http_refusal(int status) {
+  return status == 401 || status == 403 || status == 413 || status == 421 || status == 429;
+}
+
+// Without a colon the text might be a password.
+std::string basic_user(std::string_view credentials) {
+  const Result<std::string> pair = codec::base64_decode(credentials);
+  const size_t colon = pair.ok() ? pair->find(':') : std::string::npos;
+  return colon == std::string::npos ? "" : pair->substr(0, colon);
+}
+
+class AuditedStream final : public http::StreamHandler, private http::ServerStream {
+ public:
+  template <typename Start>
+  AuditedStream(http::ServerStream& stream, AuditLog& log, etcd::ServedBy program,
+                Recorder* recorder, const Start& start)
+      : stream_(stream), log_(log), program_(program), recorder_(recorder) {
+    handler_ = start(static_cast<http::ServerStream&>(*this));
+  }
+
+  void on_body(std::string_view bytes) override { handler_->on_body(bytes); }
+  void on_end(const http::Headers& trailers) override { handler_->on_end(trailers); }
+  void on_writable() override { handler_->on_writable(); }
+  bool waits_for_others() const override { return handler_->waits_for_others(); }
+  void on_abort(const http::Abort& why) override {
+    if (!answered_ && !becomes_call() && is_always_logged()) write("Canceled");
+    answered_ = true;
+    handler_->on_abort(why);
+  }
+
+ private:
+  const http::RequestHead& request() const override { return stream_.request(); }
+  const env::PeerInfo& peer() const override { return stream_.peer(); }
+  int http_major() const override { return stream_.http_major(); }
+  bool upgradable() const override { return stream_.upgradable(); }
+  void send_head(int status, const http::Headers& headers) override {
+    if (!std::exchange(answered_, true)) on_answer(status, headers);
+    stream_.send_head(status, headers);
+  }
+  void send_body(std::string_view bytes) override { stream_.send_body(bytes); }
+  void give_body(std::string&& bytes) override { stream_.give_body(std::move(bytes)); }
+  void send_end(const http::Headers& trailers) override { stream_.send_end(trailers); }
+  size_t unsent() const override { return stream_.unsent(); }
+  void consumed(size_t bytes) override { stream_.consumed(bytes); }
+  void abort(http::ErrorCode code) override { stream_.abort(code); }
+
+  // Decided by the path, because a client can put gRPC's content type on any request.
+  bool becomes_call() const {
+    const std::string_view path = web::path_of(request());
+    return gateway::Gateway::is_for(path) || etcd::find_http_route(program_, path) == nullptr;
+  }
+
+  bool is_always_logged() const {
+    const http::RequestHead& head = request();
+    const etcd::HttpRoute& route = *etcd::find_http_route(program_, web::path_of(head));
+    if (route.permission == etcd::HttpPermission::kPublic || head.method == "OPTIONS") return false;
+    return log_.includes_reads() || route.path == "/debug" ||
+           (head.method != "GET" && head.method != "HEAD");
+  }
+
+  void on_answer(int status, const http::Headers& headers) {
+    if (!becomes_call()) {
+      if (is_http_refusal(status) || is_always_logged()) write(std::to_string(status));
+      return;
+    }
+    // Routers refuse a request before there is a handler. Later answers are the Recorder's to log.
+    if (handler_ != nullptr) return;
+    if (is_http_refusal(status) || status == 400) return write(std::to_string(status));
+    const std::optional<Status> refusal = rpc::status_from(headers);
+    if (refusal && (refusal->code() == StatusCode::kResourceExhausted || recorder_ == nullptr)) {
+      write(status_code_name(refusal->code()), refusal->message());
+    }
+  }
+
+  void write(std::string_view result, std::string_view error = {}) {
+    AuditEntry entry;
+    entry.address = peer().address;
+    if (peer().certificate_verified) entry.certificate = peer().certificate_common_name;
+    const etcd::Credentials credentials = etcd::credentials_of(stream_);
+    if (credentials.kind == etcd::Credentials::Kind::kPassword) {
+      entry.request.arguments["name"] = basic_user(credentials.value);
+    } else if (recorder_ != nullptr) {
+      entry.user = recorder_->user_of(etcd::options_as_caller(stream_).metadata, peer());
+    }
+    if (recorder_ != nullptr) entry.route = recorder_->options().route;
+    entry.method.append(request().method).append(" ").append(web::path_of(request()));
+    entry.result = result;
+    entry.error = error;
+    log_.write(audit_line(entry));
+  }
+
+  http::ServerStream& stream_;
+  AuditLog& log_;
+  const etcd::ServedBy program_;
+  Recorder* const recorder_;
+  bool answered_ = false;
+  std::unique_ptr<http::StreamHandler> handler_;
+};
+
+}  // namespace
+
+std::unique_ptr<http::StreamHandler> start_audited(
+    http::ServerStream& stream, AuditLog& log, etcd::ServedBy program, Recorder* recorder,
+    const std::function<std::unique_ptr<http::StreamHandler>(http::ServerStream&)>& start) {
+  return std::make_unique<AuditedStream>(stream, log, program, recorder, start);
+}
+
+}  // namespace gatehouse::usage

@@ -1,0 +1,23 @@
+// Audit lines for what a Recorder cannot see: requests that are refused before they become calls,
+// v2 requests as the client wrote them, and the administrative HTTP routes. Queries and bodies may
+// hold values, and are never logged.
+//
+// Thread: the stream's.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "common/http/exchange.h"
+#include "etcd/access/http_routes.h"
+#include "etcd/usage/recorder.h"
+
+namespace gatehouse::usage {
+
+// Starts the request with `start` and logs its result. `recorder` names the user and the route; it
+// is null for a request without a route.
+std::unique_ptr<http::StreamHandler> start_audited(
+    http::ServerStream& stream, AuditLog& log, etcd::ServedBy program, Recorder* recorder,
+    const std::function<std::unique_ptr<http::StreamHandler>(http::ServerStream&)>& start);
+
+}  // namespace gatehouse::usage

@@ -1,0 +1,16 @@
+// GET /usage/top and /usage/du: the Usage service as JSON, called with the client's credentials.
+//
+// Thread: the executor's.
+#pragma once
+
+#include <memory>
+
+#include "etcd/access/http_caller.h"
+
+namespace gatehouse::usage {
+
+// Null for other paths. `server` has the Usage and Auth services. All arguments outlive the result.
+std::unique_ptr<http::StreamHandler> start_page(http::ServerStream& stream, env::Executor& executor,
+                                                rpc::CallTarget& server, etcd::TokenCache& tokens);
+
+}  // namespace gatehouse::usage

@@ -1,0 +1,139 @@
+// The two decorators that feed a CallRecord: of a server's call, and of a call to a member.
+#include <utility>
+#include <vector>
+
+#include "etcd/usage/call_record.h"
+#include "etcd/usage/forwarded.h"
+#include "etcd/usage/recorder.h"
+
+namespace gatehouse::usage {
+namespace {
+
+class RecordedServerCall final : public rpc::ServerHandler, private rpc::ServerCall {
+ public:
+  RecordedServerCall(Recorder& recorder, const MethodInfo& info, rpc::ServerCall& call,
+                     const rpc::Server::HandlerFactory& factory)
+      : call_(call), record_(recorder, info, call.metadata(), call.peer()) {
+    handler_ = factory(*this);
+  }
+
+  void on_message(std::string_view message) override {
+    record_.on_request(message);
+    handler_->on_message(message);
+  }
+  void on_half_close() override { handler_->on_half_close(); }
+  void on_can_send() override { handler_->on_can_send(); }
+  Status too_late() const override { return handler_->too_late(); }
+  void on_cancel(const Status& why) override {
+    record_.on_finish(why);
+    handler_->on_cancel(why);
+  }
+
+ private:
+  const rpc::Method& method() const override { return call_.method(); }
+  const rpc::Metadata& metadata() const override { return call_.metadata(); }
+  const env::PeerInfo& peer() const override { return call_.peer(); }
+  env::Executor& executor() override { return call_.executor(); }
+  std::optional<uint64_t> deadline_ms() const override { return call_.deadline_ms(); }
+  void send_initial_metadata(const rpc::Metadata& initial) override {
+    call_.send_initial_metadata(initial);
+  }
+  void send(std::string_view message) override {
+    record_.on_response(message, message.size());
+    call_.send(message);
+  }
+  void send_pieces(std::vector<std::string>&& pieces) override {
+    size_t bytes = 0;
+    for (const std::string& piece : pieces) bytes += piece.size();
+    record_.on_response(pieces.empty() ? std::string_view() : pieces.front(), bytes);
+    call_.send_pieces(std::move(pieces));
+  }
+  bool can_send() const override { return call_.can_send(); }
+  void finish(const Status& status, const rpc::Metadata& trailing) override {
+    record_.on_finish(status);
+    call_.finish(status, trailing);
+  }
+  void want_message() override { call_.want_message(); }
+
+  rpc::ServerCall& call_;
+  CallRecord record_;
+  std::unique_ptr<rpc::ServerHandler> handler_;
+};
+
+class RecordedClientCall final : public rpc::ClientCall, private rpc::ClientHandler {
+ public:
+  RecordedClientCall(Recorder& recorder, rpc::CallTarget& members, std::string_view path,
+                     rpc::CallOptions options, rpc::ClientHandler& handler)
+      : handler_(handler),
+        metadata_(std::move(options.metadata)),
+        peer_(options.peer != nullptr ? *options.peer : env::PeerInfo()),
+        record_(recorder, recorder.method_info(path), metadata_, peer_) {
+    options.metadata = forwarded_metadata(metadata_, peer_.address);
+    call_ = members.start(path, options, *this);
+  }
+
+  void send(std::string_view message) override {
+    record_.on_request(message);
+    call_->send(message);
+  }
+  bool can_send() const override { return call_->can_send(); }
+  void half_close() override { call_->half_close(); }
+  void want_message() override { call_->want_message(); }
+
+ private:
+  // The handler may destroy this call, so it is always called last.
+  void on_initial_metadata(const rpc::Metadata& initial) override {
+    handler_.on_initial_metadata(initial);
+  }
+  void on_message(std::string_view message) override {
+    record_.on_response(message, message.size());
+    handler_.on_message(message);
+  }
+  void on_can_send() override { handler_.on_can_send(); }
+  void on_finish(const rpc::CallResult& result) override {
+    record_.on_finish(result.status);
+    handler_.on_finish(result);
+  }
+
+  rpc::ClientHandler& handler_;
+  const rpc::Metadata metadata_;
+  const env::PeerInfo peer_;
+  CallRecord record_;
+  std::unique_ptr<rpc::ClientCall> call_;
+};
+
+class RecordedTarget final : public rpc::CallTarget {
+ public:
+  RecordedTarget(Recorder& recorder, rpc::CallTarget& members)
+      : recorder_(recorder), members_(members) {}
+
+  std::unique_ptr<rpc::ClientCall> start(std::string_view path, const rpc::CallOptions& options,
+                                         rpc::ClientHandler& handler) override {
+    return std::make_unique<RecordedClientCall>(recorder_, members_, path, options, handler);
+  }
+
+ private:
+  Recorder& recorder_;
+  rpc::CallTarget& members_;
+};
+
+}  // namespace
+
+void Recorder::attach_to(rpc::Server& server) {
+  using Factory = rpc::Server::HandlerFactory;
+  server.wrap([this](const rpc::Method& method, Factory factory) -> Factory {
+    if (method.service.starts_with("grpc.")) return factory;
+    return [this, &info = method_info(method.path()),
+            inner = std::move(factory)](rpc::ServerCall& call) {
+      return std::make_unique<RecordedServerCall>(*this, info, call, inner);
+    };
+  });
+}
+
+rpc::CallTarget& Recorder::in_front_of(rpc::CallTarget& members) {
+  std::unique_ptr<rpc::CallTarget>& target = targets_[&members];
+  if (!target) target = std::make_unique<RecordedTarget>(*this, members);
+  return *target;
+}
+
+}  // namespace gatehouse::usage

@@ -1,0 +1,70 @@
+// Recorder: counts the calls of one event loop in a Meter and writes them to the audit log.
+//
+// It sits between a server and its handlers. REST, WebSocket and v2 requests become calls on that
+// server, and mirrors answer behind it, so it sees all of them. http_audit.h covers requests that
+// never become calls.
+//
+// Thread: the loop's.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "common/rpc/client.h"
+#include "common/rpc/server.h"
+#include "etcd/usage/audit_log.h"
+#include "etcd/usage/meter.h"
+#include "etcd/usage/request_summary.h"
+#include "etcd/usage/token_users.h"
+
+namespace gatehouse::usage {
+
+// The user of a token that is invalid, or whose login a proxy has not seen.
+inline constexpr std::string_view kUnknownUser = "(unknown)";
+
+class Recorder {
+ public:
+  // The caller's name, which is empty if it is anonymous, or nothing for an unknown token.
+  using Identify =
+      std::function<std::optional<std::string>(const rpc::Metadata&, const env::PeerInfo&)>;
+
+  struct Options {
+    Identify identify;
+    AuditLog* audit = nullptr;
+    TokenUsers* logins = nullptr;  // receives successful logins
+    std::string route = {};
+  };
+
+  // The meter and what the options point to outlive it. It outlives the calls that it records.
+  Recorder(env::Executor& executor, Meter& meter, Options options);
+
+  // Records the methods that the server has now, except gRPC's health checks and reflection.
+  void attach_to(rpc::Server& server);
+  // For a proxy's calls that bypass its server: a target that records them and forwards the address
+  // of CallOptions::peer. It lives as long as the recorder.
+  rpc::CallTarget& in_front_of(rpc::CallTarget& members);
+
+  // The result is valid until the next call.
+  std::string_view user_of(const rpc::Metadata& metadata, const env::PeerInfo& peer);
+  const MethodInfo& method_info(std::string_view path);
+  const Options& options() const { return options_; }
+  Meter::Shard& shard() { return shard_; }
+  uint64_t now_ms() const { return executor_.now_ms(); }
+
+ private:
+  static constexpr size_t kCachedTokens = 512;
+
+  env::Executor& executor_;
+  Meter::Shard& shard_;
+  const Options options_;
+  RecentTokens users_{kCachedTokens};  // avoids the locks behind `identify`
+  std::string last_user_;
+  NameMap<MethodInfo> methods_;
+  std::map<rpc::CallTarget*, std::unique_ptr<rpc::CallTarget>> targets_;
+};
+
+}  // namespace gatehouse::usage

@@ -1,0 +1,176 @@
+#include "etcd/usage/report.h"
+
+#include <algorithm>
+#include <tuple>
+#include <vector>
+
+#include "common/codec/base64.h"
+#include "common/codec/json_writer.h"
+
+namespace gatehouse::usage {
+namespace {
+
+using gatehousepb::TopRequest;
+using gatehousepb::TrafficRow;
+using TrafficRows = google::protobuf::RepeatedPtrField<TrafficRow>;
+
+constexpr uint64_t kDefaultReportRows = 10;
+
+template <typename Request>
+Status normalize_limit(Request& request) {
+  if (request.limit() == 0) request.set_limit(kDefaultReportRows);
+  if (request.limit() <= kMaxReportRows) return Status();
+  return invalid_argument("limit must be at most " + std::to_string(kMaxReportRows));
+}
+
+void fill_row(TrafficRow& row, std::string_view name, const Counts& counts) {
+  row.set_name(std::string(name));
+  row.set_requests(counts.requests);
+  row.set_writes(counts.writes);
+  row.set_errors(counts.errors);
+  row.set_received_bytes(counts.received_bytes);
+  row.set_sent_bytes(counts.sent_bytes);
+  row.set_watches(counts.watches);
+}
+
+void add_rows(const TrafficRows& rows, NameMap<Counts>& table) {
+  for (const TrafficRow& row : rows) {
+    table[row.name()].add({row.requests(), row.writes(), row.errors(), row.received_bytes(),
+                           row.sent_bytes(), row.watches(), row.port_requests(), row.port()});
+  }
+}
+
+void list_largest(const NameMap<Counts>& table, const TopRequest& request, bool with_ports,
+                  TrafficRows& rows) {
+  const auto weight = [order = request.order()](const Counts& counts) {
+    return std::make_tuple(order == TopRequest::WATCHES ? counts.watches : 0,
+                           order == TopRequest::BYTES ? 0 : counts.requests, counts.bytes());
+  };
+  std::vector<const NameMap<Counts>::value_type*> sorted;
+  sorted.reserve(table.size());
+  for (const auto& entry : table) sorted.push_back(&entry);
+  std::sort(sorted.begin(), sorted.end(), [&](const auto* a, const auto* b) {
+    if (weight(a->second) == weight(b->second)) return a->first < b->first;
+    return weight(a->second) > weight(b->second);
+  });
+  Counts other;
+  size_t listed = 0;
+  for (const auto* entry : sorted) {
+    if (listed == request.limit() || entry->first == kOtherRow) {
+      other.add(entry->second);
+      continue;
+    }
+    ++listed;
+    TrafficRow& row = *rows.Add();
+    fill_row(row, entry->first, entry->second);
+    if (!with_ports) continue;
+    row.set_port(entry->second.port);
+    row.set_port_requests(entry->second.port_requests);
+  }
+  if (listed < sorted.size()) fill_row(*rows.Add(), kOtherRow, other);
+}
+
+void write_row(codec::JsonWriter& json, const TrafficRow& row) {
+  json.begin_object().field("name", row.name()).field("requests", row.requests());
+  json.field("writes", row.writes()).field("errors", row.errors());
+  json.field("received_bytes", row.received_bytes()).field("sent_bytes", row.sent_bytes());
+  json.field("watches", row.watches());
+  if (const uint32_t port = busiest_port(row)) json.field("port", port);
+  json.end_object();
+}
+
+void write_row(codec::JsonWriter& json, std::string_view name,
+               const gatehousepb::DiskUsageRow& row) {
+  json.begin_object().field("name", name).field("prefix", codec::base64_encode(row.prefix()));
+  json.field("keys", row.keys()).field("live_bytes", row.live_bytes());
+  json.field("history_revisions", row.history_revisions());
+  json.field("history_bytes", row.history_bytes()).end_object();
+}
+
+void write_traffic(codec::JsonWriter& json, const gatehousepb::Traffic& traffic) {
+  const auto write_table = [&](std::string_view name, const TrafficRows& rows) {
+    json.key(name).begin_array();
+    for (const TrafficRow& row : rows) write_row(json, row);
+    json.end_array();
+  };
+  json.begin_object().field("window_ms", traffic.window_ms());
+  write_row(json.key("total"), traffic.total());
+  write_table("clients", traffic.clients());
+  write_table("users", traffic.users());
+  write_table("prefixes", traffic.prefixes());
+  json.end_object();
+}
+
+}  // namespace
+
+Status normalize(TopRequest& request) {
+  if (request.window_seconds() == 0) request.set_window_seconds(kMaxWindowSeconds);
+  if (request.window_seconds() <= kMaxWindowSeconds) return normalize_limit(request);
+  return invalid_argument("window must be at most " + std::to_string(kMaxWindowSeconds) +
+                          " seconds");
+}
+
+Status normalize(gatehousepb::DiskUsageRequest& request) {
+  if (request.depth() == 0) request.set_depth(1);
+  return normalize_limit(request);
+}
+
+Status set_order(TopRequest& request, std::string_view name) {
+  if (name == "requests") {
+    request.set_order(TopRequest::REQUESTS);
+  } else if (name == "bytes") {
+    request.set_order(TopRequest::BYTES);
+  } else if (name == "watches") {
+    request.set_order(TopRequest::WATCHES);
+  } else {
+    return invalid_argument("sort must be requests, bytes or watches");
+  }
+  return Status();
+}
+
+void TrafficSum::add(const gatehousepb::Traffic& traffic) {
+  window_ms = std::max(window_ms, traffic.window_ms());
+  add_rows(traffic.clients(), tables[0]);
+  add_rows(traffic.users(), tables[1]);
+  add_rows(traffic.prefixes(), tables[2]);
+}
+
+gatehousepb::Traffic TrafficSum::top(const TopRequest& request) const {
+  gatehousepb::Traffic traffic;
+  traffic.set_window_ms(window_ms);
+  Counts total;
+  for (const auto& [name, counts] : tables[0]) total.add(counts);
+  fill_row(*traffic.mutable_total(), "total", total);
+  list_largest(tables[0], request, /*with_ports=*/true, *traffic.mutable_clients());
+  list_largest(tables[1], request, /*with_ports=*/false, *traffic.mutable_users());
+  list_largest(tables[2], request, /*with_ports=*/false, *traffic.mutable_prefixes());
+  return traffic;
+}
+
+uint32_t busiest_port(const TrafficRow& row) {
+  return row.port_requests() > 1 && row.port_requests() * 10 >= row.requests() ? row.port() : 0;
+}
+
+std::string to_json(const gatehousepb::TopResponse& response) {
+  codec::JsonWriter json;
+  json.begin_object();
+  if (response.has_cluster()) write_traffic(json.key("cluster"), response.cluster());
+  if (response.has_proxy()) write_traffic(json.key("proxy"), response.proxy());
+  json.key("members").begin_array();
+  for (const auto& member : response.members()) {
+    json.begin_object().field("name", member.name()).field("error", member.error()).end_object();
+  }
+  return json.end_array().end_object().take();
+}
+
+std::string to_json(const gatehousepb::DiskUsageResponse& response) {
+  codec::JsonWriter json;
+  json.begin_object().field("revision", response.revision());
+  write_row(json.key("total"), "total", response.total());
+  json.key("rows").begin_array();
+  for (const auto& row : response.rows()) write_row(json, printable(row.prefix()), row);
+  if (response.has_other()) write_row(json, kOtherRow, response.other());
+  return json.end_array().end_object().take();
+}
+
+}  // namespace gatehouse::usage

@@ -1,0 +1,26 @@
+// A proxy's side of proto/usage.proto. It forwards both methods, so that a member decides whether
+// the caller is root, and adds its own traffic to Top. With a namespace, nothing outside it is
+// shown.
+#pragma once
+
+#include <string>
+
+#include "common/env/background_pool.h"
+#include "etcd/usage/recorder.h"
+#include "proxy/upstream/upstream.h"
+
+namespace gatehouse::usage {
+
+// What the event loops share of one route.
+struct RouteUsage {
+  const std::shared_ptr<Meter> meter = std::make_shared<Meter>();  // also held by background work
+  TokenUsers logins;
+};
+
+Recorder::Options recorder_options(RouteUsage& shared, AuditLog* audit, std::string route);
+
+// Adds the methods to the server of one loop. All references outlive its calls.
+void add_proxy_service(rpc::Server& server, upstream::Upstream& members, const RouteUsage& shared,
+                       env::BackgroundPool& background, const std::string& key_namespace);
+
+}  // namespace gatehouse::usage

@@ -1,0 +1,93 @@
+#include "ctl/doctor/diagnosis.h"
+
+#include <gtest/gtest.h>
+
+namespace gatehouse::ctl {
+namespace {
+
+class DiagnosisTest : public ::testing::Test {
+ protected:
+  DiagnosisTest() {
+    for (uint64_t id = 1; id <= 3; ++id) {
+      SurveyedMember& member = survey_.members.emplace_back();
+      member.name = "m" + std::to_string(id);
+      member.id = id;
+      member.status.emplace().set_leader(1);
+      member.status->set_dbsize(1'000'000'000);
+      member.status->set_dbsizeinuse(900'000'000);
+    }
+  }
+
+  // The first finding on a subject, as "verdict: text".
+  std::string on(std::string_view about) const {
+    for (const Finding& finding : diagnose(survey_, 0)) {
+      EXPECT_EQ(finding.advice.empty(), finding.verdict == Verdict::kOk) << finding.text;
+      if (finding.about != about) continue;
+      if (finding.verdict == Verdict::kOk) return "ok: " + finding.text;
+      return (finding.verdict == Verdict::kNote ? "note: " : "problem: ") + finding.text;
+    }
+    return "";
+  }
+  void set_metrics(size_t member, const std::string& text) {
+    survey_.members[member].metrics = MetricsPage(text);
+  }
+
+  Survey survey_;
+};
+
+TEST_F(DiagnosisTest, QuorumCountsOnlyVotersThatHaveALeader) {
+  EXPECT_EQ(on("quorum"), "ok: 3 of 3 voters healthy, led by m1; 1 may fail");
+  survey_.members[2].learner = true;
+  EXPECT_TRUE(on("quorum").starts_with("note: 2 of 2"));
+  survey_.members[1].status->set_leader(0);
+  EXPECT_EQ(on("quorum"), "problem: 1 of 2 voters healthy, 2 needed");
+}
+
+TEST_F(DiagnosisTest, UnreachableMembersNeedNotMeanALostQuorum) {
+  survey_.members[1].status.reset();
+  survey_.members[2].status.reset();
+  EXPECT_EQ(on("quorum"), "note: 1 of 3 voters healthy, 2 not checked");
+  survey_.members[1].error = survey_.members[2].error = "connection refused";
+  EXPECT_EQ(on("quorum"), "problem: 1 of 3 voters healthy, 2 needed");
+  survey_.quorum_confirmed = true;
+  EXPECT_TRUE(on("quorum").starts_with("note: the cluster has a quorum"));
+}
+
+TEST_F(DiagnosisTest, LagDisksAndQuota) {
+  survey_.members[1].lag = 40;
+  EXPECT_EQ(on("lag"), "problem: m2 is 40 or more entries behind");
+  set_metrics(1, "gatehouse_disk_free_bytes{directory=\"data\"} 9e+08\n");
+  EXPECT_EQ(on("disks"), "problem: m2: 900 MB free for its data directory");
+  set_metrics(1, R"(# HELP a comment
+broken{le="
+etcd_disk_wal_fsync_duration_seconds_bucket{le="0.008"} 950
+etcd_disk_wal_fsync_duration_seconds_bucket{le="1.024"} 995
+etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"} 1000
+etcd_disk_wal_fsync_duration_seconds_count 1000
+etcd_server_quota_backend_bytes 1.1e9)");
+  EXPECT_EQ(on("disks"), "problem: m2: WAL sync p99 is about 1024 ms");
+  EXPECT_EQ(on("quota"), "problem: m2: 1.0 GB of 1.1 GB (91%)");
+}
+
+TEST_F(DiagnosisTest, BackupAgeIsTheLowestOfTheEnabledMembers) {
+  set_metrics(0, "gatehouse_backup_enabled 0\ngatehouse_backup_age_seconds 0");
+  EXPECT_EQ(on("backup"), "note: no continuous backup");
+  const std::string enabled =
+      "gatehouse_backup_enabled 1\ngatehouse_backup_revision 7\ngatehouse_backup_age_seconds ";
+  set_metrics(1, enabled + "600");
+  EXPECT_EQ(on("backup"), "problem: the last restorable point is 10 minutes old");
+  set_metrics(2, enabled + "1");
+  EXPECT_EQ(on("backup"), "ok: the last restorable point is 1 s old");
+}
+
+TEST_F(DiagnosisTest, CertificatesAreJudgedByTimeLeft) {
+  survey_.expiries = {{"a", 86'400.0 * 90}};
+  EXPECT_EQ(on("certificates"), "ok: a expires in 90 days");
+  survey_.expiries.push_back({"b", 86'400.0 * 20});
+  EXPECT_EQ(on("certificates"), "note: b expires in 20 days");
+  survey_.expiries.push_back({"c", -10'800});
+  EXPECT_EQ(on("certificates"), "problem: c expired 3 hours ago");
+}
+
+}  // namespace
+}  // namespace gatehouse::ctl

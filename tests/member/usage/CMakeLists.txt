@@ -1,0 +1,3 @@
+gatehouse_test(test_member_usage
+  SOURCES disk_usage_test.cc
+  DEPS member_usage)
