@@ -13,6 +13,8 @@ namespace {
 
 // Short enough to leave room in a name for the real address.
 constexpr size_t kMaxForwardedBytes = 64;
+// Enough for the header of a response and the number that follows it.
+constexpr size_t kOutcomeBytes = 128;
 
 bool is_refusal(const Status& status) {
   if (status.ok()) return false;
@@ -110,18 +112,29 @@ void CallRecord::on_request(std::string_view message) {
   if (method_.streams) flush(prefix_.view());
 }
 
-void CallRecord::on_response(std::string_view start, size_t bytes) {
+void CallRecord::on_response(std::string_view message) {
   if (finished_) return;
   identify_again();
-  pending_.sent_bytes += bytes;
-  if (watches_) return on_watch_response(start);
-  if (entry_) read_outcome(start);
+  pending_.sent_bytes += message.size();
+  if (watches_) return on_watch_response(message);
+  if (entry_) read_outcome(message);
   if (method_.shape == MethodInfo::Shape::kLogin) {
     user_.clear().append(login_);
     if (TokenUsers* const logins = recorder_.options().logins) {
-      logins->add(bytes_field(start, etcdserverpb::AuthenticateResponse::kTokenFieldNumber),
+      logins->add(bytes_field(message, etcdserverpb::AuthenticateResponse::kTokenFieldNumber),
                   login_);
     }
+  }
+  if (method_.streams) flush(prefix_.view());
+}
+
+void CallRecord::on_response_part(std::string_view bytes) {
+  if (finished_) return;
+  if (pending_.sent_bytes == 0) identify_again();
+  pending_.sent_bytes += bytes.size();
+  if (entry_ && response_start_.size() < kOutcomeBytes) {
+    response_start_ += bytes.substr(0, kOutcomeBytes);
+    read_outcome(response_start_);
   }
   if (method_.streams) flush(prefix_.view());
 }

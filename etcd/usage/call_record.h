@@ -6,7 +6,6 @@
 // Thread: the recorder's.
 #pragma once
 
-#include <algorithm>
 #include <list>
 #include <memory>
 #include <string>
@@ -28,8 +27,9 @@ class CallRecord {
   CallRecord& operator=(const CallRecord&) = delete;
 
   void on_request(std::string_view message);
-  // `start` is the message, or its first piece if it has more than that many `bytes`.
-  void on_response(std::string_view start, size_t bytes);
+  void on_response(std::string_view message);
+  // The next bytes of a large KV response.
+  void on_response_part(std::string_view bytes);
   // Everything after the first of these is ignored.
   void on_finish(const Status& status);
 
@@ -80,6 +80,7 @@ class CallRecord {
   bool requested_ = false;
   bool finished_ = false;
   Counts pending_;
+  std::string response_start_;         // of a response in parts, for the audit line
   std::string login_;                  // the user that Authenticate names
   std::unique_ptr<AuditEntry> entry_;  // null without an audit log
   std::unique_ptr<Watches> watches_;   // null for other methods

@@ -39,13 +39,11 @@ class RecordedServerCall final : public rpc::ServerHandler, private rpc::ServerC
     call_.send_initial_metadata(initial);
   }
   void send(std::string_view message) override {
-    record_.on_response(message, message.size());
+    record_.on_response(message);
     call_.send(message);
   }
   void send_pieces(std::vector<std::string>&& pieces) override {
-    size_t bytes = 0;
-    for (const std::string& piece : pieces) bytes += piece.size();
-    record_.on_response(pieces.empty() ? std::string_view() : pieces.front(), bytes);
+    for (const std::string& piece : pieces) record_.on_response_part(piece);
     call_.send_pieces(std::move(pieces));
   }
   bool can_send() const override { return call_.can_send(); }
@@ -86,7 +84,7 @@ class RecordedClientCall final : public rpc::ClientCall, private rpc::ClientHand
     handler_.on_initial_metadata(initial);
   }
   void on_message(std::string_view message) override {
-    record_.on_response(message, message.size());
+    record_.on_response(message);
     handler_.on_message(message);
   }
   void on_can_send() override { handler_.on_can_send(); }

@@ -54,6 +54,9 @@ class Audit(UsageCase):
         fetch(server.endpoint, "/v3/kv/txn", token, {"compare": [{"key": b64("/if"), "target": "VALUE", "value": b64(VALUE)}],
                                                      "failure": [{"request_put": {"key": b64("/rest"), "value": b64(VALUE)}}]})
         logged(log, keys=[{"op": "compare", "key": "/if"}, {"op": "failure.put", "key": "/rest"}], user="app", succeeded=False)
+        app.put("/large", VALUE * 50_000)
+        fetch(server.endpoint, "/v3/kv/txn", token, {"success": [{"request_delete_range": {"key": b64("/large"), "prev_kv": True}}]})
+        logged(log, "/large", succeeded=True, revision=revision + 5)
         with websocket.WebSocket(int(server.endpoint.split(":")[1]), "/v3/kv/put", [f"Authorization: {token['authorization']}"]) as socket:
             socket.send(json.dumps({"key": b64("/websocket"), "value": b64(VALUE)}).encode())
             socket.receive_text()
