@@ -90,13 +90,6 @@ std::unique_ptr<http::StreamHandler> Router::as_caller(http::ServerStream& strea
 
 std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream,
                                                    const Entrance& entrance) {
-  if (rpc::Server::is_grpc(stream.request())) return dispatch(stream, entrance);
-  return web::start_compressed(
-      stream, loop_, [&](http::ServerStream& request) { return dispatch(request, entrance); });
-}
-
-std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream,
-                                                      const Entrance& entrance) {
   if (!process_.audit) return start_unaudited(stream, entrance);
   Route* const route = route_for(stream.request(), entrance);
   return usage::start_audited(
@@ -106,6 +99,13 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
 
 std::unique_ptr<http::StreamHandler> Router::start_unaudited(http::ServerStream& stream,
                                                              const Entrance& entrance) {
+  if (rpc::Server::is_grpc(stream.request())) return dispatch(stream, entrance);
+  return web::start_compressed(
+      stream, loop_, [&](http::ServerStream& request) { return dispatch(request, entrance); });
+}
+
+std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream,
+                                                      const Entrance& entrance) {
   const http::RequestHead& head = stream.request();
   const bool grpc = !entrance.admin && rpc::Server::is_grpc(head);
   const bool rest =
