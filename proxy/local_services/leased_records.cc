@@ -220,6 +220,7 @@ void LeasedRecords::on_written(const std::string& key, const std::string& value)
   written_[key] = value;
   conflicts_.erase(key);
   refusal_.clear();
+  denied_writes_ = 0;
   if (options_.optional) return;
   LOG_INFO(logger_, "registered a service of this host", {"key", key}, {"value", value});
 }
@@ -360,8 +361,11 @@ void LeasedRecords::on_failure(std::string_view what, const Status& why) {
                {"advice", "grant --user read and write permission on --dns-prefix + -status/"});
     }
     refusal_ = why.message();
+    // A read-only role passes the probe, so its attempts to write back off.
+    constexpr int kMaxDoublings = 6;
+    const int doublings = must_probe_ ? 0 : std::min(denied_writes_++, kMaxDoublings);
     must_probe_ = true;
-    retry_at_ms_ = executor_.now_ms() + static_cast<uint64_t>(options_.ttl_s) * 1000;
+    retry_at_ms_ = executor_.now_ms() + (static_cast<uint64_t>(options_.ttl_s) * 1000 << doublings);
     forget_lease();
     return step();
   }

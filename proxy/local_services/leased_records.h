@@ -130,6 +130,7 @@ class LeasedRecords {
   std::string refusal_;                  // why the members deny our calls; empty if they do not
   int64_t lease_ = 0;                    // 0: none
   bool must_probe_;                      // optional records: no read has shown permission yet
+  int denied_writes_ = 0;                // consecutive
   uint64_t renew_at_ms_ = 0;
   uint64_t retry_at_ms_ = 0;
   uint64_t audit_at_ms_ = 0;

@@ -90,6 +90,7 @@ class FakeCluster {
   int reads = 0;               // the others
   bool loses_answers = false;  // of transactions that it has carried out
   bool denies = false;
+  bool read_only = false;
   int renewals = 0;
   std::vector<std::string> deleted;  // keys, whyever they went
 
@@ -129,6 +130,9 @@ class FakeCluster {
 
   Status carry_out(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse& response) {
     ++(request.success(0).has_request_range() ? reads : writes);
+    if (read_only && !request.success(0).has_request_range()) {
+      return Status(StatusCode::kPermissionDenied, "etcdserver: permission denied");
+    }
     GATEHOUSE_RETURN_IF_ERROR(apply(request, response));
     return loses_answers ? unavailable("etcdserver: request timed out") : Status();
   }

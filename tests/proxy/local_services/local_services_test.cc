@@ -277,6 +277,17 @@ TEST_F(LocalServicesTest, PublishAFailureOnceForEachCause) {
   EXPECT_THAT(cluster_.keys(), IsEmpty());
 }
 
+TEST_F(LocalServicesTest, BackOffWhileTheirStatusIsReadOnly) {
+  cluster_.read_only = true;
+  declare({service("db", 1)});
+  sim_.advance(900'000);
+  EXPECT_EQ(cluster_.writes, 6);
+  EXPECT_EQ(log_.count("cannot publish"), 1U);
+  cluster_.read_only = false;
+  sim_.advance(60'000);
+  EXPECT_TRUE(has(kDbStatusKey));
+}
+
 TEST_F(LocalServicesTest, KeepTheirHealthAcrossAHandOver) {
   std::vector<Declaration> services = {service("db", 1), service("web", 2)};
   for (Declaration& each : services) each.checks.front().interval_ms = 60'000;
