@@ -8,8 +8,9 @@ import socket
 import subprocess
 import sys
 
-import support
 from host_agent import AgentCase
+
+import support
 from support import wait_for
 
 INSIDE = "GATEHOUSE_DNSMASQ_NAMESPACE"

@@ -7,8 +7,9 @@ import os
 import ssl
 import threading
 
-import support
 from host_agent import CTL, FAST, AgentCase
+
+import support
 from support import wait_for
 
 import certificates

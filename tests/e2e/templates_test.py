@@ -6,8 +6,9 @@ import os
 import struct
 import unittest
 
-import support
 from host_agent import AgentCase
+
+import support
 from support import wait_for
 
 as_root = unittest.skipUnless(os.geteuid() == 0, "templates are taken only from files of root")
