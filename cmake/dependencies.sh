@@ -15,7 +15,7 @@ build_packages=(
   libyaml-cpp-dev libc-ares-dev nettle-dev prometheus-cpp-dev zlib1g-dev libjemalloc-dev libssl-dev
   libkainjow-mustache-dev rapidjson-dev libzstd-dev libexpat1-dev
 )
-archive_packages=(python3)
+archive_packages=(libdeflate-tools python3)
 arm64_packages=(g++-aarch64-linux-gnu qemu-user)
 optional_packages=()  # skipped if this release of Debian does not have them
 

@@ -22,6 +22,9 @@ foreach(program gatehouse-member gatehouse-proxy gatehousectl)
   get_target_property(libraries ${program} LINK_LIBRARIES)
   add_executable(${program}-static EXCLUDE_FROM_ALL ${sources} $<TARGET_OBJECTS:static_support>)
   target_link_libraries(${program}-static PRIVATE ${libraries})
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    target_link_options(${program}-static PRIVATE LINKER:-z,pack-relative-relocs)  # 0.9 MB smaller
+  endif()
   # The launcher puts these last: a static library does not name the libraries that it needs.
   list(JOIN openssl_STATIC_LIBRARIES "," indirect)
   set_target_properties(${program}-static PROPERTIES
