@@ -90,7 +90,7 @@ def require(*programs: str) -> None:
 def pack(output: pathlib.Path) -> pathlib.Path:
     """Makes the archive from the build under test."""
     programs = pathlib.Path(os.environ["GATEHOUSE_MEMBER"]).parent
-    return pathlib.Path(run(cluster.ROOT / "packaging/archive", "--programs", programs, "--output", output).strip())
+    return pathlib.Path(run(cluster.ROOT / "packaging/archive", "--programs", programs, "--output", output).splitlines()[-1])
 
 
 def make_image(archive: pathlib.Path) -> pathlib.Path:
@@ -114,6 +114,9 @@ def from_image(layout: pathlib.Path, tag: str) -> Container:
 
 class Case(unittest.TestCase):
     """Each test has a new network with no route to the outside, a DNS server and a directory."""
+
+    archive: pathlib.Path
+    version: str
 
     @classmethod
     def setUpClass(cls) -> None:

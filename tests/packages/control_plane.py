@@ -53,6 +53,9 @@ def expand(text: str, variables: dict[str, str]) -> str:
 
 
 class Case(containers.Case):
+    tools: pathlib.Path
+    layout: pathlib.Path
+
     @classmethod
     def setUpClass(cls) -> None:
         cls.tools = containers.tool_directory()
@@ -83,7 +86,7 @@ class Case(containers.Case):
         self.wait_ready(self.api_server)
 
     def kubernetes_version(self) -> str:
-        return re.match(r"v[\d.]+", run(self.tools / "kubeadm", "version", "-o", "short"))[0]
+        return re.findall(r"v[\d.]+", run(self.tools / "kubeadm", "version", "-o", "short"))[0]
 
     def static_pod(self, name: str) -> dict:
         return yaml.safe_load((self.node / f"etc/kubernetes/manifests/{name}.yaml").read_text())["spec"]

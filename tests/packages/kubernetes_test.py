@@ -12,6 +12,7 @@ import signal
 
 import containers
 import control_plane
+import s3_server
 import yaml
 from chroot import cluster, run
 
@@ -135,16 +136,37 @@ class Manifests(control_plane.Case):
         run(MANIFESTS / "tls/make-certificates", self.work / "pki", "default")
         for secret in (self.work / "pki").glob("*-tls"):
             self.kubectl("create", "secret", "generic", secret.name, f"--from-file={secret}")
-        #BACKUP
-        self.apply("tls")
+        s3 = s3_server.S3Server(address=(containers.GATEWAY, 0))
+        self.addCleanup(s3.stop)
+        self.kubectl("create", "secret", "generic", "gatehouse-backup", f"--from-literal=ETCD_BACKUP_TO=s3://{s3.bucket}/prod",
+                     *(f"--from-literal={name}={value}" for name, value in s3.environment.items()))
+        self.apply("tls", "backup")
         client = "/client/pki/gatehouse-client-tls"
         self.start_cluster(f"--cacert={client}/ca.crt", f"--cert={client}/tls.crt", f"--key={client}/tls.key")
-        self.grow_and_repair("tls")
+        self.grow_and_repair("tls", "backup")
         for endpoint in ("gatehouse-proxy:23790", "gatehouse-member:2379"):
             get = ("etcdctl", f"--endpoints={endpoint}", "get", "step/created")
             self.assertIn("done", self.client.run(*get, *self.client_flags))
             with self.assertRaisesRegex(AssertionError, "no --cert was given"):
                 self.client.run(*get, self.client_flags[0])
+        self.lose_everything_and_restore()
+
+    def lose_everything_and_restore(self):
+        revision = json.loads(self.ctl("get", "any", "-w", "json"))["header"]["revision"]
+        cluster.wait_for(lambda: f"gatehouse_backup_revision {revision}\n" in control_plane.http_get(
+            self.pods[1].address, 2381, "/metrics"), "the backup to include the last write")
+        for ordinal in self.pods:
+            self.lose_volume(ordinal)
+        self.pods = {}
+        edited = self.work / "restore.yaml"
+        edited.write_text((MANIFESTS / "backup/restore.yaml").read_text().replace("http://", "https://"))
+        self.kubectl("create", "--validate=strict", "-f", edited)
+        job = self.start_pod("restore", self.get("job/gatehouse-restore")["spec"]["template"]["spec"])
+        self.assertEqual(job.daemon.process.wait(120), 0)
+        self.apply("tls", "backup")
+        for ordinal in (2, 1, 0):  # the empty pods must wait for the one with the data
+            self.start_member(ordinal)
+        self.settle("restored")
 
 
 if __name__ == "__main__":
