@@ -22,6 +22,7 @@ services:
       ETCD_INITIAL_CLUSTER: etcd1=http://etcd1:2380,etcd2=http://etcd2:2380,etcd3=http://etcd3:2380
       ETCD_INITIAL_CLUSTER_STATE: new
       ETCD_INITIAL_CLUSTER_TOKEN: etcd-cluster
+      ETCD_AUTOPILOT: "true"
   etcd2:
     image: gatehouse
     command: gatehouse-member
@@ -37,6 +38,7 @@ services:
       ETCD_INITIAL_CLUSTER: etcd1=http://etcd1:2380,etcd2=http://etcd2:2380,etcd3=http://etcd3:2380
       ETCD_INITIAL_CLUSTER_STATE: new
       ETCD_INITIAL_CLUSTER_TOKEN: etcd-cluster
+      ETCD_AUTOPILOT: "true"
   etcd3:
     image: gatehouse
     command: gatehouse-member
@@ -52,6 +54,7 @@ services:
       ETCD_INITIAL_CLUSTER: etcd1=http://etcd1:2380,etcd2=http://etcd2:2380,etcd3=http://etcd3:2380
       ETCD_INITIAL_CLUSTER_STATE: new
       ETCD_INITIAL_CLUSTER_TOKEN: etcd-cluster
+      ETCD_AUTOPILOT: "true"
   proxy:
     image: gatehouse
     command: gatehouse-proxy grpc-proxy start --endpoints=etcd1:2379,etcd2:2379,etcd3:2379 --listen-addr=0.0.0.0:23790 --advertise-client-url=127.0.0.1:23790

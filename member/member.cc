@@ -26,6 +26,8 @@
 #include "common/tls/file_metrics.h"
 #include "etcd/errors.h"
 #include "member/backup/service.h"
+#include "member/autopilot/autopilot.h"
+#include "member/autopilot/startup.h"
 #include "member/debug_pages.h"
 #include "member/metrics.h"
 #include "member/mvcc/metrics.h"
@@ -80,10 +82,13 @@ class Member final : private replica::Host, private CorruptionCheck::Host {
         connection_log_(logger) {}
   ~Member() { tear_down(); }
 
-  Status start();
-  Ended serve();
+  // `setback` is how the previous run in this process ended, and is set to how this one did.
+  Ended run(autopilot::Setback& setback);
 
  private:
+  Status start(const autopilot::Setback& previous);
+  Ended serve();
+  void start_autopilot();
   loop::EventLoop& replica_loop() { return (*raft_thread_)[0]; }
   Status start_replica();
   void check_for_corruption();
@@ -169,6 +174,9 @@ class Member final : private replica::Host, private CorruptionCheck::Host {
   std::unique_ptr<backup::Service> backup_;  // null without --backup-to
   std::unique_ptr<Operations> operations_;
   std::unique_ptr<CorruptionCheck> corruption_check_;
+  autopilot::Journal journal_{registry_, options_.autopilot, logger_};
+  std::optional<autopilot::Autopilot> autopilot_;
+  autopilot::Setback setback_;
 
   std::optional<transcode::Transcoder> transcoder_;
   std::optional<web::Cors> cors_;
@@ -271,6 +279,14 @@ void Member::check_for_corruption() {
       replica_loop(), background_, options, static_cast<CorruptionCheck::Host&>(*this), logger_);
 }
 
+void Member::start_autopilot() {
+  autopilot_.emplace(replica_loop(),
+                     autopilot::Autopilot::Deps{options_, *replica_, state_.parts(), *this, *peers_,
+                                                background_, replication_, autopilot::Disk{files_},
+                                                journal_, operations_->guard_space(state_.alarms)},
+                     logger_);
+}
+
 void Member::start_workers() {
   const size_t count = loops_->size();
   WorkerOptions options = worker_options(options_);
@@ -293,6 +309,7 @@ void Member::start_workers() {
                              peers_->ask_statuses(std::move(done));
                            });
                          }});
+  shared_->autopilot_json = [this] { return journal_.json(); };
   workers_.resize(count);
   for (size_t i = 0; i < count; ++i) {
     run_on((*loops_)[i], [&] {
@@ -359,7 +376,20 @@ Status Member::listen() {
   return status;
 }
 
-Status Member::start() {
+Ended Member::run(autopilot::Setback& setback) {
+  const Status started = start(std::exchange(setback, {}));
+  if (started.ok()) {
+    Ended ended = serve();
+    setback = setback_;
+    return ended;
+  }
+  if (started.code() == StatusCode::kDataLoss) setback.status = started;
+  // Neither a signal nor a confirmed removal is an error.
+  if (ended_.signal != 0 || started.code() == StatusCode::kAborted) return ended_;
+  return {started, 0};
+}
+
+Status Member::start(const autopilot::Setback& previous) {
   if (options_.memory_mlock) GATEHOUSE_RETURN_IF_ERROR(env::lock_memory());
   auto audit = usage::AuditLog::open(options_.audit, registry_, logger_);
   if (!audit.ok()) return audit.status();
@@ -389,12 +419,17 @@ Status Member::start() {
   backup_ = std::move(*backup);
 
   warn_of_readers(options_.data_dir);
-  GATEHOUSE_RETURN_IF_ERROR(state_.open(dialing_tls_.get(), [this] {
+  const auto admitted = autopilot::prepare_start(
+      files_, options_, peer_tls_.get(), dialing_tls_.get(), previous, logger_, ended_.signal);
+  GATEHOUSE_RETURN_IF_ERROR(admitted.status());
+  const auto wake_writer = [this] {
     if (replica::Replica* replica = replica_seen_.load()) replica->wake_writer();
-  }));
+  };
+  GATEHOUSE_RETURN_IF_ERROR(state_.open(dialing_tls_.get(), wake_writer, *admitted));
   GATEHOUSE_RETURN_IF_ERROR(start_replica());
   registry_.add_process_metrics();
   metrics::add_limits(registry_);
+  autopilot::add_disk_metrics(registry_, options_);
   tls::add_file_metrics(registry_, "client", client_tls_.get());
   tls::add_file_metrics(registry_, "peer", peer_tls_.get());
   tls::add_file_metrics(registry_, "peer-dial", dialing_tls_.get());
@@ -419,6 +454,7 @@ Status Member::start() {
       backup_->start(
           {replica_loop(), *replica_, state_.parts(), quota_bytes(options_), minimum_ttl});
     }
+    if (options_.autopilot) start_autopilot();
     replica_->start();
     check_for_corruption();
     replica_pages_ =
@@ -486,6 +522,7 @@ void Member::fail(const Status& why) {
 
 void Member::shut_down_for(const Status& why) {
   if (draining_) return;
+  setback_ = {why, state_.storage.identity.node_id};
   if (why.code() == StatusCode::kAborted) {
     // As etcd, which ends without an error then: nobody is to start it again.
     LOG_WARN(logger_, "server error", {"error", why.message()});
@@ -493,14 +530,16 @@ void Member::shut_down_for(const Status& why) {
              {"data-dir", options_.data_dir});
   } else {
     if (ended_.status.ok()) ended_.status = why;
-    LOG_ERROR(logger_, "the member has to end", {"error", why.message()});
+    if (!setback_.calls_for_rejoin(options_)) {
+      LOG_ERROR(logger_, "the member has to end", {"error", why.message()});
+    }
   }
   drain();
 }
 
 void Member::drain() {
   if (std::exchange(draining_, true)) return;
-  tell_supervisor("STOPPING=1");
+  if (!setback_.calls_for_rejoin(options_)) tell_supervisor("STOPPING=1");
   health_.shut_down();
   // Leadership first, and the clients' calls go on meanwhile. A member that cannot write hands over
   // nothing: the others find out by themselves.
@@ -542,6 +581,7 @@ void Member::tear_down() {
     loop.post([&] {
       replica_pages_.reset();
       corruption_check_.reset();
+      autopilot_.reset();
       peers_->set_replica(nullptr);
       if (replica_) replica_->stop();
       peers_->stop([&] { stopped.set_value(); });
@@ -569,10 +609,10 @@ void Member::tear_down() {
 }  // namespace
 
 Ended run(const Options& options, const log::Logger& logger) {
-  Member member(options, logger);
-  const Status started = member.start();
-  if (!started.ok()) return {started, 0};
-  return member.serve();
+  for (autopilot::Setback setback;;) {
+    Ended ended = Member(options, logger).run(setback);
+    if (ended.signal != 0 || !setback.calls_for_rejoin(options)) return ended;
+  }
 }
 
 }  // namespace gatehouse::member

@@ -45,6 +45,15 @@ class Operations final : public api::Operator {
                               std::function<void(Result<std::string>)> done) override;
   void refresh_view() override;
   void raise_no_space() override;
+  bool out_of_space() const override {
+    const alarm::AlarmStore* alarms = guarding_;
+    return alarms != nullptr && (disk_low_ || alarms->any(alarm::kNoSpace));
+  }
+  // Enables out_of_space(), for --autopilot. Returns the flag to set while the disk is low.
+  std::atomic<bool>& guard_space(const alarm::AlarmStore& alarms) {
+    guarding_ = &alarms;
+    return disk_low_;
+  }
 
  private:
   static constexpr size_t kPasswordThreads = 2;
@@ -76,6 +85,8 @@ class Operations final : public api::Operator {
   replica::Replica* replica_ = nullptr;
   Peers* peers_ = nullptr;
   std::atomic<bool> raising_{false};
+  std::atomic<const alarm::AlarmStore*> guarding_{nullptr};
+  std::atomic<bool> disk_low_{false};
   auth::PasswordPool passwords_{kPasswordThreads};
 };
 

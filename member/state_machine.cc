@@ -70,8 +70,8 @@ Status StateMachine::open_web_tokens() {
   return Status();
 }
 
-Status StateMachine::open(const tls::ReloadingContext* dialing,
-                          std::function<void()> wake_writer) {
+Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<void()> wake_writer,
+                          const std::optional<InitialMembers>& admitted) {
   GATEHOUSE_RETURN_IF_ERROR(open_web_tokens());
   replica::StorageOptions with = storage_options(options_);
   const std::string log = with.wal_directory.empty()
@@ -82,7 +82,8 @@ Status StateMachine::open(const tls::ReloadingContext* dialing,
   if (*restart) {
     with.initial_members = members_of_restart(options_);
   } else {
-    Result<InitialMembers> initial = choose_initial_members(options_, dialing, logger_);
+    Result<InitialMembers> initial =
+        admitted ? *admitted : choose_initial_members(options_, dialing, logger_);
     if (!initial.ok()) return initial.status();
     with.initial_members = std::move(initial->members);
     with.joined_cluster = initial->joined_cluster;
@@ -158,7 +159,7 @@ Status StateMachine::open(const tls::ReloadingContext* dialing,
         [this, dialing](int64_t revision) {
           return ask_peer_hashes(options_, dialing, *cluster, revision);
         },
-        logger_));
+        logger_, options_.autopilot ? cluster->members()->by_id.size() / 2 + 1 : 1));
   }
   feed = std::make_unique<watch::WatchFeed>(store->view()->revision(), &observers_.watches);
   return Status();

@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,6 +17,7 @@
 #include "member/alarm/alarm_store.h"
 #include "member/auth/store.h"
 #include "member/auth/web_tokens.h"
+#include "member/bootstrap/initial_members.h"
 #include "member/lease/lessor.h"
 #include "member/lease/metrics.h"
 #include "member/membership/cluster.h"
@@ -46,7 +48,9 @@ class StateMachine {
   // Reads the data directory, or makes it: then other members may be asked, with the TLS of
   // `dialing`, before anything is written. `wake_writer`: mvcc::StoreOptions. Errors name the file,
   // the flag or the member.
-  Status open(const tls::ReloadingContext* dialing, std::function<void()> wake_writer);
+  // `admitted`: the members of a first start, if the autopilot has already determined them.
+  Status open(const tls::ReloadingContext* dialing, std::function<void()> wake_writer,
+              const std::optional<InitialMembers>& admitted = std::nullopt);
   // After all that uses it: commits.
   void close();
 

@@ -64,6 +64,7 @@ struct Shared {
   uint64_t member_id = 0;
   std::string version;
   ClusterStatus::AskPeers ask_peers;
+  std::function<std::string()> autopilot_json = [] { return std::string(); };
 };
 
 struct WorkerOptions {
@@ -107,6 +108,7 @@ class Worker final : private admin::State {
   admin::Versions versions() const override;
   void serializable_read(Done done) override;
   void linearizable_read(Done done) override;
+  std::string autopilot_json() const override { return shared_.autopilot_json(); }
   void member_statuses(const std::string& token, StatusesDone done) override {
     cluster_status_.ask(token, std::move(done));
   }

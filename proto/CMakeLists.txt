@@ -58,7 +58,7 @@ if(GATEHOUSE_TESTS)
 endif()
 
 set(internal)
-foreach(name raft raft_internal membership lease record snap etcdserver usage)
+foreach(name raft raft_internal membership lease record snap etcdserver usage autopilot)
   set(base ${generated_root}/proto/${name})
   add_custom_command(
     OUTPUT ${base}.pb.cc ${base}.pb.h

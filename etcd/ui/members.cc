@@ -1,5 +1,6 @@
 #include "etcd/ui/members.h"
 
+#include "common/codec/json_writer.h"
 #include "etcd/transcode/envelope.h"
 
 namespace gatehouse::ui {
@@ -23,7 +24,10 @@ void MemberStatuses::add_failure(std::string_view who, std::string_view why) {
 
 web::Answer MemberStatuses::answer() const {
   web::Answer answer;
-  answer.body = "{\"members\":[" + items_ + "]}";
+  codec::JsonWriter json;
+  json.begin_object().key("members").raw("[" + items_ + "]");
+  if (!autopilot_.empty()) json.key("autopilot").raw(autopilot_);
+  answer.body = json.end_object().take();
   answer.headers.add("cache-control", "no-store");
   return answer;
 }

@@ -20,12 +20,16 @@ class MemberStatuses {
   // `who`: an ID in hexadecimal, or an address.
   void add_failure(std::string_view who, std::string_view why);
 
+  // Adds the JSON object as the field "autopilot", unless it is empty.
+  void set_autopilot(std::string_view json) { autopilot_ = json; }
+
   web::Answer answer() const;
 
  private:
   std::string& next();
 
   std::string items_;
+  std::string autopilot_;
 };
 
 }  // namespace gatehouse::ui

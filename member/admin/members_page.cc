@@ -13,7 +13,7 @@ namespace {
 
 class Statuses final : public http::StreamHandler {
  public:
-  Statuses(http::ServerStream& stream, State& state) : stream_(stream) {
+  Statuses(http::ServerStream& stream, State& state) : stream_(stream), state_(state) {
     // Like the REST gateway, which the rest of the page uses, this ignores certificates.
     const std::string token = etcd::authorization_of(stream);
     state.member_statuses(token, [this, waits = std::weak_ptr<bool>(waits_)](
@@ -35,6 +35,7 @@ class Statuses final : public http::StreamHandler {
       return web::send(stream_, refusal, web::Cors::none());
     }
     ui::MemberStatuses all;
+    all.set_autopilot(state_.autopilot_json());
     for (const MemberStatus& member : *members) {
       if (member.json.ok()) {
         all.add(*member.json);
@@ -46,6 +47,7 @@ class Statuses final : public http::StreamHandler {
   }
 
   http::ServerStream& stream_;
+  State& state_;
   std::shared_ptr<bool> waits_ = std::make_shared<bool>();
 };
 

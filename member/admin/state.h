@@ -52,6 +52,9 @@ class State {
   using StatusesDone = UniqueFunction<void(Result<std::vector<MemberStatus>>)>;
   virtual void member_statuses(const std::string& token, StatusesDone done) = 0;
 
+  // The autopilot's recent actions as a JSON object; empty without --autopilot.
+  virtual std::string autopilot_json() const { return {}; }
+
   // More for /debug/vars: name and value, the value as JSON.
   virtual std::vector<std::pair<std::string, std::string>> debug_variables() const { return {}; }
 

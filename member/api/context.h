@@ -61,6 +61,8 @@ class Operator {
   virtual void refresh_view() = 0;
   // The database is full: raises the alarm, once.
   virtual void raise_no_space() = 0;
+  // Writes that add data must not be proposed: even a refused entry takes space in every log.
+  virtual bool out_of_space() const { return false; }
 };
 
 struct Context {

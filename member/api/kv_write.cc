@@ -24,6 +24,7 @@ constexpr const char* kWriteKvService = "etcdserverpb.KV";
 
 // Over the quota a write is refused before it is looked at, and all members are told by the alarm.
 Status check_quota(Context& context, int64_t cost) {
+  if (cost > 0 && context.operations.out_of_space()) return etcd::errors::kNoSpace.status();
   const uint64_t quota = context.limits.quota_bytes;
   if (quota == 0 || cost == 0) return Status();
   if (context.backend.expected_size_bytes() + static_cast<uint64_t>(cost) < quota) return Status();

@@ -10,9 +10,8 @@
 
 namespace gatehouse::member {
 
-namespace {
-
-Result<membership::InitialCluster> find_cluster(const Options& options, const log::Logger& logger) {
+Result<membership::InitialCluster> find_initial_cluster(const Options& options,
+                                                        const log::Logger& logger) {
   if (!options.discovery_srv.empty()) return discover_by_srv(options, logger);
   if (!options.discovery.endpoints.empty() && options.new_cluster) {
     return discover_by_cluster(options, logger);
@@ -20,12 +19,10 @@ Result<membership::InitialCluster> find_cluster(const Options& options, const lo
   return membership::parse_initial_cluster(options.initial_cluster);
 }
 
-}  // namespace
-
 Result<InitialMembers> choose_initial_members(const Options& options,
                                               const tls::ReloadingContext* dialing,
                                               const log::Logger& logger) {
-  const Result<membership::InitialCluster> initial = find_cluster(options, logger);
+  const Result<membership::InitialCluster> initial = find_initial_cluster(options, logger);
   if (!initial.ok()) return initial.status();
   if (!options.new_cluster) {
     GATEHOUSE_RETURN_IF_ERROR(membership::check_existing_cluster(*initial, options.name));
@@ -43,7 +40,8 @@ Result<InitialMembers> choose_initial_members(const Options& options,
 
 std::vector<membership::Member> members_of_restart(const Options& options) {
   const bool discovered = !options.discovery_srv.empty() || !options.discovery.endpoints.empty();
-  if (!options.new_cluster || discovered) return {};
+  // With --autopilot, an empty log is that of a member that has joined, whatever the flags say.
+  if (!options.new_cluster || discovered || options.autopilot) return {};
   const Result<membership::InitialCluster> initial =
       membership::parse_initial_cluster(options.initial_cluster);
   if (!initial.ok() || !initial->contains(options.name)) return {};

@@ -7,6 +7,7 @@
 #include "common/base/result.h"
 #include "common/log/log.h"
 #include "common/tls/reloading_context.h"
+#include "member/membership/initial_cluster.h"
 #include "member/membership/members.h"
 #include "member/options/options.h"
 
@@ -16,6 +17,10 @@ struct InitialMembers {
   std::vector<membership::Member> members;
   uint64_t joined_cluster = 0;  // its id, when it runs already
 };
+
+// From --initial-cluster, DNS or the discovery service. Blocks.
+Result<membership::InitialCluster> find_initial_cluster(const Options& options,
+                                                        const log::Logger& logger);
 
 // Of a first start. Asks DNS and other members where the flags need it; writes nothing. Errors name
 // the flag, or the member that said no. Blocks.

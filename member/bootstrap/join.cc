@@ -81,8 +81,10 @@ Status already_bootstrapped(uint64_t id) {
                                              " has already been bootstrapped");
 }
 
-Status check_versions(const Options& options, const std::vector<std::string>& urls,
-                      const tls::ReloadingContext* dialing, const log::Logger& logger) {
+}  // namespace
+
+Status check_cluster_version(const Options& options, const std::vector<std::string>& urls,
+                             const tls::ReloadingContext* dialing, const log::Logger& logger) {
   const Result<transport::Fetched> answer =
       ask_patiently(options, urls, "/version", dialing, false, logger);
   Status incompatible(StatusCode::kFailedPrecondition, "incompatible with current running cluster");
@@ -107,8 +109,6 @@ Status check_versions(const Options& options, const std::vector<std::string>& ur
   }
   return cluster->without_patch() <= own ? Status() : incompatible;
 }
-
-}  // namespace
 
 Result<std::vector<membership::Member>> match_members(const membership::InitialCluster& initial,
                                                       std::vector<membership::Member> running) {
@@ -151,7 +151,7 @@ Result<RunningCluster> find_running_cluster(const Options& options,
   for (const membership::Member& member : *members) {
     if (member.name == options.name && has_served(member)) return already_bootstrapped(member.id);
   }
-  GATEHOUSE_RETURN_IF_ERROR(check_versions(options, urls, dialing, logger));
+  GATEHOUSE_RETURN_IF_ERROR(check_cluster_version(options, urls, dialing, logger));
   return RunningCluster{answer->cluster_id, std::move(*members)};
 }
 

@@ -29,6 +29,10 @@ Result<RunningCluster> find_running_cluster(const Options& options,
                                             const tls::ReloadingContext* dialing,
                                             const log::Logger& logger);
 
+// Fails if the cluster at these peer URLs is too old or too new to join. Blocks.
+Status check_cluster_version(const Options& options, const std::vector<std::string>& urls,
+                             const tls::ReloadingContext* dialing, const log::Logger& logger);
+
 // --initial-cluster-state=new: a member of this id that has served already has lost its data, and
 // must not vote a second time. Members that do not answer count as not yet started.
 Status check_not_bootstrapped(const Options& options, const membership::InitialCluster& initial,

@@ -98,6 +98,8 @@ struct Options {
     std::string password;
   } discovery;
   bool force_new_cluster = false;
+  bool autopilot = false;  // implied by `join`
+  std::vector<Url> join;   // peer URLs of a running cluster
 
   // -- storage
   int64_t quota_backend_bytes = kDefaultQuotaBytes;  // negative: no quota

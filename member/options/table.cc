@@ -174,6 +174,15 @@ OptionList of_the_cluster() {
       {"auto-compaction-retention", Type::kString, "0", group,
        "history to retain: a duration (hours if it has no unit) or a number of revisions; 0 "
        "disables automatic compaction"},
+      {"autopilot", Type::kBool, "false", group,
+       "rejoin after data loss or corruption, defragment, clear alarms, and refuse writes before "
+       "the disk is full; makes --corrupt-check-time default to 5m"},
+      {.name = "join",
+       .type = Type::kList,
+       .group = group,
+       .help = "peer URLs of a running cluster to join if the data directory is empty; implies "
+               "--autopilot",
+       .validate = urls_rule},
       {"force-new-cluster", Type::kBool, "false", group,
        "start a single-member cluster from this member's data, removing all other members"},
       {.name = "feature-gates",

@@ -192,6 +192,7 @@ void translate_urls(const OptionValues& values, Options* options, config::Mistak
       {"listen-client-urls", &options->listen_client_urls, "http://localhost:2379"},
       {"listen-client-http-urls", &options->listen_client_http_urls, ""},
       {"listen-metrics-urls", &options->listen_metrics_urls, ""},
+      {"join", &options->join, ""},
       {"initial-advertise-peer-urls", &options->initial_advertise_peer_urls, kDefaultPeerUrl},
       {"advertise-client-urls", &options->advertise_client_urls, "http://localhost:2379"},
   };
@@ -259,6 +260,9 @@ void translate_cluster(const OptionValues& values, Options* options, config::Mis
       options->initial_cluster += (options->name.empty() ? "default" : options->name) + "=" + url;
     }
   }
+  options->autopilot = values.boolean("autopilot") || !options->join.empty();
+  // A member that is told to join never starts the default cluster of one.
+  if (!options->join.empty() && !values.is_set("initial-cluster")) options->initial_cluster.clear();
   auto members = parse_initial_cluster(options->initial_cluster);
   if (members.ok()) {
     options->initial_members = *std::move(members);
@@ -308,6 +312,9 @@ void translate_timing(const OptionValues& values, Options* options, config::Mist
   options->initial_election_tick_advance = values.boolean("initial-election-tick-advance");
   options->pre_vote = values.boolean("pre-vote");
   options->corrupt_check_interval = values.duration("corrupt-check-time");
+  if (options->autopilot && !values.is_set(values.given("corrupt-check-time"))) {
+    options->corrupt_check_interval = std::chrono::minutes(5);
+  }
   const nanoseconds compact_hash =
       values.settings().duration(values.given("compact-hash-check-time"));
   if (compact_hash.count() <= 0) {

@@ -105,14 +105,15 @@ CorruptionCheck::CorruptionCheck(env::Executor& executor, env::BackgroundPool& b
 
 Status CorruptionCheck::at_start(
     uint64_t self, const Hash& hash,
-    const std::function<std::vector<PeerHash>(int64_t revision)>& peers,
-    const log::Logger& logger) {
+    const std::function<std::vector<PeerHash>(int64_t revision)>& peers, const log::Logger& logger,
+    size_t outvoted_by) {
   LOG_INFO(logger, "starting initial corruption check",
            {"local-member-id", schema::id_text(self)});
   mvcc::HashResult own;
   Status status = check_twice(hash, &own);
   if (!status.ok()) return status.with_context("the initial corruption check");
-  size_t differ = 0;
+  std::map<uint32_t, size_t> votes;
+  size_t differ = 0;  // the most peers that agree on another hash
   for (const PeerHash& peer : peers(own.revision)) {
     if (!peer.status.ok()) {
       LOG_WARN(logger, "cannot fetch hash from remote peer",
@@ -126,11 +127,11 @@ Status CorruptionCheck::at_start(
       LOG_WARN(logger, "found different hash values from remote peer",
                {"remote-peer-id", schema::id_text(peer.member)}, {"local", text(own)},
                {"remote", text(peer.hash)});
-      ++differ;
+      differ = std::max(differ, ++votes[peer.hash.hash]);
     }
   }
   if (differ > 0) {
-    return Status(StatusCode::kDataLoss,
+    return Status(differ >= outvoted_by ? StatusCode::kDataLoss : StatusCode::kFailedPrecondition,
                   schema::id_text(self) + " found data inconsistency with peers");
   }
   LOG_INFO(logger, "initial corruption checking passed; no corruption",

@@ -76,10 +76,11 @@ class CorruptionCheck {
 
   // Before the member serves, on the caller's thread: DataLoss when the state does not read as
   // itself, or as that of others at the same revision. Others that do not answer, or are at other
-  // revisions, say nothing.
+  // revisions, say nothing. If fewer than `outvoted_by` peers agree on another hash, the fault may
+  // be theirs, and the error is FailedPrecondition.
   static Status at_start(uint64_t self, const Hash& hash,
                          const std::function<std::vector<PeerHash>(int64_t revision)>& peers,
-                         const log::Logger& logger);
+                         const log::Logger& logger, size_t outvoted_by = 1);
 
  private:
   void begin();

@@ -88,7 +88,8 @@ Peers::Peers(loop::EventLoop& loop, const Options& options, const Deps& deps,
       dialer_(loop, peer_dialer_options(options, tls_dialing)),
       snapshots_(loop, deps.replication, deps.files, deps.backend, deps.snap_directory, metrics),
       heartbeats_(static_cast<uint64_t>(options.heartbeat_interval.count())),
-      certificate_names_(loop, deps.replication) {
+      certificate_names_(loop, deps.replication),
+      autopilot_enabled_(options.autopilot) {
   const transport::Options transport = transport_options(options, deps.cluster);
   transport::Handler& handler = *this;
   transport_ = std::make_unique<transport::Transport>(loop, dialer_, transport, handler, &registry,
@@ -357,6 +358,12 @@ void Peers::lease_time_to_live(int64_t id, bool keys, Reply reply) {
   told->set_grantedttl(lease->granted);
   for (const std::string& key : lease->keys) told->add_keys(key);
   reply(protobuf(response.SerializeAsString()));
+}
+
+void Peers::autopilot(const std::string& request, Reply reply) {
+  if (autopilot_) return autopilot_(request, std::move(reply));
+  if (autopilot_enabled_) return reply(text(503, "the member is starting or stopping\n"));
+  PeerPortHooks::autopilot(request, std::move(reply));
 }
 
 void Peers::downgrade_enabled(Reply reply) {

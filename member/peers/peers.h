@@ -95,6 +95,13 @@ class Peers final : public replica::PeerSender,
     traffic_ ? traffic_->collect(request, std::move(done)) : done({});
   }
 
+  net::Dialer& dialer() { return dialer_; }
+  std::string members_json() override;
+
+  // Serves /autopilot until it is set to null.
+  using AutopilotHandler = UniqueFunction<void(const std::string& request, Reply reply)>;
+  void set_autopilot(AutopilotHandler handler) { autopilot_ = std::move(handler); }
+
   // Valid while there is a replica.
   LeaderCalls& leader() { return *leader_; }
   PeerVersions& versions() { return *versions_; }
@@ -120,7 +127,7 @@ class Peers final : public replica::PeerSender,
       const raft::Message& message) override;
 
   // transport::PeerPortHooks
-  std::string members_json() override;
+  void autopilot(const std::string& request, Reply reply) override;
   std::string version_json() override;
   std::string status() override;
   void promote(std::string member_id, std::string token, Reply reply) override;
@@ -159,6 +166,8 @@ class Peers final : public replica::PeerSender,
   std::optional<usage::ClusterTraffic> traffic_;
   std::unique_ptr<PeerHashes> hashes_;
   std::unique_ptr<PeerStatuses> statuses_;
+  const bool autopilot_enabled_;
+  AutopilotHandler autopilot_;
 };
 
 }  // namespace gatehouse::member

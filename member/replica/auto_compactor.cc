@@ -37,15 +37,20 @@ void AutoCompactor::sample() {
   if (samples_.size() > samples_kept_) samples_.pop_front();
 }
 
+int64_t AutoCompactor::expired_revision() const {
+  if (options_.mode == Mode::kRevision) return host_.revision() - options_.revisions;
+  return samples_.size() == samples_kept_ ? samples_.front() : 0;
+}
+
 void AutoCompactor::on_timer() {
   timer_.arm(sample_interval_ms_);
   if (options_.mode == Mode::kRevision) {
-    compact(host_.revision() - options_.revisions);
+    compact(expired_revision());
     return;
   }
   sample();
   const bool due = executor_.now_ms() - last_compaction_ms_ >= compact_interval_ms_;
-  if (samples_.size() == samples_kept_ && due) compact(samples_.front());
+  if (due) compact(expired_revision());
 }
 
 void AutoCompactor::compact(int64_t revision) {

@@ -41,6 +41,9 @@ class AutoCompactor {
 
   AutoCompactor(env::Executor& executor, const Options& options, Host& host, log::Logger logger);
 
+  // The history before this revision is past the retention. Not positive if there is none.
+  int64_t expired_revision() const;
+
  private:
   static constexpr std::chrono::milliseconds kHour{3'600'000};
   static constexpr uint64_t kSamplesPerInterval = 10;

@@ -8,7 +8,8 @@ Status lost_entries_error(uint64_t member_id, std::string_view evidence) {
   const std::string id = schema::id_text(member_id);
   return Status(StatusCode::kDataLoss,
                 "member " + id + " has lost data: " + std::string(evidence) +
-                    ". Check that --data-dir is the right directory. To rejoin, run `gatehousectl "
+                    std::string(kLostEntriesAdvice) +
+                    " is the right directory. To rejoin, run `gatehousectl "
                     "member remove " +
                     id +
                     "` and `gatehousectl member add`, then start this member with an empty data "

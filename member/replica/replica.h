@@ -104,6 +104,10 @@ class Replica final : private ApplyHandler,
   void raise_no_space();
   // That member's data is not what it should be.
   void raise_corrupt(uint64_t member);
+  // AutoCompactor::expired_revision(), or 0 if no retention is configured.
+  int64_t expired_revision() const {
+    return auto_compactor_ ? auto_compactor_->expired_revision() : 0;
+  }
   // As Lane::read_index().
   void read_index(Lane::ReadDone done) { own_lane_->read_index(std::move(done)); }
   // The lane on the pump's thread, until stop().

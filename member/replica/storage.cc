@@ -36,7 +36,7 @@ Status check_data_directory(env::FileSystem& files, const std::string& path,
   const auto is_expected = [](const env::DirectoryEntry& entry) {
     // fixtures: certificates of --auto-tls; lost+found: the root of a file system.
     return entry.name == "member" || entry.name == "fixtures" || entry.name == "lost+found" ||
-           entry.name.starts_with('.');
+           entry.name.starts_with('.') || entry.name.starts_with("set-aside-");
   };
   const bool member_there =
       std::any_of(entries->begin(), entries->end(),
@@ -154,6 +154,9 @@ class Opener {
     const wal::SnapshotRecord start = records->back();
     GATEHOUSE_RETURN_IF_ERROR(open_database(start));
     auto opened = wal::open(files_, storage_.wal_directory, start, options_.wal);
+    if (opened.status().code() == StatusCode::kNotFound) {  // a segment is missing
+      return Status(StatusCode::kDataLoss, opened.status().message());
+    }
     if (!opened.ok()) return opened.status();
     if (!opened->repaired.empty()) {
       LOG_WARN(logger_, "repaired the write-ahead log", {"repair", opened->repaired});

@@ -51,6 +51,7 @@ class PeerPort final : public http::RequestHandler {
     if (path == "/leases" || path == "/leases/internal") return lease(stream, path);
     if (path == "/downgrade/enabled") return downgrade(stream);
     if (path == "/version") return version(stream);
+    if (path == kAutopilotPath) return autopilot(stream);
     return refused(stream, 404, "404 page not found", "");
   }
 
@@ -237,6 +238,15 @@ class PeerPort final : public http::RequestHandler {
     return with_body(stream, kMaxSmallBodyBytes, 413, cluster_id_,
                      [this](std::string, PeerPortHooks::Reply reply) {
                        hooks_.downgrade_enabled(std::move(reply));
+                     });
+  }
+
+  Handler autopilot(http::ServerStream& stream) {
+    if (Handler done = wrong_method(stream, "POST")) return done;
+    if (Handler done = not_for_us(stream)) return done;
+    return with_body(stream, kMaxSmallBodyBytes, 413, cluster_id_,
+                     [this](const std::string& body, PeerPortHooks::Reply reply) {
+                       hooks_.autopilot(body, std::move(reply));
                      });
   }
 

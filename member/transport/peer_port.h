@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "common/base/unique_function.h"
 #include "common/env/byte_stream.h"
@@ -19,6 +20,8 @@
 #include "member/transport/transport.h"
 
 namespace gatehouse::transport {
+
+inline constexpr std::string_view kAutopilotPath = "/autopilot";
 
 class PeerPortHooks {
  public:
@@ -47,6 +50,10 @@ class PeerPortHooks {
   virtual void renew_lease(std::string request, Reply reply) = 0;
   virtual void lease_time_to_live(std::string request, Reply reply) = 0;
   virtual void downgrade_enabled(Reply reply) = 0;
+  // An autopilotpb.Request. The default is etcd's answer to an unknown path.
+  virtual void autopilot(const std::string& /*request*/, Reply reply) {
+    reply({.status = 404, .body = "404 page not found\n"});
+  }
 
  protected:
   ~PeerPortHooks() = default;

@@ -33,7 +33,11 @@ Result<std::unique_ptr<env::File>> SpareSegments::make(uint64_t number) const {
   if (*left_by_a_crash) GATEHOUSE_RETURN_IF_ERROR(files_.remove_file(path));
   Result<std::unique_ptr<env::File>> file = files_.open(path, env::OpenMode::kCreateExclusive);
   GATEHOUSE_RETURN_IF_ERROR(file.status());
-  GATEHOUSE_RETURN_IF_ERROR((*file)->allocate(0, bytes_));
+  if (Status allocated = (*file)->allocate(0, bytes_); !allocated.ok()) {
+    // A partial allocation would hold the last free blocks of the disk.
+    static_cast<void>(files_.remove_file(path));
+    return allocated;
+  }
   return file;
 }
 
@@ -57,6 +61,8 @@ Result<std::unique_ptr<env::File>> SpareSegments::take() {
   MutexLock lock(mutex_);
   changed_.wait(lock, [this]() REQUIRES(mutex_) { return ready_.has_value(); });
   Result<std::unique_ptr<env::File>> spare = *std::move(ready_);
+  // The disk was full when the spare was prepared, which may be long ago.
+  if (spare.status().code() == StatusCode::kResourceExhausted) spare = make(made_ - 1);
   ready_.reset();
   lock.unlock();
   changed_.notify_all();

@@ -14,6 +14,7 @@ struct LifeOptions {
   uint64_t seed = 0;
   bool print = false;  // each event, on standard error
   log::Logger logger;  // of the members
+  bool autopilot = false;  // system simulation: for this seed too, not only for every fifth
 };
 
 struct Life {

@@ -6,6 +6,7 @@
 //   ... --twice                               each is lived twice: the traces have to be the same
 //   ... --keep-going                          report every failing seed, not only the first
 //   ... --raft                                the Raft simulation instead of the system simulation
+//   ... --autopilot                           members run with --autopilot in every seed
 //
 // Exit codes: 0 all is well; 2 usage; 3 crash (a CHECK, a signal); 4 a progress check failed;
 // 5 a safety check failed. See README.md.
@@ -41,6 +42,7 @@ struct Arguments {
   bool twice = false;
   bool keep_going = false;
   bool raft = false;
+  bool autopilot = false;
 };
 
 volatile uint64_t current_seed = 0;
@@ -69,6 +71,8 @@ std::optional<Arguments> parse(int argc, char** argv) {
       out.keep_going = true;
     } else if (flag == "--raft") {
       out.raft = true;
+    } else if (flag == "--autopilot") {
+      out.autopilot = true;
     } else if (value == nullptr) {
       return std::nullopt;
     } else if (flag == "--seed") {
@@ -126,6 +130,7 @@ int run(const Arguments& arguments) {
     current_seed = seed;
     LifeOptions options;
     options.seed = seed;
+    options.autopilot = arguments.autopilot;
     options.print = arguments.verbose;
     if (arguments.verbose) options.logger = stderr_logger();
     const Life life = simulate(options);
@@ -164,7 +169,7 @@ int main(int argc, char** argv) {
   if (!arguments) {
     std::fprintf(stderr,
                  "usage: %s --seed N [--verbose] | --seeds A..B | --minutes M [--seeds A..] "
-                 "[--twice] [--keep-going] [--raft]\n",
+                 "[--twice] [--keep-going] [--raft | --autopilot]\n",
                  argv[0]);
     return kUsage;
   }

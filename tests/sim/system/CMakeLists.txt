@@ -5,7 +5,7 @@ gatehouse_library(sim_member_host
   PRIVATE_DEPS member_json member_schema)
 gatehouse_library(sim_proxy_host SOURCES proxy_host.cc DEPS common_config common_sim proxy_run sim_kernel)
 gatehouse_library(sim_system COLD
-  SOURCES deployment.cc kv_clients.cc lease_clients.cc ledger.cc scenario.cc session.cc watch_client.cc
+  SOURCES deployment.cc kv_clients.cc lease_clients.cc ledger.cc repairs.cc scenario.cc session.cc watch_client.cc
   DEPS proto_etcd sim_member_host sim_proxy_host)
 
 # An object file precedes all libraries on the link line, and the first definition of a symbol wins.

@@ -33,6 +33,10 @@ Deployment::Deployment(World& world, const Options& options)
                          {"--snapshot-count=30", "--snapshot-catchup-entries=5"});
     description_ += " with frequent snapshots";
   }
+  if (options.autopilot) {
+    member_flags_.emplace_back("--autopilot");
+    description_ += ", --autopilot";
+  }
   add_proxy(kFirstProxy, options);
   if (kernel_.one_in(10)) add_proxy(kFirstProxy + 1, options);
   repair();
@@ -99,6 +103,7 @@ bool Deployment::wait_until(uint64_t limit_ms, const std::function<bool()>& cond
 
 void Deployment::check_exits() {
   for (MemberHost& member : world_.members) {
+    member.supervise();
     if (member.exit_status().ok()) continue;
     const std::string what = member.name() + " exited: " + member.exit_status().message();
     if (&member != may_exit_) return kernel_.fail_safety("healthy member " + what);
@@ -173,7 +178,7 @@ MemberHost& Deployment::victim() {
 }
 
 void Deployment::start(MemberHost& member, bool join) {
-  if (member.running() || kernel_.failure()) return;
+  if (member.running() || member.joining() || kernel_.failure()) return;
   Flags flags = member_flags_;
   flags.push_back("--initial-cluster-token=" + token_);
   if (join) flags.emplace_back("--initial-cluster-state=existing");
@@ -205,11 +210,15 @@ void Deployment::administer(std::string_view path, const Request& request,
   }
 }
 
-void Deployment::remove_and_add(const MemberHost& member, uint64_t id) {
-  etcdserverpb::MemberRemoveRequest remove;
-  remove.set_id(id);
-  administer<etcdserverpb::MemberRemoveResponse>("/etcdserverpb.Cluster/MemberRemove", remove,
+void Deployment::remove(uint64_t id) {
+  etcdserverpb::MemberRemoveRequest request;
+  request.set_id(id);
+  administer<etcdserverpb::MemberRemoveResponse>("/etcdserverpb.Cluster/MemberRemove", request,
                                                  "member not found");
+}
+
+void Deployment::remove_and_add(const MemberHost& member, uint64_t id) {
+  remove(id);
   // A member that has not applied the removal would answer that the URL exists.
   wait(300);
   etcdserverpb::MemberAddRequest add;
@@ -267,12 +276,25 @@ void Deployment::enable_auth() {
   world_.auth_enabled_ms = kernel_.now_ms();
 }
 
+void Deployment::raise_corrupt(uint64_t id) {
+  etcdserverpb::AlarmRequest alarm;
+  alarm.set_action(etcdserverpb::AlarmRequest::ACTIVATE);
+  alarm.set_alarm(etcdserverpb::CORRUPT);
+  alarm.set_memberid(id);
+  administer<etcdserverpb::AlarmResponse>("/etcdserverpb.Maintenance/Alarm", alarm);
+}
+
+void Deployment::put(const std::string& key, const std::string& value) {
+  etcdserverpb::PutRequest request;
+  request.set_key(key);
+  request.set_value(value);
+  administer<etcdserverpb::PutResponse>("/etcdserverpb.KV/Put", request);
+}
+
 void Deployment::write_directly(uint64_t count) {
   for (uint64_t i = 0; i < count; ++i) {
-    etcdserverpb::PutRequest put;
-    put.set_key(std::string(kAreas[kernel_.between(0, 1)]) + kAccess[i % 2] + "0");
-    put.set_value(std::to_string(kernel_.entropy().next()));
-    administer<etcdserverpb::PutResponse>("/etcdserverpb.KV/Put", put);
+    const std::string key = std::string(kAreas[kernel_.between(0, 1)]) + kAccess[i % 2] + "0";
+    put(key, std::to_string(kernel_.entropy().next()));
   }
 }
 

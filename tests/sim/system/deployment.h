@@ -19,6 +19,7 @@ class Deployment {
   struct Options {
     bool with_users;  // authentication will be enabled
     int64_t lease_ttl_s;
+    bool autopilot = false;
   };
 
   // Chooses sizes and flags from the seed, and starts everything.
@@ -48,10 +49,14 @@ class Deployment {
 
   // `member remove` and `member add` of a stopped member with this id.
   void remove_and_add(const MemberHost& member, uint64_t id);
+  void remove(uint64_t id);
   // All members are stopped. With `new_token` the cluster gets another id.
   void restore(const std::string& backup, int64_t revision, bool new_token);
   void create_users();
   void enable_auth();
+  // As the periodic hash check of a leader would.
+  void raise_corrupt(uint64_t id);
+  void put(const std::string& key, const std::string& value);
   // Writes that bypass the proxies.
   void write_directly(uint64_t count);
 

@@ -6,6 +6,7 @@
 #include "common/sim/background_pool.h"
 #include "common/sim/executor.h"
 #include "etcd/errors.h"
+#include "member/autopilot/autopilot.h"
 #include "member/debug_pages.h"
 #include "member/operations.h"
 #include "member/options/version.h"
@@ -62,11 +63,10 @@ class TimedWriter final : public wal::LogWriter {
 
 class MemberHost::Process final : private replica::Host {
  public:
-  Process(MemberHost& machine, const Flags& flags)
-      : machine_(machine), options_(parse_flags<member::Options>(member::parse_options, flags)) {}
+  explicit Process(MemberHost& machine) : machine_(machine), options_(*machine.options_) {}
   ~Process();
 
-  Status start();
+  Status start(const std::optional<member::InitialMembers>& admitted);
 
  private:
   friend class MemberHost;
@@ -114,6 +114,8 @@ class MemberHost::Process final : private replica::Host {
   std::unique_ptr<replica::Replica> replica_;
   std::optional<member::Peers> peers_;
   std::optional<member::Operations> operations_;
+  std::optional<autopilot::Journal> journal_;
+  std::optional<autopilot::Autopilot> autopilot_;
 
   const transcode::Transcoder transcoder_;
   rpc::HealthService health_;
@@ -124,11 +126,21 @@ class MemberHost::Process final : private replica::Host {
   env::Timer open_timer_{loop_, [this] { open_client_port(); }};
 };
 
-Status MemberHost::Process::start() {
-  GATEHOUSE_RETURN_IF_ERROR(state_.open(nullptr, [] {}));
+Status MemberHost::Process::start(const std::optional<member::InitialMembers>& admitted) {
+  GATEHOUSE_RETURN_IF_ERROR(state_.open(
+      nullptr, [] {}, admitted));
   GATEHOUSE_RETURN_IF_ERROR(start_replica());
   start_worker();
   open_timer_.arm(kStartVerdictMs);
+  if (options_.autopilot) {
+    autopilot_.emplace(
+        loop_,
+        autopilot::Autopilot::Deps{options_, *replica_, state_.parts(), *this, *peers_, background_,
+                                   background_, machine_.autopilot_disk(),
+                                   journal_.emplace(registry_, true, logger_),
+                                   operations_->guard_space(state_.alarms)},
+        logger_);
+  }
   replica_->start();
   return Status();
 }
@@ -193,6 +205,7 @@ void MemberHost::Process::open_client_port() {
 MemberHost::Process::~Process() {
   const auto run = [this] { machine_.kernel_.run_host(machine_.host_); };
   open_timer_.cancel();
+  autopilot_.reset();
   if (server_) {
     worker_->end_streams(etcd::errors::kStopped.status());
     server_->drain(0, [] {});
@@ -210,6 +223,23 @@ MemberHost::Process::~Process() {
   run();
 }
 
+struct MemberHost::Joining {
+  Joining(MemberHost& host, const autopilot::Setback& setback)
+      : machine(host),
+        joiner(loop, {*host.options_, host.autopilot_disk(), background}, setback, host.logger_,
+               [this](Result<member::InitialMembers> initial) { result = std::move(initial); }) {}
+  ~Joining() {
+    joiner.cancel();
+    machine.kernel_.run_host(machine.host_);
+  }
+
+  MemberHost& machine;
+  loop::EventLoop loop;
+  env::SimBackgroundPool background;
+  std::optional<Result<member::InitialMembers>> result;
+  autopilot::Joiner joiner;
+};
+
 MemberHost::MemberHost(Kernel& kernel, HostId host)
     : kernel_(kernel), host_(host), logger_(kernel.logger_for(name())) {}
 
@@ -223,9 +253,42 @@ void MemberHost::start(Flags flags) {
                              "--advertise-client-urls=" + url_of(host_, kClientPort),
                              "--listen-peer-urls=" + url_of(host_, kPeerPort),
                              "--initial-advertise-peer-urls=" + url_of(host_, kPeerPort)});
+  options_ = &parse_flags<member::Options>(member::parse_options, flags);
+  launch({});
+}
+
+autopilot::Disk MemberHost::autopilot_disk() {
+  const auto measure = [this](const std::string&) {
+    const uint64_t used = running() ? backend().size_bytes() : 0;
+    return autopilot::DiskSpace{kDiskBytes, capacity_bytes_ - std::min(capacity_bytes_, used)};
+  };
+  return {*disk_, measure, /*ballast_bytes=*/512};
+}
+
+void MemberHost::launch(const autopilot::Setback& setback) {
+  if (!*autopilot::needs_joiner(*disk_, *options_, setback)) return open(std::nullopt);
   kernel_.boot(host_);
-  auto process = std::make_unique<Process>(*this, flags);
-  const Status status = process->start();
+  joining_ = std::make_unique<Joining>(*this, setback);
+}
+
+void MemberHost::supervise() {
+  if (joining() && joining_->result) {
+    const Result<member::InitialMembers> initial = *joining_->result;
+    joining_.reset();
+    exit_status_ = initial.status();
+    if (!initial.ok()) return;
+    open(*initial);
+  }
+  const autopilot::Setback setback{exit_status_, running() ? id() : 0};
+  if (options_ == nullptr || !setback.calls_for_rejoin(*options_)) return;
+  kill();
+  launch(setback);
+}
+
+void MemberHost::open(const std::optional<member::InitialMembers>& admitted) {
+  kernel_.boot(host_);
+  auto process = std::make_unique<Process>(*this);
+  const Status status = process->start(admitted);
   if (status.ok()) {
     process_ = std::move(process);
   } else {
@@ -234,14 +297,15 @@ void MemberHost::start(Flags flags) {
 }
 
 void MemberHost::kill() {
-  if (running()) {
+  if (running() || joining()) {
     kernel_.note("member is killed", host_);
     // The periodic commit is switched off; this one stands for the last before the crash.
-    if (kernel_.one_in(2)) static_cast<void>(backend().commit());
+    if (running() && kernel_.one_in(2)) static_cast<void>(backend().commit());
     const double survival = kernel_.entropy().unit();
     Disk image = disk_->crash(kernel_.entropy().next(), survival);
     kernel_.sockets().reset_connections(host_);
     process_.reset();
+    joining_.reset();
     disk_ = std::move(image);
   }
   exit_status_ = Status();
@@ -259,6 +323,10 @@ void MemberHost::replace_disk(Disk disk) {
 }
 
 uint64_t MemberHost::id() const { return process_->state_.storage.identity.node_id; }
+std::shared_ptr<const membership::Members> MemberHost::members() const {
+  return process_->state_.cluster->members();
+}
+bool MemberHost::has_alarm() const { return !process_->state_.alarms.list().empty(); }
 bool MemberHost::ready() const { return process_->ready_; }
 const replica::Progress& MemberHost::progress() const { return process_->replica_->progress(); }
 const mvcc::Store& MemberHost::store() const { return *process_->state_.store; }

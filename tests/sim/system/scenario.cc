@@ -1,12 +1,13 @@
 #include "tests/sim/system/scenario.h"
 
 #include <algorithm>
-#include <iterator>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "tests/sim/system/deployment.h"
+#include "tests/sim/system/repairs.h"
 
 namespace gatehouse::system_sim {
 namespace {
@@ -153,6 +154,21 @@ class Incidents {
     }
   }
 
+  template <void (Repairs::*kIncident)()>
+  void unattended() {
+    Repairs repairs(deployment_, [this] { storm(); });
+    (repairs.*kIncident)();
+    repairs.await_repair();
+  }
+
+  // The autopilot must not replace a member that is only slow or unreachable.
+  template <void (Incidents::*kIncident)()>
+  void without_repair() {
+    Repairs repairs(deployment_, nullptr);
+    (this->*kIncident)();
+    repairs.await_repair();
+  }
+
  private:
   void pause(uint64_t low_ms, uint64_t high_ms) {
     deployment_.wait(kernel_.between(low_ms, high_ms));
@@ -237,6 +253,18 @@ constexpr Incident kIncidents[] = {
     {"restore", &Incidents::restore},
     {"storm", &Incidents::storm},
 };
+constexpr Incident kAutopilotIncidents[] = {
+    {"autopilot: data loss", &Incidents::unattended<&Repairs::data_loss>},
+    {"autopilot: interrupted rejoin", &Incidents::unattended<&Repairs::interrupted_rejoin>},
+    {"autopilot: stale data", &Incidents::unattended<&Repairs::stale_data>},
+    {"autopilot: corruption", &Incidents::unattended<&Repairs::corruption>},
+    {"autopilot: wiped majority", &Incidents::unattended<&Repairs::wiped_majority>},
+    {"autopilot: low disk", &Incidents::unattended<&Repairs::low_disk>},
+    {"autopilot: removal", &Incidents::unattended<&Repairs::removal>},
+    {"autopilot: hung disk", &Incidents::without_repair<&Incidents::hung_disk>, kDiskFaultBounds},
+    {"autopilot: lost member", &Incidents::without_repair<&Incidents::lost_member>},
+    {"autopilot: storm", &Incidents::without_repair<&Incidents::storm>},
+};
 
 }  // namespace
 
@@ -247,10 +275,14 @@ sim::Life run_scenario(const sim::LifeOptions& options) {
   std::vector<Incident> plan;
   Deployment::Options setup{.with_users = kernel.one_in(6), .lease_ttl_s = 5};
   if (setup.with_users) plan.push_back(kEnableAuth);
+  setup.autopilot = options.autopilot || options.seed % 5 == 0;
+  std::span<const Incident> choices = kIncidents;
+  if (setup.autopilot) choices = kAutopilotIncidents;
   do {
-    plan.push_back(kIncidents[kernel.entropy().below(std::size(kIncidents))]);
+    plan.push_back(choices[kernel.entropy().below(choices.size())]);
     // Two thirds of the TTL must cover the time that a proxy takes to give up on a silent member.
     if (plan.back().run == &Incidents::lost_member ||
+        plan.back().run == &Incidents::without_repair<&Incidents::lost_member> ||
         plan.back().run == &Incidents::peer_partition) {
       setup.lease_ttl_s = 10;
     }

@@ -1,0 +1,135 @@
+#include "member/autopilot/join_policy.h"
+
+#include <algorithm>
+
+#include "member/autopilot/policy.h"
+
+namespace gatehouse::autopilot {
+
+namespace {
+
+using Step = JoinStep::Kind;
+
+const membership::Member* own_entry(const JoinState& state, const PeerView& peer) {
+  for (const membership::Member& member : peer.members) {
+    if (has_any_url(member, state.own_urls)) return &member;
+  }
+  return nullptr;
+}
+
+// A member publishes its client URLs when it first runs.
+bool is_unused(const JoinState& state, const membership::Member& entry) {
+  if (!entry.client_urls.empty() || entry.id == state.replaces) return false;
+  return !state.damaged || state.replaces != 0;  // or else the damaged data may be this ID's
+}
+
+// A cluster may need this member to reach a majority, and etcd confirms no list. The ID is unused
+// if no list says otherwise and the voters without a list cannot be hiding a majority.
+bool unused_by_all_accounts(const JoinState& state, const PeerView& source,
+                            const membership::Member& entry) {
+  for (const PeerView& peer : state.peers) {
+    if (peer.kind == PeerView::Kind::kLost) return false;
+    if (peer.members.empty()) continue;
+    const membership::Member* theirs = own_entry(state, peer);
+    if (theirs == nullptr || theirs->id != entry.id || !is_unused(state, *theirs)) return false;
+  }
+  size_t all = 0;
+  size_t witnesses = 0;
+  bool all_answer = true;
+  for (const membership::Member& voter : source.members) {
+    if (voter.is_learner) continue;
+    ++all;
+    if (voter.id == entry.id) continue;
+    const auto answer = std::ranges::find_if(state.peers, [&](const PeerView& peer) {
+      return (peer.kind == PeerView::Kind::kBlank || peer.empty_log || !peer.members.empty()) &&
+             has_any_url(voter, {peer.url});
+    });
+    if (answer == state.peers.end()) {
+      all_answer = false;
+    } else if (!answer->members.empty()) {
+      ++witnesses;
+    }
+  }
+  return all_answer || all - witnesses <= all / 2;
+}
+
+JoinStep with_majority(const JoinState& state, const PeerView& source) {
+  if (const membership::Member* entry = own_entry(state, source)) {
+    if (entry->id == state.removed) return {Step::kGiveUp, "this member was removed"};
+    return {is_unused(state, *entry) ? Step::kAdopt : Step::kReplace, "", &source, entry};
+  }
+  if (state.replaces != 0 || (state.may_join && !state.damaged && state.removed == 0)) {
+    return {Step::kApply, "", &source};
+  }
+  return {Step::kGiveUp, "cluster " + schema::id_text(source.cluster_id) +
+                             " has no member with the peer URL " + state.own_urls.front() +
+                             ": it was removed or never added. To add it, start it with an empty "
+                             "data directory and --join=" +
+                             source.url};
+}
+
+JoinStep without_majority(const JoinState& state) {
+  bool managed = false;
+  for (const PeerView& peer : state.peers) {
+    managed = managed || peer.managed;
+    const membership::Member* entry = own_entry(state, peer);
+    if (entry != nullptr && unused_by_all_accounts(state, peer, *entry)) {
+      return {Step::kAdopt, "", &peer, entry};
+    }
+  }
+  if (!managed) {
+    return {Step::kWait,
+            "no running member has --autopilot. Enable it on one, or run `gatehousectl member "
+            "remove` for this member's former ID, if any, and `member add`, and start it with an "
+            "empty data directory"};
+  }
+  return {Step::kWait,
+          "the cluster has no majority, so nothing is changed. Start the members that are down. If "
+          "a majority has lost its data, restart a member that has the data once with "
+          "--force-new-cluster, and the others with empty data directories and --join"};
+}
+
+JoinStep without_cluster(const JoinState& state) {
+  const bool may_found = state.founder && !state.damaged && state.replaces == 0;
+  std::string missing;
+  for (const PeerView& peer : state.peers) {
+    if (peer.kind == PeerView::Kind::kBlank) continue;
+    const bool silent = peer.kind == PeerView::Kind::kSilent;
+    if (silent && may_found && !peer.required) continue;
+    missing += "; " + peer.url + ": " + (silent ? peer.note : "has lost its data");
+  }
+  if (!state.listened) return {Step::kWait, "looking for the cluster"};
+  if (may_found && missing.empty()) return {Step::kFound, ""};
+  if (state.peers.empty()) {
+    return {Step::kGiveUp, "no other member is known. Name one with --join, or restore a backup"};
+  }
+  if (may_found) {
+    return {Step::kWait,
+            "a new cluster starts only when all initial members are running and empty, because a "
+            "missing one may have data. Start them all, or start once without --autopilot and "
+            "--join if the cluster is really new" +
+                missing};
+  }
+  return {Step::kWait, "no member with data answers. Start one, or restore a backup" + missing};
+}
+
+}  // namespace
+
+JoinStep next_step(const JoinState& state) {
+  const PeerView* best = nullptr;
+  for (const PeerView& peer : state.peers) {
+    if (peer.kind != PeerView::Kind::kMember) continue;
+    if (best != nullptr && best->cluster_id != peer.cluster_id) {
+      return {Step::kWait, best->url + " and " + peer.url +
+                               " belong to different clusters. Check --initial-cluster and --join"};
+    }
+    if (best == nullptr || peer.confirmed) best = &peer;
+  }
+  if (best != nullptr && best->confirmed) return with_majority(state, *best);
+  if (state.removed != 0 && state.replaces == 0) {
+    return {state.listened ? Step::kGiveUp : Step::kWait, "this member was removed"};
+  }
+  return best != nullptr ? without_majority(state) : without_cluster(state);
+}
+
+}  // namespace gatehouse::autopilot

@@ -1,0 +1,65 @@
+// What a process without usable data does next: a pure function of what its peers answer.
+//
+// It must never vote under an ID that has acknowledged entries, because it has forgotten them. So
+// it takes an ID only on proof that the ID is unused, and founds a cluster only if every peer is
+// blank too: a peer that does not answer may be the one with the data.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "member/membership/members.h"
+
+namespace gatehouse::autopilot {
+
+struct PeerView {
+  enum class Kind : uint8_t {
+    kSilent,
+    kBlank,  // it has no trace of any cluster
+    kLost,   // it belongs to a cluster but has no usable data
+    kMember,
+  };
+  std::string url;
+  // Founding needs its answer. False for a URL that only --join names.
+  bool required = true;
+  Kind kind = Kind::kSilent;
+  std::string note;  // kSilent: the error; kMember: what its autopilot waits for
+  // Of kMember.
+  uint64_t cluster_id = 0;
+  std::vector<membership::Member> members;  // empty if it does not know them yet
+  bool managed = false;                     // it runs the autopilot
+  bool empty_log = false;                   // it has joined, but no leader has reached it yet
+  bool confirmed = false;                   // a majority has confirmed `members`
+};
+
+struct JoinState {
+  std::vector<std::string> own_urls;
+  bool founder = false;   // named in --initial-cluster, with --initial-cluster-state=new
+  bool may_join = false;  // --join
+  bool damaged = false;   // it has data, which cannot be used
+  uint64_t removed = 0;   // its data is that of this ID, which the cluster has removed
+  uint64_t replaces = 0;  // it has already asked to replace this ID
+  bool listened = false;  // long enough for running members to have dialed it
+  std::vector<PeerView> peers;
+};
+
+struct JoinStep {
+  enum class Kind : uint8_t {
+    kWait,
+    kGiveUp,
+    kFound,    // start the cluster of --initial-cluster
+    kReplace,  // ask the cluster to replace `member`
+    kApply,    // ask the cluster to add a member
+    kAdopt,    // start as `member`
+  };
+  Kind kind = Kind::kWait;
+  std::string reason;  // kWait, kGiveUp: what is wrong and what to do
+  // These point into the state.
+  const PeerView* source = nullptr;
+  const membership::Member* member = nullptr;
+};
+
+JoinStep next_step(const JoinState& state);
+
+}  // namespace gatehouse::autopilot

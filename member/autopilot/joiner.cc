@@ -1,0 +1,312 @@
+#include "member/autopilot/joiner.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "member/autopilot/policy.h"
+#include "member/bootstrap/srv.h"
+#include "member/membership/initial_cluster.h"
+#include "member/peers/peers.h"
+#include "member/replica/lost_entries.h"
+#include "member/snap/snap.h"
+#include "member/transport/answers.h"
+
+namespace gatehouse::autopilot {
+
+namespace {
+
+constexpr uint64_t kJoinPollMs = 200;
+constexpr uint64_t kFirstLogMs = 3'000;
+constexpr uint64_t kLogIntervalMs = 10'000;
+// Bounds the connections of one poll, whatever peers claim.
+constexpr size_t kMaxPeerUrls = 64;
+constexpr size_t kMaxRequestBytes = size_t{64} << 10;
+
+// A peer whose connection attempt went unanswered dials again after this time.
+uint64_t dial_timeout_ms(const member::Options& options) {
+  return member::peer_dialer_options(options, nullptr).timeout_ms;
+}
+
+}  // namespace
+
+Result<bool> needs_joiner(env::FileSystem& files, const member::Options& options,
+                          const Setback& setback) {
+  const DataDirectory directory(files, options.data_dir, options.wal_dir);
+  if (options.force_new_cluster) GATEHOUSE_RETURN_IF_ERROR(directory.remove_record());
+  if (!options.autopilot || options.force_new_cluster) return false;
+  const auto record = directory.read_record();
+  GATEHOUSE_RETURN_IF_ERROR(record.status());
+  if (record->has_value() || !setback.status.ok()) return true;
+  const Result<bool> log = directory.has_log();
+  GATEHOUSE_RETURN_IF_ERROR(log.status());
+  // An interrupted restore is reported when the directory is opened.
+  const Result<bool> restore =
+      files.exists(env::join_path(options.data_dir, snap::kUnfinishedRestore));
+  GATEHOUSE_RETURN_IF_ERROR(restore.status());
+  return !*log && !*restore;
+}
+
+class Joiner::Port final : public http::RequestHandler {
+ public:
+  explicit Port(Joiner& joiner) : joiner_(joiner) {}
+
+  std::unique_ptr<http::StreamHandler> on_request(http::ServerStream& stream) override {
+    if (stream.request().path == transport::kAutopilotPath) {
+      return transport::with_body(
+          stream, kMaxRequestBytes, 413, "",
+          [this](const std::string&, transport::PeerPortHooks::Reply reply) {
+            reply({.content_type = "application/protobuf",
+                   .body = joiner_.response().SerializeAsString()});
+          });
+    }
+    if (const auto sender = transport::sender_of(stream.request().headers)) {
+      joiner_.learn(sender->urls, /*required=*/true);
+    }
+    transport::refuse(stream, 503, "this member is waiting to join the cluster", "");
+    return transport::nothing_more();
+  }
+
+ private:
+  Joiner& joiner_;
+};
+
+Joiner::Joiner(loop::EventLoop& loop, Deps deps, Setback setback, log::Logger logger, Done done)
+    : loop_(loop),
+      deps_(std::move(deps)),
+      setback_(std::move(setback)),
+      logger_(std::move(logger)),
+      done_(std::move(done)),
+      directory_(deps_.disk.files, deps_.options.data_dir, deps_.options.wal_dir),
+      dialer_(loop, member::peer_dialer_options(deps_.options, deps_.dialing)),
+      poll_(std::in_place, loop, dialer_, dial_timeout_ms(deps_.options)),
+      certificate_names_(loop, deps_.background),
+      connection_log_(logger_, "peer") {
+  Status status = inspect_directory();
+  if (status.ok()) status = read_flags();
+  if (status.ok()) status = listen();
+  status.ok() ? timer_.arm(0) : finish(status);
+}
+
+Status Joiner::inspect_directory() {
+  state_.own_urls = member::url_texts(deps_.options.initial_advertise_peer_urls);
+  std::ranges::sort(state_.own_urls);
+  const auto record = directory_.read_record();
+  GATEHOUSE_RETURN_IF_ERROR(record.status());
+  const Result<bool> database = directory_.has_database();
+  GATEHOUSE_RETURN_IF_ERROR(database.status());
+  if (record->has_value()) {
+    candidate_ = **record;
+    state_.replaces = candidate_.replaces();
+  } else if (setback_.status.code() == StatusCode::kAborted) {
+    state_.removed = setback_.member_id;
+    candidate_.set_reason("its data belongs to the removed member " +
+                          schema::id_text(state_.removed));
+  } else if (!setback_.status.ok()) {
+    state_.damaged = true;
+    const std::string& message = setback_.status.message();
+    candidate_.set_reason(message.substr(0, message.find(replica::kLostEntriesAdvice)));
+  } else {
+    state_.damaged = *database;
+    candidate_.set_reason(*database ? "its write-ahead log is missing"
+                                    : "its data directory is empty");
+  }
+  candidate_.set_name(deps_.options.name);
+  candidate_.mutable_peer_urls()->Assign(state_.own_urls.begin(), state_.own_urls.end());
+  LOG_INFO(logger_, "autopilot is looking for the cluster", {"reason", candidate_.reason()},
+           {"data-dir", deps_.options.data_dir});
+  return Status();
+}
+
+Status Joiner::read_flags() {
+  const member::Options& options = deps_.options;
+  state_.may_join = !options.join.empty();
+  learn(member::url_texts(options.join), /*required=*/false);
+  const bool blank = response().blank();
+  // A discovery service registers its callers, and is usually gone once the cluster runs.
+  if (!blank && !options.discovery.endpoints.empty()) return Status();
+  const Result<membership::InitialCluster> initial = member::find_initial_cluster(options, logger_);
+  if (!initial.ok()) return blank ? initial.status() : Status();
+
+  const auto own = initial->find(options.name);
+  state_.founder = blank && options.new_cluster && (own != initial->end() || !state_.may_join);
+  if (state_.founder) {
+    GATEHOUSE_RETURN_IF_ERROR(membership::check_new_cluster(*initial, options.name, state_.own_urls,
+                                                            member::resolve_url));
+    founders_ = membership::initial_members(*initial, options.initial_cluster_token);
+  }
+  // The cluster may know this member by another spelling of its address.
+  if (own != initial->end()) {
+    state_.own_urls.insert(state_.own_urls.end(), own->second.begin(), own->second.end());
+  }
+  for (const auto& [name, urls] : *initial) learn(urls, /*required=*/true);
+  return Status();
+}
+
+Status Joiner::listen() {
+  httpio::HttpServerOptions server;
+  server.connection = transport::peer_connection_options({});
+  if (!deps_.options.peer_skip_client_san_verification) {
+    server.connection.certificate_check = &certificate_names_;
+  }
+  server_.emplace(
+      loop_, std::vector{&loop_}, [this](env::Executor&) { return std::make_unique<Port>(*this); },
+      server, &connection_log_);
+  for (const member::Url& url : deps_.options.listen_peer_urls) {
+    GATEHOUSE_RETURN_IF_ERROR(
+        server_->listen(url.address(), url.tls() ? deps_.listening : nullptr).status());
+  }
+  return Status();
+}
+
+void Joiner::learn(const std::vector<std::string>& urls, bool required) {
+  for (const std::string& url : urls) {
+    if (urls_.size() < kMaxPeerUrls && std::ranges::count(state_.own_urls, url) == 0) {
+      urls_[url] |= required;
+    }
+  }
+}
+
+autopilotpb::Response Joiner::response() const {
+  autopilotpb::Response out;
+  out.set_blank(!state_.damaged && state_.removed == 0 && state_.replaces == 0);
+  if (!applying_) return out;
+  const DiskSpace space = deps_.disk.measure(deps_.options.data_dir);
+  const uint64_t log_bytes = deps_.options.wal_dir.empty() ? 2 * wal::Options().segment_bytes : 0;
+  const uint64_t overhead = space.reserve_bytes() + log_bytes;
+  *out.mutable_candidate() = candidate_;
+  out.mutable_candidate()->set_usable_bytes(std::max(space.assumed_free_bytes(), overhead) -
+                                            overhead);
+  return out;
+}
+
+void Joiner::poll() {
+  if (!began_ms_) {
+    began_ms_ = loop_.now_ms();
+    next_log_ms_ = *began_ms_ + kFirstLogMs;
+  }
+  state_.listened = loop_.now_ms() >= *began_ms_ + dial_timeout_ms(deps_.options) + kJoinPollMs;
+  autopilotpb::Request request;
+  request.set_list_members(true);
+  if (applying_) *request.mutable_candidate_urls() = candidate_.peer_urls();
+  std::vector<Poll::Target> targets;
+  targets.reserve(urls_.size());
+  for (const auto& [url, required] : urls_) targets.push_back({{url}});
+  poll_->start(std::move(targets), request, [this](const std::vector<Poll::Answer>& answers) {
+    state_.peers.clear();
+    for (const Poll::Answer& answer : answers) state_.peers.push_back(interpret(answer));
+    if (urls_.size() > answers.size()) return timer_.arm(0);  // hear the new peers first
+    take(next_step(state_));
+  });
+}
+
+PeerView Joiner::interpret(const Poll::Answer& answer) {
+  PeerView peer;
+  peer.url = answer.target.urls.front();
+  peer.required = urls_.at(peer.url);
+  if (!answer.status.ok()) {
+    peer.note = answer.status.message();
+  } else if (answer.cluster_id == 0) {
+    peer.kind = answer.response.blank() ? PeerView::Kind::kBlank : PeerView::Kind::kLost;
+  } else {
+    peer.kind = PeerView::Kind::kMember;
+    peer.cluster_id = answer.cluster_id;
+    peer.managed = !answer.unmanaged;
+    peer.empty_log = answer.response.blank();
+    peer.note = answer.response.report().waiting();
+    if (auto members = schema::parse_members(answer.response.members()); members.ok()) {
+      peer.members = std::move(*members);
+      peer.confirmed = answer.response.confirmed();
+    }
+    for (const membership::Member& each : peer.members) learn(each.peer_urls, /*required=*/true);
+  }
+  return peer;
+}
+
+void Joiner::take(const JoinStep& step) {
+  switch (step.kind) {
+    case JoinStep::Kind::kWait:
+      return wait(step.reason);
+    case JoinStep::Kind::kGiveUp:
+      if (state_.removed != 0) return finish(setback_.status);
+      return finish(Status(StatusCode::kFailedPrecondition,
+                           "cannot start because " + candidate_.reason() + "; " + step.reason));
+    case JoinStep::Kind::kFound:
+      LOG_INFO(logger_, "autopilot is starting a new cluster: no initial member has data");
+      return finish(member::InitialMembers{founders_});
+    case JoinStep::Kind::kAdopt:
+      return finish(adopt(step));
+    case JoinStep::Kind::kReplace:
+      if (const Status status = ask_to_replace(*step.member); !status.ok()) return finish(status);
+      break;
+    case JoinStep::Kind::kApply:
+      if (state_.replaces == 0) candidate_.set_reason("it was started with --join");
+      break;
+  }
+  applying_ = true;
+  if (!step.source->note.empty()) return wait(step.source->note);
+  wait(
+      "the cluster has not admitted this member yet. If this lasts, check that the other members "
+      "can reach " +
+      candidate_.peer_urls(0) + " and that no other process uses that URL");
+}
+
+Status Joiner::ask_to_replace(const membership::Member& former) {
+  std::vector<std::string> urls = former.peer_urls;
+  std::ranges::sort(urls);
+  candidate_.mutable_peer_urls()->Assign(urls.begin(), urls.end());
+  if (state_.replaces == former.id) return Status();
+  candidate_.set_replaces(former.id);
+  candidate_.set_stay_learner(former.is_learner && !is_promotable(former.id));
+  applying_ = false;  // until the record is durable
+  GATEHOUSE_RETURN_IF_ERROR(directory_.write_record(candidate_));
+  state_.replaces = former.id;
+  LOG_WARN(logger_, "autopilot is replacing this member", {"reason", candidate_.reason()},
+           {"former-member-id", schema::id_text(former.id)});
+  return Status();
+}
+
+Result<member::InitialMembers> Joiner::adopt(const JoinStep& step) {
+  if (!response().blank()) {
+    const Result<std::string> moved = directory_.set_aside();
+    GATEHOUSE_RETURN_IF_ERROR(moved.status());
+    if (!moved->empty()) {
+      LOG_WARN(logger_, "autopilot moved the former data aside; delete it when no longer needed",
+               {"path", *moved});
+    }
+    GATEHOUSE_RETURN_IF_ERROR(directory_.remove_record());
+  }
+  LOG_INFO(logger_, "autopilot is joining the cluster",
+           {"cluster-id", schema::id_text(step.source->cluster_id)},
+           {"local-member-id", schema::id_text(step.member->id)},
+           {"is-learner", step.member->is_learner});
+  member::InitialMembers initial{step.source->members, step.source->cluster_id};
+  // Storage finds this member by its name, which need not be unique in the cluster.
+  for (membership::Member& each : initial.members) {
+    each.name = each.id == step.member->id ? deps_.options.name : schema::id_text(each.id);
+  }
+  return initial;
+}
+
+void Joiner::wait(const std::string& reason) {
+  if (state_.listened && loop_.now_ms() >= next_log_ms_) {
+    next_log_ms_ = loop_.now_ms() + kLogIntervalMs;
+    LOG_WARN(logger_, "autopilot is waiting to join the cluster", {"reason", reason});
+  }
+  timer_.arm(kJoinPollMs);
+}
+
+void Joiner::finish(Result<member::InitialMembers> result) {
+  if (!done_) return;
+  timer_.cancel();
+  poll_.reset();
+  auto report = [done = std::exchange(done_, nullptr), result = std::move(result)]() mutable {
+    done(std::move(result));
+  };
+  if (server_) {
+    server_->drain(0, std::move(report));
+  } else {
+    loop_.post(std::move(report));
+  }
+}
+
+}  // namespace gatehouse::autopilot

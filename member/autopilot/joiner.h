@@ -1,0 +1,104 @@
+// Joiner: finds a place in a cluster for a process without usable data, by repeating
+// next_step() (join_policy.h) on what its peers answer.
+//
+// Meanwhile it listens on the peer URLs, without taking part in Raft. That lets founders see each
+// other, lets the coordinator verify who is at a member's URL, and reveals the members that the
+// command line does not name, because they keep dialing.
+//
+// Thread: that of its loop.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/httpio/connection_log.h"
+#include "common/httpio/server.h"
+#include "common/net/tcp_dialer.h"
+#include "member/autopilot/directory.h"
+#include "member/autopilot/disk_guard.h"
+#include "member/autopilot/join_policy.h"
+#include "member/autopilot/poll.h"
+#include "member/bootstrap/initial_members.h"
+#include "member/peers/certificate_names.h"
+
+namespace gatehouse::autopilot {
+
+// How the previous run of the member in this process ended.
+struct Setback {
+  Status status;  // kDataLoss: its data is unusable; kAborted: it was removed
+  uint64_t member_id = 0;
+
+  bool calls_for_rejoin(const member::Options& options) const {
+    return options.autopilot && !options.force_new_cluster &&
+           (status.code() == StatusCode::kDataLoss || status.code() == StatusCode::kAborted);
+  }
+};
+
+// False if the member should start from its data directory. Blocks.
+Result<bool> needs_joiner(env::FileSystem& files, const member::Options& options,
+                          const Setback& setback);
+
+class Joiner {
+ public:
+  // All references outlive the joiner. The TLS contexts may be null.
+  struct Deps {
+    const member::Options& options;
+    Disk disk;
+    env::BackgroundPool& background;
+    tls::ReloadingContext* listening = nullptr;
+    const tls::ReloadingContext* dialing = nullptr;
+  };
+  // On success the data directory is ready for a first start. kAborted: the member stays removed.
+  using Done = UniqueFunction<void(Result<member::InitialMembers>)>;
+
+  // `done` runs once, in a later turn, when the peer port is closed. Only then may the joiner be
+  // destroyed. The constructor blocks for DNS or discovery.
+  Joiner(loop::EventLoop& loop, Deps deps, Setback setback, log::Logger logger, Done done);
+
+  // `done` gets kCanceled, unless the result is already decided.
+  void cancel() { finish(Status(StatusCode::kCanceled, "interrupted")); }
+
+ private:
+  class Port;
+
+  Status inspect_directory();
+  Status read_flags();
+  Status listen();
+  void learn(const std::vector<std::string>& urls, bool required);
+  autopilotpb::Response response() const;
+
+  void poll();
+  PeerView interpret(const Poll::Answer& answer);
+  void take(const JoinStep& step);
+  Status ask_to_replace(const membership::Member& former);
+  Result<member::InitialMembers> adopt(const JoinStep& step);
+  void wait(const std::string& reason);
+  void finish(Result<member::InitialMembers> result);
+
+  loop::EventLoop& loop_;
+  const Deps deps_;
+  const Setback setback_;
+  const log::Logger logger_;
+  Done done_;  // null once finished
+  const DataDirectory directory_;
+  net::TcpDialer dialer_;
+  std::optional<Poll> poll_;
+  member::CertificateNames certificate_names_;
+  httpio::ConnectionLog connection_log_;
+  std::optional<httpio::HttpServer> server_;
+
+  JoinState state_;
+  std::vector<membership::Member> founders_;
+  std::map<std::string, bool> urls_;  // of peers, with PeerView::required
+  autopilotpb::Candidate candidate_;
+  bool applying_ = false;  // candidate_ is offered to the cluster
+  std::optional<uint64_t> began_ms_;
+  uint64_t next_log_ms_ = 0;
+  env::Timer timer_{loop_, [this] { poll(); }};
+};
+
+}  // namespace gatehouse::autopilot

@@ -1,0 +1,320 @@
+#include "member/autopilot/policy.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/codec/crc32c.h"
+
+namespace gatehouse::autopilot {
+
+namespace {
+
+using autopilotpb::MemberReport;
+using Kind = Action::Kind;
+
+// NOSPACE is cleared below this share of the quota, so that the next write does not raise it again.
+constexpr uint64_t kRoomPercent = 90;
+constexpr uint64_t kNearQuotaPercent = 80;
+constexpr uint64_t kLargeDatabaseBytes = 100 * kMiB;
+// The unused share of a database at which defragmentation pays.
+constexpr uint64_t kUnusedPercentIfLarge = 45;
+constexpr uint64_t kUnusedPercentNearQuota = 25;
+constexpr uint64_t kUnusedPercentIfFull = 5;
+constexpr uint64_t kDefragmentPauseMs = 600'000;
+constexpr uint64_t kDefragmentPauseIfFullMs = 5'000;
+constexpr uint64_t kDefragmentRetryMs = 60'000;
+// What a defragmentation leaves free for deletes while other writes are refused.
+constexpr uint64_t kEmergencyReserveBytes = 32 * kMiB;
+
+Action blocked(std::string reason) { return {Kind::kWait, 0, std::move(reason)}; }
+
+bool reaches(uint64_t part, uint64_t percent, uint64_t whole) {
+  return whole != 0 && part >= whole / 100 * percent;
+}
+
+bool healthy(const ClusterState& state, const MemberState& each) {
+  if (!each.report) return each.unmanaged && each.connected;
+  return each.report->working() && each.report->applied_index() >= state.settled_index;
+}
+
+template <typename Predicate>
+size_t count_voters(const ClusterState& state, Predicate matches) {
+  return static_cast<size_t>(std::ranges::count_if(state.members, [&](const MemberState& each) {
+    return !each.member.is_learner && matches(each);
+  }));
+}
+
+size_t voters(const ClusterState& state) {
+  return count_voters(state, [](const MemberState&) { return true; });
+}
+
+size_t healthy_voters(const ClusterState& state) {
+  return count_voters(state, [&](const MemberState& each) { return healthy(state, each); });
+}
+
+const MemberState* find_member(const ClusterState& state, uint64_t id) {
+  for (const MemberState& each : state.members) {
+    if (each.member.id == id) return &each;
+  }
+  return nullptr;
+}
+
+// --- Membership
+
+// Silence is never a reason for removal: the process at the member's own URL must ask for it.
+Action remove_replaced(const ClusterState& state) {
+  for (const autopilotpb::Candidate& candidate : state.candidates) {
+    const MemberState* former = find_member(state, candidate.replaces());
+    if (former != nullptr && !former->report && !former->unmanaged &&
+        has_any_url(former->member, urls_of(candidate))) {
+      return {Kind::kRemove, former->member.id, candidate.reason()};
+    }
+  }
+  return {};
+}
+
+Action promote_learner(const ClusterState& state) {
+  for (const MemberState& each : state.members) {
+    if (each.member.is_learner && is_promotable(each.member.id) && each.member.started() &&
+        each.report && each.connected && healthy(state, each)) {
+      return {Kind::kPromote, each.member.id, "it has caught up with the leader"};
+    }
+  }
+  return {};
+}
+
+Action admit(const ClusterState& state, size_t index) {
+  const autopilotpb::Candidate& candidate = state.candidates[index];
+  std::string learners;
+  uint64_t database_bytes = 0;
+  for (const MemberState& each : state.members) {
+    if (has_any_url(each.member, urls_of(candidate))) return {};
+    if (each.report) database_bytes = std::max(database_bytes, each.report->database_bytes());
+    if (!each.member.is_learner) continue;
+    if (is_promotable(each.member.id) && each.report) return {};  // one transfer at a time
+    learners += (learners.empty() ? "" : ", ") + display_name(each.member);
+  }
+  if (state.members.size() - voters(state) >= state.max_learners) {
+    return blocked(candidate.name() + " cannot join because --max-learners is reached (" +
+                   learners + "). Promote or remove a learner, or raise the limit on all members");
+  }
+  if (candidate.usable_bytes() < database_bytes) {
+    return blocked(candidate.name() + " cannot join because its disk has no room for the " +
+                   "database. Free space there; set-aside-* directories hold its former data");
+  }
+  return {Kind::kAddLearner, 0, candidate.reason(), index};
+}
+
+Action add_learner(const ClusterState& state) {
+  Action waiting;
+  for (size_t i = 0; i < state.candidates.size(); ++i) {
+    Action action = admit(state, i);
+    if (action.kind == Kind::kAddLearner) return action;
+    if (waiting.kind == Kind::kNone) waiting = std::move(action);
+  }
+  return waiting;
+}
+
+// --- Corruption
+
+// The alarm does not identify the culprit: a corrupt leader blames all of its followers.
+Action resolve_corruption(const ClusterState& state) {
+  if (!state.hashed) return {Kind::kCompareHashes, 0, ""};
+  const auto comparable = [&](const MemberState& each) {
+    return each.hash && healthy(state, each);
+  };
+  const auto votes_for = [&](const MemberState& one) {
+    return count_voters(
+        state, [&](const MemberState& each) { return comparable(each) && each.hash == one.hash; });
+  };
+  const auto winner = std::ranges::find_if(
+      state.members, [&](const MemberState& each) { return votes_for(each) > voters(state) / 2; });
+  if (winner == state.members.end()) {
+    return blocked(
+        "CORRUPT is raised and no majority has the same data. Start all members; if their hashes "
+        "still differ, restore the cluster from a backup");
+  }
+  const size_t votes = votes_for(*winner);
+  const std::string tally =
+      std::to_string(votes) + " of " + std::to_string(voters(state)) + " voters";
+  for (const MemberState& each : state.members) {
+    if (!comparable(each) || each.hash == winner->hash) continue;
+    if (each.report) {
+      return {Kind::kReplace, each.member.id, "its hash differs from that of " + tally};
+    }
+    return blocked(display_name(each.member) + " is corrupt and does not run --autopilot. " +
+                   "Replace it with `gatehousectl member remove` and `member add`");
+  }
+  for (const uint64_t id : state.corrupt) {
+    const MemberState* blamed = find_member(state, id);
+    const bool removed = id != 0 && blamed == nullptr;
+    if (removed || (votes == voters(state) && (blamed == nullptr || comparable(*blamed)))) {
+      return {Kind::kClearCorrupt, id, tally + " have the same hash, and no member differs"};
+    }
+  }
+  return blocked(
+      "CORRUPT stays raised until every member has been compared. Start or remove the members that "
+      "are down");
+}
+
+// --- Space
+
+uint64_t unused_bytes(const MemberReport& report) {
+  return report.database_bytes() - std::min(report.database_bytes(), report.in_use_bytes());
+}
+
+bool is_full(const MemberReport& report) {
+  return report.disk_low() || reaches(report.database_bytes(), kRoomPercent, report.quota_bytes());
+}
+
+bool defragment_pays(const MemberReport& report, bool nospace) {
+  const uint64_t size = report.database_bytes();
+  const auto unused = [&](uint64_t percent) {
+    return reaches(unused_bytes(report), percent, size);
+  };
+  // The old file exists until the copy is complete.
+  const uint64_t reserve = nospace ? kEmergencyReserveBytes : report.reserve_bytes();
+  if (report.free_bytes() < report.in_use_bytes() + reserve) return false;
+  if (nospace) {
+    const uint64_t pause_ms =
+        report.defragment_failed() ? kDefragmentRetryMs : kDefragmentPauseIfFullMs;
+    const bool over_quota = reaches(size, kRoomPercent, report.quota_bytes());
+    return report.since_defragment_ms() >= pause_ms && unused(kUnusedPercentIfFull) &&
+           (over_quota || (report.disk_low() && unused_bytes(report) >= kMiB));
+  }
+  if (report.since_defragment_ms() < kDefragmentPauseMs) return false;
+  return (size >= kLargeDatabaseBytes && unused(kUnusedPercentIfLarge)) ||
+         (reaches(size, kNearQuotaPercent, report.quota_bytes()) &&
+          unused(kUnusedPercentNearQuota));
+}
+
+Action compact_expired(const ClusterState& state) {
+  if (state.nospace.empty() || state.compactable == 0) return {};
+  return {Kind::kCompact, 0,
+          "NOSPACE is raised, and the history before revision " +
+              std::to_string(state.compactable) + " is past --auto-compaction-retention"};
+}
+
+Action defragment_next(const ClusterState& state) {
+  const bool nospace = !state.nospace.empty();
+  if (!nospace && healthy_voters(state) < voters(state)) return {};
+  Action action;
+  for (const MemberState& each : state.members) {
+    if (!each.report || !healthy(state, each) || !defragment_pays(*each.report, nospace)) continue;
+    action = {Kind::kDefragment, each.member.id,
+              std::to_string(unused_bytes(*each.report)) + " of " +
+                  std::to_string(each.report->database_bytes()) + " bytes are unused"};
+    if (each.member.id != state.leader) break;  // the leader goes last
+  }
+  return action;
+}
+
+Action resolve_nospace(const ClusterState& state) {
+  if (state.nospace.empty()) return {};
+  for (const MemberState& each : state.members) {
+    if (!each.report || !is_full(*each.report)) continue;
+    return blocked("writes are refused because " + display_name(each.member) +
+                   (each.report->disk_low()
+                        ? " is low on disk space. Free space there"
+                        : " has reached its quota. Raise --quota-backend-bytes") +
+                   ", or delete keys and run `gatehousectl compact`");
+  }
+  Action waiting;
+  for (const uint64_t id : state.nospace) {
+    // A member that is down must not block writes. It raises its alarm again when it returns.
+    const MemberState* owner = find_member(state, id);
+    if (owner == nullptr || owner->report || !(owner->connected || owner->unmanaged)) {
+      return {Kind::kClearNoSpace, id, "there is room on disk and within the quota"};
+    }
+    waiting = blocked(display_name(owner->member) + " raised NOSPACE and does not report to the " +
+                      "autopilot. Run `gatehousectl defrag` on it, then `alarm disarm`");
+  }
+  return waiting;
+}
+
+}  // namespace
+
+Action decide(const ClusterState& state) {
+  if (state.leader == 0 || healthy_voters(state) <= voters(state) / 2) {
+    return blocked(
+        "there is no healthy majority. Start the members that are down. If a majority has lost its "
+        "data, restart a member that has the data once with --force-new-cluster, or restore a "
+        "backup");
+  }
+  for (const MemberState& each : state.members) {
+    if (each.report && each.report->defragmenting() && each.report->working()) return {};
+  }
+  if (Action action = remove_replaced(state); action.kind != Kind::kNone) return action;
+  // No member is added meanwhile: it could receive the corrupt copy.
+  if (!state.corrupt.empty()) return resolve_corruption(state);
+
+  Action waiting;
+  for (const auto rule :
+       {promote_learner, add_learner, compact_expired, defragment_next, resolve_nospace}) {
+    Action action = rule(state);
+    if (action.kind == Kind::kNone) continue;
+    if (action.kind != Kind::kWait) return action;
+    waiting = std::move(action);
+  }
+  return waiting;
+}
+
+const MemberState* coordinator(const ClusterState& state) {
+  const MemberState* leader = find_member(state, state.leader);
+  if (leader == nullptr || !leader->unmanaged) return leader;
+  for (const MemberState& each : state.members) {
+    if (!each.member.is_learner && each.report && healthy(state, each)) return &each;
+  }
+  return nullptr;
+}
+
+std::string_view action_name(Action::Kind kind) {
+  switch (kind) {
+    case Kind::kNone:
+      return "none";
+    case Kind::kWait:
+      return "wait";
+    case Kind::kCompareHashes:
+      return "compare-hashes";
+    case Kind::kReplace:
+      return "replace";
+    case Kind::kRemove:
+      return "remove";
+    case Kind::kAddLearner:
+      return "add-learner";
+    case Kind::kPromote:
+      return "promote";
+    case Kind::kCompact:
+      return "compact";
+    case Kind::kDefragment:
+      return "defragment";
+    case Kind::kRaiseNoSpace:
+      return "raise-nospace";
+    case Kind::kClearNoSpace:
+      return "clear-nospace";
+    case Kind::kClearCorrupt:
+      return "clear-corrupt";
+  }
+  return {};
+}
+
+uint64_t promotable_id(uint64_t random) {
+  const auto low = static_cast<uint32_t>(random);
+  return uint64_t{codec::crc32c("autopilot " + std::to_string(low), 0)} << 32 | low;
+}
+
+bool is_promotable(uint64_t id) { return promotable_id(id) == id; }
+
+std::string display_name(const membership::Member& member) {
+  return member.started() ? member.name : schema::id_text(member.id);
+}
+
+bool has_any_url(const membership::Member& member, const std::vector<std::string>& urls) {
+  return std::ranges::find_first_of(member.peer_urls, urls) != member.peer_urls.end();
+}
+
+std::vector<std::string> urls_of(const autopilotpb::Candidate& candidate) {
+  return {candidate.peer_urls().begin(), candidate.peer_urls().end()};
+}
+
+}  // namespace gatehouse::autopilot

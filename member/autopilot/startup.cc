@@ -1,0 +1,58 @@
+#include "member/autopilot/startup.h"
+
+#include <csignal>
+#include <utility>
+
+#include "common/env/watchdog.h"
+#include "common/loop/signals.h"
+#include "member/autopilot/policy.h"
+#include "member/bootstrap/join.h"
+
+namespace gatehouse::autopilot {
+
+Result<std::optional<member::InitialMembers>> prepare_start(
+    env::FileSystem& files, const member::Options& options, tls::ReloadingContext* listening,
+    const tls::ReloadingContext* dialing, const Setback& setback, const log::Logger& logger,
+    int& signal) {
+  release_ballast(files, options.data_dir);  // the last run may have ended on a full disk
+  const Result<bool> needed = needs_joiner(files, options, setback);
+  GATEHOUSE_RETURN_IF_ERROR(needed.status());
+  if (!*needed) return std::optional<member::InitialMembers>();
+
+  Result<member::InitialMembers> initial = internal_error("the joiner did not finish");
+  {
+    loop::EventLoop loop;
+    env::BackgroundThreads background;
+    Joiner joiner(loop, {options, {files}, background, listening, dialing}, setback, logger,
+                  [&](Result<member::InitialMembers> result) {
+                    initial = std::move(result);
+                    loop.stop();
+                  });
+    const loop::SignalWatcher signals(loop, {SIGTERM, SIGINT}, [&](int received) {
+      signal = received;
+      joiner.cancel();
+    });
+    const env::Watchdog watchdog(loop, {}, [](const Status&) {});
+    loop.run();
+    background.wait();
+  }
+  if (signal != 0) return Status(StatusCode::kCanceled, "interrupted");
+  GATEHOUSE_RETURN_IF_ERROR(initial.status());
+
+  std::vector<std::string> urls;
+  bool admitted_by_autopilot = false;
+  for (const membership::Member& each : initial->members) {
+    if (each.name == options.name) {
+      admitted_by_autopilot = is_promotable(each.id);
+    } else if (!each.client_urls.empty()) {
+      urls.insert(urls.end(), each.peer_urls.begin(), each.peer_urls.end());
+    }
+  }
+  // An operator may have added this member to a cluster of any etcd release.
+  if (!admitted_by_autopilot && !urls.empty()) {
+    GATEHOUSE_RETURN_IF_ERROR(member::check_cluster_version(options, urls, dialing, logger));
+  }
+  return std::optional(std::move(*initial));
+}
+
+}  // namespace gatehouse::autopilot

@@ -1,0 +1,97 @@
+#!/usr/bin/env python3
+"""The autopilot with a full quota, a full filesystem, and directories that are mount points."""
+
+import os
+import shutil
+
+import support
+from autopilot_support import AutopilotCase, await_log, call, put
+from support import b64, wait_for
+
+MIB = 1 << 20
+NOSPACE = "database space exceeded"
+
+
+class Space(AutopilotCase):
+    def fill(self, member, key_of, size):
+        for i in range(1000):
+            if NOSPACE in (put(member, key_of(i), "x" * size) or ""):
+                return
+        self.fail("no write was refused")
+
+    def test_quota_is_recovered_within_the_retention(self):
+        members = self.cluster(f"--quota-backend-bytes={8 * MIB}", "--auto-compaction-mode=revision",
+                               "--auto-compaction-retention=10")
+        self.fill(members[0], lambda _: "key", 100_000)
+        self.await_actions(members.leader(), "compact", "defragment", "clear-nospace")
+        revision = int(call(members[0], "/v3/kv/range", {"key": b64("canary")})["header"]["revision"])
+        self.ctl(members[0], "get", "canary", f"--rev={revision - 10}")
+        self.refused(members[0], "compacted", "get", "canary", "--rev=2")
+        wait_for(lambda: put(members[1], "key") is None, "a write")
+
+    def test_without_a_retention_nothing_is_compacted(self):
+        member = self.cluster(f"--quota-backend-bytes={4 * MIB}", count=1)[0]
+        self.fill(member, lambda _: "key", 100_000)
+        await_log(member, "has reached its quota")
+        self.ctl(member, "get", "canary", "--rev=2")
+        self.ctl(member, "compact", call(member, "/v3/kv/range", {"key": b64("canary")})["header"]["revision"])
+        wait_for(lambda: put(member, "key") is None, "a write")
+
+    def test_a_full_filesystem_serves_reads_and_deletes(self):
+        members = self.prepare()
+        small = members[2]
+        self.mount(small, small.data_dir, 400)
+        self.start(members)
+        ballast = small.data_dir / "member/.ballast"
+        wait_for(lambda: ballast.exists() and shutil.disk_usage(small.data_dir).used > 150 * MIB, "the ballast")
+        with open(small.data_dir / ".filler", "wb") as filler:
+            def leave_free(size):
+                os.posix_fallocate(filler.fileno(), os.fstat(filler.fileno()).st_size, shutil.disk_usage(small.data_dir).free - size)
+
+            leave_free(135 * MIB)
+            self.fill(members[0], lambda i: f"fill/{i}", 200_000)
+            await_log(small, "is low on disk space")
+            committed = members.status(small)["raftIndex"]
+            for member in members.all * 10:
+                self.assertIn(NOSPACE, put(member, "refused"))
+            self.assertLess(members.status(small)["raftIndex"], committed + 10, "refused writes entered the log")
+
+            leave_free(0)
+            wait_for(lambda: not ballast.exists(), "the ballast to be released")
+            self.assertEqual(self.ctl(small, "del", "fill/0"), "1")
+            small.stop()
+            small.spawn()
+            self.await_member(small)
+            self.assertEqual(self.ctl(small, "del", "fill/1"), "1")
+            filler.truncate(0)
+        wait_for(lambda: put(small, "after") is None, "a write")
+        members.assert_same()
+
+    def test_mount_points_and_a_crash_at_each_step(self):
+        members = self.prepare()
+        victim, wal = members[0], members.directory / "wal"
+        self.mount(victim, victim.data_dir, 400)
+        self.mount(victim, wal, 600)
+        victim.argv.append(f"--wal-dir={wal}")
+        former = self.await_member(self.start(members)[0])
+        victim.stop()
+        garbage = b"garbage" * 9999
+        (victim.data_dir / "member/snap/db").write_bytes(garbage)
+        for reached in (lambda: "looking for the cluster" in victim.log(),
+                        lambda: b"replacing this member" in victim.log_path.read_bytes(),
+                        lambda: former not in str(self.listed(members[1]) or former),
+                        lambda: len(self.listed(members[1])) == 3,
+                        (victim.data_dir / "set-aside-1").exists,
+                        lambda: "now serving" in victim.log()):
+            victim.spawn()
+            wait_for(reached, "the next step")
+            victim.kill()
+        victim.spawn()
+        self.await_member(victim, former)
+        self.assertEqual((victim.data_dir / "set-aside-1/member/snap/db").read_bytes(), garbage)
+        self.assertTrue(list(wal.glob("set-aside-1/*.wal")))
+        self.assertEqual(len(self.listed(victim)), 3)
+
+
+if __name__ == "__main__":
+    support.main()

@@ -1,0 +1,105 @@
+"""What the autopilot tests share."""
+
+import http.client
+import json
+import shutil
+import subprocess
+
+import support
+from support import Case, b64, cluster, wait_for
+
+CANARY = "written before the incident"
+
+
+def call(member, path, body=None, token=None):
+    """The JSON of a REST call, or of a GET without `body`. Failures have a "code"."""
+    connection = http.client.HTTPConnection(member.endpoint, timeout=10)
+    try:
+        connection.request("GET" if body is None else "POST", path, None if body is None else json.dumps(body),
+                           {"Authorization": token} if token else {})
+        return json.loads(connection.getresponse().read())
+    except (OSError, http.client.HTTPException) as error:
+        return {"code": 14, "message": str(error)}
+    finally:
+        connection.close()
+
+
+def put(member, key, value="v"):
+    """The error message, or None."""
+    return call(member, "/v3/kv/put", {"key": b64(key), "value": b64(value)}).get("message")
+
+
+def wipe(member):
+    member.kill()
+    shutil.rmtree(member.data_dir)
+
+
+def corrupt(member):
+    """Changes a value in the database without making the file invalid."""
+    member.stop()
+    file = member.data_dir / "member/snap/db"
+    assert CANARY.encode() in file.read_bytes()
+    file.write_bytes(file.read_bytes().replace(CANARY.encode(), CANARY.upper().encode()))
+
+
+def await_log(member, text):
+    wait_for(lambda: text in member.log() or not member.check_alive(), f"{member.name} to log {text!r}")
+
+
+class AutopilotCase(Case):
+    login = None  # the body of an authentication request
+
+    def prepare(self, *flags, count=3):
+        return support.Members(self, [support.MEMBER_BINARY()] * count, ["--autopilot", *flags], start=False)
+
+    def start(self, members):
+        members.start()
+        wait_for(lambda: put(members[0], "canary", CANARY) is None, "a write")
+        for member in members.all:
+            self.await_member(member)
+        return members
+
+    def cluster(self, *flags, count=3):
+        return self.start(self.prepare(*flags, count=count))
+
+    def newcomer(self, members, name, through):
+        """A member whose command line has --join instead of the --initial-cluster flags; not started."""
+        member = members._member(support.MEMBER_BINARY(), name, members._ports(), "")
+        member.argv = [*support.without_first_start(member.argv), f"--initial-advertise-peer-urls={member.peer_url}",
+                       f"--join={through.peer_url}"]
+        member.argv.remove("--autopilot")
+        members.all.append(member)
+        return member
+
+    def mount(self, member, directory, size_mib):
+        directory.mkdir(parents=True)
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size_mib}m,mode=0700", "autopilot", directory]).returncode:
+            raise cluster.NotHere("mounting a tmpfs needs root")
+        self.addCleanup(subprocess.run, ["umount", directory], check=True)
+        self.addCleanup(member.kill)
+
+    def call(self, member, path, body=None):
+        return call(member, path, body, self.login and call(member, "/v3/auth/authenticate", self.login).get("token"))
+
+    def listed(self, through):
+        answer = self.call(through, "/v3/cluster/member/list", {"linearizable": True})
+        return {each.get("name"): each for each in answer.get("members", [])}
+
+    def await_member(self, member, former=None):
+        """Waits until it is a voter whose ID is not `former`, and checks its data. Returns the ID."""
+        def voter():
+            member.check_alive()
+            entry = self.listed(member).get(member.name, {})
+            return entry.get("clientURLs") and not entry.get("isLearner") and entry["ID"] != former and entry["ID"]
+        identity = wait_for(voter, f"{member.name} to be a voter")
+        pairs = wait_for(lambda: self.call(member, "/v3/kv/range", {"key": b64("canary")}).get("kvs"), "a read")
+        self.assertEqual(pairs[0]["value"], b64(CANARY))
+        return identity
+
+    def await_actions(self, member, *expected):
+        """Waits until the page shows these successful actions in this order, possibly among others. Returns all."""
+        def shown():
+            actions = self.call(member, "/ui/members").get("autopilot", {}).get("actions", [])[::-1]
+            names = (each["action"] for each in actions if each["reason"] and not each["error"])
+            return all(name in names for name in expected) and actions
+        return wait_for(shown, f"the page to show {expected}")

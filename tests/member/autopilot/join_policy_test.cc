@@ -1,0 +1,97 @@
+#include "member/autopilot/join_policy.h"
+
+#include <gtest/gtest.h>
+
+namespace gatehouse::autopilot {
+namespace {
+
+// The founder "a" of the cluster a, b, c. Both peers are silent.
+class JoinPolicyTest : public testing::Test {
+ protected:
+  using Step = JoinStep::Kind;
+  using Peer = PeerView::Kind;
+
+  static void run(PeerView& peer, bool knows_a_has_served) {
+    peer.kind = Peer::kMember;
+    peer.cluster_id = 9;
+    peer.managed = true;
+    peer.members = {{1, {"a"}}, {2, {"b"}}, {3, {"c"}}};
+    if (knows_a_has_served) peer.members[0].client_urls = {"client"};
+  }
+  Step next() const { return next_step(state_).kind; }
+
+  JoinState state_{.own_urls = {"a"}, .founder = true, .listened = true, .peers = {{"b"}, {"c"}}};
+  PeerView& b_ = state_.peers[0];
+  PeerView& c_ = state_.peers[1];
+};
+
+TEST_F(JoinPolicyTest, FoundsOnlyIfEveryoneIsBlank) {
+  b_.kind = Peer::kBlank;
+  EXPECT_EQ(next(), Step::kWait);
+  c_.kind = Peer::kLost;
+  EXPECT_EQ(next(), Step::kWait);
+  run(c_, true);
+  EXPECT_EQ(next(), Step::kWait);
+  c_ = {.url = "c", .kind = Peer::kBlank};
+  EXPECT_EQ(next(), Step::kFound);
+  state_.listened = false;
+  EXPECT_EQ(next(), Step::kWait);
+}
+
+TEST_F(JoinPolicyTest, OneOutdatedWitnessDoesNotProveAnIdUnused) {
+  run(b_, false);
+  EXPECT_EQ(next(), Step::kWait);
+  run(c_, true);
+  EXPECT_EQ(next(), Step::kWait);
+  run(c_, false);
+  EXPECT_EQ(next(), Step::kAdopt);
+  state_.damaged = true;
+  EXPECT_EQ(next(), Step::kWait);
+}
+
+// Otherwise a new cluster of five could stop at two members.
+TEST_F(JoinPolicyTest, AFounderWithAnEmptyLogHidesNothing) {
+  run(b_, false);
+  run(c_, false);
+  c_.members.clear();
+  EXPECT_EQ(next(), Step::kWait);
+  c_.empty_log = true;
+  EXPECT_EQ(next(), Step::kAdopt);
+}
+
+TEST_F(JoinPolicyTest, ReplacesItsFormerSelf) {
+  state_.damaged = true;
+  run(b_, true);
+  b_.confirmed = true;
+  EXPECT_EQ(next(), Step::kReplace);
+  state_.replaces = 1;
+  b_.members.erase(b_.members.begin());
+  EXPECT_EQ(next(), Step::kApply);
+  b_.members.push_back({4, {"a"}, true});
+  EXPECT_EQ(next(), Step::kAdopt);
+}
+
+TEST_F(JoinPolicyTest, ARemovedMemberReturnsOnlyEmptyAndWithJoin) {
+  run(b_, true);
+  b_.confirmed = true;
+  b_.members.erase(b_.members.begin());
+  EXPECT_EQ(next(), Step::kGiveUp);
+  state_.may_join = true;
+  EXPECT_EQ(next(), Step::kApply);
+  state_.damaged = true;
+  EXPECT_EQ(next(), Step::kGiveUp);
+  state_.damaged = false;
+  state_.removed = 1;
+  EXPECT_EQ(next(), Step::kGiveUp);
+}
+
+TEST_F(JoinPolicyTest, DoesNotChooseBetweenClusters) {
+  run(b_, true);
+  run(c_, true);
+  b_.confirmed = true;
+  c_.cluster_id = 8;
+  EXPECT_EQ(next(), Step::kWait);
+}
+
+}  // namespace
+}  // namespace gatehouse::autopilot
