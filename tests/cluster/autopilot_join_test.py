@@ -3,8 +3,9 @@
 
 import signal
 
-import support
 from autopilot_support import AutopilotCase, await_log, wipe
+
+import support
 from support import wait_for
 
 

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """The autopilot in a cluster that etcd leads."""
 
-import support
 from autopilot_support import AutopilotCase, await_log, corrupt, put, wipe
+
+import support
 from support import wait_for
 
 

@@ -3,11 +3,12 @@
 
 import shutil
 
-import support
+import support  # isort: skip  (adds tests/lib to the path)
 from autopilot_support import CANARY, AutopilotCase, call, corrupt, put, wipe
+
 from support import wait_for
 
-import certificates  # isort: skip
+import certificates
 
 
 class Rejoin(AutopilotCase):

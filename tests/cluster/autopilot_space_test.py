@@ -4,8 +4,9 @@
 import os
 import shutil
 
-import support
 from autopilot_support import AutopilotCase, await_log, call, put
+
+import support
 from support import b64, wait_for
 
 MIB = 1 << 20

@@ -73,7 +73,8 @@ class AutopilotCase(Case):
 
     def mount(self, member, directory, size_mib):
         directory.mkdir(parents=True)
-        if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size_mib}m,mode=0700", "autopilot", directory]).returncode:
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size_mib}m,mode=0700", "autopilot", directory],
+                          check=False).returncode:
             raise cluster.NotHere("mounting a tmpfs needs root")
         self.addCleanup(subprocess.run, ["umount", directory], check=True)
         self.addCleanup(member.kill)

@@ -28,3 +28,7 @@ set_tests_properties(examples/takeover PROPERTIES TIMEOUT 240 LABELS examples SK
 add_test(NAME examples/three-hosts COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/examples/service-discovery/three_hosts.py
          --bin $<TARGET_FILE_DIR:gatehouse-member> --outage 20)
 set_tests_properties(examples/three-hosts PROPERTIES TIMEOUT 300 LABELS examples SKIP_RETURN_CODE 77)
+
+add_test(NAME examples/self-healing COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/examples/self-healing/self_healing.py
+         --bin $<TARGET_FILE_DIR:gatehousectl>)
+set_tests_properties(examples/self-healing PROPERTIES TIMEOUT 300 LABELS examples)
