@@ -124,7 +124,7 @@ autopilotpb::MemberReport Autopilot::report() const {
   // which may never come while writes are refused.
   const uint64_t size = backend.size_bytes();
   out.set_database_bytes(std::max(size, backend.expected_size_bytes()));
-  out.set_in_use_bytes(backend.size_in_use_bytes() + out.database_bytes() - size);
+  out.set_in_use_bytes(backend.size_live_bytes() + out.database_bytes() - size);
   out.set_quota_bytes(deps_.state.quota_bytes);
   out.set_free_bytes(disk_guard_.data().assumed_free_bytes());
   out.set_reserve_bytes(disk_guard_.data().reserve_bytes());

@@ -163,6 +163,8 @@ class Backend {
 
   virtual uint64_t size_bytes() const = 0;         // allocated, as of the last commit
   virtual uint64_t size_in_use_bytes() const = 0;  // without free pages
+  // Also without the pages that only older states use: about what defragment() would leave.
+  virtual uint64_t size_live_bytes() const { return size_in_use_bytes(); }
   // About what size_bytes() will be once all that is published is committed: what the quota counts,
   // so that a store does not run over it by what fits between two commits.
   virtual uint64_t expected_size_bytes() const = 0;

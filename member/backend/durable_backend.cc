@@ -54,6 +54,7 @@ void DurableBackend::note_sizes() {
   const Meta& meta = store_->state()->meta();
   size_.store(meta.high_water * meta.page_bytes);
   size_in_use_.store((meta.high_water - store_->free_pages()) * meta.page_bytes);
+  size_live_.store(size_in_use_.load() - store_->pending_pages() * meta.page_bytes);
 }
 
 uint64_t DurableBackend::expected_size_bytes() const {

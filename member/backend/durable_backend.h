@@ -37,6 +37,7 @@ class DurableBackend final : public Backend, private Writer {
   Status health() const override;
   uint64_t size_bytes() const override { return size_.load(); }
   uint64_t size_in_use_bytes() const override { return size_in_use_.load(); }
+  uint64_t size_live_bytes() const override { return size_live_.load(); }
   uint64_t expected_size_bytes() const override;
   size_t open_readers() const override { return readers_->load(std::memory_order_relaxed); }
   Status snapshot(
@@ -102,6 +103,7 @@ class DurableBackend final : public Backend, private Writer {
   std::unique_ptr<Store> store_ GUARDED_BY(store_mutex_);
   std::atomic<uint64_t> size_{0};
   std::atomic<uint64_t> size_in_use_{0};
+  std::atomic<uint64_t> size_live_{0};
   std::atomic<uint64_t> waiting_{0};  // estimate of what is published and not committed
   uint64_t copies_ GUARDED_BY(replace_mutex_) = 0;
   std::atomic<int> defragmenting_{0};

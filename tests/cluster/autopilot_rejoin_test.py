@@ -3,9 +3,9 @@
 
 import shutil
 
-import support  # isort: skip  (adds tests/lib to the path)
 from autopilot_support import CANARY, AutopilotCase, call, corrupt, put, wipe
 
+import support
 from support import wait_for
 
 import certificates

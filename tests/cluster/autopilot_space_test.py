@@ -68,6 +68,18 @@ class Space(AutopilotCase):
         wait_for(lambda: put(small, "after") is None, "a write")
         members.assert_same()
 
+    def test_deleting_keys_recovers_a_filesystem_that_they_filled(self):
+        members = self.prepare(count=1)
+        member = members[0]
+        self.mount(member, member.data_dir, 320)
+        self.start(members)
+        self.fill(member, lambda i: f"fill/{i}", 200_000)
+        await_log(member, "is low on disk space")
+        self.ctl(member, "del", "fill/", "--prefix")
+        self.ctl(member, "compact", members.status(member)["header"]["revision"])
+        self.await_actions(member, "raise-nospace", "defragment", "clear-nospace")
+        self.assertIsNone(put(member, "after"))
+
     def test_mount_points_and_a_crash_at_each_step(self):
         members = self.prepare()
         victim, wal = members[0], members.directory / "wal"

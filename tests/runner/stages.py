@@ -25,7 +25,7 @@ STAGES = {
     "etcd": Stage("comparisons with etcd 3.7", (
         r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)", r"e2e/backup_etcd",
         r"conformance/(auth-matrix|odd-values|member-metrics|slow-log|old-data)",
-        r"ctl/differential-member", r"cluster/mixed", r"clients/go-member", r"crash/cluster-five", r"e2e/certificate_table",
+        r"ctl/differential-member", r"cluster/(autopilot_)?mixed", r"clients/go-member", r"crash/cluster-five", r"e2e/certificate_table",
     )),
     "asan": Stage("unit tests under AddressSanitizer and UndefinedBehaviorSanitizer", preset="asan-ubsan", jobs_per_core=1),
     "extended": Stage("the remaining conformance, cluster, crash and end-to-end tests, examples and dashboards", (
@@ -35,7 +35,7 @@ STAGES = {
         r"conformance/(lock-election|grpc-1|etcdctl-1)", r"member/transport-interop", r"test_member_(wal|backend)/interop",
         r"clients/.*-oracle", r"ctl/(differential-.*|backups|data_directory|connection)",
         r"cluster/(corruption|many_keys|auth|taken_over|restart|backups|downgrade|lease)",
-        r"crash/(kill-oracle|cluster-.*|failover|stall|disk)",
+        r"cluster/autopilot_(join|space)", r"crash/(kill-oracle|cluster-.*|failover|stall|disk)",
         r"e2e/(lifecycle|slow_clients|discovery|gateway|registration|proxy_weaknesses|proxy_faults|mirror_consistency)",
         r"e2e/(client_limits|range_stream|serializable_ordering|tracing|compaction|balancing|mirrors_by_use|gone_clients)",
         r"e2e/(frozen_members|mirror_truth|odd_requests|renewal|memory|in_place|deadlines|rolling|faults)",
