@@ -55,7 +55,8 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
       peer_.certificate_verified = false;  // the password takes precedence
       options_.peer = &peer_;
     }
-    if (token_.empty()) token_ = kPlaceholderToken;
+    // A read is first tried anonymously: during an outage, a proxy's mirror serves only those.
+    if (token_.empty() && path_ != "/etcdserverpb.KV/Range") token_ = kPlaceholderToken;
     needs_token_check() ? check_token() : start_call();
   }
   ~Call() override {
@@ -121,7 +122,9 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
   }
 
   bool should_renew(std::string_view error) const {
-    return !committed_ && renewals_ < kMaxTokenRenewals && is_token_error(error);
+    if (committed_ || renewals_ == kMaxTokenRenewals) return false;
+    // A proxy that shows the members a certificate gets "permission denied" for having no token.
+    return token_.empty() ? is_auth_error(error) : is_token_error(error);
   }
 
   void renew_token() {

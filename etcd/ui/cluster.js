@@ -132,6 +132,6 @@ function showAutopilot(autopilot) {
 export function startCluster() {
   // In every view, so that the header stays live and no leader change is missed.
   poll(null, STATUS_MS, reporting("pulse", "the cluster", () => askStatus().finally(showMembers)));
-  poll(null, SLOW_MS, reporting("members-note", "the members", askMembers));
+  poll("cluster", SLOW_MS, reporting("members-note", "the members", askMembers));
   poll("cluster", MEMBERS_MS, () => askAll().catch(showMembers));  // the age of each row shows the failure
 }

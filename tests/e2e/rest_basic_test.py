@@ -82,6 +82,16 @@ class Basic(RestCase):
             admin.switch(False)
             self.expect_all(200, servers, basic("app"))
 
+    def test_a_stopped_member(self):
+        admin = self.users(enabled=False)
+        admin.put("/k", "v")
+        _, plain, mirrored = self.servers(admin)
+        admin.member.pause()
+        self.addCleanup(admin.member.resume)
+        self.assertIn(request(plain, "GET", KEY, None, {**basic("app"), "Grpc-Timeout": "200m"}).status, (503, 504))
+        for path in (f"{KEY}&serializable", "/services"):
+            self.expect(200, mirrored, "GET", path, None, basic("app"))
+
     def test_permissions_and_challenges(self):
         for server in self.servers(self.users()):
             for headers in ({}, basic("app", "wrong"), {"Authorization": "Basic %%"}, {"Authorization": "Basic /zr/"}):
