@@ -14,7 +14,7 @@ import websocket
 
 KEY = "/v3/key?key=/k"
 READS = (("GET", KEY), ("POST", "/v3/kv/range?key=/k"), ("POST", "/v3/lease/leases"), ("GET", "/ui/members"),
-         ("GET", "/v3/watch?key=/k&start_revision=1"), ("POST", "/v3/lease/keepalive?ID=1"))
+         ("GET", "/v3/watch?key=/k&start_revision=1"), ("POST", "/v3/lease/keepalive?ID=1"), ("GET", "/cluster/services"))
 
 
 def logins(member):
@@ -81,6 +81,11 @@ class Basic(RestCase):
             self.expect_all(200, servers, basic("app"), READS[::-1])
             admin.switch(False)
             self.expect_all(200, servers, basic("app"))
+
+    def test_local_services(self):
+        proxy = self.proxy(self.users().etcd.endpoints, "--user=root:secret")
+        for status, headers in ((401, basic("app", "wrong")), (403, basic("guest")), (200, basic("app"))):
+            self.expect(status, proxy, "POST", "/local/services", {"name": "web", "port": 1, "check": "none"}, headers)
 
     def test_a_stopped_member(self):
         admin = self.users(enabled=False)
