@@ -4,6 +4,7 @@
 import concurrent.futures
 import os
 import re
+import time
 
 import support
 from auth_support import PASSWORD, basic
@@ -14,7 +15,7 @@ import websocket
 
 KEY = "/v3/key?key=/k"
 READS = (("GET", KEY), ("POST", "/v3/kv/range?key=/k"), ("POST", "/v3/lease/leases"), ("GET", "/ui/members"),
-         ("GET", "/v3/watch?key=/k&start_revision=1"), ("POST", "/v3/lease/keepalive?ID=1"), ("GET", "/cluster/services"))
+         ("GET", "/v3/watch?key=/k&start_revision=1"), ("POST", "/v3/lease/keepalive?ID=1"))
 
 
 def logins(member):
@@ -81,6 +82,14 @@ class Basic(RestCase):
             self.expect_all(200, servers, basic("app"), READS[::-1])
             admin.switch(False)
             self.expect_all(200, servers, basic("app"))
+
+    def test_serializable_reads_follow_a_password_change_within_a_second(self):
+        admin, reads = self.users(), [("GET", "/cluster/services")] * 4
+        servers = self.servers(admin)
+        self.expect_all(200, servers, basic("app"), reads)
+        admin.as_root("auth/user/changepw", name="app", password="new")
+        time.sleep(1.1)  # the documented lifetime of a mirror's cached permission
+        self.expect_all(401, servers, basic("app"), reads)
 
     def test_local_services(self):
         proxy = self.proxy(self.users().etcd.endpoints, "--user=root:secret")

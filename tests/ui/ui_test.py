@@ -312,7 +312,9 @@ class Ui(unittest.TestCase):
         self.keep_screenshot(page, "sign-in")
         page.sign_in("root", "pw")
         page.wait_for_text("#value-text", "window.hit = 1")
+        page.go("cluster")
         page.wait_for_text("#leader", "m0")
+        page.page.go_back()
         with page.page.expect_navigation():
             page.page.click("#sign-out")
         page.wait_for_text("#key-status", "Sign in to see the keys.")
