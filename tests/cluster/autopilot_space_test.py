@@ -32,8 +32,8 @@ class Space(AutopilotCase):
 
     def test_without_a_retention_nothing_is_compacted(self):
         member = self.cluster(f"--quota-backend-bytes={4 * MIB}", count=1)[0]
-        self.fill(member, lambda _: "key", 100_000)
-        await_log(member, "has reached its quota")
+        # Defragmentation alone may make some room at first.
+        wait_for(lambda: put(member, "key", "x" * 100_000) and "has reached its quota" in member.log(), "the autopilot to give up")
         self.ctl(member, "get", "canary", "--rev=2")
         self.ctl(member, "compact", call(member, "/v3/kv/range", {"key": b64("canary")})["header"]["revision"])
         wait_for(lambda: put(member, "key") is None, "a write")
