@@ -24,41 +24,31 @@ std::string basic_user(std::string_view credentials) {
   return colon == std::string::npos ? "" : pair->substr(0, colon);
 }
 
-class AuditedStream final : public http::StreamHandler, private http::ServerStream {
+class AuditedStream final : public web::StreamDecorator {
  public:
-  template <typename Start>
   AuditedStream(http::ServerStream& stream, AuditLog& log, etcd::ServedBy program,
-                Recorder* recorder, const Start& start)
-      : stream_(stream), log_(log), program_(program), recorder_(recorder) {
-    handler_ = start(static_cast<http::ServerStream&>(*this));
+                Recorder* recorder, const web::StartHandler& start)
+      : StreamDecorator(stream),
+        client_(stream),
+        log_(log),
+        program_(program),
+        recorder_(recorder) {
+    start_handler(start);
+    routed_ = true;
   }
+  ~AuditedStream() override { destroy_handler(); }
 
-  void on_body(std::string_view bytes) override { handler_->on_body(bytes); }
-  void on_end(const http::Headers& trailers) override { handler_->on_end(trailers); }
-  void on_writable() override { handler_->on_writable(); }
-  bool waits_for_others() const override { return handler_->waits_for_others(); }
   void on_abort(const http::Abort& why) override {
-    if (!answered_ && !becomes_call() && is_always_logged()) write("Canceled");
-    answered_ = true;
-    handler_->on_abort(why);
+    if (!std::exchange(answered_, true) && !becomes_call() && is_always_logged()) write("Canceled");
+    StreamDecorator::on_abort(why);
   }
-
- private:
-  const http::RequestHead& request() const override { return stream_.request(); }
-  const env::PeerInfo& peer() const override { return stream_.peer(); }
-  int http_major() const override { return stream_.http_major(); }
-  bool upgradable() const override { return stream_.upgradable(); }
   void send_head(int status, const http::Headers& headers) override {
     if (!std::exchange(answered_, true)) on_answer(status, headers);
-    stream_.send_head(status, headers);
+    StreamDecorator::send_head(status, headers);
   }
-  void send_body(std::string_view bytes) override { stream_.send_body(bytes); }
-  void give_body(std::string&& bytes) override { stream_.give_body(std::move(bytes)); }
-  void send_end(const http::Headers& trailers) override { stream_.send_end(trailers); }
-  size_t unsent() const override { return stream_.unsent(); }
-  void consumed(size_t bytes) override { stream_.consumed(bytes); }
-  void abort(http::ErrorCode code) override { stream_.abort(code); }
+  void give_body(std::string&& bytes) override { client_.give_body(std::move(bytes)); }
 
+ private:
   // Decided by the path, because a client can put gRPC's content type on any request.
   bool becomes_call() const {
     const std::string_view path = web::path_of(request());
@@ -79,7 +69,7 @@ class AuditedStream final : public http::StreamHandler, private http::ServerStre
       return;
     }
     // Routers refuse a request before there is a handler. Later answers are the Recorder's to log.
-    if (handler_ != nullptr) return;
+    if (routed_) return;
     if (is_http_refusal(status) || status == 400) return write(std::to_string(status));
     const std::optional<Status> refusal = rpc::status_from(headers);
     if (refusal && (refusal->code() == StatusCode::kResourceExhausted || recorder_ == nullptr)) {
@@ -91,11 +81,11 @@ class AuditedStream final : public http::StreamHandler, private http::ServerStre
     AuditEntry entry;
     entry.address = peer().address;
     if (peer().certificate_verified) entry.certificate = peer().certificate_common_name;
-    const etcd::Credentials credentials = etcd::credentials_of(stream_);
+    const etcd::Credentials credentials = etcd::credentials_of(client_);
     if (credentials.kind == etcd::Credentials::Kind::kPassword) {
       entry.request.arguments["name"] = basic_user(credentials.value);
     } else if (recorder_ != nullptr) {
-      entry.user = recorder_->user_of(etcd::options_as_caller(stream_).metadata, peer());
+      entry.user = recorder_->user_of(etcd::options_as_caller(client_).metadata, peer());
     }
     if (recorder_ != nullptr) entry.route = recorder_->options().route;
     entry.method.append(request().method).append(" ").append(web::path_of(request()));
@@ -104,19 +94,19 @@ class AuditedStream final : public http::StreamHandler, private http::ServerStre
     log_.write(audit_line(entry));
   }
 
-  http::ServerStream& stream_;
+  http::ServerStream& client_;
   AuditLog& log_;
   const etcd::ServedBy program_;
   Recorder* const recorder_;
   bool answered_ = false;
-  std::unique_ptr<http::StreamHandler> handler_;
+  bool routed_ = false;
 };
 
 }  // namespace
 
-std::unique_ptr<http::StreamHandler> start_audited(
-    http::ServerStream& stream, AuditLog& log, etcd::ServedBy program, Recorder* recorder,
-    const std::function<std::unique_ptr<http::StreamHandler>(http::ServerStream&)>& start) {
+std::unique_ptr<http::StreamHandler> start_audited(http::ServerStream& stream, AuditLog& log,
+                                                   etcd::ServedBy program, Recorder* recorder,
+                                                   const web::StartHandler& start) {
   return std::make_unique<AuditedStream>(stream, log, program, recorder, start);
 }
 

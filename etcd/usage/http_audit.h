@@ -5,10 +5,9 @@
 // Thread: the stream's.
 #pragma once
 
-#include <functional>
 #include <memory>
 
-#include "common/http/exchange.h"
+#include "common/web/stream_decorator.h"
 #include "etcd/access/http_routes.h"
 #include "etcd/usage/recorder.h"
 
@@ -16,8 +15,8 @@ namespace gatehouse::usage {
 
 // Starts the request with `start` and logs its result. `recorder` names the user and the route; it
 // is null for a request without a route.
-std::unique_ptr<http::StreamHandler> start_audited(
-    http::ServerStream& stream, AuditLog& log, etcd::ServedBy program, Recorder* recorder,
-    const std::function<std::unique_ptr<http::StreamHandler>(http::ServerStream&)>& start);
+std::unique_ptr<http::StreamHandler> start_audited(http::ServerStream& stream, AuditLog& log,
+                                                   etcd::ServedBy program, Recorder* recorder,
+                                                   const web::StartHandler& start);
 
 }  // namespace gatehouse::usage

@@ -57,6 +57,8 @@ class Audit(UsageCase):
         app.put("/large", VALUE * 50_000)
         fetch(server.endpoint, "/v3/kv/txn", token, {"success": [{"request_delete_range": {"key": b64("/large"), "prev_kv": True}}]})
         logged(log, "/large", succeeded=True, revision=revision + 5)
+        fetch(server.endpoint, "/v3/kv/put", basic("app"), {"key": b64("/basic")})
+        logged(log, "/basic", user="app", result="OK")
         with websocket.WebSocket(int(server.endpoint.split(":")[1]), "/v3/kv/put", [f"Authorization: {token['authorization']}"]) as socket:
             socket.send(json.dumps({"key": b64("/websocket"), "value": b64(VALUE)}).encode())
             socket.receive_text()
@@ -119,6 +121,16 @@ class Audit(UsageCase):
         self.assertNotIn(VALUE, self.log.read_text())
         row = self.report(proxy, "top", "--sort=bytes")["proxy"]["users"][0]
         self.assertEqual((row["name"], row["sent_bytes"] // 900_000), ("app", 1))
+
+    def test_a_proxy_reads_the_user_of_a_jwt_issued_elsewhere(self):
+        key = self.scratch() / "jwt.key"
+        key.write_text("k" * 32)
+        users = self.users(f"--auth-token=jwt,priv-key={key},sign-method=HS256")
+        proxy = self.proxy(users.etcd.endpoints, f"--audit-log={self.log}")
+        token = users.login("app")["authorization"]
+        for sent, user, result in ((token, "app", "OK"), (token[:-4], "(unknown)", "Unauthenticated")):
+            fetch(proxy.endpoint, "/v3/kv/put", {"authorization": sent}, {"key": b64("/jwt")})
+            logged(self.log, "/jwt", user=user, result=result)
 
     def test_rate_limit_refusals(self):
         proxy = self.proxy(self.users(enabled=False).etcd.endpoints, f"--audit-log={self.log}", "--max-requests-per-second-per-client=1")

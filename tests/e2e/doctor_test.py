@@ -10,9 +10,7 @@ from usage_support import UsageCase, tool
 import certificates
 
 
-class Doctor(UsageCase):
-    kind = cluster.OURS
-
+class DoctorCase(UsageCase):
     def doctor(self, endpoint, *flags, user="root"):
         """The findings as lines of "verdict subject: text"."""
         code, out, err = tool(endpoint, "doctor", "-w", "json", *flags, user=user)
@@ -22,6 +20,10 @@ class Doctor(UsageCase):
         for each in findings:
             self.assertEqual("advice" in each, each["verdict"] != "ok", each)
         return "\n".join(f"{each['verdict']} {each['about']}: {each['text']}" for each in findings)
+
+
+class Doctor(DoctorCase):
+    kind = cluster.OURS
 
     def test_from_healthy_to_no_quorum(self):
         users = self.users(size=3, kind=self.kind)
@@ -55,7 +57,7 @@ class Doctor(UsageCase):
     def test_members_that_only_their_peers_reach(self):
         users = self.users(f"--advertise-client-urls=http://127.0.0.1:{cluster.free_port()}", size=3, kind=self.kind)
         expected = "ok quorum: 3 of 3" if self.kind == cluster.OURS else "note quorum: the cluster has a quorum"
-        self.assertIn(expected, self.doctor(users.member.endpoint))
+        self.assertIn(expected, self.doctor(users.member.endpoint, "--command-timeout=3s"))
 
     def test_full_database(self):
         users = self.users("--quota-backend-bytes=1000000", "--backend-batch-limit=1", kind=self.kind, enabled=False)
@@ -74,6 +76,13 @@ class Doctor(UsageCase):
         found = self.doctor(member.client_url, f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}")
         for what in (member.client_url, "--cacert", "--cert"):
             self.assertRegex(found, f"problem certificates: .*{what}.* expires in (48 hours|2 days)")
+
+
+class Backup(DoctorCase):
+    def test_age(self):
+        member = self.users(f"--backup-to={self.scratch()}").member
+        wait_for(lambda: support.metrics(member.health_port, "/metrics")["gatehouse_backup_revision"], "a backup")
+        self.assertIn("ok backup: the last restorable point is", self.doctor(member.endpoint))
 
 
 if __name__ == "__main__":
