@@ -5,10 +5,11 @@ import json
 import os
 import signal
 
-import support
 from auth_support import PASSWORD, RpcError, basic, fetch
-from support import b64, cluster, wait_for
 from usage_support import UsageCase, tool
+
+import support
+from support import b64, cluster, wait_for
 
 import certificates
 import websocket

@@ -1,6 +1,7 @@
 """gatehousectl doctor against etcd."""
 
 import doctor_test
+
 import support
 from support import cluster
 

@@ -2,10 +2,11 @@
 
 import json
 
-import support
 from auth_support import RpcError
-from support import cluster, wait_for
 from usage_support import UsageCase, tool
+
+import support
+from support import cluster, wait_for
 
 import certificates
 
@@ -78,11 +79,13 @@ class Doctor(DoctorCase):
             self.assertRegex(found, f"problem certificates: .*{what}.* expires in (48 hours|2 days)")
 
 
-class Backup(DoctorCase):
-    def test_age(self):
+class OwnMetrics(DoctorCase):
+    def test_backup_age_and_free_space(self):
         member = self.users(f"--backup-to={self.scratch()}").member
         wait_for(lambda: support.metrics(member.health_port, "/metrics")["gatehouse_backup_revision"], "a backup")
-        self.assertIn("ok backup: the last restorable point is", self.doctor(member.endpoint))
+        found = self.doctor(member.endpoint)
+        self.assertIn("ok backup: the last restorable point is", found)
+        self.assertRegex(found, "disks: .*B free")
 
 
 if __name__ == "__main__":

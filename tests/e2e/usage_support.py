@@ -3,8 +3,9 @@
 import json
 import os
 
-import support
 from auth_support import PASSWORD, AuthCase
+
+import support
 from support import cluster
 
 TOOL = os.environ.get("GATEHOUSECTL") or str(cluster.ROOT / "build/release/bin/gatehousectl")

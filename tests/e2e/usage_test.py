@@ -4,10 +4,11 @@ import contextlib
 import http.client
 import json
 
-import support
 from auth_support import RpcError, basic, fetch
-from support import b64, cluster, wait_for
 from usage_support import UsageCase, tool
+
+import support
+from support import b64, cluster, wait_for
 
 
 def by_name(rows):
@@ -53,7 +54,7 @@ class Top(UsageCase):
             watch.create("/w/b/1")
             users.put("/w/b/1", "x" * 5000)
             watch.events(1)
-            self.assertEqual([(name, row["watches"]) for name, row in rows().items()][0], ("/w/a/", 2))
+            self.assertEqual(next((name, row["watches"]) for name, row in rows().items()), ("/w/a/", 2))
             self.assertGreater(rows()["/w/b/"]["sent_bytes"], 5000)
             watch.cancel(first.watch_id)
             wait_for(lambda: rows()["/w/a/"]["watches"] == 1, "a canceled watch to go")
