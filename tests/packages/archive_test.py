@@ -61,6 +61,18 @@ class Archive(containers.Case):
         self.serve("restored", "etcd", "--data-dir=/restored")
         self.assertEqual(self.empty.run("gatehousectl", "get", "g", "--prefix"), "gateway\nworks\ngrpc-proxy\nworks\n")
 
+    def test_proxy_upgrade(self):
+        # Process 1 cannot be replaced, so the proxy runs in the member's container.
+        inside = ("nsenter", f"--target={containers.pid_of(self.serve('member', 'etcd'))}", "--pid", "--root", "--wd",
+                  f"--setuid={USER}", f"--setgid={USER}")
+        proxy = self.start("proxy", [*inside, "/any place/etcd", "grpc-proxy", "start", "--endpoints=127.0.0.1:2379"])
+        self.wait(proxy, lambda: (cluster.http_get(23790, "/readyz") or [0])[0] == 200)
+        pid = run("grep", "NSpid", f"/proc/{containers.pid_of(proxy)}/status").split()[-1]
+        run("tar", "-xf", self.archive, "--strip-components=1", "-C", self.top)
+        run(*inside, "/any place/gatehouse-proxy", "upgrade", pid)
+        self.assertEqual(proxy.process.wait(60), 0)
+        self.empty.run("etcdctl", "--endpoints=127.0.0.1:23790", "put", "key", "value")
+
     def test_missing_proxy_is_named(self):
         (self.top / "etcd").rename(self.root / "etcd")
         with self.assertRaisesRegex(AssertionError, "cannot run /gatehouse-proxy: No such file"):

@@ -75,9 +75,14 @@ class Container:
         os.execvpe(command[0], command, self.environment)
 
 
+def pid_of(daemon: cluster.Daemon) -> int:
+    """The process that unshare or nsenter has started."""
+    return int(run("ps", "-o", "pid=", "--ppid", daemon.process.pid))
+
+
 def stop(daemon: cluster.Daemon, number: int = signal.SIGTERM) -> int:
     """Signals the container's process 1 and returns its exit code."""
-    os.kill(int(run("ps", "-o", "pid=", "--ppid", daemon.process.pid)), number)
+    os.kill(pid_of(daemon), number)
     return daemon.process.wait(cluster.STOP_TIMEOUT_S)
 
 
