@@ -63,4 +63,16 @@ bool parse_range_request(std::string_view bytes, RangeQuery& out) {
   return field.ok();
 }
 
+bool append_record_part(std::string_view record, size_t& offset, size_t fill, std::string& out) {
+  const std::string_view part = record.substr(offset, fill - out.size());
+  if (offset == 0) {
+    codec::append_tag(out, fields::RangeResponse::kKvs, codec::WireType::kBytes);
+    codec::append_varint(out, record.size());
+  }
+  out += part;
+  offset += part.size();
+  if (offset == record.size()) offset = 0;
+  return offset == 0;
+}
+
 }  // namespace gatehouse::etcd

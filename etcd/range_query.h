@@ -1,7 +1,9 @@
 // etcdserverpb.RangeRequest, read without an object of the generated class.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 #include "etcd/key_range.h"
@@ -54,6 +56,10 @@ struct RangeQuery {
 
 // Views into `bytes`. False when it is no message.
 bool parse_range_request(std::string_view bytes, RangeQuery& out);
+
+// Appends the kvs field of a RangeResponse for `record`, from `offset` until `out` holds about
+// `fill`, which exceeds its size. Returns true when the field is complete, and `offset` is 0 again.
+bool append_record_part(std::string_view record, size_t& offset, size_t fill, std::string& out);
 
 // From the protobuf class; views into it.
 template <typename RangeRequest>

@@ -22,6 +22,7 @@
 #include "common/loop/loop_threads.h"
 #include "common/loop/signals.h"
 #include "common/metrics/limits.h"
+#include "common/rpc/memory_budget.h"
 #include "common/tls/faults.h"
 #include "common/tls/file_metrics.h"
 #include "etcd/errors.h"
@@ -144,6 +145,7 @@ class Member final : private replica::Host, private CorruptionCheck::Host {
   env::DiskFileSystem files_;
   env::SystemEntropy entropy_;
   loop::EventLoop loop_;  // signals and listeners
+  rpc::MemoryBudget response_budget_{options_.response_memory_bytes};
   metrics::Registry registry_;
   Metrics metrics_{registry_};
   const ClusterMetrics cluster_metrics_{registry_};
@@ -291,6 +293,7 @@ void Member::start_workers() {
   const size_t count = loops_->size();
   WorkerOptions options = worker_options(options_);
   options.gateway.background = &background_;
+  options.limits.responses.budget = &response_budget_;
   options.callers.web_tokens = state_.web_tokens.get();
   transcoder_.emplace(options.gateway.max_body_bytes);
   options.usage = usage_;
@@ -430,6 +433,7 @@ Status Member::start(const autopilot::Setback& previous) {
   registry_.add_process_metrics();
   metrics::add_limits(registry_);
   autopilot::add_disk_metrics(registry_, options_);
+  rpc::add_budget_metrics(registry_, response_budget_);
   tls::add_file_metrics(registry_, "client", client_tls_.get());
   tls::add_file_metrics(registry_, "peer", peer_tls_.get());
   tls::add_file_metrics(registry_, "peer-dial", dialing_tls_.get());

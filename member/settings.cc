@@ -79,6 +79,8 @@ WorkerOptions worker_options(const Options& options) {
   out.limits.warn_request = options.warning_unary_request_duration;
   out.server.max_receive_bytes = options.max_request_bytes + kRequestOverhead;
   out.gateway.max_receive_bytes = SIZE_MAX;
+  out.gateway.stall_timeout_ms = static_cast<uint64_t>(options.response_stall_timeout.count());
+  out.limits.responses.stall_timeout_ms = out.gateway.stall_timeout_ms;
   out.gateway.max_send_bytes = out.server.max_receive_bytes;
   // The largest request in base64, and room for names and punctuation.
   out.gateway.max_body_bytes = out.server.max_receive_bytes / 3 * 4 + 64 * 1024;

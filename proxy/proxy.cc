@@ -142,6 +142,8 @@ Status run(const Options& options, const std::function<ParsedOptions()>& parse,
   process.audit = *std::move(audit);
   process.registry.add_process_metrics();
   metrics::add_limits(process.registry);
+  rpc::add_budget_metrics(process.registry,
+                          process.response_budget.emplace(options.response_memory_bytes));
   tls::add_file_metrics(process.registry, "client", client_tls->get());
   metrics::add_dropped_log_lines(process.registry, [logger] { return logger.dropped_lines(); });
   process.registry

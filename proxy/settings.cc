@@ -70,6 +70,8 @@ RouteOptions route_options(const Options& options, const Destination& destinatio
   route.gateway.max_send_bytes = route.services.limits.max_send_bytes;
   route.gateway.max_receive_bytes = route.services.limits.max_receive_bytes;
   route.gateway.max_body_bytes = max_body_bytes(options);
+  route.gateway.stall_timeout_ms = ms(options.response_stall_timeout);
+  route.services.limits.responses.stall_timeout_ms = route.gateway.stall_timeout_ms;
   route.connect_timeout_ms = ms(destination.connect_timeout);
   route.member_sync_interval_ms = ms(destination.endpoints_auto_sync_interval);
   route.tls_unless_stated = destination.tls_unless_stated;

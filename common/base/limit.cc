@@ -8,8 +8,9 @@ namespace {
 
 // In the order of the enumeration.
 constexpr std::array<std::string_view, kLimitCount> kLimitNames = {
-    "connections", "handshake_time", "head_time",  "keepalive_time", "header_bytes", "streams",
-    "frames",      "request_bytes",  "json_depth", "operations",     "watchers",     "waiting"};
+    "connections", "handshake_time", "head_time",      "keepalive_time", "header_bytes",
+    "streams",     "frames",         "request_bytes",  "json_depth",     "operations",
+    "watchers",    "waiting",        "response_queue", "response_time"};
 
 std::array<std::atomic<uint64_t>, kLimitCount> limit_counts{};
 

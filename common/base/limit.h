@@ -24,8 +24,10 @@ enum class Limit : uint8_t {
   kOperations,
   kWatchers,
   kWaiting,
+  kResponseQueue,
+  kResponseTime,
 };
-inline constexpr size_t kLimitCount = static_cast<size_t>(Limit::kWaiting) + 1;
+inline constexpr size_t kLimitCount = static_cast<size_t>(Limit::kResponseTime) + 1;
 
 std::string_view limit_name(Limit limit);
 

@@ -18,6 +18,10 @@ std::string base64_encode(std::string_view bytes,
                           Base64Alphabet alphabet = Base64Alphabet::kStandard,
                           Base64Padding padding = Base64Padding::kPadded);
 
+// Appends padded text in the standard alphabet. Vectorized where the CPU has AVX2, because encoding
+// dominates the cost of a REST list.
+void append_base64(std::string& out, std::string_view bytes);
+
 // Padded and unpadded text are both taken; padding, where present, must be complete.
 // InvalidArgument for everything else: a character outside the alphabet (white space too), a length
 // no encoder produces, or last bits that are not zero (RFC 4648 section 3.5: one text for one

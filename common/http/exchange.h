@@ -63,6 +63,9 @@ class StreamHandler {
   // The answer depends on what other clients do and may never come: an event, a lock. An HTTP/1
   // client that closes its direction behind such a request is taken to have gone.
   virtual bool waits_for_others() const { return false; }
+  // The response will end even though its length is not announced, so an HTTP/1 client that has
+  // closed its direction still receives all of it.
+  virtual bool response_is_finite() const { return false; }
   // The peer or the connection ended the exchange before both directions finished. The handler is
   // destroyed after.
   virtual void on_abort(const Abort& abort) = 0;
@@ -142,6 +145,8 @@ class ClientStream {
   virtual void send_end() = 0;
   virtual size_t unsent() const = 0;
   virtual void consumed(size_t bytes) = 0;
+  // Lets the server send `bytes` ahead of consumed(), if that is more than it may already.
+  virtual void widen_window(size_t /*bytes*/) {}
   // Gives the exchange up; no callback comes after.
   virtual void cancel(ErrorCode code = ErrorCode::kCancel) = 0;
 

@@ -69,6 +69,10 @@ class Http1ServerSession final : public Session, private ServerStream, private H
   bool more_to_read() const {
     return !backlog_.empty() && (tunnel_ || !request_done_) && !finished_ && refusal_ == 0;
   }
+  bool response_may_be_endless() const {
+    return writer_.head_drained() && !writer_.length_known() &&
+           (handler_ == nullptr || !handler_->response_is_finite());
+  }
   // The handler still listens to the request.
   bool listening() const { return handler_ != nullptr && !writer_.ended() && !aborted_; }
   bool open_for_sending() const { return exchange_ && !finished_ && !aborted_ && !writer_.ended(); }
@@ -317,7 +321,7 @@ void Http1ServerSession::peer_finished() {
       finish(unavailable("client closed the connection within a request"));
     }
   } else if (exchange_ && !writer_.ended() &&
-             (tunnel_ || (writer_.head_drained() && !writer_.length_known()) ||
+             (tunnel_ || response_may_be_endless() ||
               (handler_ != nullptr && handler_->waits_for_others()))) {
     // A client may close its direction early and wait for the answer. One that gets an endless
     // stream, or waits for others, has gone: else only the next write would show it.

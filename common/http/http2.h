@@ -7,6 +7,9 @@
 // Calls of one loop turn leave together: a response head, body and trailers are three frames of one
 // take_output(), a head with nothing but an end is a single HEADERS frame.
 //
+// A server sends large bodies in turns of one frame, so they delay neither each other nor small
+// responses. See also bulk_pacer.h.
+//
 // Thread: a session and its streams belong to one thread. A session must not be destroyed from
 // inside a callback of one of its handlers. Destroying it ends its exchanges without callbacks:
 // call connection_lost() first where handlers are to hear of it.
@@ -83,9 +86,10 @@ struct Http2ServerOptions {
 };
 
 struct Http2ClientOptions {
-  // A client reads lists and watches in bulk: 1 MiB fills 1 Gbit/s over 8 ms.
-  uint32_t stream_window_bytes = 1024 * 1024;
-  uint32_t connection_window_bytes = 8 * 1024 * 1024;
+  // What a paused stream can make us hold; see also ClientStream::widen_window().
+  uint32_t stream_window_bytes = 256 * 1024;
+  // Large, so that paused streams do not block the others: a proxy has one for each slow client.
+  uint32_t connection_window_bytes = INT32_MAX;
   uint32_t max_frame_size = 16384;
   // As for the server; error texts travel in trailers. A response above it aborts the exchange.
   size_t max_header_list_bytes = 64 * 1024;

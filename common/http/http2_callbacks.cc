@@ -222,6 +222,8 @@ void Http2Core::on_frame_not_sent(const nghttp2_frame& frame, int error) {
 
 void Http2Core::on_data_sent(Http2Stream& stream, const uint8_t* frame_header, size_t bytes) {
   out_->append(reinterpret_cast<const char*>(frame_header), kFrameHeaderBytes);
+  if (stream.has_large_body()) pace(bytes);
+  stream.turn_unused_ = false;
   stream.out_.take(bytes, *out_);
   if (stream.above_low_water_ && stream.out_.size() <= ServerStream::kLowWater) {
     stream.above_low_water_ = false;

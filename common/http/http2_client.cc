@@ -21,6 +21,7 @@ class Http2ClientStream final : public Http2Stream, public ClientStream {
   void send_end() override;
   size_t unsent() const override { return waiting(); }
   void consumed(size_t bytes) override { give_back(bytes); }
+  void widen_window(size_t bytes) override;
   void cancel(ErrorCode code) override;
 
  protected:
@@ -102,6 +103,13 @@ void Http2ClientStream::send_body(std::string_view bytes) {
 
 void Http2ClientStream::send_end() {
   if (open_for_sending()) end_body();
+}
+
+void Http2ClientStream::widen_window(size_t bytes) {
+  if (closed_ || bytes <= core_.options_.stream_window_bytes) return;
+  core_.check_submitted(nghttp2_session_set_local_window_size(core_.session(), NGHTTP2_FLAG_NONE,
+                                                              id_, static_cast<int32_t>(bytes)));
+  core_.wake();
 }
 
 void Http2ClientStream::cancel(ErrorCode code) {

@@ -13,6 +13,7 @@ namespace gatehouse::http {
 namespace {
 
 constexpr uint8_t kKeepalivePing[8] = {'k', 'e', 'e', 'p', 'a', 'l', 'i', 'v'};
+constexpr uint8_t kPacingPing[8] = {'i', 'n', 'f', 'l', 'i', 'g', 'h', 't'};
 constexpr uint8_t kDrainPing[8] = {'d', 'r', 'a', 'i', 'n', 'i', 'n', 'g'};
 
 // RFC 9113 section 6.8, as bytes: the one frame we must be able to send when nghttp2 is past it.
@@ -95,7 +96,7 @@ void Http2Core::feed_bytes(std::string_view bytes) {
   }
   settle();
   inside_ = false;
-  if (!queued_.empty() || !goodbye_.empty() || window_update_due() ||
+  if (!queued_.empty() || !goodbye_.empty() || window_update_due() || can_resume_held() ||
       nghttp2_session_want_write(session_.get()) != 0) {
     wake();
   }
@@ -114,13 +115,14 @@ void Http2Core::take_bytes(std::string& out, size_t budget) {
         connection_consumed_ = 0;
       }
       flush_queued();
+      if (can_resume_held()) resume_held();
       ng::ssize taken = 0;
       const uint8_t* bytes = nullptr;
       while (out.size() < budget && (taken = ng::mem_send(session_.get(), &bytes)) > 0) {
         out.append(reinterpret_cast<const char*>(bytes), static_cast<size_t>(taken));
       }
       if (taken < 0) after_library_error(static_cast<int>(taken));
-      if (queued_.empty()) break;
+      if (queued_.empty() && !can_resume_held()) break;
     }
     settle();
     out_ = nullptr;
@@ -137,6 +139,28 @@ bool Http2Core::rest_on_bulk(size_t bytes) {
   if (queued_.empty() || !std::ranges::all_of(queued_, is_bulk)) return false;
   awake_ = false;
   return true;
+}
+
+void Http2Core::pace(size_t sent_bytes) {
+  if (!pacer_.on_sent(sent_bytes, host_.now_ms())) return;
+  check_submitted(nghttp2_submit_ping(session_.get(), NGHTTP2_FLAG_NONE, kPacingPing));
+}
+
+bool Http2Core::hold_if_paced(Http2Stream& stream) {
+  if (!pacer_.full()) return false;
+  held_.insert(stream.turn_unused_ ? held_.begin() : held_.end(), stream.id_);
+  return true;
+}
+
+// One at a time: nghttp2 orders streams that resume together by age, which would starve the newest.
+void Http2Core::resume_held() {
+  Http2Stream* const stream = find(held_.front());
+  held_.pop_front();
+  CHECK(stream != nullptr);
+  stream->turn_unused_ = true;
+  // The other possible error means that nghttp2 has dropped the body, because of a reset.
+  const int result = nghttp2_session_resume_data(session_.get(), stream->id_);
+  if (result == NGHTTP2_ERR_NOMEM) check_submitted(result);
 }
 
 void Http2Core::flush_queued() {
@@ -177,6 +201,7 @@ Http2Stream& Http2Core::activate(int32_t id) {
 
 void Http2Core::release(Http2Stream& stream) {
   if (recent_ == &stream) recent_ = nullptr;
+  if (stream.has_large_body()) held_.remove(stream.id_);
   if (stream.queue_position_ != Http2Stream::kNowhere) queued_[stream.queue_position_] = nullptr;
   stream.queue_position_ = Http2Stream::kNowhere;
   const size_t position = stream.position_;
@@ -245,6 +270,9 @@ void Http2Core::start_keepalive_ping() {
 void Http2Core::on_ping_received(const nghttp2_ping& ping) {
   if ((ping.hd.flags & NGHTTP2_FLAG_ACK) == 0) {
     charge(floods_.on_ping(host_.now_ms(), !active_.empty()));
+    if (options_.side == Side::kServer) pacer_.on_peer_ping(host_.now_ms());
+  } else if (std::equal(ping.opaque_data, ping.opaque_data + 8, kPacingPing)) {
+    pacer_.on_ack(host_.now_ms());
   } else if (std::equal(ping.opaque_data, ping.opaque_data + 8, kKeepalivePing)) {
     keepalive_unanswered_ = false;
   } else if (draining_ && std::equal(ping.opaque_data, ping.opaque_data + 8, kDrainPing)) {

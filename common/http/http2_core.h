@@ -4,11 +4,13 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "common/http/bulk_pacer.h"
 #include "common/http/exchange.h"
 #include "common/http/flood_guard.h"
 #include "common/http/http2.h"
@@ -99,6 +101,8 @@ class Http2Core {
   bool window_update_due() const {
     return connection_consumed_ >= options_.connection_window_bytes / 8;
   }
+  // True if the stream's large body has to wait for the pacer; resume_held() continues it.
+  bool hold_if_paced(Http2Stream& stream);
   // Out of memory is the one way a submit can fail.
   void check_submitted(int result);
 
@@ -116,6 +120,12 @@ class Http2Core {
   void on_stream_close(int32_t id, ErrorCode code);
   void on_ping_received(const nghttp2_ping& ping);
   void on_goaway_received(const nghttp2_goaway& goaway);
+
+  // ---- pacing
+
+  void pace(size_t sent_bytes);
+  bool can_resume_held() const { return !held_.empty() && !pacer_.full(); }
+  void resume_held();
 
   // ---- the end
 
@@ -136,6 +146,8 @@ class Http2Core {
   const Options options_;
   ng::SessionPtr session_;
   FloodGuard floods_;
+  BulkPacer pacer_;
+  std::list<int32_t> held_;  // streams that wait for the pacer, in turn
 
   std::vector<std::unique_ptr<Http2Stream>> active_;
   std::vector<std::unique_ptr<Http2Stream>> idle_;

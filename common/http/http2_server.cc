@@ -61,6 +61,7 @@ class Http2ServerStream final : public Http2Stream, public ServerStream {
   char status_[3] = {};
   bool head_given_ = false;
   bool head_submitted_ = false;
+  bool interleaved_ = false;
   bool bodyless_ = false;  // HEAD, 204, 304: what the handler sends as body is dropped
 };
 
@@ -213,6 +214,12 @@ void Http2ServerStream::on_closed(const Abort* abort) {
 
 void Http2ServerStream::submit() {
   if (!head_given_) return;
+  if (has_large_body() && !std::exchange(interleaved_, true)) {
+    // By default nghttp2 completes one response before it starts the next (RFC 9218 section 4.2).
+    const nghttp2_extpri incremental{NGHTTP2_EXTPRI_DEFAULT_URGENCY, 1};
+    core_.check_submitted(nghttp2_session_change_extpri_stream_priority(
+        core_.session(), id_, &incremental, /*ignore_client_signal=*/1));
+  }
   if (std::exchange(head_submitted_, true)) return submit_body();
 
   std::vector<nghttp2_nv>& fields = core_.fields_scratch();
@@ -247,6 +254,7 @@ void Http2ServerStream::recycle() {
   request_told_ = false;
   head_given_ = false;
   head_submitted_ = false;
+  interleaved_ = false;
   bodyless_ = false;
 }
 

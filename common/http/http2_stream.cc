@@ -86,6 +86,7 @@ void Http2Stream::recycle() {
   trailers_submitted_ = false;
   above_low_water_ = false;
   writable_due_ = false;
+  turn_unused_ = false;
 }
 
 void Http2Stream::submit_body() {
@@ -121,6 +122,7 @@ ng::ssize Http2Stream::read_body(nghttp2_session*, int32_t, uint8_t*, size_t roo
     stream.data_deferred_ = true;
     return NGHTTP2_ERR_DEFERRED;
   }
+  if (stream.has_large_body() && stream.core_.hold_if_paced(stream)) return NGHTTP2_ERR_DEFERRED;
   *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
   const size_t bytes = std::min(waiting, room);
   if (bytes == waiting && stream.ended_) {

@@ -28,6 +28,7 @@ class Http2Stream {
  protected:
   friend class Http2Core;
   static constexpr size_t kNowhere = SIZE_MAX;
+  static constexpr size_t kFrameBytes = 16384;
 
   // ---- what the user's calls come down to
 
@@ -36,6 +37,7 @@ class Http2Stream {
   void adopt_body(std::string bytes);
   void end_body();
   size_t waiting() const { return out_.size(); }
+  bool has_large_body() const { return out_.size() > kFrameBytes; }
   void give_back(size_t bytes);
   // Resets the stream on its user's behalf: nothing is told to the user any more.
   void reset_silently(ErrorCode code);
@@ -96,6 +98,7 @@ class Http2Stream {
   bool trailers_submitted_ = false;
   bool above_low_water_ = false;
   bool writable_due_ = false;
+  bool turn_unused_ = false;  // resumed after the pacer held it, and has sent nothing since
 
  private:
   static ng::ssize read_body(nghttp2_session* session, int32_t id, uint8_t* buffer, size_t room,

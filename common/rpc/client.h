@@ -13,6 +13,7 @@
 #include "common/env/byte_stream.h"
 #include "common/env/executor.h"
 #include "common/rpc/metadata.h"
+#include "common/rpc/parts.h"
 
 namespace gatehouse::rpc {
 
@@ -46,6 +47,12 @@ class ClientHandler {
   virtual void on_initial_metadata(const Metadata& metadata) { static_cast<void>(metadata); }
   // Valid during the call.
   virtual void on_message(std::string_view message) = 0;
+  // If true, a message above kMaxWholeMessageBytes may arrive through on_part() instead. Must not
+  // change once the call starts.
+  virtual bool accepts_parts() const { return false; }
+  // `remaining` bytes of the message follow, unless the call fails. As with messages, the next part
+  // arrives only after want_message().
+  virtual void on_part(std::string_view /*bytes*/, size_t /*remaining*/) {}
   virtual void on_can_send() {}
   // Last; comes exactly once unless the ClientCall is destroyed first.
   virtual void on_finish(const CallResult& result) = 0;
@@ -84,6 +91,9 @@ using UnaryDone = UniqueFunction<void(const CallResult& result, std::string_view
 std::unique_ptr<ClientCall> call_unary(CallTarget& target, std::string_view path,
                                        const CallOptions& options, std::string_view request,
                                        UnaryDone done);
+
+// The error for a unary call that succeeded with no response or with several.
+Status wrong_response_count(size_t messages);
 
 // OK, or ResourceExhausted in gRPC's words for a message larger than the caller may send.
 Status check_send_size(size_t bytes, size_t max_send_bytes);

@@ -5,6 +5,7 @@
 #include "common/base/buffers.h"
 #include "common/base/check.h"
 #include "common/codec/fixed.h"
+#include "common/rpc/parts.h"
 
 namespace gatehouse::rpc {
 
@@ -53,6 +54,7 @@ MessageDecoder::Next MessageDecoder::next(std::string_view& in, Message& message
     if (prefix_have_ < kPrefixBytes) return Next::kNeedBytes;
     if (!read_prefix()) return Next::kError;
   }
+  if (length_ > kMaxWholeMessageBytes && parts_ && prefix_[0] == 0) return next_part(in, message);
   if (kept_.empty() && in.size() >= length_) {
     message.bytes = in.substr(0, length_);
     in.remove_prefix(length_);
@@ -71,6 +73,25 @@ MessageDecoder::Next MessageDecoder::next(std::string_view& in, Message& message
   message.compressed = prefix_[0] == 1;
   prefix_have_ = 0;
   return Next::kMessage;
+}
+
+MessageDecoder::Next MessageDecoder::next_part(std::string_view& in, Message& message) {
+  constexpr size_t kMaxBytes = 16384;  // a frame, also when they have piled up
+  if (in.empty()) return Next::kNeedBytes;
+  message.bytes = in.substr(0, std::min(kMaxBytes, length_ - returned_));
+  in.remove_prefix(message.bytes.size());
+  if (returned_ == 0) {
+    message.bytes = kept_.append(message.bytes);
+    if (kept_.size() < kMinFirstPartBytes) return Next::kNeedBytes;
+    handed_out_ = true;
+  }
+  returned_ += message.bytes.size();
+  message.remaining = length_ - returned_;
+  if (message.remaining == 0) {
+    returned_ = 0;
+    prefix_have_ = 0;
+  }
+  return Next::kPart;
 }
 
 void MessageDecoder::move_out(Message& message, std::string& holder) {

@@ -28,15 +28,20 @@ class MessageDecoder {
   struct Message {
     std::string_view bytes;
     bool compressed = false;
+    size_t remaining = 0;  // after a part
   };
   enum class Next : uint8_t {
     kMessage,    // `message` is set
+    kPart,       // `message` is set to the next part of a large one
     kNeedBytes,  // `in` is used up
     kError,      // error() says why; the decoder takes nothing more
   };
 
   // Messages longer than `max_bytes` are refused on their prefix, before any of them is kept.
   explicit MessageDecoder(size_t max_bytes) : max_bytes_(max_bytes) {}
+
+  // Uncompressed messages above kMaxWholeMessageBytes are returned in parts (parts.h).
+  void allow_parts() { parts_ = true; }
 
   // Takes bytes off the front of `in` up to the end of one message. A message that lies whole in
   // `in` is a view of it, without a copy; one that came in pieces is a view of the decoder, valid
@@ -63,11 +68,14 @@ class MessageDecoder {
   static constexpr size_t kFirstReserve = 64 * 1024;
 
   bool read_prefix();
+  Next next_part(std::string_view& in, Message& message);
 
   size_t max_bytes_;
   std::array<char, kPrefixBytes> prefix_{};
   size_t prefix_have_ = 0;
   size_t length_ = 0;  // of the message, once the prefix is whole
+  size_t returned_ = 0;  // of a message in parts
+  bool parts_ = false;
   bool handed_out_ = false;
   std::string kept_;
   Status error_;

@@ -1,6 +1,7 @@
 #include "common/rpc/http_call.h"
 
 #include <algorithm>
+#include <atomic>
 #include <utility>
 
 #include "common/base/check.h"
@@ -12,6 +13,13 @@ namespace gatehouse::rpc {
 namespace {
 
 const char kDeadlineText[] = "context deadline exceeded";
+
+// For calls that receive in bulk: fills 1 Gbit/s over a round trip of 8 ms.
+constexpr size_t kWideWindowBytes = size_t{1024} * 1024;
+// A call that accepts parts holds its window in memory whenever its own client is slow, so only a
+// few of them in the process get the wide one.
+constexpr int kMaxWidePartCalls = 4;
+std::atomic<int> wide_part_calls{0};
 
 // Bad metadata from a server costs it that metadata, not the call.
 Metadata lenient_metadata(const http::Headers& headers) {
@@ -26,12 +34,16 @@ HttpCall::HttpCall(env::Executor& executor, Owner& owner, const CallOptions& opt
     : executor_(executor),
       owner_(&owner),
       handler_(handler),
+      accepts_parts_(handler.accepts_parts()),
       deadline_ms_(options.deadline_ms),
       inbound_(options.max_receive_bytes),
-      timer_(executor, [this] { on_timer(); }) {}
+      timer_(executor, [this] { on_timer(); }) {
+  if (accepts_parts_) inbound_.allow_parts();
+}
 
 HttpCall::~HttpCall() {
   if (gone_ != nullptr) *gone_ = true;
+  if (widened_ && accepts_parts_) --wide_part_calls;
   if (stream_ != nullptr) stream_->cancel();
   leave_owner();
 }
@@ -172,6 +184,23 @@ bool HttpCall::on_inbound(std::string_view message) {
   return !*gone;
 }
 
+bool HttpCall::on_inbound_part(std::string_view bytes, size_t remaining) {
+  bool* const gone = gone_;
+  handler_.on_part(bytes, remaining);
+  return !*gone;
+}
+
+void HttpCall::widen_window() {
+  if (accepts_parts_) {
+    int calls = wide_part_calls;
+    if (calls >= kMaxWidePartCalls || !wide_part_calls.compare_exchange_weak(calls, calls + 1)) {
+      return;
+    }
+  }
+  widened_ = true;
+  stream_->widen_window(kWideWindowBytes);
+}
+
 void HttpCall::pump(std::string_view bytes) {
   bool gone = false;
   gone_ = &gone;
@@ -179,7 +208,11 @@ void HttpCall::pump(std::string_view bytes) {
   const Inbound::Outcome outcome = inbound_.feed(bytes, *this, credit);
   if (gone) return;
   gone_ = nullptr;
-  if (stream_ != nullptr && credit > 0) stream_->consumed(credit);
+  if (stream_ != nullptr && credit > 0) {
+    stream_->consumed(credit);
+    consumed_bytes_ += credit;
+    if (!widened_ && consumed_bytes_ > kPartWindowBytes) widen_window();
+  }
   if (outcome == Inbound::Outcome::kFailed) {
     fail(inbound_.error());
   } else {

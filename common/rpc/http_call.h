@@ -88,12 +88,14 @@ class HttpCall final : public ClientCall,
   void on_abort(const http::Abort& abort) override;
   // Inbound::Sink
   bool on_inbound(std::string_view message) override;
+  bool on_inbound_part(std::string_view bytes, size_t remaining) override;
   // env::TurnEndHook
   void on_turn_end() override;
 
   void arm(uint64_t when_ms);
   void on_timer();
   void pump(std::string_view bytes);
+  void widen_window();
   void finish_when_drained();
   // Gives the stream up and ends the call; must be the last thing a callback does.
   void fail(Status status);
@@ -107,6 +109,9 @@ class HttpCall final : public ClientCall,
   State state_ = State::kWaiting;
   bool ended_ = false;    // END_STREAM came
   bool blocked_ = false;  // the caller may be waiting for on_can_send
+  const bool accepts_parts_;
+  bool widened_ = false;
+  size_t consumed_bytes_ = 0;
   http::ClientStream* stream_ = nullptr;
   std::optional<uint64_t> deadline_ms_;
   uint64_t give_up_ms_ = UINT64_MAX;  // while kWaiting

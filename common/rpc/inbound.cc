@@ -35,6 +35,13 @@ Inbound::Outcome Inbound::pump(std::string_view& in, Sink& sink) {
       case MessageDecoder::Next::kError:
         error_ = decoder_.error();
         return Outcome::kFailed;
+      case MessageDecoder::Next::kPart: {
+        wanted_ = false;
+        std::string holder;
+        decoder_.move_out(message, holder);
+        if (!sink.on_inbound_part(message.bytes, message.remaining)) return Outcome::kStopped;
+        continue;
+      }
       case MessageDecoder::Next::kMessage:
         break;
     }

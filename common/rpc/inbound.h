@@ -20,6 +20,8 @@ class Inbound {
     // One message, unpacked; valid during the call, even if the Inbound is destroyed in it. False:
     // stop, and do not touch the Inbound, it may be gone.
     virtual bool on_inbound(std::string_view message) = 0;
+    // The same for a part, after allow_parts().
+    virtual bool on_inbound_part(std::string_view /*bytes*/, size_t /*remaining*/) { return false; }
 
    protected:
     ~Sink() = default;
@@ -36,6 +38,7 @@ class Inbound {
 
   // Compressed messages are gzip from here on; before, they are errors.
   void allow_gzip() { gzip_ = true; }
+  void allow_parts() { decoder_.allow_parts(); }
 
   // `credit` is the number of bytes that are done with.
   Outcome feed(std::string_view piece, Sink& sink, size_t& credit);

@@ -23,9 +23,9 @@ Status too_large(size_t bytes, size_t limit) {
 // Messages on their way to one end. (std::deque allocates half a kilobyte before it holds any.)
 class Queue {
  public:
-  void push(std::string_view message) {
+  void push(std::string message) {
     bytes_ += message.size();
-    messages_.emplace_back(message);
+    messages_.push_back(std::move(message));
   }
   std::string pop() {
     std::string message = std::move(messages_[at_]);
@@ -114,7 +114,7 @@ class LocalTarget::Call final : private ServerCall {
 
   void client_sends(std::string_view message) {
     if (finished_) return;
-    to_server_.push(message);
+    to_server_.push(std::string(message));
     if (!client_can_send()) client_blocked_ = true;
     schedule();
   }
@@ -170,12 +170,26 @@ class LocalTarget::Call final : private ServerCall {
     if (finished_) return;
     head_sent_ = true;
     if (observed_) target_.server_.observer()->on_message_sent(*method_, message.size());
-    to_client_.push(message);
+    to_client_.push(std::string(message));
     if (!can_send()) server_blocked_ = true;
     schedule();
   }
 
-  bool can_send() const override { return to_client_.bytes() <= ServerCall::kSendWindow; }
+  void send_part(std::string&& bytes, size_t remaining) override {
+    if (finished_) return;
+    head_sent_ = true;
+    if (parts_left_ == 0) {
+      parts_left_ = bytes.size() + remaining;
+      if (observed_) target_.server_.observer()->on_message_sent(*method_, parts_left_);
+    }
+    to_client_.push(std::move(bytes));
+    if (!can_send()) server_blocked_ = true;
+    schedule();
+  }
+
+  bool can_send() const override {
+    return to_client_.bytes() <= (parts_left_ > 0 ? kPartWindowBytes : ServerCall::kSendWindow);
+  }
 
   void finish(const Status& status, const Metadata& trailing) override {
     if (finished_) return;
@@ -247,13 +261,14 @@ class LocalTarget::Call final : private ServerCall {
     }
     while (handle_ != nullptr && client_wants_ && !to_client_.empty()) {
       const std::string message = to_client_.pop();
-      if (message.size() > max_to_client_) {
-        end_client(too_large(message.size(), max_to_client_));
+      const size_t size = parts_left_ > 0 ? parts_left_ : message.size();
+      if (size > max_to_client_) {
+        end_client(too_large(size, max_to_client_));
         cancel(Status(StatusCode::kCanceled, "context canceled"));
         break;
       }
       client_wants_ = false;
-      client_.on_message(message);
+      parts_left_ > 0 ? deliver_part(message) : client_.on_message(message);
     }
     if (handle_ != nullptr && client_blocked_ && to_server_.bytes() <= kLowWater) {
       client_blocked_ = false;
@@ -264,6 +279,16 @@ class LocalTarget::Call final : private ServerCall {
     if (deadline_timer_) deadline_timer_->cancel();
     std::exchange(handle_, nullptr)->call = nullptr;
     client_.on_finish(*result_);
+  }
+
+  void deliver_part(std::string_view part) {
+    target_.rounds_ += kRoundsPerPart;
+    parts_left_ -= part.size();
+    if (client_.accepts_parts()) return client_.on_part(part, parts_left_);
+    if (assembled_.empty()) assembled_.reserve(part.size() + parts_left_);
+    assembled_ += part;
+    if (parts_left_ == 0) return client_.on_message(std::exchange(assembled_, {}));
+    client_wants_ = true;
   }
 
   bool half_close_due() const {
@@ -354,6 +379,8 @@ class LocalTarget::Call final : private ServerCall {
 
   Queue to_server_;
   Queue to_client_;
+  size_t parts_left_ = 0;  // undelivered bytes of a response in parts
+  std::string assembled_;  // for a client that does not accept parts
   Metadata head_;
   std::optional<CallResult> result_;
   uint32_t messages_ = 0;  // handed to the handler
@@ -417,7 +444,8 @@ void LocalTarget::schedule(Call& call) {
 }
 
 void LocalTarget::wake() {
-  if (++rounds_ % kRoundsUntilTurn == 0) {
+  if (++rounds_ >= kRoundsUntilTurn) {
+    rounds_ = 0;
     next_turn_.arm(0);
   } else {
     executor_.at_turn_end(*this);

@@ -48,6 +48,8 @@ class LocalTarget final : public CallTarget, private env::TurnEndHook {
   // Of so many rounds of handing over one waits for the next turn, so that I/O and timers get
   // theirs.
   static constexpr uint32_t kRoundsUntilTurn = 64;
+  // Parts count as rounds too: converting a large response must not take over the turn.
+  static constexpr uint32_t kRoundsPerPart = 4;
 
   void schedule(Call& call);
   void wake();

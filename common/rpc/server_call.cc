@@ -218,6 +218,15 @@ void ServerStreamCall::send_pieces(std::vector<std::string>&& pieces) {
   if (!can_send()) blocked_ = true;
 }
 
+void ServerStreamCall::send_part(std::string&& bytes, size_t remaining) {
+  if (state_ == State::kFinished) return;
+  const size_t size = bytes.size() + remaining;
+  if (!inside_message_) begin_message(size, size, /*compressed=*/false);
+  inside_message_ = remaining > 0;
+  stream_.give_body(std::move(bytes));
+  if (!can_send()) blocked_ = true;
+}
+
 void ServerStreamCall::finish(const Status& status, const Metadata& trailing) {
   if (state_ == State::kFinished) return;
   if (state_ == State::kOpen) {
@@ -258,7 +267,14 @@ void ServerStreamCall::on_turn_end() {
   pump({});
 }
 
-void ServerStreamCall::deadline_passed() { fail(handler_->too_late()); }
+void ServerStreamCall::deadline_passed() {
+  // grpc-go reports a truncated message as Internal, so let the client's own timer fire first.
+  constexpr uint64_t kGraceMs = 500;
+  if (inside_message_ && executor_.now_ms() < *deadline_ms_ + kGraceMs) {
+    return deadline_timer_->arm(kGraceMs);
+  }
+  fail(handler_->too_late());
+}
 
 void ServerStreamCall::fail(const Status& status) {
   finish(status, {});

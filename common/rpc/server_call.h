@@ -62,7 +62,10 @@ class ServerStreamCall final : public http::StreamHandler,
   void send_initial_metadata(const Metadata& metadata) override;
   void send(std::string_view message) override;
   void send_pieces(std::vector<std::string>&& pieces) override;
-  bool can_send() const override { return stream_.unsent() <= kSendWindow; }
+  void send_part(std::string&& bytes, size_t remaining) override;
+  bool can_send() const override {
+    return stream_.unsent() <= (inside_message_ ? kPartWindowBytes : kSendWindow);
+  }
   void finish(const Status& status, const Metadata& trailing) override;
   void want_message() override;
 
@@ -92,6 +95,7 @@ class ServerStreamCall final : public http::StreamHandler,
   bool half_close_told_ = false;
   bool blocked_ = false;  // the handler may be waiting for on_can_send
   bool reply_gzip_ = false;
+  bool inside_message_ = false;  // more parts must follow
   bool observed_ = false;  // the observer waits for on_call_finished
   uint32_t messages_ = 0;
   std::string_view subtype_;  // a view of the request's head

@@ -3,6 +3,8 @@
 #include <chrono>
 #include <string_view>
 
+#include "common/rpc/memory_budget.h"
+
 namespace gatehouse::rpc {
 
 namespace {
@@ -90,6 +92,18 @@ void ServerMetrics::on_call_finished(const Method& method, StatusCode code, uint
   Series& series = series_of(method);
   handled(method, series, code).add();
   series.duration.observe(std::chrono::microseconds(duration_us));
+}
+
+void add_budget_metrics(metrics::Registry& registry, const MemoryBudget& budget) {
+  registry.computed_gauge("gatehouse_response_memory_limit_bytes",
+                          "Memory budget for large responses that are built whole.",
+                          [&budget] { return static_cast<double>(budget.limit_bytes()); });
+  registry.computed_gauge("gatehouse_response_memory_bytes",
+                          "Memory reserved for large responses that are built whole.",
+                          [&budget] { return static_cast<double>(budget.used_bytes()); });
+  registry.computed_gauge("gatehouse_response_memory_waiting",
+                          "Requests that are waiting for the response memory budget.",
+                          [&budget] { return static_cast<double>(budget.waiting()); });
 }
 
 }  // namespace gatehouse::rpc

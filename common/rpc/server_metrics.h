@@ -52,4 +52,7 @@ class ServerMetrics final : public ServerObserver {
   Series* last_series_ = nullptr;
 };
 
+// The gatehouse_response_memory_* gauges. Once per process.
+void add_budget_metrics(metrics::Registry& registry, const MemoryBudget& budget);
+
 }  // namespace gatehouse::rpc

@@ -38,11 +38,7 @@ class UnaryCall final : public ClientCall, private ClientHandler {
       return;  // this may be gone
     }
     CallResult wrong = result;
-    wrong.status = internal_error(
-        messages_ == 0
-            ? "cardinality violation: received no response message from non-server-streaming RPC"
-            : "cardinality violation: expected <EOF> for non server-streaming RPCs, but received "
-              "another message");
+    wrong.status = wrong_response_count(messages_);
     done(wrong, {});
   }
 
@@ -60,6 +56,14 @@ std::unique_ptr<ClientCall> call_unary(CallTarget& target, std::string_view path
   auto call = std::make_unique<UnaryCall>(std::move(done));
   call->begin(target, path, options, request);
   return call;
+}
+
+Status wrong_response_count(size_t messages) {
+  return internal_error(
+      messages == 0
+          ? "cardinality violation: received no response message from non-server-streaming RPC"
+          : "cardinality violation: expected <EOF> for non server-streaming RPCs, but received "
+            "another message");
 }
 
 Status check_send_size(size_t bytes, size_t max_send_bytes) {

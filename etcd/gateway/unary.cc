@@ -4,10 +4,12 @@
 
 #include "common/base/buffers.h"
 #include "common/base/limit.h"
+#include "common/rpc/stall_timer.h"
 #include "common/web/answer.h"
 #include "etcd/gateway/exchange.h"
 #include "etcd/transcode/envelope.h"
 #include "etcd/transcode/headers.h"
+#include "etcd/transcode/json_stream.h"
 
 namespace gatehouse::gateway {
 
@@ -16,7 +18,7 @@ namespace {
 // Converting more than this would keep the other clients of the loop waiting.
 constexpr size_t kLargeResponseBytes = size_t{4} << 20;
 
-class Unary final : public http::StreamHandler {
+class Unary final : public http::StreamHandler, private rpc::ClientHandler {
  public:
   explicit Unary(Context context)
       : context_(std::move(context)), started_us_(context_.executor.now_us()) {
@@ -50,27 +52,95 @@ class Unary final : public http::StreamHandler {
       fail(size);
       return;
     }
-    call_ = rpc::call_unary(context_.info.target, context_.info.route.grpc_path, context_.options,
-                            *request,
-                            [this](const rpc::CallResult& result, std::string_view response) {
-                              on_answer(result, response);
-                            });
+    call_ = context_.info.target.start(context_.info.route.grpc_path, context_.options, *this);
+    call_->send(*request);
+    call_->half_close();
   }
 
+  void on_writable() override {
+    if (streamed_ == nullptr) return;
+    streamed_->stall.unblocked();
+    call_->want_message();
+  }
+
+  bool response_is_finite() const override { return true; }
   bool waits_for_others() const override { return context_.info.waits_for_others; }
 
   // The client went: so does its call.
   void on_abort(const http::Abort&) override {
     call_.reset();
     conversion_.reset();
+    streamed_.reset();
   }
 
  private:
-  void on_answer(const rpc::CallResult& result, std::string_view response) {
-    if (!result.status.ok()) {
-      fail(result.status);
-      return;
+  // A large KV response, which is converted and sent as its parts arrive.
+  struct Streamed {
+    Streamed(Unary& owner, size_t size)
+        : json(*owner.streamed_type(), size, owner.context_.form),
+          stall(owner.context_.executor, owner.context_.limits.stall_timeout_ms,
+                [&owner](const Status& why) { owner.end_streamed(why); }) {}
+
+    transcode::JsonStream json;
+    rpc::StallTimer stall;
+  };
+
+  const google::protobuf::Descriptor* streamed_type() const {
+    return transcode::streamed_response_type(context_.info.route.grpc_path);
+  }
+
+  // rpc::ClientHandler
+  bool accepts_parts() const override { return streamed_type() != nullptr; }
+
+  void on_message(std::string_view message) override {
+    if (++messages_ == 1) response_ = message;
+    call_->want_message();
+  }
+
+  void on_part(std::string_view bytes, size_t remaining) override {
+    if (streamed_ == nullptr) begin_streamed(bytes.size() + remaining);
+    thread_local std::string json;
+    recycle_buffer(json, rpc::kPartWindowBytes);
+    if (!streamed_->json.feed(bytes, json)) {
+      return end_streamed(internal_error("malformed response"));
     }
+    context_.stream.send_body(json);
+    if (context_.stream.unsent() > rpc::kPartWindowBytes) return streamed_->stall.blocked();
+    call_->want_message();
+  }
+
+  void on_finish(const rpc::CallResult& result) override {
+    if (streamed_ != nullptr) return end_streamed(result.status);
+    if (!result.status.ok()) return fail(result.status);
+    if (messages_ != 1) return fail(rpc::wrong_response_count(messages_));
+    convert(std::exchange(response_, {}));
+  }
+
+  void begin_streamed(size_t size) {
+    streamed_ = std::make_unique<Streamed>(*this, size);
+    http::Headers headers;
+    context_.cors.add_to(headers, context_.stream.request());
+    headers.add("content-type", "application/json");
+    for (const auto& [name, value] : transcode::response_headers({})) headers.add(name, value);
+    context_.stream.send_head(200, headers);
+  }
+
+  // The HTTP status has been sent, so only a broken transfer can report a failure.
+  void end_streamed(const Status& status) {
+    if (status.ok()) {
+      std::string json;
+      streamed_->json.finish(json);
+      context_.stream.send_body(json);
+      context_.stream.send_end();
+    } else {
+      context_.stream.abort(http::ErrorCode::kInternalError);
+    }
+    count(transcode::http_status(status.code()));
+    streamed_.reset();
+    call_.reset();
+  }
+
+  void convert(std::string_view response) {
     if (response.size() > kLargeResponseBytes && context_.limits.background != nullptr) {
       return convert_in_background(response);
     }
@@ -135,6 +205,9 @@ class Unary final : public http::StreamHandler {
   std::string body_;
   std::unique_ptr<http::StreamHandler> rest_;  // once the body is too large: reads what still comes
   std::unique_ptr<rpc::ClientCall> call_;
+  size_t messages_ = 0;
+  std::string response_;
+  std::unique_ptr<Streamed> streamed_;
   std::shared_ptr<Conversion> conversion_;
 };
 

@@ -7,6 +7,8 @@ gatehouse_library(etcd_transcode SOURCES
   json_input.cc
   json_output.cc
   json_splitter.cc
+  json_stream.cc
   route_table.cc
   transcoder.cc
-  DEPS common_base proto_etcd PRIVATE_DEPS common_codec common_http etcd)
+  wire_walker.cc
+  DEPS common_base proto_etcd PRIVATE_DEPS common_codec common_http etcd rapidjson)

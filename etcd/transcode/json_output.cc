@@ -62,6 +62,14 @@ class Writer {
     out_ += '}';
   }
 
+  void bytes(std::string_view value) {
+    if (bytes_ == BytesAs::kBase64) return quote_base64(value);
+    if (is_utf8(value)) return quote(escaped(value));
+    out_ += "{\"base64\":";
+    quote_base64(value);
+    out_ += '}';
+  }
+
  private:
   static constexpr int kSingle = -1;
 
@@ -120,12 +128,10 @@ class Writer {
     check_failed("the contract has no such field", __FILE__, __LINE__, field.full_name());
   }
 
-  void bytes(const std::string& value) {
-    if (bytes_ == BytesAs::kBase64) return quote(codec::base64_encode(value));
-    if (is_utf8(value)) return quote(escaped(value));
-    out_ += "{\"base64\":";
-    quote(codec::base64_encode(value));
-    out_ += '}';
+  void quote_base64(std::string_view value) {
+    out_ += '"';
+    codec::append_base64(out_, value);
+    out_ += '"';
   }
 
   void quote(std::string_view text) {
@@ -172,6 +178,10 @@ class Writer {
 
 void append_json(const Message& message, std::string& out, BytesAs bytes) {
   Writer(out, bytes).object(message);
+}
+
+void append_json_bytes(std::string_view value, std::string& out, BytesAs bytes) {
+  Writer(out, bytes).bytes(value);
 }
 
 }  // namespace gatehouse::transcode

@@ -5,6 +5,7 @@
 #include <google/protobuf/message.h>
 
 #include <string>
+#include <string_view>
 
 #include "etcd/transcode/text_bytes.h"
 
@@ -13,5 +14,8 @@ namespace gatehouse::transcode {
 // Unknown fields are left out. Strings must be UTF-8, which parsing has seen to.
 void append_json(const google::protobuf::Message& message, std::string& out,
                  BytesAs bytes = BytesAs::kBase64);
+
+// The value of one `bytes` field.
+void append_json_bytes(std::string_view value, std::string& out, BytesAs bytes);
 
 }  // namespace gatehouse::transcode

@@ -1,6 +1,7 @@
 // KV.Range and KV.RangeStream.
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -10,17 +11,34 @@
 #include "etcd/fields.h"
 #include "etcd/range_query.h"
 #include "member/api/long_read.h"
+#include "member/api/response_cost.h"
 #include "member/api/services.h"
 #include "member/api/unary.h"
 #include "member/api/validate.h"
 #include "member/apply/describe.h"
 #include "member/mvcc/range.h"
+#include "member/mvcc/range_cursor.h"
 
 namespace gatehouse::api {
 
 namespace {
 
 constexpr const char* kReadKvService = "etcdserverpb.KV";
+
+class RangeSource final : public rpc::ResponseSource {
+ public:
+  RangeSource(std::unique_ptr<mvcc::RangeCursor> cursor, size_t size, ViewCache& views)
+      : cursor_(std::move(cursor)), size_(size), views_(views) {}
+
+  size_t size() const override { return size_; }
+  void read(size_t fill, std::string& out) override { cursor_->read(fill, out); }
+  bool tick() override { return !cursor_->refresh(views_.get()); }
+
+ private:
+  const std::unique_ptr<mvcc::RangeCursor> cursor_;
+  const size_t size_;
+  ViewCache& views_;
+};
 
 class Range final : public Unary, private PointReads::Read, private env::PacedWork::Item {
  public:
@@ -43,30 +61,58 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
 
   struct Found {
     Status status;
-    std::string response;             // of few keys
-    std::vector<std::string> pieces;  // of more
-    size_t bytes = 0;
+    std::string response;                       // of few keys
+    std::vector<std::string> pieces;            // of more
+    std::unique_ptr<mvcc::RangeCursor> cursor;  // of a large response
+    int64_t revision = 0;                       // for the cursor's header
+    size_t bytes = 0;                           // with a cursor: excluding the header
     int64_t count = 0;
     size_t items = 0;
   };
-  static Found find(const mvcc::View& view, const etcd::RangeQuery& query,
-                    const HeaderWriter& header) {
-    mvcc::RangeOutcome outcome;
-    Found found;
-    found.status = mvcc::range(view, query, outcome);
+  // `keys` is the query's reach.
+  static Found find(const std::shared_ptr<const mvcc::View>& view, const etcd::RangeQuery& query,
+                    int64_t keys, const HeaderWriter& header) {
+    Found found{.status = view->check_revision(query.revision), .revision = view->revision()};
     if (!found.status.ok()) return found;
     found.response.reserve(HeaderWriter::kMaxBytes);
-    header.append(found.response, view.revision());
-    if (std::ssize(outcome.items) <= kFewKeys) {
-      mvcc::append_range_fields(outcome, found.response);
-      found.bytes = found.response.size();
+    header.append(found.response, found.revision);
+    if (keys > mvcc::RangeCursor::kKeptKeys && mvcc::RangeCursor::can_scan(query)) {
+      scan(view, query, found);
     } else {
-      found.pieces = mvcc::range_pieces(outcome, found.response);
-      for (const std::string& piece : found.pieces) found.bytes += piece.size();
+      collect(view, query, found);
     }
+    return found;
+  }
+
+  static void scan(const std::shared_ptr<const mvcc::View>& view, const etcd::RangeQuery& query,
+                   Found& found) {
+    found.cursor = std::make_unique<mvcc::RangeCursor>(view, query);
+    found.bytes = found.cursor->measure();
+    found.count = found.cursor->count();
+    found.items = found.cursor->rows();
+    if (found.bytes > rpc::kMaxWholeMessageBytes) return;
+    found.bytes += found.response.size();
+    found.response.reserve(found.bytes);
+    std::exchange(found.cursor, nullptr)->read(SIZE_MAX, found.response);
+  }
+
+  static void collect(const std::shared_ptr<const mvcc::View>& view, const etcd::RangeQuery& query,
+                      Found& found) {
+    mvcc::RangeOutcome outcome;
+    found.status = mvcc::range(*view, query, outcome);
+    found.bytes = mvcc::range_fields_size(outcome);
     found.count = outcome.count;
     found.items = outcome.items.size();
-    return found;
+    if (found.bytes > rpc::kMaxWholeMessageBytes) {
+      found.cursor = std::make_unique<mvcc::RangeCursor>(view, query, std::move(outcome));
+      return;
+    }
+    found.bytes += found.response.size();
+    if (std::ssize(outcome.items) <= kFewKeys) {
+      mvcc::append_range_fields(outcome, found.response);
+    } else {
+      found.pieces = mvcc::range_pieces(outcome, found.response);
+    }
   }
 
   void look() {
@@ -76,14 +122,18 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
           context().callers.users().check_read(caller().caller(), query_.key, query_.range_end);
     }
     if (!allowed.ok()) return fail(allowed);
-    context().store.count_ranges(1);
-    if (mvcc::is_point(query_)) return context().points.add(*this, query_.key);
+    if (mvcc::is_point(query_)) {
+      context().store.count_ranges(1);
+      return context().points.add(*this, query_.key);
+    }
     const uint64_t now_us = context().lane.executor().now_us();
     const std::shared_ptr<const mvcc::View>& view = context().views.get();
-    const int64_t keys = mvcc::reach(*view, query_);
-    if (!takes_long(context(), *view, keys)) {
-      if (keys > kFewKeys && !context().lists.begin(*this)) return;
-      return tell(find(*view, query_, context().header), now_us);
+    reach_ = mvcc::reach(*view, query_);
+    if (wait_for_memory(sort_cost(query_, reach_), [this] { look(); })) return;
+    context().store.count_ranges(1);
+    if (!takes_long(context(), *view, reach_)) {
+      if (reach_ > kFewKeys && !context().lists.begin(*this)) return;
+      return tell(find(view, query_, reach_, context().header), now_us);
     }
     struct Work {
       std::string request;
@@ -92,10 +142,10 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
     };
     const auto work = std::make_shared<Work>(Work{request(), view, {}});
     run_in_background(
-        [work, header = context().header] {
+        [work, keys = reach_, header = context().header] {
           etcd::RangeQuery query;
           CHECK(etcd::parse_range_request(work->request, query));
-          work->found = find(*work->view, query, header);
+          work->found = find(work->view, query, keys, header);
           work->view.reset();
         },
         [this, work, now_us] { tell(std::move(work->found), now_us); });
@@ -103,7 +153,7 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
 
   void on_turn() override {
     const uint64_t now_us = context().lane.executor().now_us();
-    tell(find(*context().views.get(), query_, context().header), now_us);
+    tell(find(context().views.get(), query_, reach_, context().header), now_us);
   }
 
   void on_read(const PointReads::Outcome& outcome) override {
@@ -120,6 +170,13 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
   void tell(Found&& found, uint64_t began_us) {
     const Status status = account(found, began_us, context().lane.executor().now_us());
     if (!status.ok()) return fail(status);
+    if (found.cursor != nullptr) {
+      const size_t held_bytes = found.cursor->held_bytes();
+      return stream(
+          found.revision,
+          std::make_unique<RangeSource>(std::move(found.cursor), found.bytes, context().views),
+          held_bytes);
+    }
     found.pieces.empty() ? respond(found.response) : respond(std::move(found.pieces), found.bytes);
   }
 
@@ -150,15 +207,21 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
 
   etcd::RangeQuery query_;  // views into request()
   uint64_t began_us_ = 0;
+  int64_t reach_ = 0;
   int64_t keys_ = 0;
 };
 
-// The same answer in pieces, all of one view, the header, count and "more" with the last. In the
-// order of keys each piece is looked up when the client has room for it; in another order the whole
-// is sorted first.
+// The same answer in pieces, all of one revision, the header, count and "more" with the last. In
+// the order of keys each piece is looked up when the client has room for it; in another order the
+// whole is sorted first.
 class RangeStream final : public rpc::ServerHandler {
  public:
-  RangeStream(rpc::ServerCall& call, Context& context) : call_(call), context_(context) {}
+  RangeStream(rpc::ServerCall& call, Context& context)
+      : call_(call),
+        context_(context),
+        stall_(
+            call.executor(), context.limits.responses.stall_timeout_ms,
+            [this](const Status& why) { finish(why); }, [this] { return tick(); }) {}
   ~RangeStream() override { abandon(); }
 
   void on_message(std::string_view message) override { request_.assign(message); }
@@ -179,14 +242,14 @@ class RangeStream final : public rpc::ServerHandler {
   }
 
   void on_can_send() override {
-    if (view_ != nullptr) pump();
+    if (cursor_) pump();
   }
   void on_cancel(const Status&) override { abandon(); }
 
  private:
-  static constexpr int64_t kFirstPiece = 10;    // keys: soon, so that the client can begin
-  static constexpr int64_t kLargestPiece = 4096;
-  static constexpr size_t kPieceBytes = 256 * 1024;  // what a piece grows to
+  static constexpr size_t kFirstPiece = 10;  // keys: soon, so that the client can begin
+  static constexpr size_t kLargestPiece = 4096;
+  static constexpr size_t kPieceBytes = rpc::kPartWindowBytes;  // what a piece grows to
 
   Status check_streamable() const {
     const auto unimplemented = [](const char* text) {
@@ -209,96 +272,65 @@ class RangeStream final : public rpc::ServerHandler {
     const Status allowed = users.check_read(who->caller(), query_.key, query_.range_end);
     if (!allowed.ok()) return call_.finish(allowed);
     caller_revision_ = who->revision;
-    view_ = context_.views.get();
-    const Status status = view_->check_revision(query_.revision);
+    const std::shared_ptr<const mvcc::View>& view = context_.views.get();
+    const Status status = view->check_revision(query_.revision);
     if (!status.ok()) return call_.finish(status);
-    header_revision_ = view_->revision();
-    left_ = query_.limit > 0 ? query_.limit : INT64_MAX;
-    total_ = view_->count(query_.key, query_.range_end, query_.revision);
-    if (query_.count_only) left_ = 0;
-    next_key_.assign(query_.key);
-    if (query_.sort_target != 0 && !query_.count_only) return sort();
+    header_revision_ = view->revision();
+    if (query_.sort_target != 0 && !query_.count_only) return sort(view, *who);
+    cursor_.emplace(view, query_);
     pump();
   }
 
-  void sort() {
-    context_.store.count_ranges(1);
-    sorted_ = std::make_shared<Sorted>();
-    if (!takes_long(context_, *view_, mvcc::reach(*view_, query_))) {
-      sorted_->status = mvcc::range(*view_, query_, sorted_->outcome);
-      return begin_sorted();
+  void sort(const std::shared_ptr<const mvcc::View>& view, const Identity& who) {
+    const int64_t keys = mvcc::reach(*view, query_);
+    const size_t cost = sort_cost(query_, keys);
+    if (memory_ == nullptr && needs_reservation(context_, cost)) {
+      auto reservation = context_.limits.responses.budget->reserve(
+          requester_of(call_, who), cost, call_.executor(), [this] { begin(); });
+      if (!reservation.ok()) return finish(reservation.status());
+      memory_ = *std::move(reservation);
+      return;
     }
     waits_ = std::make_shared<bool>(true);
-    context_.background.run(
-        context_.lane.executor(),
-        [work = sorted_, view = view_, request = request_] {
-          etcd::RangeQuery query;
-          CHECK(etcd::parse_range_request(request, query));
-          work->status = mvcc::range(*view, query, work->outcome);
-        },
-        [this, waits = std::weak_ptr<bool>(waits_)] {
-          if (!waits.expired()) begin_sorted();
-        });
-  }
-  void begin_sorted() {
-    if (!sorted_->status.ok()) return finish(sorted_->status);
-    sorted_->ready = true;
-    pump();
-  }
-
-  void pump_sorted() {
-    const mvcc::RangeOutcome& outcome = sorted_->outcome;
-    while (sorted_->ready && call_.can_send()) {
-      std::string rows;
-      size_t& next = sorted_->next;
-      while (next < outcome.items.size() && rows.size() < kPieceBytes) {
-        mvcc::append_range_item(outcome, next++, rows);
-      }
-      const bool last = next == outcome.items.size();
-      std::string response;
-      if (last) context_.header.append(response, header_revision_);
-      response += rows;
-      if (last) {
-        codec::append_bool_field(response, etcd::fields::RangeResponse::kMore, outcome.more);
-        codec::append_int64_field(response, etcd::fields::RangeResponse::kCount, outcome.count);
-      }
-      send(response);
-      if (last) return finish(Status());
+    const auto sorted = std::make_shared<std::optional<mvcc::RangeCursor>>();
+    const auto work = [sorted, view, request = request_] {
+      etcd::RangeQuery query;
+      mvcc::RangeOutcome outcome;
+      CHECK(etcd::parse_range_request(request, query) && mvcc::range(*view, query, outcome).ok());
+      sorted->emplace(view, query, std::move(outcome));
+    };
+    const auto then = [this, sorted, memory = memory_, waits = std::weak_ptr<bool>(waits_)] {
+      if (waits.expired()) return;
+      cursor_ = std::move(*sorted);
+      if (memory != nullptr) memory->resize(cursor_->held_bytes());
+      piece_ = kLargestPiece;
+      pump();
+    };
+    if (takes_long(context_, *view, keys)) {
+      return context_.background.run(context_.lane.executor(), work, then);
     }
+    work();
+    then();
   }
 
   void pump() {
-    if (sorted_ != nullptr) return pump_sorted();
     while (call_.can_send()) {
-      etcd::RangeQuery query = query_;
-      query.key = next_key_;
-      query.count_only = false;
-      query.limit = std::min(piece_, left_);
-      mvcc::RangeOutcome outcome;
-      if (left_ > 0) {
-        const Status status = mvcc::range(*view_, query, outcome);
-        context_.store.count_ranges(1);
-        if (!status.ok()) return finish(status);
-        left_ -= static_cast<int64_t>(outcome.items.size());
+      std::string rows;
+      cursor_->read_rows(piece_, kPieceBytes, rows);
+      if (!query_.count_only) context_.store.count_ranges(1);
+      if (cursor_->done()) {
+        cursor_->append_totals(rows);
+        send(context_.header.response(header_revision_, rows));
+        return finish(Status());
       }
-      const bool last = left_ == 0 || !outcome.more;
-      sent_ += static_cast<int64_t>(outcome.items.size());
-      if (!last) next_key_ = std::string(outcome.items.back().key) + '\0';
-      std::string response;
-      if (last) {
-        context_.header.append(response, header_revision_);
-        outcome.more = !query_.count_only && sent_ < total_;
-        outcome.count = total_;
-      } else {
-        outcome.more = false;
-        outcome.count = 0;
-      }
-      mvcc::append_range_fields(outcome, response);
-      if (response.size() < kPieceBytes / 2) piece_ = std::min(piece_ * 2, kLargestPiece);
-      if (response.size() > kPieceBytes) piece_ = std::max<int64_t>(piece_ / 2, 1);
-      send(response);
-      if (last) return finish(Status());
+      send(rows);
+      piece_ = std::min(piece_ * 2, kLargestPiece);
     }
+    stall_.blocked();
+  }
+
+  bool tick() {
+    return !cursor_->refresh(context_.views.get()) || (memory_ && memory_->delays_others());
   }
 
   void send(std::string_view response) {
@@ -308,16 +340,16 @@ class RangeStream final : public rpc::ServerHandler {
   }
 
   void finish(const Status& status) {
-    sorted_.reset();
-    view_.reset();
+    abandon();
     const bool current =
         caller_revision_ == 0 || caller_revision_ == context_.callers.users().revision();
     call_.finish(current ? status : etcd::errors::kOldAuthRevision.status());
   }
   void abandon() {
     waits_.reset();
-    sorted_.reset();
-    view_.reset();
+    stall_.stop();
+    cursor_.reset();
+    memory_.reset();
     if (read_ != 0) context_.lane.cancel_read(std::exchange(read_, 0));
   }
 
@@ -327,21 +359,12 @@ class RangeStream final : public rpc::ServerHandler {
   etcd::RangeQuery query_;  // views into request_
   uint64_t read_ = 0;
   uint64_t caller_revision_ = 0;
-  std::shared_ptr<const mvcc::View> view_;
-  struct Sorted {
-    Status status;
-    mvcc::RangeOutcome outcome;  // views into view_
-    bool ready = false;
-    size_t next = 0;  // of the outcome's items
-  };
-  std::shared_ptr<Sorted> sorted_;  // null in the order of keys
-  std::shared_ptr<bool> waits_;     // gone when nobody waits for what is sorted on another thread
-  std::string next_key_;
+  std::shared_ptr<rpc::MemoryBudget::Reservation> memory_;  // for sorting
+  std::optional<mvcc::RangeCursor> cursor_;
+  std::shared_ptr<bool> waits_;  // gone when nobody waits for what is sorted on another thread
   int64_t header_revision_ = 0;
-  int64_t piece_ = kFirstPiece;
-  int64_t left_ = 0;   // keys that may still be sent
-  int64_t sent_ = 0;
-  int64_t total_ = 0;  // keys in the range
+  size_t piece_ = kFirstPiece;
+  rpc::StallTimer stall_;
 };
 
 }  // namespace

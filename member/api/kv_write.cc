@@ -7,6 +7,7 @@
 #include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "member/api/long_read.h"
+#include "member/api/response_cost.h"
 #include "member/api/services.h"
 #include "member/api/unary.h"
 #include "member/api/validate.h"
@@ -53,17 +54,48 @@ class Put final : public Unary {
   }
 };
 
-class DeleteRange final : public Unary {
+// A write whose response can hold any number of keys.
+class RangeWrite : public Unary {
  public:
   using Unary::Unary;
 
+ protected:
+  virtual Status check_permissions(const apply::Permissions& permissions) const = 0;
+
+  Status authorize() {
+    GATEHOUSE_RETURN_IF_ERROR(identify());
+    return check_permissions({context().callers.users(), context().lessor, caller().caller()});
+  }
+
+  // Applying cannot wait, so the memory is reserved first. A caller without permission takes no
+  // place in the queue; applying refuses the request.
+  void propose_within_budget(apply::Kind kind, size_t cost) {
+    const auto submit = [this, kind] { propose(kind, request()); };
+    if (needs_reservation(context(), cost) && authorize().ok() && wait_for_memory(cost, submit)) {
+      return;
+    }
+    submit();
+  }
+
+  void on_outcome(apply::Outcome outcome) override {
+    if (!outcome.status.ok()) return fail(outcome.status);
+    answer_kv(outcome.revision, std::move(outcome.fields));
+  }
+};
+
+class DeleteRange final : public RangeWrite {
+ public:
+  using RangeWrite::RangeWrite;
+
  private:
   void run() override {
-    apply::DeleteView del;
-    if (!apply::parse_delete(request(), del)) return fail(etcd::errors::kUndecodable.status());
-    const Status status = validate(del);
+    if (!apply::parse_delete(request(), del_)) return fail(etcd::errors::kUndecodable.status());
+    const Status status = validate(del_);
     if (!status.ok()) return fail(status);
-    propose(apply::Kind::kDeleteRange, request());
+    propose_within_budget(apply::Kind::kDeleteRange, response_cost(context(), del_));
+  }
+  Status check_permissions(const apply::Permissions& permissions) const override {
+    return permissions.check_delete(del_);
   }
   void on_outcome(apply::Outcome outcome) override {
     codec::ProtoFields fields(outcome.fields);
@@ -71,7 +103,7 @@ class DeleteRange final : public Unary {
       if (fields.number() == etcd::fields::DeleteRangeResponse::kDeleted && fields.is_varint())
         deleted_ = fields.int64();
     }
-    Unary::on_outcome(std::move(outcome));
+    RangeWrite::on_outcome(std::move(outcome));
   }
   RequestStats stats() const override {
     etcdserverpb::DeleteRangeRequest message;
@@ -80,12 +112,13 @@ class DeleteRange final : public Unary {
             static_cast<int64_t>(response_bytes()), apply::compact_text(message)};
   }
 
+  apply::DeleteView del_;  // views into request()
   int64_t deleted_ = 0;
 };
 
-class Txn final : public Unary {
+class Txn final : public RangeWrite {
  public:
-  using Unary::Unary;
+  using RangeWrite::RangeWrite;
 
  private:
   void run() override {
@@ -93,9 +126,14 @@ class Txn final : public Unary {
     Status status = check_quota(context(), apply::txn_cost(txn_));
     if (status.ok()) status = validate(txn_, context().limits.max_txn_ops);
     if (!status.ok()) return fail(status);
-    if (!apply::is_read_only(txn_)) return propose(apply::Kind::kTxn, request());
+    if (!apply::is_read_only(txn_)) {
+      return propose_within_budget(apply::Kind::kTxn, response_cost(context(), txn_));
+    }
     began_us_ = context().lane.executor().now_us();
     apply::is_serializable(txn_) ? on_readable() : read_index();
+  }
+  Status check_permissions(const apply::Permissions& permissions) const override {
+    return permissions.check_txn(txn_);
   }
   void on_unreadable() override {
     context().read_times.txn_request(context().lane.executor().now_us() - began_us_, false);
@@ -120,12 +158,9 @@ class Txn final : public Unary {
   }
 
   void on_readable() override {
-    Status allowed = identify();
-    if (allowed.ok()) {
-      allowed = apply::Permissions(context().callers.users(), context().lessor, caller().caller())
-                    .check_txn(txn_);
-    }
+    const Status allowed = authorize();
     if (!allowed.ok()) return fail(allowed);
+    if (wait_for_memory(response_cost(context(), txn_), [this] { on_readable(); })) return;
     const uint64_t start_us = context().lane.executor().now_us();
     const std::shared_ptr<const mvcc::View>& view = context().views.get();
     if (!takes_long(context(), *view, apply::txn_reach(*view, request()))) {
@@ -142,10 +177,10 @@ class Txn final : public Unary {
           work->found = find(*work->view, work->txn);
           work->view.reset();
         },
-        [this, work, start_us] { tell(work->found, start_us); });
+        [this, work, start_us] { tell(std::move(work->found), start_us); });
   }
 
-  void tell(const Found& found, uint64_t start_us) {
+  void tell(Found&& found, uint64_t start_us) {
     context().store.count_ranges(found.ranges);
     const uint64_t end_us = context().lane.executor().now_us();
     context().read_times.txn(
@@ -157,7 +192,7 @@ class Txn final : public Unary {
     Status status = check_still_current();
     if (status.ok()) status = found.status;
     context().read_times.txn_request(end_us - began_us_, status.ok());
-    status.ok() ? answer(found.revision, found.fields) : fail(status);
+    status.ok() ? answer_kv(found.revision, std::move(found.fields)) : fail(status);
   }
 
   RequestStats stats() const override {

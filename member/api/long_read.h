@@ -15,4 +15,7 @@ inline constexpr uint64_t kManyBytes = 32 << 20;
 inline constexpr int64_t kFewKeys = 16;  // cannot be long, whatever is in them
 bool takes_long(const Context& context, const mvcc::View& view, int64_t keys);
 
+// The database's size per key, including history.
+uint64_t usual_key_bytes(const Context& context, const mvcc::View& view);
+
 }  // namespace gatehouse::api

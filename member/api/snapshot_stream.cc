@@ -87,7 +87,7 @@ void SnapshotStream::send_pieces() {
       if (pipe_->pieces.empty()) break;
       if (!call_.can_send()) {
         pipe_->told = true;  // on_can_send() looks
-        return;
+        return stall_.blocked();
       }
       message = std::move(pipe_->pieces.front());
       pipe_->pieces.pop_front();
@@ -95,13 +95,16 @@ void SnapshotStream::send_pieces() {
     pipe_->room.notify_one();
     call_.send(message);
   }
-  if (result_ == nullptr) return;
-  const Status result = *result_;
+  if (result_ != nullptr) finish(*result_);
+}
+
+void SnapshotStream::finish(const Status& status) {
   abandon();
-  call_.finish(result);
+  call_.finish(status);
 }
 
 void SnapshotStream::abandon() {
+  stall_.stop();
   if (pipe_ == nullptr) return;
   {
     const MutexLock lock(pipe_->mutex);

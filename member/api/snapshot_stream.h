@@ -12,6 +12,7 @@
 
 #include "common/base/mutex.h"
 #include "common/rpc/server.h"
+#include "common/rpc/stall_timer.h"
 #include "member/api/context.h"
 
 namespace gatehouse::api {
@@ -28,7 +29,10 @@ class SnapshotStream final : public rpc::ServerHandler {
 
   void on_message(std::string_view) override {}
   void on_half_close() override;
-  void on_can_send() override { send_pieces(); }
+  void on_can_send() override {
+    stall_.unblocked();
+    send_pieces();
+  }
   void on_cancel(const Status&) override { abandon(); }
 
  private:
@@ -42,6 +46,7 @@ class SnapshotStream final : public rpc::ServerHandler {
   };
 
   void send_pieces();
+  void finish(const Status& status);
   void abandon();
 
   rpc::ServerCall& call_;
@@ -49,6 +54,9 @@ class SnapshotStream final : public rpc::ServerHandler {
   Access access_ = Access::kAdmin;
   std::shared_ptr<Pipe> pipe_;
   std::shared_ptr<Status> result_;  // once the thread is done
+  // A snapshot keeps its pages from reuse. It is often piped to slow storage, so it gets more time.
+  rpc::StallTimer stall_{call_.executor(), 10 * context_.limits.responses.stall_timeout_ms,
+                         [this](const Status& why) { finish(why); }};
 };
 
 }  // namespace gatehouse::api

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/rpc/response_writer.h"
 #include "common/rpc/server.h"
 #include "common/rpc/typed.h"
 #include "etcd/errors.h"
@@ -32,6 +33,9 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   }
   Status too_late() const final {
     return proposal_ != 0 ? etcd::errors::kTimedOut.status() : rpc::ServerHandler::too_late();
+  }
+  void on_can_send() final {
+    if (writer_ != nullptr) writer_->write();
   }
   void on_cancel(const Status&) final { abandon(); }
   ~Unary() override { abandon(); }
@@ -67,6 +71,13 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
     call_.send_pieces(std::move(pieces));
     finish(Status());
   }
+  // Like answer(), for KV methods, whose large responses are sent in parts.
+  void answer_kv(int64_t revision, std::string&& fields);
+  // Sends a large KV response at the client's pace. `held_bytes` of the reservation remain in use.
+  void stream(int64_t revision, std::unique_ptr<rpc::ResponseSource> fields, size_t held_bytes);
+  // False if the request may build a response of this cost now (response_cost.h). Otherwise it has
+  // failed, or `resume` is called once the memory is reserved. Requires identify().
+  bool wait_for_memory(size_t cost, UniqueFunction<void()> resume);
   size_t response_bytes() const { return response_bytes_; }
   // For the log, when it was slow.
   RequestStats stats() const override { return {}; }
@@ -130,7 +141,8 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   // Work that takes long, whose end this call may not live to see; then `then` here if it does.
   void run_in_background(std::function<void()> work, std::function<void()> then) {
     context_.background.run(context_.lane.executor(), std::move(work),
-                            [then = std::move(then), alive = alive()] {
+                            // The work uses the memory even if the call is canceled.
+                            [then = std::move(then), alive = alive(), memory = memory_] {
                               if (!alive.expired()) then();
                             });
   }
@@ -143,6 +155,8 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
     context_.request_log.end_finish();
   }
   void abandon() {
+    writer_.reset();
+    memory_.reset();
     if (proposal_ != 0) context_.lane.cancel(std::exchange(proposal_, 0));
     if (read_ != 0) context_.lane.cancel_read(std::exchange(read_, 0));
   }
@@ -156,6 +170,8 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   uint64_t read_ = 0;
   size_t response_bytes_ = 0;
   std::shared_ptr<bool> alive_;
+  std::shared_ptr<rpc::MemoryBudget::Reservation> memory_;
+  std::unique_ptr<rpc::ResponseWriter> writer_;
 };
 
 template <typename Handler>

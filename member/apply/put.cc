@@ -50,13 +50,21 @@ void execute_delete(mvcc::WriteTxn& txn, const DeleteView& del, std::string& fie
   if (del.prev_kv) {
     std::vector<mvcc::Item> items;
     txn.items(del.key, del.end, 0, 0, items);
-    for (const mvcc::Item& item : items) {
-      codec::append_bytes_field(previous, DeleteRangeResponse::kPrevKvs, txn.record(item.modified));
+    std::vector<std::string_view> records;
+    txn.records(items, records);
+    // One allocation, with room for the fields in front: the values can be very large.
+    size_t bytes = 256;
+    for (const std::string_view record : records) {
+      bytes += codec::bytes_field_size(DeleteRangeResponse::kPrevKvs, record.size());
+    }
+    previous.reserve(bytes);
+    for (const std::string_view record : records) {
+      codec::append_bytes_field(previous, DeleteRangeResponse::kPrevKvs, record);
     }
   }
   codec::append_int64_field(fields, DeleteRangeResponse::kDeleted,
                             txn.delete_range(del.key, del.end));
-  fields += previous;
+  if (!previous.empty()) fields.swap(previous.insert(0, fields));
 }
 
 }  // namespace gatehouse::apply

@@ -125,8 +125,8 @@ void execute(const mvcc::ReadTxn& read, mvcc::WriteTxn* write, const TxnRequest&
   const bool succeeded = path[next++];
   codec::append_bool_field(out, fields::TxnResponse::kSucceeded, succeeded);
   std::string body;      // of the operation's response, after its header
-  std::string response;  // with it
-  std::string op_bytes;  // the ResponseOp around it
+  std::string response;  // that header
+  std::string op_bytes;  // the ResponseOp up to the body
   for (const RequestOp& op : branch(txn, succeeded)) {
     body.clear();
     response.clear();
@@ -140,6 +140,8 @@ void execute(const mvcc::ReadTxn& read, mvcc::WriteTxn* write, const TxnRequest&
         // Its revision was checked before anything was written.
         const Status status = mvcc::range(read, etcd::range_query(op.request_range()), outcome);
         CHECK_MSG(status.ok(), status.message());
+        constexpr size_t kFramingBytes = 256;
+        body.reserve(mvcc::range_fields_size(outcome) + kFramingBytes);
         mvcc::append_range_fields(outcome, body);
         etcd::append_header(response, {.revision = read.revision()});
         break;
@@ -167,10 +169,19 @@ void execute(const mvcc::ReadTxn& read, mvcc::WriteTxn* write, const TxnRequest&
         break;  // refused before it was proposed; an empty response if it came all the same
     }
     if (number != 0) {
-      response += body;
-      codec::append_bytes_field(op_bytes, number, response);
+      codec::append_tag(op_bytes, number, codec::WireType::kBytes);
+      codec::append_varint(op_bytes, response.size() + body.size());
+      op_bytes += response;
     }
-    codec::append_bytes_field(out, fields::TxnResponse::kResponses, op_bytes);
+    codec::append_tag(out, fields::TxnResponse::kResponses, codec::WireType::kBytes);
+    codec::append_varint(out, op_bytes.size() + body.size());
+    out += op_bytes;
+    // A range can be very large, and has spare room in its buffer: avoid a second copy of it.
+    if (body.capacity() >= out.size() + body.size() && body.capacity() > out.capacity()) {
+      out.swap(body.insert(0, out));
+    } else {
+      out += body;
+    }
   }
 }
 

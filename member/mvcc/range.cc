@@ -112,12 +112,6 @@ void append_bare(const RangeOutcome& outcome, size_t i, std::string* out, size_t
   etcd::append_key_value(*out, pair);
 }
 
-size_t range_fields_size(const RangeOutcome& outcome) {
-  size_t size = 2 + 1 + codec::varint_size(static_cast<uint64_t>(outcome.count));
-  for (size_t i = 0; i < outcome.items.size(); ++i) size += range_item_size(outcome, i);
-  return size;
-}
-
 void append_range_end(const RangeOutcome& outcome, std::string& out) {
   codec::append_bool_field(out, RangeResponse::kMore, outcome.more);
   codec::append_int64_field(out, RangeResponse::kCount, outcome.count);
@@ -165,6 +159,13 @@ void append_range_item(const RangeOutcome& outcome, size_t i, std::string& out) 
     return;
   }
   codec::append_bytes_field(out, RangeResponse::kKvs, outcome.records[i]);
+}
+
+size_t range_fields_size(const RangeOutcome& outcome) {
+  size_t size = outcome.more ? 2 : 0;
+  if (outcome.count != 0) size += 1 + codec::varint_size(static_cast<uint64_t>(outcome.count));
+  for (size_t i = 0; i < outcome.items.size(); ++i) size += range_item_size(outcome, i);
+  return size;
 }
 
 void append_range_fields(const RangeOutcome& outcome, std::string& out) {

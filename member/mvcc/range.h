@@ -38,6 +38,7 @@ int64_t reach(const ReadTxn& txn, const etcd::RangeQuery& query);
 
 // kvs, more and count of a RangeResponse, with at most one growth of `out`.
 void append_range_fields(const RangeOutcome& outcome, std::string& out);
+size_t range_fields_size(const RangeOutcome& outcome);
 
 // Whether the query is for the newest record of one key and no more: View::newest_records() has
 // it, and append_point_fields() writes what append_range_fields() would.

@@ -119,6 +119,8 @@ struct Options {
   // -- requests
   uint64_t max_txn_ops = 128;
   uint64_t max_request_bytes = 1536 * 1024;
+  uint64_t response_memory_bytes = 0;                        // 0: from the available memory
+  std::chrono::milliseconds response_stall_timeout{30'000};  // 0: off
   uint32_t max_concurrent_streams = UINT32_MAX;             // per connection
   std::chrono::milliseconds keepalive_min_time{5000};       // clients that ping more often are cut
   std::chrono::milliseconds keepalive_interval{7'200'000};  // our pings; 0: off

@@ -372,6 +372,8 @@ void translate_storage(const OptionValues& values, Options* options, config::Mis
 
 void translate_requests(const OptionValues& values, Options* options, config::Mistakes* mistakes) {
   options->max_txn_ops = values.uint64("max-txn-ops");
+  options->response_memory_bytes = values.uint64("response-memory-bytes");
+  options->response_stall_timeout = values.duration("response-stall-timeout");
   options->max_request_bytes = values.uint64("max-request-bytes");
   if (options->max_request_bytes > kRecommendedMaxRequestBytes) {
     options->warnings.push_back("exceeded recommended request limit: --max-request-bytes is " +

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "proxy/key_space/prefix_stripper.h"
 #include "proxy/key_space/rewrite.h"
 
 namespace gatehouse::key_space {
@@ -53,6 +54,19 @@ class Confined final : public rpc::ServerHandler, private rpc::ServerCall {
     if (rewritten.ok()) return call_.send(*rewritten);
     finish(internal_error("a member's answer is not to be read: " + rewritten.status().message()));
   }
+  void send_part(std::string&& bytes, size_t remaining) override {
+    if (finished_) return;
+    if (stripper_ == nullptr) {
+      stripper_ = std::make_unique<PrefixStripper>(
+          keys_, *transcode::streamed_response_type(method().path()), bytes.size() + remaining);
+    }
+    std::string stripped;
+    stripped.reserve(bytes.capacity());
+    if (!stripper_->feed(bytes, stripped)) {
+      return finish(internal_error("gatehouse-proxy: the member's response is malformed"));
+    }
+    if (!stripped.empty()) call_.send_part(std::move(stripped), stripper_->remaining());
+  }
   bool can_send() const override { return call_.can_send(); }
   void finish(const Status& status, const rpc::Metadata& trailing = {}) override {
     if (!std::exchange(finished_, true)) call_.finish(status, trailing);
@@ -65,6 +79,7 @@ class Confined final : public rpc::ServerHandler, private rpc::ServerCall {
   const KeySpace& keys_;
   const Rewrite rewrite_;
   bool finished_ = false;
+  std::unique_ptr<PrefixStripper> stripper_;           // of a response in parts
   const std::unique_ptr<rpc::ServerHandler> handler_;  // last: it may call back while it is made
 };
 

@@ -1,6 +1,7 @@
 #include "proxy/mirror/range.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "common/codec/proto_fields.h"
@@ -64,13 +65,12 @@ void sort(const RangeQuery& query, std::vector<const Entry*>& entries) {
 
 // Filtered, or in another order than that of keys. A target without an order means ascending by it,
 // but, as in etcd, of the first `limit` + 1 keys only.
-int64_t append_chosen(const Tree& tree, const RangeQuery& query, bool with_lease, bool& more,
-                      std::string& out) {
+int64_t choose(const Tree& tree, const RangeQuery& query, bool& more,
+               std::vector<const Entry*>& entries) {
   const bool filter = query.filtered();
   const bool cut = query.sort_order == static_cast<int32_t>(SortOrder::kNone) && query.limit > 0 &&
                    query.limit < INT64_MAX && !filter;
   const size_t enough = cut ? static_cast<size_t>(query.limit) + 1 : SIZE_MAX;
-  std::vector<const Entry*> entries;
   int64_t seen = 0;
   tree.visit(query.range(), [&](const Entry& entry) {
     ++seen;
@@ -80,37 +80,99 @@ int64_t append_chosen(const Tree& tree, const RangeQuery& query, bool with_lease
   sort(query, entries);
   more = query.limit > 0 && entries.size() > static_cast<size_t>(query.limit);
   if (more) entries.resize(static_cast<size_t>(query.limit));
-  for (const Entry* entry : entries) append_row(query.keys_only, with_lease, *entry, out);
   return cut ? static_cast<int64_t>(tree.count(query.range())) : seen;
+}
+
+// By value, members of 3.7 read the records themselves, and their leases.
+bool shows_lease(const RangeQuery& query, bool keys_only_with_lease) {
+  return keys_only_with_lease || query.sort_target == static_cast<int32_t>(SortTarget::kValue);
+}
+
+void append_more_and_count(bool more, int64_t count, std::string& out) {
+  codec::append_bool_field(out, RangeResponse::kMore, more);
+  codec::append_int64_field(out, RangeResponse::kCount, count);
 }
 
 }  // namespace
 
-void append_range_fields(const Tree& tree, const RangeQuery& query, bool keys_only_with_lease,
-                         std::string& out) {
+bool append_range_fields(const Tree& tree, const RangeQuery& query, bool keys_only_with_lease,
+                         std::string& out, size_t max_bytes) {
   int64_t count = 0;
   bool more = false;
   if (query.count_only) {
     count = static_cast<int64_t>(tree.count(query.range()));
-  } else if (!query.by_key() || query.filtered()) {
-    // By value, members of 3.7 read the records themselves, and their leases.
-    const bool with_lease =
-        keys_only_with_lease || query.sort_target == static_cast<int32_t>(SortTarget::kValue);
-    count = append_chosen(tree, query, with_lease, more, out);
+  } else if (needs_sorting(query)) {
+    std::vector<const Entry*> entries;
+    count = choose(tree, query, more, entries);
+    for (const Entry* entry : entries) {
+      append_row(query.keys_only, shows_lease(query, keys_only_with_lease), *entry, out);
+      if (out.size() > max_bytes) return false;
+    }
   } else {
     // In the order of keys: what the limit leaves is all that is looked at.
     tree.visit(query.range(), [&](const Entry& entry) {
       append_row(query.keys_only, keys_only_with_lease, entry, out);
       ++count;
-      return query.limit <= 0 || count < query.limit;
+      return (query.limit <= 0 || count < query.limit) && out.size() <= max_bytes;
     });
+    if (out.size() > max_bytes) return false;
     if (query.limit > 0 && count >= query.limit) {
       count = static_cast<int64_t>(tree.count(query.range()));
       more = count > query.limit;
     }
   }
-  codec::append_bool_field(out, RangeResponse::kMore, more);
-  codec::append_int64_field(out, RangeResponse::kCount, count);
+  append_more_and_count(more, count, out);
+  return true;
+}
+
+RangeCursor::RangeCursor(const Tree& tree, const RangeQuery& query, bool keys_only_with_lease)
+    : tree_(tree.part(query.range())),
+      keys_only_(query.keys_only),
+      with_lease_(shows_lease(query, keys_only_with_lease)) {
+  auto count = static_cast<int64_t>(tree_.size());
+  bool more = false;
+  if (needs_sorting(query)) {
+    count = choose(tree_, query, more, order_);
+    order_.shrink_to_fit();
+    rows_left_ = order_.size();
+  } else if (!query.count_only) {
+    more = query.limit > 0 && count > query.limit;
+    rows_left_ = static_cast<size_t>(more ? query.limit : count);
+  }
+  append_more_and_count(more, count, totals_);
+  size_ = totals_.size();
+  visit_unread([&](const Entry& entry) {
+    size_t bytes = keys_only_ ? entry.before_value().size() : entry.record().size();
+    if (keys_only_ && with_lease_) bytes += entry.after_value().size();
+    size_ += codec::bytes_field_size(RangeResponse::kKvs, bytes);
+    return true;
+  });
+}
+
+template <typename Visit>
+void RangeCursor::visit_unread(const Visit& visit) const {
+  size_t left = rows_left_;
+  if (order_.empty()) {
+    tree_.visit({next_key_, etcd::kAllKeys.end},
+                [&](const Entry& entry) { return left-- > 0 && visit(entry); });
+  } else {
+    while (left > 0 && visit(*order_[order_.size() - left])) --left;
+  }
+}
+
+void RangeCursor::read(size_t fill, std::string& out) {
+  visit_unread([&](const Entry& entry) {
+    next_key_ = entry.key();
+    if (out.size() >= fill) return false;
+    if (keys_only_) {
+      append_row(keys_only_, with_lease_, entry, out);
+    } else if (!etcd::append_record_part(entry.record(), record_offset_, fill, out)) {
+      return false;
+    }
+    --rows_left_;
+    return true;
+  });
+  if (rows_left_ == 0) out += std::exchange(totals_, {});
 }
 
 RangePieces::RangePieces(const Tree& tree, const RangeQuery& query, bool keys_only_with_lease)
@@ -139,8 +201,7 @@ bool RangePieces::next(size_t enough_bytes, std::string& out) {
 }
 
 void RangePieces::append_totals(std::string& out) const {
-  codec::append_bool_field(out, RangeResponse::kMore, more_);
-  codec::append_int64_field(out, RangeResponse::kCount, count_);
+  append_more_and_count(more_, count_, out);
 }
 
 }  // namespace gatehouse::mirror

@@ -5,7 +5,7 @@
 //   if (!etcd::parse_range_request(bytes, query) || !answerable(query)) ...
 //   append_range_fields(tree, query, keep_lease, response);   // behind the header
 //
-// or, for RangeStream, in pieces (RangePieces).
+// or in parts (RangeCursor), or, for RangeStream, in pieces of whole rows (RangePieces).
 //
 // Pure; any thread.
 #pragma once
@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "etcd/range_query.h"
 #include "proxy/mirror/tree.h"
@@ -32,10 +33,43 @@ inline bool streamable(const RangeQuery& query) {
   return query.default_order() && !query.filtered();
 }
 
+// Whether all keys of the range must be sorted or filtered before the first can be sent.
+inline bool needs_sorting(const RangeQuery& query) {
+  return !query.count_only && (!query.by_key() || query.filtered());
+}
+
 // kvs, more and count of a RangeResponse. The query is answerable(); its revision is the tree's.
 // Members before 3.7 show the lease of a key also when keys only are asked for.
-void append_range_fields(const Tree& tree, const RangeQuery& query, bool keys_only_with_lease,
-                         std::string& out);
+// Gives up and returns false once the rows take `out` past `max_bytes`.
+bool append_range_fields(const Tree& tree, const RangeQuery& query, bool keys_only_with_lease,
+                         std::string& out, size_t max_bytes = SIZE_MAX);
+
+// The same bytes in parts. Keeps the entries of the range alive, and no others.
+class RangeCursor {
+ public:
+  // The memory held for each row of a query that needs_sorting().
+  static constexpr size_t kSortedRowBytes = sizeof(void*);
+
+  RangeCursor(const Tree& tree, const RangeQuery& query, bool keys_only_with_lease);
+
+  size_t size() const { return size_; }
+  // Appends the next bytes until `out` holds about `fill`. May stop within a value.
+  void read(size_t fill, std::string& out);
+
+ private:
+  template <typename Visit>
+  void visit_unread(const Visit& visit) const;
+
+  Tree tree_;
+  bool keys_only_;
+  bool with_lease_;
+  std::vector<const Entry*> order_;  // empty: the tree's
+  std::string totals_;
+  size_t size_ = 0;
+  size_t rows_left_ = 0;
+  std::string_view next_key_;  // into tree_
+  size_t record_offset_ = 0;
+};
 
 // The answer to a streamable() query in the order of keys, piece by piece. Of the tree it keeps
 // what is still to tell.

@@ -170,6 +170,8 @@ class Translator {
                               settings_.uint32("max-requests-per-second-per-client")};
     options_.browsers = {settings_.list("host-whitelist"), settings_.list("cors")};
     options_.max_concurrent_streams = settings_.uint32("max-concurrent-streams");
+    options_.response_memory_bytes = settings_.uint64("response-memory-bytes");
+    options_.response_stall_timeout = duration("response-stall-timeout");
     options_.keepalive_min_time = duration("grpc-keepalive-min-time");
     options_.keepalive_interval = duration("grpc-keepalive-interval");
     options_.keepalive_timeout = duration("grpc-keepalive-timeout");

@@ -97,6 +97,8 @@ struct Options : Destination {
   size_t max_request_bytes = 1536 * 1024;              // of a REST body
   uint32_t max_concurrent_streams = UINT32_MAX;        // per connection
   limits::Options client_limits;
+  size_t response_memory_bytes = 0;                          // 0: from the available memory
+  std::chrono::milliseconds response_stall_timeout{30'000};  // 0: off
   web::BrowserRules browsers;
   std::chrono::milliseconds keepalive_min_time{5000};  // clients that ping more often are cut off
   std::chrono::milliseconds keepalive_interval{7'200'000};  // our pings to clients; 0: off

@@ -90,6 +90,15 @@ OptionList listening() {
       {"cors", Type::kList, "*", group,
        "comma-separated origins allowed to make cross-origin requests (http://host:port), or * for "
        "all"},
+      {"response-memory-bytes", Type::kBytes, "0", group,
+       "memory for large responses that are sorted or shared by clients; 0 means 1/16 of the "
+       "available memory, between 16 and 128 MiB"},
+      {.name = "response-stall-timeout",
+       .type = Type::kDuration,
+       .default_text = "30s",
+       .group = group,
+       .help = "cancel a large response if the client stops reading it for this long; 0 disables",
+       .validate = not_negative},
       {.name = "grpc-keepalive-min-time",
        .type = Type::kDuration,
        .default_text = "5s",

@@ -10,6 +10,7 @@
 
 #include "common/base/duration.h"
 #include "common/codec/proto_fields.h"
+#include "common/rpc/response_writer.h"
 #include "etcd/fields.h"
 #include "etcd/range_query.h"
 #include "etcd/response_header.h"
@@ -29,6 +30,16 @@ using mirror::State;
 constexpr std::string_view kMaxStaleness = "x-gatehouse-max-staleness";
 // Confirmed once a second, as a rule.
 constexpr uint64_t kOldMs = 3000;
+
+class MirrorSource final : public rpc::ResponseSource {
+ public:
+  explicit MirrorSource(mirror::RangeCursor cursor) : cursor_(std::move(cursor)) {}
+  size_t size() const override { return cursor_.size(); }
+  void read(size_t fill, std::string& out) override { cursor_.read(fill, out); }
+
+ private:
+  mirror::RangeCursor cursor_;
+};
 
 class Range : public rpc::ServerHandler,
               private Reader::Waiter,
@@ -55,6 +66,7 @@ class Range : public rpc::ServerHandler,
     if (reader_.mirrors().counts(mirror_)) count_miss();
     if (mirror_ == nullptr) return ask_member(false);
     if (!may_answer()) return ask_member(true);
+    if (wait_for_memory()) return;
 
     if (const auto bound = rpc::find(call_.metadata(), kMaxStaleness)) {
       const Result<std::chrono::nanoseconds> parsed = parse_duration(*bound);
@@ -75,6 +87,10 @@ class Range : public rpc::ServerHandler,
     authorizer_.ask(call_.metadata(), *mirror_, query_.range(), query_.serializable, *this);
   }
 
+  void on_can_send() override {
+    if (writer_) writer_->write();
+    if (relayed_) relayed_->on_client_can_send();
+  }
   void on_cancel(const Status&) override { abandon(); }
 
  protected:
@@ -86,7 +102,20 @@ class Range : public rpc::ServerHandler,
     thread_local std::string response;
     response.clear();
     etcd::append_header(response, mirror_->header(revision));
-    mirror::append_range_fields(tree, query_, mirror_->keys_only_with_lease(), response);
+    const size_t header_bytes = response.size();
+    const bool with_lease = mirror_->keys_only_with_lease();
+    // Most responses are small, so try that first, unless it could mean sorting twice.
+    if (mirror::needs_sorting(query_) ||
+        !mirror::append_range_fields(tree, query_, with_lease, response,
+                                     rpc::kMaxWholeMessageBytes)) {
+      response.resize(header_bytes);
+      mirror::RangeCursor cursor(tree, query_, with_lease);
+      if (cursor.size() > rpc::kMaxWholeMessageBytes) {
+        return stream(
+            {response, std::make_unique<MirrorSource>(std::move(cursor)), std::move(memory_)}, {});
+      }
+      cursor.read(SIZE_MAX, response);
+    }
     // A list is given away rather than copied, if it fills the memory that would go with it.
     if (response.size() > kCopiedBytes && 2 * response.size() >= response.capacity()) {
       std::vector<std::string> whole(1);
@@ -101,6 +130,7 @@ class Range : public rpc::ServerHandler,
   }
 
   virtual void ask_member(bool bypass) {
+    memory_.reset();
     const bool joined =
         misses_.ask(usage::forwarded_metadata(call_.metadata(), call_.peer().address), request_,
                     query_.serializable && !bounded_, *this);
@@ -128,6 +158,35 @@ class Range : public rpc::ServerHandler,
     misses_.cancel(*this);
     authorizer_.cancel(*this);
     leave();
+    writer_.reset();
+    relayed_.reset();
+    memory_.reset();
+  }
+
+  void stream(rpc::ResponseWriter::Response response, const rpc::Metadata& trailing) {
+    writer_ = std::make_unique<rpc::ResponseWriter>(
+        call_, misses_.response_limits().stall_timeout_ms, std::move(response),
+        [this, trailing](const Status& status) { call_.finish(status, trailing); });
+    writer_->write();
+  }
+
+  // True if the read has failed, or starts over once the memory for its sorted rows is reserved.
+  bool wait_for_memory() {
+    rpc::MemoryBudget* const budget = misses_.response_limits().budget;
+    if (!mirror::needs_sorting(query_) || budget == nullptr || memory_ != nullptr) return false;
+    size_t rows = mirror_->store.view()->tree.count(query_.range());
+    if (query_.limit > 0) rows = std::min(rows, static_cast<size_t>(query_.limit));
+    const size_t cost = rows * mirror::RangeCursor::kSortedRowBytes;
+    if (cost <= rpc::kMaxWholeMessageBytes) return false;
+    const env::PeerInfo& peer = call_.peer();
+    auto reservation = budget->reserve({std::string(peer.ip()), peer.address}, cost,
+                                       reader_.executor(), [this] { on_half_close(); });
+    if (reservation.ok()) {
+      memory_ = *std::move(reservation);
+    } else {
+      call_.finish(reservation.status());
+    }
+    return true;
   }
 
   bool may_answer() const {
@@ -245,15 +304,30 @@ class Range : public rpc::ServerHandler,
   // Misses::Waiter
   void on_metadata(const rpc::Metadata& metadata) override { before_answer_ = metadata; }
   void on_answer(const rpc::CallResult& result, std::string_view response) override {
-    if (bounded_ && result.status.ok()) {
-      before_answer_.emplace_back("x-gatehouse-source", "member");
-    }
-    if (!before_answer_.empty()) call_.send_initial_metadata(before_answer_);
     if (result.status.ok()) {
-      reader_.raise_floor(call_.peer().address, etcd::header_revision(response));
+      begin_member_response(response);
       hand_on(response);
+    } else if (!before_answer_.empty()) {
+      call_.send_initial_metadata(before_answer_);
     }
     call_.finish(result.status, result.trailing);
+  }
+  bool accepts_large() const override { return true; }
+  void on_relay(std::unique_ptr<MemberCall>&& call, std::string_view first_part) override {
+    begin_member_response(first_part);
+    relayed_ = std::move(call);
+    relayed_->relay_to(call_, misses_.response_limits().stall_timeout_ms);
+  }
+  void on_shared(const Misses::SharedResponse& response) override {
+    begin_member_response(*response.bytes);
+    stream({{}, std::make_unique<rpc::BufferSource>(response.bytes), response.memory},
+           response.trailing);
+  }
+
+  void begin_member_response(std::string_view response) {
+    if (bounded_) before_answer_.emplace_back("x-gatehouse-source", "member");
+    if (!before_answer_.empty()) call_.send_initial_metadata(before_answer_);
+    reader_.raise_floor(call_.peer().address, etcd::header_revision(response));
   }
 
   Misses& misses_;
@@ -264,6 +338,9 @@ class Range : public rpc::ServerHandler,
   bool bounded_ = false;
   std::shared_ptr<Mirror> paced_;  // the mirror, once the read has to wait for its turn
   rpc::Metadata before_answer_;  // a member's
+  std::shared_ptr<rpc::MemoryBudget::Reservation> memory_;
+  std::unique_ptr<rpc::ResponseWriter> writer_;
+  std::unique_ptr<MemberCall> relayed_;
 };
 
 // The same answer in pieces, each when the client has room for it: keys in order, and with the last
@@ -272,7 +349,10 @@ class RangeStream final : public Range {
  public:
   RangeStream(rpc::ServerCall& call, Reader& reader, Misses& misses, Authorizer& authorizer,
               const rpc::Server::HandlerFactory& pass_on)
-      : Range(call, reader, misses, authorizer), pass_on_(pass_on) {}
+      : Range(call, reader, misses, authorizer),
+        pass_on_(pass_on),
+        stall_(call.executor(), misses.response_limits().stall_timeout_ms,
+               [this](const Status& why) { finish(why); }) {}
 
   void on_can_send() override {
     if (member_side_) return member_side_->on_can_send();
@@ -280,12 +360,15 @@ class RangeStream final : public Range {
   }
   void on_cancel(const Status& why) override {
     if (member_side_) member_side_->on_cancel(why);
+    stall_.stop();
     pieces_.reset();
     Range::on_cancel(why);
   }
 
  private:
-  static constexpr size_t kPieceBytes = rpc::ServerCall::kSendWindow;
+  static constexpr size_t kPieceBytes = rpc::kPartWindowBytes;
+
+  bool accepts_large() const override { return false; }
 
   // The rest has no such answer: a member says so.
   bool can_answer() const override {
@@ -320,10 +403,16 @@ class RangeStream final : public Range {
         continue;
       }
       pieces_->append_totals(rows);
-      pieces_.reset();
       send(header_, rows);
-      return call_.finish(Status());
+      return finish(Status());
     }
+    stall_.blocked();
+  }
+
+  void finish(const Status& status) {
+    stall_.stop();
+    pieces_.reset();
+    call_.finish(status);
   }
 
   void send(std::string_view header, std::string_view rest) {
@@ -353,6 +442,7 @@ class RangeStream final : public Range {
   std::unique_ptr<rpc::ServerHandler> member_side_;  // once a member is asked
   std::string header_;
   std::optional<mirror::RangePieces> pieces_;  // once a mirror answers, until the last is sent
+  rpc::StallTimer stall_;
 };
 
 }  // namespace

@@ -16,7 +16,7 @@
 // mirror" and "x-gatehouse-age: 12ms" - how long ago the mirror was surely up to date - where the
 // client gave a bound, the mirror has not been confirmed for some seconds, or is from disk.
 //
-// A stream is of one revision, however long the client takes, and costs what it has not read yet.
+// A stream is of one revision, and costs what it has not read yet.
 // Clients have it also before members of 3.4 to 3.6, which do not; what these must answer comes as
 // one message.
 #pragma once

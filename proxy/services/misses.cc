@@ -12,6 +12,7 @@ struct Flight {
   std::string key;
   std::string request;
   rpc::Metadata metadata;
+  std::shared_ptr<rpc::MemoryBudget::Reservation> memory;  // of a large response that is shared
   std::unique_ptr<MemberCall> call;
   std::list<Misses::Waiter*> now;   // of the call under way
   std::list<Misses::Waiter*> next;  // of the one after it
@@ -34,13 +35,18 @@ Misses::~Misses() { CHECK(flights_.empty()); }
 
 bool Misses::ask(const rpc::Metadata& metadata, std::string_view request, bool may_join,
                  Waiter& waiter) {
-  std::string key;
+  std::string key = waiter.accepts_large() ? "L" : "W";
   append_part(key, request);
   for (const auto& [name, value] : metadata) {
     if (name == usage::kForwardedFor) continue;  // a shared read counts for its first client
     append_part(key, name);
     append_part(key, value);
   }
+  return join(std::move(key), metadata, request, may_join, waiter);
+}
+
+bool Misses::join(std::string key, const rpc::Metadata& metadata, std::string_view request,
+                  bool may_join, Waiter& waiter) {
   std::unique_ptr<Flight>& slot = flights_[key];
   const bool found = slot != nullptr;
   if (!found) {
@@ -67,9 +73,16 @@ void Misses::start(Flight& flight) {
   options.metadata = flight.metadata;
   options.max_receive_bytes = limits_.max_receive_bytes;
   if (timeout_ms_ != 0) options.deadline_ms = upstream_.executor().now_ms() + timeout_ms_;
+  MemberCall::Large large;
+  if (flight.now.front()->accepts_large()) {
+    large = [this, &flight](const MemberCall::Answer& first, size_t size) {
+      on_large(flight, first, size);
+    };
+  }
+  flight.memory.reset();
   flight.call = std::make_unique<MemberCall>(
       upstream_, path_, upstream::Repeat::kUntilAnswered, std::move(options), flight.request,
-      [this, &flight](const MemberCall::Answer& answer) { on_answer(flight, answer); });
+      [this, &flight](MemberCall::Answer& answer) { on_answer(flight, answer); }, std::move(large));
 }
 
 void Misses::cancel(Waiter& waiter) {
@@ -87,7 +100,30 @@ void Misses::cancel(Waiter& waiter) {
   }
 }
 
-void Misses::on_answer(Flight& flight, const MemberCall::Answer& answer) {
+void Misses::start_next(Flight& flight) {
+  if (!flight.next.empty()) return start(flight);
+  flights_.erase(flights_.find(flight.key));
+}
+
+void Misses::on_large(Flight& flight, const MemberCall::Answer& first, size_t size) {
+  if (flight.now.size() > 1 && limits_.responses.budget != nullptr) {
+    flight.memory = limits_.responses.budget->try_reserve(size);
+    if (flight.memory != nullptr) return;
+  }
+  Waiter& waiter = *flight.now.front();
+  flight.now.pop_front();
+  waiter.list_ = nullptr;
+  for (Waiter* other : std::exchange(flight.now, {})) {
+    // A key that no other read has.
+    join(std::to_string(++unshared_calls_), flight.metadata, flight.request, true, *other);
+  }
+  std::unique_ptr<MemberCall> call = std::move(flight.call);
+  start_next(flight);
+  if (!first.initial.empty()) waiter.on_metadata(first.initial);
+  waiter.on_relay(std::move(call), first.response);
+}
+
+void Misses::on_answer(Flight& flight, MemberCall::Answer& answer) {
   const std::unique_ptr<MemberCall> call = std::move(flight.call);  // ends with this function
   std::list<Waiter*> told;
   for (Waiter* waiter : flight.now) {
@@ -95,17 +131,19 @@ void Misses::on_answer(Flight& flight, const MemberCall::Answer& answer) {
     waiter->flight_ = nullptr;
   }
   told.splice(told.end(), flight.now);
-  if (!flight.next.empty()) {
-    start(flight);
-  } else {
-    flights_.erase(flights_.find(flight.key));
+  SharedResponse shared;
+  if (flight.memory != nullptr && answer.result.status.ok()) {
+    shared = {flight.memory,
+              std::make_shared<const std::string>(std::exchange(answer.response, {})),
+              answer.result.trailing};
   }
+  start_next(flight);
   while (!told.empty()) {
     Waiter& waiter = *told.front();
     told.pop_front();
     waiter.list_ = nullptr;
     if (!answer.initial.empty()) waiter.on_metadata(answer.initial);
-    waiter.on_answer(answer.result, answer.response);
+    shared.bytes ? waiter.on_shared(shared) : waiter.on_answer(answer.result, answer.response);
   }
 }
 

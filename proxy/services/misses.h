@@ -5,6 +5,9 @@
 // have read before a write that the newcomer knows of - so it joins the next, which starts when the
 // one under way has ended.
 //
+// A large response is relayed in parts if one reader waits for it. Several readers share one copy
+// if the memory budget has room, and otherwise get a call each, so that none waits for another.
+//
 // Thread: the upstream's loop.
 #pragma once
 
@@ -16,6 +19,7 @@
 #include <unordered_map>
 
 #include "common/rpc/client.h"
+#include "common/rpc/memory_budget.h"
 #include "proxy/services/member_call.h"
 #include "proxy/services/passthrough.h"
 #include "proxy/upstream/upstream.h"
@@ -24,12 +28,25 @@ namespace gatehouse::services {
 
 class Misses {
  public:
+  struct SharedResponse {
+    std::shared_ptr<rpc::MemoryBudget::Reservation> memory;
+    std::shared_ptr<const std::string> bytes;
+    rpc::Metadata trailing;
+  };
+
   class Waiter {
    public:
     // What a member has put before its answer; right before that, if there is any.
     virtual void on_metadata(const rpc::Metadata& metadata) { static_cast<void>(metadata); }
     // From a later turn, once.
     virtual void on_answer(const rpc::CallResult& result, std::string_view response) = 0;
+
+    // If true, a large response arrives through one of the next two instead of on_answer().
+    virtual bool accepts_large() const { return false; }
+    // Must keep the call and call its relay_to().
+    virtual void on_relay(std::unique_ptr<MemberCall>&& /*call*/, std::string_view /*first_part*/) {
+    }
+    virtual void on_shared(const SharedResponse& /*response*/) {}
 
    protected:
     virtual ~Waiter() = default;
@@ -52,16 +69,22 @@ class Misses {
   void cancel(Waiter& waiter);
   // Nobody waits for a member.
   bool idle() const { return flights_.empty(); }
+  const rpc::ResponseLimits& response_limits() const { return limits_.responses; }
 
  private:
   friend class Waiter;
+  bool join(std::string key, const rpc::Metadata& metadata, std::string_view request, bool may_join,
+            Waiter& waiter);
   void start(Flight& flight);
-  void on_answer(Flight& flight, const MemberCall::Answer& answer);
+  void on_answer(Flight& flight, MemberCall::Answer& answer);
+  void on_large(Flight& flight, const MemberCall::Answer& first, size_t size);
+  void start_next(Flight& flight);
 
   upstream::Upstream& upstream_;
   const std::string path_;
   const UpstreamLimits limits_;
   const uint64_t timeout_ms_;
+  uint64_t unshared_calls_ = 0;
   std::unordered_map<std::string, std::unique_ptr<Flight>> flights_;
 };
 

@@ -74,10 +74,20 @@ class InOrder final : public rpc::ServerHandler, private rpc::ServerCall {
   void send_initial_metadata(const rpc::Metadata& metadata) override { initial_ = metadata; }
 
   void send(std::string_view response) override {
+    if (admit(response)) call_.send(response);
+  }
+
+  void send_part(std::string&& bytes, size_t remaining) override {
+    if (!std::exchange(in_parts_, true)) admit(bytes);
+    if (!again_) call_.send_part(std::move(bytes), remaining);
+  }
+
+  // Decides by its header whether a response is sent, or discarded and requested again.
+  bool admit(std::string_view response) {
     const int64_t revision = etcd::header_revision(response);
     if (revision < told_before_ && first_ == nullptr) {
       again_ = linearizable(method(), request_);
-      if (again_) return;
+      if (again_) return false;
     }
     if (revision < told_before_ && first_ != nullptr) {
       told_ = revision;  // linearizable, and still older: the cluster was put back
@@ -85,7 +95,7 @@ class InOrder final : public rpc::ServerHandler, private rpc::ServerCall {
       raise(told_, revision);
     }
     send_initial();
-    call_.send(response);
+    return true;
   }
 
   void finish(const Status& status, const rpc::Metadata& trailing) override {
@@ -96,6 +106,7 @@ class InOrder final : public rpc::ServerHandler, private rpc::ServerCall {
     order_.asked_again_.add();
     const std::string request = *std::exchange(again_, std::nullopt);
     initial_.clear();
+    in_parts_ = false;
     first_ = std::exchange(handler_, factory_(*this));
     handler_->on_message(request);
     if (half_closed_) handler_->on_half_close();
@@ -112,6 +123,7 @@ class InOrder final : public rpc::ServerHandler, private rpc::ServerCall {
   const int64_t told_before_;
   std::string request_;
   bool half_closed_ = false;
+  bool in_parts_ = false;
   rpc::Metadata initial_;
   std::optional<std::string> again_;           // the answer was too old: to be asked next
   std::unique_ptr<rpc::ServerHandler> first_;  // has answered; it may be on the stack

@@ -5,6 +5,7 @@
 
 #include "etcd/errors.h"
 #include "etcd/usage/forwarded.h"
+#include "proxy/services/relay.h"
 
 namespace gatehouse::services {
 
@@ -16,6 +17,7 @@ struct Route {
   const std::string path;
   const upstream::CallKind kind;
   const bool changes;  // done twice it does more than once
+  const bool relays;   // large responses, in parts
   const UpstreamLimits limits;
   const Transform transform;
   const Observer observer;
@@ -52,6 +54,7 @@ class Passthrough final : public rpc::ServerHandler {
   }
 
   void on_can_send() override {
+    if (relay_) return relay_->on_can_send();
     if (std::exchange(member_waits_, false) && call_) call_->want_message();
   }
 
@@ -59,7 +62,10 @@ class Passthrough final : public rpc::ServerHandler {
     return route_.changes ? timed_out() : rpc::ServerHandler::too_late();
   }
 
-  void on_cancel(const Status&) override { call_.reset(); }
+  void on_cancel(const Status&) override {
+    call_.reset();
+    relay_.reset();
+  }
 
  private:
   // The member's side of the pair.
@@ -70,6 +76,7 @@ class Passthrough final : public rpc::ServerHandler {
       if (!metadata.empty() || self.route_.kind.stream) call.send_initial_metadata(metadata);
     }
     void on_message(std::string_view message) override {
+      if (self.relay_) return self.relay_->on_part(message);  // a second response: refused
       if (self.route_.observer) self.route_.observer(call, message);
       if (self.route_.transform) {
         call.send(self.route_.transform(message));
@@ -82,10 +89,20 @@ class Passthrough final : public rpc::ServerHandler {
         self.member_waits_ = true;
       }
     }
+    bool accepts_parts() const override { return self.route_.relays; }
+    void on_part(std::string_view bytes, size_t remaining) override {
+      if (!self.relay_) {
+        if (self.route_.observer) self.route_.observer(call, bytes);
+        self.relay_ = std::make_unique<Relay>(call, std::move(self.call_), bytes.size() + remaining,
+                                              self.route_.limits.responses.stall_timeout_ms);
+      }
+      self.relay_->on_part(bytes);
+    }
     void on_can_send() override {
       if (std::exchange(self.client_waits_, false)) call.want_message();
     }
     void on_finish(const rpc::CallResult& result) override {
+      if (self.relay_) return self.relay_->on_finish(result);
       const bool late = result.status.code() == StatusCode::kDeadlineExceeded;
       call.finish(late ? self.too_late() : result.status, result.trailing);
     }
@@ -102,6 +119,7 @@ class Passthrough final : public rpc::ServerHandler {
   Downstream downstream_;
   const Route& route_;
   std::unique_ptr<rpc::ClientCall> call_;
+  std::unique_ptr<Relay> relay_;  // takes over call_
   bool client_waits_ = false;  // for room towards the member
   bool member_waits_ = false;  // for room towards the client
 };
@@ -124,9 +142,11 @@ rpc::Server::HandlerFactory passthrough_factory(upstream::Upstream& upstream, co
   // The services of locks and elections find what an earlier call of the same lease has left.
   const bool changes = !kind.stream && kind.repeat == upstream::Repeat::kNever &&
                        rpc.service.starts_with("etcdserverpb.");
+  const bool relays = !transform && transcode::streamed_response_type(method.path()) != nullptr;
   // Shared with nobody but the factory, which std::function wants copyable.
-  auto route = std::make_shared<const Route>(
-      Route{upstream, method.path(), kind, changes, limits, std::move(transform), std::move(observer)});
+  auto route =
+      std::make_shared<const Route>(Route{upstream, method.path(), kind, changes, relays, limits,
+                                          std::move(transform), std::move(observer)});
   return [route](rpc::ServerCall& call) { return std::make_unique<Passthrough>(call, *route); };
 }
 

@@ -17,12 +17,13 @@ namespace gatehouse::services {
 struct UpstreamLimits {
   size_t max_send_bytes = 1572864;
   size_t max_receive_bytes = 2147483647;
+  rpc::ResponseLimits responses = {};
 };
 
 // Changes an answer on its way back, where an RPC needs that. Pure; called on any loop.
 using Transform = std::function<std::string(std::string_view response)>;
 
-// Sees a message from a member before the client does. On the server's loop.
+// Sees a message from a member, or its first part, before the client does. On the server's loop.
 using Observer = std::function<void(const rpc::ServerCall& call, std::string_view response)>;
 
 // Adds one RPC. The upstream is that of the loop on which `server` serves and outlives it.

@@ -78,12 +78,18 @@ class Write final : public rpc::ServerHandler {
     for (const auto& mirror : reader_.list()) {
       if (may_change(name, request_, mirror->range())) changes_.push_back(mirror);
     }
+    MemberCall::Large large;
+    if (name != "Compact")
+      large = [this](const MemberCall::Answer& first, size_t) { relay(first); };
     member_call_ = std::make_unique<MemberCall>(
         upstream_, path_, upstream::Repeat::kNever, onward_options(call_, limits_), request_,
-        [this](const MemberCall::Answer& answer) { on_answer(answer); });
+        [this](const MemberCall::Answer& answer) { on_answer(answer); }, std::move(large));
     free_buffer(request_);
   }
 
+  void on_can_send() override {
+    if (member_call_) member_call_->on_client_can_send();
+  }
   Status too_late() const override { return timed_out(); }
   void on_cancel(const Status&) override { member_call_.reset(); }
 
@@ -93,14 +99,24 @@ class Write final : public rpc::ServerHandler {
     if (result.status.code() == StatusCode::kDeadlineExceeded) return call_.finish(timed_out());
     if (!answer.initial.empty()) call_.send_initial_metadata(answer.initial);
     if (result.status.ok()) {
-      const int64_t revision = etcd::header_revision(answer.response);
-      const uint64_t now_ms = reader_.executor().now_ms();
-      for (const auto& mirror : changes_) mirror->note_write(revision, now_ms);
-      if (compacts_ != 0) reader_.mirrors().compact(compacts_);
-      reader_.raise_floor(call_.peer().address, revision);
+      note_written(answer.response);
       call_.send(answer.response);
     }
     call_.finish(result.status, result.trailing);
+  }
+
+  void relay(const MemberCall::Answer& first) {
+    if (!first.initial.empty()) call_.send_initial_metadata(first.initial);
+    note_written(first.response);
+    member_call_->relay_to(call_, limits_.responses.stall_timeout_ms);
+  }
+
+  void note_written(std::string_view response) {
+    const int64_t revision = etcd::header_revision(response);
+    const uint64_t now_ms = reader_.executor().now_ms();
+    for (const auto& mirror : changes_) mirror->note_write(revision, now_ms);
+    if (compacts_ != 0) reader_.mirrors().compact(compacts_);
+    reader_.raise_floor(call_.peer().address, revision);
   }
 
   rpc::ServerCall& call_;

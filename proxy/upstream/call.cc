@@ -100,6 +100,17 @@ void Call::on_message(std::string_view message) {
   handler_.on_message(message);
 }
 
+// The call stays movable until the last part, so it is ended if its member hangs halfway.
+void Call::on_part(std::string_view bytes, size_t remaining) {
+  started_us_ = upstream_.executor().now_us();
+  if (remaining == 0) {
+    upstream_.refresh_token(options_.metadata, *endpoint_);
+    endpoint_->on_response();
+    responding_ = true;
+  }
+  handler_.on_part(bytes, remaining);
+}
+
 void Call::on_finish(const rpc::CallResult& result) {
   const rpc::CallResult kept = result;  // it may belong to the attempt
   // Behind a load balancer, the end of a stream is all that shows that a member has restarted.

@@ -44,6 +44,8 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
 
   void on_initial_metadata(const rpc::Metadata& metadata) override;
   void on_message(std::string_view message) override;
+  bool accepts_parts() const override { return handler_.accepts_parts(); }
+  void on_part(std::string_view bytes, size_t remaining) override;
   void on_can_send() override { handler_.on_can_send(); }
   void on_finish(const rpc::CallResult& result) override;
 

@@ -1,0 +1,56 @@
+#include "common/rpc/response_writer.h"
+
+#include <string_view>
+
+namespace gatehouse::rpc {
+
+void BufferSource::read(size_t fill, std::string& out) {
+  const std::string_view part = std::string_view(*bytes_).substr(offset_, fill - out.size());
+  out.append(part);
+  offset_ += part.size();
+}
+
+ResponseWriter::ResponseWriter(ServerCall& call, uint64_t stall_timeout_ms, Response response,
+                               Done done)
+    : call_(call),
+      response_(std::move(response)),
+      remaining_(response_.head.size() + response_.source->size()),
+      done_(std::move(done)),
+      stall_(
+          call.executor(), stall_timeout_ms, [this](const Status& why) { end(why); },
+          [this] { return tick(); }) {}
+
+void ResponseWriter::write() {
+  // Sources may overshoot by a field's tag and length, which should not reallocate the part.
+  constexpr size_t kSlackBytes = 256;
+  if (response_.source == nullptr) return;
+  if (remaining_ > UINT32_MAX) {
+    return end(resource_exhausted("grpc: message too large (" + std::to_string(remaining_) +
+                                  " bytes); request fewer keys"));
+  }
+  while (call_.can_send()) {
+    std::string part = std::exchange(response_.head, {});
+    part.reserve(kPartBytes);
+    response_.source->read(kPartBytes - kSlackBytes, part);
+    if (part.empty() || part.size() > remaining_) {
+      return end(internal_error("gatehouse: the response changed while it was being sent"));
+    }
+    remaining_ -= part.size();
+    call_.send_part(std::move(part), remaining_);
+    if (remaining_ == 0) return end(Status());
+  }
+  stall_.blocked();
+}
+
+bool ResponseWriter::tick() {
+  return response_.source->tick() || (response_.memory && response_.memory->delays_others());
+}
+
+void ResponseWriter::end(const Status& status) {
+  stall_.stop();
+  response_ = {};
+  Done done = std::move(done_);
+  done(status);
+}
+
+}  // namespace gatehouse::rpc

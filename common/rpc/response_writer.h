@@ -1,0 +1,67 @@
+// ResponseWriter: sends one large response in parts, each when the client has room for it.
+//
+// Thread: the call's.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "common/rpc/memory_budget.h"
+#include "common/rpc/server.h"
+#include "common/rpc/stall_timer.h"
+
+namespace gatehouse::rpc {
+
+// Bytes whose number is known before they are produced.
+class ResponseSource {
+ public:
+  virtual ~ResponseSource() = default;
+  virtual size_t size() const = 0;
+  // Appends the next bytes, until `out` holds about `fill` or all have been read.
+  virtual void read(size_t fill, std::string& out) = 0;
+  // See StallTimer::Tick.
+  virtual bool tick() { return false; }
+};
+
+// A response that was built whole. Several calls may share it.
+class BufferSource final : public ResponseSource {
+ public:
+  explicit BufferSource(std::shared_ptr<const std::string> bytes) : bytes_(std::move(bytes)) {}
+  size_t size() const override { return bytes_->size(); }
+  void read(size_t fill, std::string& out) override;
+
+ private:
+  const std::shared_ptr<const std::string> bytes_;
+  size_t offset_ = 0;
+};
+
+class ResponseWriter {
+ public:
+  struct Response {
+    std::string head;  // short; precedes the source's bytes
+    std::unique_ptr<ResponseSource> source;
+    std::shared_ptr<MemoryBudget::Reservation> memory;  // released with the source; may be null
+  };
+  // Called once, possibly from write(), and must finish the call. The response has been released.
+  using Done = UniqueFunction<void(const Status& status)>;
+
+  ResponseWriter(ServerCall& call, uint64_t stall_timeout_ms, Response response, Done done);
+
+  // Call it to start, and then from ServerHandler::on_can_send().
+  void write();
+
+ private:
+  bool tick();
+  void end(const Status& status);
+
+  ServerCall& call_;
+  Response response_;
+  size_t remaining_;
+  Done done_;
+  StallTimer stall_;
+};
+
+}  // namespace gatehouse::rpc

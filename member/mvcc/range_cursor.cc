@@ -1,0 +1,121 @@
+#include "member/mvcc/range_cursor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/check.h"
+#include "common/codec/proto_fields.h"
+#include "etcd/fields.h"
+#include "etcd/key_value.h"
+
+namespace gatehouse::mvcc {
+
+RangeCursor::RangeCursor(std::shared_ptr<const View> view, const etcd::RangeQuery& query)
+    : view_(std::move(view)),
+      revision_(query.revision > 0 ? query.revision : view_->revision()),
+      count_(view_->count(query.key, query.range_end, revision_)),
+      next_key_(query.key),
+      range_end_(query.range_end),
+      with_records_(!query.keys_only) {
+  if (query.count_only) return;
+  CHECK(can_scan(query));
+  more_ = query.limit > 0 && count_ > query.limit;
+  rows_ = static_cast<size_t>(more_ ? query.limit : count_);
+  batch_.keys_only = query.keys_only;
+}
+
+RangeCursor::RangeCursor(std::shared_ptr<const View> view, const etcd::RangeQuery& query,
+                         RangeOutcome outcome)
+    : view_(std::move(view)),
+      revision_(query.revision > 0 ? query.revision : view_->revision()),
+      count_(outcome.count),
+      more_(outcome.more),
+      rows_(outcome.items.size()),
+      with_records_(!outcome.records.empty()) {
+  order_.reserve(rows_);
+  for (const Item& item : outcome.items) order_.push_back(item.modified);
+  batch_.keys_only = outcome.keys_only;
+  if (outcome.items.capacity() <= size_t{kKeptKeys}) batch_ = std::move(outcome);
+}
+
+size_t RangeCursor::measure() const {
+  std::string totals;
+  append_totals(totals);
+  size_t bytes = totals.size();
+  for (RangeCursor pass = *this; pass.load(); pass.advance()) {
+    bytes += range_item_size(pass.batch_, pass.at_);
+  }
+  return bytes;
+}
+
+bool RangeCursor::load() {
+  constexpr size_t kBatchRows = 256;
+  if (at_ < batch_.items.size()) return true;
+  if (done()) return false;
+  const size_t rows = std::min(kBatchRows, rows_ - rows_read_);
+  at_ = 0;
+  batch_.items.clear();
+  batch_.records.clear();
+  if (!order_.empty()) {
+    load_in_order(rows);
+    return true;
+  }
+  view_->items(next_key_, range_end_, revision_, static_cast<int64_t>(rows), batch_.items);
+  CHECK_MSG(batch_.items.size() == rows, "keys are missing from a revision that is not compacted");
+  next_key_.assign(batch_.items.back().key).push_back('\0');
+  if (with_records_) view_->records(batch_.items, batch_.records);
+  return true;
+}
+
+void RangeCursor::load_in_order(size_t rows) {
+  batch_.items.resize(rows);
+  for (size_t i = 0; i < rows; ++i) batch_.items[i].modified = order_[rows_read_ + i];
+  view_->records(batch_.items, batch_.records);
+  if (!batch_.keys_only) return;
+  for (size_t i = 0; i < rows; ++i) {
+    etcd::KeyValue pair;
+    CHECK(etcd::parse_key_value(batch_.records[i], pair));
+    batch_.items[i] = {pair.key, batch_.items[i].modified, pair.created, pair.version};
+  }
+  if (!with_records_) batch_.records.clear();
+}
+
+void RangeCursor::advance() {
+  ++at_;
+  ++rows_read_;
+}
+
+void RangeCursor::read(size_t fill, std::string& out) {
+  constexpr size_t kAhead = 4;
+  if (batch_.keys_only) read_rows(SIZE_MAX, fill, out);
+  while (out.size() < fill && load()) {
+    const std::vector<std::string_view>& records = batch_.records;
+    // The lookup has fetched only the beginning of a record.
+    if (at_ + kAhead < records.size()) __builtin_prefetch(records[at_ + kAhead].end());
+    if (etcd::append_record_part(records[at_], record_offset_, fill, out)) advance();
+  }
+  if (done() && !std::exchange(totals_read_, true)) append_totals(out);
+}
+
+void RangeCursor::read_rows(size_t max_rows, size_t fill, std::string& out) {
+  for (; max_rows > 0 && out.size() < fill && load(); --max_rows) {
+    append_range_item(batch_, at_, out);
+    advance();
+  }
+}
+
+void RangeCursor::append_totals(std::string& out) const {
+  codec::append_bool_field(out, etcd::fields::RangeResponse::kMore, more_);
+  codec::append_int64_field(out, etcd::fields::RangeResponse::kCount, count_);
+}
+
+bool RangeCursor::refresh(std::shared_ptr<const View> newest) {
+  if (newest == view_) return true;
+  if (!newest->check_revision(revision_).ok()) return false;
+  if (at_ < batch_.items.size()) next_key_.assign(batch_.items[at_].key);
+  batch_.items.clear();
+  view_ = std::move(newest);
+  return true;
+}
+
+}  // namespace gatehouse::mvcc
