@@ -161,18 +161,28 @@ void RangeCursor::visit_unread(const Visit& visit) const {
 }
 
 void RangeCursor::read(size_t fill, std::string& out) {
+  if (!keys_only_) {
+    visit_unread([&](const Entry& entry) {
+      next_key_ = entry.key();
+      const bool complete =
+          out.size() < fill && etcd::append_record_part(entry.record(), record_offset_, fill, out);
+      if (complete) --rows_left_;
+      return complete;
+    });
+  }
+  if (keys_only_ || rows_left_ == 0) read_rows(fill, out);
+}
+
+bool RangeCursor::read_rows(size_t fill, std::string& out) {
   visit_unread([&](const Entry& entry) {
     next_key_ = entry.key();
     if (out.size() >= fill) return false;
-    if (keys_only_) {
-      append_row(keys_only_, with_lease_, entry, out);
-    } else if (!etcd::append_record_part(entry.record(), record_offset_, fill, out)) {
-      return false;
-    }
+    append_row(keys_only_, with_lease_, entry, out);
     --rows_left_;
     return true;
   });
   if (rows_left_ == 0) out += std::exchange(totals_, {});
+  return rows_left_ > 0;
 }
 
 RangePieces::RangePieces(const Tree& tree, const RangeQuery& query, bool keys_only_with_lease)

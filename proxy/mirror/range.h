@@ -55,6 +55,8 @@ class RangeCursor {
   size_t size() const { return size_; }
   // Appends the next bytes until `out` holds about `fill`. May stop within a value.
   void read(size_t fill, std::string& out);
+  // Instead of read(): stops only between rows. Returns false once it has appended the totals.
+  bool read_rows(size_t fill, std::string& out);
 
  private:
   template <typename Visit>

@@ -356,7 +356,7 @@ class RangeStream final : public Range {
 
   void on_can_send() override {
     if (member_side_) return member_side_->on_can_send();
-    if (pieces_) pump();
+    if (pieces_ || sorted_) pump();
   }
   void on_cancel(const Status& why) override {
     if (member_side_) member_side_->on_cancel(why);
@@ -385,24 +385,22 @@ class RangeStream final : public Range {
 
   void answer_from(const mirror::Tree& tree, int64_t revision) override {
     etcd::append_header(header_, mirror_->header(revision));
-    if (query_.sort_target != 0) {  // sorted as a whole, told as a whole
-      std::string rows;
-      mirror::append_range_fields(tree, query_, mirror_->keys_only_with_lease(), rows);
-      send(header_, rows);
-      return call_.finish(Status());
+    if (query_.sort_target != 0) {
+      sorted_.emplace(tree, query_, mirror_->keys_only_with_lease());
+    } else {
+      pieces_.emplace(tree, query_, mirror_->keys_only_with_lease());
     }
-    pieces_.emplace(tree, query_, mirror_->keys_only_with_lease());
     pump();
   }
 
   void pump() {
     while (call_.can_send()) {
       std::string rows;
-      if (pieces_->next(kPieceBytes, rows)) {
+      if (sorted_ ? sorted_->read_rows(kPieceBytes, rows) : pieces_->next(kPieceBytes, rows)) {
         send({}, rows);
         continue;
       }
-      pieces_->append_totals(rows);
+      if (pieces_) pieces_->append_totals(rows);
       send(header_, rows);
       return finish(Status());
     }
@@ -442,6 +440,7 @@ class RangeStream final : public Range {
   std::unique_ptr<rpc::ServerHandler> member_side_;  // once a member is asked
   std::string header_;
   std::optional<mirror::RangePieces> pieces_;  // once a mirror answers, until the last is sent
+  std::optional<mirror::RangeCursor> sorted_;  // the same for another order
   rpc::StallTimer stall_;
 };
 

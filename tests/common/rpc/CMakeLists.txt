@@ -1,5 +1,5 @@
 gatehouse_test(rpc_parts_test
-  SOURCES framing_test.cc gzip_test.cc wire_test.cc
+  SOURCES framing_test.cc gzip_test.cc large_response_test.cc wire_test.cc
   DEPS common_rpc common_codec)
 gatehouse_test(rpc_server_test
   SOURCES server_test.cc

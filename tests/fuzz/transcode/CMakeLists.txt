@@ -3,3 +3,4 @@ gatehouse_fuzz(fuzz_json_to_proto SOURCES json_to_proto_fuzz.cc DEPS etcd_transc
 gatehouse_fuzz(fuzz_proto_to_json SOURCES proto_to_json_fuzz.cc DEPS etcd_transcode)
 gatehouse_fuzz(fuzz_json_splitter SOURCES json_splitter_fuzz.cc DEPS etcd_transcode
   CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/corpus_json)
+gatehouse_fuzz(fuzz_json_stream SOURCES json_stream_fuzz.cc DEPS etcd_transcode)

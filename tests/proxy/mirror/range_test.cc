@@ -74,6 +74,28 @@ TEST(RangePieces, AreTheWhole) {
   }
 }
 
+TEST(RangeCursor, ReadsTheSameBytesAsTheWhole) {
+  const Tree tree = tree_of(300);
+  for (int i = 0; i < 500; ++i) {
+    const RangeQuery query{.key = "k1",
+                           .range_end = i % 17 == 0 ? "" : "k8",
+                           .limit = i % 4 == 0 ? i : 0,
+                           .sort_order = i % 3,
+                           .sort_target = i % 5,
+                           .keys_only = i % 7 < 2,
+                           .count_only = i % 13 == 0,
+                           .min_mod_revision = i % 11 == 0 ? i : 0};
+    std::string whole;
+    append_range_fields(tree, query, i % 2 == 0, whole);
+    RangeCursor cursor(tree, query, i % 2 == 0);
+    ASSERT_EQ(cursor.size(), whole.size()) << i;
+    std::string parts;
+    while (parts.size() < whole.size())
+      cursor.read(parts.size() + 1 + static_cast<size_t>(i), parts);
+    ASSERT_EQ(parts, whole) << i;
+  }
+}
+
 TEST(RangePieces, WhatIsNotStreamed) {
   const auto can_stream = [](const RangeRequest& request) {
     const std::string bytes = request.SerializeAsString();
