@@ -41,7 +41,7 @@ void Call::end_attempt(const rpc::CallResult* result) {
 }
 
 std::optional<uint64_t> Call::waiting_since_us() const {
-  if (!kind_.stream) return started_us_;
+  if (!kind_.stream) return first_part_us_ ? progress_us_ : started_us_;
   return unanswered_ > 0 ? std::optional(progress_us_) : std::nullopt;
 }
 
@@ -102,7 +102,8 @@ void Call::on_message(std::string_view message) {
 
 // The call stays movable until the last part, so it is ended if its member hangs halfway.
 void Call::on_part(std::string_view bytes, size_t remaining) {
-  started_us_ = upstream_.executor().now_us();
+  progress_us_ = upstream_.executor().now_us();
+  if (!first_part_us_) first_part_us_ = progress_us_;
   if (remaining == 0) {
     upstream_.refresh_token(options_.metadata, *endpoint_);
     endpoint_->on_response();

@@ -68,6 +68,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   std::unique_ptr<rpc::ClientCall> attempt_;
   size_t slot_ = 0;  // in the endpoint's list
   uint64_t started_us_ = 0;
+  std::optional<uint64_t> first_part_us_;  // from then on, the client sets the pace
   // Of a keep-alive stream, where every request has a response.
   size_t unanswered_ = 0;
   uint64_t progress_us_ = 0;

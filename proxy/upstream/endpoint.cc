@@ -137,7 +137,7 @@ bool Endpoint::on_call_ended(Call& call, const rpc::CallResult* result) {
     return false;
   }
   const uint64_t now_us = executor_.now_us();
-  const uint64_t took_us = now_us - call.started_us_;
+  const uint64_t took_us = call.first_part_us_.value_or(now_us) - call.started_us_;
   metrics_.on_finished(code, took_us);
 
   const Verdict verdict = verdict_on(*result, took_us);
