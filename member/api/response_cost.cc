@@ -1,8 +1,10 @@
 #include "member/api/response_cost.h"
 
 #include <algorithm>
+#include <string>
 #include <vector>
 
+#include "etcd/usage/forwarded.h"
 #include "member/api/long_read.h"
 #include "member/apply/reach.h"
 #include "member/mvcc/range_cursor.h"
@@ -80,6 +82,11 @@ size_t response_cost(Context& context, const apply::DeleteView& del) {
 
 size_t response_cost(Context& context, const etcdserverpb::TxnRequest& txn) {
   return TxnCost(context).of(txn);
+}
+
+rpc::MemoryBudget::Requester requester_of(const rpc::ServerCall& call, const Identity& who) {
+  const std::string behind_proxy(rpc::find(call.metadata(), usage::kForwardedFor).value_or(""));
+  return {who.name + '@' + std::string(call.peer().ip()), call.peer().address + ' ' + behind_proxy};
 }
 
 }  // namespace gatehouse::api

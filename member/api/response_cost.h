@@ -4,7 +4,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <string>
 
 #include "common/rpc/memory_budget.h"
 #include "etcd/range_query.h"
@@ -26,9 +25,7 @@ inline bool needs_reservation(const Context& context, size_t cost) {
   return cost > rpc::kMaxWholeMessageBytes && context.limits.responses.budget != nullptr;
 }
 
-// A client is a user at an IP address, so that users behind one proxy take turns too.
-inline rpc::MemoryBudget::Requester requester_of(const rpc::ServerCall& call, const Identity& who) {
-  return {who.name + '@' + std::string(call.peer().ip()), call.peer().address};
-}
+// A client is a user at an IP address. The connections behind a proxy take turns within its share.
+rpc::MemoryBudget::Requester requester_of(const rpc::ServerCall& call, const Identity& who);
 
 }  // namespace gatehouse::api
