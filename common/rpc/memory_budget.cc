@@ -61,7 +61,7 @@ Result<std::shared_ptr<MemoryBudget::Reservation>> MemoryBudget::reserve(
 
 std::shared_ptr<MemoryBudget::Reservation> MemoryBudget::try_reserve(size_t bytes) {
   const MutexLock lock(mutex_);
-  if (!queue_.empty() || used_bytes_ + bytes > limit_bytes_) return nullptr;
+  if (!queue_.empty() || used_bytes_ + bytes > limit_bytes_ / 2) return nullptr;
   auto reservation = std::make_shared<Reservation>(*this, bytes);
   reservation->granted_ = true;
   used_bytes_ += bytes;

@@ -61,7 +61,7 @@ class MemoryBudget {
   Result<std::shared_ptr<Reservation>> reserve(Requester requester, size_t bytes,
                                                env::Executor& executor,
                                                UniqueFunction<void()> on_granted);
-  // Null unless the memory is free now and nobody waits.
+  // For optional uses. Null unless nobody waits and half of the budget remains free afterwards.
   std::shared_ptr<Reservation> try_reserve(size_t bytes);
 
   size_t limit_bytes() const { return limit_bytes_; }

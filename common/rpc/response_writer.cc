@@ -1,8 +1,25 @@
 #include "common/rpc/response_writer.h"
 
+#include <sys/mman.h>
+#include <unistd.h>
+
 #include <string_view>
 
 namespace gatehouse::rpc {
+
+std::shared_ptr<const std::string> share_response(std::string&& bytes) {
+  const auto release = [](std::string* response) {
+    constexpr size_t kReusedBytes = size_t{8} << 20;
+    const auto page = static_cast<size_t>(sysconf(_SC_PAGESIZE));
+    void* begin = response->data();
+    size_t size = response->size();
+    if (size > kReusedBytes && std::align(page, page, begin, size) != nullptr) {
+      madvise(begin, size - size % page, MADV_DONTNEED);
+    }
+    delete response;
+  };
+  return {new std::string(std::move(bytes)), release};
+}
 
 void BufferSource::read(size_t fill, std::string& out) {
   const std::string_view part = std::string_view(*bytes_).substr(offset_, fill - out.size());

@@ -26,6 +26,10 @@ class ResponseSource {
   virtual bool tick() { return false; }
 };
 
+// Takes over a response for BufferSource. A very large one returns its pages to the system as soon
+// as it is released: the allocator would keep them for seconds, on top of the memory budget.
+std::shared_ptr<const std::string> share_response(std::string&& bytes);
+
 // A response that was built whole. Several calls may share it.
 class BufferSource final : public ResponseSource {
  public:

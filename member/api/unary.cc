@@ -19,7 +19,7 @@ bool Unary::wait_for_memory(size_t cost, UniqueFunction<void()> resume) {
 void Unary::answer_kv(int64_t revision, std::string&& fields) {
   const size_t bytes = fields.size();
   if (bytes <= rpc::kMaxWholeMessageBytes) return answer(revision, fields);
-  auto buffer = std::make_shared<const std::string>(std::move(fields));
+  auto buffer = rpc::share_response(std::move(fields));
   stream(revision, std::make_unique<rpc::BufferSource>(std::move(buffer)), bytes);
 }
 

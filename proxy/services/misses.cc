@@ -133,8 +133,7 @@ void Misses::on_answer(Flight& flight, MemberCall::Answer& answer) {
   told.splice(told.end(), flight.now);
   SharedResponse shared;
   if (flight.memory != nullptr && answer.result.status.ok()) {
-    shared = {flight.memory,
-              std::make_shared<const std::string>(std::exchange(answer.response, {})),
+    shared = {flight.memory, rpc::share_response(std::exchange(answer.response, {})),
               answer.result.trailing};
   }
   start_next(flight);

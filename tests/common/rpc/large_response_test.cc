@@ -63,7 +63,8 @@ TEST_F(Budget, CancelingAfterTheGrantSuppressesTheCallback) {
 }
 
 TEST_F(Budget, OneClientCannotFillTheQueue) {
-  const auto all = budget_.try_reserve(100);
+  EXPECT_EQ(budget_.try_reserve(51), nullptr);
+  const auto half = budget_.try_reserve(50);
   for (const std::string client : {"a", "b", "c", "d"}) {
     for (size_t i = 0; i < MemoryBudget::kMaxWaitingPerClient; ++i) {
       ASSERT_TRUE(reserve(client + std::to_string(i), 100).ok());
