@@ -230,10 +230,11 @@ TEST_P(CallTest, AStalledClientStopsTheServer) {
   recorder.call->half_close();
   settle(60'000);
   EXPECT_EQ(recorder.messages.size(), 1u);
-  // The client's stream window (1 MiB), what the server lets wait, and one message.
-  const size_t most = 1024 * 1024 + ServerCall::kSendWindow + 2 * 10'005;
+  // The client's stream window, what the server lets wait, and one message.
+  const size_t window = http::Http2ClientOptions().stream_window_bytes;
+  const size_t most = window + ServerCall::kSendWindow + size_t{2} * 10'005;
   EXPECT_LE(host_->state.listed * 10'005, most);
-  EXPECT_GT(host_->state.listed, 100u);
+  EXPECT_GT(host_->state.listed * 10'005, window);
 
   // Another call of the connection is not held up.
   Recorder other;
