@@ -46,6 +46,10 @@ class RecordedServerCall final : public rpc::ServerHandler, private rpc::ServerC
     for (const std::string& piece : pieces) record_.on_response_part(piece);
     call_.send_pieces(std::move(pieces));
   }
+  void send_part(std::string&& bytes, size_t remaining) override {
+    record_.on_response_part(bytes);
+    call_.send_part(std::move(bytes), remaining);
+  }
   bool can_send() const override { return call_.can_send(); }
   void finish(const Status& status, const rpc::Metadata& trailing) override {
     record_.on_finish(status);
@@ -86,6 +90,11 @@ class RecordedClientCall final : public rpc::ClientCall, private rpc::ClientHand
   void on_message(std::string_view message) override {
     record_.on_response(message);
     handler_.on_message(message);
+  }
+  bool accepts_parts() const override { return handler_.accepts_parts(); }
+  void on_part(std::string_view bytes, size_t remaining) override {
+    record_.on_response_part(bytes);
+    handler_.on_part(bytes, remaining);
   }
   void on_can_send() override { handler_.on_can_send(); }
   void on_finish(const rpc::CallResult& result) override {
