@@ -16,6 +16,7 @@
 #include "common/env/background_pool.h"
 #include "common/env/disk_file_system.h"
 #include "common/env/entropy.h"
+#include "common/env/resource_limits.h"
 #include "common/env/service.h"
 #include "common/env/watchdog.h"
 #include "common/httpio/connection_log.h"
@@ -218,7 +219,8 @@ void Member::read_revisions(Read then) {
 Status Member::start_replica() {
   // Raft has a loop without clients, so that no request can delay a heartbeat.
   raft_thread_ = std::make_unique<loop::LoopThreads>("raft", 1);
-  loops_ = std::make_unique<loop::LoopThreads>("member", loop::usable_cores());
+  loops_ = std::make_unique<loop::LoopThreads>(
+      "member", options_.threads > 0 ? options_.threads : env::available_cpus());
   loop::EventLoop& loop = replica_loop();
   operations_ =
       std::make_unique<Operations>(loop, *state_.cluster, options_.strict_reconfig_check,

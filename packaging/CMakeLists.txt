@@ -32,6 +32,7 @@ foreach(unit member member@ proxy)
   install(FILES ${PACKAGE_DIR}/gatehouse-${unit}.service DESTINATION lib/systemd/system COMPONENT ${component})
   install(CODE "set(unit gatehouse-${unit}.service)" SCRIPT RelocateUnit.cmake COMPONENT ${component})
 endforeach()
+install(FILES gatehouse-proxy.socket DESTINATION lib/systemd/system COMPONENT proxy)
 install(PROGRAMS gatehouse-setup DESTINATION bin COMPONENT tools)
 foreach(component member proxy)
   # Only the packages write to /etc. A plain `cmake --install` stays inside its prefix.

@@ -9,6 +9,9 @@ namespace gatehouse::proxy {
 
 namespace {
 
+// Only calls in flight get the whole --drain-timeout; a frozen client must not delay a restart.
+constexpr uint64_t kDrainIdleMs = 500;
+
 // Requests of one entrance on one loop.
 class Usher final : public http::RequestHandler {
  public:
@@ -44,10 +47,16 @@ void add_traffic_metrics(metrics::Registry& registry, const httpio::HttpServer& 
 Entrances::Entrances(loop::EventLoop& loop, const std::vector<loop::EventLoop*>& loops,
                      RouterOn router_on, const Options& options, const Routes& routes,
                      Process& process)
-    : routes_(routes), logger_(process.logger), connection_log_(process.logger) {
+    : routes_(routes),
+      sockets_(*process.sockets),
+      default_address_(!options.listen_addr_given),
+      logger_(process.logger),
+      connection_log_(process.logger) {
   const auto add = [&](const Entrance& entrance, std::vector<net::Address> addresses) {
     httpio::HttpServerOptions listening = server_options(options);
     listening.pages = &process.pages;
+    listening.listener.socket.sockets = process.sockets;
+    listening.connection.drain_idle_ms = kDrainIdleMs;
     listening.page = kConnectionsPage;
     listening.listener.first_worker = doors_.size();
     // Who watches over the proxy gets in by --metrics-addr, whatever its neighbours do.
@@ -75,32 +84,54 @@ Entrances::Entrances(loop::EventLoop& loop, const std::vector<loop::EventLoop*>&
 }
 
 Status Entrances::open(tls::ReloadingContext* tls) {
-  for (const Door& door : doors_) {
-    for (const net::Address& address : door.addresses) {
-      // etcd serves --metrics-addr=http://… without TLS whatever clients get.
-      const bool clear_too =
-          door.entrance.admin && address.security == net::Address::Security::kClear;
-      const Result<net::Address> bound = door.server->listen(address, tls, clear_too);
-      if (!bound.ok()) return bound.status();
-      if (door.entrance.admin) {
-        LOG_INFO(logger_, "listening for metrics requests", {"address", bound->to_string()});
-      } else if (door.entrance.route) {
-        LOG_INFO(logger_, "listening for clients of a route", {"address", bound->to_string()},
-                 {"tls", tls != nullptr}, {"route", routes_[*door.entrance.route]->name});
-      } else {
-        LOG_INFO(logger_, "listening for gRPC and REST requests from clients",
-                 {"address", bound->to_string()}, {"tls", tls != nullptr});
-      }
+  for (size_t i = default_address_ ? 1 : 0; i < doors_.size(); ++i) {
+    GATEHOUSE_RETURN_IF_ERROR(listen(doors_[i], doors_[i].addresses, tls));
+  }
+  const Door& clients = doors_.front();
+  const std::vector<net::Address> activated = unclaimed_addresses();
+  return listen(clients, default_address_ && activated.empty() ? clients.addresses : activated,
+                tls);
+}
+
+std::vector<net::Address> Entrances::unclaimed_addresses() const {
+  std::vector<net::Address> addresses;
+  for (const loop::ListeningSockets::Entry& socket : sockets_.unclaimed_from_systemd()) {
+    const Result<net::Address> address = net::parse_address(socket.address.to_string());
+    if (socket.type == SOCK_STREAM && address.ok()) addresses.push_back(*address);
+  }
+  return addresses;
+}
+
+Status Entrances::listen(const Door& door, const std::vector<net::Address>& addresses,
+                         tls::ReloadingContext* tls) {
+  for (const net::Address& address : addresses) {
+    // etcd serves --metrics-addr=http://… without TLS whatever clients get.
+    const bool clear_too =
+        door.entrance.admin && address.security == net::Address::Security::kClear;
+    const Result<net::Address> bound = door.server->listen(address, tls, clear_too);
+    if (!bound.ok()) return bound.status();
+    if (door.entrance.admin) {
+      LOG_INFO(logger_, "listening for metrics requests", {"address", bound->to_string()});
+    } else if (door.entrance.route) {
+      LOG_INFO(logger_, "listening for clients of a route", {"address", bound->to_string()},
+               {"tls", tls != nullptr}, {"route", routes_[*door.entrance.route]->name});
+    } else {
+      LOG_INFO(logger_, "listening for gRPC and REST requests from clients",
+               {"address", bound->to_string()}, {"tls", tls != nullptr});
     }
   }
   return Status();
 }
 
-void Entrances::drain(uint64_t deadline_ms, UniqueFunction<void()> done) {
+void Entrances::drain(uint64_t deadline_ms) {
+  for (const Door& door : doors_) door.server->drain(deadline_ms, [] {});
+}
+
+void Entrances::retire(UniqueFunction<void()> done) {
   drained_ = std::move(done);
   open_ = doors_.size();
   for (const Door& door : doors_) {
-    door.server->drain(deadline_ms, [this] {
+    door.server->retire([this] {
       if (--open_ == 0) drained_();
     });
   }

@@ -34,10 +34,13 @@ class Entrances {
             const Options& options, const Routes& routes, Process& process);
 
   // Listens on all addresses, or up to the first that fails. `tls` is null for clear text.
+  // Stream sockets from systemd that nothing has claimed by then serve clients, and replace the
+  // default --listen-addr.
   Status open(tls::ReloadingContext* tls);
 
-  // As HttpServer::drain; once, and before the destruction.
-  void drain(uint64_t deadline_ms, UniqueFunction<void()> done);
+  // As in HttpServer. retire() comes first, once, and must be done before the destruction.
+  void retire(UniqueFunction<void()> done);
+  void drain(uint64_t deadline_ms);
 
  private:
   struct Door {
@@ -46,7 +49,13 @@ class Entrances {
     std::unique_ptr<httpio::HttpServer> server;
   };
 
+  Status listen(const Door& door, const std::vector<net::Address>& addresses,
+                tls::ReloadingContext* tls);
+  std::vector<net::Address> unclaimed_addresses() const;
+
   const Routes& routes_;
+  const loop::ListeningSockets& sockets_;
+  const bool default_address_;
   const log::Logger logger_;
   httpio::ConnectionLog connection_log_;
   std::vector<Door> doors_;

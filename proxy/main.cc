@@ -18,6 +18,8 @@
 #include "proxy/layer4/gateway.h"
 #include "proxy/options/options.h"
 #include "proxy/proxy.h"
+#include "proxy/upgrade/control.h"
+#include "proxy/upgrade/predecessor.h"
 
 namespace {
 
@@ -25,18 +27,30 @@ using namespace gatehouse;
 
 // `run` serves until it is told to stop; `starting` is the first line of the log.
 template <typename Options, typename Run>
-int serve(const std::variant<Options, config::Exit>& parsed, std::string_view starting, Run run) {
+int serve(const std::variant<Options, config::Exit>& parsed, std::string_view starting,
+          upgrade::Inheritance& inheritance, Run run) {
+  // The old process kills this one when it hears of a failure, so that is reported last.
+  const auto report = [&inheritance](std::string_view why, int status) {
+    if (inheritance.predecessor)
+      inheritance.predecessor->report_failure(why.substr(0, why.find('\n')));
+    return status;
+  };
+  if (const Status loaded = inheritance.load(); !loaded.ok()) {
+    std::fprintf(stderr, "gatehouse-proxy: %s\n", loaded.message().c_str());
+    return report(loaded.message(), 1);
+  }
   if (const auto* exit = std::get_if<config::Exit>(&parsed)) {
     config::print(*exit);
-    return exit->code;
+    return report(exit->text, exit->code);
   }
   const auto& options = std::get<Options>(parsed);
   env::raise_descriptor_limit();
   std::signal(SIGUSR1, SIG_IGN);  // until there is a loop that toggles the log's level
+  std::signal(SIGUSR2, SIG_IGN);  // until an upgrade is possible
   const Result<log::Logger> logger = log::create_nonblocking(options.log);
   if (!logger.ok()) {
     std::fprintf(stderr, "gatehouse-proxy: %s\n", logger.status().message().c_str());
-    return 1;
+    return report(logger.status().message(), 1);
   }
   for (const std::string& warning : options.warnings) LOG_WARN(*logger, warning);
   std::vector<log::Field> fields = {{"gatehouse-version", kVersion}};
@@ -45,7 +59,7 @@ int serve(const std::variant<Options, config::Exit>& parsed, std::string_view st
   const Status status = run(options, *logger);
   if (!status.ok()) {
     LOG_FATAL(*logger, "cannot serve", {"error", status.message()});
-    return 1;
+    return report(status.message(), 1);
   }
   return 0;
 }
@@ -58,9 +72,17 @@ int main(int argc, char** argv) {
   // It would write a raw line between ours for each string of a client that is not UTF-8.
   const google::protobuf::LogSilencer quiet_protobuf;
   const std::vector<std::string>& words = command.words();
+  if (words.size() > 1 && words[1] == "upgrade") {
+    return upgrade::run_command({words.begin() + 2, words.end()});
+  }
+  upgrade::Inheritance inheritance;
+  inheritance.command_line = words;
   if (words.size() > 1 && words[1] == "gateway") {
     return serve(layer4::parse_options({words.begin() + 2, words.end()}),
-                 "starting gatehouse-proxy gateway", layer4::run);
+                 "starting gatehouse-proxy gateway", inheritance,
+                 [&](const layer4::Options& options, const log::Logger& logger) {
+                   return layer4::run(options, inheritance.sockets, logger);
+                 });
   }
   const auto parse = [&command] {
     return proxy::parse_options(command.argc(), command.argv(), environ);
@@ -69,8 +91,8 @@ int main(int argc, char** argv) {
   if (const auto* options = std::get_if<proxy::Options>(&parsed)) {
     if (!options->dry_run_template.empty()) return proxy::dry_run_templates(*options);
   }
-  return serve(parsed, "starting gatehouse-proxy",
-               [&parse](const proxy::Options& options, const log::Logger& logger) {
-                 return proxy::run(options, parse, logger);
+  return serve(parsed, "starting gatehouse-proxy", inheritance,
+               [&](const proxy::Options& options, const log::Logger& logger) {
+                 return proxy::run(options, parse, inheritance, logger);
                });
 }

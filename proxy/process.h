@@ -9,6 +9,7 @@
 #include "common/debug/pages.h"
 #include "common/env/background_pool.h"
 #include "common/log/log.h"
+#include "common/loop/listening_sockets.h"
 #include "common/metrics/metrics.h"
 #include "common/rpc/health.h"
 #include "common/rpc/memory_budget.h"
@@ -36,6 +37,8 @@ struct Process {
   env::BackgroundThreads background;                  // converts large REST responses
   web::BrowserRules browsers;
   rpc::HealthService health;
+  loop::ListeningSockets* sockets = nullptr;
+  bool has_predecessor = false;  // started by an upgrade
   std::atomic<bool> shutting_down{false};
 };
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <csignal>
-#include <future>
 #include <memory>
 #include <optional>
 #include <string>
@@ -10,16 +9,15 @@
 #include <vector>
 
 #include "common/base/version.h"
-#include "common/env/service.h"
-#include "common/env/watchdog.h"
+#include "common/env/resource_limits.h"
 #include "common/loop/event_loop.h"
 #include "common/loop/loop_threads.h"
 #include "common/loop/signals.h"
 #include "common/metrics/limits.h"
 #include "common/tls/faults.h"
 #include "common/tls/file_metrics.h"
-#include "etcd/errors.h"
 #include "proxy/entrances.h"
+#include "proxy/lifecycle.h"
 #include "proxy/process.h"
 #include "proxy/reload.h"
 #include "proxy/router.h"
@@ -51,18 +49,12 @@ class Routers {
           [this, i, route, endpoints] { routers_[i]->set_endpoints(route, endpoints); });
     }
   }
-  // Soon, on the loops' threads.
-  void end_lasting_calls(const Status& why) {
-    for (size_t i = 0; i < threads_.size(); ++i) {
-      threads_[i].post([this, i, why] { routers_[i]->end_lasting_calls(why); });
-    }
-  }
   // From the first loop's thread: it has what a proxy has only once.
   Router& first() { return *routers_.front(); }
   // Waits for that thread.
   Result<net::Address> listen_for_dns(const net::Address& address, const dns::Zones& zones) {
     Result<net::Address> bound = address;
-    on_loop(0, [&] { bound = first().listen_for_dns(address, zones); });
+    threads_.run_on(0, [&] { bound = first().listen_for_dns(address, zones); });
     return bound;
   }
   // That of the loop that asks.
@@ -75,17 +67,7 @@ class Routers {
  private:
   template <typename F>
   void on_each(F task) {
-    for (size_t i = 0; i < threads_.size(); ++i) on_loop(i, [&] { task(i); });
-  }
-
-  template <typename F>
-  void on_loop(size_t i, F task) {
-    std::promise<void> done;
-    threads_[i].post([&] {
-      task();
-      done.set_value();
-    });
-    done.get_future().wait();
+    for (size_t i = 0; i < threads_.size(); ++i) threads_.run_on(i, [&] { task(i); });
   }
 
   loop::LoopThreads& threads_;
@@ -94,7 +76,10 @@ class Routers {
 };
 
 size_t thread_count(const Options& options) {
-  return options.threads > 0 ? options.threads : loop::usable_cores();
+  // Every loop costs each member a connection, and a proxy shares its host with its clients.
+  constexpr size_t kMaxDefaultThreads = 4;
+  if (options.threads > 0) return options.threads;
+  return std::min(env::available_cpus(), kMaxDefaultThreads);
 }
 
 // Other members for the running route of this name.
@@ -123,10 +108,12 @@ Status open_dns(const Options& options, Routers& routers, const log::Logger& log
 }  // namespace
 
 Status run(const Options& options, const std::function<ParsedOptions()>& parse,
-           const log::Logger& logger) {
+           upgrade::Inheritance& inheritance, const log::Logger& logger) {
   loop::EventLoop loop;
 
   Process process(logger, max_body_bytes(options));
+  process.sockets = &inheritance.sockets;
+  process.has_predecessor = inheritance.predecessor.has_value();
   const Result<Routes> routes = load_routes(options, process);
   if (!routes.ok()) return routes.status();
   const Result<std::unique_ptr<tls::ReloadingContext>> client_tls = load_client_tls(options);
@@ -159,64 +146,42 @@ Status run(const Options& options, const std::function<ParsedOptions()>& parse,
 
   loop::LoopThreads threads("proxy", thread_count(options));
   Routers routers(threads, process, *routes, options.tracing);
-  Entrances entrances(
-      loop, threads.loops(),
-      [&routers](const env::Executor& executor) -> Router& { return routers.on(executor); },
-      options, *routes, process);
+  const auto router_on = [&routers](const env::Executor& executor) -> Router& {
+    return routers.on(executor);
+  };
+  Entrances entrances(loop, threads.loops(), router_on, options, *routes, process);
+  Lifecycle lifecycle({loop, threads, router_on, entrances, *routes, process, inheritance},
+                      options);
 
-  const auto log_untold = [&logger](const Status& told) {
-    if (!told.ok()) {
-      LOG_WARN(logger, "failed to notify the service manager", {"error", told.message()});
-    }
-  };
-  size_t serving = 2;  // the entrances and the registration
-  const auto stopped = [&] {
-    if (--serving == 0) loop.stop();
-  };
-  bool draining = false;
-  const auto drain = [&] {
-    if (std::exchange(draining, true)) return;
-    log_untold(env::notify_supervisor("STOPPING=1"));
-    process.shutting_down = true;
-    process.health.shut_down();
-    routers.end_lasting_calls(etcd::errors::kStopped.status());
-    entrances.drain(static_cast<uint64_t>(options.drain_timeout.count()), stopped);
-    threads[0].post([&] {
-      routers.first().withdraw_registration([&] { loop.post(stopped); });
-    });
-  };
-
-  Status failed = entrances.open(client_tls->get());
-  if (failed.ok()) failed = open_dns(options, routers, logger);
+  Status failed = lifecycle.prepare([&] {
+    // DNS first: clients get every socket from systemd that is still unclaimed.
+    GATEHOUSE_RETURN_IF_ERROR(open_dns(options, routers, logger));
+    return entrances.open(client_tls->get());
+  });
   Reload reload(loop, options,
                 {parse,
                  [&](const std::string& route, const Destination& changed) {
                    return change_endpoints(route, changed, *routes, routers);
                  }},
                 logger);
-  loop::SignalWatcher signals(loop, {SIGTERM, SIGINT, SIGHUP, SIGUSR1}, [&](int signal) {
+  loop::SignalWatcher signals(loop, {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2}, [&](int signal) {
+    if (signal == SIGUSR2) return lifecycle.start_upgrade();
     if (signal == SIGUSR1) return log::toggle_debug(logger, options.log.level);
     if (signal == SIGHUP) return reload.now();
     LOG_INFO(logger, "received signal; shutting down",
              {"signal", signal == SIGTERM ? "terminated" : "interrupt"},
              {"in-flight-limit", options.drain_timeout});
-    drain();
+    lifecycle.stop();
   });
   if (failed.ok()) {
     LOG_INFO(logger, "started gRPC proxy", {"address", options.listen_addr},
              {"endpoints", options.nowhere() ? std::vector<std::string>()
                                              : routes->back()->options.upstream.endpoints},
              {"threads", threads.size()});
-    log_untold(env::notify_supervisor("READY=1"));
-    threads[0].post([&] { routers.first().begin_registration(); });
-    process.catalog->open([&](local_services::Declared declared) {
-      threads[0].post([&, declared = std::move(declared)] { routers.first().declare(declared); });
-    });
+    lifecycle.serve();
   } else {
-    drain();
+    lifecycle.stop();
   }
-  const std::vector<loop::EventLoop*> loops = threads.loops();
-  const env::Watchdog watchdog(loop, {loops.begin(), loops.end()}, log_untold);
   loop.run();
   if (failed.ok()) LOG_INFO(logger, "stopped gRPC proxy");
   return failed;

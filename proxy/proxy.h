@@ -6,12 +6,13 @@
 #include "common/base/status.h"
 #include "common/log/log.h"
 #include "proxy/options/options.h"
+#include "proxy/upgrade/predecessor.h"
 
 namespace gatehouse::proxy {
 
-// Serves until SIGTERM or SIGINT, then drains. Returns OK after that, or why it could not start.
+// Serves until SIGTERM, SIGINT or an upgrade, then drains. Returns OK, or why it could not start.
 // `parse` makes the options anew when their file has changed (reload.h).
 Status run(const Options& options, const std::function<ParsedOptions()>& parse,
-           const log::Logger& logger);
+           upgrade::Inheritance& inheritance, const log::Logger& logger);
 
 }  // namespace gatehouse::proxy

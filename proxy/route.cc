@@ -100,6 +100,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
           [this](const std::string& address) -> net::Dialer& { return dialer_for(address, tls_); },
           [&] {
             upstream::Options upstream = options.upstream;
+            upstream.shared_probes = &shared.probes;
             if (shared.account) upstream.account = &*shared.account;
             if (shared.call_limits) upstream.call_limits = &*shared.call_limits;
             upstream.connection_for = [this](const std::string& address) {
@@ -199,15 +200,19 @@ void Route::show() {
   });
 }
 
-void Route::begin_registration() {
+void Route::begin_registration(const std::string& inherited) {
   if (options_.local_services) {
+    const bool first = std::exchange(agent_, nullptr) == nullptr;
     const std::optional<local_services::Catalog>& catalog = shared_.process.catalog;
     agent_ = std::make_unique<local_services::Agent>(loop_, upstream_, *options_.local_services,
                                                      shared_.registry, shared_.logger,
                                                      catalog ? &catalog->heartbeats() : nullptr);
-    sources_.push_back(
-        shared_.process.pages.add(kServicesPage, options_.name, loop_,
-                                  [this](debug::Part& part) { agent_->describe(part); }));
+    agent_->take_over(inherited);
+    if (first) {
+      sources_.push_back(
+          shared_.process.pages.add(kServicesPage, options_.name, loop_,
+                                    [this](debug::Part& part) { agent_->describe(part); }));
+    }
   }
   if (!options_.registration) return;
   roster_ = std::make_unique<registration::Roster>(upstream_, options_.registration->prefix,
@@ -228,7 +233,14 @@ void Route::declare(const local_services::Declared& declared) {
   if (templates_) templates_->declare(declared.templates);
 }
 
+std::string Route::hand_over_registration() {
+  templates_.reset();
+  registration_.reset();
+  return agent_ ? agent_->hand_over() : "";
+}
+
 void Route::withdraw_registration(UniqueFunction<void()> done) {
+  templates_.reset();  // the next process may start while this one drains
   if (agent_ && !std::exchange(agent_withdrawn_, true)) {
     return agent_->withdraw(
         [this, done = std::move(done)]() mutable { withdraw_registration(std::move(done)); });
@@ -240,7 +252,7 @@ void Route::withdraw_registration(UniqueFunction<void()> done) {
 Result<net::Address> Route::listen_for_dns(const net::Address& address, dns::Zones zones) {
   dns_ = std::make_unique<dns::Server>(loop_, std::move(zones), shared_.mirrors, upstream_,
                                        shared_.registry);
-  return dns_->listen(address);
+  return dns_->listen(address, shared_.process.sockets);
 }
 
 std::unique_ptr<http::StreamHandler> Route::start_call(http::ServerStream& stream) {

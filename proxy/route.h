@@ -43,6 +43,7 @@
 #include "proxy/templates/templates.h"
 #include "proxy/upstream/account.h"
 #include "proxy/upstream/member_sync.h"
+#include "proxy/upstream/shared_probes.h"
 #include "proxy/upstream/upstream.h"
 #include "proxy/usage/service.h"
 
@@ -84,6 +85,7 @@ struct Shared {
   std::optional<metrics::Registry> own_registry;
   metrics::Registry& registry;
   const upstream::Metrics upstream_metrics{registry};
+  upstream::SharedProbes probes;
   const gateway::Metrics gateway_metrics{registry, "gatehouse_proxy_rest"};
   usage::RouteUsage usage;
   mirror::Mirrors mirrors;
@@ -135,13 +137,18 @@ class Route {
   }
 
   // This proxy serves: it is registered from now on, where that is wanted; or no more.
-  void begin_registration();
+  // `inherited` is empty, or the result of hand_over_registration() in this or the previous
+  // process.
+  void begin_registration(const std::string& inherited);
+  // Stops maintaining the records and templates, and leaves them in place for the next process.
+  std::string hand_over_registration();
   void withdraw_registration(UniqueFunction<void()> done);
   // The services and templates of this host, after begin_registration().
   void declare(const local_services::Declared& declared);
 
   // Answers DNS from now on, until it is destroyed. Once, on one loop of several.
   Result<net::Address> listen_for_dns(const net::Address& address, dns::Zones zones);
+  dns::Server* dns_server() { return dns_.get(); }  // null on the other loops
 
  private:
   void show();

@@ -64,8 +64,8 @@ Router::Router(loop::EventLoop& loop, size_t index, Process& process, const Rout
   lasting_.watch_over(own_);
 }
 
-void Router::begin_registration() {
-  if (others_ != nullptr) others_->begin_registration();
+void Router::begin_registration(const std::string& inherited) {
+  if (others_ != nullptr) others_->begin_registration(inherited);
 }
 
 // A package's directory of services is no reason to need a cluster; services in it are.

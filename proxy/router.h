@@ -52,6 +52,7 @@ class Router {
 
   std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream, const Entrance& entrance);
 
+  upstream::Upstream& members(size_t route) { return routes_[route]->members(); }
   void set_endpoints(size_t route, const std::vector<std::string>& endpoints) {
     routes_[route]->set_endpoints(endpoints);
   }
@@ -60,7 +61,9 @@ class Router {
   void end_lasting_calls(const Status& why) { lasting_.end_all(why); }
 
   // As those of the route without a name, where there is one.
-  void begin_registration();
+  void begin_registration(const std::string& inherited = "");
+  std::string hand_over_registration() { return others_ ? others_->hand_over_registration() : ""; }
+  dns::Server* dns_server() { return others_ ? others_->dns_server() : nullptr; }
   void withdraw_registration(UniqueFunction<void()> done);
   void declare(const local_services::Declared& declared);
   // As the route without a name, which there is.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <climits>
 #include <ctime>
+#include <thread>
 #include <utility>
 
 #include "common/net/address.h"
@@ -109,9 +110,17 @@ Status open_mirror_copies(const Destination& destination, Shared& shared) {
   if (destination.mirror_dir.empty()) return Status();
   const std::string own = shared.name.empty() ? "" : "/route-" + shared.name;
   shared.disk_thread = std::make_unique<loop::LoopThreads>("proxy-disk", 1);
-  auto copies =
-      mirror::CopyDirectory::open(shared.files, destination.mirror_dir + own,
-                                  shared.mirrors.options().prefixes, (*shared.disk_thread)[0]);
+  const auto open = [&] {
+    return mirror::CopyDirectory::open(shared.files, destination.mirror_dir + own,
+                                       shared.mirrors.options().prefixes, (*shared.disk_thread)[0],
+                                       nullptr, /*lock_later=*/shared.process.has_predecessor);
+  };
+  auto copies = open();
+  // A proxy that has just been told to stop holds the lock until it has saved its mirrors.
+  for (int i = 0; i < 100 && copies.status().code() == StatusCode::kFailedPrecondition; ++i) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+    copies = open();
+  }
   if (!copies.ok()) return copies.status().with_context("--mirror-dir");
   shared.mirror_copies = *std::move(copies);
   return Status();

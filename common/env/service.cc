@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <charconv>
 #include <cstddef>
 #include <cstdlib>
 #include <cstring>
@@ -42,6 +43,16 @@ Status notify_supervisor(std::string_view state) {
   const int error = errno;
   ::close(fd);
   return sent == static_cast<ssize_t>(state.size()) ? Status() : failure(error);
+}
+
+std::optional<uint64_t> supervisor_number(const char* variable) {
+  const char* text = std::getenv(variable);
+  if (text == nullptr) return std::nullopt;
+  const char* const end = text + std::strlen(text);
+  uint64_t value = 0;
+  const auto [parsed, error] = std::from_chars(text, end, value);
+  if (error != std::errc() || parsed != end) return std::nullopt;
+  return value;
 }
 
 void end_by_signal(int signal) {

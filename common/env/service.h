@@ -1,6 +1,8 @@
 // The process as a service: what its supervisor is told and how it ends.
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <string_view>
 
 #include "common/base/status.h"
@@ -12,6 +14,9 @@ namespace gatehouse::env {
 // OK and nothing sent where the variable is not set. Unavailable or InvalidArgument says why it was
 // not sent; nothing depends on it but the supervisor's patience. Does not block. See sd_notify(3).
 Status notify_supervisor(std::string_view state);
+
+// The value of an environment variable such as LISTEN_FDS; empty unless it is a whole number.
+std::optional<uint64_t> supervisor_number(const char* variable);
 
 // Ends the process as if it had not caught the signal that made it stop, so that a shell or a
 // supervisor sees the signal in the exit status. Process 1, which a signal without a handler does

@@ -3,35 +3,18 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstdlib>
-#include <cstring>
 #include <utility>
 
 #include "common/env/service.h"
 
 namespace gatehouse::env {
 
-namespace {
-
-// A whole number, as the supervisor writes them.
-std::optional<uint64_t> number_of(const char* variable) {
-  const char* text = std::getenv(variable);
-  if (text == nullptr) return std::nullopt;
-  const char* const end = text + std::strlen(text);
-  uint64_t value = 0;
-  const auto [parsed, error] = std::from_chars(text, end, value);
-  if (error != std::errc() || parsed != end) return std::nullopt;
-  return value;
-}
-
-}  // namespace
-
 std::optional<uint64_t> watchdog_timeout_ms() {
-  const std::optional<uint64_t> timeout_us = number_of("WATCHDOG_USEC");
+  const std::optional<uint64_t> timeout_us = supervisor_number("WATCHDOG_USEC");
   if (!timeout_us || *timeout_us == 0) return std::nullopt;
   if (std::getenv("WATCHDOG_PID") != nullptr &&
-      number_of("WATCHDOG_PID") != static_cast<uint64_t>(::getpid())) {
+      supervisor_number("WATCHDOG_PID") != static_cast<uint64_t>(::getpid())) {
     return std::nullopt;
   }
   return std::max<uint64_t>(1, *timeout_us / 1'000);

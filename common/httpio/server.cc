@@ -67,12 +67,12 @@ HttpServer::HttpServer(loop::EventLoop& loop, const std::vector<loop::EventLoop*
 }
 
 HttpServer::~HttpServer() {
-  CHECK_MSG(draining_ && workers_left_ == 0, "a server destroyed before it was drained");
+  CHECK_MSG(retired_ && workers_left_ == 0, "a server destroyed before it was drained");
 }
 
 Result<net::Address> HttpServer::listen(const net::Address& address, tls::ReloadingContext* tls,
                                         bool clear_too) {
-  CHECK_MSG(!draining_, "listen() after drain()");
+  CHECK_MSG(!retired_, "listen() after drain()");
   auto port = std::make_unique<Port>(*this, tls, clear_too);
   std::vector<loop::EventLoop*> loops;
   for (const auto& worker : workers_) loops.push_back(&worker->loop);
@@ -99,13 +99,27 @@ void HttpServer::check_certificates() {
 }
 
 void HttpServer::drain(uint64_t deadline_ms, UniqueFunction<void()> done) {
-  drained_.push_back(std::move(done));
+  if (retired_) {
+    drained_.push_back(std::move(done));
+  } else {
+    retire(std::move(done));
+  }
   const uint64_t deadline = loop_.now_ms() + deadline_ms;
   if (!draining_ || deadline < drain_deadline_ms_) {
     drain_deadline_ms_ = deadline;
     drain_timer_.arm(deadline_ms);
   }
   if (std::exchange(draining_, true)) return;
+  for (const std::shared_ptr<Worker>& worker : workers_) {
+    worker->loop.post([worker] {
+      if (worker->connections != nullptr) worker->connections->close_idle();
+    });
+  }
+}
+
+void HttpServer::retire(UniqueFunction<void()> done) {
+  CHECK_MSG(!std::exchange(retired_, true), "a server retired twice");
+  drained_.push_back(std::move(done));
   tls_timer_.cancel();
   // The ports stay: connections may be on their way to the workers.
   for (const auto& port : ports_) port->listener.reset();
@@ -116,7 +130,7 @@ void HttpServer::stop_workers() {
   workers_left_ = workers_.size();
   for (const std::shared_ptr<Worker>& worker : workers_) {
     worker->loop.post([this, worker] {
-      worker->connections->drain([this, worker] {
+      worker->connections->retire([this, worker] {
         worker->shown.reset();
         worker->connections.reset();
         loop_.post([this] {

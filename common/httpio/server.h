@@ -64,6 +64,12 @@ class HttpServer {
   // then. Calling it again may shorten the deadline.
   void drain(uint64_t deadline_ms, UniqueFunction<void()> done);
 
+  // A gentler first step, for when another process accepts on the same sockets. Stops accepting
+  // but closes nothing under a client that may be sending a request: HTTP/2 gets a GOAWAY, and
+  // HTTP/1 gets Connection: close in the response to its next request. There is no deadline; call
+  // drain() later. `done` is as for drain(). At most once, and not after drain().
+  void retire(UniqueFunction<void()> done);
+
   // Any thread.
   Traffic traffic() const;
 
@@ -82,6 +88,7 @@ class HttpServer {
   std::vector<std::shared_ptr<Worker>> workers_;  // shared with tasks on their way
   std::vector<std::unique_ptr<Port>> ports_;
   size_t workers_left_ = 0;  // that have connections, while draining
+  bool retired_ = false;
   bool draining_ = false;
   uint64_t drain_deadline_ms_ = 0;
   std::vector<UniqueFunction<void()>> drained_;

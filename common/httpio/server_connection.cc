@@ -39,6 +39,7 @@ std::unique_ptr<http::StreamHandler> ServerConnection::on_request(http::ServerSt
   TrafficCounters::add(worker_.counters_.requests, 1);
   head_since_ms_ = 0;
   idle_since_ms_ = 0;
+  if (retired_ && http2_ == nullptr) session_->drain();
   return worker_.handler_->on_request(stream);
 }
 
@@ -81,6 +82,10 @@ void ServerConnection::on_end() {
 }
 
 void ServerConnection::on_drained() {
+  if (drained_ms_ != kNever) {
+    drained_ms_ = now_ms();  // the client is still reading
+    set_timer();
+  }
   if (state_ == State::kServing) {
     worker_.executor_.at_turn_end(*this);
   } else if (state_ == State::kClosing) {
@@ -117,6 +122,7 @@ void ServerConnection::begin_session(net::Protocol protocol) {
   std::string().swap(first_bytes_);
   worker_.executor_.at_turn_end(*this);
   if (!first_bytes.empty()) feed(first_bytes);
+  if (retired_) retire();
   set_timer();
 }
 
@@ -182,7 +188,7 @@ void ServerConnection::flush(size_t bytes) {
     idle_since_ms_ = 0;
   } else if (idle_since_ms_ == 0) {
     idle_since_ms_ = now_ms();
-    if (options_.idle_timeout_ms != 0) set_timer();
+    if (options_.idle_timeout_ms != 0 || retired_) set_timer();
   }
   if (more && stream_->unsent() <= kMaxUnsentBytes) worker_.add_bulk(*this);
 }
@@ -198,6 +204,7 @@ void ServerConnection::finish() {
 
 void ServerConnection::begin_closing() {
   state_ = State::kClosing;
+  idle_since_ms_ = now_ms();
   stream_->finish_writing();
   if (peer_ended_ && stream_->unsent() == 0) return destroy();
   // What the peer still sends must be read, or closing would reset the connection.
@@ -207,13 +214,22 @@ void ServerConnection::begin_closing() {
   set_timer();
 }
 
+void ServerConnection::retire() {
+  retired_ = true;
+  if (state_ != State::kServing || http2_ == nullptr) return;
+  session_->drain();
+  worker_.executor_.at_turn_end(*this);
+}
+
 void ServerConnection::drain() {
+  drained_ms_ = now_ms();
+  set_timer();
   switch (state_) {
     case State::kTelling:
     case State::kHandshaking:
       return destroy();
     case State::kServing:
-      session_->drain();
+      if (http2_ == nullptr) session_->drain();
       worker_.executor_.at_turn_end(*this);
       return;
     case State::kClosing:

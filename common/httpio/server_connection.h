@@ -52,6 +52,9 @@ struct ServerConnectionOptions {
   uint64_t linger_ms = 2'000;
   // How long the last output of a finished connection may wait for a peer that does not read.
   uint64_t flush_timeout_ms = 30'000;
+  // While the server drains, a connection with no request and no output left is closed after this
+  // long, even if its client has not acknowledged the end. 0: off.
+  uint64_t drain_idle_ms = 0;
 };
 
 class ServerWorker;
@@ -77,7 +80,10 @@ class ServerConnection final : private http::SessionHost,
   ~ServerConnection();
 
   void start();
-  // Lets requests under way finish. A connection that has not made its first is closed.
+  // Asks the client to reconnect, without closing anything.
+  void retire();
+  // After retire(). Lets requests under way finish. A connection that has not made its first is
+  // closed.
   void drain();
   // Ends it now; exchanges under way are aborted with `why`.
   void close(const Status& why);
@@ -127,6 +133,7 @@ class ServerConnection final : private http::SessionHost,
   static constexpr uint64_t kNever = UINT64_MAX;
   static uint64_t deadline_after(uint64_t start_ms, uint64_t limit_ms);  // limit 0: never
   uint64_t deadline_ms() const;
+  uint64_t drain_deadline_ms() const;
   void set_timer();
   void on_timer();
   void check_keepalive(uint64_t now);
@@ -147,11 +154,13 @@ class ServerConnection final : private http::SessionHost,
   bool woken_in_flush_ = false;
   bool has_bulk_ = false;  // in the worker's queue
   bool peer_ended_ = false;
+  bool retired_ = false;
 
   uint64_t state_deadline_ms_;  // of every state but kServing
   uint64_t head_since_ms_ = 0;  // kServing, HTTP/1: a request head is under way; else 0
   uint64_t idle_since_ms_ = 0;  // kServing: no request since; else 0
   uint64_t ping_sent_ms_ = 0;   // a keepalive PING waits for its answer; else 0
+  uint64_t drained_ms_ = kNever;  // when drain() was called
   uint64_t timer_due_ms_ = kNever;
   env::Timer timer_;
   const std::shared_ptr<const bool> alive_ = std::make_shared<bool>();  // for who may come too late

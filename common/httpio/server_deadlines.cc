@@ -36,8 +36,14 @@ uint64_t ServerConnection::deadline_ms() const {
   return deadline;
 }
 
+uint64_t ServerConnection::drain_deadline_ms() const {
+  if (drained_ms_ == kNever || state_ == State::kClosed) return kNever;
+  if (idle_since_ms_ == 0 || stream_->unsent() > 0) return kNever;
+  return deadline_after(std::max(drained_ms_, idle_since_ms_), options_.drain_idle_ms);
+}
+
 void ServerConnection::set_timer() {
-  const uint64_t deadline = deadline_ms();
+  const uint64_t deadline = std::min(deadline_ms(), drain_deadline_ms());
   if (deadline >= timer_due_ms_) return;
   const uint64_t now = now_ms();
   timer_due_ms_ = deadline;
@@ -47,6 +53,7 @@ void ServerConnection::set_timer() {
 void ServerConnection::on_timer() {
   timer_due_ms_ = kNever;
   const uint64_t now = now_ms();
+  if (drain_deadline_ms() <= now) return close(unavailable("the server is shutting down"));
   if (state_ == State::kServing) {
     check_keepalive(now);
     if (state_ != State::kServing) return;

@@ -50,11 +50,20 @@ void ServerWorker::adopt(std::unique_ptr<env::ByteStream> stream,
 }
 
 void ServerWorker::drain(UniqueFunction<void()> done) {
+  retire(std::move(done));
+  close_idle();
+}
+
+void ServerWorker::retire(UniqueFunction<void()> done) {
   CHECK_MSG(!std::exchange(draining_, true), "a worker drained twice");
   drained_ = std::move(done);
+  for (const auto& connection : connections_) connection->retire();
+  tell_if_empty();
+}
+
+void ServerWorker::close_idle() {
   // Backwards: a connection that goes is replaced in the list by the last one.
   for (size_t i = connections_.size(); i-- > 0;) connections_[i]->drain();
-  tell_if_empty();
 }
 
 void ServerWorker::close_all(const Status& why) {

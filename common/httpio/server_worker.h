@@ -42,6 +42,10 @@ class ServerWorker final : private env::TurnEndHook {
   // destroy the worker.
   void drain(UniqueFunction<void()> done);
 
+  // The two steps of drain(); see HttpServer::retire().
+  void retire(UniqueFunction<void()> done);
+  void close_idle();
+
   // Ends all connections now.
   void close_all(const Status& why);
 

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "common/loop/internals.h"
+#include "common/loop/listening_sockets.h"
 
 namespace gatehouse::loop {
 namespace {
@@ -46,6 +47,39 @@ bool is_exhaustion(int error) {
   return error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM;
 }
 
+Result<UniqueFd> bind_and_listen(const SocketAddress& address, const AcceptorOptions& options,
+                                 const std::string& context) {
+  UniqueFd listening(socket(address.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  const int fd = listening.get();
+  if (fd < 0) return uv_status(context, -errno);
+
+  const auto set = [fd](int level, int option, int value) {
+    return setsockopt(fd, level, option, &value, sizeof(value));
+  };
+  if (address.family() != AF_UNIX) {
+    if (options.reuse_address && set(SOL_SOCKET, SO_REUSEADDR, 1) != 0) {
+      return uv_status(context, -errno);
+    }
+    if (options.reuse_port && set(SOL_SOCKET, SO_REUSEPORT, 1) != 0) {
+      return uv_status(context, -errno);
+    }
+  }
+  if (!prepare_to_bind(fd, address)) return uv_status(context, -errno);
+
+  const std::string path = path_of(address);
+  int bound = bind(fd, address.get(), address.size());
+  if (bound != 0 && errno == EADDRINUSE && !path.empty()) {
+    if (is_stale_socket(address, path) && unlink(path.c_str()) == 0) {
+      bound = bind(fd, address.get(), address.size());
+    } else {
+      errno = EADDRINUSE;
+    }
+  }
+  if (bound != 0) return uv_status(context, -errno);
+  if (::listen(fd, options.backlog) != 0) return uv_status(context, -errno);
+  return listening;
+}
+
 }  // namespace
 
 struct Acceptor::State {
@@ -57,6 +91,7 @@ struct Acceptor::State {
   std::string path;               // of a Unix socket with a file
   std::optional<FileId> bound{};  // that file, as we made it
   std::function<int()> ceiling;
+  ListeningSockets* sockets = nullptr;
   bool paused = false;
   env::Timer rest;
   std::unique_ptr<PollWatcher> watcher{};
@@ -69,6 +104,7 @@ struct Acceptor::State {
 
   ~State() {
     watcher.reset();
+    if (sockets != nullptr && !sockets->remove(fd.get())) return;
     // Somebody may have replaced the file with a socket of his own.
     if (bound && file_id(path) == bound) unlink(path.c_str());
   }
@@ -113,35 +149,17 @@ Result<std::unique_ptr<Acceptor>> Acceptor::listen(EventLoop& loop, const Socket
                                                    OnAccept on_accept, OnExhausted on_exhausted) {
   const std::string context = "listen " + address.to_string();
   auto state = std::make_unique<State>(loop, std::move(on_accept), std::move(on_exhausted));
-  state->fd = UniqueFd(socket(address.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (options.sockets != nullptr) state->fd = options.sockets->claim(SOCK_STREAM, address);
+  if (!state->fd.valid()) {
+    Result<UniqueFd> listening = bind_and_listen(address, options, context);
+    if (!listening.ok()) return listening.status();
+    state->fd = *std::move(listening);
+    if (options.sockets != nullptr) options.sockets->add(state->fd.get(), SOCK_STREAM, address);
+  }
   const int fd = state->fd.get();
-  if (fd < 0) return uv_status(context, -errno);
-
-  const auto set = [fd](int level, int option, int value) {
-    return setsockopt(fd, level, option, &value, sizeof(value));
-  };
-  if (address.family() != AF_UNIX) {
-    if (options.reuse_address && set(SOL_SOCKET, SO_REUSEADDR, 1) != 0) {
-      return uv_status(context, -errno);
-    }
-    if (options.reuse_port && set(SOL_SOCKET, SO_REUSEPORT, 1) != 0) {
-      return uv_status(context, -errno);
-    }
-  }
-  if (!prepare_to_bind(fd, address)) return uv_status(context, -errno);
-
+  state->sockets = options.sockets;
   state->path = path_of(address);
-  int bound = bind(fd, address.get(), address.size());
-  if (bound != 0 && errno == EADDRINUSE && !state->path.empty()) {
-    if (is_stale_socket(address, state->path) && unlink(state->path.c_str()) == 0) {
-      bound = bind(fd, address.get(), address.size());
-    } else {
-      errno = EADDRINUSE;
-    }
-  }
-  if (bound != 0) return uv_status(context, -errno);
   if (!state->path.empty()) state->bound = file_id(state->path);
-  if (::listen(fd, options.backlog) != 0) return uv_status(context, -errno);
 
   Result<SocketAddress> local = bound_address(fd, context);
   if (!local.ok()) return local.status();

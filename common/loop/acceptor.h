@@ -14,6 +14,8 @@
 
 namespace gatehouse::loop {
 
+class ListeningSockets;
+
 struct AcceptorOptions {
   // Connections that the kernel holds for us; it cuts this to net.core.somaxconn.
   int backlog = 4096;
@@ -21,6 +23,8 @@ struct AcceptorOptions {
   bool reuse_port = false;    // SO_REUSEPORT: share the port with other sockets of this user
   // Connections get descriptors below this number only (descriptors.h); empty: any.
   std::function<int()> ceiling = nullptr;
+  // Where to look for an inherited socket, and to register this one. It outlives the acceptor.
+  ListeningSockets* sockets = nullptr;
 };
 
 class Acceptor {

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "common/loop/internals.h"
+#include "common/loop/listening_sockets.h"
 #include "common/loop/unique_fd.h"
 
 namespace gatehouse::loop {
@@ -42,6 +43,15 @@ struct DatagramSocket::State {
   SocketAddress local{};
   UniqueFd fd{};
   std::unique_ptr<PollWatcher> watcher{};
+  ListeningSockets* sockets = nullptr;
+
+  ~State() { close(); }
+
+  void close() {
+    watcher.reset();
+    if (sockets != nullptr && fd.valid()) sockets->remove(fd.get());
+    fd.reset();
+  }
 
   void read_some() {
     for (int i = 0; i < kMaxReadsPerTurn; ++i) {
@@ -68,17 +78,24 @@ struct DatagramSocket::State {
 
 Result<std::unique_ptr<DatagramSocket>> DatagramSocket::bind(EventLoop& loop,
                                                              const SocketAddress& address,
-                                                             OnDatagram on_datagram) {
+                                                             OnDatagram on_datagram,
+                                                             ListeningSockets* sockets) {
   const std::string context = "listen udp " + address.to_string();
   auto state = std::unique_ptr<State>(new State{loop, std::move(on_datagram)});
-  state->fd = UniqueFd(socket(address.family(), SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  const int fd = state->fd.get();
-  if (fd < 0 || !prepare_to_bind(fd, address) || !ask_for_destinations(fd, address.family()) ||
-      ::bind(fd, address.get(), address.size()) != 0) {
-    return uv_status(context, -errno);
+  if (sockets != nullptr) state->fd = sockets->claim(SOCK_DGRAM, address);
+  if (!state->fd.valid()) {
+    state->fd = UniqueFd(socket(address.family(), SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    if (!state->fd.valid() || !prepare_to_bind(state->fd.get(), address) ||
+        ::bind(state->fd.get(), address.get(), address.size()) != 0) {
+      return uv_status(context, -errno);
+    }
+    if (sockets != nullptr) sockets->add(state->fd.get(), SOCK_DGRAM, address);
   }
+  const int fd = state->fd.get();
+  state->sockets = sockets;
   Result<SocketAddress> local = bound_address(fd, context);
   if (!local.ok()) return local.status();
+  if (!ask_for_destinations(fd, local->family())) return uv_status(context, -errno);
   state->local = *local;
   state->watcher =
       std::make_unique<PollWatcher>(loop, fd, [raw = state.get()](int) { raw->read_some(); });
@@ -90,6 +107,9 @@ DatagramSocket::DatagramSocket(std::unique_ptr<State> state) : state_(std::move(
 DatagramSocket::~DatagramSocket() = default;
 
 const SocketAddress& DatagramSocket::local_address() const { return state_->local; }
+
+void DatagramSocket::stop_reading() { state_->watcher.reset(); }
+void DatagramSocket::close() { state_->close(); }
 
 bool DatagramSocket::send(std::string_view bytes, const Route& to) {
   iovec buffer{const_cast<char*>(bytes.data()), bytes.size()};

@@ -16,6 +16,8 @@
 
 namespace gatehouse::loop {
 
+class ListeningSockets;
+
 class DatagramSocket {
  public:
   // Datagrams read in one turn: a flood of them must not keep the loop from what else it serves.
@@ -37,11 +39,17 @@ class DatagramSocket {
   using OnDatagram = UniqueFunction<void(std::string_view bytes, const Route& from)>;
 
   // Binds and starts to read. An IPv6 wildcard takes IPv4 too. Errors are Unavailable and name the
-  // address: "listen udp 127.0.0.1:53: permission denied".
+  // address: "listen udp 127.0.0.1:53: permission denied". `sockets` is as in AcceptorOptions.
   static Result<std::unique_ptr<DatagramSocket>> bind(EventLoop& loop, const SocketAddress& address,
-                                                      OnDatagram on_datagram);
+                                                      OnDatagram on_datagram,
+                                                      ListeningSockets* sockets = nullptr);
   // Not inside its own callback.
   ~DatagramSocket();
+
+  // Leaves further datagrams to the other processes that have this socket. send() still works.
+  void stop_reading();
+  // Frees the address; send() fails from now on. Not inside its own callback.
+  void close();
 
   // False: dropped.
   bool send(std::string_view bytes, const Route& to);

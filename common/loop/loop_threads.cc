@@ -1,23 +1,13 @@
 #include "common/loop/loop_threads.h"
 
 #include <pthread.h>
-#include <sched.h>
 
-#include <algorithm>
 #include <csignal>
+#include <future>
 
 #include "common/base/thread_name.h"
 
 namespace gatehouse::loop {
-
-size_t usable_cores() {
-  cpu_set_t allowed{};
-  // Fails on a machine with more cores than the set has room for.
-  if (sched_getaffinity(0, sizeof(allowed), &allowed) != 0) {
-    return std::max(1U, std::thread::hardware_concurrency());
-  }
-  return static_cast<size_t>(CPU_COUNT(&allowed));
-}
 
 LoopThreads::LoopThreads(const std::string& name, size_t count) {
   loops_.reserve(count);
@@ -46,6 +36,15 @@ std::vector<EventLoop*> LoopThreads::loops() const {
   loops.reserve(loops_.size());
   for (const auto& loop : loops_) loops.push_back(loop.get());
   return loops;
+}
+
+void LoopThreads::run_on(size_t index, const std::function<void()>& task) {
+  std::promise<void> done;
+  loops_[index]->post([&] {
+    task();
+    done.set_value();
+  });
+  done.get_future().wait();
 }
 
 void LoopThreads::join() {

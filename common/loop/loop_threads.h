@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 #include <thread>
@@ -10,10 +11,6 @@
 #include "common/loop/event_loop.h"
 
 namespace gatehouse::loop {
-
-// How many cores this thread may run on, which taskset, a cpuset or systemd's CPUAffinity= make
-// fewer than the machine has. At least 1. Loops beyond them wait for each other, a tick at a time.
-size_t usable_cores();
 
 class LoopThreads {
  public:
@@ -28,6 +25,9 @@ class LoopThreads {
 
   size_t size() const { return loops_.size(); }
   EventLoop& operator[](size_t index) { return *loops_[index]; }
+
+  // Runs the task on that loop and waits for it. Not from one of these threads.
+  void run_on(size_t index, const std::function<void()>& task);
 
   // In order; valid while this object lives.
   std::vector<EventLoop*> loops() const;

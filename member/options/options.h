@@ -117,6 +117,7 @@ struct Options {
   bool memory_mlock = false;
 
   // -- requests
+  uint32_t threads = 0;  // event loops for clients; 0: one per available CPU
   uint64_t max_txn_ops = 128;
   uint64_t max_request_bytes = 1536 * 1024;
   uint64_t response_memory_bytes = 0;                        // 0: from the available memory

@@ -113,6 +113,9 @@ OptionList of_the_member() {
        .validate = not_negative_rule},
       {"max-concurrent-streams", Type::kUint32, "4294967295", group,
        "maximum number of concurrent streams per client connection"},
+      {"threads", Type::kUint32, "0", group,
+       "number of event loop threads for clients; 0 starts one per available CPU, within the "
+       "cgroup's CPU limit"},
       {"grpc-keepalive-min-time", Type::kDuration, "5s", group,
        "minimum interval between client pings; clients that ping more often are disconnected"},
       {"grpc-keepalive-interval", Type::kDuration, "2h", group,

@@ -371,6 +371,11 @@ void translate_storage(const OptionValues& values, Options* options, config::Mis
 }
 
 void translate_requests(const OptionValues& values, Options* options, config::Mistakes* mistakes) {
+  constexpr uint32_t kMaxThreads = 1024;
+  options->threads = values.uint32("threads");
+  if (options->threads > kMaxThreads) {
+    mistakes->add("threads", "--threads must be at most " + std::to_string(kMaxThreads));
+  }
   options->max_txn_ops = values.uint64("max-txn-ops");
   options->response_memory_bytes = values.uint64("response-memory-bytes");
   options->response_stall_timeout = values.duration("response-stall-timeout");

@@ -52,7 +52,7 @@ void Server::answer(std::string_view query, const loop::DatagramSocket::Route& f
   if (!response.empty() && !datagrams_->send(response, from)) responder_.metrics().dropped.add();
 }
 
-Result<net::Address> Server::listen(const net::Address& address) {
+Result<net::Address> Server::listen(const net::Address& address, loop::ListeningSockets* sockets) {
   const Result<std::vector<loop::SocketAddress>> candidates = net::local_addresses(address);
   if (!candidates.ok()) return candidates.status();
   // The port that the kernel chooses for UDP may be another's for TCP.
@@ -60,7 +60,7 @@ Result<net::Address> Server::listen(const net::Address& address) {
   Status status;
   for (const loop::SocketAddress& candidate : *candidates) {
     for (int i = 0; i < (address.port == 0 ? kTries : 1); ++i) {
-      status = bind(candidate);
+      status = bind(candidate, sockets);
       if (!status.ok()) continue;
       net::Address bound = address;
       bound.port = datagrams_->local_address().port();
@@ -70,15 +70,17 @@ Result<net::Address> Server::listen(const net::Address& address) {
   return status;
 }
 
-Status Server::bind(const loop::SocketAddress& address) {
+Status Server::bind(const loop::SocketAddress& address, loop::ListeningSockets* sockets) {
   auto datagrams = loop::DatagramSocket::bind(
-      loop_, address, [this](std::string_view query, const loop::DatagramSocket::Route& from) {
+      loop_, address,
+      [this](std::string_view query, const loop::DatagramSocket::Route& from) {
         answer(query, from, /*may_wait=*/query.size() <= kMaxUdpBytes);
-      });
+      },
+      sockets);
   if (!datagrams.ok()) return datagrams.status();
   auto acceptor = loop::Acceptor::listen(
       loop_, (*datagrams)->local_address(),
-      {.ceiling = [] { return loop::descriptor_ceilings().overflow; }},
+      {.ceiling = [] { return loop::descriptor_ceilings().overflow; }, .sockets = sockets},
       [this](loop::UniqueFd fd) { accept(std::move(fd)); },
       [this](const Status& why) {
         LOG_WARN_LIMITED(logger_, "accepting no DNS connections for a moment",
@@ -90,6 +92,25 @@ Status Server::bind(const loop::SocketAddress& address) {
   return Status();
 }
 
+void Server::retire(UniqueFunction<void()> done) {
+  acceptor_.reset();
+  if (datagrams_) datagrams_->stop_reading();
+  retired_ = std::move(done);
+  check_retired();
+}
+
+void Server::check_retired() {
+  constexpr uint64_t kCheckMs = 20;
+  if (connections_.empty() && responder_.pending() == 0) return close();
+  retire_timer_.arm(kCheckMs);
+}
+
+void Server::close() {
+  acceptor_.reset();
+  if (datagrams_) datagrams_->close();
+  if (retired_) std::exchange(retired_, nullptr)();
+}
+
 void Server::accept(loop::UniqueFd fd) {
   auto socket = loop::Socket::adopt(loop_, std::move(fd));
   if (!socket.ok()) return;  // the peer is gone already
@@ -97,7 +118,7 @@ void Server::accept(loop::UniqueFd fd) {
   *place = std::make_unique<Connection>(loop_, *std::move(socket), responder_, [this, place] {
     loop_.destroy_later(std::move(*place));
     connections_.erase(place);
-    acceptor_->resume();
+    if (acceptor_) acceptor_->resume();
   });
   if (connections_.size() == kMaxConnections) acceptor_->pause();
 }

@@ -33,13 +33,20 @@ class Server {
          upstream::Upstream& upstream, metrics::Registry& registry);
 
   // Once. Returns the address with the port that the kernel chose where it was 0. Errors name it.
-  Result<net::Address> listen(const net::Address& address);
+  Result<net::Address> listen(const net::Address& address, loop::ListeningSockets* sockets);
+
+  // After listen(). Leaves new queries and connections to the next process. `done` is called once
+  // those that have arrived here are finished, or after close().
+  void retire(UniqueFunction<void()> done);
+  // Frees the address.
+  void close();
 
   size_t connections() const { return connections_.size(); }
   size_t lease_calls() const { return responder_.leases().calls(); }
 
  private:
-  Status bind(const loop::SocketAddress& address);
+  Status bind(const loop::SocketAddress& address, loop::ListeningSockets* sockets);
+  void check_retired();
   void accept(loop::UniqueFd fd);
   void answer(std::string_view query, const loop::DatagramSocket::Route& from, bool may_wait);
 
@@ -50,6 +57,8 @@ class Server {
   std::unique_ptr<loop::Acceptor> acceptor_;
   std::unique_ptr<loop::DatagramSocket> datagrams_;
   std::list<std::unique_ptr<Connection>> connections_;
+  UniqueFunction<void()> retired_;
+  env::Timer retire_timer_{loop_, [this] { check_retired(); }};
 };
 
 }  // namespace gatehouse::dns

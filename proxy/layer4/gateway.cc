@@ -1,13 +1,13 @@
 #include "proxy/layer4/gateway.h"
 
 #include <csignal>
-#include <future>
 #include <memory>
 #include <random>
 #include <utility>
 #include <vector>
 
 #include "common/base/version.h"
+#include "common/env/resource_limits.h"
 #include "common/env/service.h"
 #include "common/env/watchdog.h"
 #include "common/httpio/server.h"
@@ -132,7 +132,7 @@ class Forwarders final : public net::Listener::Handler {
     std::random_device entropy;
     for (size_t i = 0; i < threads_.size(); ++i) {
       const uint64_t seed = entropy();
-      on(i, [&] {
+      threads_.run_on(i, [&] {
         all_[i] = std::make_unique<One>(threads_[i], ms(options.dial_timeout), endpoints, metrics,
                                         Forwarder::Options{ms(options.retry_delay),
                                                            ms(options.idle_timeout), seed},
@@ -141,7 +141,7 @@ class Forwarders final : public net::Listener::Handler {
     }
   }
   ~Forwarders() {
-    for (size_t i = 0; i < threads_.size(); ++i) on(i, [&] { all_[i].reset(); });
+    for (size_t i = 0; i < threads_.size(); ++i) threads_.run_on(i, [&] { all_[i].reset(); });
   }
 
   // `done` on `loop`, when none of them has a connection.
@@ -180,16 +180,6 @@ class Forwarders final : public net::Listener::Handler {
     Forwarder forwarder;
   };
 
-  template <typename F>
-  void on(size_t i, F task) {
-    std::promise<void> done;
-    threads_[i].post([&] {
-      task();
-      done.set_value();
-    });
-    done.get_future().wait();
-  }
-
   loop::LoopThreads& threads_;
   const log::Logger logger_;
   std::vector<std::unique_ptr<One>> all_;
@@ -212,7 +202,7 @@ void add_endpoint_metrics(metrics::Registry& registry, const Endpoints& endpoint
 
 }  // namespace
 
-Status run(const Options& options, const log::Logger& logger) {
+Status run(const Options& options, loop::ListeningSockets& sockets, const log::Logger& logger) {
   Result<std::vector<Endpoint>> found = find_endpoints(options, logger);
   if (!found.ok()) return found.status();
   std::vector<std::string> addresses;
@@ -223,12 +213,16 @@ Status run(const Options& options, const log::Logger& logger) {
   metrics::Registry registry;
   const Metrics metrics(registry);
   add_endpoint_metrics(registry, endpoints);
-  loop::LoopThreads threads("gateway",
-                            options.threads > 0 ? options.threads : loop::usable_cores());
+  constexpr size_t kMaxDefaultThreads = 4;
+  loop::LoopThreads threads("gateway", options.threads > 0
+                                           ? options.threads
+                                           : std::min(env::available_cpus(), kMaxDefaultThreads));
   Forwarders forwarders(threads, endpoints, metrics, options, logger);
-  httpio::HttpServer admin(loop, {&loop}, [&](env::Executor&) {
-    return std::make_unique<Admin>(registry, endpoints);
-  }, {});
+  httpio::HttpServerOptions server;
+  server.listener.socket.sockets = &sockets;
+  httpio::HttpServer admin(
+      loop, {&loop}, [&](env::Executor&) { return std::make_unique<Admin>(registry, endpoints); },
+      server);
 
   const auto log_untold = [&logger](const Status& told) {
     if (!told.ok()) {
@@ -255,7 +249,8 @@ Status run(const Options& options, const log::Logger& logger) {
   };
 
   Status failed;
-  auto listening = net::Listener::listen(loop, options.listen_address, threads.loops(), forwarders);
+  auto listening = net::Listener::listen(loop, options.listen_address, threads.loops(), forwarders,
+                                         server.listener);
   if (listening.ok()) {
     listener = *std::move(listening);
   } else {
@@ -269,6 +264,7 @@ Status run(const Options& options, const log::Logger& logger) {
       failed = bound.status();
     }
   }
+  if (failed.ok()) failed = sockets.check_all_claimed();
   loop::SignalWatcher signals(loop, {SIGTERM, SIGINT, SIGUSR1}, [&](int signal) {
     if (signal == SIGUSR1) return log::toggle_debug(logger, options.log.level);
     LOG_INFO(logger, "received signal; shutting down",

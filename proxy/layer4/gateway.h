@@ -4,11 +4,12 @@
 
 #include "common/base/status.h"
 #include "common/log/log.h"
+#include "common/loop/listening_sockets.h"
 #include "proxy/layer4/options.h"
 
 namespace gatehouse::layer4 {
 
 // Runs until SIGTERM or SIGINT and the drain after it. An error: it could not begin.
-Status run(const Options& options, const log::Logger& logger);
+Status run(const Options& options, loop::ListeningSockets& sockets, const log::Logger& logger);
 
 }  // namespace gatehouse::layer4

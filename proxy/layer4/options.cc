@@ -83,7 +83,7 @@ std::vector<Option> ours() {
        .type = Type::kUint32,
        .default_text = "0",
        .group = group,
-       .help = "number of event loop threads; 0 starts one per core",
+       .help = "number of event loop threads; 0 starts one per available CPU, up to 4",
        .validate = thread_count},
       {.name = "log-level",
        .type = Type::kEnum,

@@ -27,23 +27,47 @@ CopyDirectory::CopyDirectory(env::FileSystem& files, std::string path, env::Exec
 
 Result<std::unique_ptr<CopyDirectory>> CopyDirectory::open(env::FileSystem& files, std::string path,
                                                            const std::vector<std::string>& prefixes,
-                                                           env::Executor& worker, Clock clock) {
+                                                           env::Executor& worker, Clock clock,
+                                                           bool lock_later) {
   GATEHOUSE_RETURN_IF_ERROR(env::create_directories_durably(files, path));
   Result<std::unique_ptr<env::File>> lock =
       files.open(env::join_path(path, "lock"), env::OpenMode::kCreate, 0600);
   if (!lock.ok()) return lock.status();
-  GATEHOUSE_RETURN_IF_ERROR((*lock)->try_lock(env::File::LockKind::kFlock));
-  std::set<std::string> wanted;
-  for (const std::string& prefix : prefixes) wanted.insert(copy_path(path, prefix));
-  const Result<std::vector<env::DirectoryEntry>> entries = files.list(path);
+  const Status locked = (*lock)->try_lock(env::File::LockKind::kFlock);
+  if (!locked.ok() && !lock_later) return locked;
+  std::unique_ptr<CopyDirectory> directory(
+      new CopyDirectory(files, std::move(path), worker, std::move(clock), *std::move(lock)));
+  for (const std::string& prefix : prefixes) {
+    directory->wanted_.insert(copy_path(directory->path_, prefix));
+  }
+  directory->locked_ = locked.ok();
+  if (locked.ok()) GATEHOUSE_RETURN_IF_ERROR(directory->remove_unwanted());
+  return directory;
+}
+
+Status CopyDirectory::remove_unwanted() const {
+  const Result<std::vector<env::DirectoryEntry>> entries = files_.list(path_);
   if (!entries.ok()) return entries.status();
   for (const env::DirectoryEntry& entry : *entries) {
-    const std::string file = env::join_path(path, entry.name);
-    if (!is_copy_name(entry.name) || wanted.contains(file)) continue;
-    GATEHOUSE_RETURN_IF_ERROR(files.remove_file(file));
+    const std::string file = env::join_path(path_, entry.name);
+    if (!is_copy_name(entry.name) || wanted_.contains(file)) continue;
+    GATEHOUSE_RETURN_IF_ERROR(files_.remove_file(file));
   }
-  return std::unique_ptr<CopyDirectory>(
-      new CopyDirectory(files, std::move(path), worker, std::move(clock), *std::move(lock)));
+  return Status();
+}
+
+bool CopyDirectory::acquire() {
+  if (locked_ || !lock_) return locked_;
+  locked_ = lock_->try_lock(env::File::LockKind::kFlock).ok();
+  // The calling DiskCopy outlives this task. After a failure, the next start tries again.
+  if (locked_) worker_.post([this] { static_cast<void>(remove_unwanted()); });
+  return locked_;
+}
+
+void CopyDirectory::release() {
+  for (DiskCopy* copy : copies_) copy->submit(copy->next_work(/*last=*/true));
+  locked_ = false;
+  worker_.post([lock = std::move(lock_)]() mutable { lock.reset(); });
 }
 
 DiskCopy::DiskCopy(Mirror& mirror, Feed& feed, CopyDirectory& directory, env::Executor& executor,
@@ -61,6 +85,7 @@ DiskCopy::DiskCopy(Mirror& mirror, Feed& feed, CopyDirectory& directory, env::Ex
         if (!busy_ && must_remove()) look();
       })) {
   mirror_.listeners.add(wake_);
+  directory_.copies_.push_back(this);
   directory_.worker().post([this, alive = std::weak_ptr<bool>(alive_)] {
     executor_.post([this, alive, copy = read_copy(directory_.files(), path_,
                                                   mirror_.prefix())]() mutable {
@@ -72,6 +97,7 @@ DiskCopy::DiskCopy(Mirror& mirror, Feed& feed, CopyDirectory& directory, env::Ex
 
 DiskCopy::~DiskCopy() {
   mirror_.listeners.remove(wake_);
+  std::erase(directory_.copies_, this);
   wake_->close();
   Work work = next_work(/*last=*/true);
   std::promise<Status> done;
@@ -95,7 +121,10 @@ void DiskCopy::on_read(Result<Copy> copy) {
   wake_->ring();
   if (!copy.ok()) {
     there_ = copy.status().code() != StatusCode::kNotFound;
-    if (!there_) return;
+    if (!there_) {
+      there_ = !directory_.locked_;  // the previous process may still write one
+      return;
+    }
     metrics_.copies_failed.add();
     LOG_WARN(logger_, "the mirror on disk cannot be used", {"prefix", mirror_.prefix()},
              {"error", copy.status().message()});
@@ -115,8 +144,10 @@ void DiskCopy::on_read(Result<Copy> copy) {
 
 void DiskCopy::look() {
   timer_.arm(kLookMs);
-  if (busy_) return;
-  Work work = next_work(/*last=*/false);
+  if (!busy_) submit(next_work(/*last=*/false));
+}
+
+void DiskCopy::submit(Work work) {
   if (!work) return;
   busy_ = true;
   directory_.worker().post([this, alive = std::weak_ptr<bool>(alive_),
@@ -135,6 +166,7 @@ bool DiskCopy::must_remove() const {
 }
 
 DiskCopy::Work DiskCopy::next_work(bool last) {
+  if (!directory_.acquire()) return {};
   if (must_remove()) {
     next_write_ms_ = 0;
     there_ = false;

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -24,6 +25,8 @@
 
 namespace gatehouse::mirror {
 
+class DiskCopy;
+
 class CopyDirectory {
  public:
   // Milliseconds since 1970, also over restarts of the machine.
@@ -31,9 +34,14 @@ class CopyDirectory {
 
   // The directory is made where there is none, and locked: FailedPrecondition when another process
   // has it. Copies of other prefixes than these are removed: nobody would ever again. Blocks.
+  // With `lock_later`, a locked directory is only read until the other process releases it.
   static Result<std::unique_ptr<CopyDirectory>> open(env::FileSystem& files, std::string path,
                                                      const std::vector<std::string>& prefixes,
-                                                     env::Executor& worker, Clock clock = nullptr);
+                                                     env::Executor& worker, Clock clock = nullptr,
+                                                     bool lock_later = false);
+
+  // Saves the mirrors for the last time and then unlocks, both on the worker.
+  void release();
 
   env::FileSystem& files() const { return files_; }
   const std::string& path() const { return path_; }
@@ -41,6 +49,12 @@ class CopyDirectory {
   int64_t now_ms() const { return clock_(); }
 
  private:
+  friend class DiskCopy;
+
+  // Whether this process has the lock; tries to get it if it is still waiting for it.
+  bool acquire();
+  Status remove_unwanted() const;
+
   CopyDirectory(env::FileSystem& files, std::string path, env::Executor& worker, Clock clock,
                 std::unique_ptr<env::File> lock);
 
@@ -48,7 +62,10 @@ class CopyDirectory {
   const std::string path_;
   env::Executor& worker_;
   const Clock clock_;
-  const std::unique_ptr<env::File> lock_;
+  std::unique_ptr<env::File> lock_;  // null once released
+  bool locked_ = false;
+  std::set<std::string> wanted_;  // paths
+  std::vector<DiskCopy*> copies_;
 };
 
 class DiskCopy {
@@ -67,11 +84,13 @@ class DiskCopy {
   DiskCopy& operator=(const DiskCopy&) = delete;
 
  private:
+  friend class CopyDirectory;
   using Work = UniqueFunction<Status()>;
 
   void on_read(Result<Copy> copy);
   void on_done(const Status& status);
   void look();
+  void submit(Work work);
   bool must_remove() const;
   // What there is to do by now, for the worker; nothing: empty. `last`: whatever the time.
   Work next_work(bool last);

@@ -2,4 +2,4 @@
 gatehouse_library(proxy_options COLD
   SOURCES files.cc options.cc table.cc version.cc
   DEPS common_config common_log common_net common_otlp common_tls common_web proxy_dns_message proxy_local_services_declared
-  PRIVATE_DEPS proxy_templates_render)
+  PRIVATE_DEPS common_env proxy_templates_render)

@@ -10,6 +10,7 @@
 
 #include "common/base/version.h"
 #include "common/config/mistakes.h"
+#include "common/env/resource_limits.h"
 #include "common/otlp/options.h"
 #include "proxy/local_services/declaration.h"
 #include "proxy/options/files.h"
@@ -157,6 +158,7 @@ class Translator {
     if (addresses.empty()) wrong("listen-addr", "--listen-addr names no address");
     add_listeners("--listen-addr", addresses, options_.listen_addresses, mistakes_);
     options_.listen_addr = config::value_text(config::Type::kList, config::Value(addresses));
+    options_.listen_addr_given = settings_.is_set("listen-addr");
 
     if (const std::string& text = settings_.string("metrics-addr"); !text.empty()) {
       Result<net::Address> address = listener("--metrics-addr", text);
@@ -176,6 +178,7 @@ class Translator {
     options_.keepalive_interval = duration("grpc-keepalive-interval");
     options_.keepalive_timeout = duration("grpc-keepalive-timeout");
     options_.drain_timeout = duration("drain-timeout");
+    options_.upgrade_timeout = duration("upgrade-timeout");
   }
 
   void registration() {
@@ -410,6 +413,9 @@ class Translator {
     options_.mirror_by_use = settings_.boolean("mirror-by-use");
     options_.mirror_idle_timeout = duration("mirror-idle-timeout");
     options_.mirror_max_bytes = settings_.uint64("mirror-max-bytes");
+    if (options_.mirror_max_bytes == 0) {
+      options_.mirror_max_bytes = std::min(uint64_t{1} << 30, env::available_memory_bytes() / 2);
+    }
     options_.mirror_dir = settings_.string("mirror-dir");
     if (options_.mirror_prefixes.empty()) options_.mirror_dir.clear();
     if (settings_.is_set("mirror-dir") && options_.mirror_prefixes.empty()) {

@@ -91,6 +91,7 @@ struct Options : Destination {
   // -- where clients connect
   std::vector<net::Address> listen_addresses;  // at least one
   std::string listen_addr;                     // the same as written, for the log
+  bool listen_addr_given = false;
   std::optional<net::Address> metrics_address;
   std::string resolver_prefix;                         // "": this proxy is not registered
   int64_t resolver_ttl_s = 0;                          // at least 1 where there is a prefix
@@ -103,7 +104,8 @@ struct Options : Destination {
   std::chrono::milliseconds keepalive_min_time{5000};  // clients that ping more often are cut off
   std::chrono::milliseconds keepalive_interval{7'200'000};  // our pings to clients; 0: off
   std::chrono::milliseconds keepalive_timeout{20'000};
-  std::chrono::milliseconds drain_timeout{500};  // 0: running requests are cut off
+  std::chrono::milliseconds drain_timeout{10'000};  // 0: running requests are cut off
+  std::chrono::milliseconds upgrade_timeout{60'000};
 
   // The limit of a gRPC message from a client.
   size_t max_receive_bytes() const { return max_request_bytes + kRequestOverheadBytes; }

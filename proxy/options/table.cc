@@ -134,11 +134,17 @@ OptionList listening() {
        .validate = v2_key_prefix},
       {.name = "drain-timeout",
        .type = Type::kDuration,
-       .default_text = "500ms",
+       .default_text = "10s",
        .group = group,
-       .help = "time allowed for in-flight requests to finish after SIGTERM; listeners and streams "
-               "close immediately",
+       .help = "time allowed for in-flight requests to finish after SIGTERM or an upgrade",
        .validate = not_negative},
+      {.name = "upgrade-timeout",
+       .type = Type::kDuration,
+       .default_text = "1m",
+       .group = group,
+       .help = "time allowed for the new process to load its mirrors after \"gatehouse-proxy "
+               "upgrade\" or SIGUSR2; otherwise the old process keeps serving",
+       .validate = above_zero},
   };
 }
 
@@ -305,10 +311,10 @@ OptionList mirrors() {
        .validate = above_zero},
       {.name = "mirror-max-bytes",
        .type = Type::kBytes,
-       .default_text = "1GiB",
+       .default_text = "0",
        .group = group,
-       .help = "memory limit for all mirrors; a mirror that would exceed it is dropped",
-       .validate = within<1, UINT64_MAX>},
+       .help = "memory limit for all mirrors; a mirror that would exceed it is dropped; 0 means "
+               "1GiB, or half of the available memory if that is less"},
       {.name = "max-stale",
        .type = Type::kDuration,
        .default_text = "0",
@@ -395,7 +401,7 @@ OptionList process(CommandLine command_line) {
        .type = Type::kUint32,
        .default_text = "0",
        .group = group,
-       .help = "number of event loop threads; 0 starts one per core",
+       .help = "number of event loop threads; 0 starts one per available CPU, up to 4",
        .validate = within<0, kMaxThreads>},
       {.name = "log-level",
        .type = Type::kEnum,

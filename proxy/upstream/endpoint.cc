@@ -30,7 +30,7 @@ Endpoint::Endpoint(Upstream& upstream, std::string address)
       tells_health_(options_.tell_health),
       connection_(executor_, upstream.dialer_for_(address_), upstream.entropy(), address_,
                   options_.connection_for(address_), this),
-      read_probe_(executor_, connection_, options_.account),
+      read_probe_(executor_, connection_, options_.account, [this] { publish_probe(); }),
       probe_timer_(executor_, [this] { probe(); }),
       silence_timer_(executor_, [this] { leave_if_silent(); }),
       ejection_timer_(
@@ -101,6 +101,7 @@ void Endpoint::on_subchannel_state(rpc::Subchannel&, rpc::ChannelState state, co
   } else {
     number_ = kAnyConnection;
     known_ = false;
+    own_probe_.reset();
     status_.reset();
     read_probe_.reset();
     upstream_.on_member_lost();
@@ -191,6 +192,7 @@ void Endpoint::end_orphaned_calls() {
 }
 
 void Endpoint::probe_soon() {
+  own_probe_.reset();
   if (probe_timer_.armed()) probe_timer_.arm(0);
 }
 
@@ -207,12 +209,44 @@ void Endpoint::eject(const Status& why) {
                    {"for", std::chrono::milliseconds(for_ms)}, {"error", why.message()});
 }
 
+bool Endpoint::can_share_probes() const {
+  return options_.shared_probes != nullptr && own_probe_ && healthy() && !read_probe_.waiting() &&
+         number_ != kAnyConnection;
+}
+
+void Endpoint::publish_probe() {
+  if (!can_share_probes()) return;
+  own_probe_->status = status_;
+  options_.shared_probes->publish(probe_key(), *own_probe_, executor_.now_ms());
+}
+
+bool Endpoint::adopt_probe() {
+  const uint64_t now = executor_.now_ms();
+  if (!can_share_probes() || streams_ > 0) return false;
+  if (now - probed_ms_ >= kMaxSharedIntervals * options_.probe_interval_ms) return false;
+  const uint64_t now_us = executor_.now_us();
+  for (const Call* call : in_flight_) {
+    if (now_us - call->started_us_ >= LagMonitor::kRoundMs * 1000) return false;
+  }
+  const std::optional<SharedProbes::Probe> shared = options_.shared_probes->find(probe_key(), now);
+  if (!shared || shared->prober == this || shared->expires_ms < own_probe_->expires_ms)
+    return false;
+  status_ = shared->status;
+  if (status_) learner_ = status_->learner;
+  answer_time_.on_answer(shared->took_us, now_us);
+  upstream_.export_alarms();
+  probe_timer_.arm(shared->expires_ms - now);
+  return true;
+}
+
 void Endpoint::probe() {
   if (connection_.state() != rpc::ChannelState::kReady) {
     // Connecting is the connection's own business, and the probe that follows it decides.
     probe_timer_.arm(options_.probe_interval_ms);
     return;
   }
+  if (adopt_probe()) return;
+  own_probe_.reset();
   rpc::CallOptions call;
   call.deadline_ms = executor_.now_ms() + options_.probe_timeout_ms;
   probed_us_ = executor_.now_us();
@@ -222,6 +256,7 @@ void Endpoint::probe() {
                                 [this](const rpc::CallResult& result, std::string_view response) {
                                   on_probe_answer(result, response);
                                   upstream_.on_probed(*this, result.status);
+                                  publish_probe();
                                 });
 }
 
@@ -251,6 +286,10 @@ void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view r
   if (health_ == Health::kSilent) answer_time_ = AnswerTime();
   const uint64_t now_us = executor_.now_us();
   answer_time_.on_answer(now_us - probed_us_, now_us);
+  // The other loops allow this long for the next probe, and so notice a failure this much later.
+  const uint64_t slack_ms = std::min(LagMonitor::kRoundMs, options_.probe_interval_ms / 2);
+  own_probe_ = {std::nullopt, now_us - probed_us_,
+                executor_.now_ms() + options_.probe_interval_ms + slack_ms, this};
   if (!result.status.ok()) {
     // Refused for want of a token, say: the member answers, and that is what was asked.
     known_ = true;

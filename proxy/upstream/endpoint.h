@@ -7,6 +7,9 @@
 // and streams under way there hear of it as of a member that has died. One that answers its probes
 // and fails its calls is ejected for a while. One that answers but has fallen behind the others is
 // found by the LagMonitor.
+//
+// While all is well, the loops share one routine probe (shared_probes.h). A connection with streams
+// or slow calls is still probed itself: nothing else would show that it alone has died.
 #pragma once
 
 #include <cstdint>
@@ -27,6 +30,7 @@
 #include "proxy/upstream/metrics.h"
 #include "proxy/upstream/outlier.h"
 #include "proxy/upstream/read_probe.h"
+#include "proxy/upstream/shared_probes.h"
 #include "proxy/upstream/token_refresher.h"
 #include "proxy/upstream/upstream.h"
 
@@ -38,6 +42,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
  public:
   // A slow disk catches up between writes. Its member is avoided for this long after it did.
   static constexpr uint64_t kRecoveryMs = 5000;
+  // Even an idle connection is probed once in this many intervals, so that firewalls keep it.
+  static constexpr uint64_t kMaxSharedIntervals = 30;
 
   Endpoint(Upstream& upstream, std::string address);
 
@@ -131,6 +137,11 @@ class Endpoint final : private rpc::Subchannel::Listener {
   void on_subchannel_state(rpc::Subchannel& connection, rpc::ChannelState state,
                            const Status& why) override;
   void probe();
+  SharedProbes::Key probe_key() const { return {address_, status_ ? status_->id : 0}; }
+  bool can_share_probes() const;
+  void publish_probe();
+  // Returns false if this loop has to probe by itself.
+  bool adopt_probe();
   void on_probe_answer(const rpc::CallResult& result, std::string_view response);
   // A probe had no answer.
   void leave_if_silent();
@@ -169,6 +180,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   std::unique_ptr<rpc::ClientCall> probe_call_;
   uint64_t probed_us_ = 0;
   uint64_t probed_ms_ = 0;
+  // This loop's last result. Empty if that probe failed, or if the next one must not be skipped.
+  std::optional<SharedProbes::Probe> own_probe_;
   env::Timer silence_timer_;
   env::Timer ejection_timer_;
   env::Timer recovery_timer_;  // armed while it is recovering

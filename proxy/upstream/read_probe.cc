@@ -34,6 +34,7 @@ void ReadProbe::send() {
                             if (waited_ms() >= kInterruptionMs) resumed_us_ = executor_.now_us();
                             reset();
                             succeeded_ = true;
+                            on_success_();
                           });
 }
 

@@ -58,8 +58,9 @@ void SignIn::on_answer(const rpc::CallResult& result, std::string_view response)
 }
 
 bool SignIn::take(const rpc::CallResult& result, std::string_view response) {
-  if (result.status.code() == StatusCode::kFailedPrecondition) {
-    account_.set_token("");  // authentication is off
+  authentication_off_ = result.status.code() == StatusCode::kFailedPrecondition;
+  if (authentication_off_) {
+    account_.set_token("");
     return true;
   }
   etcdserverpb::AuthenticateResponse answer;

@@ -47,6 +47,8 @@ class SignIn {
   void cancel(Waiter& waiter);
   // Signs in although no call waits, unless that was tried within kPauseMs.
   void refresh();
+  // The account has a token, or the members have said that it needs none.
+  bool accepted() const { return authentication_off_ || !account_.token().empty(); }
 
  private:
   void ask();
@@ -59,6 +61,7 @@ class SignIn {
   std::unique_ptr<rpc::ClientCall> call_;
   uint64_t paused_until_ms_ = 0;
   uint64_t refresh_from_ms_ = 0;
+  bool authentication_off_ = false;
 };
 
 }  // namespace gatehouse::upstream

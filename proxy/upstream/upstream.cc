@@ -119,6 +119,10 @@ void Upstream::on_probed(Endpoint& endpoint, const Status& status) {
   // Without a token, Status hides alarms, stalls and the leader.
   if (sign_in_ && Account::is_about_token(status.message())) sign_in_->refresh();
   lag_monitor_.on_status(endpoint);
+  export_alarms();
+}
+
+void Upstream::export_alarms() {
   if (!options_.tell_health) return;
   const Alarms active = alarms();
   metrics_.alarms.with({"NOSPACE"}).set(active.no_space ? 1 : 0);
@@ -184,6 +188,12 @@ std::vector<std::string> Upstream::endpoints() const {
 bool Upstream::usable() const {
   return std::any_of(endpoints_.begin(), endpoints_.end(),
                      [](const auto& e) { return e->rank() <= Endpoint::Rank::kRecovering; });
+}
+
+bool Upstream::check_account() {
+  if (!sign_in_ || sign_in_->accepted()) return true;
+  if (usable()) sign_in_->refresh();
+  return false;
 }
 
 const std::string& Upstream::preferred_address() const {

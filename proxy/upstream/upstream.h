@@ -1,7 +1,7 @@
 // Upstream: the members of a cluster as one target for calls. Keeps a connection to each, knows
 // which answer, spreads calls over those, and sends a call again where that is safe.
 //
-// Thread: one Upstream for each loop, used on that loop only; nothing is shared but the metrics.
+// Thread: one Upstream for each loop, used on that loop only; they share metrics and probes.
 #pragma once
 
 #include <cstdint>
@@ -32,6 +32,7 @@ namespace gatehouse::upstream {
 
 class Account;
 class Endpoint;
+class SharedProbes;
 class SignIn;
 
 // Whether a call may be sent to a second member when it is not known if the first one executed it.
@@ -66,6 +67,7 @@ struct Options {
   Account* account = nullptr;  // outlives the upstream; null: own calls go without a name
   // One loop of several says in the log and the metrics which members are healthy.
   bool tell_health = true;
+  SharedProbes* shared_probes = nullptr;  // outlives the upstream; null: it probes by itself
 };
 
 class Upstream final : private env::TurnEndHook {
@@ -100,6 +102,10 @@ class Upstream final : private env::TurnEndHook {
 
   // Some member is connected and answers.
   bool usable() const;
+
+  // Whether the members have accepted the proxy's account, or it needs none. If not, starts to
+  // sign in.
+  bool check_account();
 
   // As reported by the members that are current.
   Alarms alarms() const;
@@ -145,6 +151,7 @@ class Upstream final : private env::TurnEndHook {
   void on_member_lost();
   // A Status probe has ended with `status`.
   void on_probed(Endpoint& endpoint, const Status& status);
+  void export_alarms();
   void on_corrupt(Endpoint& endpoint);
   bool all_corrupt() const;
   uint64_t next_connection();

@@ -286,21 +286,15 @@ class Lifecycle(Case):
         streams.read_to_end()
 
     def test_who_does_not_read_holds_nobody_up(self):
-        """A client that is frozen, and one that waits for a lock: cut off in time for the next start."""
+        """A frozen client without a call in flight does not get the whole --drain-timeout."""
         proxy = self.proxy(self.etcd.endpoints)
-        _, held = self.lock(int(self.endpoint().rpartition(":")[2]), "frozen")
-        waiting = InBackground(lambda: self.lock(proxy.port, "frozen"))
         streams = h2.Connection(support.connect(proxy.port))
         streams.send(h2.grpc_request(1, "/etcdserverpb.Watch/Watch", b"\x0a\x06\x0a\x04some", end=False))
         streams.read_until(h2.HEADERS)
-        wait_for(lambda: self.lock_waits(int(self.endpoint().rpartition(":")[2]), "frozen"), "the lock to wait")
         began = support.monotonic()
         proxy.process.send_signal(signal.SIGTERM)
         self.assertEqual(proxy.process.wait(10), 0)
         self.assertLess(support.monotonic() - began, 1)
-        with self.assertRaises(Exception):
-            waiting.result()
-        support.rest(int(self.endpoint().rpartition(":")[2]), "/v3/lock/unlock", {"key": held["key"]})
 
     def test_readyz_while_draining(self):
         """Who still has a connection with a call on it learns there that the proxy is on its way out."""

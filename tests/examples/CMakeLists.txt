@@ -24,6 +24,10 @@ add_test(NAME examples/takeover COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR
          --member $<TARGET_FILE:gatehouse-member>)
 set_tests_properties(examples/takeover PROPERTIES TIMEOUT 240 LABELS examples SKIP_RETURN_CODE 77)
 
+add_test(NAME examples/zero-downtime COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/examples/zero-downtime/run.py
+         --bin $<TARGET_FILE_DIR:gatehouse-member>)
+set_tests_properties(examples/zero-downtime PROPERTIES TIMEOUT 400 LABELS examples SKIP_RETURN_CODE 77)
+
 # An outage that is longer than the leases; by itself the example makes it a minute.
 add_test(NAME examples/three-hosts COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/examples/service-discovery/three_hosts.py
          --bin $<TARGET_FILE_DIR:gatehouse-member> --outage 20)

@@ -4,7 +4,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/../../cmake/dependencies.sh"
 
 test_packages=(
   python3 python3-yaml openssl nghttp2-client libgrpc++-dev protobuf-compiler-grpc libgtest-dev libgmock-dev
-  libcli11-dev iproute2 bind9-dnsutils dnsmasq-base git procps groff-base strace
+  libcli11-dev iproute2 bind9-dnsutils dnsmasq-base git procps groff-base strace systemd
 )
 # Not every release of Debian has these. Tests that need a missing one are skipped.
 optional_test_packages=(clang-format-14 clang-tidy-22 python3-grpcio python3-etcd3 python3-pip mold)

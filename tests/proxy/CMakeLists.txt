@@ -1,5 +1,6 @@
 add_subdirectory(services)
 add_subdirectory(upstream)
+add_subdirectory(upgrade)
 add_subdirectory(options)
 add_subdirectory(dns)
 add_subdirectory(layer4)

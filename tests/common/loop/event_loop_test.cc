@@ -193,18 +193,6 @@ TEST(EventLoop, TasksOfEachThreadKeepTheirOrder) {
   }
 }
 
-TEST(UsableCores, AreThoseThatTheThreadMayRunOn) {
-  std::thread([] {
-    cpu_set_t cores{};
-    ASSERT_EQ(sched_getaffinity(0, sizeof(cores), &cores), 0);
-    EXPECT_EQ(usable_cores(), static_cast<size_t>(CPU_COUNT(&cores)));
-    CPU_ZERO(&cores);
-    CPU_SET(sched_getcpu(), &cores);
-    ASSERT_EQ(sched_setaffinity(0, sizeof(cores), &cores), 0);
-    EXPECT_EQ(usable_cores(), 1U);
-  }).join();
-}
-
 TEST(LoopThreads, RunsNamesAndJoins) {
   LoopThreads threads("a-name-of-some-length", 3);
   std::atomic<int> left{3};

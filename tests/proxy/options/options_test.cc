@@ -65,7 +65,7 @@ void expect_defaults(const Options& o) {
   EXPECT_EQ(o.v2_key_prefix, "/v2");
   EXPECT_EQ(o.max_request_bytes, 1572864U);
   EXPECT_EQ(o.max_receive_bytes(), 1572864U + 524288U);
-  EXPECT_EQ(o.drain_timeout, milliseconds(500));
+  EXPECT_EQ(o.drain_timeout, seconds(10));
   EXPECT_EQ(o.health_check_interval, seconds(2));
   EXPECT_EQ(o.connect_timeout, seconds(5));
   EXPECT_EQ(o.threads, 0U);
@@ -296,7 +296,7 @@ TEST(Options, FlagBeatsEnvironmentBeatsFile) {
   EXPECT_THAT(o.endpoints, ElementsAre("e:1"));
   EXPECT_EQ(o.balancer, upstream::Balancer::kRoundRobin);
   EXPECT_THAT(o.effective, AllOf(Contains(Pair("threads", "3")), Contains(Pair("endpoints", "e:1")),
-                                 Contains(Pair("drain-timeout", "500ms"))));
+                                 Contains(Pair("drain-timeout", "10s"))));
 }
 
 TEST(Options, TheSubCommandLeavesTheEnvironmentOutAsEtcdDoes) {

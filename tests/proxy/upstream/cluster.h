@@ -56,6 +56,7 @@ struct Cluster {
           response.mutable_header()->set_member_id(static_cast<uint64_t>(address[1] - '0'));
           response.set_leader(without_leader == address ? 0 : leader);
           response.set_islearner(learner == address);
+          ++statuses[address];
           if (errors.contains(address)) response.add_errors(errors[address]);
           if (refuses_status) return invalid_argument("etcdserver: user name is empty");
           return Status();
@@ -128,6 +129,7 @@ struct Cluster {
   uint64_t leader = 1;
   std::map<std::string, int> puts;
   std::map<std::string, int> ranges;
+  std::map<std::string, int> statuses;
   std::set<std::string> failing;  // their ranges end with Internal
   std::string without_leader;
   std::string learner;

@@ -1,0 +1,192 @@
+#include "proxy/lifecycle.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "common/env/service.h"
+#include "etcd/errors.h"
+
+namespace gatehouse::proxy {
+namespace {
+
+// Before a restart with systemd's sockets. New clients wait in the backlog meanwhile.
+constexpr uint64_t kRestartGraceMs = 250;
+// After an upgrade's grace period, for the final status of the streams to reach their clients.
+constexpr uint64_t kFinalDrainMs = 1000;
+constexpr uint64_t kCatalogReloadMs = 500;
+
+// The old and the new process compare these texts, so they must not change between releases.
+void add_lacking(const Shared& route, upstream::Upstream& members, std::set<std::string>& lacking) {
+  const std::string suffix = route.name.empty() ? "" : " of route " + route.name;
+  if (!members.usable()) lacking.insert("a healthy member" + suffix);
+  if (!members.check_account()) lacking.insert("the members to accept --user" + suffix);
+  const auto mirrors = route.mirrors.list();
+  for (const auto& mirror : *mirrors) {
+    if (mirror->by_use() || mirror->serving(/*named=*/true)) continue;
+    const std::string name = "mirror \"" + mirror->prefix() + '"' + suffix;
+    lacking.insert(name);
+    if (route.mirror_copies && mirror->state() != mirror::State::kFromDisk) {
+      lacking.insert("the disk copy of " + name);
+    }
+  }
+}
+
+}  // namespace
+
+Lifecycle::Lifecycle(Parts parts, const Options& options)
+    : parts_(std::move(parts)),
+      drain_timeout_ms_(static_cast<uint64_t>(options.drain_timeout.count())),
+      upgrader_(parts_.loop, *this, parts_.inheritance,
+                static_cast<uint64_t>(options.upgrade_timeout.count()), parts_.process.registry,
+                parts_.process.logger) {}
+
+Status Lifecycle::prepare(const std::function<Status()>& listen) {
+  std::optional<upgrade::Predecessor>& predecessor = parts_.inheritance.predecessor;
+  if (predecessor) GATEHOUSE_RETURN_IF_ERROR(predecessor->catch_up([this] { return lacking(); }));
+  GATEHOUSE_RETURN_IF_ERROR(listen());
+  GATEHOUSE_RETURN_IF_ERROR(parts_.inheritance.sockets.check_all_claimed());
+  if (!predecessor) return Status();
+  const Result<std::string> duties = predecessor->take_over();
+  if (duties.ok()) inherited_duties_ = *duties;
+  return duties.status();
+}
+
+void Lifecycle::serve() {
+  parts_.inheritance.sockets.take_over();
+  resume_duties(inherited_duties_);
+  parts_.process.catalog->open([this](local_services::Declared declared) {
+    declared_ = std::move(declared);
+    declare();
+  });
+  upgrader_.open();
+  owns_service_ = true;
+  if (parts_.inheritance.predecessor) {
+    parts_.inheritance.predecessor->report_serving();
+    follow_catalog();
+  } else {
+    notify("READY=1");
+  }
+  const std::vector<loop::EventLoop*> loops = parts_.threads.loops();
+  watchdog_.emplace(parts_.loop, std::vector<env::Executor*>(loops.begin(), loops.end()),
+                    [this](const Status& status) { log_notify_failure(status); });
+}
+
+std::set<std::string> Lifecycle::lacking() {
+  std::set<std::string> items;
+  parts_.threads.run_on(0, [&] {
+    for (size_t i = 0; i < parts_.routes.size(); ++i) {
+      add_lacking(*parts_.routes[i], router(0).members(i), items);
+    }
+  });
+  return items;
+}
+
+std::string Lifecycle::suspend_duties() {
+  on_duty_ = false;
+  std::string state;
+  parts_.threads.run_on(0, [&] { state = router(0).hand_over_registration(); });
+  return state;
+}
+
+void Lifecycle::resume_duties(const std::string& state) {
+  on_duty_ = true;
+  parts_.threads[0].post([&first = router(0), state] { first.begin_registration(state); });
+  declare();
+}
+
+void Lifecycle::declare() {
+  if (!on_duty_ || !declared_) return;
+  parts_.threads[0].post([&first = router(0), declared = *declared_] { first.declare(declared); });
+}
+
+// While two processes overlap, either may serve a request that adds or drains a service.
+void Lifecycle::follow_catalog() {
+  overlap_until_ms_ = parts_.loop.now_ms() + drain_timeout_ms_ + 2 * kFinalDrainMs;
+  catalog_timer_.arm(kCatalogReloadMs);
+}
+
+void Lifecycle::reload_catalog() {
+  parts_.process.catalog->reload();
+  if (parts_.loop.now_ms() < overlap_until_ms_) catalog_timer_.arm(kCatalogReloadMs);
+}
+
+void Lifecycle::on_replaced(pid_t successor) {
+  notify("MAINPID=" + std::to_string(successor));
+  owns_service_ = false;
+  watchdog_.reset();
+  parts_.inheritance.sockets.hand_over();
+  follow_catalog();
+  release();
+  retire(drain_timeout_ms_, std::min(drain_timeout_ms_, kFinalDrainMs));
+}
+
+void Lifecycle::stop() {
+  if (state_ != State::kServing) return drain(drain_timeout_ms_);
+  upgrader_.close();
+  notify("STOPPING=1");
+  const auto sockets = parts_.inheritance.sockets.in_use();
+  const auto activated = [](const loop::ListeningSockets::Entry& socket) {
+    return socket.origin == loop::ListeningSockets::Origin::kActivated;
+  };
+  release();
+  if (std::none_of(sockets.begin(), sockets.end(), activated)) return drain(drain_timeout_ms_);
+  const uint64_t grace_ms = std::min(kRestartGraceMs, drain_timeout_ms_);
+  retire(grace_ms, drain_timeout_ms_ - grace_ms);
+}
+
+void Lifecycle::release() {
+  on_duty_ = false;
+  parts_.threads[0].post([this, done = pending_step()] {
+    for (const auto& route : parts_.routes) {
+      if (route->mirror_copies) route->mirror_copies->release();
+    }
+    router(0).withdraw_registration(done);
+  });
+}
+
+void Lifecycle::retire(uint64_t grace_ms, uint64_t then_drain_ms) {
+  state_ = State::kRetiring;
+  parts_.entrances.retire(pending_step());
+  parts_.threads[0].post([&first = router(0), done = pending_step()] {
+    first.dns_server() == nullptr ? done() : first.dns_server()->retire(done);
+  });
+  drain_after_grace_ms_ = then_drain_ms;
+  grace_timer_.arm(grace_ms);
+}
+
+void Lifecycle::drain(uint64_t deadline_ms) {
+  const State before = std::exchange(state_, State::kDraining);
+  if (before == State::kDraining) return;
+  parts_.process.shutting_down = true;
+  parts_.process.health.shut_down();
+  for (size_t i = 0; i < parts_.threads.size(); ++i) {
+    parts_.threads[i].post([&each = router(i)] {
+      each.end_lasting_calls(etcd::errors::kStopped.status());
+      if (each.dns_server() != nullptr) each.dns_server()->close();
+    });
+  }
+  if (before == State::kServing) parts_.entrances.retire(pending_step());
+  parts_.entrances.drain(deadline_ms);
+}
+
+std::function<void()> Lifecycle::pending_step() {
+  ++pending_steps_;
+  return [this] {
+    parts_.loop.post([this] {
+      if (--pending_steps_ == 0) parts_.loop.stop();
+    });
+  };
+}
+
+void Lifecycle::notify(const std::string& state) const {
+  if (owns_service_) log_notify_failure(env::notify_supervisor(state));
+}
+
+void Lifecycle::log_notify_failure(const Status& status) const {
+  if (status.ok()) return;
+  LOG_WARN(parts_.process.logger, "failed to notify the service manager",
+           {"error", status.message()});
+}
+
+}  // namespace gatehouse::proxy

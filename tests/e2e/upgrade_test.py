@@ -1,0 +1,191 @@
+#!/usr/bin/env python3
+"""Handing a proxy's sockets and services to a new process.    upgrade_test.py [--proxy PROGRAM] [TEST]"""
+
+import json
+import os
+import re
+import signal
+import socket
+
+from upgrade_support import UpgradeCase, connection_to, request, resolves, running
+
+import support
+from support import b64, cluster, wait_for
+
+RECORD = "/skydns/local/cluster/web/one"
+
+
+def created(users, key):
+    """The revision that created the key; it changes if the key is ever deleted."""
+    return users.as_root("kv/range", key=b64(key)).get("kvs", [{}])[0].get("create_revision")
+
+
+class Upgrade(UpgradeCase):
+    def assert_upgrade_fails(self, reason):
+        code, _, err = support.command(support.PROXY, "upgrade", self.pid)
+        self.assertEqual(code, 1, err)
+        self.assertRegex(err, "was not replaced.*" + reason)
+        for pid in re.findall(r"as process (\d+)", err):
+            wait_for(lambda pid=pid: not os.path.exists(f"/proc/{pid}"), "the failed process to be reaped")
+
+    def blocked_lock(self, users):
+        """Starts a call through the proxy, and returns a function that lets it finish and checks its response."""
+        held = users.as_root("lock/lock", name=b64("/lock"))
+        waiting = connection_to(self.port)
+        waiting.request("POST", "/v3/lock/lock", json.dumps({"name": b64("/lock")}))
+        wait_for(lambda: users.as_root("kv/range", key=b64("/lock/"), range_end=b64("/lock0"))["count"] == "2", "the waiter")
+
+        def finish():
+            users.as_root("lock/unlock", key=held["key"])
+            self.assertEqual(waiting.getresponse().status, 200)
+            waiting.close()
+        return finish
+
+    def test_ten_upgrades_under_load(self):
+        users = self.users()
+        self.configure(users, services_ttl="5s", resolver_prefix="/proxies", resolver_ttl=5, advertise_client_url="here:1")
+        self.start()
+        records = {key: wait_for(lambda key=key: created(users, key), key) for key in (RECORD, "/proxies/here:1")}
+        replaced = []
+        with self.load(users) as load:
+            for _ in range(10):
+                load.advance()
+                replaced.append(self.upgrade())
+            wait_for(lambda: not any(map(running, replaced)), "the old processes to exit")
+            load.advance()
+        print(dict(load.counts))
+        self.assertEqual(self.first.process.wait(), 0)
+        wait_for(lambda: len(users.as_root("lease/leases")["leases"]) == 3, "the old processes' leases to expire")
+        self.assertEqual({key: created(users, key) for key in records}, records)
+        self.stop()
+        self.assertFalse(self.unix.exists())
+        self.assertEqual([created(users, key) for key in records], [None, None])
+        self.assertEqual(self.first.log().count("stopped gRPC proxy"), 11)
+
+    def test_failed_upgrades_leave_the_old_process_serving(self):
+        users = self.users()
+        self.configure(users, upgrade_timeout="2s")
+        self.start()
+        revision = created(users, RECORD)
+        with self.load(users) as load:
+            self.program.unlink()
+            self.assert_upgrade_fails("No such file")
+            for script, reason in (("exit 7", "status 7"), ("kill -9 $$", "signal 9"), ("exec sleep 60", "--upgrade-timeout"),
+                                   ("echo 'ready ' >&3; grep -q ^commit <&3; exit 8", "status 8")):
+                self.install(script)
+                self.assert_upgrade_fails(reason)
+            self.install()
+            for change, reason in (({"threads": "many"}, "threads"), ({"user": "app:wrong"}, "accept --user"),
+                                   ({"metrics_addr": users.member.client_url}, "address already in use")):
+                self.configure(users, **change)
+                self.assert_upgrade_fails(reason)
+            load.advance()
+        self.assertTrue(self.unix.exists())
+        self.assertEqual(support.metrics(self.port)["gatehouse_proxy_upgrade_failures_total"], 8)
+        self.assertEqual(created(users, RECORD), revision)
+        self.stop()
+        self.assertIsNone(created(users, RECORD), "the old process must have resumed its services")
+
+    def test_waits_for_the_mirrors(self):
+        users = self.users()
+        self.configure(users)
+        self.start()
+        users.member.pause()
+        os.kill(self.pid, signal.SIGUSR2)
+        self.assert_logs(self.first, r'mirror \"/skydns/\"')
+        self.assertIn("another upgrade is in progress", support.command(support.PROXY, "upgrade", self.pid)[2])
+        self.assertTrue(all(resolves(self.dns) for _ in range(50)))
+        self.assertNotIn("upgrade complete", self.first.log())
+        users.member.resume()
+        self.assertEqual(self.first.process.wait(20), 0)
+        self.assertTrue(resolves(self.dns))
+
+    def test_stopping_abandons_the_upgrade(self):
+        self.configure(self.users())
+        self.start()
+        self.install("exec sleep 60")
+        os.kill(self.pid, signal.SIGUSR2)
+        child = re.search(r"as process (\d+)", self.assert_logs(self.first, "as process"))[1]
+        self.assertEqual(self.first.stop(), 0)
+        wait_for(lambda: not running(child), "the new process to end")
+
+    def test_old_process_does_not_hide_a_crash_from_the_service_manager(self):
+        self.configure(self.users(enabled=False), drain_timeout="60s")
+        self.start()
+        self.addCleanup(support.RestWatch(self.port, "/key").close)
+        self.upgrade()
+        os.kill(self.pid, signal.SIGKILL)
+        self.first.process.wait(10)
+        self.assertIn("failed after taking over", self.first.log())
+
+    def test_open_connections_are_served(self):
+        users = self.users(enabled=False)
+        self.configure(users, drain_timeout="4s")
+        self.start()
+        idle, silent = connection_to(self.port), connection_to(self.port)
+        silent.connect()
+        request(idle, "/readyz")
+        watch, finish = support.RestWatch(self.port, "/app/key"), self.blocked_lock(users)
+        self.upgrade()
+        self.assertEqual(request(silent, "/readyz").getheader("connection"), "close")
+        finish()
+        users.put("/app/key", "after")
+        self.assertIn(b64("after"), json.dumps(watch.read()))
+        idle.request("PUT", "/local/services/web/drain?instance=one")
+        drained = idle.getresponse()
+        self.assertEqual((drained.status // 100, drained.will_close), (2, True))
+        wait_for(lambda: not created(users, RECORD), "the new process to apply a drain that the old one received")
+        self.assertIn("server stopped", json.dumps(watch.read()))
+        self.assertEqual(self.first.process.wait(10), 0)
+        users.put("/app/key", "saved by the new process")
+        support.get(self.port, "/app/key")
+        self.stop()
+        self.assertIn(b"saved by the new process", b"".join(file.read_bytes() for file in (self.home / "mirrors").iterdir()))
+
+    def test_listeners_follow_the_configuration(self):
+        users = self.users()
+        dead = [{"name": "dead", "hosts": ["dead"], "endpoints": [f"127.0.0.1:{cluster.free_port()}"]}]
+        kept, removed, added = [f"127.0.0.1:{self.port}"], cluster.free_port(), cluster.free_port()
+        self.configure(users, routes=dead, metrics_addr="http://127.0.0.1:0", listen_addr=[*kept, f"127.0.0.1:{removed}"])
+        self.start()
+        ephemeral = int(json.loads(self.assert_logs(self.first, "for metrics requests"))["address"].rpartition(":")[2])
+        self.configure(users, routes=dead, metrics_addr="http://127.0.0.1:0", listen_addr=[*kept, f"127.0.0.1:{added}"])
+        self.upgrade()
+        for port in (self.port, added, ephemeral):
+            request(connection_to(port), "/livez")
+        self.assertRaises(ConnectionRefusedError, support.connect, removed)
+
+    def test_service_manager_follows_the_new_process(self):
+        manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        manager.bind(str(self.home / "notify"))
+        manager.settimeout(support.CALL_TIMEOUT_S)
+        self.configure(self.users())
+        self.start("sh", "-c", 'WATCHDOG_PID=$$ exec "$@"', "sh",
+                   environment={"NOTIFY_SOCKET": manager.getsockname(), "WATCHDOG_USEC": "4000000"})
+        self.assertEqual(manager.recv(100), b"READY=1")
+        self.upgrade()
+        self.assertEqual(next(m for m in iter(lambda: manager.recv(100), b"") if m != b"WATCHDOG=1"), b"MAINPID=%d" % self.pid)
+        self.assertEqual(manager.recv(100), b"WATCHDOG=1")
+
+    def test_a_new_proxy_starts_while_the_old_one_drains(self):
+        users = self.users(enabled=False)
+        self.configure(users)
+        self.start()
+        old, finish = self.first, self.blocked_lock(users)
+        old.process.terminate()
+        wait_for(lambda: not cluster.http_get(self.port, "/livez"), "the listener to close")
+        self.start()
+        self.assertRaises(support.subprocess.TimeoutExpired, old.process.wait, 1.5)
+        finish()
+        self.assertEqual(old.process.wait(10), 0)
+        self.assertTrue(self.unix.exists())
+
+    def test_command_leaves_other_programs_alone(self):
+        other = self.daemon("sleep", "60")
+        self.assertEqual(support.command(support.PROXY, "upgrade", other.process.pid)[0], 3)
+        self.assertEqual(support.command(support.PROXY, "upgrade", "soon")[0], 2)
+        self.assertTrue(other.alive())
+
+
+if __name__ == "__main__":
+    support.main()
