@@ -22,6 +22,7 @@ class StreamDecorator : public http::StreamHandler, public http::ServerStream {
   void on_end(const http::Headers& trailers) override { handler_->on_end(trailers); }
   void on_writable() override { handler_->on_writable(); }
   bool waits_for_others() const override { return handler_->waits_for_others(); }
+  bool response_is_finite() const override { return handler_->response_is_finite(); }
   void on_abort(const http::Abort& why) override { handler_->on_abort(why); }
 
   const http::RequestHead& request() const override { return stream_.request(); }
