@@ -17,6 +17,7 @@ MISSING = "not measured"
 
 ONE, THREE, MIRRORS = "One member beside stock etcd", "Three members beside stock etcd", "Mirrors beside stock etcd"
 FORWARDED, LARGE, CLIENTS, TLS = "Linearizable get through the proxy", "Large databases", "Many clients", "TLS"
+RESPONSES = "Large responses"
 SUSTAINED = {"one": "Sustained updates", "three": "Sustained updates, three members", "long": "Sustained updates, long run"}
 
 # A label, then the section of results.md and the leading cells of the rows to take from it.
@@ -83,6 +84,10 @@ class Results:
         cells = [[cell.strip() for cell in line.split("|")] for line in lines]
         return [row[len(key):] for row in cells if tuple(row[:len(key)]) == key]
 
+    def tables(self, section: str) -> str:
+        """All tables of a section, unchanged."""
+        return "\n".join(re.findall(r"(?m)(?:^\|.*\n)+", self.sections.get(section, ""))) or MISSING + "\n"
+
     def figure(self, selection: Selection, row: int, column: int) -> str:
         try:
             text = self.rows(*selection[1:])[row][column]
@@ -125,7 +130,12 @@ def tables(results: Results) -> dict[str, str]:
                          [results.paired(crowd, (1, 2, 3)) for crowd in CROWDS]),
         "tls": table(["Server CPU, µs", "mbed TLS build", "OpenSSL build", "etcd"],
                      [results.across(cost, 3) for cost in TLS_COSTS]),
-        "runs": "".join(line for title in (ONE, THREE, FORWARDED, MIRRORS, LARGE, CLIENTS, TLS)
+        "sustained": table(["", "One member", "Three members, mutual TLS"],
+                           [[name, *(" / ".join(results.across((name, SUSTAINED[run], name))[1:]) for run in ("one", "three"))]
+                            for name, *_ in results.rows(SUSTAINED["one"])[2:]]),
+        "growth": results.tables(SUSTAINED["long"]),
+        "responses": results.tables(RESPONSES),
+        "runs": "".join(line for title in (ONE, THREE, *SUSTAINED.values(), RESPONSES, FORWARDED, MIRRORS, LARGE, CLIENTS, TLS)
                         for line in re.findall(r"(?m)^- `.*\n", re.sub(r" --vs \S+", "", results.sections.get(title, "")))),
     }
 

@@ -23,7 +23,7 @@ class Stage:
 STAGES = {
     "default": Stage("unit tests, lint, simulator seeds and the main tests of whole programs", jobs_per_core=2),
     "etcd": Stage("comparisons with etcd 3.7", (
-        r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)", r"e2e/backup_etcd",
+        r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)", r"e2e/(backup|doctor)_etcd",
         r"conformance/(auth-matrix|odd-values|member-metrics|slow-log|old-data)",
         r"ctl/differential-member", r"cluster/(autopilot_)?mixed", r"clients/go-member", r"crash/cluster-five", r"e2e/certificate_table",
     )),
@@ -31,7 +31,6 @@ STAGES = {
     "extended": Stage("the remaining conformance, cluster, crash and end-to-end tests, examples and dashboards", (
         r"conformance/(oracles|cluster|namespace|mirror-part)-.*", r"conformance/(etcdctl|rest|grpc)-(3|1-tls)",
         r"conformance/mirror-((etcdctl|random|rest)-.*|grpc-etcd-3\.7)", r"conformance/v2-(etcd-.*|proxy-.*|cluster)",
-        r"e2e/backup_faults",
         r"conformance/(lock-election|grpc-1|etcdctl-1)", r"member/transport-interop", r"test_member_(wal|backend)/interop",
         r"clients/.*-oracle", r"ctl/(differential-.*|backups|data_directory|connection)",
         r"cluster/(corruption|many_keys|auth|taken_over|restart|backups|downgrade|lease)",
@@ -39,7 +38,7 @@ STAGES = {
         r"e2e/(lifecycle|slow_clients|discovery|gateway|registration|proxy_weaknesses|proxy_faults|mirror_consistency)",
         r"e2e/(client_limits|range_stream|serializable_ordering|tracing|compaction|balancing|mirrors_by_use|gone_clients)",
         r"e2e/(frozen_members|mirror_truth|odd_requests|renewal|memory|in_place|deadlines|rolling|faults)",
-        r"examples/.*", r"dashboards/.*", r"bench/operations", r"e2e/openapi",
+        r"examples/.*", r"dashboards/.*", r"bench/operations", r"e2e/(openapi|backup_faults)",
     ), targets=("all",)),
     "soak": Stage("long runs of the simulator, of crashes and of mixed clusters", (
         r".*soak.*", r"sim/planted-bugs", r"cluster/(mixed_for_long|stops)", r"crash/kill(-few-writers)?",
