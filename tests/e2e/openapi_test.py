@@ -7,8 +7,9 @@ import re
 import subprocess
 import sys
 
-import support
 from rest_support import RestCase
+
+import support
 from support import cluster
 
 TOOLS = ("openapi-spec-validator==0.9.0", "openapi-python-client==0.29.1", "schemathesis==4.32.5")

@@ -6,9 +6,10 @@ import os
 import re
 import time
 
-import support
 from auth_support import PASSWORD, basic
 from rest_support import RestCase, request
+
+import support
 from support import b64, cluster, wait_for
 
 import websocket
@@ -20,7 +21,7 @@ READS = (("GET", KEY), ("POST", "/v3/kv/range?key=/k"), ("POST", "/v3/lease/leas
 
 def logins(member):
     text = request(member, "GET", "/metrics").data.decode()
-    return int(re.search(r'^grpc_server_started_total\{grpc_method="Authenticate".*\} (\d+)', text, re.M)[1])
+    return int(re.search(r'^grpc_server_started_total\{grpc_method="Authenticate".*\} (\d+)', text, re.MULTILINE)[1])
 
 
 def watch_by_websocket(server, headers):

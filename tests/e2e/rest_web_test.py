@@ -9,8 +9,9 @@ import os
 import subprocess
 import urllib.request
 
-import support
 from rest_support import RestCase, request
+
+import support
 from support import b64, cluster, wait_for
 
 import websocket
@@ -87,7 +88,7 @@ class Parameters(RestCase):
         admin = self.users(enabled=False)
         for server in self.servers(admin):
             post = functools.partial(self.post, server)
-            revision = [admin.put(key, "v") for key in ("/a/1", "/a/2", "/b")][0]
+            revision = min(admin.put(key, "v") for key in ("/a/1", "/a/2", "/b"))
             for query, body, keys in (("prefix", {"key": "/a/"}, ["/a/1", "/a/2"]), ("prefix=false", {"key": "/a/"}, []),
                                       ("prefix=True", None, ["/a/1", "/a/2", "/b"]), ("from-key&key=/a/2", None, ["/a/2", "/b"]),
                                       ("prefix&limit=1&sort_order=DESCEND", None, ["/b"]), ("prefix&count_only", None, []),

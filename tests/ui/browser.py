@@ -10,7 +10,7 @@ sys.dont_write_bytecode = True
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "lib"))
 
-import cluster  # noqa: E402
+import cluster
 
 CHROMIUM = ("chromium", "chromium-browser", "google-chrome")
 WAIT_MS = 15000  # for what is not measured; two cores may be busy
