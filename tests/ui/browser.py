@@ -24,7 +24,7 @@ def find():
         print("Chromium is not there, which leaves these tests out")
         sys.exit(cluster.SKIPPED)
     done = subprocess.run([HERE.parent / "lib/pip_install", sys.executable, "playwright", "playwright==1.65.2"],
-                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, check=False)
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     if done.returncode != 0:
         print(f"Playwright is not there, which leaves these tests out: {done.stderr.strip()}")
         sys.exit(cluster.SKIPPED)
