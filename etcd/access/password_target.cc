@@ -173,6 +173,11 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
     commit();
     handler_.on_message(message);
   }
+  bool accepts_parts() const override { return handler_.accepts_parts(); }
+  void on_part(std::string_view bytes, size_t remaining) override {
+    commit();
+    handler_.on_part(bytes, remaining);
+  }
   void on_can_send() override { handler_.on_can_send(); }
   void on_finish(const rpc::CallResult& result) override {
     should_renew(result.status.message()) ? renew_token() : handler_.on_finish(result);
