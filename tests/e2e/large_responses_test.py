@@ -13,7 +13,7 @@ import struct
 
 import grpc
 import h2
-from auth_support import PASSWORD, AuthCase
+from auth_support import PASSWORD, AuthCase, basic
 
 import support
 from support import b64, wait_for
@@ -87,10 +87,10 @@ class LargeResponses(AuthCase):
         wait_for(lambda: metric(servers["mirror"], "gatehouse_proxy_cache_serving"), "the mirror")
         return servers
 
-    def paused_rest(self, server):
+    def paused_rest(self, server, headers=None):
         connection = http.client.HTTPConnection(server.endpoint, timeout=support.CALL_TIMEOUT_S)
         self.addCleanup(connection.close)
-        connection.request("POST", "/v3/kv/range", json.dumps(REST_LIST))
+        connection.request("POST", "/v3/kv/range", json.dumps(REST_LIST), headers or {})
         connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 17)
         return connection.getresponse()
 
@@ -212,6 +212,9 @@ class LargeResponses(AuthCase):
         self.fill(self.client(member.endpoint, tokens["app"]), [MB])
         for name, server in self.servers(member, f"--user=root:{PASSWORD}").items():
             self.assert_same(pairs(self.client(server.endpoint, tokens["app"]).call(RANGE, LIST).kvs), self.data)
+            with_password = self.paused_rest(server, basic("app"))
+            self.assertIsNone(with_password.getheader("Content-Length"), f"{name} did not stream the response")
+            self.assert_rest_list(json.load(with_password))
             for path, request in ((RANGE, LIST), (TXN, LIST_IN_TXN), (DELETE, LIST + message(f3=True))):
                 with self.subTest(name, path=path), self.assertRaisesRegex(grpc.RpcError, "permission denied"):
                     self.client(server.endpoint, tokens["guest"]).call(path, request)
