@@ -184,6 +184,7 @@ void Endpoint::end_orphaned_calls() {
   for (size_t i = in_flight_.size(); i-- > 0;) {
     if (i >= in_flight_.size()) continue;
     Call& call = *in_flight_[i];
+    if (call.first_part_us_) continue;  // the rest of its response does not depend on the leader
     const bool forwarded = call.for_leader_ || call.kind_.stream;
     if (forwarded && call.movable() && call.waiting_since_us().value_or(resumed_us) < resumed_us) {
       call.move_away(etcd::errors::kLeaderFailed.status());
