@@ -78,6 +78,10 @@ class CompressedResponse final : public StreamDecorator {
     if (state_ == State::kUnchanged) return StreamDecorator::on_writable();
     schedule();
   }
+  // Compression removes the Content-Length and delays the end.
+  bool response_is_finite() const override {
+    return had_length_ || state_ == State::kFinishing || StreamDecorator::response_is_finite();
+  }
   void on_abort(const http::Abort& why) override {
     close();
     StreamDecorator::on_abort(why);
@@ -90,6 +94,7 @@ class CompressedResponse final : public StreamDecorator {
     for (const auto field : headers) {
       if (field.name != "content-length") changed.add(field.name, field.value);
     }
+    had_length_ = headers.get("content-length").has_value();
     state_ = State::kCompressing;
     StreamDecorator::send_head(status, changed);
   }
@@ -158,6 +163,7 @@ class CompressedResponse final : public StreamDecorator {
   }
 
   State state_ = State::kUnchanged;
+  bool had_length_ = false;
   bool owes_writable_ = false;
   http::SendBuffer input_;
   http::Headers trailers_;

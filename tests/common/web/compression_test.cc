@@ -66,6 +66,13 @@ TEST_F(CompressionTest, ASlowClientPausesTheHandler) {
   EXPECT_TRUE(*rpc::gzip_decompress(stream_.sent, SIZE_MAX) == plain_);
 }
 
+// Otherwise an HTTP/1 client that has closed its direction loses the rest.
+TEST_F(CompressionTest, AResponseThatTheHandlerHasEndedIsFinite) {
+  start(2);
+  ASSERT_FALSE(stream_.ended);
+  EXPECT_TRUE(handler_->response_is_finite());
+}
+
 TEST_F(CompressionTest, NothingIsSentAfterAnAbort) {
   start(2);
   const std::string before = stream_.sent;
