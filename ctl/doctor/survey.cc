@@ -59,7 +59,12 @@ std::vector<etcdserverpb::StatusResponse> relayed_statuses(std::string_view body
   transcode::JsonString name;
   std::string scratch;
   bool first = true;
-  if (!cursor.take('{') || !cursor.next_member(first, name) || !cursor.take('[')) return statuses;
+  if (!cursor.take('{') || !cursor.next_member(first, name)) return statuses;
+  // A proxy sends the fields in any order.
+  while (name.text(scratch) != "members") {
+    if (!cursor.skip_value(1) || !cursor.next_member(first, name)) return statuses;
+  }
+  if (!cursor.take('[')) return statuses;
   for (first = true; !cursor.failed() && cursor.next_element(first) && cursor.take('{');) {
     for (bool first_field = true; cursor.next_member(first_field, name);) {
       const size_t start = cursor.offset();
