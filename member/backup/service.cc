@@ -75,7 +75,9 @@ class ThreadedService final : public Service, private Source {
   }
 
   void on_entry_applied(const raft::Entry& entry) override {
-    if (deps_) buffer_.append(entry, deps_->state.store.read().revision(), wall_clock_ms());
+    if (!deps_) return;
+    buffer_.append(entry, deps_->state.store.read().revision(), wall_clock_ms());
+    if (deps_->state.alarms.any(alarm::kCorrupt)) corrupt_index_ = entry.index;
   }
 
   void stop() override {
@@ -158,13 +160,18 @@ class ThreadedService final : public Service, private Source {
     const replica::Progress& progress = deps_->replica.progress();
     const auto members = cluster.members();
     const auto self = members->by_id.lower_bound(cluster.local_id());
+    std::vector<uint64_t> ids;
+    ids.reserve(members->by_id.size());
+    for (const auto& each : members->by_id) ids.push_back(each.first);
     return {.cluster_id = cluster.id(),
             .member_id = cluster.local_id(),
             .rank = static_cast<size_t>(std::distance(members->by_id.begin(), self)),
             .alone = members->by_id.size() == 1,
             .current = progress.leader != 0 && !progress.lagging,
             .corrupt = deps_->state.alarms.any(alarm::kCorrupt),
-            .applied_index = progress.applied};
+            .applied_index = progress.applied,
+            .corrupt_index = corrupt_index_,
+            .member_ids = std::move(ids)};
   }
 
   uint64_t now_ms() const override { return wall_clock_ms(); }
@@ -200,6 +207,7 @@ class ThreadedService final : public Service, private Source {
   const log::Logger logger_;
   std::optional<Deps> deps_;
   LogBuffer buffer_;
+  std::atomic<uint64_t> corrupt_index_{0};
   Waiter waiter_;
 
   Mutex mutex_;

@@ -32,17 +32,19 @@ Status SnapshotUploader::upload_if_due(const ShipperState& shipper) {
     listed_ms_ = unusable_index_ = 0;
   }
   const uint64_t now_ms = deps_.source.now_ms();
-  const uint64_t pause_ms = std::clamp(std::max(restorable_ ? interval_ms_ / 10 : 0, backoff_ms_),
+  const bool urgent = !restorable_ || is_latest_suspect();
+  const uint64_t pause_ms = std::clamp(std::max(urgent ? 0 : interval_ms_ / 10, backoff_ms_),
                                        kMinListIntervalMs, kMaxListIntervalMs);
   if (generation_.empty() || distance_ms(now_ms, listed_ms_) < pause_ms) return {};
   listed_ms_ = now_ms;
   const Result<std::vector<SnapshotName>> snapshots = list_snapshots(deps_.target, generation_);
   GATEHOUSE_RETURN_IF_ERROR(snapshots.status());
   latest_ = snapshots->empty() ? Point() : snapshots->back().point;
+  latest_writer_ = snapshots->empty() ? 0 : snapshots->back().writer;
   restorable_ = latest_.index > unusable_index_;
   const bool outdated =
       latest_.index < shipper.shipped.index && distance_ms(now_ms, latest_.time_ms) >= interval_ms_;
-  if (!shipper.writer || (restorable_ && !outdated)) return {};
+  if (!shipper.writer || (restorable_ && !outdated && !is_latest_suspect())) return {};
 
   const Result<bool> claimed = is_claimed();
   if (!claimed.ok() || *claimed) return claimed.status();
@@ -50,6 +52,17 @@ Status SnapshotUploader::upload_if_due(const ShipperState& shipper) {
   listed_ms_ = deps_.source.now_ms();
   backoff_ms_ = status.ok() ? 0 : 2 * pause_ms;
   return status.with_context("snapshot");
+}
+
+// Before its corruption was detected, a member may have uploaded its database, or recorded hashes
+// that stop a replay. A snapshot taken after the repair makes restores independent of both. Damage
+// that is found at startup raises no alarm; it shows only as the removal of the member.
+bool SnapshotUploader::is_latest_suspect() const {
+  const MemberState member = deps_.source.member();
+  if (member.corrupt || !member.current) return false;
+  const bool writer_removed = latest_writer_ != member.member_id &&
+                              std::ranges::count(member.member_ids, latest_writer_) == 0;
+  return writer_removed || latest_.index <= member.corrupt_index;
 }
 
 // A former writer may still be uploading. The claim only saves work; two snapshots do no harm.
@@ -91,6 +104,7 @@ Status SnapshotUploader::upload() {
   GATEHOUSE_RETURN_IF_ERROR(
       deps_.target.put(name.path(generation_), encode_object(Kind::kSnapshot, header)));
   latest_ = header.last;
+  latest_writer_ = header.writer;
   restorable_ = true;
   const std::chrono::milliseconds took(distance_ms(deps_.source.now_ms(), header.written_ms));
   LOG_INFO(logger_, "saved backup snapshot", {"generation", generation_},

@@ -36,6 +36,7 @@ class SnapshotUploader {
   uint64_t latest_snapshot_ms() const { return latest_.time_ms; }
 
  private:
+  bool is_latest_suspect() const;
   Result<bool> is_claimed();
   Status upload();
   // Counts in `parts` every part that may exist, also after an error.
@@ -47,6 +48,7 @@ class SnapshotUploader {
   const log::Logger logger_;
 
   std::string generation_;
+  uint64_t latest_writer_ = 0;
   Point latest_;
   uint64_t unusable_index_ = 0;  // of a snapshot that is followed by a gap in the log
   bool restorable_ = false;

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <vector>
 
 #include "common/base/status.h"
 
@@ -16,6 +17,8 @@ struct MemberState {
   bool current = false;  // it has a leader and keeps up with it
   bool corrupt = false;  // the CORRUPT alarm is active
   uint64_t applied_index = 0;
+  uint64_t corrupt_index = 0;  // the last entry after which the CORRUPT alarm was active
+  std::vector<uint64_t> member_ids = {};
 };
 
 class Source {

@@ -77,6 +77,13 @@ class Members(backup_support.Case):
             self.target = member.directory / "backup"
             self.assertEqual(pairs(self.restored()), pairs(member))
 
+    def test_a_snapshot_follows_the_end_of_a_corrupt_alarm(self):
+        member = self.member()
+        revision = put(member, "k")
+        for action in ("ACTIVATE", "DEACTIVATE"):
+            call(member, "maintenance/alarm", action=action, alarm="CORRUPT", memberID=1)
+        wait_for(lambda: self.generations()[0]["snapshots"][-1]["revision"] == revision, "a new snapshot")
+
     def test_members_restored_to_different_points_refuse_each_other(self):
         member = self.member()
         revisions = [put(member, "k", value) for value in "ab"]
