@@ -1,10 +1,14 @@
 // rollback: merges the keys at the old revision with those at a base revision, normally the current
 // one, and reverts each difference on the condition that the key is still as it was at the base.
-// It keeps no state: a key that has been reverted is no longer a difference.
+// The base revision is all the state that a second run needs to finish an interrupted one.
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
 #include <optional>
 #include <span>
 #include <unordered_map>
 
+#include "common/codec/crc32c.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/client/key_cursor.h"
 #include "ctl/client/methods.h"
@@ -15,6 +19,48 @@
 
 namespace gatehouse::ctl {
 namespace {
+
+// A file that holds the base revision of an unfinished rollback. With a later base, a second run
+// would revert what other clients have written since the first.
+class SavedBase {
+ public:
+  SavedBase(uint64_t cluster_id, const etcdserverpb::RangeRequest& range, int64_t revision) {
+    const char* state = std::getenv("XDG_STATE_HOME");
+    const char* home = std::getenv("HOME");
+    if (state != nullptr && *state != '\0') {
+      path_ = state;
+    } else if (home != nullptr && *home != '\0') {
+      path_ = std::string(home) + "/.local/state";
+    } else {
+      return;
+    }
+    path_ /= "gatehouse/rollback-" + hex16(cluster_id) + "-" + std::to_string(revision) + "-" +
+             std::to_string(codec::crc32c(range.SerializeAsString()));
+  }
+
+  // 0 if there is none.
+  int64_t read() const {
+    int64_t base = 0;
+    std::ifstream(path_) >> base;
+    return base;
+  }
+
+  bool write(int64_t base) const {
+    std::error_code ignored;
+    std::filesystem::create_directories(path_.parent_path(), ignored);
+    std::ofstream file(path_);
+    file << base << '\n';
+    return file.flush().good();
+  }
+
+  void remove() const {
+    std::error_code ignored;
+    std::filesystem::remove(path_, ignored);
+  }
+
+ private:
+  std::filesystem::path path_;  // empty without a home directory; all operations then fail
+};
 
 class Rollback {
  public:
@@ -262,25 +308,39 @@ Exit run_rollback(Invocation& in) {
   probe.set_count_only(true);
   etcdserverpb::RangeResponse current;
   CTL_RETURN_IF_ERROR(in.client().call(rpc::kRange, probe, &current));
-  const int64_t base = in.flags.given("if-unchanged-since") ? in.flags.integer("if-unchanged-since")
-                                                            : current.header().revision();
   const int64_t revision = in.flags.integer("to-revision");
+  const SavedBase saved(current.header().cluster_id(), range, revision);
+  const int64_t unfinished = saved.read();
+  int64_t base = current.header().revision();
+  if (in.flags.given("if-unchanged-since")) {
+    base = in.flags.integer("if-unchanged-since");
+  } else if (unfinished > 0 && unfinished <= base) {
+    base = unfinished;
+    in.out.line("Resuming an interrupted rollback. Keys that changed since it began are kept.");
+  }
   const Result<KeyCursor::ReadPage> read_old =
       in.flags.given("from") ? open_backup_keys(in, in.flags.text("from"), revision)
                              : read_from_cluster(in.client(), "read it from a backup with --from");
   CTL_RETURN_IF_ERROR(read_old.status());
   const KeyCursor::ReadPage read_base =
-      read_from_cluster(in.client(), "run the command again without --if-unchanged-since");
+      read_from_cluster(in.client(), "pass a later revision as --if-unchanged-since");
 
   in.out.line("Changes from revision " + std::to_string(base) + " back to revision " +
               std::to_string(revision) + ":");
-  in.out.flush();
   const std::string guard = "--if-unchanged-since " + std::to_string(base);
+  const bool applies = in.flags.boolean("yes");
+  if (applies && base != unfinished && !saved.write(base)) {
+    in.out.line("If this is interrupted, run it again with " + guard);
+  }
+  in.out.flush();
   Rollback rollback(in);
   const Status status = rollback.run({*read_old, range, revision}, {read_base, range, base});
+  const bool incomplete = !status.ok() && (unfinished > 0 || rollback.started_writing());
+  if (applies && !incomplete) saved.remove();
   if (status.ok()) return rollback.summarize(guard);
   if (!rollback.started_writing()) return failed(status);
-  return {kExitError, status.message() + "\nThe rollback is incomplete. Run it again to finish."};
+  return {kExitError,
+          status.message() + "\nThe rollback is incomplete. To finish, run it again with " + guard};
 }
 
 }  // namespace gatehouse::ctl

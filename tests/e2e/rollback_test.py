@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """`gatehousectl rollback`."""
 
+import os
 import subprocess
 
 import backup_support
@@ -10,6 +11,10 @@ import support
 
 
 class Rollback(backup_support.Case):
+    def setUp(self):
+        super().setUp()
+        self.environment["XDG_STATE_HOME"] = str(self.scratch())
+
     def rollback(self, server, revision, *flags, code=0):
         return self.ctl(server, "rollback", "app/", "--prefix", "--to-revision", revision, *flags, code=code)
 
@@ -40,20 +45,22 @@ class Rollback(backup_support.Case):
             """The tool blocks after some batches, because nobody reads its output."""
             tool = subprocess.Popen([program("gatehousectl"), "--endpoints", member.endpoint, "rollback", "app/", "--prefix",
                                      f"--to-revision={old}", "--yes"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                                    pipesize=4096)
+                                    pipesize=4096, env={**os.environ, **self.environment})
             self.addCleanup(tool.kill)
-            tool.stdout.readline()
-            self.assertIn(b"create", tool.stdout.readline())
+            self.assertTrue(any(line.startswith(b"create") for line in tool.stdout))
             return tool
 
         with begin() as interrupted:
             interrupted.kill()
         self.assertTrue(0 < len(pairs(member)) < len(wanted))
+        put(member, min(wanted), "between")
+        put(member, "app/new", "between")
         with begin() as resumed:
             put(member, max(wanted), "concurrent")
-            self.assertIn(b"skipped 1 key that another client changed", resumed.stdout.read())
+            self.assertIn(b"skipped 2 keys that another client changed", resumed.stdout.read())
         self.assertEqual(resumed.returncode, 1)
-        self.assertEqual(values(member), {**wanted, max(wanted): "concurrent"})
+        self.assertEqual(values(member), {**wanted, min(wanted): "between", "app/new": "between", max(wanted): "concurrent"})
+        self.assertIn("Would change 3 keys", self.rollback(member, old))
 
     def test_keeps_changes_made_after_the_preview(self):
         member = self.member(backup=False)
