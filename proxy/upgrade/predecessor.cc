@@ -55,7 +55,7 @@ Status Inheritance::load() {
   const std::string origins = variable;
   unsetenv(kSocketsVariable);
   if (fcntl(kChannelFd, F_SETFD, FD_CLOEXEC) != 0) {
-    return invalid_argument(std::string(kSocketsVariable) + " is for internal use; unset it");
+    return invalid_argument(kSocketsVariable + std::string(" is for internal use; unset it"));
   }
   predecessor.emplace(loop::UniqueFd(kChannelFd));
   int fd = kChannelFd;

@@ -31,7 +31,7 @@ std::vector<char*> null_terminated(std::vector<std::string>& words) {
 std::vector<std::string> successor_environment(const std::string& origins) {
   // Without this variable, the watchdog applies to whichever process is the main one.
   const std::string own_watchdog = "WATCHDOG_PID=" + std::to_string(getpid());
-  std::vector<std::string> variables{std::string(kSocketsVariable) + "=" + origins};
+  std::vector<std::string> variables{kSocketsVariable + ("=" + origins)};
   for (char** each = environ; *each != nullptr; ++each) {
     if (*each != own_watchdog) variables.emplace_back(*each);
   }
