@@ -22,8 +22,8 @@
 #include "common/log/log.h"
 #include "common/otlp/exporter.h"
 #include "common/tls/options.h"
-#include "member/backup/options.h"
 #include "etcd/usage/audit_options.h"
+#include "member/backup/options.h"
 #include "member/options/feature_gates.h"
 #include "member/options/url.h"
 
