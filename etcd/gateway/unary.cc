@@ -188,8 +188,7 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
   }
 
   void fail(const Status& status) {
-    web::send(context_.stream, error_answer(status, transcode::error_body(status)),
-              context_.cors);
+    web::send(context_.stream, error_answer(status, transcode::error_body(status)), context_.cors);
     count(transcode::http_status(status.code()));
   }
 

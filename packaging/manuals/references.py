@@ -24,6 +24,8 @@ REGISTRATION = re.compile(
     rf'(?P<prefixed>[\w:()]+ \+\s*)?"(?P<name>\w+)",\s*(?P<help>(?:{STRING}\s*)+)(?:,\s*(?P<labels>\{{[^{{}}]*\}}|\w+))?')
 # Series that are computed at each scrape get their labels at run time.
 COMPUTED_LABELS = {
+    "gatehouse_disk_free_bytes": ("directory",),
+    "gatehouse_disk_size_bytes": ("directory",),
     "gatehouse_limits_reached_total": ("limit",),
     "gatehouse_gateway_endpoint_active": ("endpoint",),
     "gatehouse_proxy_cache_revision": ("prefix",),

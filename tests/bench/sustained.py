@@ -23,10 +23,11 @@ import urllib.request
 from collections.abc import Iterator
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import certificates  # noqa: E402
-import cluster  # noqa: E402
-import publish  # noqa: E402
-import side_by_side as bench  # noqa: E402
+import publish
+import side_by_side as bench
+
+import certificates
+import cluster
 
 COMPACTION_INTERVAL_S = 15
 SECTOR_BYTES = 512
