@@ -3,6 +3,8 @@
 #include <cinttypes>
 #include <cstdio>
 
+#include "common/codec/proto_fields.h"
+#include "etcd/fields.h"
 #include "proto/raft_internal.pb.h"
 
 namespace gatehouse::apply {
@@ -161,13 +163,19 @@ std::string describe(const Request& request) {
   }
 }
 
+// Counts without decoding: the responses that are slow enough to be logged are the largest ones.
 std::string describe_responses(std::string_view txn_response) {
-  const auto response = parsed<etcdserverpb::TxnResponse>(txn_response);
   std::string text;
-  for (const etcdserverpb::ResponseOp& op : response.responses()) {
-    if (!op.has_response_range()) continue;
+  for (codec::ProtoFields txn(txn_response); txn.next();) {
+    if (txn.number() != etcd::fields::TxnResponse::kResponses) continue;
+    codec::ProtoFields op(txn.bytes());
+    if (!op.next() || op.number() != etcd::fields::ResponseOp::kResponseRange) continue;
+    size_t count = 0;
+    for (codec::ProtoFields range(op.bytes()); range.next();) {
+      if (range.number() == etcd::fields::RangeResponse::kKvs) ++count;
+    }
     if (!text.empty()) text += ' ';
-    text += "range_response_count:" + std::to_string(op.response_range().kvs_size());
+    text += "range_response_count:" + std::to_string(count);
   }
   return text;
 }
