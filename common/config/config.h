@@ -108,7 +108,7 @@ struct Items {
   // where it does not, it has the program's value, from whichever source that came.
   std::vector<Option> options;
   // At most one: a list within each item, available as the item's Settings::items().
-  std::vector<Items> nested = {};
+  std::vector<Items> nested;
 };
 
 struct Schema {

@@ -106,7 +106,7 @@ Exit report_usage(Invocation& in, const Method<Request, Response>& method, Reque
   }
   CTL_RETURN_IF_FAILED(in.connect());
   Response response;
-  const Status status = [&] {
+  Status status = [&] {
     const Waiting waiting("collecting");
     return in.client().call(method, request, &response, wait);
   }();
@@ -118,7 +118,7 @@ Exit report_usage(Invocation& in, const Method<Request, Response>& method, Reque
   if (status.code() == StatusCode::kPermissionDenied || is_stale_token(status.message())) {
     return {kExitError, status.message() + " (" + command + " needs a --user with the root role)"};
   }
-  CTL_RETURN_IF_ERROR(status);
+  CTL_RETURN_IF_ERROR(std::move(status));
   const auto print = [&](Output& out) { print_usage(out, response); };
   return emit(in.out, response,
               {.simple = print, .table = print, .json = [&] { return usage::to_json(response); }});

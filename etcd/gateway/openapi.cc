@@ -28,17 +28,17 @@ struct ApiParameter {
 struct ApiResponse {
   std::string_view status;
   std::string_view description;
-  Content content = {};
-  std::vector<std::string_view> headers = {};
+  Content content;
+  std::vector<std::string_view> headers;
 };
 
 struct ApiOperation {
   std::string id;
   std::string tag;
   std::string description;
-  std::vector<ApiParameter> parameters = {};
-  Content body = {};
-  std::vector<ApiResponse> responses = {};
+  std::vector<ApiParameter> parameters;
+  Content body;
+  std::vector<ApiResponse> responses;
   bool deprecated = false;
 };
 

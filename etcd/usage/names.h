@@ -21,7 +21,7 @@ template <typename Value>
 using NameMap = std::unordered_map<std::string, Value, NameHash, std::equal_to<>>;
 
 template <typename Value>
-typename NameMap<Value>::value_type& find_or_add(NameMap<Value>& map, std::string_view name) {
+auto& find_or_add(NameMap<Value>& map, std::string_view name) {
   const auto found = map.find(name);
   return found != map.end() ? *found : *map.emplace(name, Value()).first;
 }

@@ -36,7 +36,7 @@ class Recorder {
     Identify identify;
     AuditLog* audit = nullptr;
     TokenUsers* logins = nullptr;  // receives successful logins
-    std::string route = {};
+    std::string route;
   };
 
   // The meter and what the options point to outlive it. It outlives the calls that it records.

@@ -20,10 +20,10 @@ struct Window {
 struct Generation {
   std::string name;
   Header head = {};  // zero unless head_status is OK
-  Status head_status = {};
-  std::vector<SnapshotName> snapshots = {};  // ascending index
-  std::vector<SegmentName> segments = {};    // ascending last index; they may overlap
-  std::vector<std::string> parts = {};       // file names
+  Status head_status;
+  std::vector<SnapshotName> snapshots;  // ascending index
+  std::vector<SegmentName> segments;    // ascending last index; they may overlap
+  std::vector<std::string> parts;       // file names
   uint64_t bytes = 0;
 
   // The latest point that was written. Objects that lead to it may be missing.

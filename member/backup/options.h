@@ -8,9 +8,9 @@ namespace gatehouse::backup {
 
 struct TargetOptions {
   std::string location;  // a directory or s3://bucket/prefix; empty disables the backup
-  std::string s3_endpoint = {};
-  std::string s3_sse = {};
-  std::string s3_kms_key_id = {};
+  std::string s3_endpoint;
+  std::string s3_sse;
+  std::string s3_kms_key_id;
 };
 
 struct Options {

@@ -16,7 +16,7 @@ inline constexpr std::string_view kS3Scheme = "s3://";
 struct S3Credentials {
   std::string access_key;
   std::string secret_key;
-  std::string session_token = {};
+  std::string session_token;
 };
 
 struct S3Config {

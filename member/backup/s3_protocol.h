@@ -13,10 +13,10 @@ namespace gatehouse::backup {
 
 struct S3Request {
   std::string method;
-  std::string key = {};  // empty: the bucket
-  std::map<std::string, std::string> query = {};
-  std::map<std::string, std::string> headers = {};  // names in lower case
-  std::string body = {};
+  std::string key;  // empty: the bucket
+  std::map<std::string, std::string> query;
+  std::map<std::string, std::string> headers;  // names in lower case
+  std::string body;
 };
 
 httpio::OneRequest::Content sign(S3Request request, const S3Config& config,

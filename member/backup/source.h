@@ -18,7 +18,7 @@ struct MemberState {
   bool corrupt = false;  // the CORRUPT alarm is active
   uint64_t applied_index = 0;
   uint64_t corrupt_index = 0;  // the last entry after which the CORRUPT alarm was active
-  std::vector<uint64_t> member_ids = {};
+  std::vector<uint64_t> member_ids;
 };
 
 class Source {

@@ -228,7 +228,7 @@ struct MemberHost::Joining {
       : machine(host),
         joiner(loop, {*host.options_, host.autopilot_disk(), background}, setback, host.logger_,
                [this](Result<member::InitialMembers> initial) { result = std::move(initial); }) {}
-  ~Joining() {
+  ~Joining() {  // NOLINT(bugprone-exception-escape): Result checks before std::get
     joiner.cancel();
     machine.kernel_.run_host(machine.host_);
   }
