@@ -106,6 +106,7 @@ class DiskScan {
     etcd::KeyValue pair;
     if (!etcd::parse_key_value(row.record, pair) || !pair.key.starts_with(request_.prefix()))
       return;
+    if (pair.key.empty()) return;  // the row with which a restore bumps the revision
     items_.clear();
     view_->items(pair.key, "", revision_, 1, items_);
     const uint64_t bytes = pair.key.size() + pair.value.size();
