@@ -175,6 +175,7 @@ class Diagnosis {
     otherwise_ok("disks",
                  (slowest == 0 ? "no WAL syncs yet"
                                : "WAL sync p99 within " + rounded(slowest * 1000) + " ms") +
+                     (slowest > kSyncNoteSeconds ? " (too few syncs to judge)" : "") +
                      (std::isinf(least_free) ? "; free space is not reported"
                                              : "; at least " + size_text(least_free) + " free"));
   }
