@@ -11,6 +11,7 @@
 #include "etcd/access/credentials.h"
 #include "etcd/gateway/exchange.h"
 #include "etcd/gateway/key_resource.h"
+#include "etcd/gateway/peer.h"
 #include "etcd/gateway/watch_get.h"
 #include "etcd/transcode/envelope.h"
 #include "etcd/transcode/headers.h"
@@ -157,11 +158,8 @@ std::unique_ptr<http::StreamHandler> Gateway::start_request(http::ServerStream& 
   context.options.metadata = std::move(headers->metadata);
   set_password(context.options.metadata, stream);
   context.options.max_receive_bytes = limits_.max_receive_bytes;
-  if (stream.peer().certificate_verified) {
-    context.address_only =
-        std::make_shared<env::PeerInfo>(env::PeerInfo{.address = stream.peer().address});
-  }
-  context.options.peer = context.address_only ? context.address_only.get() : &stream.peer();
+  context.address_only = std::make_shared<env::PeerInfo>(peer_for(stream.peer()));
+  context.options.peer = context.address_only.get();
   if (headers->timeout) {
     // Rounded up: a deadline must not come before its time.
     const auto timeout = std::chrono::ceil<std::chrono::milliseconds>(*headers->timeout);

@@ -12,6 +12,7 @@
 #include "common/codec/proto_fields.h"
 #include "common/rpc/response_writer.h"
 #include "etcd/fields.h"
+#include "etcd/gateway/peer.h"
 #include "etcd/range_query.h"
 #include "etcd/response_header.h"
 #include "etcd/usage/forwarded.h"
@@ -211,7 +212,7 @@ class Range : public rpc::ServerHandler,
   }
 
   void read_now() {
-    wait_for(std::max(reader_.floor_of(call_.peer().address),
+    wait_for(std::max(reader_.floor_of(gateway::session_of(call_.peer())),
                       mirror_->written(reader_.executor().now_ms())));
   }
 
@@ -327,7 +328,7 @@ class Range : public rpc::ServerHandler,
   void begin_member_response(std::string_view response) {
     if (bounded_) before_answer_.emplace_back("x-gatehouse-source", "member");
     if (!before_answer_.empty()) call_.send_initial_metadata(before_answer_);
-    reader_.raise_floor(call_.peer().address, etcd::header_revision(response));
+    reader_.raise_floor(gateway::session_of(call_.peer()), etcd::header_revision(response));
   }
 
   Misses& misses_;
@@ -459,7 +460,7 @@ rpc::Server::HandlerFactory range_stream_factory(const Rpc& rpc, upstream::Upstr
   const auto raise_floor = [&reader](const rpc::ServerCall& call, std::string_view message) {
     codec::ProtoFields fields(message);
     if (!fields.next() || fields.number() != RangeStreamResponse::kRangeResponse) return;
-    reader.raise_floor(call.peer().address, etcd::header_revision(fields.bytes()));
+    reader.raise_floor(gateway::session_of(call.peer()), etcd::header_revision(fields.bytes()));
   };
   return [&reader, &misses, &authorizer,
           pass_on = passthrough_factory(upstream, rpc, limits, nullptr, raise_floor)](

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/base/raise.h"
+#include "etcd/gateway/peer.h"
 #include "etcd/response_header.h"
 #include "proto/rpc.pb.h"
 #include "proxy/mirror/reader.h"
@@ -45,7 +46,7 @@ class InOrder final : public rpc::ServerHandler, private rpc::ServerCall {
       : call_(call),
         order_(order),
         factory_(factory),
-        told_(order.told(call.peer().address)),
+        told_(order.told(gateway::session_of(call.peer()))),
         told_before_(told_),
         handler_(factory(*this)) {}
 

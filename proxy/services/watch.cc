@@ -8,6 +8,7 @@
 
 #include "common/base/check.h"
 #include "etcd/errors.h"
+#include "etcd/gateway/peer.h"
 #include "proxy/services/member_watches.h"
 #include "proxy/services/provisional_watch.h"
 #include "proxy/services/watch_wire.h"
@@ -165,7 +166,7 @@ class WatchCall final : public rpc::ServerHandler,
   }
 
   // What the client's connection has seen and some mirror has not; 0: nothing.
-  int64_t floor() const { return service_.reader_.floor_of(call_.peer().address); }
+  int64_t floor() const { return service_.reader_.floor_of(gateway::session_of(call_.peer())); }
 
   // Which mirror's revision the answer will tell; null: none's, or of one that gets no further.
   Mirror* mirror_of(const WatchRequest& request) {

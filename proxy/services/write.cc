@@ -8,6 +8,7 @@
 #include "common/base/buffers.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
+#include "etcd/gateway/peer.h"
 #include "etcd/response_header.h"
 #include "proxy/services/member_call.h"
 
@@ -116,7 +117,7 @@ class Write final : public rpc::ServerHandler {
     const uint64_t now_ms = reader_.executor().now_ms();
     for (const auto& mirror : changes_) mirror->note_write(revision, now_ms);
     if (compacts_ != 0) reader_.mirrors().compact(compacts_);
-    reader_.raise_floor(call_.peer().address, revision);
+    reader_.raise_floor(gateway::session_of(call_.peer()), revision);
   }
 
   rpc::ServerCall& call_;
@@ -164,7 +165,7 @@ Observer floor_raiser(mirror::Reader& reader, bool keys) {
       const uint64_t now_ms = reader.executor().now_ms();
       for (const auto& mirror : reader.list()) mirror->note_write(revision, now_ms);
     }
-    reader.raise_floor(call.peer().address, revision);
+    reader.raise_floor(gateway::session_of(call.peer()), revision);
   };
 }
 

@@ -1,0 +1,25 @@
+// The peer that services see in a call from the REST gateway.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "common/env/byte_stream.h"
+
+namespace gatehouse::gateway {
+
+inline constexpr std::string_view kGatewayProtocol = "gateway";  // never negotiated by a listener
+
+// The client's address, without its certificate.
+inline env::PeerInfo peer_for(const env::PeerInfo& client) {
+  return {.address = client.address, .alpn = std::string(kGatewayProtocol)};
+}
+
+// Names the calls whose reads must not go back in time: those of one gRPC connection, or all REST
+// calls, because a REST client may use a new connection for each request.
+inline const std::string& session_of(const env::PeerInfo& peer) {
+  static const std::string rest;
+  return peer.alpn == kGatewayProtocol ? rest : peer.address;
+}
+
+}  // namespace gatehouse::gateway
