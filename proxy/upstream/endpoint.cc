@@ -16,6 +16,10 @@ constexpr std::string_view kStatusPath = "/etcdserverpb.Maintenance/Status";
 // After a probe has had its time: what has come meanwhile and was not read yet is read by then.
 // This process may have stood still, not the member.
 constexpr uint64_t kReadMs = 20;
+
+// How long the other loops wait for a shared probe that is due.
+uint64_t slack_ms(uint64_t interval_ms) { return std::min(LagMonitor::kRoundMs, interval_ms / 2); }
+
 }  // namespace
 
 Endpoint::Endpoint(Upstream& upstream, std::string address)
@@ -247,9 +251,13 @@ void Endpoint::probe() {
     return;
   }
   if (adopt_probe()) return;
+  // Waiting for another loop's result counts toward the timeout, so all loops give up together.
+  const bool waited = can_share_probes() && executor_.now_ms() >= own_probe_->expires_ms;
+  const uint64_t waited_ms =
+      waited ? std::min(slack_ms(options_.probe_interval_ms), options_.probe_timeout_ms / 2) : 0;
   own_probe_.reset();
   rpc::CallOptions call;
-  call.deadline_ms = executor_.now_ms() + options_.probe_timeout_ms;
+  call.deadline_ms = executor_.now_ms() + options_.probe_timeout_ms - waited_ms;
   probed_us_ = executor_.now_us();
   probed_ms_ = executor_.now_ms();
   if (options_.account != nullptr) options_.account->sign(call);
@@ -287,10 +295,9 @@ void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view r
   if (health_ == Health::kSilent) answer_time_ = AnswerTime();
   const uint64_t now_us = executor_.now_us();
   answer_time_.on_answer(now_us - probed_us_, now_us);
-  // The other loops allow this long for the next probe, and so notice a failure this much later.
-  const uint64_t slack_ms = std::min(LagMonitor::kRoundMs, options_.probe_interval_ms / 2);
-  own_probe_ = {std::nullopt, now_us - probed_us_,
-                executor_.now_ms() + options_.probe_interval_ms + slack_ms, this};
+  own_probe_ = {
+      std::nullopt, now_us - probed_us_,
+      executor_.now_ms() + options_.probe_interval_ms + slack_ms(options_.probe_interval_ms), this};
   if (!result.status.ok()) {
     // Refused for want of a token, say: the member answers, and that is what was asked.
     known_ = true;
