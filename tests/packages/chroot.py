@@ -5,6 +5,7 @@ import fcntl
 import os
 import pathlib
 import platform
+import queue
 import re
 import shlex
 import shutil
@@ -12,6 +13,8 @@ import socket
 import struct
 import subprocess
 import sys
+import threading
+import time
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
@@ -177,6 +180,9 @@ class Unit:
         supervisor = f"@gatehouse-packages-{os.getpid()}-{self.name}"
         self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self.socket.bind("\0" + supervisor[1:])
+        self.messages = queue.SimpleQueue()
+        self.receiver = threading.Thread(target=self.receive, daemon=True)
+        self.receiver.start()
         environment = {**self.environment(), "NOTIFY_SOCKET": supervisor, "WATCHDOG_USEC": str(watchdog_ms * 1000),
                        "PATH": ENVIRONMENT["PATH"]}
         with open(self.directory / f"{self.name}.log", "ab") as log:
@@ -185,12 +191,17 @@ class Unit:
                  *self.argv()],
                 env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log, umask=int(self.one("UMask"), 8))
 
+    def receive(self):
+        """Reads continuously, as systemd does: the socket holds only a few datagrams."""
+        while message := self.socket.recv(256):
+            self.messages.put(message.decode())
+
     def wait_for_message(self, wanted, timeout_s=30.0):
-        self.socket.settimeout(timeout_s)
+        deadline = time.monotonic() + timeout_s
         while True:
             try:
-                message = self.socket.recv(256).decode()
-            except TimeoutError:
+                message = self.messages.get(timeout=max(deadline - time.monotonic(), 0))
+            except queue.Empty:
                 raise AssertionError(f"{self.name} did not say {wanted}:\n{self.log()}") from None
             if message == wanted:
                 return
@@ -205,6 +216,8 @@ class Unit:
         code = self.process.wait(cluster.STOP_TIMEOUT_S)
         if code not in (0, -15):  # what systemd takes for a clean end
             raise AssertionError(f"{self.name} ended with {code}:\n{self.log()}")
+        self.socket.shutdown(socket.SHUT_RD)
+        self.receiver.join()
         self.socket.close()
 
     def kill(self):
