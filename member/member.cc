@@ -122,7 +122,10 @@ class Member final : private replica::Host, private CorruptionCheck::Host {
   void on_entry_applied(const raft::Entry& entry) override {
     if (backup_) backup_->on_entry_applied(entry);
   }
-  void on_restoring(bool under_way) override { cluster_metrics_.snapshot_applying.set(under_way); }
+  void on_restoring(bool under_way) override {
+    cluster_metrics_.snapshot_applying.set(under_way);
+    if (!under_way && autopilot_) autopilot_->on_snapshot_installed();
+  }
   uint64_t entropy() override { return entropy_.next(); }
   uint64_t unix_ms() override;
 

@@ -132,6 +132,7 @@ autopilotpb::MemberReport Autopilot::report() const {
   out.set_defragmenting(defragmenting_ || backend.defragmenting());
   out.set_since_defragment_ms(defragmented_ms_ ? now_ms - *defragmented_ms_ : UINT64_MAX);
   out.set_defragment_failed(defragment_failed_);
+  out.set_unverified_copy(unverified_copy_);
   deps_.journal.fill(out);
   return out;
 }
@@ -181,7 +182,12 @@ bool Autopilot::repair_pending() const {
          });
 }
 
+void Autopilot::on_snapshot_installed() {
+  unverified_copy_ = deps_.state.alarms.any(alarm::kCorrupt);
+}
+
 void Autopilot::tick() {
+  if (!deps_.state.alarms.any(alarm::kCorrupt)) unverified_copy_ = false;
   const uint64_t now_ms = executor_.now_ms();
   std::erase_if(candidates_, [&](const auto& each) { return each.second <= now_ms; });
   uint64_t interval_ms = repair_pending() || !previous_ ? kRepairIntervalMs : kIdleIntervalMs;

@@ -46,6 +46,9 @@ class Autopilot {
   Autopilot(env::Executor& executor, Deps deps, log::Logger logger);
   ~Autopilot();
 
+  // The database was replaced by the leader's.
+  void on_snapshot_installed();
+
  private:
   using Done = std::function<void(const Status&)>;
   struct Position {
@@ -99,6 +102,7 @@ class Autopilot {
   std::string waiting_;
   uint64_t waiting_since_ms_ = 0;
 
+  bool unverified_copy_ = false;
   bool raising_ = false;
   bool defragmenting_ = false;
   bool defragment_failed_ = false;

@@ -135,10 +135,21 @@ Action resolve_corruption(const ClusterState& state) {
         "still differ, restore the cluster from a backup");
   }
   const size_t votes = votes_for(*winner);
+  // A corrupt leader must not outvote an intact member with copies of its own database.
+  const size_t copies = count_voters(state, [&](const MemberState& each) {
+    return comparable(each) && each.hash == winner->hash && each.report &&
+           each.report->unverified_copy();
+  });
   const std::string tally =
       std::to_string(votes) + " of " + std::to_string(voters(state)) + " voters";
   for (const MemberState& each : state.members) {
     if (!comparable(each) || each.hash == winner->hash) continue;
+    if (votes - copies <= voters(state) / 2) {
+      return blocked(display_name(each.member) +
+                     " differs from a majority that includes a fresh copy of a leader's database, "
+                     "so either side may be corrupt. Compare their keys and replace the wrong "
+                     "members, or restore a backup");
+    }
     if (each.report) {
       return {Kind::kReplace, each.member.id, "its hash differs from that of " + tally};
     }

@@ -115,6 +115,15 @@ TEST_F(PolicyTest, SkipsACandidateWithoutRoom) {
   EXPECT_EQ(decide(state_).candidate, 1u);
 }
 
+TEST_F(PolicyTest, ACopyOfTheLeaderDoesNotOutvoteAnotherMember) {
+  state_.corrupt = {2};
+  state_.hashed = true;
+  m(3).report->set_unverified_copy(true);
+  EXPECT_EQ(next(), "clear-corrupt m2");
+  m(2).hash->hash = 2;
+  EXPECT_TRUE(advises("either side may be corrupt"));
+}
+
 TEST_F(PolicyTest, TheHashVoteDecidesWhoIsCorrupt) {
   state_.corrupt = {2, 3};
   candidate("m4");

@@ -80,6 +80,9 @@ class MemberHost::Process final : private replica::Host {
     ready_ = true;
     if (open_timer_.armed()) open_timer_.arm(0);
   }
+  void on_restoring(bool under_way) override {
+    if (!under_way && autopilot_) autopilot_->on_snapshot_installed();
+  }
   void on_fatal(const Status& why) override {
     if (machine_.exit_status_.ok()) machine_.exit_status_ = why;
   }
