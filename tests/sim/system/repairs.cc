@@ -93,7 +93,9 @@ void Repairs::corruption() {
   expected_[member.host()] = {member.id(), Expectation::kNewId, true};
   world_.promised_from_ms = kNever;
   deployment_.raise_corrupt(deployment_.any_member().id());
-  if (kernel_.one_in(3)) storm_();
+  // If a member falls behind the log now, the vote can tie, and the repair needs an operator.
+  const bool short_log = deployment_.description().find("frequent snapshots") != std::string::npos;
+  if (kernel_.one_in(3) && !short_log) storm_();
 }
 
 // Volumes are detached, and later return.
