@@ -1,6 +1,5 @@
 #include "member/member.h"
 
-#include <algorithm>
 #include <atomic>
 #include <csignal>
 #include <filesystem>
@@ -24,13 +23,12 @@
 #include "common/loop/signals.h"
 #include "common/metrics/limits.h"
 #include "common/rpc/memory_budget.h"
-#include "common/tls/faults.h"
-#include "common/tls/file_metrics.h"
 #include "etcd/errors.h"
 #include "member/autopilot/autopilot.h"
 #include "member/autopilot/startup.h"
 #include "member/backup/service.h"
 #include "member/debug_pages.h"
+#include "member/listeners.h"
 #include "member/metrics.h"
 #include "member/mvcc/metrics.h"
 #include "member/operations.h"
@@ -51,17 +49,6 @@ namespace {
 constexpr uint64_t kDrainMs = 2'000;
 // See Member::await_start().
 constexpr std::chrono::seconds kStartVerdictWait{1};
-
-// Runs on the loop's thread, and waits for it.
-template <typename F>
-void run_on(loop::EventLoop& loop, F task) {
-  std::promise<void> done;
-  loop.post([&] {
-    task();
-    done.set_value();
-  });
-  done.get_future().wait();
-}
 
 // Requests of one surface on one loop.
 class SurfaceHandler final : public http::RequestHandler {
@@ -97,8 +84,6 @@ class Member final : private replica::Host, private CorruptionCheck::Host {
   void start_workers();
   Status listen();
   void warn_of_readers(const std::string& directory) const;
-  void add_listeners(httpio::HttpServer& server, const std::vector<Url>& urls,
-                     tls::ReloadingContext* tls, Status& status);
   void tell_supervisor(const char* state) { log_untold(env::notify_supervisor(state)); }
   void log_untold(const Status& told);
   void serve_clients();
@@ -163,9 +148,7 @@ class Member final : private replica::Host, private CorruptionCheck::Host {
 
   StateMachine state_{
       options_, files_, {metrics_, lease_metrics_, mvcc_metrics_, watch_metrics_}, logger_};
-  std::unique_ptr<tls::ReloadingContext> client_tls_;
-  std::unique_ptr<tls::ReloadingContext> peer_tls_;
-  std::unique_ptr<tls::ReloadingContext> dialing_tls_;
+  TlsContexts tls_;
 
   std::unique_ptr<loop::LoopThreads> loops_;
   std::unique_ptr<loop::LoopThreads> raft_thread_;
@@ -240,7 +223,7 @@ Status Member::start_replica() {
       std::move(state_.storage.log), std::move(callbacks),
       [&backend = *state_.storage.backend] { return backend.uses_disk(); });
   Status status;
-  run_on(loop, [&] {
+  raft_thread_->run_on(0, [&] {
     const Peers::Deps deps{*state_.cluster,
                            *state_.store,
                            *state_.lessor,
@@ -251,7 +234,7 @@ Status Member::start_replica() {
                            files_,
                            state_.storage.snap_directory,
                            quota_bytes(options_)};
-    peers_ = std::make_unique<Peers>(loop, options_, deps, dialing_tls_.get(), registry_,
+    peers_ = std::make_unique<Peers>(loop, options_, deps, tls_.dialing.get(), registry_,
                                      cluster_metrics_, logger_);
     replica::ReplicaOptions options = replica_options(options_);
     options.metrics = replica_metrics_;
@@ -269,7 +252,7 @@ Status Member::start_replica() {
     replica_seen_ = replica_.get();
     if (state_.storage.first_start) peers_->begin_with(state_.initial_members);
     peers_->follow_members();
-    status = peers_->listen(options_.listen_peer_urls, peer_tls_.get());
+    status = peers_->listen(options_.listen_peer_urls, tls_.peer.get());
   });
   return status;
 }
@@ -320,27 +303,8 @@ void Member::start_workers() {
   shared_->autopilot_json = [this] { return journal_.json(); };
   workers_.resize(count);
   for (size_t i = 0; i < count; ++i) {
-    run_on((*loops_)[i], [&] {
-      workers_[i] = std::make_unique<Worker>((*loops_)[i], *shared_, options, i);
-    });
-  }
-}
-
-void Member::add_listeners(httpio::HttpServer& server, const std::vector<Url>& urls,
-                           tls::ReloadingContext* tls, Status& status) {
-  // The URL's counterpart at the same place: http:// for https://.
-  const auto has_other = [&urls](const Url& url) {
-    return std::any_of(urls.begin(), urls.end(), [&](const Url& each) {
-      return each.tls() != url.tls() && each.address().to_string() == url.address().to_string();
-    });
-  };
-  for (const Url& url : urls) {
-    if (!status.ok()) return;
-    const bool both = has_other(url);
-    if (both && !url.tls()) continue;  // served with the other
-    const Result<net::Address> bound =
-        server.listen(url.address(), url.tls() ? tls : nullptr, both);
-    if (!bound.ok()) status = bound.status();
+    loops_->run_on(
+        i, [&] { workers_[i] = std::make_unique<Worker>((*loops_)[i], *shared_, options, i); });
   }
 }
 
@@ -369,19 +333,18 @@ Status Member::listen() {
                                                             &connection_log_));
     return *servers_.back();
   };
-  Status status;
   const bool split = !options_.listen_client_http_urls.empty();
-  add_listeners(server_for(split ? admin::Surface::kGrpcOnly : admin::Surface::kAll),
-                options_.listen_client_urls, client_tls_.get(), status);
+  const auto serve_at = [&](const std::vector<Url>& urls, admin::Surface surface) {
+    return listen_at(server_for(surface), urls, tls_.client.get());
+  };
+  GATEHOUSE_RETURN_IF_ERROR(serve_at(options_.listen_client_urls,
+                                     split ? admin::Surface::kGrpcOnly : admin::Surface::kAll));
   if (split) {
-    add_listeners(server_for(admin::Surface::kHttpOnly), options_.listen_client_http_urls,
-                  client_tls_.get(), status);
+    GATEHOUSE_RETURN_IF_ERROR(
+        serve_at(options_.listen_client_http_urls, admin::Surface::kHttpOnly));
   }
-  if (!options_.listen_metrics_urls.empty()) {
-    add_listeners(server_for(admin::Surface::kMetrics), options_.listen_metrics_urls,
-                  client_tls_.get(), status);
-  }
-  return status;
+  if (options_.listen_metrics_urls.empty()) return Status();
+  return serve_at(options_.listen_metrics_urls, admin::Surface::kMetrics);
 }
 
 Ended Member::run(autopilot::Setback& setback) {
@@ -404,23 +367,7 @@ Status Member::start(const autopilot::Setback& previous) {
   usage_->audit = *std::move(audit);
   // Rotation needs no signal, but logrotate scripts customarily send this one.
   if (usage_->audit) std::signal(SIGHUP, SIG_IGN);
-  std::vector<Url> client_urls = options_.listen_client_urls;
-  for (const auto* more : {&options_.listen_client_http_urls, &options_.listen_metrics_urls}) {
-    client_urls.insert(client_urls.end(), more->begin(), more->end());
-  }
-  auto client_tls = listener_tls(options_, options_.client_tls, client_urls, "client");
-  if (!client_tls.ok()) return client_tls.status();
-  client_tls_ = std::move(*client_tls);
-  auto peer_tls = listener_tls(options_, options_.peer_tls, options_.listen_peer_urls, "peer");
-  if (!peer_tls.ok()) return peer_tls.status();
-  peer_tls_ = std::move(*peer_tls);
-  auto dialing = dialing_tls(options_, logger_);
-  if (!dialing.ok()) return dialing.status();
-  dialing_tls_ = std::move(*dialing);
-  for (const auto* files : {client_tls_.get(), peer_tls_.get(), dialing_tls_.get()}) {
-    if (files == nullptr || files->current() == nullptr) continue;
-    for (const std::string& warning : tls::warnings(*files->current())) LOG_WARN(logger_, warning);
-  }
+  GATEHOUSE_RETURN_IF_ERROR(tls_.load(options_, logger_));
 
   auto backup = backup::Service::create(options_.backup, registry_, logger_);
   if (!backup.ok()) return backup.status();
@@ -428,20 +375,18 @@ Status Member::start(const autopilot::Setback& previous) {
 
   warn_of_readers(options_.data_dir);
   const auto admitted = autopilot::prepare_start(
-      files_, options_, peer_tls_.get(), dialing_tls_.get(), previous, logger_, ended_.signal);
+      files_, options_, tls_.peer.get(), tls_.dialing.get(), previous, logger_, ended_.signal);
   GATEHOUSE_RETURN_IF_ERROR(admitted.status());
   const auto wake_writer = [this] {
     if (replica::Replica* replica = replica_seen_.load()) replica->wake_writer();
   };
-  GATEHOUSE_RETURN_IF_ERROR(state_.open(dialing_tls_.get(), wake_writer, *admitted));
+  GATEHOUSE_RETURN_IF_ERROR(state_.open(tls_.dialing.get(), wake_writer, *admitted));
   GATEHOUSE_RETURN_IF_ERROR(start_replica());
   registry_.add_process_metrics();
   metrics::add_limits(registry_);
   autopilot::add_disk_metrics(registry_, options_);
   rpc::add_budget_metrics(registry_, response_budget_);
-  tls::add_file_metrics(registry_, "client", client_tls_.get());
-  tls::add_file_metrics(registry_, "peer", peer_tls_.get());
-  tls::add_file_metrics(registry_, "peer-dial", dialing_tls_.get());
+  tls_.add_metrics(registry_);
   metrics::add_dropped_log_lines(registry_, [this] { return logger_.dropped_lines(); });
   add_server_metrics(registry_, *replica_, state_.parts(),
                      {state_.storage.identity.node_id, std::string(kEtcdVersion),
@@ -455,7 +400,7 @@ Status Member::start(const autopilot::Setback& previous) {
            {"advertise-client-urls", url_texts(options_.advertise_client_urls)},
            {"listen-client-urls", url_texts(options_.listen_client_urls)},
            {"listen-metrics-urls", url_texts(options_.listen_metrics_urls)});
-  run_on(replica_loop(), [this] {
+  raft_thread_->run_on(0, [this] {
     if (backup_) {
       const int64_t minimum_ttl =
           lease::minimum_ttl(static_cast<uint64_t>(options_.election_ticks()),
@@ -580,8 +525,7 @@ void Member::tear_down() {
   servers_.clear();
   if (backup_) backup_->stop();
   for (size_t i = 0; i < workers_.size(); ++i) {
-    if (workers_[i])
-      run_on((*loops_)[i], [&] { workers_[i]->stop(etcd::errors::kStopped.status()); });
+    if (workers_[i]) loops_->run_on(i, [&] { workers_[i]->stop(etcd::errors::kStopped.status()); });
   }
   replica_seen_ = nullptr;
   if (loops_ && peers_) {
@@ -601,11 +545,11 @@ void Member::tear_down() {
   replication_.wait();  // a snapshot that is being put in place is, before the state machine goes
   log_writer_.reset();  // writes what waits
   for (size_t i = 0; i < workers_.size(); ++i) {
-    if (workers_[i]) run_on((*loops_)[i], [&] { workers_[i].reset(); });
+    if (workers_[i]) loops_->run_on(i, [&] { workers_[i].reset(); });
   }
   operations_.reset();
   if (loops_) {
-    run_on(replica_loop(), [&] {
+    raft_thread_->run_on(0, [&] {
       peers_.reset();
       replica_.reset();
     });
