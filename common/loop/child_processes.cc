@@ -23,6 +23,7 @@ namespace {
 constexpr size_t kKeptOutputBytes = 400;
 constexpr size_t kPipeBytes = size_t{64} * 1024;  // what a pipe holds
 constexpr uint64_t kReapAgainMs = 100;
+constexpr uint64_t kExitPollMs = 10;
 
 std::vector<char*> environment_of_children() {
   std::vector<char*> variables;
@@ -76,7 +77,8 @@ class ChildProcesses::Child final : public env::RunningCommand {
       : parent_(parent),
         program_(words.front()),
         done_(std::move(done)),
-        timer_(parent.loop_, [this] { finish(failure_); }) {
+        timer_(parent.loop_, [this] { finish(failure_); }),
+        exit_poll_(parent.loop_, [this] { on_exit(); }) {
     const Status started = start(words);
     failure_ =
         started.ok() ? "killed after " + std::to_string(timeout_ms) + " ms" : started.message();
@@ -97,9 +99,13 @@ class ChildProcesses::Child final : public env::RunningCommand {
     if (!pid.ok()) return pid.status();
     pid_ = *pid;
     pidfd_.reset(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
-    if (!pidfd_.valid()) return uv_status("pidfd_open", -errno);
     output_watcher_.emplace(parent_.loop_, pipe_.get(), [this](int) { read_output(); });
     output_watcher_->watch(UV_READABLE);
+    // Linux before 5.3 has no pidfd_open, and some containers forbid it.
+    if (!pidfd_.valid()) {
+      exit_poll_.arm(kExitPollMs);
+      return Status();
+    }
     // Not the end of the pipe: a daemon that the command has started may hold that open.
     exit_watcher_.emplace(parent_.loop_, pidfd_.get(), [this](int) { on_exit(); });
     exit_watcher_->watch(UV_READABLE);
@@ -119,7 +125,7 @@ class ChildProcesses::Child final : public env::RunningCommand {
   void on_exit() {
     int state = 0;
     const pid_t ended = ::waitpid(pid_, &state, WNOHANG);
-    if (ended == 0) return;
+    if (ended == 0) return exit_poll_.arm(kExitPollMs);
     pid_ = 0;
     if (ended < 0) return finish(uv_status("waitpid", -errno).message());
     read_output();
@@ -142,6 +148,7 @@ class ChildProcesses::Child final : public env::RunningCommand {
 
   void abandon() {
     timer_.cancel();
+    exit_poll_.cancel();
     output_watcher_.reset();
     exit_watcher_.reset();
     if (pid_ == 0) return;
@@ -161,6 +168,7 @@ class ChildProcesses::Child final : public env::RunningCommand {
   std::string output_;   // its end
   std::string failure_;  // what the timer reports
   env::Timer timer_;
+  env::Timer exit_poll_;
 };
 
 ChildProcesses::ChildProcesses(EventLoop& loop)

@@ -1,10 +1,18 @@
 #include "common/loop/child_processes.h"
 
 #include <gtest/gtest.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
 
+#include <array>
+#include <cerrno>
+#include <cstddef>
 #include <cstdlib>
 #include <fstream>
 #include <string>
+#include <thread>
 #include <vector>
 
 namespace gatehouse::loop {
@@ -35,6 +43,29 @@ TEST_F(ChildProcessesTest, SayHowTheyEnded) {
   EXPECT_EQ(shell("echo no; echo response >&2; exit 2"), "sh: exit code 2: no response");
   EXPECT_EQ(shell("kill -PIPE $$"), "sh: ended by signal 13");
   EXPECT_EQ(run({"/nowhere"}), "/nowhere: no such file or directory");
+}
+
+// Makes a system call fail as on a kernel without it, for this thread and its children.
+bool remove_system_call(uint32_t number) {
+  std::array<sock_filter, 4> rules{{
+      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, number, 0, 1),
+      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | ENOSYS),
+      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+  }};
+  const sock_fprog program{rules.size(), rules.data()};
+  return ::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 &&
+         ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) == 0;
+}
+
+TEST_F(ChildProcessesTest, RunOnOlderKernels) {
+  std::thread([this] {
+    for (const uint32_t number : {SYS_pidfd_open, SYS_clone3, SYS_close_range}) {
+      ASSERT_TRUE(remove_system_call(number));
+    }
+    EXPECT_EQ(shell("sleep 0.1; echo late; exit 3"), "sh: exit code 3: late");
+    EXPECT_EQ(run({"sleep", "100"}, 50), "sleep: killed after 50 ms");
+  }).join();
 }
 
 TEST_F(ChildProcessesTest, TakeWordsAsTheyAre) {
