@@ -36,9 +36,13 @@ Status notify_supervisor(std::string_view state) {
     return unavailable("cannot notify " + std::string(path) + ": " +
                        std::system_category().message(error));
   };
-  const int fd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  const int fd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (fd < 0) return failure(errno);
-  const ssize_t sent = ::sendto(fd, state.data(), state.size(), MSG_NOSIGNAL,
+  // The queue can be full during boot, and systemd kills a service whose READY=1 is lost.
+  const timeval patience{.tv_sec = 2, .tv_usec = 0};
+  ::setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
+  const int wait = state.find("READY=1") == std::string_view::npos ? MSG_DONTWAIT : 0;
+  const ssize_t sent = ::sendto(fd, state.data(), state.size(), MSG_NOSIGNAL | wait,
                                 reinterpret_cast<const sockaddr*>(&address), size);
   const int error = errno;
   ::close(fd);

@@ -12,7 +12,8 @@ namespace gatehouse::env {
 // Tells systemd (Type=notify), or whoever has set NOTIFY_SOCKET, how this process is: "READY=1"
 // once it serves, "STOPPING=1" when it begins to stop; several lines in one text are one message.
 // OK and nothing sent where the variable is not set. Unavailable or InvalidArgument says why it was
-// not sent; nothing depends on it but the supervisor's patience. Does not block. See sd_notify(3).
+// not sent; nothing depends on it but the supervisor's patience. Only READY=1 can block, for up to
+// two seconds while the supervisor's queue is full. See sd_notify(3).
 Status notify_supervisor(std::string_view state);
 
 // The value of an environment variable such as LISTEN_FDS; empty unless it is a whole number.

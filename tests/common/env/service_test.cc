@@ -9,10 +9,12 @@
 #include <unistd.h>
 
 #include <array>
+#include <chrono>
 #include <cstddef>
 #include <cstdlib>
 #include <cstring>
 #include <string>
+#include <thread>
 #include <utility>
 
 namespace gatehouse::env {
@@ -59,6 +61,19 @@ TEST(Supervisors, AreToldByTheirSocket) {
     EXPECT_EQ(supervisor.message(), "STOPPING=1\nSTATUS=bye");
     EXPECT_EQ(supervisor.message(), "");
   }
+}
+
+TEST(Supervisors, LearnOfReadinessDespiteAFullQueue) {
+  const Supervisor supervisor("@gatehouse-busy-" + std::to_string(getpid()));
+  size_t queued = 0;
+  while (notify_supervisor("WATCHDOG=1").ok()) ++queued;
+  std::thread reader([&] {
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    for (size_t i = 0; i < queued; ++i) EXPECT_EQ(supervisor.message(), "WATCHDOG=1");
+  });
+  EXPECT_TRUE(notify_supervisor("READY=1").ok());
+  reader.join();
+  EXPECT_EQ(supervisor.message(), "READY=1");
 }
 
 TEST(Supervisors, MayBeAbsent) {
