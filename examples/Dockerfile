@@ -22,3 +22,4 @@ WORKDIR /var/lib/etcd
 # The default runs as root, which kubeadm's static pod requires.
 FROM settings
 COPY --from=build /gatehouse/rootfs /
+WORKDIR /var/lib/etcd
