@@ -47,8 +47,12 @@ spec:
           imagePullPolicy: IfNotPresent
           command: [gatehouse-proxy]
           env:
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
             - name: GATEHOUSE_PROXY_ENDPOINTS
-              value: gatehouse-member-0.gatehouse-member:2379,gatehouse-member-1.gatehouse-member:2379,gatehouse-member-2.gatehouse-member:2379
+              value: >-
+                gatehouse-member-0.gatehouse-member.$(NAMESPACE).svc:2379,gatehouse-member-1.gatehouse-member.$(NAMESPACE).svc:2379,gatehouse-member-2.gatehouse-member.$(NAMESPACE).svc:2379
             - {name: GATEHOUSE_PROXY_LISTEN_ADDR, value: "0.0.0.0:23790"}
             - {name: GATEHOUSE_PROXY_METRICS_ADDR, value: "http://0.0.0.0:23791"}  # probes have no client certificate
             - {name: GATEHOUSE_PROXY_ENDPOINTS_AUTO_SYNC_INTERVAL, value: 15s}  # finds added members

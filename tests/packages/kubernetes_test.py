@@ -69,12 +69,22 @@ class Manifests(control_plane.Case):
             self.assertEqual(self.ctl("get", "step/", "--prefix", "--keys-only", ordinal=ordinal).split(), sorted(self.written))
         return {int(member["name"].rpartition("-")[2]): member["ID"] for member in members}
 
+    def check_from_another_namespace(self):
+        """Clients that take their endpoints from the member list must be able to resolve and verify them."""
+        resolv_conf = self.work / "other-resolv.conf"
+        resolv_conf.write_text(self.resolv_conf.read_text().replace("default.svc", "other.svc"))
+        client = dataclasses.replace(self.client, mounts={**self.client.mounts, "/etc/resolv.conf": resolv_conf})
+        for member in json.loads(self.ctl("member", "list", "-w", "json"))["members"]:
+            self.assertIn("done", client.run("etcdctl", f"--endpoints={member['clientURLs'][0]}", *self.client_flags,
+                                             "--command-timeout=30s", "get", "step/created"))
+
     def lose_volume(self, ordinal):
         containers.stop(self.pods[ordinal].daemon, signal.SIGKILL)
         shutil.rmtree(self.work / f"data-gatehouse-member-{ordinal}")
 
     def grow_and_repair(self, *overlays):
         self.settle("created")
+        self.check_from_another_namespace()
         template = self.get(MEMBERS)["spec"]["template"]
         self.apply(*overlays, replicas=5)
         self.assertEqual(self.get(MEMBERS)["spec"]["template"], template)  # so no pod restarts
