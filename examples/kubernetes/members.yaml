@@ -30,7 +30,6 @@ spec:
   serviceName: gatehouse-member
   replicas: 3
   podManagementPolicy: Parallel  # one alone is never ready: it waits for a quorum
-  minReadySeconds: 10
   selector:
     matchLabels: {app.kubernetes.io/name: gatehouse-member}
   template:
@@ -102,6 +101,9 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
+            # DNS may give some peers the pod's old address for 30 s, so the next member must not stop sooner.
+            # minReadySeconds would not do: evictions ignore it, and so may rollouts of Parallel pods.
+            initialDelaySeconds: 30
             periodSeconds: 5
             timeoutSeconds: 5
           resources:

@@ -12,6 +12,17 @@ spec:
   ports:
     - {name: client, port: 23790}
 ---
+# GKE admits pods of this priority only to namespaces that have a quota for it.
+apiVersion: v1
+kind: ResourceQuota
+metadata:
+  name: gatehouse-proxy
+spec:
+  hard: {pods: 100k}
+  scopeSelector:
+    matchExpressions:
+      - {scopeName: PriorityClass, operator: In, values: [system-node-critical]}
+---
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -34,6 +45,7 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false  # the Service would add GATEHOUSE_PROXY_* variables
       priorityClassName: system-node-critical
+      nodeSelector: {kubernetes.io/os: linux}
       tolerations:
         - operator: Exists
       securityContext:

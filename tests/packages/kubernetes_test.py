@@ -122,6 +122,7 @@ class Manifests(control_plane.Case):
             template, service = workload["spec"]["template"], self.get(f"service/{workload['metadata']['name']}")["spec"]
             self.assertEqual(service["selector"], template["metadata"]["labels"])
             self.assertTrue(service["publishNotReadyAddresses"])
+            self.assertFalse(template["spec"]["enableServiceLinks"])
             self.assertTrue(template["spec"]["securityContext"]["runAsNonRoot"])
             self.assertEqual(template["spec"]["containers"][0]["imagePullPolicy"], "IfNotPresent")
         members = self.get(MEMBERS)["spec"]
