@@ -2,6 +2,7 @@
 
 #include "common/base/check.h"
 #include "common/rpc/reflection.h"
+#include "etcd/lasting_methods.h"
 #include "etcd/rpcs.h"
 #include "etcd/usage/http_audit.h"
 #include "etcd/usage/pages.h"
@@ -120,7 +121,7 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
   usage::add_member_service(services_, context_, *options_.usage);
   api::add_gated(services_, gate_, server_);
   rpc::add_reflection(server_);
-  lasting_.watch_over(server_);
+  lasting_.watch_over(server_, etcd::is_lasting_method);
   recorder_.attach_to(server_);
   router_.set_usage_pages([this](http::ServerStream& stream) {
     return usage::start_page(stream, loop_, local_, usage_tokens_);

@@ -6,6 +6,7 @@
 #include "common/net/address.h"
 #include "common/rpc/reflection.h"
 #include "common/web/answer.h"
+#include "etcd/lasting_methods.h"
 #include "etcd/services/handler.h"
 #include "etcd/usage/pages.h"
 #include "proxy/dns/service_list.h"
@@ -119,7 +120,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
           [this, knows = shared.mirrors.any() || !options.key_namespace.empty() || shared.order ||
                          tracer != nullptr](const transcode::Route& route) -> rpc::CallTarget& {
             const bool lasts = route.streaming != transcode::Streaming::kUnary ||
-                               rpc::LastingCalls::lasts(route.grpc_path);
+                               etcd::is_lasting_method(route.grpc_path);
             if (knows || lasts) return local_;
             return recorder_.in_front_of(rest_targets_.target_for(route));
           },
@@ -157,7 +158,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
         [done = std::move(done)](const std::string& failure) mutable { done(failure.empty()); });
   });
   rpc::add_reflection(server_);
-  lasting.watch_over(server_);
+  lasting.watch_over(server_, etcd::is_lasting_method);
   server_metrics_.prepare(server_.methods());
   usage::add_proxy_service(server_, upstream_, shared.usage, shared.process.background,
                            options.key_namespace);

@@ -9,6 +9,7 @@
 #include "etcd/access/http_routes.h"
 #include "etcd/gateway/gateway.h"
 #include "etcd/gateway/openapi.h"
+#include "etcd/lasting_methods.h"
 #include "etcd/transcode/envelope.h"
 #include "etcd/ui/members.h"
 #include "etcd/ui/page.h"
@@ -61,7 +62,7 @@ Router::Router(loop::EventLoop& loop, size_t index, Process& process, const Rout
     if (shared->name.empty()) others_ = routes_.back().get();
   }
   process.health.add_to(own_);
-  lasting_.watch_over(own_);
+  lasting_.watch_over(own_, etcd::is_lasting_method);
 }
 
 void Router::begin_registration(const std::string& inherited) {

@@ -1,7 +1,5 @@
 #include "common/rpc/lasting_calls.h"
 
-#include <algorithm>
-#include <iterator>
 #include <memory>
 #include <utility>
 
@@ -9,15 +7,6 @@
 
 namespace gatehouse::rpc {
 namespace {
-
-constexpr std::string_view kLasting[] = {
-    "/etcdserverpb.Watch/Watch",
-    "/etcdserverpb.Lease/LeaseKeepAlive",
-    "/v3electionpb.Election/Observe",
-    "/grpc.health.v1.Health/Watch",
-    "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
-    "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
-};
 
 // The handler of a call whose client hears the status at once.
 class Refused final : public ServerHandler {
@@ -62,14 +51,10 @@ class LastingCalls::Call final : public ServerHandler {
   Call* next_;
 };
 
-bool LastingCalls::lasts(std::string_view path) {
-  return std::find(std::begin(kLasting), std::end(kLasting), path) != std::end(kLasting);
-}
-
 LastingCalls::~LastingCalls() { CHECK(first_ == nullptr); }
 
-void LastingCalls::watch_over(Server& server) {
-  server.wrap([this](const Method& method, Server::HandlerFactory factory) {
+void LastingCalls::watch_over(Server& server, bool (*lasts)(std::string_view path)) {
+  server.wrap([this, lasts](const Method& method, Server::HandlerFactory factory) {
     if (!lasts(method.path())) return factory;
     return Server::HandlerFactory(
         [this, factory = std::move(factory)](ServerCall& call) -> std::unique_ptr<ServerHandler> {

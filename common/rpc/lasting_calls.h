@@ -14,16 +14,14 @@ namespace gatehouse::rpc {
 
 class LastingCalls {
  public:
-  // Whether calls of this method ("/etcdserverpb.Watch/Watch") are such.
-  static bool lasts(std::string_view path);
-
   LastingCalls() = default;
   ~LastingCalls();  // after all its calls
   LastingCalls(const LastingCalls&) = delete;
   LastingCalls& operator=(const LastingCalls&) = delete;
 
-  // Of the methods that the server has now. It serves calls of this loop only.
-  void watch_over(Server& server);
+  // Tracks the calls of those current methods that `lasts` selects. The server must serve this
+  // loop only.
+  void watch_over(Server& server, bool (*lasts)(std::string_view path));
 
   // Ends them with this status, and those that begin later at once.
   void end_all(const Status& why);

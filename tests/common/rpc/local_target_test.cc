@@ -201,7 +201,7 @@ TEST_P(RoadTest, AServerThatStopsEndsWhatWouldLast) {
       return std::make_unique<testing::EchoHandler>(call, state_);
     });
   }
-  lasting.watch_over(server_);
+  lasting.watch_over(server_, [](std::string_view path) { return path.ends_with("/Watch"); });
   Recorder watch, gone, other, late;
   rig_.begin(*target_, watch, "/etcdserverpb.Watch/Watch");
   rig_.begin(*target_, gone, "/etcdserverpb.Watch/Watch");
