@@ -45,7 +45,7 @@ Option refused(const char* name, Type type, const char* default_text, const char
           .type = type,
           .default_text = default_text,
           .group = kGroup,
-          .help = "only the default value is accepted",
+          .help = "any value but the default prevents startup",
           .deprecated = "it has no effect",
           .rejected = why};
 }

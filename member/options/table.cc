@@ -102,7 +102,7 @@ OptionList of_the_member() {
       {"max-txn-ops", Type::kUint64, "128", group, "maximum number of operations in a transaction"},
       {"max-request-bytes", Type::kUint64, "1572864", group,
        "maximum size of a client request, in bytes"},
-      {"response-memory-bytes", Type::kUint64, "0", group,
+      {"response-memory-bytes", Type::kBytes, "0", group,
        "memory for large responses that cannot be streamed, beyond which they wait; 0 means 1/16 "
        "of the available memory, between 16 and 128 MiB"},
       {.name = "response-stall-timeout",
