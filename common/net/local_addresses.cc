@@ -16,7 +16,7 @@ Result<std::vector<loop::SocketAddress>> local_addresses(const Address& address)
   const std::string host = address.host.empty() ? "::" : address.host;
   if (Result<loop::SocketAddress> ip = loop::SocketAddress::ip(host, address.port); ip.ok()) {
     Addresses addresses{*ip};
-    if (address.host.empty()) {
+    if (host == "::") {
       addresses.push_back(*loop::SocketAddress::ip("0.0.0.0", address.port));
     }
     return addresses;

@@ -68,9 +68,9 @@ spec:
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}
             - {name: ETCD_DATA_DIR, value: /var/lib/etcd/data}
-            - {name: ETCD_LISTEN_CLIENT_URLS, value: "http://0.0.0.0:2379"}
-            - {name: ETCD_LISTEN_PEER_URLS, value: "http://0.0.0.0:2380"}
-            - {name: ETCD_LISTEN_METRICS_URLS, value: "http://0.0.0.0:2381"}  # probes have no client certificate
+            - {name: ETCD_LISTEN_CLIENT_URLS, value: "http://[::]:2379"}
+            - {name: ETCD_LISTEN_PEER_URLS, value: "http://[::]:2380"}
+            - {name: ETCD_LISTEN_METRICS_URLS, value: "http://[::]:2381"}  # probes have no client certificate
             - {name: ETCD_ADVERTISE_CLIENT_URLS, value: "http://$(ETCD_NAME).gatehouse-member.$(NAMESPACE).svc:2379"}
             - {name: ETCD_INITIAL_ADVERTISE_PEER_URLS, value: "http://$(ETCD_NAME).gatehouse-member:2380"}
             # The first three pods create the cluster. Further pods, and pods that lost their volume, join it.

@@ -65,8 +65,8 @@ spec:
             - name: GATEHOUSE_PROXY_ENDPOINTS
               value: >-
                 gatehouse-member-0.gatehouse-member.$(NAMESPACE).svc:2379,gatehouse-member-1.gatehouse-member.$(NAMESPACE).svc:2379,gatehouse-member-2.gatehouse-member.$(NAMESPACE).svc:2379
-            - {name: GATEHOUSE_PROXY_LISTEN_ADDR, value: "0.0.0.0:23790"}
-            - {name: GATEHOUSE_PROXY_METRICS_ADDR, value: "http://0.0.0.0:23791"}  # probes have no client certificate
+            - {name: GATEHOUSE_PROXY_LISTEN_ADDR, value: "[::]:23790"}
+            - {name: GATEHOUSE_PROXY_METRICS_ADDR, value: "http://[::]:23791"}  # probes have no client certificate
             - {name: GATEHOUSE_PROXY_ENDPOINTS_AUTO_SYNC_INTERVAL, value: 15s}  # finds added members
             - {name: GATEHOUSE_PROXY_MIRROR_MAX_BYTES, value: 256MiB}  # at most half of the memory limit
             - {name: GATEHOUSE_PROXY_DATA_DIR, value: /var/lib/gatehouse-proxy}

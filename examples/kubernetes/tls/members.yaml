@@ -10,8 +10,8 @@ spec:
           env:
             - name: ETCD_NAME  # repeated because patched variables come first, and $(ETCD_NAME) must follow it
             - name: NAMESPACE
-            - {name: ETCD_LISTEN_CLIENT_URLS, value: "https://0.0.0.0:2379"}
-            - {name: ETCD_LISTEN_PEER_URLS, value: "https://0.0.0.0:2380"}
+            - {name: ETCD_LISTEN_CLIENT_URLS, value: "https://[::]:2379"}
+            - {name: ETCD_LISTEN_PEER_URLS, value: "https://[::]:2380"}
             - {name: ETCD_ADVERTISE_CLIENT_URLS, value: "https://$(ETCD_NAME).gatehouse-member.$(NAMESPACE).svc:2379"}
             - {name: ETCD_INITIAL_ADVERTISE_PEER_URLS, value: "https://$(ETCD_NAME).gatehouse-member:2380"}
             - name: ETCD_JOIN
