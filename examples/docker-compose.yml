@@ -60,6 +60,6 @@ services:
     command: gatehouse-proxy grpc-proxy start --endpoints=etcd1:2379,etcd2:2379,etcd3:2379 --listen-addr=0.0.0.0:23790 --advertise-client-url=127.0.0.1:23790
     restart: unless-stopped
     depends_on: [etcd1, etcd2, etcd3]
-    ports: ["23790:23790"]
+    ports: ["127.0.0.1:23790:23790"]  # local only: this cluster has no authentication
 
 volumes: {etcd1: {}, etcd2: {}, etcd3: {}}

@@ -23,7 +23,7 @@ def read(ports):
     hosts = {name: f"127.{random.randrange(1, 255)}.{random.randrange(256)}.{random.randrange(1, 255)}"
              for name in file["services"]}
     published = {inside: outside for service in file["services"].values()
-                 for outside, inside in [mapping.split(":") for mapping in service.get("ports", [])]}
+                 for outside, inside in [mapping.split(":")[-2:] for mapping in service.get("ports", [])]}
     services = []
     for name, service in file["services"].items():
         unknown = set(service) - {"image", "build", "command", "restart", "volumes", "environment", "depends_on", "ports"}
