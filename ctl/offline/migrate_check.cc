@@ -5,6 +5,8 @@
 #include <set>
 #include <sstream>
 
+#include "common/base/plain_text.h"
+#include "common/base/trim.h"
 #include "ctl/cli/findings.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/client/http_get.h"
@@ -12,7 +14,9 @@
 #include "ctl/client/methods.h"
 #include "ctl/commands/families.h"
 #include "ctl/doctor/consistency.h"
+#include "ctl/doctor/metrics_page.h"
 #include "ctl/offline/data_directory.h"
+#include "etcd/errors.h"
 #include "etcd/transcode/json_cursor.h"
 #include "member/membership/release.h"
 #include "member/options/options.h"
@@ -145,13 +149,23 @@ class ClusterCheck {
     }
   }
 
+  // 0 if unknown. The status has the quota only since etcd 3.6.
+  int64_t quota_of(const MemberState& state) {
+    if (state.status.dbsizequota() != 0) return state.status.dbsizequota();
+    const Result<httpio::Response> page = http_get(state.endpoint, tls(), "/metrics");
+    if (!page.ok()) return 0;
+    const double quota =
+        MetricsPage(page->body).value("etcd_server_quota_backend_bytes").value_or(0);
+    return quota > 0 && quota < static_cast<double>(INT64_MAX) ? static_cast<int64_t>(quota) : 0;
+  }
+
   void look_at_sizes() {
     for (const MemberState& state : states_) {
       const int64_t size = state.status.dbsize();
       const int64_t used = state.status.dbsizeinuse();
       const std::string text = state.name + ": " + humanize_bytes(static_cast<uint64_t>(size)) +
                                ", in use " + humanize_bytes(static_cast<uint64_t>(used));
-      const int64_t quota = state.status.dbsizequota();
+      const int64_t quota = quota_of(state);
       if (quota > 0 && size > quota / 10 * 9) {
         add(Verdict::kProblem, "size", text + ", nine tenths of the quota", "compact, then defrag");
       } else if (size > kLargeDatabaseBytes) {
@@ -183,11 +197,22 @@ class ClusterCheck {
         keys ? "programs that need them: gatehousectl import-v2, and --enable-v2" : "");
   }
 
-  void look_at_authentication() {
+  Result<bool> authentication_enabled() {
     pb::AuthStatusResponse status;
-    const Status asked = in_.client().call(rpc::kAuthStatus, {}, &status);
-    // Releases before 3.5 do not tell; that this is asked without a user says that it is off.
-    if (!asked.ok() || !status.enabled()) return add(Verdict::kOk, "authentication", "off");
+    if (in_.client().call(rpc::kAuthStatus, {}, &status).ok()) return status.enabled();
+    // etcd 3.4 has no AuthStatus, and later releases may refuse it. A login reveals the same.
+    pb::AuthenticateResponse ignored;
+    const Status login = in_.client().call(rpc::kAuthenticate, {}, &ignored);
+    if (etcd::errors::kAuthNotEnabled.matches(login)) return false;
+    if (login.ok() || etcd::errors::kAuthFailed.matches(login)) return true;
+    return login;
+  }
+
+  void look_at_authentication() {
+    const Result<bool> enabled = authentication_enabled();
+    if (!enabled.ok())
+      return add(Verdict::kNote, "authentication", "unknown: " + enabled.status().message());
+    if (!*enabled) return add(Verdict::kOk, "authentication", "off");
     add(Verdict::kOk, "authentication", "on: users, roles and passwords go along");
   }
 
@@ -210,9 +235,12 @@ class ClusterCheck {
     std::string content;
     const Exit read = read_file(path, content);
     if (!read.ok()) return add(Verdict::kProblem, "flags", read.message);
+    const Result<std::string> text = plain_text(content);
+    if (!text.ok()) return add(Verdict::kProblem, "flags", path + ": " + text.status().message());
     std::vector<std::string> variables;
-    std::istringstream lines(content);
-    for (std::string line; std::getline(lines, line);) {
+    std::istringstream lines(*text);
+    for (std::string padded; std::getline(lines, padded);) {
+      std::string line(trim(padded));
       if (!line.starts_with("ETCD_")) continue;
       const size_t value = line.find('=') + 1;
       if (line.size() > value + 1 && line[value] == line.back() &&

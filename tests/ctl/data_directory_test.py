@@ -68,11 +68,25 @@ def old_cluster(tool, work):
         variables = work / "etcd.env"
         variables.write_text('# as Debian has it\nETCD_NAME="x"\nETCD_NO_SUCH_FLAG=1\nETCD_HEARTBEAT_INTERVAL=zz\n')
         tool.expect(1, ["problem  flags", "etcd.env", "zz"], at, "migrate", "check", f"--environment-file={variables}")
+        variables.write_bytes(b'\xef\xbb\xbfETCD_HEARTBEAT_INTERVAL="2000" \r\n  ETCD_ELECTION_TIMEOUT=10000\r\n')
+        tool.expect(0, ["etcd.env: all have their effect"], at, "migrate", "check", f"--environment-file={variables}")
         tool.expect(1, ["held by another process", "--timeout"], "migrate", "directory", member.data_dir, "--timeout=100ms")
         member.stop()
         kept = work / "stopped"
         shutil.copytree(member.data_dir, kept)
         return kept
+
+
+def old_cluster_nearly_full_with_users(tool, work):
+    """etcd 3.4 has neither AuthStatus nor a quota in its status."""
+    with cluster.EtcdCluster(1, directory=work / "full", flags=["--quota-backend-bytes=1000000", "--backend-batch-limit=1"]) as old:
+        at = f"--endpoints={old.members[0].endpoint}"
+        for words in ("user add root:pw", "role add root", "user grant-role root root", "auth enable"):
+            tool.expect(0, [], at, *words.split())
+        for i in range(100):
+            if tool.run(at, "--user=root:pw", "put", f"k{i}", "x" * 50_000).returncode != 0:
+                break
+        tool.expect(1, ["problem  size", "ok       authentication  on"], at, "--user=root:pw", "migrate", "check")
 
 
 def taken_over(tool, work, stopped, kind):
@@ -161,6 +175,7 @@ def main():
     tool = Tool(str(pathlib.Path(options.tool).resolve()))
     with tempfile.TemporaryDirectory(prefix="gatehouse-directory-") as directory:
         work = pathlib.Path(directory)
+        old_cluster_nearly_full_with_users(tool, work)
         stopped = old_cluster(tool, work)
         taken_over(tool, work, stopped, options.member)
         storage_versions(tool, work, stopped)
