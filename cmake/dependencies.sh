@@ -69,7 +69,7 @@ install_dependencies() {
     wanted+=("${!group}")
   done
   if ! command -v dpkg-query >/dev/null; then
-    say "This is not a Debian system; make sure these are there: ${wanted[*]}"
+    say "This is not a Debian system; install the equivalents of these packages: ${wanted[*]}"
     return 0
   fi
   for package in "${wanted[@]}"; do
@@ -85,7 +85,7 @@ install_dependencies() {
     # Optional packages are no reason to stop.
     for package in "${missing[@]}"; do
       [[ " ${optional_packages[*]} " == *" $package "* ]] && continue
-      say "These packages are missing, and this is neither root nor is there a sudo to become it. As root, run:"
+      say "Required packages are missing, and sudo is not available. As root, run:"
       say "  apt-get update && apt-get install --no-install-recommends ${missing[*]}"
       return 1
     done

@@ -45,13 +45,13 @@ CLUSTER = Dashboard("gatehouse-cluster", "Gatehouse / Cluster", "etcd_server_has
     ("Leader", (
         Panel("Members up", STAT, "none", (("sum(up{@})", "up"),), "Members that Prometheus reaches.", width=4),
         Panel("Members with a leader", STAT, "none", (("sum(etcd_server_has_leader{@})", "with a leader"),),
-              "Fewer than the members that are up: those that are missing serve no linearizable read and no write.",
+              "A member without a leader cannot serve writes or linearizable reads.",
               width=4),
         Panel("Leaders", STAT, "none", (("sum(etcd_server_is_leader{@})", "leaders"),),
-              "1. For a moment 2 while an old leader has not heard of the next.", width=4),
+              "Normally 1. Briefly 2 until a former leader learns of the new one.", width=4),
         Panel("Leader changes in a day", STAT, "none",
               (("max(increase(etcd_server_leader_changes_seen_total{@}[1d]))", "changes"),),
-              "Each one is a second or so without writes.", width=4),
+              "Each change pauses writes for about a second.", width=4),
         Panel("Version", STAT, "none", (("count by (server_version) (etcd_server_version{@})", "{{server_version}}"),),
               "How many members run which version.", width=4),
         Panel("Learners", STAT, "none", (("sum(etcd_server_is_learner{@})", "learners"),),
@@ -66,11 +66,11 @@ CLUSTER = Dashboard("gatehouse-cluster", "Gatehouse / Cluster", "etcd_server_has
         Panel("Proposals", LINES, "ops", (
             ("rate(etcd_server_proposals_committed_total{@}[$__rate_interval])", "{{instance}} committed"),
             ("rate(etcd_server_proposals_applied_total{@}[$__rate_interval])", "{{instance}} applied")),
-              "Writes a second that the quorum has, and that the member has in its store."),
+              "Proposals per second committed by the quorum and applied by each member."),
         Panel("Proposals pending and failed", LINES, "short", (
             ("etcd_server_proposals_pending{@}", "{{instance}} pending"),
             ("rate(etcd_server_proposals_failed_total{@}[$__rate_interval])", "{{instance}} failed/s")),
-              "Pending that grows: the disk or the network does not keep up. Failed: no leader, or a timeout."),
+              "A growing backlog indicates a slow disk or network. Proposals fail on leader loss or timeout."),
         Panel("Raft lag: behind the leader", LINES, "short",
               (("scalar(max(etcd_server_proposals_committed_total{@})) - etcd_server_proposals_committed_total{@}",
                 "{{instance}}"),),
@@ -84,27 +84,27 @@ CLUSTER = Dashboard("gatehouse-cluster", "Gatehouse / Cluster", "etcd_server_has
               quantiles("etcd_network_peer_round_trip_time_seconds", "instance, To", "{{instance}} to {{To}}"),
               "The election timeout should be at least ten times this."),
         Panel("Connections to peers", LINES, "short", (("etcd_network_active_peers{@}", "{{instance}} to {{Remote}}"),),
-              "0: the two do not hear each other."),
+              "0 means the two members are disconnected."),
         Panel("Bytes between peers", LINES, "Bps", (
             (rate("etcd_network_peer_sent_bytes_total", "instance"), "{{instance}} sent"),
             (rate("etcd_network_peer_received_bytes_total", "instance"), "{{instance}} received")), "Replication."),
         Panel("Failures to send", LINES, "short",
               ((rate("etcd_network_peer_sent_failures_total", "instance, To"), "{{instance}} to {{To}}"),),
-              "Messages a second that did not reach a peer."),
+              "Messages per second that did not reach a peer."),
     )),
     ("Clients", (
         Panel("Requests", LINES, "reqps", ((rate("grpc_server_handled_total", "grpc_service, grpc_method")
                                            + " > 0", "{{grpc_service}}/{{grpc_method}}"),),
-              "gRPC calls that ended, by method."),
+              "Completed gRPC calls, by method."),
         Panel("Requests that failed", LINES, "reqps",
               ((rate("grpc_server_handled_total", "grpc_method, grpc_code", ',grpc_code!="OK"'),
                 "{{grpc_method}} {{grpc_code}}"),), "By method and code.",
-              empty="the series of a code begins with the first call that ends so"),
+              empty="a status code has no series until a call returns it"),
         Panel("Time to answer", LINES, "s",
               (("histogram_quantile(0.99, sum by (grpc_method, le) (rate(grpc_server_handling_seconds_bucket"
                 '{@,grpc_type="unary"}[$__rate_interval])))', "{{grpc_method}} p99"),),
-              "Of unary calls. Members have it with --metrics=extensive.",
-              empty="without --metrics=extensive a member has no such histogram, as etcd"),
+              "Latency of unary calls. etcd exports it only with --metrics=extensive.",
+              empty="etcd exports this histogram only with --metrics=extensive"),
         Panel("Client traffic", LINES, "Bps", (
             (rate("etcd_network_client_grpc_sent_bytes_total", "instance"), "{{instance}} sent"),
             (rate("etcd_network_client_grpc_received_bytes_total", "instance"), "{{instance}} received")),
@@ -115,10 +115,10 @@ CLUSTER = Dashboard("gatehouse-cluster", "Gatehouse / Cluster", "etcd_server_has
         Panel("CPU", LINES, "percentunit", (("rate(process_cpu_seconds_total{@}[$__rate_interval])", "{{instance}}"),),
               "1 is one core."),
         Panel("File descriptors", LINES, "short", (("os_fd_used{@}", "{{instance}} used"), ("os_fd_limit{@}", "{{instance}} limit")),
-              "At the limit no client gets a connection."),
+              "New connections fail at the limit."),
         Panel("Health checks", LINES, "ops", (
             (rate("etcd_server_health_success", "instance"), "{{instance}} healthy"),
-            (rate("etcd_server_health_failures", "instance"), "{{instance}} unhealthy")), "Answers of /health."),
+            (rate("etcd_server_health_failures", "instance"), "{{instance}} unhealthy")), "Results of /health requests."),
     )),
 ))
 
@@ -132,27 +132,27 @@ def disk_row(title, metric, tells):
     return (title, (
         Panel(title, HEATMAP, "s", ((f"sum by (le) (increase({metric}_bucket{{@}}[$__rate_interval]))", "{{le}}"),), tells),
         Panel(f"{title}: percentiles and the 10 ms line", LINES, "s", quantiles(metric, "instance", "{{instance}}"),
-              "p99 under the line is a disk for a member. Buckets are powers of two: 10 ms lies within 8 to 16.",
+              "p99 should stay below 10 ms. It is an estimate: 10 ms falls in the 8 to 16 ms bucket.",
               line=DISK_BAR_S),
         Panel(f"{title}: share over 8 ms", LINES, "percentunit", ((over, "{{instance}}"),),
-              "One in a hundred is the bar.", line=0.01),
+              "Should stay below 1%.", line=0.01),
         Panel(f"{title}: a second", LINES, "ops", ((rate(f"{metric}_count", "instance"), "{{instance}}"),),
-              "One of them may carry many proposals."),
+              "Operations per second. Each may cover many proposals."),
     ))
 
 
 DISK = Dashboard("gatehouse-disk", "Gatehouse / Disk", "etcd_server_has_leader", (
     disk_row("WAL fsync", "etcd_disk_wal_fsync_duration_seconds",
-             "Every write waits for one of these on a majority of the members."),
+             "Every write waits for an fsync on a majority of the members."),
     disk_row("Backend commit", "etcd_disk_backend_commit_duration_seconds",
-             "The store's own commit, some ten times a second under load; writes do not wait for it unless it is slow."),
+             "Database commits, about ten per second under load. They delay writes only when slow."),
     ("Amounts", (
         Panel("WAL written", LINES, "Bps", (("rate(etcd_disk_wal_write_bytes_total{@}[$__rate_interval])", "{{instance}}"),),
-              "Proposals as they are logged."),
+              "Bytes per second appended to the WAL."),
         Panel("Database file", LINES, "bytes", (
             ("etcd_mvcc_db_total_size_in_bytes{@}", "{{instance}} file"),
             ("etcd_mvcc_db_total_size_in_use_in_bytes{@}", "{{instance}} in use")),
-              "What lies between the two lines, a defragmentation gives back to the disk."),
+              "The gap is the space that defragmentation would reclaim."),
     )),
 ))
 
@@ -161,18 +161,18 @@ STORE = Dashboard("gatehouse-store", "Gatehouse / Store", "etcd_server_has_leade
         Panel("Keys", STAT, "short", (("max(etcd_debugging_mvcc_keys_total{@})", "keys"),), "Without old revisions.", width=6),
         Panel("Quota used", STAT, "percentunit",
               (("max(etcd_mvcc_db_total_size_in_bytes{@} / etcd_server_quota_backend_bytes{@})", "used"),),
-              "At 100 % the cluster refuses writes until it is compacted, defragmented and disarmed.", line=0.8, width=6),
+              "At 100%, writes are rejected until you compact, defragment and disarm the alarm.", line=0.8, width=6),
         Panel("Revision", STAT, "none", (("max(etcd_debugging_mvcc_current_revision{@})", "revision"),),
               "Grows by one with each write.", width=6),
         Panel("Revisions kept", STAT, "short",
               (("max(etcd_debugging_mvcc_current_revision{@} - etcd_debugging_mvcc_compact_revision{@})", "kept"),),
-              "Since the last compaction. What grows without end here lacks --auto-compaction-retention.", width=6),
+              "Since the last compaction. If this keeps growing, set --auto-compaction-retention.", width=6),
         Panel("Database and quota", LINES, "bytes", (
             ("etcd_mvcc_db_total_size_in_bytes{@}", "{{instance}} file"),
             ("etcd_mvcc_db_total_size_in_use_in_bytes{@}", "{{instance}} in use"),
-            ("max(etcd_server_quota_backend_bytes{@})", "quota")), "The file against --quota-backend-bytes."),
+            ("max(etcd_server_quota_backend_bytes{@})", "quota")), "Database size compared with --quota-backend-bytes."),
         Panel("Keys over time", LINES, "short", (("etcd_debugging_mvcc_keys_total{@}", "{{instance}}"),),
-              "Members that differ for long do not have the same data."),
+              "A lasting difference between members indicates inconsistent data."),
     )),
     ("Operations", (
         Panel("Puts, deletes, transactions", LINES, "ops", (
@@ -182,7 +182,7 @@ STORE = Dashboard("gatehouse-store", "Gatehouse / Store", "etcd_server_has_leade
         Panel("Ranges", LINES, "ops", ((rate("etcd_mvcc_range_total", "instance"), "{{instance}}"),),
               "Reads that each member answers."),
         Panel("Read transactions open", LINES, "short", (("etcd_mvcc_db_open_read_transactions{@}", "{{instance}}"),),
-              "Snapshots, hashes and long reads: while one is open, pages are not given back."),
+              "Snapshots, hashes and long reads: while one is open, freed pages cannot be reused."),
         Panel("Bytes put", LINES, "Bps", (("rate(etcd_debugging_mvcc_total_put_size_in_bytes{@}[$__rate_interval])", "{{instance}}"),),
               "Keys and values, before replication."),
     )),
@@ -192,12 +192,12 @@ STORE = Dashboard("gatehouse-store", "Gatehouse / Store", "etcd_server_has_leade
             ("max(etcd_debugging_mvcc_compact_revision{@})", "compacted")), "The gap is the history kept."),
         Panel("Keys removed by compaction", LINES, "ops",
               ((rate("etcd_debugging_mvcc_db_compaction_keys_total", "instance"), "{{instance}}"),),
-              "Revisions of keys, really."),
+              "Counts key revisions, not distinct keys."),
         Panel("Duration of a compaction", LINES, "ms",
               (("histogram_quantile(0.99, sum by (instance, le) (rate("
                 "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_bucket{@}[$__rate_interval])))",
                 "{{instance}} p99"),),
-              "The whole sweep, with its pauses."),
+              "Total duration, including pauses between batches."),
     )),
     ("Watchers", (
         Panel("Watchers and streams", LINES, "short", (
@@ -206,7 +206,7 @@ STORE = Dashboard("gatehouse-store", "Gatehouse / Store", "etcd_server_has_leade
         Panel("Slow watchers, events that wait", LINES, "short", (
             ("etcd_debugging_mvcc_slow_watcher_total{@}", "{{instance}} slow watchers"),
             ("etcd_debugging_mvcc_pending_events_total{@}", "{{instance}} events")),
-              "Watchers that have history to catch up with, and what is queued for clients that read slowly."),
+              "Watchers that are catching up, and events queued for slow clients."),
         Panel("Events", LINES, "ops", ((rate("etcd_debugging_mvcc_events_total", "instance"), "{{instance}}"),),
               "Sent to watchers: one write counts once for each."),
     )),
@@ -215,7 +215,7 @@ STORE = Dashboard("gatehouse-store", "Gatehouse / Store", "etcd_server_has_leade
             (f"sum by (instance) (rate(etcd_debugging_{name}_total{{@}}[$__rate_interval]))", "{{instance}} " + word)
             for name, word in (("lease_granted", "granted"), ("lease_revoked", "revoked"),
                                ("lease_renewed", "renewed"), ("server_lease_expired", "expired"))),
-              "Renewals are counted by the leader. Expired that jumps: clients died, or cannot reach it."),
+              "Renewals are counted by the leader. A spike in expirations means clients crashed or cannot reach it."),
     )),
 ))
 
@@ -224,75 +224,75 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", "gatehouse_proxy_build
         Panel("Proxies up", STAT, "none", (("sum(up{@})", "up"),), "Proxies that Prometheus reaches.", width=6),
         Panel("Fewest members in use", STAT, "none",
               (("min(sum by (instance, route) (gatehouse_proxy_upstream_healthy{@}))", "members"),),
-              "Of any proxy. 0: its clients get no answers.", width=6),
+              "Lowest number of healthy members on any proxy. At 0, it cannot forward requests.", width=6),
         Panel("Retries refused", STAT, "short",
               (("sum(increase(gatehouse_proxy_upstream_retries_refused_total{@}[1h]))", "refused"),),
-              "In the last hour, by the retry budget: many members failed at once.", width=6),
+              "Retries denied by the retry budget in the last hour. Indicates that several members failed at once.", width=6),
         Panel("Version", STAT, "none", (("count by (version) (gatehouse_proxy_build_info{@})", "{{version}}"),),
               "How many proxies run which version.", width=6),
         Panel("Upstream health", LINES, "none", (("gatehouse_proxy_upstream_healthy{@}", "{{instance}} {{route}} of {{endpoint}}"),),
-              "1: gets calls. 0: left out until it answers again."),
+              "1: healthy. 0: excluded from load balancing until it recovers."),
         Panel("Retries", LINES, "ops", (
             (rate("gatehouse_proxy_upstream_retries_total", "instance"), "{{instance}} sent again"),
             (rate("gatehouse_proxy_upstream_retries_refused_total", "instance"), "{{instance}} refused")),
-              "Only calls that cannot have run, or may run twice, are sent again."),
+              "Only calls that were never executed or are idempotent are retried."),
         Panel("Time of members to answer", LINES, "s",
               quantiles("gatehouse_proxy_upstream_request_duration_seconds", "endpoint", "{{endpoint}}"),
-              "Unary calls, by member: one that stands out is slow for all."),
+              "Latency of unary calls by member, across all proxies."),
         Panel("Calls to members", LINES, "reqps", (
             (rate("gatehouse_proxy_upstream_requests_total", "endpoint, code"), "{{endpoint}} {{code}}"),),
-              "By how they ended."),
+              "By member and status code."),
     )),
     ("Requests", (
         Panel("gRPC requests", LINES, "reqps",
               ((rate("grpc_server_handled_total", "grpc_service, grpc_method") + " > 0", "{{grpc_service}}/{{grpc_method}}"),),
-              "Of clients, by method."),
+              "Client requests by method."),
         Panel("gRPC requests that failed", LINES, "reqps",
               ((rate("grpc_server_handled_total", "grpc_method, grpc_code", ',grpc_code!="OK"'),
                 "{{grpc_method}} {{grpc_code}}"),), "By method and code.",
-              empty="the series of a code begins with the first call that ends so"),
+              empty="a status code has no series until a call returns it"),
         Panel("gRPC time to answer", LINES, "s",
               (("histogram_quantile(0.99, sum by (grpc_method, le) (rate(grpc_server_handling_seconds_bucket"
-                '{@,grpc_type="unary"}[$__rate_interval])))', "{{grpc_method}} p99"),), "Of unary calls, at the proxy."),
+                '{@,grpc_type="unary"}[$__rate_interval])))', "{{grpc_method}} p99"),), "Latency of unary calls, measured at the proxy."),
         Panel("Pending", LINES, "short", (
             ("sum by (instance, endpoint) (gatehouse_proxy_upstream_requests_in_flight{@})", "{{instance}} to {{endpoint}}"),
             ("sum by (instance) (gatehouse_proxy_rest_requests_in_flight{@})", "{{instance}} REST")),
-              "Calls and streams under way. Watches stay for long and are no backlog."),
+              "In-flight calls and streams. Watches are long-lived and do not indicate a backlog."),
     )),
     ("Mirrors: reads", (
         Panel("Answered from mirrors", STAT, "percentunit",
               (("sum(rate(gatehouse_proxy_cache_requests_total{@,result=~\"hit|stale_wait\"}[$__rate_interval]))"
                 " / sum(rate(gatehouse_proxy_cache_requests_total{@}[$__rate_interval]))", "answered"),),
-              "Of all range requests. The rest went to members.", width=6,
-              empty="0 / 0 while nobody reads"),
+              "Share of all range requests. The rest went to members.", width=6,
+              empty="there are no reads"),
         Panel("Mirrors that do not serve", STAT, "none",
               (("sum(1 - gatehouse_proxy_cache_serving{@})", "not serving"),),
-              "Their reads and watches go to members until the range is there.", width=6),
+              "Their reads and watches go to members until the mirror is loaded.", width=6),
         Panel("Keys mirrored", STAT, "short", (("sum(etcd_grpc_proxy_cache_keys_total{@})", "keys"),),
-              "In all proxies together.", width=6),
+              "Total across all proxies.", width=6),
         Panel("Memory of mirrors", STAT, "bytes", (("sum(gatehouse_proxy_cache_bytes{@})", "bytes"),),
-              "In all proxies together, about.", width=6),
+              "Approximate total across all proxies.", width=6),
         Panel("Range requests by source", LINES, "reqps",
               ((rate("gatehouse_proxy_cache_requests_total", "result"), "{{result}}"),),
-              "hit: at once. stale_wait: when the mirror had got to the revision that was asked for. miss and joined: a member's "
-              "answer, of its own or another's request. bypass: nothing a mirror may answer."),
+              "hit: served from a mirror. stale_wait: served after the mirror caught up. miss: forwarded to a member. "
+              "joined: shared another request's response. bypass: not eligible for a mirror."),
         Panel("Wait of linearizable reads", LINES, "s",
               quantiles("gatehouse_proxy_linearizable_wait_seconds", "instance", "{{instance}}"),
-              "Until the mirror has the revision that a member told: the network's round trip, when all is well."),
+              "Time until the mirror reaches the cluster's current revision; normally one network round trip."),
         Panel("Questions for the revision", LINES, "ops",
               ((rate("gatehouse_proxy_revision_probes_total", "instance"), "{{instance}}"),),
-              "One for all linearizable reads that wait at that moment: far below their number."),
+              "Requests for the current revision. Concurrent linearizable reads share one."),
         Panel("How far mirrors are behind", LINES, "short",
               (("max by (prefix, route) (gatehouse_proxy_cache_revision{@}) - on (prefix, route) group_right () "
                 "gatehouse_proxy_cache_revision{@}", "{{instance}} {{route}} {{prefix}}"),),
-              "In revisions, of the proxy that is furthest. One that stays behind has lost its watch."),
+              "Revisions behind the most up-to-date proxy. Persistent lag indicates a lost watch."),
         Panel("Lists and resumed watches", LINES, "ops", (
             (rate("gatehouse_proxy_cache_reloads_total", "instance"), "{{instance}} listed"),
             (rate("gatehouse_proxy_cache_watch_resumes_total", "instance"), "{{instance}} resumed")),
-              "A list at the start is normal; later ones mean that the members compact before a proxy is back."),
+              "A full load at startup is normal. Later ones mean that history was compacted before the watch resumed."),
         Panel("Mirrored keys", LINES, "short", (("etcd_grpc_proxy_cache_keys_total{@}", "{{instance}}"),), "By proxy."),
         Panel("Mirrors made by use", LINES, "short", (("gatehouse_proxy_mirrors_by_use{@}", "{{instance}}"),),
-              "Of ranges that are read or watched much. Which they are, and why, is on the proxy's page /debug/mirrors."),
+              "Automatic mirrors of frequently read or watched ranges. See /debug/mirrors on the proxy."),
     )),
     ("Mirrors: watches and leases", (
         Panel("Watchers", LINES, "short", (("sum by (instance, source) (gatehouse_proxy_watchers{@})", "{{instance}} from a {{source}}"),),
@@ -300,18 +300,18 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", "gatehouse_proxy_build
         Panel("Watchers to a watch at a member", LINES, "none",
               (('sum by (instance) (gatehouse_proxy_watchers{@,source="mirror"}) / '
                 "sum by (instance) (gatehouse_proxy_upstream_watches{@} > 0)", "{{instance}}"),),
-              "What the members are spared."),
+              "Client watchers served per upstream watch."),
         Panel("Events", LINES, "ops", (
             (rate("gatehouse_proxy_watch_events_in_total", "instance"), "{{instance}} from members"),
             (rate("gatehouse_proxy_watch_events_out_total", "instance"), "{{instance}} to watchers")),
-              "Each comes in once, however many watch."),
+              "Each event is received once, regardless of the number of watchers."),
         Panel("Slow watchers moved", LINES, "ops",
               ((rate("gatehouse_proxy_slow_watchers_moved_total", "instance"), "{{instance}}"),),
-              "They fell out of a mirror's window of history, and go on at a member."),
+              "Watchers moved to a member because they fell behind the mirror's retained history."),
         Panel("Keep-alives of leases", LINES, "ops", (
             (rate("gatehouse_proxy_lease_keepalives_in_total", "instance"), "{{instance}} from clients"),
             (rate("gatehouse_proxy_lease_keepalives_out_total", "instance"), "{{instance}} to members")),
-              "On one stream to the members."),
+              "Keep-alives are multiplexed on one upstream stream."),
     )),
     ("REST", (
         Panel("REST requests", LINES, "reqps",
@@ -319,17 +319,17 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", "gatehouse_proxy_build
         Panel("REST time to answer", LINES, "s",
               (("histogram_quantile(0.99, sum by (path, le) (rate("
                 "gatehouse_proxy_rest_request_duration_seconds_bucket{@}[$__rate_interval])))", "{{path}} p99"),),
-              "JSON both ways included."),
+              "Includes JSON decoding and encoding."),
     )),
     ("DNS", (
         Panel("DNS queries", LINES, "reqps", ((rate("gatehouse_proxy_dns_requests_total", "type, rcode"), "{{type}} {{rcode}}"),),
-              "With --dns-addr. SERVFAIL: the mirror of the names cannot be read."),
+              "With --dns-addr. SERVFAIL: the mirror of the DNS records cannot be read."),
         Panel("DNS time to answer", LINES, "s",
               (("histogram_quantile(0.99, sum by (instance, le) (rate("
                 "gatehouse_proxy_dns_request_duration_seconds_bucket{@}[$__rate_interval])))", "{{instance}} p99"),),
               "Within the proxy."),
         Panel("DNS messages dropped", LINES, "ops", ((rate("gatehouse_proxy_dns_dropped_total", "instance"), "{{instance}}"),),
-              "What came was no query, or the network took no answer."),
+              "Messages that were not queries, and responses that could not be sent."),
     )),
     ("Services of the hosts", (
         Panel("Instances that serve", LINES, "short",
@@ -337,7 +337,7 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", "gatehouse_proxy_build
                 "{{service}}"),), "Healthy and not drained."),
         Panel("Unhealthy for", LINES, "s",
               (("(time() - gatehouse_proxy_service_changed_timestamp_seconds{@}) * (1 - gatehouse_proxy_service_healthy{@})",
-                "{{service}} of {{service_instance}}"),), "On that host `gatehousectl service list` has what the last check said."),
+                "{{service}} of {{service_instance}}"),), "Run `gatehousectl service list` on that host for the last check result."),
         Panel("Files from templates", LINES, "short", (("gatehouse_proxy_template_current{@}", "{{instance}} {{file}}"),),
               "0: not rendered, or its check or its reload fails. The proxy's log says which."),
     )),
@@ -346,16 +346,16 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", "gatehouse_proxy_build
         Panel("New connections, failed handshakes", LINES, "ops", (
             (rate("gatehouse_proxy_client_connections_total", "instance"), "{{instance}} new"),
             (rate("gatehouse_proxy_client_handshake_failures_total", "instance"), "{{instance}} failed TLS")),
-              "Many new ones: clients that do not keep theirs."),
+              "A high rate means that clients are not reusing connections."),
         Panel("Client traffic", LINES, "Bps", (
             (rate("gatehouse_proxy_client_sent_bytes_total", "instance"), "{{instance}} sent"),
-            (rate("gatehouse_proxy_client_received_bytes_total", "instance"), "{{instance}} received")), "Before TLS."),
+            (rate("gatehouse_proxy_client_received_bytes_total", "instance"), "{{instance}} received")), "Excludes TLS overhead."),
         Panel("Memory", LINES, "bytes", (("process_resident_memory_bytes{@}", "{{instance}}"),), "Resident."),
         Panel("CPU", LINES, "percentunit", (("rate(process_cpu_seconds_total{@}[$__rate_interval])", "{{instance}}"),),
               "1 is one core."),
         Panel("File descriptors", LINES, "short", (
             ("process_open_fds{@}", "{{instance}} used"), ("process_max_fds{@}", "{{instance}} limit")),
-              "At the limit no client gets a connection."),
+              "New connections fail at the limit."),
     )),
 ))
 

@@ -71,15 +71,15 @@ set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 
 set(CPACK_COMPONENT_MEMBER_DESCRIPTION "etcd-compatible key-value store, one node of the cluster
 Gatehouse's member speaks etcd 3.7's gRPC, REST and peer protocols and reads and
-writes etcd's files: it takes etcd's place on the same data directory, and gives
-it back. The service is not started by the package.")
-set(CPACK_COMPONENT_PROXY_DESCRIPTION "per-host proxy for clusters of etcd v3
-Gatehouse's proxy takes the place of `etcd grpc-proxy` with the same flags, in
+writes etcd's files: it can replace etcd on the same data directory, and you can
+switch back. The service is not started by the package.")
+set(CPACK_COMPONENT_PROXY_DESCRIPTION "per-host proxy for etcd v3 clusters
+Gatehouse's proxy replaces `etcd grpc-proxy` with the same flags, in
 front of any etcd 3.4 to 3.7 cluster: gRPC and REST on one local port, health-
 aware balancing, metrics. The service is not started by the package.")
-set(CPACK_COMPONENT_TOOLS_DESCRIPTION "tools for clusters of Gatehouse and etcd
+set(CPACK_COMPONENT_TOOLS_DESCRIPTION "tools for Gatehouse and etcd clusters
 gatehouse-setup writes the settings of a cluster's members and proxies; the other
-tools drive and inspect any etcd v3 cluster.")
+tools manage and inspect any etcd v3 cluster.")
 foreach(component member proxy tools)
   string(TOUPPER ${component} upper)
   set(CPACK_DEBIAN_${upper}_PACKAGE_NAME gatehouse-${component})

@@ -1,4 +1,4 @@
-# A cluster of members: the alerts of etcd's mixin by their names, so that routes and silences that exist go on working.
+# Alerts on members. Names match etcd's mixin, so existing routes and silences keep working.
 groups:
   - name: etcd
     rules:
@@ -9,31 +9,31 @@ groups:
         for: 20m
         labels: {severity: warning}
         annotations:
-          summary: A member has been away for 20 minutes.
-          description: "{{ $value }} of {{ $labels.job }} cannot be reached, by Prometheus or by their peers."
-          action: Start it again; if its disk is lost, remove the member and add a new one before the next is lost too.
+          summary: A member has been down for 20 minutes.
+          description: "{{ $value }} member(s) of {{ $labels.job }} cannot be reached by Prometheus or by their peers."
+          action: Restart the member. If its disk is lost, replace the member before another one fails.
       - alert: etcdInsufficientMembers
         expr: sum by (job) (up{job=~".*etcd.*"}) < floor(count by (job) (up{job=~".*etcd.*"}) / 2) + 1
         for: 3m
         labels: {severity: critical}
         annotations:
           summary: Too few members for a quorum.
-          description: "Only {{ $value }} of {{ $labels.job }} answer: no write and no linearizable read succeeds."
-          action: Bring members back. Only when a majority is lost for good, restore from a snapshot.
+          description: "Only {{ $value }} member(s) of {{ $labels.job }} are up. Writes and linearizable reads fail."
+          action: Restart the failed members. Restore from a snapshot only if a majority is permanently lost.
       - alert: etcdNoLeader
         expr: etcd_server_has_leader{job=~".*etcd.*"} == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: A member knows of no leader.
-          description: "{{ $labels.instance }} of {{ $labels.job }} refuses what needs the quorum."
-          action: See whether its peers reach it, and whether they have a leader.
+          summary: A member has no leader.
+          description: "{{ $labels.instance }} of {{ $labels.job }} rejects requests that require a quorum."
+          action: Check whether its peers can reach it, and whether they have a leader.
       - alert: etcdHighNumberOfLeaderChanges
         expr: max by (job) (increase(etcd_server_leader_changes_seen_total{job=~".*etcd.*"}[15m])) >= 4
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The leader changes again and again.
+          summary: The leader changes frequently.
           description: "{{ $value | humanize }} changes in {{ $labels.job }} within 15 minutes; writes stop for each."
           action: "Look for a slow disk, a busy machine or a bad network; then see whether --election-timeout is too short."
       - alert: etcdHighNumberOfFailedGRPCRequests
@@ -41,17 +41,17 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: &failed
-          summary: Requests fail through no fault of their clients.
+          summary: Requests are failing with server errors.
           description: >-
             {{ $value | humanize }} % of {{ $labels.grpc_service }}/{{ $labels.grpc_method }} on {{ $labels.instance }}.
-          action: The dashboard tells the codes; the member's log, the reason.
+          action: Check the dashboard for the status codes and the member's log for the cause.
       - alert: etcdHighNumberOfFailedGRPCRequests
         expr: 100 * instance_method:grpc_server_handled_faults:ratio_rate5m{job=~".*etcd.*"} > 5
         for: 5m
         labels: {severity: critical}
         annotations: *failed
       - alert: etcdGRPCRequestsSlow
-        # Defragment stops the member for as long as it takes, and who calls it knows.
+        # Defragment is expected to be slow.
         expr: >-
           histogram_quantile(0.99, sum by (job, instance, grpc_service, grpc_method, le) (rate(grpc_server_handling_seconds_bucket{job=~".*etcd.*",grpc_type="unary",grpc_method!="Defragment"}[5m])))
           > 0.15
@@ -62,7 +62,7 @@ groups:
           description: >-
             One in a hundred of {{ $labels.grpc_service }}/{{ $labels.grpc_method }} on {{ $labels.instance }} takes
             {{ $value | humanizeDuration }} or longer.
-          action: "Disk first (fsync percentiles), then peers' round trips, then what the clients ask."
+          action: "Check fsync latency, then peer round-trip times, then the clients' requests."
       - alert: etcdMemberCommunicationSlow
         expr: >-
           histogram_quantile(0.99, sum by (job, instance, To, le) (rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~".*etcd.*"}[5m])))
@@ -70,17 +70,17 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Two members are far from each other.
+          summary: Latency between two members is high.
           description: "From {{ $labels.instance }} to {{ $labels.To }} and back takes {{ $value | humanizeDuration }}."
-          action: "Every write pays it once. If the distance is meant, --heartbeat-interval and --election-timeout must know."
+          action: "This delays writes. If the latency is expected, tune --heartbeat-interval and --election-timeout."
       - alert: etcdHighNumberOfFailedProposals
         expr: rate(etcd_server_proposals_failed_total{job=~".*etcd.*"}[15m]) > 5
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: Writes do not get through consensus.
-          description: "{{ $value | humanize }} a second on {{ $labels.instance }}, for a quarter of an hour."
-          action: They are lost with their leader or time out. See leader changes and the disk.
+          summary: Raft proposals are failing.
+          description: "{{ $value | humanize }} failures per second on {{ $labels.instance }} for 15 minutes."
+          action: Proposals fail on leader loss or timeout. Check leader changes and disk latency.
       - alert: etcdHighFsyncDurations
         expr: instance:etcd_disk_wal_fsync_duration_seconds:p99_5m > 0.5
         for: 10m
@@ -88,7 +88,7 @@ groups:
         annotations: &fsync
           summary: The WAL's disk is slow.
           description: "One fsync in a hundred on {{ $labels.instance }} takes {{ $value | humanizeDuration }}; 10 ms is good."
-          action: Find who else writes to that disk, or give the member a better one.
+          action: Check for other processes writing to the disk, or move the member to a faster one.
       - alert: etcdHighFsyncDurations
         expr: instance:etcd_disk_wal_fsync_duration_seconds:p99_5m > 1
         for: 10m
@@ -101,7 +101,7 @@ groups:
         annotations:
           summary: The store's disk is slow.
           description: "One commit in a hundred on {{ $labels.instance }} takes {{ $value | humanizeDuration }}."
-          action: As for slow fsyncs. A large backlog of compaction does it, too.
+          action: Check for a slow or busy disk, or a large compaction backlog.
       - alert: etcdDatabaseQuotaLowSpace
         expr: 100 * instance:etcd_mvcc_db_quota_used:ratio > 95
         for: 10m
@@ -118,8 +118,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The database will reach its quota within four hours.
-          description: "{{ $labels.instance }} heads for {{ $value | humanize1024 }}B."
-          action: Find who writes so much, and see that --auto-compaction-retention is set.
+          description: "{{ $labels.instance }} is projected to reach {{ $value | humanize1024 }}B."
+          action: Identify the clients that write the most, and check that --auto-compaction-retention is set.
       - alert: etcdDatabaseHighFragmentationRatio
         expr: >-
           etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*etcd.*"} / etcd_mvcc_db_total_size_in_bytes{job=~".*etcd.*"} < 0.5

@@ -1,4 +1,4 @@
-# What no rule of etcd's covers: the proxies on the way to the members.
+# Alerts on proxies.
 groups:
   - name: gatehouse-proxy
     rules:
@@ -8,8 +8,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A proxy does not answer.
-          description: "What speaks to {{ $labels.instance }} has no cluster."
-          action: Its unit's log tells why it ended; clients may be given a member meanwhile.
+          description: "Clients of {{ $labels.instance }} cannot reach the cluster."
+          action: Check the unit's log for the cause. Until it is fixed, clients can connect to a member directly.
       - alert: GatehouseProxyNoMember
         expr: instance_route:gatehouse_proxy_upstream_healthy:sum == 0
         for: 1m
@@ -17,40 +17,40 @@ groups:
         annotations:
           summary: A proxy reaches none of the members.
           description: "{{ $labels.instance }} refuses every call{{ with $labels.route }} of its route {{ . }}{{ end }}."
-          action: "If the members are well: its --endpoints, certificates and network."
+          action: "If the members are healthy, check the proxy's --endpoints, certificates and network."
       - alert: GatehouseProxyMemberLeftOut
         expr: gatehouse_proxy_upstream_healthy == 0 and on (job, instance, route) instance_route:gatehouse_proxy_upstream_healthy:sum > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: A proxy has left a member out for ten minutes.
-          description: "{{ $labels.endpoint }}, by {{ $labels.instance }}. The others carry its share."
-          action: If other proxies use it, it is the way between these two; else it is the member.
+          summary: A proxy has considered a member unhealthy for ten minutes.
+          description: "{{ $labels.endpoint }} is excluded by {{ $labels.instance }}. Other members handle its requests."
+          action: If other proxies can use the member, check the network path. Otherwise check the member.
       - alert: GatehouseProxyFailedRequests
         expr: 100 * instance_method:grpc_server_handled_faults:ratio_rate5m{job=~".*gatehouse-proxy.*"} > 5
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: Requests through a proxy fail through no fault of their clients.
+          summary: Requests through a proxy are failing with server errors.
           description: >-
             {{ $value | humanize }} % of {{ $labels.grpc_service }}/{{ $labels.grpc_method }} on {{ $labels.instance }}.
-          action: The proxy's dashboard tells whether one member, one proxy or all are concerned.
+          action: Check the proxy dashboard to see which members and proxies are affected.
       - alert: GatehouseProxyFailedRestRequests
         expr: 100 * instance:gatehouse_proxy_rest_requests_failed:ratio_rate5m > 5
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: REST requests fail through no fault of their clients.
+          summary: REST requests are failing with server errors.
           description: "{{ $value | humanize }} % on {{ $labels.instance }}."
-          action: The proxy's log has a line for each.
+          action: The proxy's log records each failed request.
       - alert: GatehouseProxyRetryBudgetSpent
         expr: increase(gatehouse_proxy_upstream_retries_refused_total[5m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A proxy gives up calls it could have sent again.
-          description: "{{ $value | humanize }} in five minutes on {{ $labels.instance }}: the budget for retries is spent."
-          action: Several members fail at once; sending more would not help them. Look at the members.
+          summary: A proxy has exhausted its retry budget.
+          description: "{{ $value | humanize }} retries were denied in five minutes on {{ $labels.instance }}."
+          action: Check the members; several are failing at once.
       - alert: GatehouseProxyMemberSlow
         expr: >-
           histogram_quantile(0.99, sum by (job, endpoint, le) (rate(gatehouse_proxy_upstream_request_duration_seconds_bucket[5m])))
@@ -60,55 +60,55 @@ groups:
         annotations:
           summary: A member is slow, as seen by the proxies.
           description: "One call in a hundred to {{ $labels.endpoint }} takes {{ $value | humanizeDuration }}."
-          action: If its own histogram is fine, it is the network in between.
+          action: If the latency that the member reports is normal, check the network.
       - alert: GatehouseProxyHandshakesFail
         expr: rate(gatehouse_proxy_client_handshake_failures_total[5m]) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: Clients fail to make TLS connections.
-          description: "{{ $value | humanize }} a second on {{ $labels.instance }}."
-          action: A certificate has run out, or a client has the wrong CA; the log names the peer and the reason.
+          description: "{{ $value | humanize }} failures per second on {{ $labels.instance }}."
+          action: A certificate has expired, or a client has the wrong CA; the log names the peer and the reason.
       - alert: GatehouseProxyDescriptorsLow
         expr: process_open_fds{job=~".*gatehouse-proxy.*"} / process_max_fds{job=~".*gatehouse-proxy.*"} > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A proxy runs out of file descriptors.
+          summary: A proxy is running out of file descriptors.
           description: "{{ $value | humanizePercentage }} of them on {{ $labels.instance }} are open."
-          action: "LimitNOFILE= of its unit; and find who opens so many connections."
+          action: "Raise LimitNOFILE= in the unit, and identify the clients with the most connections."
       - alert: GatehouseProxyMirrorNotServing
         expr: gatehouse_proxy_cache_serving == 0 and on (job, instance, route) instance_route:gatehouse_proxy_upstream_healthy:sum > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: A mirror has not served for ten minutes, though members are reached.
+          summary: A mirror has not served for ten minutes, although members are reachable.
           description: "Reads and watches of {{ $labels.prefix }} on {{ $labels.instance }} go to the members."
           action: >-
-            Its log tells why the list or the watch fails: no permission for the range, or more keys than the proxy's limit of
+            Check the proxy's log. Typical causes are missing read permission for the range and too little mirror
             memory.
       - alert: GatehouseProxyMirrorReloads
         expr: increase(gatehouse_proxy_cache_reloads_total[30m]) > 10
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A proxy lists its mirrors again and again.
-          description: "{{ $value | humanize }} times in half an hour on {{ $labels.instance }}: each is the whole range."
+          summary: A proxy is reloading its mirrors repeatedly.
+          description: "{{ $value | humanize }} full reloads in 30 minutes on {{ $labels.instance }}."
           action: >-
-            The members compact before its watch is back: a longer --auto-compaction-retention, or a better network between them.
+            History is compacted before the watch resumes. Increase --auto-compaction-retention or check the network.
       - alert: GatehouseServiceUnhealthy
         expr: gatehouse_proxy_service_healthy + gatehouse_proxy_service_drained == 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: A service of a host has failed its checks for five minutes.
-          description: "{{ $labels.service }} of {{ $labels.service_instance }}, by {{ $labels.instance }}: nobody is sent there."
-          action: "On that host `gatehousectl service list` has what its last check said."
+          description: "{{ $labels.service }} of {{ $labels.service_instance }}, checked by {{ $labels.instance }}, is out of rotation."
+          action: "Run `gatehousectl service list` on that host for the last check result."
       - alert: GatehouseTemplateOutOfDate
         expr: gatehouse_proxy_template_current == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A file has not followed its template for five minutes.
-          description: "{{ $labels.file }} on {{ $labels.instance }}: its program works with old keys and services."
+          summary: A file rendered from a template has been out of date for five minutes.
+          description: "{{ $labels.file }} on {{ $labels.instance }}: its consumer is using stale keys and services."
           action: The proxy's log names the step that fails (keys, template, check or reload), with the command's output.

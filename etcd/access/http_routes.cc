@@ -53,7 +53,7 @@ std::optional<web::Answer> HttpRoute::refusal(const http::ServerStream& stream) 
   }
   const std::string text =
       std::string(path) +
-      " is for programs of this host, by loopback or Unix socket, not through a reverse proxy";
+      " is only available over loopback or a Unix socket, and not through a reverse proxy";
   if (!json_errors) return web::text_error(403, text);
   web::Answer answer;
   answer.status = 403;

@@ -65,7 +65,7 @@ Result<Declaration> declaration_of(const Settings& entry, const std::string& hos
                                    bool of_root) {
   Declaration service;
   service.name = dns::fold(entry.string("name"));
-  if (service.name.empty()) return invalid_argument("an entry without a name");
+  if (service.name.empty()) return invalid_argument("an entry needs a name");
   service.instance = entry.string("instance");
   if (service.instance.empty()) service.instance = host_name;
   if (service.instance.find('.') != std::string::npos) service.owner = dns::fold(host_name);
@@ -145,7 +145,7 @@ Result<DeclaredFile> read_declarations(const std::string& path, const std::strin
   take_entries(*templates, path, "templates", rendered, file.templates, file.mistakes);
   if (!has_options) {
     for (const std::string& place : services->unknown_keys) {
-      file.mistakes.push_back(place + ": unknown key; services stand below \"services:\"");
+      file.mistakes.push_back(place + ": unknown key; declare services under \"services:\"");
     }
   }
   return file;

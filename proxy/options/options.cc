@@ -122,8 +122,8 @@ class Translator {
       options_.client_tls = std::move(tls);
     } else if (!tls.trusted_ca_file.empty()) {
       wrong("trusted-ca-file",
-            "--trusted-ca-file needs --cert-file and --key-file, or --auto-tls: clients show "
-            "certificates to a server with TLS only");
+            "--trusted-ca-file needs --cert-file and --key-file, or --auto-tls: client "
+            "certificates require TLS");
     }
   }
 
@@ -153,7 +153,7 @@ class Translator {
 
   void listening() {
     const std::vector<std::string>& addresses = settings_.list("listen-addr");
-    if (addresses.empty()) wrong("listen-addr", "--listen-addr names no address");
+    if (addresses.empty()) wrong("listen-addr", "--listen-addr must not be empty");
     add_listeners("--listen-addr", addresses, options_.listen_addresses, mistakes_);
     options_.listen_addr = config::value_text(config::Type::kList, config::Value(addresses));
     options_.listen_addr_given = settings_.is_set("listen-addr");
@@ -191,10 +191,11 @@ class Translator {
     }
     if (!options_.resolver_prefix.empty() && options_.advertise_client_url.empty()) {
       wrong("resolver-prefix",
-            "invalid advertise-client-url \"\": --resolver-prefix makes it known to clients");
+            "invalid advertise-client-url \"\": --resolver-prefix needs an address to register");
     }
     if (!options_.resolver_prefix.empty() && options_.nowhere()) {
-      wrong("resolver-prefix", "--resolver-prefix needs --endpoints: the record is kept there");
+      wrong("resolver-prefix",
+            "--resolver-prefix needs --endpoints: the proxy registers in that cluster");
     }
   }
 
@@ -215,7 +216,7 @@ class Translator {
                   mistakes);
     if (item.list("hosts").empty() && item.list("listen-addr").empty() &&
         !mistakes.is_unread("hosts")) {
-      mistakes.add("name", place + " needs hosts or listen-addr: no client would get there");
+      mistakes.add("name", place + " needs hosts or listen-addr: the route is unreachable");
     }
     Translator translator(item, place + ".", &options_, &mistakes);
     translator.destination();
@@ -298,7 +299,7 @@ class Translator {
       options_.endpoints.clear();  // nobody expects the rest to go to the default's member
     }
     if (options_.nowhere() && !has_routes) {
-      wrong("endpoints", called("endpoints") + " names no member");
+      wrong("endpoints", called("endpoints") + " must not be empty");
     }
     Named seen;
     for (const std::string& text : options_.endpoints) {
@@ -369,7 +370,7 @@ class Translator {
       options_.user.resize(colon);
     }
     if (options_.user.empty()) {
-      wrong("user", called("user") + " names nobody");
+      wrong("user", called("user") + " needs a user name");
     } else if (options_.password.empty()) {
       wrong("user", called("user") + " needs a password: name:password, or " + called("password"));
     }
@@ -406,7 +407,7 @@ class Translator {
     }
     if (all && options_.mirror_prefixes.size() > 1) {
       wrong("mirror",
-            called("mirror") + ": * has all keys, other prefixes beside it make no sense");
+            called("mirror") + ": * mirrors all keys and cannot be combined with prefixes");
     }
     options_.mirror_by_use = settings_.boolean("mirror-by-use");
     options_.mirror_idle_timeout = duration("mirror-idle-timeout");
@@ -418,7 +419,7 @@ class Translator {
     if (options_.mirror_prefixes.empty()) options_.mirror_dir.clear();
     if (settings_.is_set("mirror-dir") && options_.mirror_prefixes.empty()) {
       wrong("mirror-dir", called("mirror-dir") + " needs " + called("mirror") +
-                              ": mirrors made by use are not kept");
+                              ": automatic mirrors are not saved");
     }
     options_.max_stale = duration("max-stale");
     if (settings_.is_set("experimental-leasing-prefix") &&
@@ -442,7 +443,7 @@ class Translator {
       if (zone) {
         options_.dns.names.push_back(*std::move(zone));
       } else {
-        wrong("dns-zones", "--dns-zones: \"" + text + "\" is no domain name");
+        wrong("dns-zones", "--dns-zones: \"" + text + "\" is not a valid domain name");
       }
     }
     const std::string& text = settings_.string("dns-addr");
@@ -457,7 +458,7 @@ class Translator {
       wrong("dns-addr", "--dns-addr needs --dns-zones: the domains to answer for");
     }
     if (options_.nowhere()) {
-      wrong("dns-addr", "--dns-addr needs --endpoints: the keys of the names are there");
+      wrong("dns-addr", "--dns-addr needs --endpoints: DNS records are read from that cluster");
     }
     options_.dns_address = *std::move(address);
   }
@@ -523,7 +524,7 @@ class Translator {
       wrong("audit-log-reads", "--audit-log-reads requires --audit-log");
     }
     options_.log.outputs = settings_.list("log-outputs");
-    if (options_.log.outputs.empty()) wrong("log-outputs", "--log-outputs names no output");
+    if (options_.log.outputs.empty()) wrong("log-outputs", "--log-outputs must not be empty");
     if (mistakes_.all().empty()) effective();
     options_.warnings.insert(options_.warnings.begin(), settings_.warnings().begin(),
                              settings_.warnings().end());

@@ -22,9 +22,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: etcd}
             exp_annotations:
-              summary: A member has been away for 20 minutes.
-              description: 1 of etcd cannot be reached, by Prometheus or by their peers.
-              action: Start it again; if its disk is lost, remove the member and add a new one before the next is lost too.
+              summary: A member has been down for 20 minutes.
+              description: 1 member(s) of etcd cannot be reached by Prometheus or by their peers.
+              action: Restart the member. If its disk is lost, replace the member before another one fails.
 
   - name: Prometheus reaches all members, one of them is not reached by its peers
     interval: 1m

@@ -89,7 +89,7 @@ def test(build, work):
         services.kill()
 
     said = debian.run("apt-get", "-qq", "remove", "-y", *package_names())
-    expect("the data in /var/lib/gatehouse stay" in said, True)
+    expect("the data in /var/lib/gatehouse is kept" in said, True)
     expect((root / STATE / "default/member").is_dir(), True)
     expect((root / MEMBER_SETTINGS).exists(), True)
     expect([path for path in debian.files("gatehouse") if path.startswith("/usr/")], [])

@@ -21,7 +21,7 @@ TREE = "root/gatehouse"
 COMMAND = "examples/quickstart --once"
 # Other tests run beside this one: the compiler takes what they leave. What is started then, is served as usual.
 COMPILER_NICENESS, BUILT = 10, "Built release"
-ANSWERED = ("/v3/kv/range", "/v3/watch", "gatehousectl", "kill -9 of the leader", "is started again")
+ANSWERED = ("/v3/kv/range", "/v3/watch", "gatehousectl", "kill -9 of the leader", "restarted and caught up")
 # Mounts of a space of its own and processes that end with the first of them: nothing of it is left, whatever happens.
 ENTER = """
 mount -t proc proc "$1/proc"
@@ -53,7 +53,7 @@ def test(release, root):
     link_packages(fetched, cache)
 
     code, lines = quickstart(root)
-    if code != 0 or not lines[-1].endswith("all answers are as they should be"):
+    if code != 0 or not lines[-1].endswith("all checks passed"):
         raise AssertionError(f"{COMMAND} on a bare {release} ended with {code}")
     answers = [line for line in lines if line.startswith("ok  ")]
     for answered in ANSWERED:

@@ -76,7 +76,7 @@ Status check_options(const Options& options) {
   GATEHOUSE_RETURN_IF_ERROR(within("--lease-ttl", options.lease_ttl_s, 1, 9'000'000'000));
   GATEHOUSE_RETURN_IF_ERROR(within("--rounds", options.rounds, 1, kMaxRounds));
   if (options.requests == 0 && options.duration_ms == 0) {
-    return invalid_argument("--duration: a round of no length measures nothing");
+    return invalid_argument("--duration: must be at least 1ms");
   }
   if (options.cert_file.empty() != options.key_file.empty()) {
     return invalid_argument("--cert and --key go together");
@@ -99,7 +99,7 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
 
   CLI::App app("Generates closed-loop load on an etcd v3 endpoint, or compares two.",
                "gatehouse-bench");
-  std::string operations = "what to do, one of:";
+  std::string operations = "workload, one of:";
   std::vector<std::string> names;
   for (const OperationName& known : kOperations) {
     operations += "\n  " + std::string(known.name) + ": " + std::string(known.what);
@@ -122,7 +122,7 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   app.add_option("--prefix", options.keys.prefix, "key prefix")->capture_default_str();
   app.add_option("--range-keys", options.range_keys, "keys per range request")
       ->capture_default_str();
-  app.add_flag("--serializable", options.serializable, "reads need not be linearizable");
+  app.add_flag("--serializable", options.serializable, "use serializable reads");
   app.add_option("--watchers", options.watchers, "watchers of the prefix, over all streams")
       ->capture_default_str();
   app.add_option("--writers", options.writers, "puts in flight while watching")
@@ -136,7 +136,7 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   app.add_option("--requests", options.requests, "end a round after this many requests");
   app.add_option("--pause-ms", options.pause_ms, "pause after each response");
   app.add_option("--warm-up", warm_up, "unmeasured load before each round")->capture_default_str();
-  app.add_option("--rounds", rounds, "default: 1, with --vs 5");
+  app.add_option("--rounds", rounds, "number of rounds (default: 1, or 5 with --vs)");
   app.add_option("--cacert", options.ca_file,
                  "CA bundle for https endpoints (default: the system's)");
   app.add_option("--cert", options.cert_file, "client certificate");

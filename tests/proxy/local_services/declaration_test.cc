@@ -123,7 +123,7 @@ TEST_F(DeclarationTest, WrongEntriesLeaveTheOthers) {
                   "F:10: services[8].address: invalid value \"a:1\": must be an IP address or "
                   "a host name, without a port",
                   "F:11: services: expected a mapping of keys to values for each item",
-                  "F:5: services: an entry without a name",
+                  "F:5: services: an entry needs a name",
                   "F:6: services: portless needs a port, or \"check: none\""));
 }
 
@@ -133,7 +133,7 @@ TEST_F(DeclarationTest, OtherKeysAreThoseOfTheProxysFile) {
   EXPECT_THAT(mistakes_, IsEmpty());
   read("service: [{name: a, port: 1}]\n");
   EXPECT_THAT(mistakes_,
-              ElementsAre("F:1: service: unknown key; services stand below \"services:\""));
+              ElementsAre("F:1: service: unknown key; declare services under \"services:\""));
   read("services: [{name: a\n");
   EXPECT_THAT(mistakes_, ElementsAre(::testing::StartsWith("F:2: ")));
 }

@@ -104,7 +104,7 @@ TEST(Options, OfDns) {
   EXPECT_EQ(options({"--dns-prefix=/names/"}).dns.prefix, "/names");
   EXPECT_THAT(failure(etcd({"--dns-addr=:1053"})), HasSubstr("--dns-addr needs --dns-zones"));
   EXPECT_THAT(failure(etcd({"--dns-zones=a..b"})),
-              HasSubstr("--dns-zones: \"a..b\" is no domain name"));
+              HasSubstr("--dns-zones: \"a..b\" is not a valid domain name"));
   for (const char* address : {"unix:/run/dns", "https://127.0.0.1:53", "http://127.0.0.1:53"}) {
     EXPECT_THAT(failure(etcd({std::string("--dns-addr=") + address, "--dns-zones=local"})),
                 HasSubstr("DNS takes host:port only"));
@@ -283,8 +283,8 @@ TEST(Options, AUserHasAPasswordThatIsNotShown) {
   EXPECT_EQ(options({}, {"GATEHOUSE_PROXY_USER=root:x"}).password, "x");
   EXPECT_EQ(options({}).user, "");
   EXPECT_EQ(failure({"--user=root"}), "--user needs a password: name:password, or --password");
-  EXPECT_EQ(failure({"--user=:secret"}), "--user names nobody");
-  EXPECT_EQ(failure({"--password=secret"}), "--user names nobody");
+  EXPECT_EQ(failure({"--user=:secret"}), "--user needs a user name");
+  EXPECT_EQ(failure({"--password=secret"}), "--user needs a user name");
 }
 
 TEST(Options, FlagBeatsEnvironmentBeatsFile) {
@@ -318,7 +318,7 @@ TEST(Options, ListenOnSeveralAddressesAndUnixSockets) {
   EXPECT_EQ(o.listen_addr, "127.0.0.1:1,[::1]:2,unix:///run/p.sock,:0,:0");
   EXPECT_EQ(failure({"--listen-addr=a:1,a:1"}), "--listen-addr names a:1 twice");
   EXPECT_EQ(failure({"--listen-addr=unix:/a,unix:/a"}), "--listen-addr names unix:/a twice");
-  EXPECT_EQ(failure({"--listen-addr="}), "--listen-addr names no address");
+  EXPECT_EQ(failure({"--listen-addr="}), "--listen-addr must not be empty");
   EXPECT_EQ(failure({"--listen-addr=localhost"}),
             "--listen-addr: address \"localhost\": missing port");
   EXPECT_EQ(failure({"--listen-addr=a:1,,b:2"}), "--listen-addr: address \"\": is empty");
@@ -329,7 +329,7 @@ TEST(Options, EndpointsMayHaveAnyFormThatEtcdsClientTakes) {
       options({"--endpoints=a:1,http://b:2,https://c:3,unix:///run/m.sock,[::1]:2379"});
   EXPECT_EQ(o.endpoints.size(), 5U);
   EXPECT_FALSE(o.tls_unless_stated);  // an https:// endpoint needs no file: the system's roots
-  EXPECT_EQ(failure({"--endpoints="}), "--endpoints names no member");
+  EXPECT_EQ(failure({"--endpoints="}), "--endpoints must not be empty");
   EXPECT_EQ(failure({"--endpoints=a:1,a:1"}), "--endpoints names a:1 twice");
   EXPECT_EQ(failure({"--endpoints=ftp://a:1"}),
             "--endpoints: address \"ftp://a:1\": unknown scheme (http, https, unix or unixs)");
@@ -496,7 +496,7 @@ TEST(Options, RefuseValuesOutOfRange) {
     EXPECT_EQ(cobra.code, 1) << flag;
     EXPECT_THAT(cobra.text, StartsWith("Error: invalid argument ")) << flag;
   }
-  EXPECT_EQ(failure({"--log-outputs="}), "--log-outputs names no output");
+  EXPECT_EQ(failure({"--log-outputs="}), "--log-outputs must not be empty");
   EXPECT_THAT(failure({"--advertise-client-url=nonsense"}), StartsWith("--advertise-client-url: "));
   EXPECT_EQ(options({"--advertise-client-url="}).advertise_client_url, "");
 }

@@ -82,7 +82,7 @@ TEST(RouteOptions, BesideRoutesNothingGoesToMembersThatNobodyNamed) {
   }
   EXPECT_THAT(options({alone.flag(), "--endpoints=b:1"}).endpoints, ElementsAre("b:1"));
   EXPECT_EQ(failure({alone.flag(), "--resolver-prefix=/r", "--resolver-ttl=60"}),
-            "--resolver-prefix needs --endpoints: the record is kept there");
+            "--resolver-prefix needs --endpoints: the proxy registers in that cluster");
 
   // A domain that names the program's members does not name those of a route with its own.
   const Options discovered = options({alone.flag(), "--discovery-srv=example.com"});
@@ -121,14 +121,14 @@ TEST(RouteOptions, WrongRoutesAreToldByTheirPlace) {
   EXPECT_EQ(wrong(a + "  endpoints: b\n"), ":5: routes[1].endpoints: address \"b\": missing port");
   EXPECT_EQ(wrong(a + "  endpoints: [\"b:0\"]\n"),
             ":5: routes[1].endpoints: \"b:0\" needs a host and a port");
-  EXPECT_EQ(wrong(a + "  endpoints: []\n"), ":5: routes[1].endpoints names no member");
-  EXPECT_EQ(wrong(a), "routes[1].endpoints names no member");
+  EXPECT_EQ(wrong(a + "  endpoints: []\n"), ":5: routes[1].endpoints must not be empty");
+  EXPECT_EQ(wrong(a), "routes[1].endpoints must not be empty");
   const std::string b = a + "  endpoints: b:1\n";
   EXPECT_EQ(wrong(b + "  cert: /c\n"),
             ":6: routes[1].cert needs routes[1].key: a certificate and its key go together");
   EXPECT_EQ(wrong(b + "  mirror: [a, a]\n"), ":6: routes[1].mirror names a twice");
   EXPECT_EQ(wrong(b + "  mirror: [a, \"*\"]\n"),
-            ":6: routes[1].mirror: * has all keys, other prefixes beside it make no sense");
+            ":6: routes[1].mirror: * mirrors all keys and cannot be combined with prefixes");
   EXPECT_EQ(wrong(b + "  advertise-client-url: x\n"),
             ":6: routes[1].advertise-client-url: address \"x\": missing port");
   EXPECT_EQ(
@@ -146,7 +146,7 @@ TEST(RouteOptions, WrongRoutesAreToldByTheirPlace) {
             ":1: routes[0].name: invalid value \"a b\": must be of letters, digits, '-', '_' and "
             "'.'");
   EXPECT_EQ(wrong("routes: [{name: a}]\n"),
-            ":1: routes[0] needs hosts or listen-addr: no client would get there");
+            ":1: routes[0] needs hosts or listen-addr: the route is unreachable");
   for (const std::string host : {"a:1", "http://a", "*.a", "", "::1"}) {
     EXPECT_EQ(wrong("routes: [{name: a, hosts: [\"" + host + "\"]}]\n"),
               ":1: routes[0].hosts: \"" + host + "\" must be a host name without a port");
