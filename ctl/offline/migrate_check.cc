@@ -204,7 +204,7 @@ class ClusterCheck {
     pb::AuthenticateResponse ignored;
     const Status login = in_.client().call(rpc::kAuthenticate, {}, &ignored);
     if (etcd::errors::kAuthNotEnabled.matches(login)) return false;
-    if (login.ok() || etcd::errors::kAuthFailed.matches(login)) return true;
+    if (login.ok() || etcd::errors::kLoginFailed.matches(login)) return true;
     return login;
   }
 
@@ -235,10 +235,10 @@ class ClusterCheck {
     std::string content;
     const Exit read = read_file(path, content);
     if (!read.ok()) return add(Verdict::kProblem, "flags", read.message);
-    const Result<std::string> text = plain_text(content);
-    if (!text.ok()) return add(Verdict::kProblem, "flags", path + ": " + text.status().message());
+    const Result<PlainText> plain = plain_text(content);
+    if (!plain.ok()) return add(Verdict::kProblem, "flags", path + ":" + plain.status().message());
     std::vector<std::string> variables;
-    std::istringstream lines(*text);
+    std::istringstream lines(plain->text);
     for (std::string padded; std::getline(lines, padded);) {
       std::string line(trim(padded));
       if (!line.starts_with("ETCD_")) continue;
