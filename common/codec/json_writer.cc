@@ -3,10 +3,7 @@
 #include <cmath>
 
 #include "common/base/check.h"
-
-#define RAPIDJSON_ASSERT(condition) CHECK(condition)
-#include <rapidjson/stringbuffer.h>
-#include <rapidjson/writer.h>
+#include "common/codec/rapidjson.h"
 
 namespace gatehouse::codec {
 

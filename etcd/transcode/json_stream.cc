@@ -1,12 +1,12 @@
 #include "etcd/transcode/json_stream.h"
 
 #include <google/protobuf/descriptor.h>
-#include <rapidjson/writer.h>
 
 #include <charconv>
 #include <vector>
 
 #include "common/codec/base64.h"
+#include "common/codec/rapidjson.h"
 #include "etcd/transcode/json_output.h"
 
 namespace gatehouse::transcode {
