@@ -58,7 +58,7 @@ Command endpoint_commands() {
            .summary = "Prints each endpoint's status",
            .details =
                "Prints each endpoint's status: endpoint, id, version, storage version, size of "
-               "the database, size in use, share not in use, quota, is leader, is learner, "
+               "the database, size in use, percentage not in use, quota, is leader, is learner, "
                "raft term, raft index, raft applied index, errors, downgrade target, "
                "downgrade enabled.",
            .run = run_endpoint_status},

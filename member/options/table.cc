@@ -103,7 +103,7 @@ OptionList of_the_member() {
       {"max-request-bytes", Type::kUint64, "1572864", group,
        "maximum size of a client request, in bytes"},
       {"response-memory-bytes", Type::kBytes, "0", group,
-       "memory for large responses that cannot be streamed, beyond which they wait; 0 means 1/16 "
+       "memory budget for large responses that cannot be streamed; 0 means 1/16 "
        "of the available memory, between 16 and 128 MiB"},
       {.name = "response-stall-timeout",
        .type = Type::kDuration,

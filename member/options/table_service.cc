@@ -169,7 +169,7 @@ OptionList logging() {
        .validate = log_level_rule},
       {"log-format", Type::kString, "json", group, "log output format: json or console"},
       {"audit-log", Type::kString, "", group,
-       "file, stdout or stderr for a JSON line per write, administrative request and refusal"},
+       "log writes, administrative requests and refusals as JSON to this file, stdout or stderr"},
       {"audit-log-reads", Type::kBool, "false", group, "also write reads to --audit-log"},
       {"enable-log-rotation", Type::kBool, "false", group,
        "rotate the log file named in --log-outputs"},

@@ -419,7 +419,7 @@ OptionList process(CommandLine command_line) {
       {"log-outputs", Type::kList, "stderr", group,
        "comma-separated log destinations: stderr, stdout or file paths"},
       {"audit-log", Type::kString, "", group,
-       "file, stdout or stderr for a JSON line per write, administrative request and refusal"},
+       "log writes, administrative requests and refusals as JSON to this file, stdout or stderr"},
       {"audit-log-reads", Type::kBool, "false", group, "also write reads to --audit-log"},
       {"debug", Type::kBool, "false", group, "same as --log-level=debug"},
       {"experimental-enable-grpc-logging", Type::kBool, "false", group, "log every request"},

@@ -41,7 +41,7 @@ inline constexpr std::array<OperationName, 11> kOperations = {{
     {Operation::kCount, "count", "count all keys of the run"},
     {Operation::kTxn, "txn", "compare the version of a key, then put it"},
     {Operation::kWatch, "watch",
-     "--writers puts at a time, --watchers watchers of all: events and their delay"},
+     "measure event delay with --writers concurrent puts and --watchers watchers"},
     {Operation::kLeaseGrant, "lease-grant", "grant leases of --lease-ttl"},
     {Operation::kKeepalive, "lease-keepalive", "keep one lease for each stream alive"},
     {Operation::kRestGet, "rest-get", "POST /v3/kv/range, HTTP/1.1 keep-alive"},
