@@ -1,6 +1,7 @@
 #include "common/loop/acceptor.h"
 
 #include <fcntl.h>
+#include <sys/eventfd.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -113,7 +114,9 @@ struct Acceptor::State {
 
   bool below_ceiling() const {
     if (!ceiling) return true;
-    const UniqueFd next(fcntl(fd.get(), F_DUPFD_CLOEXEC, 0));
+    // Any new descriptor shows the lowest free number. ThreadSanitizer does not track those from
+    // fcntl(), and would report a race with the number's previous owner.
+    const UniqueFd next(eventfd(0, EFD_CLOEXEC));
     return next.valid() && next.get() < ceiling();
   }
 

@@ -134,7 +134,8 @@ TEST(EndBySignal, EndsWithoutItWhereTheSignalDoesNotEnd) {
 
 TEST(EndBySignal, Process1Exits) {
   const int outer = status_of([&] {
-    if (unshare(CLONE_NEWUSER | CLONE_NEWPID) != 0) _exit(77);
+    // ThreadSanitizer's own thread rules out a user namespace, which root does not need.
+    if (unshare(CLONE_NEWPID) != 0 && unshare(CLONE_NEWUSER | CLONE_NEWPID) != 0) _exit(77);
     // The first child is process 1 of the new space.
     const int status = status_of([] { end_by_signal(SIGTERM); });
     _exit(WIFEXITED(status) ? WEXITSTATUS(status) : 98);
