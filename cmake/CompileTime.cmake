@@ -7,10 +7,8 @@ if(CCACHE_PROGRAM)
   set(launcher ${CCACHE_PROGRAM})
   if(GATEHOUSE_PCH)
     # ccache needs the first two for precompiled headers, and the others to accept one that was written a moment ago.
-    list(PREPEND launcher CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime)
+    list(PREPEND launcher env CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime)
   endif()
-  # Huge pages save the compiler page faults, which are expensive in virtual machines.
-  list(PREPEND launcher env GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
   set(CMAKE_C_COMPILER_LAUNCHER ${launcher})
   set(CMAKE_CXX_COMPILER_LAUNCHER ${launcher})
 endif()
