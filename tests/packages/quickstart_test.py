@@ -53,7 +53,7 @@ def test(release, root):
     link_packages(fetched, cache)
 
     code, lines = quickstart(root)
-    if code != 0 or not lines[-1].endswith("all checks passed"):
+    if code != 0 or not lines[-1].endswith("all answers are as they should be"):
         raise AssertionError(f"{COMMAND} on a bare {release} ended with {code}")
     answers = [line for line in lines if line.startswith("ok  ")]
     for answered in ANSWERED:
