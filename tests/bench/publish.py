@@ -133,10 +133,7 @@ def tables(results: Results) -> dict[str, str]:
         "sustained": table(["", "One member", "Three members, mutual TLS"],
                            [[name, *(" / ".join(results.across((name, SUSTAINED[run], name))[1:]) for run in ("one", "three"))]
                             for name, *_ in results.rows(SUSTAINED["one"])[2:]]),
-        "growth": results.tables(SUSTAINED["long"]),
         "responses": results.tables(RESPONSES),
-        "runs": "".join(line for title in (ONE, THREE, *SUSTAINED.values(), RESPONSES, FORWARDED, MIRRORS, LARGE, CLIENTS, TLS)
-                        for line in re.findall(r"(?m)^- `.*\n", re.sub(r" --vs \S+", "", results.sections.get(title, "")))),
     }
 
 
