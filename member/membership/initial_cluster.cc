@@ -42,8 +42,12 @@ std::vector<std::string> without(const std::vector<std::string>& a,
 
 Status check_advertised(const std::string& name, const std::vector<std::string>& initial,
                         const std::vector<std::string>& advertised, const Resolve& resolve) {
-  const std::vector<std::string> a = resolved(advertised, resolve);
-  const std::vector<std::string> b = resolved(initial, resolve);
+  // URLs in both lists are not resolved, because two lookups of one name can differ: a new pod's
+  // record may appear in between, and a name can have several addresses.
+  const std::vector<std::string> extra = without(advertised, initial);
+  std::vector<std::string> missing = without(initial, advertised);
+  const std::vector<std::string> a = resolved(extra, resolve);
+  const std::vector<std::string> b = resolved(missing, resolve);
   if (a == b) return Status();
   std::string difference;
   if (a.size() != b.size()) {
@@ -52,22 +56,14 @@ Status check_advertised(const std::string& name, const std::vector<std::string>&
     const auto [left, right] = std::mismatch(a.begin(), a.end(), b.begin());
     difference = "resolved urls: \"" + *left + "\" != \"" + *right + "\"";
   }
-  std::vector<std::string> missing = without(initial, advertised);
   if (!missing.empty()) {
     for (std::string& url : missing) url = name + "=" + url;
     return invalid_argument("--initial-cluster has " + join(missing) +
                             " but missing from --initial-advertise-peer-urls=" + join(advertised) +
                             " (" + difference + ")");
   }
-  const std::string advertised_text = to_text({{name, advertised}});
-  missing = without(advertised, initial);
-  if (!missing.empty()) {
-    return invalid_argument("--initial-advertise-peer-urls has " + join(missing) +
-                            " but missing from --initial-cluster=" + advertised_text);
-  }
-  return invalid_argument("failed to resolve " + join(advertised) +
-                          " to match --initial-cluster=" + advertised_text + " (" + difference +
-                          ")");
+  return invalid_argument("--initial-advertise-peer-urls has " + join(extra) +
+                          " but missing from --initial-cluster=" + to_text({{name, advertised}}));
 }
 
 }  // namespace

@@ -85,6 +85,18 @@ TEST(InitialCluster, NamesOfTheSamePlaceFit) {
   EXPECT_FALSE(check("a=http://localhost:1", {"http://127.0.0.1:1"}).ok());
 }
 
+TEST(InitialCluster, ANameFitsItselfWhileDnsChanges) {
+  int lookups = 0;
+  const Resolve resolve = [&](const std::string& url) -> std::string {
+    if (url == "http://pod:1") return "http://192.0.2." + std::to_string(++lookups) + ":1";
+    return "http://127.0.0.1:2";
+  };
+  EXPECT_TRUE(check("a=http://pod:1", {"http://pod:1"}, resolve).ok());
+  EXPECT_TRUE(
+      check("a=http://pod:1,a=http://localhost:2", {"http://pod:1", "http://127.0.0.1:2"}, resolve)
+          .ok());
+}
+
 TEST(InitialCluster, GivesItsMembersIds) {
   const std::vector<Member> members = initial_members(
       parse_initial_cluster("z=http://127.0.0.1:22390,m=http://127.0.0.1:22590,"
