@@ -242,8 +242,10 @@ class Strangers(Case):
         self.assert_logs(member, "others on this host may read the data directory")  # CVE-2020-15113
         for port in ports[:2]:
             for client in (good, revoked):
-                code, _, _, error = support.curl("--http2", "--cacert", good.ca, "--cert", client.cert, "--key", client.key,
-                                                 f"https://127.0.0.1:{port}/health")
+                request = ("--http2", "--cacert", good.ca, "--cert", client.cert, "--key", client.key, f"https://127.0.0.1:{port}/health")
+                self.assertEqual(support.curl(*request)[0] == 0, client is good, port)
+                # Under TLS 1.3, mbed TLS sends an alert that the client cannot decrypt.
+                code, _, _, error = support.curl("--tls-max", "1.2", *request)
                 self.assertEqual((code == 0, "certificate revoked" in error), (client is good, client is revoked), (port, error))
         self.assert_logs(member, "tls: certificate is revoked")
 

@@ -196,9 +196,11 @@ TEST_F(TlsStreams, AnUnknownAuthorityFailsBothSides) {
   server_ = std::make_unique<TlsStream>(sim_, std::move(pair.second),
                                         *tls::Session::create(tls::must(tls::Context::server(
                                             tls::server_options(stranger.server())))));
+  auto options = tls::client_options(*authority_);
+  options.max_version =
+      "TLS1.2";  // under TLS 1.3, mbed TLS sends an alert that cannot be decrypted
   client_ = std::make_unique<TlsStream>(
-      sim_, std::move(pair.first),
-      *tls::Session::create(tls::must(tls::Context::client(tls::client_options(*authority_)))));
+      sim_, std::move(pair.first), *tls::Session::create(tls::must(tls::Context::client(options))));
   std::optional<Status> server, client;
   server_->handshake(10'000, [&](const Status& status) { server = status; });
   client_->handshake(10'000, [&](const Status& status) {
