@@ -33,8 +33,9 @@ std::vector<std::string> resolved(const std::vector<std::string>& urls, const Re
 }
 
 // The sorted items of `a` that `b` does not have.
-std::vector<std::string> without(const std::vector<std::string>& a,
-                                 const std::vector<std::string>& b) {
+std::vector<std::string> without(std::vector<std::string> a, std::vector<std::string> b) {
+  std::ranges::sort(a);
+  std::ranges::sort(b);
   std::vector<std::string> rest;
   std::set_difference(a.begin(), a.end(), b.begin(), b.end(), std::back_inserter(rest));
   return rest;
