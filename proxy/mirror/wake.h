@@ -25,7 +25,8 @@ class Wake : public std::enable_shared_from_this<Wake> {
     const MutexLock lock(mutex_);
     if (executor_ == nullptr) return;
     executor_->post([self = shared_from_this()] {
-      self->posted_.store(false, std::memory_order_seq_cst);
+      // An exchange also acquires the writes of callers that found the flag set.
+      self->posted_.exchange(false, std::memory_order_acq_rel);
       if (self->callback_) self->callback_();
     });
   }
