@@ -180,6 +180,10 @@ class DiskFile final : public File {
     int result;
     if (kind == LockKind::kFlock) {
       result = uninterrupted([&] { return ::flock(fd_, LOCK_EX | LOCK_NB); });
+      // NFS grants a read-only descriptor only a shared lock, which still keeps writers out.
+      if (result != 0 && errno == EBADF) {
+        result = uninterrupted([&] { return ::flock(fd_, LOCK_SH | LOCK_NB); });
+      }
     } else {
       struct flock whole = {};
       whole.l_type = F_WRLCK;

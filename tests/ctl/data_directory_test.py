@@ -161,6 +161,8 @@ def backups(tool, work, stopped):
     tool.expect(0, ["note     hash", "--skip-hash-check", "ok       database"], "check", "snapshot", copied)
     saved.write_bytes(database + hashlib.sha256(database).digest())
     tool.expect(0, ["ok       hash", "ok       database"], "check", "snapshot", saved)
+    as_on_nfs = ("-f", "-e", "trace=flock", "-e", "inject=flock:error=EBADF:when=1")
+    Tool("strace").expect(0, ["ok       database", "LOCK_SH"], *as_on_nfs, tool.program, "check", "snapshot", saved)
     saved.write_bytes(database[:-1] + b"\x01" + hashlib.sha256(database).digest())
     tool.expect(1, ["problem  hash", "expected sha256", "another backup"], "check", "snapshot", saved)
     saved.write_bytes(database[:PAGE * 3 + 100])
