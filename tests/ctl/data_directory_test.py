@@ -68,7 +68,7 @@ def old_cluster(tool, work):
         variables = work / "etcd.env"
         variables.write_text('# as Debian has it\nETCD_NAME="x"\nETCD_NO_SUCH_FLAG=1\nETCD_HEARTBEAT_INTERVAL=zz\n')
         tool.expect(1, ["problem  flags", "etcd.env", "zz"], at, "migrate", "check", f"--environment-file={variables}")
-        variables.write_bytes(b'\xef\xbb\xbfETCD_HEARTBEAT_INTERVAL="2000" \r\n  ETCD_ELECTION_TIMEOUT=10000\r\n')
+        variables.write_bytes(b'\xef\xbb\xbfETCD_NAME=x\r\n  ETCD_DATA_DIR=/x\r\nETCD_HEARTBEAT_INTERVAL="50" \r\n')
         tool.expect(0, ["etcd.env: all have their effect"], at, "migrate", "check", f"--environment-file={variables}")
         tool.expect(1, ["held by another process", "--timeout"], "migrate", "directory", member.data_dir, "--timeout=100ms")
         member.stop()
