@@ -24,7 +24,7 @@ CLANG_TIDY = 22  # skips the system headers, which took older versions three qua
 SKIPPED = 77
 # The lines from RELEASE up to this commit have passed clang-format and clang-tidy. Each unit that has changed since
 # takes about ten seconds: move this on to a commit at which lint/format and lint/tidy have passed.
-TIDIED = "1fb165d"
+TIDIED = "17d0ce8"
 SOURCES = ("*.cc", "*.h")
 # What each directory may include. The first entry that a path begins with applies.
 LAYERS = {
