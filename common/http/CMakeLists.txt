@@ -3,4 +3,4 @@ gatehouse_library(common_http
     http1_parser.cc http1_request.cc http1_writer.cc http1_server.cc http1_client.cc
     http2_core.cc http2_callbacks.cc http2_stream.cc http2_server.cc http2_client.cc
   DEPS common_base
-  PRIVATE_DEPS PkgConfig::nghttp2 llhttp)
+  PRIVATE_DEPS common_codec PkgConfig::nghttp2 llhttp)

@@ -1,9 +1,11 @@
 #include "common/http/body_queue.h"
 
 #include <algorithm>
+#include <unordered_map>
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/codec/crc32c.h"
 
 namespace gatehouse::http {
 namespace {
@@ -11,40 +13,63 @@ namespace {
 // With a string's closing zero, one of the allocator's sizes.
 constexpr size_t kPieceBytes = size_t{32} * 1024 - 1;
 constexpr size_t kMaxSparePieces = 64;
+constexpr size_t kMinSharedBytes = size_t{256} * 1024;
 
-// Empty, the one used last in front. The allocator is slow with many blocks of this size.
-std::list<std::string>& spare_pieces() {
-  thread_local std::list<std::string> spare;
-  return spare;
+std::shared_ptr<const std::string> share_block(std::string_view bytes) {
+  constexpr size_t kMinSweptBlocks = 1024;
+  thread_local std::unordered_map<uint32_t, std::weak_ptr<const std::string>> blocks;
+  thread_local size_t sweep_at = kMinSweptBlocks;
+  if (blocks.size() >= sweep_at) {
+    std::erase_if(blocks, [](const auto& entry) { return entry.second.expired(); });
+    sweep_at = std::max(kMinSweptBlocks, 2 * blocks.size());
+  }
+  std::weak_ptr<const std::string>& known = blocks[codec::crc32c(bytes)];
+  std::shared_ptr<const std::string> block = known.lock();
+  if (block == nullptr || *block != bytes) known = block = std::make_shared<std::string>(bytes);
+  return block;
 }
 
 size_t room_in(const std::string& piece) { return piece.capacity() - piece.size(); }
 
 }  // namespace
 
+// Empty, the one used last in front. The allocator is slow with many blocks of this size.
+std::list<BodyQueue::Piece>& BodyQueue::spare_pieces() {
+  thread_local std::list<Piece> spare;
+  return spare;
+}
+
 void BodyQueue::append_to_pieces(std::string_view bytes) {
+  const size_t copied = bytes.size() > kMinSharedBytes ? bytes.size() % kPieceBytes : bytes.size();
+  copy_to_pieces(bytes.substr(0, copied));
+  for (size_t at = copied; at < bytes.size(); at += kPieceBytes) {
+    pieces_.push_back({{}, share_block(bytes.substr(at, kPieceBytes))});
+  }
+}
+
+void BodyQueue::copy_to_pieces(std::string_view bytes) {
   while (!bytes.empty()) {
-    if (pieces_.empty() || room_in(pieces_.back()) == 0) {
-      std::list<std::string>& spare = spare_pieces();
-      if (spare.empty()) spare.emplace_front().reserve(kPieceBytes);
+    if (pieces_.empty() || pieces_.back().shared != nullptr || room_in(pieces_.back().own) == 0) {
+      std::list<Piece>& spare = spare_pieces();
+      if (spare.empty()) spare.emplace_front().own.reserve(kPieceBytes);
       pieces_.splice(pieces_.end(), spare, spare.begin());
     }
-    const std::string_view part = bytes.substr(0, room_in(pieces_.back()));
-    pieces_.back().append(part);
+    const std::string_view part = bytes.substr(0, room_in(pieces_.back().own));
+    pieces_.back().own.append(part);
     bytes.remove_prefix(part.size());
   }
 }
 
 void BodyQueue::adopt(std::string piece) {
   size_ += piece.size();
-  pieces_.push_back(std::move(piece));
+  pieces_.push_back({std::move(piece), nullptr});
 }
 
 void BodyQueue::take(size_t count, std::string& out) {
   CHECK(count <= size_);
   size_ -= count;
   while (count > 0) {
-    const std::string& front = head_.empty() ? pieces_.front() : head_;
+    const std::string& front = head_.empty() ? pieces_.front().bytes() : head_;
     const size_t part = std::min(count, front.size() - taken_);
     out.append(front, taken_, part);
     taken_ += part;
@@ -56,9 +81,9 @@ void BodyQueue::take(size_t count, std::string& out) {
 void BodyQueue::drop_front() {
   taken_ = 0;
   if (!head_.empty()) return head_.clear();
-  std::list<std::string>& spare = spare_pieces();
-  if (pieces_.front().capacity() == kPieceBytes && spare.size() < kMaxSparePieces) {
-    pieces_.front().clear();
+  std::list<Piece>& spare = spare_pieces();
+  if (pieces_.front().own.capacity() == kPieceBytes && spare.size() < kMaxSparePieces) {
+    pieces_.front().own.clear();
     spare.splice(spare.begin(), pieces_, pieces_.begin());
   } else {
     pieces_.pop_front();

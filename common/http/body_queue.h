@@ -3,10 +3,14 @@
 //
 // A short body is one string that is used again. Anything more waits in pieces which the queues of
 // a thread share, so that a watch, open for days, keeps no memory of its longest backlog.
+//
+// Many watchers receive the same large events behind a few bytes of their own. A large append is
+// therefore cut into blocks from its end, and the queues of a thread keep one copy of equal blocks.
 #pragma once
 
 #include <cstddef>
 #include <list>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -41,11 +45,20 @@ class BodyQueue {
   }
 
  private:
+  struct Piece {
+    const std::string& bytes() const { return shared != nullptr ? *shared : own; }
+
+    std::string own;
+    std::shared_ptr<const std::string> shared;
+  };
+
+  static std::list<Piece>& spare_pieces();
+  void copy_to_pieces(std::string_view bytes);
   void append_to_pieces(std::string_view bytes);
   void drop_front();
 
   std::string head_;
-  std::list<std::string> pieces_;  // what follows head_
+  std::list<Piece> pieces_;        // what follows head_
   size_t taken_ = 0;               // of head_, or of the first piece if head_ is empty
   size_t size_ = 0;
 };
