@@ -1,6 +1,7 @@
 #include "common/env/resource_limits.h"
 
 #include <sched.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -140,7 +141,9 @@ size_t available_cpus() {
 uint64_t available_memory_bytes() {
   const uint64_t physical =
       static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES)) * static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
-  return std::min(physical, own_cgroup_limits().memory_bytes.value_or(physical));
+  rlimit data{};
+  const uint64_t heap = getrlimit(RLIMIT_DATA, &data) == 0 ? data.rlim_cur : physical;
+  return std::min({physical, heap, own_cgroup_limits().memory_bytes.value_or(physical)});
 }
 
 }  // namespace gatehouse::env
