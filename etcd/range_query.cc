@@ -63,10 +63,11 @@ bool parse_range_request(std::string_view bytes, RangeQuery& out) {
   return field.ok();
 }
 
-bool append_record_part(std::string_view record, size_t& offset, size_t fill, std::string& out) {
+bool append_record_part(std::string_view record, size_t& offset, size_t fill, std::string& out,
+                        uint32_t field) {
   const std::string_view part = record.substr(offset, fill - out.size());
   if (offset == 0) {
-    codec::append_tag(out, fields::RangeResponse::kKvs, codec::WireType::kBytes);
+    codec::append_tag(out, field, codec::WireType::kBytes);
     codec::append_varint(out, record.size());
   }
   out += part;

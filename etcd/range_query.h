@@ -57,9 +57,10 @@ struct RangeQuery {
 // Views into `bytes`. False when it is no message.
 bool parse_range_request(std::string_view bytes, RangeQuery& out);
 
-// Appends the kvs field of a RangeResponse for `record`, from `offset` until `out` holds about
+// Appends `record` as the field numbered `field`, from `offset` until `out` holds about
 // `fill`, which exceeds its size. Returns true when the field is complete, and `offset` is 0 again.
-bool append_record_part(std::string_view record, size_t& offset, size_t fill, std::string& out);
+bool append_record_part(std::string_view record, size_t& offset, size_t fill, std::string& out,
+                        uint32_t field);
 
 // From the protobuf class; views into it.
 template <typename RangeRequest>

@@ -25,21 +25,6 @@ namespace {
 
 constexpr const char* kReadKvService = "etcdserverpb.KV";
 
-class RangeSource final : public rpc::ResponseSource {
- public:
-  RangeSource(std::unique_ptr<mvcc::RangeCursor> cursor, size_t size, ViewCache& views)
-      : cursor_(std::move(cursor)), size_(size), views_(views) {}
-
-  size_t size() const override { return size_; }
-  void read(size_t fill, std::string& out) override { cursor_->read(fill, out); }
-  bool tick() override { return !cursor_->refresh(views_.get()); }
-
- private:
-  const std::unique_ptr<mvcc::RangeCursor> cursor_;
-  const size_t size_;
-  ViewCache& views_;
-};
-
 class Range final : public Unary, private PointReads::Read, private env::PacedWork::Item {
  public:
   using Unary::Unary;
@@ -157,6 +142,8 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
   }
 
   void on_read(const PointReads::Outcome& outcome) override {
+    // A large value is streamed, so that paused clients do not hold a copy each.
+    if (outcome.record.size() > rpc::kMaxWholeMessageBytes) return on_turn();
     std::string& response = outcome.scratch;
     context().header.append(response, outcome.revision);
     mvcc::append_point_fields(outcome.record, response);
@@ -171,11 +158,8 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
     const Status status = account(found, began_us, context().lane.executor().now_us());
     if (!status.ok()) return fail(status);
     if (found.cursor != nullptr) {
-      const size_t held_bytes = found.cursor->held_bytes();
-      return stream(
-          found.revision,
-          std::make_unique<RangeSource>(std::move(found.cursor), found.bytes, context().views),
-          held_bytes);
+      return stream(found.revision,
+                    std::make_unique<KvResponse>(std::move(found.cursor), found.bytes));
     }
     found.pieces.empty() ? respond(found.response) : respond(std::move(found.pieces), found.bytes);
   }
@@ -330,7 +314,16 @@ class RangeStream final : public rpc::ServerHandler {
   }
 
   bool tick() {
-    return !cursor_->refresh(context_.views.get()) || (memory_ && memory_->delays_others());
+    if (!pin_ && !cursor_->refresh(context_.views.get())) {
+      pin_ = PinLimit::of_view(context_);
+      pin_timer_.arm(PinLimit::kCheckMs);
+    }
+    return memory_ && memory_->delays_others();
+  }
+
+  void check_pin() {
+    const Status status = pin_->check();
+    status.ok() ? pin_timer_.arm(PinLimit::kCheckMs) : finish(status);
   }
 
   void send(std::string_view response) {
@@ -348,6 +341,7 @@ class RangeStream final : public rpc::ServerHandler {
   void abandon() {
     waits_.reset();
     stall_.stop();
+    pin_timer_.cancel();
     cursor_.reset();
     memory_.reset();
     if (read_ != 0) context_.lane.cancel_read(std::exchange(read_, 0));
@@ -365,6 +359,8 @@ class RangeStream final : public rpc::ServerHandler {
   int64_t header_revision_ = 0;
   size_t piece_ = kFirstPiece;
   rpc::StallTimer stall_;
+  std::optional<PinLimit> pin_;  // once its revision is compacted
+  env::Timer pin_timer_{call_.executor(), [this] { check_pin(); }};
 };
 
 }  // namespace

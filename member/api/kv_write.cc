@@ -46,6 +46,10 @@ class Put final : public Unary {
     if (!status.ok()) return fail(status);
     propose(apply::Kind::kPut, request());
   }
+  void on_outcome(apply::Outcome outcome) override {
+    if (!outcome.status.ok()) return fail(outcome.status);
+    answer_kv(std::move(outcome), /*is_txn=*/false);
+  }
   RequestStats stats() const override {
     etcdserverpb::PutRequest message;
     static_cast<void>(rpc::parse_message(request(), message));
@@ -54,56 +58,26 @@ class Put final : public Unary {
   }
 };
 
-// A write whose response can hold any number of keys.
-class RangeWrite : public Unary {
+class DeleteRange final : public Unary {
  public:
   using Unary::Unary;
 
- protected:
-  virtual Status check_permissions(const apply::Permissions& permissions) const = 0;
-
-  Status authorize() {
-    GATEHOUSE_RETURN_IF_ERROR(identify());
-    return check_permissions({context().callers.users(), context().lessor, caller().caller()});
-  }
-
-  // Applying cannot wait, so the memory is reserved first. A caller without permission takes no
-  // place in the queue; applying refuses the request.
-  void propose_within_budget(apply::Kind kind, size_t cost) {
-    const auto submit = [this, kind] { propose(kind, request()); };
-    if (needs_reservation(context(), cost) && authorize().ok() && wait_for_memory(cost, submit)) {
-      return;
-    }
-    submit();
-  }
-
-  void on_outcome(apply::Outcome outcome) override {
-    if (!outcome.status.ok()) return fail(outcome.status);
-    answer_kv(outcome.revision, std::move(outcome.fields));
-  }
-};
-
-class DeleteRange final : public RangeWrite {
- public:
-  using RangeWrite::RangeWrite;
-
  private:
   void run() override {
-    if (!apply::parse_delete(request(), del_)) return fail(etcd::errors::kUndecodable.status());
-    const Status status = validate(del_);
+    apply::DeleteView del;
+    if (!apply::parse_delete(request(), del)) return fail(etcd::errors::kUndecodable.status());
+    const Status status = validate(del);
     if (!status.ok()) return fail(status);
-    propose_within_budget(apply::Kind::kDeleteRange, response_cost(context(), del_));
-  }
-  Status check_permissions(const apply::Permissions& permissions) const override {
-    return permissions.check_delete(del_);
+    propose(apply::Kind::kDeleteRange, request());
   }
   void on_outcome(apply::Outcome outcome) override {
+    if (!outcome.status.ok()) return fail(outcome.status);
     codec::ProtoFields fields(outcome.fields);
     while (fields.next()) {
       if (fields.number() == etcd::fields::DeleteRangeResponse::kDeleted && fields.is_varint())
         deleted_ = fields.int64();
     }
-    RangeWrite::on_outcome(std::move(outcome));
+    answer_kv(std::move(outcome), /*is_txn=*/false);
   }
   RequestStats stats() const override {
     etcdserverpb::DeleteRangeRequest message;
@@ -112,13 +86,12 @@ class DeleteRange final : public RangeWrite {
             static_cast<int64_t>(response_bytes()), apply::compact_text(message)};
   }
 
-  apply::DeleteView del_;  // views into request()
   int64_t deleted_ = 0;
 };
 
-class Txn final : public RangeWrite {
+class Txn final : public Unary {
  public:
-  using RangeWrite::RangeWrite;
+  using Unary::Unary;
 
  private:
   void run() override {
@@ -126,33 +99,50 @@ class Txn final : public RangeWrite {
     Status status = check_quota(context(), apply::txn_cost(txn_));
     if (status.ok()) status = validate(txn_, context().limits.max_txn_ops);
     if (!status.ok()) return fail(status);
-    if (!apply::is_read_only(txn_)) {
-      return propose_within_budget(apply::Kind::kTxn, response_cost(context(), txn_));
-    }
+    if (!apply::is_read_only(txn_)) return propose_within_budget();
     began_us_ = context().lane.executor().now_us();
     apply::is_serializable(txn_) ? on_readable() : read_index();
   }
-  Status check_permissions(const apply::Permissions& permissions) const override {
-    return permissions.check_txn(txn_);
+
+  Status authorize() {
+    GATEHOUSE_RETURN_IF_ERROR(identify());
+    return apply::Permissions{context().callers.users(), context().lessor, caller().caller()}
+        .check_txn(txn_);
+  }
+
+  // Memory for sorting is reserved first, so a refused write has no effect. A caller without
+  // permission takes no place in the queue; applying refuses the request.
+  void propose_within_budget() {
+    const auto submit = [this] { propose(apply::Kind::kTxn, request()); };
+    const Result<size_t> cost = sort_cost(context(), txn_);
+    if ((cost.ok() && !needs_reservation(context(), *cost)) || !authorize().ok()) return submit();
+    if (!cost.ok()) return fail(cost.status());
+    if (!wait_for_memory(*cost, submit)) submit();
+  }
+
+  void on_outcome(apply::Outcome outcome) override {
+    if (!outcome.status.ok()) return fail(outcome.status);
+    answer_kv(std::move(outcome), /*is_txn=*/true);
   }
   void on_unreadable() override {
     context().read_times.txn_request(context().lane.executor().now_us() - began_us_, false);
   }
 
-  struct Found {
-    Status status;
-    std::string fields;
-    int64_t revision = 0;
+  struct Found : apply::Outcome {
     uint64_t ranges = 0;
   };
-  static Found find(const mvcc::View& view, const etcdserverpb::TxnRequest& txn) {
+  static Found find(const std::shared_ptr<const mvcc::View>& view,
+                    const etcdserverpb::TxnRequest& txn) {
     apply::TxnRun run(txn);
-    run.decide(view);
+    run.decide(*view);
     Found found;
-    found.status = run.check(view, [](int64_t) { return true; });
+    found.status = run.check(*view, [](int64_t) { return true; });
     if (!found.status.ok()) return found;
-    run.execute(view, nullptr, found.fields);
-    found.revision = view.revision();
+    apply::Results results;
+    run.execute(*view, nullptr, results, found.fields);
+    found.pending = results.take_pending();
+    if (found.pending != nullptr) found.pending->view = view;
+    found.revision = view->revision();
     found.ranges = run.ranges();
     return found;
   }
@@ -160,11 +150,13 @@ class Txn final : public RangeWrite {
   void on_readable() override {
     const Status allowed = authorize();
     if (!allowed.ok()) return fail(allowed);
-    if (wait_for_memory(response_cost(context(), txn_), [this] { on_readable(); })) return;
+    const Result<size_t> cost = sort_cost(context(), txn_);
+    if (!cost.ok()) return fail(cost.status());
+    if (wait_for_memory(*cost, [this] { on_readable(); })) return;
     const uint64_t start_us = context().lane.executor().now_us();
     const std::shared_ptr<const mvcc::View>& view = context().views.get();
     if (!takes_long(context(), *view, apply::txn_reach(*view, request()))) {
-      return tell(find(*view, txn_), start_us);
+      return tell(find(view, txn_), start_us);
     }
     struct Work {
       etcdserverpb::TxnRequest txn;
@@ -174,7 +166,7 @@ class Txn final : public RangeWrite {
     const auto work = std::make_shared<Work>(Work{txn_, view, {}});
     run_in_background(
         [work] {
-          work->found = find(*work->view, work->txn);
+          work->found = find(work->view, work->txn);
           work->view.reset();
         },
         [this, work, start_us] { tell(std::move(work->found), start_us); });
@@ -192,7 +184,7 @@ class Txn final : public RangeWrite {
     Status status = check_still_current();
     if (status.ok()) status = found.status;
     context().read_times.txn_request(end_us - began_us_, status.ok());
-    status.ok() ? answer_kv(found.revision, std::move(found.fields)) : fail(status);
+    status.ok() ? answer_kv(std::move(found), /*is_txn=*/true) : fail(status);
   }
 
   RequestStats stats() const override {

@@ -2,69 +2,45 @@
 
 #include <algorithm>
 #include <string>
-#include <vector>
 
+#include "common/env/resource_limits.h"
 #include "etcd/usage/forwarded.h"
-#include "member/api/long_read.h"
 #include "member/apply/reach.h"
 #include "member/mvcc/range_cursor.h"
 
 namespace gatehouse::api {
 namespace {
 
-// Exact for a few keys; otherwise extrapolated from the first ones.
-size_t range_cost(Context& context, const etcd::RangeQuery& query) {
-  constexpr int64_t kSampleKeys = 256;
-  const mvcc::View& view = *context.views.get();
-  if (query.count_only || !view.check_revision(query.revision).ok()) return 0;
-  const int64_t limit = query.limit > 0 ? query.limit : INT64_MAX;
-  std::vector<mvcc::Item> sample;
-  view.items(query.key, query.range_end, query.revision, std::min(limit, kSampleKeys), sample);
-  if (sample.empty()) return 0;
-  size_t bytes = 0;
-  for (const mvcc::Item& item : sample) {
-    bytes += query.keys_only ? item.key.size() : view.record(item.modified).size();
-  }
-  const int64_t keys = std::max(mvcc::reach(view, query), std::ssize(sample));
-  const size_t unsampled = static_cast<size_t>(std::min(keys, limit)) - sample.size();
-  if (unsampled > 0) {
-    const size_t usual = query.keys_only ? 0 : usual_key_bytes(context, view);
-    bytes += unsampled * std::max(bytes / sample.size(), usual);
-  }
-  return bytes + sort_cost(query, keys);
+struct TxnSorts {
+  size_t largest = 0;  // ranges are sorted one at a time
+  size_t orders = 0;   // their results are kept together
+};
+
+TxnSorts sorts_of(Context& context, const etcdserverpb::TxnRequest& txn);
+
+TxnSorts sorts_of(Context& context, const etcdserverpb::RequestOp& op) {
+  if (op.has_request_txn()) return sorts_of(context, op.request_txn());
+  if (!op.has_request_range()) return {};
+  const etcd::RangeQuery query = etcd::range_query(op.request_range());
+  if (mvcc::RangeCursor::can_scan(query)) return {};
+  const int64_t keys = mvcc::reach(*context.views.get(), query);
+  const int64_t rows = query.limit > 0 ? std::min(keys, query.limit) : keys;
+  return {sort_cost(query, keys), static_cast<size_t>(rows) * sizeof(mvcc::Revision)};
 }
 
-class TxnCost {
- public:
-  explicit TxnCost(Context& context) : context_(context) {}
-
-  size_t of(const etcdserverpb::TxnRequest& txn) {
-    size_t success = 0;
-    for (const etcdserverpb::RequestOp& op : txn.success()) success += of(op);
-    size_t failure = 0;
-    for (const etcdserverpb::RequestOp& op : txn.failure()) failure += of(op);
-    return std::max(success, failure);
+TxnSorts sorts_of(Context& context, const etcdserverpb::TxnRequest& txn) {
+  TxnSorts all;
+  for (const auto* branch : {&txn.success(), &txn.failure()}) {
+    size_t orders = 0;
+    for (const etcdserverpb::RequestOp& op : *branch) {
+      const TxnSorts sorts = sorts_of(context, op);
+      all.largest = std::max(all.largest, sorts.largest);
+      orders += sorts.orders;
+    }
+    all.orders = std::max(all.orders, orders);
   }
-
- private:
-  static constexpr int kFreeSingleKeys = 4;
-
-  size_t of(const etcdserverpb::RequestOp& op) {
-    if (op.has_request_txn()) return of(op.request_txn());
-    if (op.has_request_range()) return of_range(etcd::range_query(op.request_range()));
-    if (op.request_put().prev_kv()) return of_range({.key = op.request_put().key()});
-    const etcdserverpb::DeleteRangeRequest& del = op.request_delete_range();
-    return del.prev_kv() ? of_range({.key = del.key(), .range_end = del.range_end()}) : 0;
-  }
-
-  size_t of_range(const etcd::RangeQuery& query) {
-    if (query.range_end.empty() && ++single_keys_ <= kFreeSingleKeys) return 0;
-    return range_cost(context_, query);
-  }
-
-  Context& context_;
-  int single_keys_ = 0;
-};
+  return all;
+}
 
 }  // namespace
 
@@ -75,13 +51,22 @@ size_t sort_cost(const etcd::RangeQuery& query, int64_t keys) {
   return static_cast<size_t>(keys) * kBytesPerKey;
 }
 
-size_t response_cost(Context& context, const apply::DeleteView& del) {
-  if (!del.prev_kv || del.end.empty()) return 0;
-  return range_cost(context, {.key = del.key, .range_end = del.end});
+Result<size_t> sort_cost(Context& context, const etcdserverpb::TxnRequest& txn) {
+  const TxnSorts sorts = sorts_of(context, txn);
+  GATEHOUSE_RETURN_IF_ERROR(check_order_bytes(sorts.orders));
+  return sorts.largest + sorts.orders;
 }
 
-size_t response_cost(Context& context, const etcdserverpb::TxnRequest& txn) {
-  return TxnCost(context).of(txn);
+uint64_t max_request_memory_bytes() {
+  static const uint64_t bytes = env::available_memory_bytes() / 4;
+  return bytes;
+}
+
+Status check_order_bytes(size_t bytes) {
+  if (bytes <= max_request_memory_bytes()) return Status();
+  return resource_exhausted(
+      "gatehouse: the sorted ranges of this transaction need more than a quarter of the member's "
+      "memory; set a limit on them or request them in key order");
 }
 
 rpc::MemoryBudget::Requester requester_of(const rpc::ServerCall& call, const Identity& who) {

@@ -1,5 +1,4 @@
-// Estimates of the memory that a request needs to build its response, for rpc::MemoryBudget.
-// Requests for a few single keys cost 0 and do not touch the store.
+// The memory that a request needs for sorting, for rpc::MemoryBudget. Values are streamed.
 #pragma once
 
 #include <cstddef>
@@ -8,7 +7,6 @@
 #include "common/rpc/memory_budget.h"
 #include "etcd/range_query.h"
 #include "member/api/context.h"
-#include "member/apply/kv_request.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::api {
@@ -16,9 +14,13 @@ namespace gatehouse::api {
 // Of sorting or filtering the `keys` that the query reaches. Values are streamed and do not count.
 size_t sort_cost(const etcd::RangeQuery& query, int64_t keys);
 
-size_t response_cost(Context& context, const apply::DeleteView& del);
-// Assumes the more expensive branch.
-size_t response_cost(Context& context, const etcdserverpb::TxnRequest& txn);
+// Of a transaction, assuming the more expensive branch. Fails as check_order_bytes() does.
+Result<size_t> sort_cost(Context& context, const etcdserverpb::TxnRequest& txn);
+
+// A quarter of the memory available to the process.
+uint64_t max_request_memory_bytes();
+// ResourceExhausted if one response must not keep this much memory for the order of its rows.
+Status check_order_bytes(size_t bytes);
 
 // Cheaper requests never wait.
 inline bool needs_reservation(const Context& context, size_t cost) {

@@ -1,7 +1,7 @@
 #include "member/api/snapshot_stream.h"
 
-#include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "common/codec/proto_fields.h"
 #include "common/codec/sha256.h"
@@ -23,79 +23,77 @@ std::string piece_message(uint64_t remaining, std::string_view blob, std::string
   return message;
 }
 
-Status gone() { return Status(StatusCode::kCanceled, "context canceled"); }
-
 }  // namespace
+
+struct SnapshotStream::Transfer {
+  void read(backend::Backend& backend) {
+    if (copy == nullptr) {
+      Result<std::unique_ptr<backend::Copy>> opened = backend.copy();
+      if (!opened.ok()) {
+        result = opened.status();
+        return;
+      }
+      copy = *std::move(opened);
+      remaining = copy->size_bytes();
+    }
+    while (remaining > 0 && messages.size() < kBatchPieces) {
+      if (unread.empty()) unread = copy->next_piece();
+      const std::string_view blob = unread.substr(0, kPieceBytes);
+      unread.remove_prefix(blob.size());
+      remaining -= blob.size();
+      sha.update(blob);
+      messages.push_back(piece_message(remaining, blob, version));
+    }
+    if (remaining > 0) return;
+    copy->count_as_snapshot();
+    const codec::Sha256::Digest digest = sha.finish();
+    const std::string_view bytes(reinterpret_cast<const char*>(digest.data()), digest.size());
+    messages.push_back(piece_message(0, bytes, version));
+    result = Status();
+  }
+
+  std::string version;
+  std::unique_ptr<backend::Copy> copy;
+  std::string_view unread;  // of the copy's last piece
+  uint64_t remaining = 0;
+  codec::Sha256 sha;
+  std::vector<std::string> messages;
+  std::optional<Status> result;  // once all has been read
+};
 
 void SnapshotStream::on_half_close() {
   const Status allowed = context_.callers.check(call_, access_);
   if (!allowed.ok()) return call_.finish(allowed);
-  pipe_ = std::make_shared<Pipe>();
-  const auto result = std::make_shared<Status>();
-  // The thread reaches this call only by tasks on its loop, which ask whether it is still there.
-  env::Executor& executor = call_.executor();
-  auto work = [pipe = pipe_, result, &executor, this, &backend = context_.backend,
-               version = context_.cluster.members()->version] {
-    const auto push = [&](std::string message) {
-      MutexLock lock(pipe->mutex);
-      pipe->room.wait(lock, [&]() REQUIRES(pipe->mutex) {
-        return pipe->pieces.size() < kMaxPieces || pipe->abandoned;
-      });
-      if (pipe->abandoned) return gone();
-      pipe->pieces.push_back(std::move(message));
-      if (std::exchange(pipe->told, true)) return Status();
-      lock.unlock();
-      executor.post([pipe, this] {
-        pipe->mutex.assume_sole_writer();
-        if (!pipe->abandoned) send_pieces();
-      });
-      return Status();
-    };
-    codec::Sha256 sha;
-    uint64_t done = 0;
-    *result = backend.snapshot([&](uint64_t total, std::string_view bytes) {
-      while (!bytes.empty()) {
-        const std::string_view blob = bytes.substr(0, kPieceBytes);
-        bytes.remove_prefix(blob.size());
-        done += blob.size();
-        sha.update(blob);
-        GATEHOUSE_RETURN_IF_ERROR(push(piece_message(total - done, blob, version)));
-      }
-      return Status();
-    });
-    if (result->ok()) {
-      const codec::Sha256::Digest digest = sha.finish();
-      const std::string_view bytes(reinterpret_cast<const char*>(digest.data()), digest.size());
-      *result = push(piece_message(0, bytes, version));
-    }
-  };
-  context_.background.run(context_.lane.executor(), std::move(work), [pipe = pipe_, result, this] {
-    pipe->mutex.assume_sole_writer();
-    if (pipe->abandoned) return;
-    result_ = result;
-    send_pieces();
-  });
+  transfer_ = std::make_shared<Transfer>();
+  transfer_->version = context_.cluster.members()->version;
+  pin_ = PinLimit::of_pages(context_);
+  pin_timer_.arm(PinLimit::kCheckMs);
+  read_batch();
 }
 
-void SnapshotStream::send_pieces() {
-  if (pipe_ == nullptr) return;
-  for (;;) {
-    std::string message;
-    {
-      const MutexLock lock(pipe_->mutex);
-      pipe_->told = false;
-      if (pipe_->pieces.empty()) break;
-      if (!call_.can_send()) {
-        pipe_->told = true;  // on_can_send() looks
-        return stall_.blocked();
-      }
-      message = std::move(pipe_->pieces.front());
-      pipe_->pieces.pop_front();
-    }
-    pipe_->room.notify_one();
-    call_.send(message);
-  }
-  if (result_ != nullptr) finish(*result_);
+void SnapshotStream::read_batch() {
+  if (transfer_ == nullptr || std::exchange(reading_, true)) return;
+  const std::weak_ptr<Transfer> weak = transfer_;
+  context_.background.run(
+      context_.lane.executor(),
+      [weak, &backend = context_.backend] {
+        if (const auto transfer = weak.lock()) transfer->read(backend);
+      },
+      [weak, this] {
+        if (!weak.expired()) send_batch();
+      });
+}
+
+void SnapshotStream::send_batch() {
+  reading_ = false;
+  for (const std::string& message : std::exchange(transfer_->messages, {})) call_.send(message);
+  if (transfer_->result) return finish(Status(*transfer_->result));
+  call_.can_send() ? read_batch() : stall_.blocked();
+}
+
+void SnapshotStream::check_pin() {
+  const Status status = pin_->check();
+  status.ok() ? pin_timer_.arm(PinLimit::kCheckMs) : finish(status);
 }
 
 void SnapshotStream::finish(const Status& status) {
@@ -105,13 +103,8 @@ void SnapshotStream::finish(const Status& status) {
 
 void SnapshotStream::abandon() {
   stall_.stop();
-  if (pipe_ == nullptr) return;
-  {
-    const MutexLock lock(pipe_->mutex);
-    pipe_->abandoned = true;
-  }
-  pipe_->room.notify_one();
-  pipe_.reset();
+  pin_timer_.cancel();
+  transfer_.reset();
 }
 
 }  // namespace gatehouse::api

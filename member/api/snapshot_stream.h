@@ -1,26 +1,25 @@
 // Maintenance.Snapshot: the database as it is now, in pieces, while the member goes on; the last
 // piece is the SHA-256 of all before it.
 //
-// A thread reads the database and waits when the client is slow; the loop sends.
+// The background pool reads one batch whenever the client has room, so no thread waits for it.
 #pragma once
 
-#include <condition_variable>
 #include <cstdint>
-#include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 
-#include "common/base/mutex.h"
 #include "common/rpc/server.h"
 #include "common/rpc/stall_timer.h"
 #include "member/api/context.h"
+#include "member/api/pin_limit.h"
 
 namespace gatehouse::api {
 
 class SnapshotStream final : public rpc::ServerHandler {
  public:
   static constexpr size_t kPieceBytes = 32 * 1024;
-  static constexpr size_t kMaxPieces = 32;  // read ahead of the client
+  static constexpr size_t kBatchPieces = 16;
 
   SnapshotStream(rpc::ServerCall& call, Context& context) : call_(call), context_(context) {}
   ~SnapshotStream() override { abandon(); }
@@ -31,29 +30,26 @@ class SnapshotStream final : public rpc::ServerHandler {
   void on_half_close() override;
   void on_can_send() override {
     stall_.unblocked();
-    send_pieces();
+    read_batch();
   }
   void on_cancel(const Status&) override { abandon(); }
 
  private:
-  // Between the two threads; outlives both.
-  struct Pipe {
-    Mutex mutex;
-    std::condition_variable room;
-    std::deque<std::string> pieces GUARDED_BY(mutex);  // whole SnapshotResponse messages
-    bool told GUARDED_BY(mutex) = false;               // the loop will look
-    bool abandoned GUARDED_BY(mutex) = false;          // set by the loop
-  };
+  struct Transfer;
 
-  void send_pieces();
+  void read_batch();
+  void send_batch();
+  void check_pin();
   void finish(const Status& status);
   void abandon();
 
   rpc::ServerCall& call_;
   Context& context_;
   Access access_ = Access::kAdmin;
-  std::shared_ptr<Pipe> pipe_;
-  std::shared_ptr<Status> result_;  // once the thread is done
+  std::shared_ptr<Transfer> transfer_;
+  bool reading_ = false;  // the pool has transfer_
+  std::optional<PinLimit> pin_;
+  env::Timer pin_timer_{call_.executor(), [this] { check_pin(); }};
   // A snapshot keeps its pages from reuse. It is often piped to slow storage, so it gets more time.
   rpc::StallTimer stall_{call_.executor(), 10 * context_.limits.responses.stall_timeout_ms,
                          [this](const Status& why) { finish(why); }};

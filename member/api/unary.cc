@@ -1,5 +1,8 @@
 #include "member/api/unary.h"
 
+#include <algorithm>
+
+#include "member/api/long_read.h"
 #include "member/api/response_cost.h"
 
 namespace gatehouse::api {
@@ -16,16 +19,65 @@ bool Unary::wait_for_memory(size_t cost, UniqueFunction<void()> resume) {
   return true;
 }
 
-void Unary::answer_kv(int64_t revision, std::string&& fields) {
-  const size_t bytes = fields.size();
-  if (bytes <= rpc::kMaxWholeMessageBytes) return answer(revision, fields);
-  auto buffer = rpc::share_response(std::move(fields));
-  stream(revision, std::make_unique<rpc::BufferSource>(std::move(buffer)), bytes);
+void Unary::answer_kv(apply::Outcome outcome, bool is_txn) {
+  if (outcome.pending == nullptr) return answer(outcome.revision, outcome.fields);
+  const std::vector<apply::PendingRead>& reads = outcome.pending->reads;
+  const bool quick =
+      std::ssize(reads) <= kFewKeys &&
+      std::ranges::all_of(reads, [](const auto& read) { return read.range_end.empty(); });
+  reading_ = std::make_unique<Reading>(*this);
+  reading_->plan = std::make_shared<Plan>();
+  reading_->plan->outcome = std::move(outcome);
+  // Weak, so that a canceled call releases its view without waiting for a thread.
+  const auto work = [weak = std::weak_ptr<Plan>(reading_->plan), is_txn] {
+    const std::shared_ptr<Plan> plan = weak.lock();
+    if (plan == nullptr) return;
+    plan->response.emplace(
+        KvResponse::plan(plan->outcome.fields, is_txn, *plan->outcome.pending, plan->canceled));
+  };
+  const auto then = [this] {
+    if (reading_ == nullptr) return;
+    const std::shared_ptr<Plan> plan = reading_->plan;
+    if (!plan->response->ok()) return fail(plan->response->status());
+    stream(plan->outcome.revision, std::move(**plan->response));
+  };
+  if (quick) {
+    work();
+    return then();
+  }
+  // The client is not to blame for this wait, so it gets more than the budget.
+  reading_->pin = PinLimit::of_view(context_, max_request_memory_bytes());
+  run_in_background(work, then);
 }
 
-void Unary::stream(int64_t revision, std::unique_ptr<rpc::ResponseSource> fields,
-                   size_t held_bytes) {
-  if (memory_ != nullptr) memory_->resize(held_bytes);
+void Unary::check_pin() {
+  KvResponse* const response = reading_->response;
+  if (response != nullptr) {
+    if (response->refresh(context_.views.get())) {
+      reading_->pin.reset();
+      return reading_->timer.arm(rpc::StallTimer::kTickMs);
+    }
+    rpc::MemoryBudget* const budget = context_.limits.responses.budget;
+    if (budget != nullptr && response->try_copy_rest(*budget)) return;
+  }
+  if (!reading_->pin) reading_->pin = PinLimit::of_view(context_);
+  const Status status = reading_->pin->check();
+  if (status.ok()) return reading_->timer.arm(PinLimit::kCheckMs);
+  abandon();
+  fail(status);
+}
+
+void Unary::stream(int64_t revision, std::unique_ptr<KvResponse> fields) {
+  if (fields->size() <= rpc::kMaxWholeMessageBytes) {
+    std::string whole;
+    whole.reserve(HeaderWriter::kMaxBytes + fields->size());
+    context_.header.append(whole, revision);
+    fields->read(SIZE_MAX, whole);
+    return respond(whole);
+  }
+  if (memory_ != nullptr) memory_->resize(fields->held_bytes());
+  reading_ = std::make_unique<Reading>(*this);
+  reading_->response = fields.get();
   rpc::ResponseWriter::Response response{{}, std::move(fields), std::move(memory_)};
   context_.header.append(response.head, revision);
   response_bytes_ = response.head.size() + response.source->size();

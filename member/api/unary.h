@@ -1,8 +1,10 @@
 // Unary: the frame of a unary method that works on bytes and answers later.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -14,6 +16,8 @@
 #include "common/rpc/typed.h"
 #include "etcd/errors.h"
 #include "member/api/context.h"
+#include "member/api/kv_response.h"
+#include "member/api/pin_limit.h"
 #include "member/apply/outcome.h"
 #include "member/auth/password.h"
 
@@ -71,10 +75,10 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
     call_.send_pieces(std::move(pieces));
     finish(Status());
   }
-  // Like answer(), for KV methods, whose large responses are sent in parts.
-  void answer_kv(int64_t revision, std::string&& fields);
-  // Sends a large KV response at the client's pace. `held_bytes` of the reservation remain in use.
-  void stream(int64_t revision, std::unique_ptr<rpc::ResponseSource> fields, size_t held_bytes);
+  // Like answer(), for a successful Put, DeleteRange or Txn. Carries out its pending reads.
+  void answer_kv(apply::Outcome outcome, bool is_txn);
+  // Sends a KV response, a large one at the client's pace.
+  void stream(int64_t revision, std::unique_ptr<KvResponse> fields);
   // False if the request may build a response of this cost now (response_cost.h). Otherwise it has
   // failed, or `resume` is called once the memory is reserved. Requires identify().
   bool wait_for_memory(size_t cost, UniqueFunction<void()> resume);
@@ -148,13 +152,37 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   }
 
  private:
+  // A response that is being planned in the background.
+  struct Plan {
+    apply::Outcome outcome;
+    std::atomic<bool> canceled = false;
+    std::optional<Result<std::unique_ptr<KvResponse>>> response;
+  };
+  // Exists while a response keeps a view of the store.
+  struct Reading {
+    explicit Reading(Unary& call) : timer(call.call_.executor(), [&call] { call.check_pin(); }) {
+      timer.arm(PinLimit::kCheckMs);
+    }
+    ~Reading() {
+      if (plan != nullptr) plan->canceled = true;
+    }
+
+    env::Timer timer;
+    std::shared_ptr<Plan> plan;
+    KvResponse* response = nullptr;  // once planned; owned by writer_
+    std::optional<PinLimit> pin;     // once the view cannot be refreshed
+  };
+
+  void check_pin();
   const std::string& remote() const final { return call_.peer().address; }
   void finish(const Status& status) {
+    reading_.reset();
     context_.request_log.begin_finish(*this);
     call_.finish(status);
     context_.request_log.end_finish();
   }
   void abandon() {
+    reading_.reset();
     writer_.reset();
     memory_.reset();
     if (proposal_ != 0) context_.lane.cancel(std::exchange(proposal_, 0));
@@ -172,6 +200,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   std::shared_ptr<bool> alive_;
   std::shared_ptr<rpc::MemoryBudget::Reservation> memory_;
   std::unique_ptr<rpc::ResponseWriter> writer_;
+  std::unique_ptr<Reading> reading_;
 };
 
 template <typename Handler>

@@ -14,7 +14,6 @@
 #include "member/apply/put.h"
 #include "member/apply/txn.h"
 #include "member/membership/release.h"
-#include "member/mvcc/range.h"
 #include "member/schema/meta.h"
 #include "proto/membership.pb.h"
 #include "proto/rpc.pb.h"
@@ -33,22 +32,24 @@ class BackendLayer final : public Applier {
   explicit BackendLayer(const Parts& parts) : parts_(parts) {}
 
   Outcome apply(const Request& request) override {
-    Outcome outcome = carry_out(request);
+    Results results(request.awaited);
+    Outcome outcome = carry_out(request, results);
+    outcome.pending = results.take_pending();
     outcome.revision = parts_.store.read().revision();
     return outcome;
   }
 
  private:
-  Outcome carry_out(const Request& request) {
+  Outcome carry_out(const Request& request, Results& results) {
     switch (request.kind) {
       case Kind::kPut:
-        return put(request);
+        return put(request, results);
       case Kind::kDeleteRange:
-        return delete_range(request);
+        return delete_range(request, results);
       case Kind::kTxn:
-        return txn(request);
+        return txn(request, results);
       case Kind::kRange:
-        return range(request);
+        return range(request, results);
       case Kind::kCompaction:
         return compact(request);
       case Kind::kLeaseGrant:
@@ -72,29 +73,29 @@ class BackendLayer final : public Applier {
     return [this](int64_t lease) { return parts_.lessor.exists(lease); };
   }
 
-  Outcome put(const Request& request) {
+  Outcome put(const Request& request, Results& results) {
     PutView put;
     if (!parse_put(request.body, put)) return etcd::errors::kUndecodableEntry.status();
     const mvcc::ReadTxn& state = parts_.store.read();
     GATEHOUSE_RETURN_IF_ERROR(check_put(state, put, exists()));
     Outcome outcome;
     const std::unique_ptr<mvcc::WriteTxn> txn = parts_.store.write();
-    execute_put(*txn, put, outcome.fields);
+    execute_put(*txn, put, results, outcome.fields);
     txn->finish();
     return outcome;
   }
 
-  Outcome delete_range(const Request& request) {
+  Outcome delete_range(const Request& request, Results& results) {
     DeleteView del;
     if (!parse_delete(request.body, del)) return etcd::errors::kUndecodableEntry.status();
     Outcome outcome;
     const std::unique_ptr<mvcc::WriteTxn> txn = parts_.store.write();
-    execute_delete(*txn, del, outcome.fields);
+    execute_delete(*txn, del, results, outcome.fields);
     txn->finish();
     return outcome;
   }
 
-  Outcome txn(const Request& request) {
+  Outcome txn(const Request& request, Results& results) {
     etcdserverpb::TxnRequest message;
     if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
     TxnRun run(message);
@@ -102,22 +103,22 @@ class BackendLayer final : public Applier {
     GATEHOUSE_RETURN_IF_ERROR(run.check(parts_.store.read(), exists()));
     Outcome outcome;
     const std::unique_ptr<mvcc::WriteTxn> txn = parts_.store.write();
-    run.execute(*txn, txn.get(), outcome.fields);
+    run.execute(*txn, txn.get(), results, outcome.fields);
     txn->finish();
     parts_.store.count_ranges(run.ranges());
     return outcome;
   }
 
   // Not proposed by us; by an etcd that shares the cluster.
-  Outcome range(const Request& request) {
+  Outcome range(const Request& request, Results& results) {
     etcd::RangeQuery query;
     if (!etcd::parse_range_request(request.body, query))
       return etcd::errors::kUndecodableEntry.status();
-    mvcc::RangeOutcome result;
+    const mvcc::ReadTxn& state = parts_.store.read();
     parts_.store.count_ranges(1);
-    GATEHOUSE_RETURN_IF_ERROR(mvcc::range(parts_.store.read(), query, result));
+    GATEHOUSE_RETURN_IF_ERROR(state.check_revision(query.revision));
     Outcome outcome;
-    mvcc::append_range_fields(result, outcome.fields);
+    results.append_range(state, mvcc::end_of(state.revision()), query, outcome.fields);
     return outcome;
   }
 

@@ -2,12 +2,15 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <utility>
 
 #include "common/base/status.h"
 
 namespace gatehouse::apply {
+
+struct PendingReads;
 
 struct Outcome {
   Outcome() = default;
@@ -19,6 +22,8 @@ struct Outcome {
   // The response's fields after the header, encoded: the header is field 1 of every response, so
   // what is sent is the header's bytes and these.
   std::string fields;
+  // Unless null, `fields` has placeholders for these reads (results.h).
+  std::shared_ptr<PendingReads> pending;
   // The answer comes later, by Parts::complete_later: nobody is to be told yet.
   bool deferred = false;
 };

@@ -29,42 +29,30 @@ Status check_put(const mvcc::ReadTxn& state, const PutView& put, const LeaseExis
   return Status();
 }
 
-void execute_put(mvcc::WriteTxn& txn, const PutView& put, std::string& fields) {
-  std::string previous;  // a copy: a view does not outlive the change
-  const bool keeps = put.ignore_value || put.ignore_lease;
-  if (put.prev_kv || keeps) previous = find_record(txn, put.key);
-  if (keeps) {
+void execute_put(mvcc::WriteTxn& txn, const PutView& put, Results& results, std::string& fields) {
+  if (put.prev_kv) {
+    results.append_previous(txn, put.key, {}, etcd::fields::PutResponse::kPrevKv, fields);
+  }
+  if (put.ignore_value || put.ignore_lease) {
+    const std::string previous(find_record(txn, put.key));  // a view does not outlive the change
     const Stored kept = parse_stored(previous);
     txn.put(put.key, put.ignore_value ? kept.value : put.value,
             put.ignore_lease ? kept.lease : put.lease);
   } else {
     txn.put(put.key, put.value, put.lease);
   }
-  if (put.prev_kv && !previous.empty())
-    codec::append_bytes_field(fields, etcd::fields::PutResponse::kPrevKv, previous);
 }
 
-void execute_delete(mvcc::WriteTxn& txn, const DeleteView& del, std::string& fields) {
+void execute_delete(mvcc::WriteTxn& txn, const DeleteView& del, Results& results,
+                    std::string& fields) {
   using etcd::fields::DeleteRangeResponse;
   std::string previous;
   if (del.prev_kv) {
-    std::vector<mvcc::Item> items;
-    txn.items(del.key, del.end, 0, 0, items);
-    std::vector<std::string_view> records;
-    txn.records(items, records);
-    // One allocation, with room for the fields in front: the values can be very large.
-    size_t bytes = 256;
-    for (const std::string_view record : records) {
-      bytes += codec::bytes_field_size(DeleteRangeResponse::kPrevKvs, record.size());
-    }
-    previous.reserve(bytes);
-    for (const std::string_view record : records) {
-      codec::append_bytes_field(previous, DeleteRangeResponse::kPrevKvs, record);
-    }
+    results.append_previous(txn, del.key, del.end, DeleteRangeResponse::kPrevKvs, previous);
   }
   codec::append_int64_field(fields, DeleteRangeResponse::kDeleted,
                             txn.delete_range(del.key, del.end));
-  if (!previous.empty()) fields.swap(previous.insert(0, fields));
+  fields += previous;
 }
 
 }  // namespace gatehouse::apply

@@ -15,7 +15,8 @@ namespace gatehouse::apply {
 Status check_put(const mvcc::ReadTxn& state, const PutView& put, const LeaseExists& exists);
 
 // check_put() held. Both append the response's fields after the header.
-void execute_put(mvcc::WriteTxn& txn, const PutView& put, std::string& fields);
-void execute_delete(mvcc::WriteTxn& txn, const DeleteView& del, std::string& fields);
+void execute_put(mvcc::WriteTxn& txn, const PutView& put, Results& results, std::string& fields);
+void execute_delete(mvcc::WriteTxn& txn, const DeleteView& del, Results& results,
+                    std::string& fields);
 
 }  // namespace gatehouse::apply

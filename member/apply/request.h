@@ -53,6 +53,7 @@ struct Request {
   uint64_t auth_revision = 0;  // of the store when the username was established
   std::string_view body;       // the encoded request message of the kind
   uint64_t index = 0;          // of its entry, once it has one
+  bool awaited = false;        // proposed by this process; otherwise its results are not read
 };
 
 // Views into `payload`. Nothing for what is no InternalRaftRequest (a bare v2 request of etcd 3.5

@@ -11,7 +11,6 @@
 #include "etcd/response_header.h"
 #include "member/apply/put.h"
 #include "member/apply/record.h"
-#include "member/mvcc/range.h"
 
 namespace gatehouse::apply {
 
@@ -121,7 +120,8 @@ Status check(const mvcc::ReadTxn& state, const LeaseExists& exists, const TxnReq
 }
 
 void execute(const mvcc::ReadTxn& read, mvcc::WriteTxn* write, const TxnRequest& txn,
-             const std::vector<bool>& path, size_t& next, std::string& out, uint64_t& ranges) {
+             const std::vector<bool>& path, size_t& next, Results& results, std::string& out,
+             uint64_t& ranges) {
   const bool succeeded = path[next++];
   codec::append_bool_field(out, fields::TxnResponse::kSucceeded, succeeded);
   std::string body;      // of the operation's response, after its header
@@ -136,33 +136,30 @@ void execute(const mvcc::ReadTxn& read, mvcc::WriteTxn* write, const TxnRequest&
       case RequestOp::kRequestRange: {
         number = fields::ResponseOp::kResponseRange;
         ++ranges;
-        mvcc::RangeOutcome outcome;
-        // Its revision was checked before anything was written.
-        const Status status = mvcc::range(read, etcd::range_query(op.request_range()), outcome);
-        CHECK_MSG(status.ok(), status.message());
-        constexpr size_t kFramingBytes = 256;
-        body.reserve(mvcc::range_fields_size(outcome) + kFramingBytes);
-        mvcc::append_range_fields(outcome, body);
+        const mvcc::Revision last =
+            write != nullptr ? write->last_change() : mvcc::end_of(read.revision());
+        results.append_range(read, last, etcd::range_query(op.request_range()), body);
         etcd::append_header(response, {.revision = read.revision()});
         break;
       }
       case RequestOp::kRequestPut:
         number = fields::ResponseOp::kResponsePut;
         CHECK(write != nullptr);
-        execute_put(*write, view_of(op.request_put()), body);
+        execute_put(*write, view_of(op.request_put()), results, body);
         etcd::append_header(response, {.revision = write->revision()});
         break;
       case RequestOp::kRequestDeleteRange: {
         number = fields::ResponseOp::kResponseDeleteRange;
         CHECK(write != nullptr);
         const etcdserverpb::DeleteRangeRequest& del = op.request_delete_range();
-        execute_delete(*write, DeleteView{del.key(), del.range_end(), del.prev_kv()}, body);
+        execute_delete(*write, DeleteView{del.key(), del.range_end(), del.prev_kv()}, results,
+                       body);
         etcd::append_header(response, {.revision = write->revision()});
         break;
       }
       case RequestOp::kRequestTxn:
         number = fields::ResponseOp::kResponseTxn;
-        execute(read, write, op.request_txn(), path, next, body, ranges);
+        execute(read, write, op.request_txn(), path, next, results, body, ranges);
         etcd::append_header(response, {});  // without anything, as etcd has it
         break;
       case RequestOp::REQUEST_NOT_SET:
@@ -176,12 +173,7 @@ void execute(const mvcc::ReadTxn& read, mvcc::WriteTxn* write, const TxnRequest&
     codec::append_tag(out, fields::TxnResponse::kResponses, codec::WireType::kBytes);
     codec::append_varint(out, op_bytes.size() + body.size());
     out += op_bytes;
-    // A range can be very large, and has spare room in its buffer: avoid a second copy of it.
-    if (body.capacity() >= out.size() + body.size() && body.capacity() > out.capacity()) {
-      out.swap(body.insert(0, out));
-    } else {
-      out += body;
-    }
+    out += body;
   }
 }
 
@@ -213,9 +205,10 @@ Status TxnRun::check(const mvcc::ReadTxn& state, const LeaseExists& exists) cons
   return apply::check(state, exists, txn_, path_, next);
 }
 
-void TxnRun::execute(const mvcc::ReadTxn& read, mvcc::WriteTxn* write, std::string& fields) {
+void TxnRun::execute(const mvcc::ReadTxn& read, mvcc::WriteTxn* write, Results& results,
+                     std::string& fields) {
   size_t next = 0;
-  apply::execute(read, write, txn_, path_, next, fields, ranges_);
+  apply::execute(read, write, txn_, path_, next, results, fields, ranges_);
 }
 
 }  // namespace gatehouse::apply

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/base/status.h"
+#include "member/apply/results.h"
 #include "member/mvcc/store.h"
 #include "proto/rpc.pb.h"
 
@@ -26,7 +27,7 @@ bool is_serializable(const etcdserverpb::TxnRequest& txn);
 //   TxnRun run(txn);
 //   run.decide(state);
 //   status = run.check(state, exists);      // errors: no effect at all
-//   run.execute(write, &write, fields);     // or execute(view, nullptr, fields) when it is read-only
+//   run.execute(write, &write, results, fields);  // (view, nullptr, ...) when it is read-only
 class TxnRun {
  public:
   // The request must outlive it.
@@ -35,7 +36,8 @@ class TxnRun {
   void decide(const mvcc::ReadTxn& state);
   Status check(const mvcc::ReadTxn& state, const LeaseExists& exists) const;
   // Appends the TxnResponse's fields after the header. `read` and `write` are the same transaction.
-  void execute(const mvcc::ReadTxn& read, mvcc::WriteTxn* write, std::string& fields);
+  void execute(const mvcc::ReadTxn& read, mvcc::WriteTxn* write, Results& results,
+               std::string& fields);
   // How many ranges were executed.
   uint64_t ranges() const { return ranges_; }
 

@@ -130,6 +130,8 @@ class Copy {
   virtual uint64_t size_bytes() const = 0;
   // The next bytes of the file, 64 KiB to 1 MiB of them; valid until the next call. Empty: the end.
   virtual std::string_view next_piece() = 0;
+  // Reports the time since the copy was made to Options::on_snapshot.
+  virtual void count_as_snapshot() const = 0;
 };
 
 class Backend {

@@ -253,25 +253,32 @@ namespace {
 
 class StateCopy final : public Copy {
  public:
-  StateCopy(std::shared_ptr<const TreeState> state, std::shared_ptr<std::atomic<size_t>> readers)
+  StateCopy(std::shared_ptr<const TreeState> state, std::shared_ptr<std::atomic<size_t>> readers,
+            const Options& options)
       : rows_(std::make_shared<View>(View{std::make_shared<WriteBuffer>(), nullptr, state}),
               std::move(readers)),
-        bytes_(std::move(state)) {}
+        bytes_(std::move(state)),
+        options_(options) {}
 
   const Reader& rows() const override { return rows_; }
   uint64_t size_bytes() const override { return bytes_.total(); }
   std::string_view next_piece() override { return bytes_.next(); }
+  void count_as_snapshot() const override {
+    if (options_.on_snapshot) options_.on_snapshot(std::chrono::steady_clock::now() - made_);
+  }
 
  private:
   const CountedReader rows_;
   StateBytes bytes_;
+  const Options& options_;
+  const std::chrono::steady_clock::time_point made_ = std::chrono::steady_clock::now();
 };
 
 }  // namespace
 
 Result<std::unique_ptr<Copy>> DurableBackend::copy() {
   GATEHOUSE_RETURN_IF_ERROR(commit());
-  return std::unique_ptr<Copy>(std::make_unique<StateCopy>(view()->tree, readers_));
+  return std::unique_ptr<Copy>(std::make_unique<StateCopy>(view()->tree, readers_, options_));
 }
 
 Status DurableBackend::take_over(const std::string& path) {

@@ -145,6 +145,7 @@ AnyNode* Index::own(Node*& slot) {
   std::memcpy(static_cast<void*>(copy), node, sizeof(AnyNode));
   copy->generation = generation_;
   retire(node);
+  replaced_bytes_ += sizeof(AnyNode);
   slot = copy;
   return copy;
 }
@@ -369,7 +370,7 @@ Index::Published Index::publish() {
   Epoch::release(epoch_);
   epoch_ = next;
   ++generation_;
-  return {root_, epoch_};
+  return {root_, epoch_, replaced_bytes_};
 }
 
 }  // namespace gatehouse::mvcc

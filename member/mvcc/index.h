@@ -61,6 +61,7 @@ class Index {
   struct Published {
     const Node* root;
     Epoch* epoch;  // valid until the next publish()
+    uint64_t replaced_bytes;
   };
   Published publish();
 
@@ -93,6 +94,7 @@ class Index {
   void merge_child(Inner& inner, uint32_t i);
 
   uint64_t generation_ = 1;
+  uint64_t replaced_bytes_ = 0;  // of nodes that were copied, ever
   Node* root_;
   Garbage retired_;  // since the last publish()
   Epoch* epoch_ = new Epoch();

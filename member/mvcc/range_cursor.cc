@@ -9,11 +9,55 @@
 #include "etcd/key_value.h"
 
 namespace gatehouse::mvcc {
+namespace {
 
-RangeCursor::RangeCursor(std::shared_ptr<const View> view, const etcd::RangeQuery& query)
+Revision last_read_by(const View& view, const etcd::RangeQuery& query) {
+  return end_of(query.revision > 0 ? query.revision : view.revision());
+}
+
+// A view as it was after one change, whichever revision is asked for.
+class ViewAfter final : public ReadTxn {
+ public:
+  ViewAfter(const View& view, Revision last) : view_(view), last_(last) {}
+
+  int64_t revision() const override { return last_.main; }
+  int64_t compacted() const override { return -1; }
+  int64_t count(std::string_view key, std::string_view end, int64_t) const override {
+    return view_.count_after(key, end, last_);
+  }
+  void items(std::string_view key, std::string_view end, int64_t, int64_t limit,
+             std::vector<Item>& out) const override {
+    view_.items_after(key, end, last_, limit, out);
+  }
+  std::string_view record(Revision put) const override { return view_.record(put); }
+
+ private:
+  const View& view_;
+  const Revision last_;
+};
+
+}  // namespace
+
+RangeCursor RangeCursor::after(std::shared_ptr<const View> view, const etcd::RangeQuery& query,
+                               Revision last) {
+  if (can_scan(query) || query.count_only) return {std::move(view), query, last};
+  RangeOutcome outcome;
+  CHECK(range(ViewAfter(*view, last), query, outcome).ok());
+  RangeCursor cursor(std::move(view), query, std::move(outcome));
+  cursor.last_ = last;
+  // A transaction can have thousands of cursors, so they start without a batch.
+  cursor.batch_ = RangeOutcome{.keys_only = query.keys_only};
+  return cursor;
+}
+
+RangeCursor::RangeCursor(const std::shared_ptr<const View>& view, const etcd::RangeQuery& query)
+    : RangeCursor(view, query, last_read_by(*view, query)) {}
+
+RangeCursor::RangeCursor(std::shared_ptr<const View> view, const etcd::RangeQuery& query,
+                         Revision last)
     : view_(std::move(view)),
-      revision_(query.revision > 0 ? query.revision : view_->revision()),
-      count_(view_->count(query.key, query.range_end, revision_)),
+      last_(last),
+      count_(view_->count_after(query.key, query.range_end, last_)),
       next_key_(query.key),
       range_end_(query.range_end),
       with_records_(!query.keys_only) {
@@ -27,7 +71,7 @@ RangeCursor::RangeCursor(std::shared_ptr<const View> view, const etcd::RangeQuer
 RangeCursor::RangeCursor(std::shared_ptr<const View> view, const etcd::RangeQuery& query,
                          RangeOutcome outcome)
     : view_(std::move(view)),
-      revision_(query.revision > 0 ? query.revision : view_->revision()),
+      last_(last_read_by(*view_, query)),
       count_(outcome.count),
       more_(outcome.more),
       rows_(outcome.items.size()),
@@ -60,7 +104,7 @@ bool RangeCursor::load() {
     load_in_order(rows);
     return true;
   }
-  view_->items(next_key_, range_end_, revision_, static_cast<int64_t>(rows), batch_.items);
+  view_->items_after(next_key_, range_end_, last_, static_cast<int64_t>(rows), batch_.items);
   CHECK_MSG(batch_.items.size() == rows, "keys are missing from a revision that is not compacted");
   next_key_.assign(batch_.items.back().key).push_back('\0');
   if (with_records_) view_->records(batch_.items, batch_.records);
@@ -87,12 +131,13 @@ void RangeCursor::advance() {
 
 void RangeCursor::read(size_t fill, std::string& out) {
   constexpr size_t kAhead = 4;
+  const uint32_t field = field_ != 0 ? field_ : uint32_t{etcd::fields::RangeResponse::kKvs};
   if (batch_.keys_only) read_rows(SIZE_MAX, fill, out);
   while (out.size() < fill && load()) {
     const std::vector<std::string_view>& records = batch_.records;
     // The lookup has fetched only the beginning of a record.
     if (at_ + kAhead < records.size()) __builtin_prefetch(records[at_ + kAhead].end());
-    if (etcd::append_record_part(records[at_], record_offset_, fill, out)) advance();
+    if (etcd::append_record_part(records[at_], record_offset_, fill, out, field)) advance();
   }
   if (done() && !std::exchange(totals_read_, true)) append_totals(out);
 }
@@ -105,13 +150,16 @@ void RangeCursor::read_rows(size_t max_rows, size_t fill, std::string& out) {
 }
 
 void RangeCursor::append_totals(std::string& out) const {
+  if (field_ != 0) return;
   codec::append_bool_field(out, etcd::fields::RangeResponse::kMore, more_);
   codec::append_int64_field(out, etcd::fields::RangeResponse::kCount, count_);
 }
 
 bool RangeCursor::refresh(std::shared_ptr<const View> newest) {
   if (newest == view_) return true;
-  if (!newest->check_revision(revision_).ok()) return false;
+  // The middle of a transaction shows versions that the rest of it replaces.
+  const int64_t oldest_needed = last_ == end_of(last_.main) ? last_.main : last_.main - 1;
+  if (newest->revision() < last_.main || newest->compacted() > oldest_needed) return false;
   if (at_ < batch_.items.size()) next_key_.assign(batch_.items[at_].key);
   batch_.items.clear();
   view_ = std::move(newest);

@@ -30,10 +30,18 @@ class RangeCursor {
   }
 
   // Scans the index. Requires can_scan() or count_only, and a revision that the view can read.
-  RangeCursor(std::shared_ptr<const View> view, const etcd::RangeQuery& query);
+  RangeCursor(const std::shared_ptr<const View>& view, const etcd::RangeQuery& query);
   // Follows the outcome of range(*view, query).
   RangeCursor(std::shared_ptr<const View> view, const etcd::RangeQuery& query,
               RangeOutcome outcome);
+
+  // Reads the query as of the change `last` instead of its revision; see View::items_after().
+  // Sorts if necessary.
+  static RangeCursor after(std::shared_ptr<const View> view, const etcd::RangeQuery& query,
+                           Revision last);
+
+  // Makes read() write the records as this field, without totals. Not with keys_only.
+  void write_as(uint32_t field) { field_ = field; }
 
   int64_t count() const { return count_; }
   size_t rows() const { return rows_; }
@@ -56,13 +64,16 @@ class RangeCursor {
   bool refresh(std::shared_ptr<const View> newest);
 
  private:
+  RangeCursor(std::shared_ptr<const View> view, const etcd::RangeQuery& query, Revision last);
+
   // Makes batch_.items[at_] the next row. False at the end.
   bool load();
   void load_in_order(size_t rows);
   void advance();
 
   std::shared_ptr<const View> view_;
-  int64_t revision_;
+  Revision last_;
+  uint32_t field_ = 0;  // 0: a RangeResponse
   int64_t count_ = 0;
   bool more_ = false;
   size_t rows_ = 0;

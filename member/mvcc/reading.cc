@@ -6,9 +6,10 @@ namespace gatehouse::mvcc {
 namespace {
 
 // What the key was at the moment; null when it was not there.
-const KeyVersion* living_at(const KeyVersion* newest, int64_t moment) {
+const KeyVersion* living_at(const KeyVersion* newest, Revision moment) {
   if (newest == nullptr) return nullptr;
-  const KeyVersion* version = newest->at(moment);
+  const KeyVersion* version = newest->at(moment.main);
+  while (version != nullptr && version->modified() > moment) version = version->older();
   return version != nullptr && !version->deleted() ? version : nullptr;
 }
 
@@ -18,7 +19,7 @@ Item item_of(const KeyVersion& version) {
 
 }  // namespace
 
-int64_t count_keys(const Tree& tree, const KeyRange& range, int64_t moment) {
+int64_t count_keys(const Tree& tree, const KeyRange& range, Revision moment) {
   if (moment == kNow) return tree.count(range);
   if (range.point()) return living_at(tree.find(range.key), moment) != nullptr ? 1 : 0;
   int64_t count = 0;
@@ -29,7 +30,7 @@ int64_t count_keys(const Tree& tree, const KeyRange& range, int64_t moment) {
   return count;
 }
 
-void list_keys(const Tree& tree, const KeyRange& range, int64_t moment, int64_t limit,
+void list_keys(const Tree& tree, const KeyRange& range, Revision moment, int64_t limit,
                std::vector<Item>& out) {
   if (range.point()) {
     const KeyVersion* version = living_at(tree.find(range.key), moment);

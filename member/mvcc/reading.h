@@ -12,14 +12,14 @@ namespace gatehouse::mvcc {
 using etcd::kAllKeys;
 
 // At which moment a tree is read.
-inline constexpr int64_t kNow = INT64_MAX;
+inline constexpr Revision kNow = end_of(INT64_MAX);
 
-inline int64_t moment_of(int64_t at, int64_t revision) {
-  return at <= 0 || at >= revision ? kNow : at;
+inline Revision moment_of(int64_t at, int64_t revision) {
+  return at <= 0 || at >= revision ? kNow : end_of(at);
 }
 
-int64_t count_keys(const Tree& tree, const KeyRange& range, int64_t moment);
-void list_keys(const Tree& tree, const KeyRange& range, int64_t moment, int64_t limit,
+int64_t count_keys(const Tree& tree, const KeyRange& range, Revision moment);
+void list_keys(const Tree& tree, const KeyRange& range, Revision moment, int64_t limit,
                std::vector<Item>& out);
 
 // Whether a compaction to `revision` leaves the version: the newest of its key that is not above

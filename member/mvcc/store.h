@@ -34,6 +34,9 @@ using schema::Revision;
 
 class Metrics;
 
+// The position after all changes of a revision.
+constexpr Revision end_of(int64_t revision) { return {revision, INT64_MAX}; }
+
 // A living key at some revision, from the index alone.
 struct Item {
   std::string_view key;
@@ -75,6 +78,14 @@ class View : public ReadTxn {
  public:
   virtual ~View() = default;
 
+  // Like count() and items(), but after the change `last`, which may lie within a transaction. The
+  // versions that were current then must not have been removed from this view.
+  virtual int64_t count_after(std::string_view key, std::string_view end, Revision last) const = 0;
+  virtual void items_after(std::string_view key, std::string_view end, Revision last, int64_t limit,
+                           std::vector<Item>& out) const = 0;
+  // The index memory that writes have replaced so far. A view pins all that is replaced after it.
+  virtual uint64_t replaced_bytes() const = 0;
+
   // Of each key its record as of revision(), empty where there is no such key. At most kKeysAtOnce,
   // faster than one by one.
   static constexpr size_t kKeysAtOnce = backend::Lookup::kBatch;
@@ -115,6 +126,9 @@ class WriteTxn : public ReadTxn {
   virtual int64_t next_revision() const = 0;
   virtual bool changed() const = 0;
   // revision() is next_revision() once something changed, as the headers in a transaction tell.
+
+  // For View::items_after(), to read later what this transaction sees now.
+  virtual Revision last_change() const = 0;
 
   virtual void put(std::string_view key, std::string_view value, int64_t lease) = 0;
   // How many keys were deleted.

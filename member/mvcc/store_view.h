@@ -17,6 +17,7 @@ class StoreView final : public View {
       : index_(index.root, index.epoch),
         revision_(revision),
         compacted_(compacted),
+        replaced_bytes_(index.replaced_bytes),
         rows_(std::move(rows)) {}
 
   int64_t revision() const override { return revision_; }
@@ -28,6 +29,14 @@ class StoreView final : public View {
              std::vector<Item>& out) const override {
     list_keys(tree(), {key, end}, moment_of(at, revision_), limit, out);
   }
+  int64_t count_after(std::string_view key, std::string_view end, Revision last) const override {
+    return count_keys(tree(), {key, end}, last < end_of(revision_) ? last : kNow);
+  }
+  void items_after(std::string_view key, std::string_view end, Revision last, int64_t limit,
+                   std::vector<Item>& out) const override {
+    list_keys(tree(), {key, end}, last < end_of(revision_) ? last : kNow, limit, out);
+  }
+  uint64_t replaced_bytes() const override { return replaced_bytes_; }
   std::string_view record(Revision put) const override {
     std::string_view record;
     CHECK_MSG(rows_->get(backend::Bucket::kKey, schema::RevisionKey(put), record),
@@ -47,6 +56,7 @@ class StoreView final : public View {
   const IndexSnapshot index_;
   const int64_t revision_;
   const int64_t compacted_;
+  const uint64_t replaced_bytes_;
   const std::unique_ptr<backend::Reader> rows_;
 };
 

@@ -25,6 +25,9 @@ class MvccStore::Txn final : public WriteTxn {
 
   int64_t next_revision() const override { return store_.revision_ + 1; }
   bool changed() const override { return changes_ > 0; }
+  Revision last_change() const override {
+    return changed() ? Revision{next_revision(), changes_ - 1} : end_of(store_.revision_);
+  }
   void put(std::string_view key, std::string_view value, int64_t lease) override;
   int64_t delete_range(std::string_view key, std::string_view end) override;
   void finish() override;

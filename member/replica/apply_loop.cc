@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "member/apply/reach.h"
+#include "member/apply/results.h"
 #include "member/apply/supported.h"
 #include "member/membership/v2.h"
 #include "member/raft/conf_change.h"
@@ -103,6 +104,7 @@ bool ApplyLoop::apply(const raft::Entry& entry) {
     handler_.on_term_began(entry.term);
   } else if (auto request = apply::parse_request(entry.data.view())) {
     request->index = entry.index;
+    request->awaited = ids_.lane_of(request->id).has_value();
     const Status supported = apply::check_supported(*request);
     if (!supported.ok()) return give_up(entry, supported);
     const int64_t keys = apply::reach(parts_.store.read(), parts_.lessor, *request);
@@ -239,6 +241,9 @@ void ApplyLoop::tell(std::vector<mvcc::Change> changes) {
   progress_.applied.store(index_, std::memory_order_release);
   if (!changes.empty()) feed_.publish(std::move(changes), parts_.store.read().revision());
   for (size_t lane = 0; lane < answers_.size(); ++lane) {
+    for (const Answer& answer : answers_[lane]) {
+      if (answer.outcome.pending != nullptr) answer.outcome.pending->view = parts_.store.view();
+    }
     if (!answers_[lane].empty()) handler_.answer(lane, std::exchange(answers_[lane], {}));
   }
   handler_.on_applied(index_);

@@ -165,7 +165,8 @@ void RangeCursor::read(size_t fill, std::string& out) {
     visit_unread([&](const Entry& entry) {
       next_key_ = entry.key();
       const bool complete =
-          out.size() < fill && etcd::append_record_part(entry.record(), record_offset_, fill, out);
+          out.size() < fill &&
+          etcd::append_record_part(entry.record(), record_offset_, fill, out, RangeResponse::kKvs);
       if (complete) --rows_left_;
       return complete;
     });

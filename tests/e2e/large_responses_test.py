@@ -162,32 +162,24 @@ class LargeResponses(AuthCase):
     def wait_for_stalls(self, server, count):
         wait_for(lambda: metric(server, "gatehouse_limits_reached_total", limit="response_time") >= count, "stalled readers to be canceled")
 
-    def test_a_member_that_dies_halfway_leaves_a_complete_message_and_a_broken_rest_transfer(self):
-        member = self.member([MB] * 8)
-        proxies = [server for name, server in self.servers(member).items() if name not in ("member", "mirror")]
-        calls = [(PausedCall(self, proxy), self.paused_rest(proxy)) for proxy in proxies]
-        member.kill()
-        for proxy, (call, response) in zip(proxies, calls):
-            self.assertLess(len(call.finish().kvs), len(self.data))
-            self.assertGreaterEqual(metric(proxy, "grpc_server_handled_total", grpc_method="Range", grpc_code="Unavailable"), 1)
-            self.assertRaises((http.client.IncompleteRead, ConnectionError), response.read)
-
     def test_a_half_closed_http1_client_gets_everything(self):
         response = self.paused_rest(self.member([MB] * 8))
         with contextlib.closing(socket.fromfd(response.fileno(), socket.AF_INET, socket.SOCK_STREAM)) as sock:
             sock.shutdown(socket.SHUT_WR)
         self.assert_rest_list(json.load(response))
 
-    def test_whole_responses_wait_for_the_budget(self):
+    def test_large_sorts_wait_for_the_budget(self):
         member = self.member([30] * 10_100, "--response-memory-bytes=1")
-        holder = PausedCall(self, member, TXN, LIST_IN_TXN)
+        sorted_in_txn = message(f2=message(f1=LIST + message(f5=1, f6=1)))
+        holder = PausedCall(self, member, TXN, sorted_in_txn)
         client = self.client(member.endpoint)
         by_version = LIST + message(f3=1, f5=2, f6=1)
-        requests = [(RANGE, by_version), (DELETE, message(f1="/tenant", f2="/u", f3=True)), *[(TXN, LIST_IN_TXN)] * 254]
+        sort_and_delete = sorted_in_txn + message(f2=message(f3=message(f1="/tenant", f2="/u", f3=True)))
+        requests = [(RANGE, by_version), (TXN, sort_and_delete), *[(TXN, sorted_in_txn)] * 254]
         sort, delete, *txns = [client.channel.unary_unary(path).future(request, 60) for path, request in requests]
         wait_for(lambda: metric(member, "gatehouse_response_memory_waiting") == len(requests), "a full queue")
         with self.assertRaises(grpc.RpcError) as refused:
-            client.call(TXN, LIST_IN_TXN)
+            client.call(TXN, sorted_in_txn)
         self.assertEqual(refused.exception.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
         self.assertIn("--response-memory-bytes", refused.exception.details())
 
@@ -201,7 +193,7 @@ class LargeResponses(AuthCase):
         wait_for(lambda: metric(member, "gatehouse_response_memory_waiting") == 2, "canceled requests to leave the queue")
         self.assert_same(pairs(range_in(holder.finish()).kvs), self.data)
         self.assertEqual(len(Answer(sort.result()).kvs), 1)
-        self.assertEqual(len(fields(delete.result())[3]), len(self.data))
+        self.assertEqual(len(fields(one(fields(fields(delete.result())[3][1]), 3))[3]), len(self.data))
         wait_for(lambda: metric(member, "gatehouse_response_memory_bytes") == 0, "the budget to be free")
 
     def test_permissions_apply(self):

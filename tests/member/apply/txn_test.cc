@@ -21,7 +21,8 @@ class TxnTest : public ::testing::Test {
     TxnRun run(txn);
     run.decide(store_->read());
     std::string fields;
-    run.execute(store_->read(), nullptr, fields);
+    Results results;
+    run.execute(store_->read(), nullptr, results, fields);
     etcdserverpb::TxnResponse response;
     EXPECT_TRUE(response.ParseFromString(fields));
     return response.succeeded();

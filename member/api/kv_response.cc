@@ -1,0 +1,129 @@
+#include "member/api/kv_response.h"
+
+#include <cstdint>
+#include <utility>
+
+#include "common/base/check.h"
+#include "common/codec/proto_fields.h"
+#include "etcd/fields.h"
+#include "member/api/response_cost.h"
+
+namespace gatehouse::api {
+
+class KvResponse::Planner {
+ public:
+  enum class Message : uint8_t { kTxn, kOperation, kOther };
+
+  Planner(KvResponse& response, const apply::PendingReads& pending,
+          const std::atomic<bool>& canceled)
+      : response_(response), pending_(pending), canceled_(canceled) {}
+
+  Status add_fields(std::string_view fields, Message message) {
+    for (codec::ProtoFields field(fields); field.next();) {
+      GATEHOUSE_RETURN_IF_ERROR(add_field(field, message));
+    }
+    return Status();
+  }
+
+ private:
+  Status add_field(const codec::ProtoFields& field, Message message) {
+    const uint32_t number = field.number();
+    if (number == apply::PendingRead::kPlaceholder) return add_read();
+    std::string& bytes = response_.segments_.emplace_back().bytes;
+    if (field.is_varint()) {
+      codec::append_uint64_field(bytes, number, field.uint64());
+    } else if (message == Message::kOperation ||
+               (message == Message::kTxn && number == etcd::fields::TxnResponse::kResponses)) {
+      const size_t before = response_.size_;
+      GATEHOUSE_RETURN_IF_ERROR(add_fields(field.bytes(), type_of(message, number)));
+      codec::append_tag(bytes, number, codec::WireType::kBytes);
+      codec::append_varint(bytes, response_.size_ - before);
+    } else {
+      codec::append_bytes_field(bytes, number, field.bytes());
+    }
+    response_.size_ += bytes.size();
+    return Status();
+  }
+
+  static Message type_of(Message parent, uint32_t number) {
+    if (parent == Message::kTxn) return Message::kOperation;
+    return number == etcd::fields::ResponseOp::kResponseTxn ? Message::kTxn : Message::kOther;
+  }
+
+  Status add_read() {
+    if (canceled_) return Status(StatusCode::kCanceled, "context canceled");
+    CHECK(next_ < pending_.reads.size());
+    const apply::PendingRead& read = pending_.reads[next_++];
+    auto cursor = std::make_unique<mvcc::RangeCursor>(
+        mvcc::RangeCursor::after(pending_.view, read.query(), read.last));
+    cursor->write_as(read.field);
+    response_.size_ += cursor->measure();
+    response_.held_bytes_ += cursor->held_bytes();
+    response_.segments_.push_back({{}, std::move(cursor)});
+    if (response_.size_ > UINT32_MAX) {
+      return resource_exhausted("grpc: message too large (more than 4 GiB); request fewer keys");
+    }
+    return check_order_bytes(response_.held_bytes_);
+  }
+
+  KvResponse& response_;
+  const apply::PendingReads& pending_;
+  const std::atomic<bool>& canceled_;
+  size_t next_ = 0;
+};
+
+KvResponse::KvResponse(std::unique_ptr<mvcc::RangeCursor> cursor, size_t size)
+    : size_(size), held_bytes_(cursor->held_bytes()) {
+  segments_.push_back({{}, std::move(cursor)});
+}
+
+Result<std::unique_ptr<KvResponse>> KvResponse::plan(std::string_view fields, bool is_txn,
+                                                     const apply::PendingReads& pending,
+                                                     const std::atomic<bool>& canceled) {
+  std::unique_ptr<KvResponse> response(new KvResponse());
+  Planner planner(*response, pending, canceled);
+  GATEHOUSE_RETURN_IF_ERROR(
+      planner.add_fields(fields, is_txn ? Planner::Message::kTxn : Planner::Message::kOther));
+  return response;
+}
+
+void KvResponse::read(size_t fill, std::string& out) {
+  const size_t before = out.size();
+  while (out.size() < fill && !segments_.empty()) {
+    const Segment& segment = segments_.front();
+    const std::string_view part =
+        std::string_view(segment.bytes).substr(offset_, fill - out.size());
+    out += part;
+    offset_ += part.size();
+    if (offset_ < segment.bytes.size()) break;
+    if (segment.cursor != nullptr) {
+      segment.cursor->read(fill, out);
+      if (!segment.cursor->done()) break;
+    }
+    segments_.pop_front();
+    offset_ = 0;
+  }
+  read_bytes_ += out.size() - before;
+}
+
+bool KvResponse::refresh(const std::shared_ptr<const mvcc::View>& newest) {
+  bool all = true;
+  for (const Segment& segment : segments_) {
+    if (segment.cursor != nullptr && !segment.cursor->refresh(newest)) all = false;
+  }
+  return all;
+}
+
+bool KvResponse::try_copy_rest(rpc::MemoryBudget& budget) {
+  CHECK(copy_ == nullptr);
+  copy_ = budget.try_reserve(size_ - read_bytes_);
+  if (copy_ == nullptr) return false;
+  std::string rest;
+  rest.reserve(size_ - read_bytes_);
+  read(SIZE_MAX, rest);
+  read_bytes_ -= rest.size();
+  segments_.push_back({std::move(rest), nullptr});
+  return true;
+}
+
+}  // namespace gatehouse::api

@@ -1,0 +1,62 @@
+// KvResponse: the fields of a KV response, with its keys and values read from the store as they are
+// sent. It is a sequence of literal bytes and cursors:
+//
+//   succeeded, op, header | cursor | op, header, deleted | cursor | ...
+//
+// Thread: one at a time.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <list>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "common/base/result.h"
+#include "common/rpc/response_writer.h"
+#include "member/apply/results.h"
+#include "member/mvcc/range_cursor.h"
+
+namespace gatehouse::api {
+
+class KvResponse final : public rpc::ResponseSource {
+ public:
+  // Of a Range. `size` is the cursor's measure().
+  KvResponse(std::unique_ptr<mvcc::RangeCursor> cursor, size_t size);
+
+  // Replaces the placeholders in `fields` by their reads. Takes a pass over all their keys, and
+  // gives up once `canceled` is set. ResourceExhausted if the response is too large.
+  static Result<std::unique_ptr<KvResponse>> plan(std::string_view fields, bool is_txn,
+                                                  const apply::PendingReads& pending,
+                                                  const std::atomic<bool>& canceled);
+
+  size_t size() const override { return size_; }
+  void read(size_t fill, std::string& out) override;
+  bool tick() override { return copy_ != nullptr && copy_->delays_others(); }
+
+  // The memory that holds the order of sorted rows.
+  size_t held_bytes() const { return held_bytes_; }
+  // Moves to the newest view. False if compaction forces it to keep an old one.
+  bool refresh(const std::shared_ptr<const mvcc::View>& newest);
+  // Copies what is unread and releases all views, if the budget has room for that.
+  bool try_copy_rest(rpc::MemoryBudget& budget);
+
+ private:
+  class Planner;
+  struct Segment {
+    std::string bytes;
+    std::unique_ptr<mvcc::RangeCursor> cursor;  // follows the bytes; may be null
+  };
+
+  KvResponse() = default;
+
+  std::list<Segment> segments_;
+  size_t offset_ = 0;  // in the first segment's bytes
+  size_t size_ = 0;
+  size_t read_bytes_ = 0;
+  size_t held_bytes_ = 0;
+  std::shared_ptr<rpc::MemoryBudget::Reservation> copy_;
+};
+
+}  // namespace gatehouse::api
