@@ -19,3 +19,16 @@ client_test(oracle etcd-3.4)
 if(TARGET gatehouse-member)
   client_test(member $<TARGET_FILE:gatehouse-member>)
 endif()
+
+# Four client libraries behind one protocol (drivers.py). Each of these tests keeps two cores busy.
+function(driver_test name timeout script)
+  add_test(NAME clients/${name} COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${script}
+    --member $<TARGET_FILE:gatehouse-member> --proxy $<TARGET_FILE:gatehouse-proxy> ${ARGN})
+  set_tests_properties(clients/${name} PROPERTIES TIMEOUT ${timeout} LABELS clients SKIP_RETURN_CODE 77 RUN_SERIAL ON)
+endfunction()
+
+if(TARGET gatehouse-member AND TARGET gatehouse-proxy)
+  driver_test(scenarios-brief 300 scenarios_test.py --faults member-killed proxy-killed --scenarios list writing-txn watch lock)
+  driver_test(scenarios 1200 scenarios_test.py)
+  driver_test(endurance 900 endurance_test.py)
+endif()

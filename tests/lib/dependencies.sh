@@ -11,7 +11,14 @@ optional_test_packages=(clang-format-14 clang-tidy-22 python3-grpcio python3-etc
 fuzz_packages=(clang-14 libclang-rt-14-dev)
 browser_packages=(chromium)
 chroot_packages=(debootstrap dpkg-dev file)
-optional_packages=("${optional_test_packages[@]}" "${fuzz_packages[@]}" "${browser_packages[@]}" "${chroot_packages[@]}")
+# A JDK or Node.js from another source serves as well, and Debian's packages may conflict with it.
+clients_packages=(python3-pip)
+command -v javac >/dev/null || clients_packages+=(default-jdk-headless)
+command -v mvn >/dev/null || clients_packages+=(maven)
+command -v npm >/dev/null || clients_packages+=(nodejs npm)
+optional_packages=(
+  "${optional_test_packages[@]}" "${fuzz_packages[@]}" "${browser_packages[@]}" "${chroot_packages[@]}" "${clients_packages[@]}"
+)
 
 tests_packages=("${test_packages[@]}" "${optional_test_packages[@]}")
 image_packages=(umoci dnsmasq-base)

@@ -3,6 +3,7 @@
 import contextlib
 import socket
 import threading
+import time
 
 
 class Relay:
@@ -18,6 +19,8 @@ class Relay:
         self._sockets = []  # under the lock
         self._open = True   # under the lock
         self.held = b""     # what the server has answered since hold()
+        self._allowance = None  # under the lock: bytes that may still pass before hold()
+        self.bytes_per_s = None  # limits the answers on each connection
         threading.Thread(target=self._accept, daemon=True).start()
 
     def hold(self):
@@ -25,8 +28,16 @@ class Relay:
         self.held = b""
         self._answers_pass.clear()
 
+    def hold_after(self, size):
+        """Passes at most `size` more bytes of answers, then holds. `held` is empty until that happens."""
+        with self._lock:
+            self.held = b""
+            self._allowance = size
+
     def release(self):
-        self._answers_pass.set()
+        with self._lock:
+            self._allowance = None
+            self._answers_pass.set()
 
     def cut(self):
         """Ends all connections, and those that come, until mend()."""
@@ -42,6 +53,8 @@ class Relay:
             self._open = True
 
     def close(self):
+        with contextlib.suppress(OSError):
+            self._listener.shutdown(socket.SHUT_RDWR)  # wakes the thread in accept()
         self._listener.close()
         self.release()
         self.cut()
@@ -69,11 +82,23 @@ class Relay:
                 threading.Thread(target=self._pass, args=(client, server, False), daemon=True).start()
                 threading.Thread(target=self._pass, args=(server, client, True), daemon=True).start()
 
+    def _count(self, size):
+        with self._lock:
+            if self._allowance is not None:
+                self._allowance -= size
+                if self._allowance < 0:
+                    self._answers_pass.clear()
+
     def _pass(self, source, sink, answers):
         with contextlib.suppress(OSError):
-            while data := source.recv(65536):
+            while data := source.recv(4096 if self.bytes_per_s else 65536):
+                if answers:
+                    self._count(len(data))
+                    if rate := self.bytes_per_s:
+                        time.sleep(len(data) / rate)
                 if answers and not self._answers_pass.is_set():
                     self.held += data
                     self._answers_pass.wait()
                 sink.sendall(data)
+        with contextlib.suppress(OSError):  # also after a reset, or the other side would wait forever
             sink.shutdown(socket.SHUT_WR)

@@ -26,7 +26,8 @@ STAGES = {
         r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)", r"e2e/(backup|doctor)_etcd",
         r"conformance/(auth-matrix|odd-values|member-metrics|slow-log|old-data)",
         r"ctl/differential-member", r"cluster/(autopilot_)?mixed", r"clients/go-member", r"crash/cluster-five", r"e2e/certificate_table",
-    )),
+        r"cluster/encodings", r"clients/scenarios-brief",
+    ), packages=("clients",)),
     "asan": Stage("unit tests under AddressSanitizer and UndefinedBehaviorSanitizer", preset="asan-ubsan", jobs_per_core=1),
     "extended": Stage("the remaining conformance, cluster, crash and end-to-end tests, examples and dashboards", (
         r"conformance/(oracles|cluster|namespace|mirror-part)-.*", r"conformance/(etcdctl|rest|grpc)-(3|1-tls)",
@@ -40,6 +41,8 @@ STAGES = {
         r"e2e/(frozen_members|mirror_truth|odd_requests|renewal|memory|in_place|deadlines|rolling|faults)",
         r"examples/.*", r"dashboards/.*", r"bench/operations", r"e2e/(openapi|backup_faults)",
     ), targets=("all",)),
+    "clients": Stage("Go, Python, Node.js and Java clients during faults and beside demanding readers",
+                     (r"clients/(scenarios|endurance)",), packages=("clients",)),
     "soak": Stage("long runs of the simulator, of crashes and of mixed clusters", (
         r".*soak.*", r"sim/planted-bugs", r"cluster/(mixed_for_long|stops)", r"crash/kill(-few-writers)?",
     )),
@@ -61,6 +64,8 @@ PREREQUISITES = {
     "tests/oracle/build_go 3.6": r"etcd-3\.6|ETCD_36",
     "tests/oracle/seaweedfs": r"oracle/seaweedfs",
     "tests/clients/build_go": r"clients/(build_go|go_test)",
+    **{f"tests/clients/install_driver {language}": r"clients/(scenarios|endurance)_test"
+       for language in ("go", "python", "node", "java")},
     "tests/crash/build_go": r"crash/(build_go|cluster_test)",
     "tests/dashboards/unpack": r"tests/dashboards/|promtool",
 }

@@ -1,0 +1,61 @@
+"""The command line and the frame of the tests that use drivers. Importing it makes tests/lib importable."""
+
+import argparse
+import contextlib
+import importlib.util
+import os
+import pathlib
+import random
+import resource
+import sys
+import tempfile
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+
+import cluster
+
+LANGUAGES = ("go", "python", "node", "java")
+
+if not importlib.util.find_spec("grpc"):
+    print("skipped: python3-grpcio is not installed")
+    sys.exit(cluster.SKIPPED)
+
+
+def describe(error):
+    """One line, also for grpcio's errors."""
+    return f"{error.code().name}: {error.details()}" if hasattr(error, "details") else f"{type(error).__name__}: {error}"
+
+
+def add_selection(parser, flag, names):
+    parser.add_argument(flag, nargs="+", choices=list(names), default=list(names), metavar="NAME", help=", ".join(names))
+
+
+def argument_parser(description):
+    parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--member", default=cluster.OURS, help="a kind (tests/lib/cluster.py) or a program")
+    parser.add_argument("--proxy", type=os.path.abspath, help="the proxy program")
+    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    add_selection(parser, "--clients", LANGUAGES)
+    return parser
+
+
+def main(run, options):
+    """Calls run(options, directory, exit_stack), which returns a list of failures, and exits."""
+    print(f"seed {options.seed}", flush=True)
+    _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
+    with tempfile.TemporaryDirectory(prefix="gatehouse-clients-") as directory:
+        try:
+            with contextlib.ExitStack() as stack:
+                failures = run(options, pathlib.Path(directory), stack)
+        except cluster.NotHere as missing:
+            print(f"skipped: {missing}")
+            sys.exit(cluster.SKIPPED)
+        if failures:
+            for log in sorted(pathlib.Path(directory).rglob("*.log")):
+                print(f"==== {log.relative_to(directory)}\n{cluster.tail(log.read_text(errors='replace'), 8)}")
+    for failure in failures:
+        print(f"FAILED {failure}")
+    print(f"{len(failures)} failures with seed {options.seed}")
+    sys.exit(1 if failures else 0)
