@@ -122,7 +122,7 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
   api::add_gated(services_, gate_, server_);
   rpc::add_reflection(server_);
   lasting_.watch_over(server_, etcd::is_lasting_method);
-  recorder_.attach_to(server_);
+  recorder_.attach_to(server_, canonical::Purpose::kExecute);
   router_.set_usage_pages([this](http::ServerStream& stream) {
     return usage::start_page(stream, loop_, local_, usage_tokens_);
   });

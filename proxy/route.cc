@@ -162,7 +162,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
   server_metrics_.prepare(server_.methods());
   usage::add_proxy_service(server_, upstream_, shared.usage, shared.process.background,
                            options.key_namespace);
-  recorder_.attach_to(server_);
+  recorder_.attach_to(server_, canonical::Purpose::kForward);
   if (options.v2) {
     for_v2_ = std::make_unique<rpc::LocalTarget>(server_, loop);
     v2_ = std::make_unique<v2keys::Service>(loop, *for_v2_, *options.v2, web::Cors::any());

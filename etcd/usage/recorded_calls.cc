@@ -1,7 +1,9 @@
 // The two decorators that feed a CallRecord: of a server's call, and of a call to a member.
+#include <cstring>
 #include <utility>
 #include <vector>
 
+#include "etcd/errors.h"
 #include "etcd/usage/call_record.h"
 #include "etcd/usage/forwarded.h"
 #include "etcd/usage/recorder.h"
@@ -12,14 +14,31 @@ namespace {
 class RecordedServerCall final : public rpc::ServerHandler, private rpc::ServerCall {
  public:
   RecordedServerCall(Recorder& recorder, const MethodInfo& info, rpc::ServerCall& call,
-                     const rpc::Server::HandlerFactory& factory)
-      : call_(call), record_(recorder, info, call.metadata(), call.peer()) {
+                     const rpc::Server::HandlerFactory& factory, const canonical::Schema* schema,
+                     canonical::Purpose purpose)
+      : call_(call),
+        schema_(schema),
+        purpose_(purpose),
+        record_(recorder, info, call.metadata(), call.peer()) {
     handler_ = factory(*this);
   }
 
   void on_message(std::string_view message) override {
+    using canonical::Form;
+    std::string rewritten;
+    const Form form = schema_ == nullptr
+                          ? Form::kCanonical
+                          : canonical::canonicalize(*schema_, purpose_, message, rewritten);
+    if (form == Form::kRewritten) message = rewritten;
     record_.on_request(message);
+    if (form == Form::kMalformed) {
+      const Status malformed = etcd::errors::kUndecodable.status();
+      finish(malformed, {});
+      return handler_->on_cancel(malformed);
+    }
     handler_->on_message(message);
+    // The copy may contain a password.
+    if (form == Form::kRewritten) explicit_bzero(rewritten.data(), rewritten.size());
   }
   void on_half_close() override { handler_->on_half_close(); }
   void on_can_send() override { handler_->on_can_send(); }
@@ -58,6 +77,8 @@ class RecordedServerCall final : public rpc::ServerHandler, private rpc::ServerC
   void want_message() override { call_.want_message(); }
 
   rpc::ServerCall& call_;
+  const canonical::Schema* const schema_;  // null for a method that etcd does not have
+  const canonical::Purpose purpose_;
   CallRecord record_;
   std::unique_ptr<rpc::ServerHandler> handler_;
 };
@@ -126,13 +147,14 @@ class RecordedTarget final : public rpc::CallTarget {
 
 }  // namespace
 
-void Recorder::attach_to(rpc::Server& server) {
+void Recorder::attach_to(rpc::Server& server, canonical::Purpose purpose) {
   using Factory = rpc::Server::HandlerFactory;
-  server.wrap([this](const rpc::Method& method, Factory factory) -> Factory {
+  server.wrap([this, purpose](const rpc::Method& method, Factory factory) -> Factory {
     if (method.service.starts_with("grpc.")) return factory;
-    return [this, &info = method_info(method.path()),
+    return [this, purpose, &info = method_info(method.path()),
+            schema = canonical::request_schema(method.path()),
             inner = std::move(factory)](rpc::ServerCall& call) {
-      return std::make_unique<RecordedServerCall>(*this, info, call, inner);
+      return std::make_unique<RecordedServerCall>(*this, info, call, inner, schema, purpose);
     };
   });
 }

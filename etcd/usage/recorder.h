@@ -4,6 +4,9 @@
 // server, and mirrors answer behind it, so it sees all of them. http_audit.h covers requests that
 // never become calls.
 //
+// As the outermost layer of each call, it also canonicalizes requests (etcd/canonical/encoding.h),
+// so the audit log, validation, permission checks and the Raft log all see the same bytes.
+//
 // Thread: the loop's.
 #pragma once
 
@@ -16,6 +19,7 @@
 
 #include "common/rpc/client.h"
 #include "common/rpc/server.h"
+#include "etcd/canonical/encoding.h"
 #include "etcd/usage/audit_log.h"
 #include "etcd/usage/meter.h"
 #include "etcd/usage/request_summary.h"
@@ -43,7 +47,8 @@ class Recorder {
   Recorder(env::Executor& executor, Meter& meter, Options options);
 
   // Records the methods that the server has now, except gRPC's health checks and reflection.
-  void attach_to(rpc::Server& server);
+  // Their handlers receive canonical requests only; a malformed one fails the call.
+  void attach_to(rpc::Server& server, canonical::Purpose purpose);
   // For a proxy's calls that bypass its server: a target that records them and forwards the address
   // of CallOptions::peer. It lives as long as the recorder.
   rpc::CallTarget& in_front_of(rpc::CallTarget& members);

@@ -1,0 +1,3 @@
+gatehouse_library(etcd_canonical
+  SOURCES encoding.cc schema.cc
+  PRIVATE_DEPS common_base common_codec proto_etcd)
