@@ -1,6 +1,9 @@
 #include "member/membership/peer_urls.h"
 
+#include <arpa/inet.h>
+
 #include <algorithm>
+#include <cctype>
 #include <charconv>
 
 #include "common/base/trim.h"
@@ -49,6 +52,52 @@ Status check_host_and_port(std::string_view text, std::string_view authority) {
   return Status();
 }
 
+bool has_valid_escapes(std::string_view text) {
+  for (size_t at = text.find('%'); at != std::string_view::npos; at = text.find('%', at + 1)) {
+    const size_t end = text.substr(0, at + 3).find_first_not_of("0123456789abcdefABCDEF", at + 1);
+    if (at + 3 > text.size() || end != std::string_view::npos) return false;
+  }
+  return true;
+}
+
+bool is_url_text(std::string_view text, std::string_view also, bool non_ascii) {
+  return std::all_of(text.begin(), text.end(), [&](char c) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (byte >= 0x80) return non_ascii;
+    return std::isalnum(byte) != 0 || also.find(c) != std::string_view::npos ||
+           std::string_view("-._~!$&'()*+,;=").find(c) != std::string_view::npos;
+  });
+}
+
+// RFC 3986, section 3.2, without escapes in the host other than that of an IPv6 zone.
+bool is_valid_authority(std::string_view text) {
+  if (const size_t at = text.rfind('@'); at != std::string_view::npos) {
+    if (!is_url_text(text.substr(0, at), ":%@", /*non_ascii=*/false)) return false;
+    text.remove_prefix(at + 1);
+  }
+  const size_t colon = text.find_last_not_of("0123456789");
+  if (colon != std::string_view::npos && text[colon] == ':') text = text.substr(0, colon);
+  if (!text.starts_with('[') || !text.ends_with(']'))
+    return is_url_text(text, "", /*non_ascii=*/true);
+  text = text.substr(1, text.size() - 2);
+  if (const size_t escape = text.find("%25"); escape != std::string_view::npos) {
+    const std::string_view zone = text.substr(escape + 3);
+    if (zone.empty() || !is_url_text(zone, "", /*non_ascii=*/false)) return false;
+    text = text.substr(0, escape);
+  }
+  in6_addr address{};
+  return inet_pton(AF_INET6, std::string(text).c_str(), &address) == 1;
+}
+
+// etcd exits when it applies a membership change with a URL that Go cannot parse.
+bool etcd_can_parse(std::string_view url) {
+  if (!has_valid_escapes(url)) return false;
+  url.remove_prefix(url.find(':') + 1);
+  if (!url.starts_with("//")) return true;
+  url.remove_prefix(2);
+  return is_valid_authority(url.substr(0, url.find_first_of("/?#")));
+}
+
 }  // namespace
 
 Result<std::string> parse_url(std::string_view given) {
@@ -92,7 +141,9 @@ Result<std::vector<std::string>> parse_urls(const std::vector<std::string>& text
 
 Result<std::vector<std::string>> parse_requested_urls(const std::vector<std::string>& texts) {
   Result<std::vector<std::string>> urls = parse_urls(texts);
-  if (!urls.ok()) return etcd::errors::kBadMemberUrls.status();
+  if (!urls.ok() || !std::all_of(urls->begin(), urls->end(), etcd_can_parse)) {
+    return etcd::errors::kBadMemberUrls.status();
+  }
   return urls;
 }
 

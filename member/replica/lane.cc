@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/limit.h"
+#include "common/base/utf8.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::replica {
@@ -55,6 +56,11 @@ uint64_t Lane::propose(apply::Request request, Done done) {
   const uint64_t applied = progress_.applied.load(std::memory_order_relaxed);
   if (progress_.committed.load(std::memory_order_relaxed) > applied + kMaxApplyBacklog) {
     refuse_later(id, too_many_requests());
+    return id;
+  }
+  // A certificate or a JWT can carry such a name. etcd 3.7 exits if it cannot decode an entry.
+  if (!is_utf8(request.username)) {
+    refuse_later(id, etcd::errors::kPermissionDenied.status());
     return id;
   }
   raft::Payload payload = apply::make_payload(request);

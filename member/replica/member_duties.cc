@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/base/utf8.h"
 #include "member/membership/release.h"
 #include "member/schema/member_json.h"
 #include "proto/membership.pb.h"
@@ -38,9 +39,10 @@ uint64_t MemberDuties::propose(apply::Kind kind, const google::protobuf::Message
 void MemberDuties::publish() {
   membershippb::ClusterMemberAttrSetRequest message;
   message.set_member_id(options_.member_id);
-  message.mutable_member_attributes()->set_name(options_.name);
+  // etcd 3.7 exits on an entry with invalid UTF-8.
+  message.mutable_member_attributes()->set_name(replace_invalid_utf8(options_.name));
   for (const std::string& url : options_.client_urls) {
-    message.mutable_member_attributes()->add_client_urls(url);
+    message.mutable_member_attributes()->add_client_urls(replace_invalid_utf8(url));
   }
   publishing_ =
       propose(apply::Kind::kClusterMemberAttrSet, message, [this](const apply::Outcome& outcome) {
