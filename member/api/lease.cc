@@ -175,8 +175,10 @@ class LeaseLeases final : public Unary {
   Status check_all(const std::vector<int64_t>& leases) {
     GATEHOUSE_RETURN_IF_ERROR(identify());
     if (context().callers.users().check_admin(caller().caller()).ok()) return Status();
+    const apply::Permissions permissions(context().callers.users(), context().lessor,
+                                         caller().caller());
     for (const int64_t id : leases) {
-      GATEHOUSE_RETURN_IF_ERROR(check_readable(context(), caller(), context().lessor.keys(id)));
+      GATEHOUSE_RETURN_IF_ERROR(permissions.check_lease(id, auth::Store::Use::kRead));
     }
     return check_still_current();
   }

@@ -1,5 +1,6 @@
 #include "member/apply/permissions.h"
 
+#include <optional>
 #include <string>
 
 namespace gatehouse::apply {
@@ -40,10 +41,13 @@ Status Permissions::check_txn(const etcdserverpb::TxnRequest& txn) const {
   return Status();
 }
 
-Status Permissions::check_lease(int64_t lease) const {
+Status Permissions::check_lease(int64_t lease, auth::Store::Use use) const {
   if (users_.check_admin(caller_).ok()) return Status();
-  for (const std::string& key : leases_.keys(lease)) {
-    GATEHOUSE_RETURN_IF_ERROR(users_.check_write(caller_, key, {}));
+  for (std::optional<std::string> key = leases_.first_key(lease, {}); key;) {
+    const Result<std::string> end = users_.permitted_until(caller_, use, *key);
+    if (!end.ok()) return end.status();
+    if (end->empty()) break;
+    key = leases_.first_key(lease, *end);
   }
   return Status();
 }

@@ -25,7 +25,8 @@ class Permissions {
   Status check_txn(const etcdserverpb::TxnRequest& txn) const;
   // Whoever ends a lease deletes its keys, and whoever puts a key under it lets others do so: it
   // takes the right to write each of them. None for a lease without keys, or that is not there.
-  Status check_lease(int64_t lease) const;
+  // Takes one lookup per permitted range that has keys of the lease, however many those are.
+  Status check_lease(int64_t lease, auth::Store::Use use = auth::Store::Use::kWrite) const;
 
  private:
   const auth::Store& users_;

@@ -25,7 +25,7 @@ void KeyRanges::add(std::string_view key, std::string_view range_end) {
 }
 
 bool KeyRanges::allow(std::string_view key, std::string_view range_end) const {
-  if (range_end.empty()) return contain(key);
+  if (range_end.empty()) return allowed_until(key).has_value();
   return cover({key, range_end == kFromKey ? std::string_view() : range_end});
 }
 
@@ -36,7 +36,7 @@ KeyRanges::Side KeyRanges::side(const Interval& request, const Interval& stored)
   return compare(request.begin, stored.end) >= 0 ? Side::kRight : Side::kHit;
 }
 
-bool KeyRanges::contain(std::string_view key) const {
+std::optional<std::string_view> KeyRanges::allowed_until(std::string_view key) const {
   const std::string next = std::string(key) + '\0';
   const Interval point{key, next};
   uint32_t at = root_;
@@ -45,7 +45,8 @@ bool KeyRanges::contain(std::string_view key) const {
     const uint32_t left = nodes_[at].left;
     at = left != kNone && compare(last_end(left), key) > 0 ? left : nodes_[at].right;
   }
-  return at != kNone;
+  if (at == kNone) return std::nullopt;
+  return nodes_[at].end;
 }
 
 bool KeyRanges::cover(const Interval& request) const {

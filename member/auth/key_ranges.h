@@ -12,6 +12,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,6 +24,8 @@ class KeyRanges {
   // As requests spell ranges; `range_end` "": the one key, "\0": all from `key` on.
   void add(std::string_view key, std::string_view range_end);
   bool allow(std::string_view key, std::string_view range_end) const;
+  // The end of a range that contains the key, "" if that range is open-ended. Valid until add().
+  std::optional<std::string_view> allowed_until(std::string_view key) const;
 
  private:
   static constexpr uint32_t kNone = UINT32_MAX;
@@ -51,7 +54,6 @@ class KeyRanges {
   enum class Side : uint8_t { kLeft, kHit, kRight };
 
   static Side side(const Interval& request, const Interval& stored);
-  bool contain(std::string_view key) const;
   bool cover(const Interval& request) const;
   void walk(uint32_t at, const Interval& request, Covered& covered) const;
 

@@ -103,14 +103,21 @@ Status Store::check_admin(Caller caller) const {
   return user->is_root ? Status() : etcd::errors::kPermissionDenied.status();
 }
 
-Status Store::check_keys(Caller caller, std::string_view key, std::string_view range_end,
-                         KeyRanges User::*allowed) const {
-  if (!enabled()) return Status();
+Result<const Store::User*> Store::find_current(Caller caller) const {
   if (caller.revision == 0) return etcd::errors::kUserEmpty.status();
-  const ReaderLock lock(mutex_);
   if (caller.revision < revision()) return etcd::errors::kOldAuthRevision.status();
   const User* user = find(caller.name);
   if (user == nullptr) return etcd::errors::kPermissionDenied.status();
+  return user;
+}
+
+Status Store::check_keys(Caller caller, std::string_view key, std::string_view range_end,
+                         KeyRanges User::*allowed) const {
+  if (!enabled()) return Status();
+  const ReaderLock lock(mutex_);
+  const Result<const User*> found = find_current(caller);
+  if (!found.ok()) return found.status();
+  const User* user = *found;
   return user->is_root || (user->*allowed).allow(key, range_end)
              ? Status()
              : etcd::errors::kPermissionDenied.status();
@@ -122,6 +129,18 @@ Status Store::check_read(Caller caller, std::string_view key, std::string_view r
 
 Status Store::check_write(Caller caller, std::string_view key, std::string_view range_end) const {
   return check_keys(caller, key, range_end, &User::writable);
+}
+
+Result<std::string> Store::permitted_until(Caller caller, Use use, std::string_view key) const {
+  if (!enabled()) return std::string();
+  const ReaderLock lock(mutex_);
+  const Result<const User*> found = find_current(caller);
+  if (!found.ok()) return found.status();
+  const User& user = **found;
+  if (user.is_root) return std::string();
+  const auto end = (use == Use::kRead ? user.readable : user.writable).allowed_until(key);
+  if (!end) return etcd::errors::kPermissionDenied.status();
+  return std::string(*end);
 }
 
 bool Store::has_role(std::string_view user, std::string_view role) const {

@@ -56,6 +56,10 @@ class Store {
   // Ranges as requests spell them. A request is refused in the order: nobody, old revision, denied.
   Status check_read(Caller caller, std::string_view key, std::string_view range_end) const;
   Status check_write(Caller caller, std::string_view key, std::string_view range_end) const;
+  // The same for one key. If it is permitted, so is every key from there up to, but not including,
+  // the result; "" means all following keys.
+  enum class Use : uint8_t { kRead, kWrite };
+  Result<std::string> permitted_until(Caller caller, Use use, std::string_view key) const;
   bool has_role(std::string_view user, std::string_view role) const;
 
   // What a password is to be compared with, and the revision at which that was so. Errors are those
@@ -112,6 +116,7 @@ class Store {
   };
 
   const User* find(std::string_view name) const REQUIRES_SHARED(mutex_);
+  Result<const User*> find_current(Caller caller) const REQUIRES_SHARED(mutex_);
   Status check_keys(Caller caller, std::string_view key, std::string_view range_end,
                     KeyRanges User::*allowed) const;
   void merge(User& user) const REQUIRES(mutex_);

@@ -123,15 +123,15 @@ void Lessor::checkpoint(backend::Writer& writer, LeaseId id, int64_t remaining, 
 
 void Lessor::attach(std::string_view key, LeaseId id) {
   const MutexLock lock(mutex_);
-  detach_locked(key);
+  if (const auto old = keys_.find(key); old != keys_.end()) {
+    if (old->second.lease->id == id) return;
+    detach_locked(key);
+  }
   const auto lease = leases_.find(id);
   if (lease != leases_.end()) {
     const auto [at, added] = keys_.emplace(key, Attachment{&lease->second, nullptr, nullptr});
     CHECK(added);
-    KeyNode*& first = lease->second.keys;
-    at->second.next = first;
-    if (first != nullptr) first->second.previous = &*at;
-    first = &*at;
+    lease->second.keys.insert(*at);
   }
   attached_.store(keys_.size(), std::memory_order_relaxed);
 }
@@ -146,18 +146,8 @@ void Lessor::detach(std::string_view key) {
 void Lessor::detach_locked(std::string_view key) {
   const auto at = keys_.find(key);
   if (at == keys_.end()) return;
-  unlink(*at);
+  at->second.lease->keys.erase(*at);
   keys_.erase(at);
-}
-
-void Lessor::unlink(KeyNode& node) {
-  Attachment& attachment = node.second;
-  if (attachment.next != nullptr) attachment.next->second.previous = attachment.previous;
-  if (attachment.previous != nullptr) {
-    attachment.previous->second.next = attachment.next;
-  } else {
-    attachment.lease->keys = attachment.next;
-  }
 }
 
 LeaseId Lessor::lease_of(std::string_view key) const {
@@ -179,29 +169,40 @@ size_t Lessor::size() const {
 
 std::vector<Lessor::KeyNode*> Lessor::nodes_of(const Lease& lease) const {
   std::vector<KeyNode*> nodes;
-  for (KeyNode* node = lease.keys; node != nullptr; node = node->second.next) {
-    nodes.push_back(node);
-  }
+  lease.keys.for_each([&](KeyNode& node) {
+    nodes.push_back(&node);
+    return true;
+  });
   return nodes;
 }
 
 std::vector<std::string> Lessor::keys_of(const Lease& lease) const {
   std::vector<std::string> keys;
-  for (const KeyNode* node = lease.keys; node != nullptr; node = node->second.next) {
-    keys.push_back(node->first);
-  }
+  lease.keys.for_each([&](const KeyNode& node) {
+    keys.push_back(node.first);
+    return true;
+  });
+  keys_visited_ += keys.size();
   return keys;
 }
 
 std::vector<std::string> Lessor::keys(LeaseId id) const {
-  std::vector<std::string> keys;
-  {
-    const MutexLock lock(mutex_);
-    const auto at = leases_.find(id);
-    if (at != leases_.end()) keys = keys_of(at->second);
-  }
-  std::sort(keys.begin(), keys.end());
-  return keys;
+  const MutexLock lock(mutex_);
+  const auto at = leases_.find(id);
+  return at != leases_.end() ? keys_of(at->second) : std::vector<std::string>();
+}
+
+std::optional<std::string> Lessor::first_key(LeaseId id, std::string_view from) const {
+  const MutexLock lock(mutex_);
+  const auto at = leases_.find(id);
+  if (at == leases_.end()) return std::nullopt;
+  const KeyNode* const node = at->second.keys.lower_bound(from, keys_visited_);
+  return node != nullptr ? std::optional(node->first) : std::nullopt;
+}
+
+uint64_t Lessor::keys_visited() const {
+  const MutexLock lock(mutex_);
+  return keys_visited_;
 }
 
 size_t Lessor::count_keys(LeaseId id, size_t limit) const {
@@ -209,9 +210,7 @@ size_t Lessor::count_keys(LeaseId id, size_t limit) const {
   const auto at = leases_.find(id);
   if (at == leases_.end()) return 0;
   size_t count = 0;
-  for (const KeyNode* node = at->second.keys; node != nullptr && count < limit; ++count) {
-    node = node->second.next;
-  }
+  if (limit > 0) at->second.keys.for_each([&](const KeyNode&) { return ++count < limit; });
   return count;
 }
 
@@ -227,7 +226,6 @@ Result<Lessor::TimeToLive> Lessor::time_to_live(LeaseId id, bool want_keys) cons
         lease.end_ms == kNever ? kForever : static_cast<int64_t>(lease.end_ms - now_ms_()) / 1000;
     if (want_keys) answer.keys = keys_of(lease);
   }
-  std::sort(answer.keys.begin(), answer.keys.end());
   return answer;
 }
 

@@ -20,6 +20,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -30,6 +31,7 @@
 #include "common/base/unique_function.h"
 #include "member/backend/backend.h"
 #include "member/lease/deadline_heap.h"
+#include "member/lease/key_tree.h"
 #include "member/lease/metrics.h"
 #include "member/mvcc/key_leases.h"
 
@@ -108,6 +110,10 @@ class Lessor final : public mvcc::KeyLeases {
   std::vector<std::string> keys(LeaseId id) const;
   // Their number, counted no further than to `limit`.
   size_t count_keys(LeaseId id, size_t limit) const;
+  // The first of them that is not less than `from`.
+  std::optional<std::string> first_key(LeaseId id, std::string_view from) const;
+  // How many keys first_key(), keys() and time_to_live() have visited so far; for tests.
+  uint64_t keys_visited() const;
 
   struct TimeToLive {
     // Whole seconds left, rounded towards zero: negative when the end is more than a second ago;
@@ -169,8 +175,8 @@ class Lessor final : public mvcc::KeyLeases {
   struct Attachment {
     Lease* lease;
     // The other keys of the lease.
-    std::pair<const std::string, Attachment>* next;
-    std::pair<const std::string, Attachment>* previous;
+    std::pair<const std::string, Attachment>* left;
+    std::pair<const std::string, Attachment>* right;
   };
   using KeyNode = std::pair<const std::string, Attachment>;
 
@@ -181,7 +187,7 @@ class Lessor final : public mvcc::KeyLeases {
     uint64_t end_ms = kNever;          // when it ends
     uint32_t expiry_at = kNotInHeap;   // in expiries_
     uint32_t checkpoint_at = kNotInHeap;
-    KeyNode* keys = nullptr;
+    KeyTree<KeyNode> keys;
     uint32_t checkpoints_in_flight = 0;  // handed out and not applied yet
     bool inherited = false;              // not renewed since the promotion
 
@@ -194,7 +200,6 @@ class Lessor final : public mvcc::KeyLeases {
   static constexpr uint64_t kNever = UINT64_MAX;
 
   void detach_locked(std::string_view key) REQUIRES(mutex_);
-  void unlink(KeyNode& node) REQUIRES(mutex_);
   void schedule_checkpoint(Lease& lease, uint64_t now) REQUIRES(mutex_);
   std::vector<KeyNode*> nodes_of(const Lease& lease) const REQUIRES(mutex_);
   std::vector<std::string> keys_of(const Lease& lease) const REQUIRES(mutex_);
@@ -204,6 +209,7 @@ class Lessor final : public mvcc::KeyLeases {
   const Clock now_ms_;
 
   mutable Mutex mutex_;
+  mutable uint64_t keys_visited_ GUARDED_BY(mutex_) = 0;
   bool primary_ GUARDED_BY(mutex_) = false;
   uint64_t promoted_ms_ GUARDED_BY(mutex_) = 0;
   std::unordered_map<LeaseId, Lease> leases_ GUARDED_BY(mutex_);
