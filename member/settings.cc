@@ -54,6 +54,7 @@ replica::ReplicaOptions replica_options(const Options& options) {
   replica::ReplicaOptions out;
   out.tick_ms = ms(options.heartbeat_interval);
   out.election_ticks = static_cast<uint64_t>(options.election_ticks());
+  out.monitor_files = true;
   out.pre_vote = options.pre_vote;
   out.initial_tick_advance = options.initial_election_tick_advance;
   out.max_request_bytes = options.max_request_bytes;

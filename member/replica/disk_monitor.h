@@ -19,10 +19,10 @@ class DiskMonitor {
 
   // Also maintains Progress::lagging.
   void tick(Pump& pump, uint64_t now_ms);
-
- private:
+  // To a voter that is up to date, if there is one. Only on the leader.
   void transfer_leadership(Pump& pump);
 
+ private:
   Progress& progress_;
   const log::Logger logger_;
   StallPolicy policy_;

@@ -24,6 +24,12 @@ Status too_large() {
   return etcd::errors::kRequestTooLarge.status();
 }
 
+// What an operator needs to log in, diagnose the member and save a snapshot.
+bool stores_nothing(const apply::Request& request) {
+  return request.kind == apply::Kind::kAuthenticate || request.kind == apply::Kind::kAuthStatus ||
+         (request.kind == apply::Kind::kAlarm && request.body.empty());
+}
+
 }  // namespace
 
 Lane::Lane(env::Executor& executor, const Options& options, RequestIds& ids,
@@ -51,6 +57,10 @@ uint64_t Lane::propose(apply::Request request, Done done) {
   proposals_.emplace(id, Proposal{request.kind, turn_us_, std::move(done)});
   if (!stopped_.ok()) {
     refuse_later(id, stopped_);
+    return id;
+  }
+  if (progress_.files_deleted.load(std::memory_order_relaxed) && !stores_nothing(request)) {
+    refuse_later(id, progress_.files_deleted_error());
     return id;
   }
   const uint64_t applied = progress_.applied.load(std::memory_order_relaxed);

@@ -29,12 +29,21 @@ struct Progress {
   static constexpr uint64_t kNever = UINT64_MAX;
   std::atomic<uint64_t> log_stalls_at_ms{kNever};
   std::atomic<uint64_t> database_stalls_at_ms{kNever};
+  // The log or the database was deleted under the running member. Never reset.
+  std::atomic<bool> files_deleted{false};
   // For messages; set before other threads look.
   std::string log_directory;
   std::string database_directory;
 
+  // Proxies avoid a member whose status has an error that starts with "disk stalled".
+  Status files_deleted_error() const {
+    return unavailable("disk stalled: data files were deleted from " + log_directory + " or " +
+                       database_directory + "; save a snapshot before stopping this member");
+  }
+
   // Unavailable, "disk stalled: ..." with the directory, while a disk is stalled.
   Status disk_health(uint64_t now_ms) const {
+    if (files_deleted) return files_deleted_error();
     if (now_ms >= log_stalls_at_ms) {
       return unavailable("disk stalled: waiting for the write-ahead log in " + log_directory);
     }

@@ -328,7 +328,19 @@ void Replica::on_log_truncated(uint64_t acknowledged) {
                       ", but its log ends at " + std::to_string(pump_->core().log().last_index())));
 }
 
+void Replica::check_files() {
+  const FileMonitor::Action action = file_monitor_.tick(*files_, revision());
+  if (action == FileMonitor::Action::kStepDown && is_leader()) {
+    disk_monitor_.transfer_leadership(*pump_);
+  } else if (action == FileMonitor::Action::kExit && !std::exchange(failed_, true)) {
+    host_.on_fatal(Status(StatusCode::kDataLoss,
+                          "this member's data files were deleted, and other members still accept "
+                          "writes; replace this member"));
+  }
+}
+
 void Replica::on_tick() {
+  if (options_.monitor_files) check_files();
   disk_monitor_.tick(*pump_, executor_.now_ms());
   const Status health = state_.backend.health();
   if (!health.ok() && !std::exchange(failed_, true)) host_.on_fatal(health);
@@ -424,6 +436,7 @@ void Replica::when_caught_up(Lane::ReadDone done) {
 
 void Replica::change_membership(raftpb::ConfChange change,
                                 std::function<void(const Status&)> done) {
+  if (progress_.files_deleted) return done(progress_.files_deleted_error());
   change.set_id(ids_.next(ports_.size() - 1));
   const uint64_t id = change.id();
   conf_changes_.emplace(id, ConfChange{executor_.now_ms() + timeout_ms_, std::move(done)});

@@ -25,6 +25,7 @@
 #include "member/replica/apply_loop.h"
 #include "member/replica/auto_compactor.h"
 #include "member/replica/disk_monitor.h"
+#include "member/replica/file_monitor.h"
 #include "member/replica/host.h"
 #include "member/replica/lane.h"
 #include "member/replica/member_duties.h"
@@ -47,6 +48,7 @@ struct ReplicaOptions {
   std::optional<AutoCompactor::Options> auto_compaction;
   std::chrono::nanoseconds warn_apply = std::chrono::milliseconds(100);
   bool durable_checkpoints = false;  // the LeaseCheckpointPersist feature
+  bool monitor_files = false;        // see FileMonitor
   Metrics metrics;
 };
 
@@ -166,6 +168,7 @@ class Replica final : private ApplyHandler,
   void record_snapshot(std::shared_ptr<const raft::Snapshot> snapshot, uint64_t compact_to);
   bool log_held();
   void expire_conf_changes();
+  void check_files();
 
   env::Executor& executor_;
   env::BackgroundPool& background_;
@@ -177,6 +180,7 @@ class Replica final : private ApplyHandler,
   const uint64_t timeout_ms_;
   Progress progress_;
   DiskMonitor disk_monitor_{progress_, options_.election_ticks, logger_};
+  FileMonitor file_monitor_{executor_, background_, progress_, logger_};
   RequestIds ids_;
 
   struct Port {

@@ -1,0 +1,44 @@
+// FileMonitor: notices that the log or the database was deleted under the running member. Writes to
+// the open files would still succeed, and be lost when the process exits.
+//
+// It sets Progress::files_deleted, after which the lanes refuse writes. The member keeps running,
+// because it may hold the only copy: the same command may have run on every host. If the revision
+// still advances, another member has its files, and this one must stop counting towards the quorum.
+//
+// Thread: the pump's. Filesystem calls run in the background.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "common/env/background_pool.h"
+#include "common/env/file_system.h"
+#include "common/log/log.h"
+#include "member/replica/progress.h"
+
+namespace gatehouse::replica {
+
+class FileMonitor {
+ public:
+  enum class Action : uint8_t { kNone, kStepDown, kExit };
+
+  FileMonitor(env::Executor& executor, env::BackgroundPool& background, Progress& progress,
+              log::Logger logger);
+
+  // `files` outlives the background work. `revision` is the store's.
+  Action tick(env::FileSystem& files, int64_t revision);
+
+ private:
+  void check(env::FileSystem& files);
+
+  env::Executor& executor_;
+  env::BackgroundPool& background_;
+  Progress& progress_;
+  const log::Logger logger_;
+  uint64_t next_ms_ = 0;
+  std::optional<int64_t> settled_revision_;  // once this member's own writes are applied
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+};
+
+}  // namespace gatehouse::replica
