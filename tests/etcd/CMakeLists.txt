@@ -1,6 +1,6 @@
 gatehouse_test(test_etcd
-  SOURCES fields_test.cc messages_test.cc rpcs_test.cc watch_index_test.cc
-  DEPS common_env etcd proto_etcd proto_internal)
+  SOURCES canonical_test.cc fields_test.cc messages_test.cc rpcs_test.cc watch_index_test.cc
+  DEPS common_env etcd etcd_canonical proto_etcd proto_internal)
 
 add_subdirectory(access)
 add_subdirectory(transcode)

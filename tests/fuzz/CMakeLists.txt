@@ -1,6 +1,7 @@
 add_subdirectory(access)
 add_subdirectory(backend)
 add_subdirectory(backup)
+add_subdirectory(canonical)
 add_subdirectory(dns)
 add_subdirectory(options)
 add_subdirectory(rpc)

@@ -107,6 +107,30 @@ class ApplyLoopTest : public ::testing::Test, public ApplyHandler, public env::B
   std::unique_ptr<ApplyLoop> loop_;
 };
 
+// Released builds logged the client's bytes unchanged.
+TEST_F(ApplyLoopTest, NonCanonicalEntriesKeepTheirMeaning) {
+  using namespace std::string_view_literals;
+  const auto logged = [&](apply::Kind kind, std::string_view body) {
+    return entry(apply::make_payload({.kind = kind, .id = ids_.next(0), .body = body}));
+  };
+  start();
+  loop_->on_committed(
+      nullptr, {put("k", "1"), put("l", "2"), put("m", "3"),
+                // An empty range_end, also in a Txn, where the delete replaces a put in the oneof.
+                logged(apply::Kind::kDeleteRange, "\x0a\x01k\x12\x00"sv),
+                logged(apply::Kind::kTxn, "\x12\x0c\x12\x03\x0a\x01z\x1a\x05\x0a\x01l\x12\x00"sv),
+                // Two keys, a lease of the wrong wire type and an unknown field.
+                logged(apply::Kind::kPut, "\x0a\x01z\x0a\x81\x00n\x1a\x01\x07\x78\x01"sv)});
+  EXPECT_EQ(state_.store->view()->revision(), 7);
+  std::string present;
+  for (const char* key : {"k", "l", "m", "n", "z"}) {
+    std::vector<mvcc::Item> items;
+    state_.store->view()->items(key, {}, 0, 0, items);
+    if (!items.empty()) present += key;
+  }
+  EXPECT_EQ(present, "mn");
+}
+
 TEST_F(ApplyLoopTest, ABatchIsOneChangeAndIsAnsweredWhenItCanBeRead) {
   start();
   loop_->on_committed(nullptr, {entry(raft::Payload()), put("a", "1"), put("b", "2", ids_.next(1))});

@@ -79,6 +79,15 @@ TEST(RequestIds, BeginAsEtcdsDo) {
   EXPECT_EQ(id & 0xff, 1U);
 }
 
+TEST_F(LaneTest, AUserNameThatIsNotUtf8IsNotProposed) {
+  Status status;
+  lane_.propose({.kind = apply::Kind::kPut, .username = "\xff"},
+                [&](const apply::Outcome& outcome) { status = outcome.status; });
+  executor_.run_until_idle();
+  EXPECT_EQ(status.code(), StatusCode::kPermissionDenied);
+  EXPECT_TRUE(batches_.empty());
+}
+
 TEST_F(LaneTest, ATurnIsHandedOverAsOneBatch) {
   std::vector<Status> outcomes;
   put("a", outcomes);
