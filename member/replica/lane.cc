@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/limit.h"
+#include "common/base/utf8.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::replica {
@@ -21,6 +22,12 @@ Status too_many_requests() {
 Status too_large() {
   count_reached(Limit::kRequestBytes);
   return etcd::errors::kRequestTooLarge.status();
+}
+
+// What an operator needs to log in, diagnose the member and save a snapshot.
+bool stores_nothing(const apply::Request& request) {
+  return request.kind == apply::Kind::kAuthenticate || request.kind == apply::Kind::kAuthStatus ||
+         (request.kind == apply::Kind::kAlarm && request.body.empty());
 }
 
 }  // namespace
@@ -52,9 +59,18 @@ uint64_t Lane::propose(apply::Request request, Done done) {
     refuse_later(id, stopped_);
     return id;
   }
+  if (progress_.files_deleted.load(std::memory_order_relaxed) && !stores_nothing(request)) {
+    refuse_later(id, progress_.files_deleted_error());
+    return id;
+  }
   const uint64_t applied = progress_.applied.load(std::memory_order_relaxed);
   if (progress_.committed.load(std::memory_order_relaxed) > applied + kMaxApplyBacklog) {
     refuse_later(id, too_many_requests());
+    return id;
+  }
+  // A certificate or a JWT can carry such a name. etcd 3.7 exits if it cannot decode an entry.
+  if (!is_utf8(request.username)) {
+    refuse_later(id, etcd::errors::kPermissionDenied.status());
     return id;
   }
   raft::Payload payload = apply::make_payload(request);
