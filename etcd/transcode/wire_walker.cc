@@ -140,14 +140,4 @@ void WireWalker::read_content(std::string_view& part) {
   pending_.clear();
 }
 
-std::vector<size_t> WireWalker::undelivered() const {
-  std::vector<size_t> counts{content_left_};
-  size_t position = position_ + content_left_;
-  for (auto level = levels_.rbegin(); level != levels_.rend(); ++level) {
-    counts.push_back(level->end - position);
-    position = level->end;
-  }
-  return counts;
-}
-
 }  // namespace gatehouse::transcode

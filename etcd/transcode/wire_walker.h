@@ -52,10 +52,6 @@ class WireWalker {
   // False if the message is malformed or longer than `size`; feed no more then.
   bool feed(std::string_view part);
 
-  // The undelivered bytes of the current field and of each message around it, innermost first.
-  // Each count excludes those before it.
-  std::vector<size_t> undelivered() const;
-
  private:
   struct Level {
     const google::protobuf::Descriptor* type;

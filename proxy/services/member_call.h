@@ -5,8 +5,10 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "common/base/unique_function.h"
 #include "common/rpc/client.h"
@@ -32,6 +34,8 @@ class MemberCall final : private rpc::ClientHandler {
   MemberCall(upstream::Upstream& upstream, std::string_view path, upstream::Repeat repeat,
              rpc::CallOptions options, std::string_view request, Done done, Large large = {});
 
+  // Before relay_to(). Lets the relay resume the response if it breaks.
+  void allow_resume(Relay::RangeCall range) { range_ = std::move(range); }
   // From Large only. Sends the response to `client` and finishes that call; Done is not called.
   void relay_to(rpc::ServerCall& client, uint64_t stall_timeout_ms);
   // The client's handler forwards this.
@@ -50,6 +54,7 @@ class MemberCall final : private rpc::ClientHandler {
   Large large_;
   size_t size_ = 0;               // of a response in parts
   std::unique_ptr<Relay> relay_;  // takes over call_
+  std::optional<Relay::RangeCall> range_;
   Answer answer_;
   std::unique_ptr<rpc::ClientCall> call_;
 };

@@ -118,6 +118,7 @@ void Misses::on_large(Flight& flight, const MemberCall::Answer& first, size_t si
     join(std::to_string(++unshared_calls_), flight.metadata, flight.request, true, *other);
   }
   std::unique_ptr<MemberCall> call = std::move(flight.call);
+  if (path_ == Relay::kRangePath) call->allow_resume({&upstream_, flight.metadata, flight.request});
   start_next(flight);
   if (!first.initial.empty()) waiter.on_metadata(first.initial);
   waiter.on_relay(std::move(call), first.response);

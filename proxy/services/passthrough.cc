@@ -1,9 +1,12 @@
 #include "proxy/services/passthrough.h"
 
 #include <memory>
+#include <optional>
+#include <string>
 #include <utility>
 
 #include "etcd/errors.h"
+#include "etcd/transcode/wire_walker.h"
 #include "etcd/usage/forwarded.h"
 #include "proxy/services/relay.h"
 
@@ -41,6 +44,7 @@ class Passthrough final : public rpc::ServerHandler {
     }
     if (!call_) open();
     call_->send(message);
+    if (route_.path == Relay::kRangePath) range_request_ = message;
     if (!route_.kind.stream) return;
     if (call_->can_send()) {
       downstream_.call.want_message();
@@ -94,7 +98,8 @@ class Passthrough final : public rpc::ServerHandler {
       if (!self.relay_) {
         if (self.route_.observer) self.route_.observer(call, bytes);
         self.relay_ = std::make_unique<Relay>(call, std::move(self.call_), bytes.size() + remaining,
-                                              self.route_.limits.responses.stall_timeout_ms);
+                                              self.route_.limits.responses.stall_timeout_ms,
+                                              self.take_range_call());
       }
       self.relay_->on_part(bytes);
     }
@@ -116,8 +121,16 @@ class Passthrough final : public rpc::ServerHandler {
                                   onward_options(downstream_.call, route_.limits), downstream_);
   }
 
+  std::optional<Relay::RangeCall> take_range_call() {
+    if (!range_request_) return std::nullopt;
+    return Relay::RangeCall{&route_.upstream,
+                            onward_options(downstream_.call, route_.limits).metadata,
+                            *std::move(range_request_)};
+  }
+
   Downstream downstream_;
   const Route& route_;
+  std::optional<std::string> range_request_;
   std::unique_ptr<rpc::ClientCall> call_;
   std::unique_ptr<Relay> relay_;  // takes over call_
   bool client_waits_ = false;  // for room towards the member

@@ -1,54 +1,42 @@
 #include "proxy/services/relay.h"
 
-#include <google/protobuf/descriptor.h>
-
 #include <utility>
 
 #include "common/base/check.h"
-#include "common/codec/proto_fields.h"
 
 namespace gatehouse::services {
-namespace {
-
-// Shorter messages are forwarded whole, which saves looking at their fields.
-constexpr size_t kOpaqueMessageBytes = 4096;
-
-// Appends a field that covers some or all of `gap`, and returns its size.
-size_t append_filler(std::string& out, size_t gap) {
-  constexpr uint32_t kUnusedField = 15;
-  constexpr char kZeros[127] = {};  // the most with a length of one byte
-  if (gap == 1) {                   // only inside a key or value
-    out += '\0';
-    return 1;
-  }
-  const size_t bytes = gap <= sizeof kZeros + 2 ? gap : sizeof kZeros;
-  codec::append_bytes_field(out, kUnusedField, {kZeros, bytes - 2});
-  return bytes;
-}
-
-}  // namespace
 
 Relay::Relay(rpc::ServerCall& client, std::unique_ptr<rpc::ClientCall> member, size_t size,
-             uint64_t stall_timeout_ms)
+             uint64_t stall_timeout_ms, std::optional<RangeCall> range)
     : client_(client),
       member_(std::move(member)),
-      walker_(*transcode::streamed_response_type(client.method().path()), size, *this),
       remaining_(size),
+      range_(std::move(range)),
+      backoff_(client.executor(), [this] { resume(); }),
       stall_(client.executor(), stall_timeout_ms, [this](const Status& why) { end(why); }) {}
 
 void Relay::on_part(std::string_view bytes) {
-  part_.reserve(bytes.size() + kOpaqueMessageBytes - 1);
-  if (!walker_.feed(bytes)) {
+  if (bytes.size() > remaining_) {
     return end(internal_error("gatehouse-proxy: the member's response is malformed"));
   }
-  flush();
+  if (!bytes.empty()) {
+    remaining_ -= bytes.size();
+    if (range_) splicer_.on_sent(bytes, remaining_);
+    client_.send_part(std::string(bytes), remaining_);
+  }
   if (remaining_ > 0 && !client_.can_send()) return stall_.blocked();
   member_->want_message();
 }
 
+void Relay::on_part(std::string_view bytes, size_t remaining) {
+  responding_ = true;
+  if (!splicer_.skip_sent(bytes, remaining)) return end(failure_.status, failure_.trailing);
+  on_part(bytes);
+}
+
 void Relay::on_can_send() {
   stall_.unblocked();
-  if (failure_) return fill_gaps();
+  if (resume_due_) return resume();
   if (member_) member_->want_message();
 }
 
@@ -57,45 +45,40 @@ void Relay::on_finish(const rpc::CallResult& result) {
     return member_.reset();  // the client's call has the same deadline, which ends it
   }
   if (remaining_ == 0) return end(result.status, result.trailing);
-  CHECK_MSG(!result.status.ok(), "a truncated message is an error");
-  failure_ = result;
+  // A refusal of the repeated request, such as "compacted", does not apply to the client's request.
+  if (responding_) failure_ = result;
+  if (!may_resume(result)) return end(failure_.status, failure_.trailing);
   member_.reset();
-  gaps_ = walker_.undelivered();
-  fill_gaps();
+  backoff_.arm(attempts_++ * kBackoffStepMs);
 }
 
-void Relay::fill_gaps() {
-  for (size_t& gap : gaps_) {
-    while (gap > 0) {
-      if (!client_.can_send()) return stall_.blocked();
-      while (gap > 0 && part_.size() < rpc::kPartBytes / 2) gap -= append_filler(part_, gap);
-      flush();
-    }
-  }
-  end(failure_->status, failure_->trailing);
+bool Relay::may_resume(const rpc::CallResult& result) const {
+  if (!range_ || attempts_ == kMaxResumeAttempts) return false;
+  return responding_ || result.executed != rpc::Executed::kYes ||
+         result.status.code() == StatusCode::kUnavailable;
 }
 
-void Relay::flush() {
-  if (part_.empty()) return;
-  remaining_ -= part_.size();
-  client_.send_part(std::exchange(part_, {}), remaining_);
+void Relay::resume() {
+  // A member would cancel the new response too if the client is not reading.
+  resume_due_ = !client_.can_send();
+  if (resume_due_) return;
+  const std::optional<std::string> request = splicer_.restart(range_->request);
+  if (!request) return end(failure_.status, failure_.trailing);
+  responding_ = false;
+  member_ = range_->upstream->start(
+      kRangePath, {.repeat = upstream::Repeat::kUntilAnswered},
+      {.metadata = range_->metadata, .deadline_ms = client_.deadline_ms()}, *this);
+  member_->send(*request);
+  member_->half_close();
 }
 
 void Relay::end(const Status& status, const rpc::Metadata& trailing) {
+  CHECK_MSG(remaining_ == 0 || !status.ok(), "a truncated message is an error");
+  backoff_.cancel();
+  resume_due_ = false;
   stall_.stop();
   client_.finish(status, trailing);
   member_.reset();
 }
-
-void Relay::on_number(Walker::Field, std::string_view encoded, uint64_t) { part_ += encoded; }
-
-transcode::WireWalker::Content Relay::on_length(Walker::Field field, std::string_view encoded,
-                                                size_t length) {
-  part_ += encoded;
-  if (field == nullptr || field->message_type() == nullptr) return Walker::Content::kChunks;
-  return length < kOpaqueMessageBytes ? Walker::Content::kWhole : Walker::Content::kFields;
-}
-
-void Relay::on_bytes(std::string_view bytes, bool) { part_ += bytes; }
 
 }  // namespace gatehouse::services
