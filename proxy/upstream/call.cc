@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "etcd/errors.h"
+#include "etcd/response_header.h"
 #include "proxy/upstream/endpoint.h"
 
 namespace gatehouse::upstream {
@@ -78,6 +79,11 @@ void Call::half_close() {
   attempt_->half_close();
 }
 
+void Call::want_message() {
+  if (std::exchange(paused_, false)) progress_us_ = upstream_.executor().now_us();
+  attempt_->want_message();
+}
+
 void Call::answered() {
   repeatable_ = false;
   sent_.clear();
@@ -95,6 +101,7 @@ void Call::on_message(std::string_view message) {
   }
   answered();
   endpoint_->on_response();
+  if (is_write()) endpoint_->on_written(etcd::header_revision(message));
   responding_ = true;
   if (unanswered_ > 0 && --unanswered_ > 0) progress_us_ = upstream_.executor().now_us();
   handler_.on_message(message);
@@ -104,6 +111,7 @@ void Call::on_message(std::string_view message) {
 void Call::on_part(std::string_view bytes, size_t remaining) {
   progress_us_ = upstream_.executor().now_us();
   if (!first_part_us_) first_part_us_ = progress_us_;
+  paused_ = true;
   if (remaining == 0) {
     upstream_.refresh_token(options_.metadata, *endpoint_);
     endpoint_->on_response();

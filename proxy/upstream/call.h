@@ -29,7 +29,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   void send(std::string_view message) override;
   bool can_send() const override { return attempt_->can_send(); }
   void half_close() override;
-  void want_message() override { attempt_->want_message(); }
+  void want_message() override;
 
   // Executor::now_us() since which it has been waiting for a response that should be prompt.
   std::optional<uint64_t> waiting_since_us() const;
@@ -56,6 +56,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   // Starts an attempt at another member; false if there is none.
   bool repeat();
   void answered();
+  bool is_write() const { return !kind_.stream && kind_.repeat == Repeat::kNever; }
 
   Upstream& upstream_;
   const std::string_view path_;
@@ -68,6 +69,8 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   std::unique_ptr<rpc::ClientCall> attempt_;
   size_t slot_ = 0;  // in the endpoint's list
   uint64_t started_us_ = 0;
+  uint64_t term_ = 0;                      // the endpoint's when the attempt started; 0: unknown
+  bool paused_ = false;                    // the handler has not asked for the next part yet
   std::optional<uint64_t> first_part_us_;  // from then on, the client sets the pace
   // Of a keep-alive stream, where every request has a response.
   size_t unanswered_ = 0;

@@ -100,6 +100,8 @@ void Endpoint::on_subchannel_state(rpc::Subchannel&, rpc::ChannelState state, co
     renumber();
     set_impairment(false, false);
     recovery_timer_.cancel();
+    applied_index_ = 0;
+    revision_ = 0;
     since_ms_ = executor_.now_ms();
     probe_timer_.arm(0);  // who leads may have changed, and calls wait for the answer
   } else {
@@ -118,6 +120,7 @@ void Endpoint::renumber() {
 
 void Endpoint::on_call_started(Call& call) {
   call.slot_ = in_flight_.size();
+  call.term_ = term();
   in_flight_.push_back(&call);
   const bool stream = call.kind_.stream;
   ++(stream ? streams_ : calls_);
@@ -172,12 +175,34 @@ Endpoint::Backlog Endpoint::backlog() const {
   return backlog;
 }
 
+void Endpoint::note_progress(uint64_t& highest, uint64_t seen) {
+  if (seen <= highest) return;
+  highest = seen;
+  progress_expires_ms_ = executor_.now_ms() + LagMonitor::kLagMs;
+}
+
+bool Endpoint::in_same_term(const Call& call) const {
+  return call.term_ != 0 && call.term_ == term();
+}
+
+bool Endpoint::should_stay(const Call& call) const {
+  if (!call.is_write() || corrupt_) return false;
+  if (call.first_part_us_) {
+    const uint64_t waited_ms = (executor_.now_us() - call.progress_us_) / 1000;
+    if (call.paused_ || waited_ms < LagMonitor::kLagMs) return true;
+  }
+  // A leader that has stepped down because of its disk may have dropped the proposal.
+  return making_progress() && (!stalled_ || in_same_term(call));
+}
+
 void Endpoint::evacuate() {
   const Status why = unavailable("gatehouse-proxy: member " + address_ +
                                  " has not answered: " + std::string(fault()));
   // Backwards and by index, because the handler of one call may end or start others.
   for (size_t i = in_flight_.size(); i-- > 0;) {
-    if (i < in_flight_.size() && in_flight_[i]->movable()) in_flight_[i]->move_away(why);
+    if (i >= in_flight_.size()) continue;
+    Call& call = *in_flight_[i];
+    if (call.movable() && !should_stay(call)) call.move_away(why);
   }
 }
 
@@ -189,6 +214,7 @@ void Endpoint::end_orphaned_calls() {
     if (i >= in_flight_.size()) continue;
     Call& call = *in_flight_[i];
     if (call.first_part_us_) continue;  // the rest of its response does not depend on the leader
+    if (in_same_term(call)) continue;   // the member was only busy
     const bool forwarded = call.for_leader_ || call.kind_.stream;
     if (forwarded && call.movable() && call.waiting_since_us().value_or(resumed_us) < resumed_us) {
       call.move_away(etcd::errors::kLeaderFailed.status());
@@ -313,6 +339,7 @@ void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view r
   known_ = true;
   const MemberStatus status = *status_;
   learner_ = status.learner;
+  note_progress(applied_index_, status.applied_index);
   set_answering(status.leader != 0, "it has no leader");
   set_impairment(lagging_, status.disk_stalled);
   set_corrupt(status.corrupt);

@@ -91,6 +91,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // --- For the LagMonitor.
   bool lagging() const { return lagging_; }
   bool impaired() const { return lagging_ || stalled_; }
+  // Its applied index or revision has grown within LagMonitor::kLagMs.
+  bool making_progress() const { return executor_.now_ms() < progress_expires_ms_; }
   void set_lagging(bool lagging) { set_impairment(lagging, stalled_); }
   ReadProbe& read_probe() { return read_probe_; }
   void send_read_probe();
@@ -103,7 +105,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
     uint64_t longest_wait_ms = 0;
   };
   Backlog backlog() const;
-  // Moves those calls to other members, or ends them with Unavailable.
+  // Moves those calls to other members, or ends them with Unavailable. Writes cannot be repeated,
+  // so they stay while the member is making progress, unless it is corrupt.
   void evacuate();
   // The same for calls that this member has forwarded to a leader that was then replaced. etcd
   // neither repeats nor fails those until its own timeout of 7 s.
@@ -131,6 +134,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // `result` is null when the client gave the call up. True:
   // it fails its calls, which its upstream may want to eject it for.
   bool on_call_ended(Call& call, const rpc::CallResult* result);
+  // It has answered a write at this revision.
+  void on_written(int64_t revision) { note_progress(revision_, static_cast<uint64_t>(revision)); }
   void eject(const Status& why);
 
  private:
@@ -161,6 +166,10 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // Why an impaired or corrupt member is avoided.
   std::string_view fault() const;
   void report_fault();
+  void note_progress(uint64_t& highest, uint64_t seen);
+  // It is known that no election has taken place since the call started.
+  bool in_same_term(const Call& call) const;
+  bool should_stay(const Call& call) const;
 
   Upstream& upstream_;
   env::Executor& executor_;
@@ -195,6 +204,10 @@ class Endpoint final : private rpc::Subchannel::Listener {
   bool stalled_ = false;
   bool corrupt_ = false;
   std::optional<MemberStatus> status_;
+  // The highest seen on this connection. The revision is visible even if Status is refused.
+  uint64_t applied_index_ = 0;
+  uint64_t revision_ = 0;
+  uint64_t progress_expires_ms_ = 0;
   std::vector<Call*> in_flight_;
   size_t calls_ = 0;
   size_t streams_ = 0;

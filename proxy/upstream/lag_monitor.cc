@@ -29,13 +29,14 @@ void LagMonitor::run_round() {
     if (endpoint->rank() <= Endpoint::Rank::kEjected) current = endpoint.get();
   }
 
-  const bool any_lagging =
-      std::any_of(endpoints_.begin(), endpoints_.end(), [](const auto& e) { return e->lagging(); });
+  const bool any_hung = std::any_of(endpoints_.begin(), endpoints_.end(), [](const auto& e) {
+    return e->lagging() && !e->making_progress();
+  });
   bool unresolved = false;
   bool calls_waiting = false;
   for (const auto& endpoint : endpoints_) {
     ReadProbe& probe = endpoint->read_probe();
-    if (any_lagging && probe.succeeded()) endpoint->end_orphaned_calls();
+    if (any_hung && probe.succeeded()) endpoint->end_orphaned_calls();
     probe.end_round(current != nullptr);
     if (current != nullptr) {
       if (probe.rounds_lost() >= kRoundsToLose && probe.waited_ms() >= kLagMs) {

@@ -56,6 +56,8 @@ struct Cluster {
           response.mutable_header()->set_member_id(static_cast<uint64_t>(address[1] - '0'));
           response.set_leader(without_leader == address ? 0 : leader);
           response.set_islearner(learner == address);
+          response.set_raftterm(term);
+          response.set_raftappliedindex(applied_index);
           ++statuses[address];
           if (errors.contains(address)) response.add_errors(errors[address]);
           if (refuses_status) return invalid_argument("etcdserver: user name is empty");
@@ -64,7 +66,8 @@ struct Cluster {
     rpc::add_unary<etcdserverpb::PutRequest, etcdserverpb::PutResponse>(
         host.server, "etcdserverpb.KV", "Put",
         [this, address](rpc::ServerCall&, const etcdserverpb::PutRequest&,
-                        etcdserverpb::PutResponse&) {
+                        etcdserverpb::PutResponse& response) {
+          response.mutable_header()->set_revision(++revision);
           ++puts[address];
           return Status();
         });
@@ -127,6 +130,9 @@ struct Cluster {
   metrics::Registry registry;
   Metrics metrics{registry};
   uint64_t leader = 1;
+  uint64_t term = 0;
+  uint64_t applied_index = 0;
+  int64_t revision = 0;
   std::map<std::string, int> puts;
   std::map<std::string, int> ranges;
   std::map<std::string, int> statuses;

@@ -68,6 +68,48 @@ TEST_F(ImpairedMember, HoldsAWriteForLessThanTwoSeconds) {
   EXPECT_EQ(cluster.started(), 3) << "a write is never sent twice";
 }
 
+TEST_F(ImpairedMember, KeepsItsWritesWhileItAppliesEntries) {
+  open_streams();
+  cluster.failing = {"m2:1"};
+  start_slow_writes();
+  for (int i = 0; i < 8; ++i) {
+    cluster.rig.sim.advance(500);
+    ++cluster.applied_index;
+    ++cluster.term;  // as in a rolling restart
+  }
+  EXPECT_EQ(ended(writes), 0);
+  EXPECT_EQ(ended(streams), 1);
+  EXPECT_EQ(share_of_30_calls("m2:1"), 0);
+  cluster.rig.sim.advance(1500);
+  EXPECT_EQ(ended(writes), 1);
+}
+
+TEST_F(ImpairedMember, KeepsItsWritesWhileItAnswersOthersAlthoughStatusIsRefused) {
+  cluster.refuses_status = true;
+  cluster.rig.sim.advance(2500);
+  cluster.failing = {"m2:1"};
+  std::array<Recorder, 18> puts;
+  for (Recorder& put : puts) cluster.begin(put, kWrite, "/etcdserverpb.KV/Put");
+  for (Recorder& put : puts) {
+    ASSERT_FALSE(put.finished()) << put.status();
+    put.call->send("");
+    put.call->half_close();
+    cluster.rig.sim.advance(200);
+    EXPECT_EQ(put.status(), "OK");
+  }
+}
+
+TEST_F(ImpairedMember, DoesNotCostABusyLeaderItsWrites) {
+  cluster.term = 2;
+  cluster.rig.sim.advance(2500);
+  cluster.failing = {kMembers.begin(), kMembers.end()};
+  for (Recorder& write : writes) cluster.begin(write, kWrite, "/etcdserverpb.KV/Put");
+  cluster.rig.sim.advance(1200);
+  cluster.failing = {"m2:1"};
+  cluster.rig.sim.advance(2000);
+  EXPECT_EQ(ended(writes), 0);
+}
+
 TEST_F(ImpairedMember, WithAStalledDiskIsLeftOnceItHasHandedOverLeadership) {
   start_slow_writes();
   cluster.errors["m1:1"] = "disk stalled: for 1s";
