@@ -1,3 +1,5 @@
+#include "common/http/http1_server.h"
+
 #include <memory>
 #include <string>
 #include <utility>
@@ -20,7 +22,9 @@ constexpr size_t kMaxDiscardedBytes = 256 * 1024;
 
 // One exchange at a time: the session is its own stream. Requests behind the one under way wait as
 // bytes in backlog_.
-class Http1ServerSession final : public Session, private ServerStream, private Http1Parser::Sink {
+class Http1ServerSession final : public Http1Server,
+                                 private ServerStream,
+                                 private Http1Parser::Sink {
  public:
   Http1ServerSession(SessionHost& host, RequestHandler& requests, const env::PeerInfo& peer,
                      const Http1Options& options)
@@ -38,6 +42,8 @@ class Http1ServerSession final : public Session, private ServerStream, private H
   bool finished() const override { return finished_; }
   const Status& why_finished() const override { return why_; }
   size_t active_streams() const override { return exchange_ ? 1 : 0; }
+  bool response_ends_with_close() const override { return writer_.ends_with_close(); }
+  bool response_complete() const override { return writer_.complete(); }
   bool wants_pause() const override {
     return unconsumed_ > options_.max_unread_bytes || backlog_.size() > options_.max_unread_bytes;
   }

@@ -44,6 +44,10 @@ class Http1Writer {
   bool complete() const { return complete_; }
   // The message can only be ended by closing the connection, or was not what its length said.
   bool must_close() const { return must_close_; }
+  // The head that is out announced neither a length nor chunks.
+  bool ends_with_close() const {
+    return head_drained_ && !length_known() && !chunked_ && !traits_.tunnel;
+  }
   // Its end is known from the start: a length is given, or there is none.
   bool length_known() const { return length_given_ || !traits_.body; }
   size_t waiting() const { return body_.size(); }

@@ -11,6 +11,7 @@ ServerConnection::ServerConnection(ServerWorker& worker, std::unique_ptr<env::By
     : worker_(worker),
       options_(worker.options_),
       stream_(std::move(stream)),
+      socket_(dynamic_cast<loop::Socket*>(stream_.get())),
       tls_(std::move(tls)),
       clear_too_(clear_too),
       state_deadline_ms_(deadline_after(
@@ -115,6 +116,7 @@ void ServerConnection::begin_session(net::Protocol protocol) {
     session_ = std::move(session);
   } else {
     session_ = http::make_http1_server(*this, *this, stream_->peer(), options_.http1);
+    http1_ = static_cast<http::Http1Server*>(session_.get());
     head_since_ms_ = now_ms();
   }
   idle_since_ms_ = now_ms();
@@ -179,6 +181,9 @@ void ServerConnection::flush(size_t bytes) {
     if (output.empty()) continue;
     written += output.size();
     TrafficCounters::add(worker_.counters_.bytes_sent, output.size());
+    if (socket_ != nullptr && http1_ != nullptr && http1_->response_ends_with_close()) {
+      socket_->reset_unless_finished();
+    }
     stream_->write(output);
   }
   flushing_ = false;
@@ -198,6 +203,9 @@ void ServerConnection::flush(size_t bytes) {
 void ServerConnection::finish() {
   if (!session_->why_finished().ok() && worker_.observer_ != nullptr) {
     worker_.observer_->on_connection_failed(stream_->peer(), session_->why_finished());
+  }
+  if (http1_ != nullptr && http1_->response_ends_with_close() && !http1_->response_complete()) {
+    return destroy();  // FIN or close_notify would mark the end of the body
   }
   begin_closing();
 }

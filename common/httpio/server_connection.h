@@ -19,8 +19,10 @@
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
 #include "common/http/http1.h"
+#include "common/http/http1_server.h"
 #include "common/http/http2.h"
 #include "common/httpio/admission.h"
+#include "common/loop/socket.h"
 #include "common/net/sniff.h"
 #include "common/tls/context.h"
 
@@ -142,10 +144,12 @@ class ServerConnection final : private http::SessionHost,
   ServerWorker& worker_;
   const ServerConnectionOptions& options_;
   std::unique_ptr<env::ByteStream> stream_;
+  loop::Socket* const socket_;               // stream_, or below its TLS; null in memory
   std::shared_ptr<const tls::Context> tls_;  // until the handshake
   const bool clear_too_;
   std::string first_bytes_;                  // while kTelling
   std::unique_ptr<http::Session> session_;
+  http::Http1Server* http1_ = nullptr;  // session_, where it is HTTP/1
   http::Http2Server* http2_ = nullptr;  // session_, where it is HTTP/2
   size_t slot_ = 0;                     // in the worker's list
   State state_ = State::kTelling;

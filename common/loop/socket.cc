@@ -185,7 +185,16 @@ void Socket::finish_writing() {
   if (handle_->in_flight.empty()) shut_down();
 }
 
+void Socket::set_reset_on_close(bool reset) {
+  if (std::exchange(reset_on_close_, reset) == reset) return;
+  uv_os_fd_t fd = -1;
+  check_uv(uv_fileno(&handle_->any, &fd), "uv_fileno");
+  const linger option{.l_onoff = reset ? 1 : 0, .l_linger = 0};
+  ::setsockopt(fd, SOL_SOCKET, SO_LINGER, &option, sizeof option);
+}
+
 void Socket::shut_down() {
+  set_reset_on_close(false);
   uv_os_fd_t fd = -1;
   check_uv(uv_fileno(&handle_->any, &fd), "uv_fileno");
   // Fails only where the connection is gone, which reading tells.

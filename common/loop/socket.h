@@ -29,6 +29,10 @@ class Socket final : public env::ByteStream {
   // Keeps `token` until the socket is destroyed: how a listener counts its connections.
   void hold(std::shared_ptr<const void> token) { token_ = std::move(token); }
 
+  // Until finish_writing() has passed the last byte to the kernel, closing the socket resets the
+  // connection, even if the process is killed. Has no effect on a Unix socket.
+  void reset_unless_finished() { set_reset_on_close(true); }
+
   // Errors told through on_broken are Unavailable: "connection reset by peer", "write: broken
   // pipe". When a write fails, what the peer had sent before is still delivered first, unless
   // reading is paused.
@@ -51,6 +55,7 @@ class Socket final : public env::ByteStream {
   void send_queued();
   void on_written(int result);
   void shut_down();
+  void set_reset_on_close(bool reset);
   void write_failed(int error);
   void report();
 
@@ -61,6 +66,7 @@ class Socket final : public env::ByteStream {
   std::string queued_;                  // waits behind what handle_ has under way
   Status failure_;                      // set once
   std::unique_ptr<env::Timer> report_;  // tells of failure_ in a later turn
+  bool reset_on_close_ = false;
   bool reported_ = false;
   bool paused_ = false;
   bool reading_ = false;

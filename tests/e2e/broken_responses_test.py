@@ -7,7 +7,9 @@
 import http.client
 import json
 import random
+import shutil
 import socket
+import ssl
 import struct
 
 import h2
@@ -17,6 +19,7 @@ from large_responses_test import LIST, LIST_IN_TXN, MB, PROXIES, REST_LIST, metr
 import support
 from support import b64, wait_for
 
+import certificates
 import cluster
 from etcd_grpc import DELETE, RANGE, TXN, Answer, message
 
@@ -160,6 +163,63 @@ class Relayed(BrokenCase):
         wait_for(lambda: metric(users.member, "gatehouse_limits_reached_total", limit="response_time") >= 2, "the member to cancel")
         for response in responses:
             self.assert_whole_json(response)
+
+
+class Http10(BrokenCase):
+    """Without a length or chunks, only a reset shows that a body is incomplete."""
+
+    def http10_list(self, port, tls=None):
+        sock = support.connect(port)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 17)
+        if tls:
+            context = tls.client_context()
+            context.options &= ~ssl.OP_IGNORE_UNEXPECTED_EOF
+            sock = context.wrap_socket(sock, server_hostname="localhost", suppress_ragged_eofs=False)
+        self.enterContext(sock).sendall(b"POST /v3/kv/range?key=/k/&prefix HTTP/1.0\r\n\r\n")
+        response = http.client.HTTPResponse(sock)
+        response.begin()
+        return response
+
+    def nginx(self, server):
+        program = shutil.which("nginx") or shutil.which("/usr/sbin/nginx") or self.skipTest("install nginx-light")
+        home, port = self.scratch(), cluster.free_port()
+        paths = "".join(f"{name}_temp_path {name};" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+        (home / "nginx.conf").write_text(f"""daemon off; master_process off; pid pid; events {{}}
+            http {{ access_log off; {paths} proxy_max_temp_file_size 0; proxy_http_version 1.0;
+                    server {{ listen 127.0.0.1:{port} sndbuf=64k; location / {{ proxy_pass http://{server.endpoint}; }} }} }}""")
+        self.daemon(program, "-p", home, "-c", "nginx.conf", "-e", "stderr", name="nginx")
+        wait_for(lambda: cluster.http_get(port, "/version"), "nginx")
+        return port
+
+    def check_endings(self, start_list, *flags):
+        member, = self.members()
+        for ending in ("kill", "stop", "stall"):
+            with self.subTest(ending):
+                proxy = self.proxy([member.endpoint], "--mirror-by-use=false", "--drain-timeout=100ms", "--response-stall-timeout=1s",
+                                   f"--metrics-addr=http://127.0.0.1:{(port := cluster.free_port())}", *flags)
+                self.assert_whole_json(start_list(proxy))
+                response = start_list(proxy)
+                if ending == "stall":
+                    wait_for(lambda port=port: support.total(support.metrics(port), "gatehouse_limits_reached_total"), "the stall")
+                else:
+                    getattr(proxy, ending)()
+                self.assertRaises((*BROKEN, ssl.SSLError), response.read)
+
+    def test_direct(self):
+        self.check_endings(lambda proxy: self.http10_list(proxy.port))
+
+    def test_over_tls(self):
+        tls = certificates.make(self.scratch())
+        self.check_endings(lambda proxy: self.http10_list(proxy.port, tls), f"--cert-file={tls.cert}", f"--key-file={tls.key}")
+
+    def test_behind_nginx(self):
+        self.check_endings(lambda proxy: self.rest_list(self.nginx(proxy)))
+
+    def test_a_killed_member(self):
+        member, = self.members()
+        response = self.http10_list(port_of(member))
+        member.kill()
+        self.assertRaises(ConnectionResetError, response.read)
 
 
 if __name__ == "__main__":
