@@ -45,8 +45,6 @@ namespace gatehouse::member {
 
 namespace {
 
-// How long calls under way may take once the member is to end; watches are ended at once.
-constexpr uint64_t kDrainMs = 2'000;
 // See Member::await_start().
 constexpr std::chrono::seconds kStartVerdictWait{1};
 
@@ -508,7 +506,7 @@ void Member::drain_servers() {
   }
   servers_left_ = servers_.size();
   // With a disk that failed nothing under way will be answered.
-  const uint64_t deadline_ms = ended_.status.ok() ? kDrainMs : 0;
+  const uint64_t deadline_ms = ended_.status.ok() ? request_timeout_ms(options_) : 0;
   for (const auto& server : servers_) {
     server->drain(deadline_ms, [this] {
       if (--servers_left_ == 0) loop_.stop();

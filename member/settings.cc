@@ -95,12 +95,16 @@ WorkerOptions worker_options(const Options& options) {
   if (options.enable_v2) {
     // As etcd's: five seconds, and time to elect a leader twice.
     out.v2.emplace(v2keys::Options{.prefix = options.v2_key_prefix,
-                                   .request_timeout_ms = 5000 + 2 * ms(options.election_timeout)});
+                                   .request_timeout_ms = request_timeout_ms(options)});
   }
   out.tracing = options.tracing;
   out.election_timeout_ms = ms(options.election_timeout);
   out.progress_notify_interval_ms = ms(options.watch_progress_interval);
   return out;
+}
+
+uint64_t request_timeout_ms(const Options& options) {
+  return 5000 + 2 * ms(options.election_timeout);
 }
 
 httpio::HttpServerOptions client_server_options(const Options& options) {
@@ -112,6 +116,8 @@ httpio::HttpServerOptions client_server_options(const Options& options) {
   out.connection.http2.min_ping_interval_ms = ms(options.keepalive_min_time);
   out.connection.keepalive_interval_ms = ms(options.keepalive_interval);
   out.connection.keepalive_timeout_ms = ms(options.keepalive_timeout);
+  // An idle client that ignores GOAWAY must not delay a restart.
+  out.connection.drain_idle_ms = 500;
   return out;
 }
 

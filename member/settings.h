@@ -17,6 +17,9 @@ replica::StorageOptions storage_options(const Options& options);
 replica::ReplicaOptions replica_options(const Options& options);
 WorkerOptions worker_options(const Options& options);
 httpio::HttpServerOptions client_server_options(const Options& options);
+
+// etcd's request timeout, which is also how long calls in flight may take when the member stops.
+uint64_t request_timeout_ms(const Options& options);
 uint64_t quota_bytes(const Options& options);  // 0: none
 
 // The TLS of listeners; null where they are in clear text. Makes the certificate of --auto-tls.

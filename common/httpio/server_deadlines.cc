@@ -53,6 +53,13 @@ void ServerConnection::set_timer() {
 void ServerConnection::on_timer() {
   timer_due_ms_ = kNever;
   const uint64_t now = now_ms();
+  // Once the socket is closed, a WINDOW_UPDATE from the client makes the kernel drop its output.
+  if (drained_ms_ != kNever && socket_ != nullptr && socket_->kernel_has_unsent()) {
+    drained_ms_ = now;
+    if (state_ == State::kClosing) {
+      state_deadline_ms_ = std::max(state_deadline_ms_, now + options_.linger_ms);
+    }
+  }
   if (drain_deadline_ms() <= now) return close(unavailable("the server is shutting down"));
   if (state_ == State::kServing) {
     check_keepalive(now);

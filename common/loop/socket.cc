@@ -1,7 +1,9 @@
 #include "common/loop/socket.h"
 
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <cerrno>
@@ -191,6 +193,13 @@ void Socket::set_reset_on_close(bool reset) {
   check_uv(uv_fileno(&handle_->any, &fd), "uv_fileno");
   const linger option{.l_onoff = reset ? 1 : 0, .l_linger = 0};
   ::setsockopt(fd, SOL_SOCKET, SO_LINGER, &option, sizeof option);
+}
+
+bool Socket::kernel_has_unsent() const {
+  uv_os_fd_t fd = -1;
+  check_uv(uv_fileno(&handle_->any, &fd), "uv_fileno");
+  int bytes = 0;
+  return ::ioctl(fd, SIOCOUTQNSD, &bytes) == 0 && bytes > 0;
 }
 
 void Socket::shut_down() {

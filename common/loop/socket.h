@@ -32,6 +32,8 @@ class Socket final : public env::ByteStream {
   // Until finish_writing() has passed the last byte to the kernel, closing the socket resets the
   // connection, even if the process is killed. Has no effect on a Unix socket.
   void reset_unless_finished() { set_reset_on_close(true); }
+  // The kernel holds output that it has not sent yet. False for a Unix socket.
+  bool kernel_has_unsent() const;
 
   // Errors told through on_broken are Unavailable: "connection reset by peer", "write: broken
   // pipe". When a write fails, what the peer had sent before is still delivered first, unless

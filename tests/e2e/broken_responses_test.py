@@ -11,6 +11,8 @@ import shutil
 import socket
 import ssl
 import struct
+import subprocess
+import time
 
 import h2
 from auth_support import AuthCase
@@ -220,6 +222,36 @@ class Http10(BrokenCase):
         response = self.http10_list(port_of(member))
         member.kill()
         self.assertRaises(ConnectionResetError, response.read)
+
+
+class Stopping(BrokenCase):
+    def test_long_responses_have_seven_seconds(self):
+        member, = self.members()
+        download, response = Download(self, member), self.rest_list(port_of(member))
+        Download(self, member)  # never read
+        member.process.terminate()
+        self.assertRaises(subprocess.TimeoutExpired, member.process.wait, 3)
+        self.assert_whole(download)
+        self.assert_whole_json(response)
+        member.process.wait(10)
+
+    def test_a_response_in_the_socket_buffer_is_not_dropped(self):
+        member, = self.members()
+        self.client(member.endpoint).put("one", value := DATA[0][1][:400_000])
+        download = Download(self, member, request=message(f1="one"))
+        download.grant(MB)
+        member.process.terminate()
+        self.assertRaises(subprocess.TimeoutExpired, member.process.wait, 3)
+        self.assertTrue(download.finish().kvs[0].value == value)
+
+    def test_idle_clients_do_not_delay_the_member(self):
+        member, = self.members()
+        Download(self, member).finish()
+        self.rest_list(port_of(member)).read()
+        self.addCleanup(support.RestWatch(port_of(member), "k").close)
+        began = time.monotonic()
+        member.stop()
+        self.assertLess(time.monotonic() - began, 4)
 
 
 if __name__ == "__main__":
