@@ -222,10 +222,12 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
   void on_line(std::string_view line) {
     if (line.empty()) return;
     const int64_t told = told_up_to(line);
-    if (is_created(line) && !is_canceled(line)) {
-      next_revision_ = std::max(next_revision_, header_revision(line) + 1);
+    const bool created = is_created(line) && !is_canceled(line);
+    if (created) {
+      // With a start revision, the events up to the header's revision are still to come.
+      if (next_revision_ <= 0) next_revision_ = header_revision(line) + 1;
     } else if (told > 0) {
-      next_revision_ = told + 1;
+      next_revision_ = std::max(next_revision_, told + 1);
     }
     const bool last = !is_result(line) || is_canceled(line);
     if (polls_) {
@@ -233,7 +235,7 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
       return;
     }
     std::string event;
-    if (told > 0 && !last) event = "id: " + std::to_string(told) + "\n";
+    if ((created || told > 0) && !last) event = "id: " + std::to_string(next_revision_ - 1) + "\n";
     if (last) event += is_result(line) ? "event: canceled\n" : "event: error\n";
     event.append("data: ").append(line).append("\n\n");
     stream_.send_body(event);

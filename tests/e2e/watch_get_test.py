@@ -112,7 +112,7 @@ class WatchGet(Case):
             self.assertEqual((source.response.status, source.response.getheader("content-type"),
                               source.response.getheader("cache-control")), (200, "text/event-stream", "no-cache"))
             kind, identity, created = source.read()
-            self.assertEqual((kind, identity, created["result"]["created"]), ("message", None, True))
+            self.assertEqual((kind, identity, created["result"]["created"]), ("message", int(created["result"]["header"]["revision"]), True))
             first = self.client.put(self.prefix + "ä", "1").revision
             self.client.put("elsewhere", "x")
             second = self.client.put(self.prefix + "b", "2").revision
@@ -132,6 +132,24 @@ class WatchGet(Case):
                     source = self.source(port, query(key=self.prefix, prefix="", start_revision=start), Last_Event_ID=str(last))
             writing.join()
             self.assertEqual([value for _, _, value in told], ["0"] + [str(i) for i in range(400)])
+
+    def test_the_first_message_has_the_resume_point(self):
+        for port in self.ports():
+            path = query(key=self.prefix)
+            identity = self.source(port, path).read()[1]
+            revision = self.client.put(self.prefix, str(port)).revision
+            self.assertLess(identity, revision)
+            resumed = self.source(port, path, Last_Event_ID=str(identity))
+            self.assertEqual(resumed.read()[1], identity)
+            self.assertEqual(resumed.events(1), [(revision, self.prefix, str(port))])
+
+    def test_a_poll_that_times_out_does_not_skip_history(self):
+        etcd = self.enterContext(cluster.EtcdCluster(1, self.scratch()))  # etcd reads history every 100 ms
+        revision = self.client_of(etcd.endpoints[0]).put("k", "v").revision
+        port = self.proxy(etcd.endpoints, "--mirror-by-use=false").port
+        for _ in range(20):
+            status, following, _ = poll(port, query(key="k", start_revision=revision, timeout="20ms"))
+            self.assertIn((status, following), [(204, revision), (200, revision + 1)])
 
     def test_progress_moves_the_id(self):
         own = cluster.EtcdCluster(1, self.scratch(), ["--watch-progress-notify-interval=100ms"], kind=cluster.OURS).start()
