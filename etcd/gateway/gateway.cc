@@ -63,7 +63,7 @@ void set_password(rpc::Metadata& metadata, const http::ServerStream& stream) {
 
 Result<std::string> Context::request_from(std::string_view json) const {
   Result<std::string> request = transcoder.json_to_proto(info.route, json, form);
-  if (request.ok()) GATEHOUSE_RETURN_IF_ERROR(query.apply(*request));
+  if (request.ok()) GATEHOUSE_RETURN_IF_ERROR(query.apply(json, *request));
   return request;
 }
 
@@ -166,9 +166,7 @@ std::unique_ptr<http::StreamHandler> Gateway::start_request(http::ServerStream& 
     context.options.deadline_ms = executor_.now_ms() + static_cast<uint64_t>(timeout.count());
   }
   if (*route == &key_route()) return start_key_resource(std::move(context));
-  Result<QueryFields> query = QueryFields::parse(info.route, web::query_of(head));
-  if (!query.ok()) return refuse(query.status(), info.route.path);
-  context.query = *std::move(query);
+  context.query = QueryFields::parse(info.route, web::query_of(head), head.headers);
   return info.route.streaming == transcode::Streaming::kUnary ? start_unary(std::move(context))
                                                               : start_stream(std::move(context));
 }

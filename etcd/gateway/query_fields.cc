@@ -2,16 +2,23 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
 
 #include "common/base/prefix.h"
 #include "common/codec/base64.h"
 #include "common/codec/json_writer.h"
+#include "common/codec/proto_fields.h"
+#include "common/codec/rapidjson.h"
 #include "common/http/fields.h"
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
 #include "common/web/parameters.h"
+#include "etcd/fields.h"
 #include "etcd/transcode/json_input.h"
 #include "proto/rpc.pb.h"
+
+// After its configuration in common/codec/rapidjson.h.
+#include <rapidjson/document.h>
 
 namespace gatehouse::gateway {
 namespace {
@@ -59,39 +66,131 @@ Status encode_parameter(const FieldDescriptor& field, const std::string& value, 
   return status.ok() ? status : status.with_context(field.name() + "=" + value);
 }
 
+bool is_write(const google::protobuf::Message* type) {
+  return type == &etcdserverpb::PutRequest::default_instance() ||
+         type == &etcdserverpb::DeleteRangeRequest::default_instance() ||
+         type == &etcdserverpb::CompactionRequest::default_instance() ||
+         type == &etcdserverpb::LeaseGrantRequest::default_instance() ||
+         type == &etcdserverpb::LeaseRevokeRequest::default_instance();
+}
+
+bool sets_field(std::string_view message, uint32_t number) {
+  for (codec::ProtoFields fields(message); fields.next();) {
+    if (fields.number() == number && (!fields.is_bytes() || !fields.bytes().empty())) return true;
+  }
+  return false;
+}
+
+// The transcoder skips unknown fields, as etcd does, so a document that was meant as the value
+// would be stored as an empty one.
+Status check_body_fields(const google::protobuf::Descriptor& type, std::string_view json) {
+  rapidjson::Document body;
+  body.Parse<rapidjson::kParseIterativeFlag>(json.data(), json.size());
+  if (body.GetParseError() == rapidjson::kParseErrorDocumentEmpty) return Status();
+  if (body.HasParseError() || !body.IsObject())
+    return invalid_argument("the body is not one JSON object");
+  for (const auto& member : body.GetObject()) {
+    const std::string name(member.name.GetString(), member.name.GetStringLength());
+    bool known = false;
+    for (int i = 0; i < type.field_count(); ++i) {
+      known = known || name == type.field(i)->name() || name == type.field(i)->json_name();
+    }
+    if (known) continue;
+    return invalid_argument(name + ": not a field of " + type.name() +
+                            "; to store a document, use PUT /v3/key");
+  }
+  return Status();
+}
+
 }  // namespace
 
-Result<QueryFields> QueryFields::parse(const transcode::Route& route, std::string_view query) {
+QueryFields QueryFields::parse(const transcode::Route& route, std::string_view query,
+                               const http::Headers& headers) {
   QueryFields fields;
+  if (query.empty()) return fields;
   fields.type_ = type_with_parameters(route);
+  std::set<std::string> seen;
   for (const auto& [given, value] : web::query_pairs(query)) {
-    if (given == "encoding") continue;
     const std::string name = normalized_name(given);
-    if (name == "prefix" || name == "fromkey") {
-      const Result<bool> flag = web::parse_flag(given, value);
-      if (!flag.ok()) return flag.status();
-      if (*flag && find_scalar(fields.type_, "rangeend") == nullptr) {
-        return invalid_argument(std::string(given) +
-                                " applies only to /v3/kv/range, /v3/kv/deleterange and /v3/watch");
-      }
-      (name == "prefix" ? fields.prefix_ : fields.from_key_) = *flag;
-    } else if (const FieldDescriptor* field = find_scalar(fields.type_, name)) {
-      GATEHOUSE_RETURN_IF_ERROR(encode_parameter(*field, value, fields.encoded_));
-    }
+    if (given == "encoding" || name.empty()) continue;  // "_" is the usual cache buster
+    if (!seen.insert(name).second)
+      fields.dropped_ = invalid_argument(std::string(given) + ": repeated parameter");
+    const std::string_view rest =
+        query.substr(static_cast<size_t>(given.data() - query.data()) + given.size());
+    const Status status = fields.add(given, value, value.empty() && rest.starts_with('='));
+    if (fields.unusable_.ok()) fields.unusable_ = status;
   }
   if (fields.prefix_ && fields.from_key_) {
-    return invalid_argument("prefix and from_key exclude each other");
+    fields.unusable_ = invalid_argument("prefix and from_key exclude each other");
+    fields.prefix_ = fields.from_key_ = false;
+  }
+  for (const char* const name : {"if-match", "if-none-match"}) {
+    if (headers.get(name))
+      fields.dropped_ = invalid_argument(std::string(name) + " applies only to /v3/key");
   }
   return fields;
 }
 
-Status QueryFields::apply(std::string& request) const {
-  if (encoded_.empty() && !prefix_ && !from_key_) return Status();
-  if (type_ != &etcdserverpb::WatchCreateRequest::default_instance()) return merge(request);
+Status QueryFields::add(std::string_view given, const std::string& value, bool empty_assignment) {
+  const std::string name = normalized_name(given);
+  const FieldDescriptor* const field = find_scalar(type_, name);
+  if (field == nullptr && name != "prefix" && name != "fromkey") {
+    dropped_ = invalid_argument(std::string(given) + ": not a parameter of this request");
+    return Status();
+  }
+  // "from_key=$UNSET" must not change what is written.
+  const bool is_flag = field == nullptr || field->type() == FieldDescriptor::TYPE_BOOL;
+  if (empty_assignment && is_flag && is_write(type_) && name != "prevkv") {
+    return invalid_argument(std::string(given) + "=: expected true or false");
+  }
+  if (field != nullptr) {
+    std::string encoded;
+    GATEHOUSE_RETURN_IF_ERROR(encode_parameter(*field, value, encoded));
+    encoded_ += encoded;
+    return Status();
+  }
+  const Result<bool> flag = web::parse_flag(given, value);
+  if (!flag.ok()) return flag.status();
+  if (*flag && find_scalar(type_, "rangeend") == nullptr) {
+    return invalid_argument(std::string(given) +
+                            " applies only to /v3/kv/range, /v3/kv/deleterange and /v3/watch");
+  }
+  (name == "prefix" ? prefix_ : from_key_) = *flag;
+  return Status();
+}
+
+Status QueryFields::check(std::string_view json, std::string_view message) const {
+  constexpr uint32_t kRangeEnd = etcd::fields::DeleteRangeRequest::kRangeEnd;
+  const FieldDescriptor* const first =
+      type_ != nullptr ? type_->GetDescriptor()->FindFieldByNumber(1) : nullptr;
+  const bool complete =
+      first != nullptr && !first->is_repeated() ? sets_field(message, 1) : !json.empty();
+  const bool range_in_url = type_ == &etcdserverpb::DeleteRangeRequest::default_instance() &&
+                            (prefix_ || from_key_ || sets_field(encoded_, kRangeEnd)) &&
+                            !sets_field(message, kRangeEnd);
+  if (complete && !range_in_url) return Status();
+  GATEHOUSE_RETURN_IF_ERROR(unusable_);
+  if (!is_write(type_)) return Status();
+  GATEHOUSE_RETURN_IF_ERROR(dropped_);
+  if ((prefix_ || from_key_) &&
+      (sets_field(encoded_, kRangeEnd) || sets_field(message, kRangeEnd))) {
+    return invalid_argument("range_end excludes prefix and from_key");
+  }
+  return check_body_fields(*type_->GetDescriptor(), json);
+}
+
+Status QueryFields::apply(std::string_view json, std::string& request) const {
+  const bool has_fields = !encoded_.empty() || prefix_ || from_key_;
+  if (!has_fields && unusable_.ok()) return Status();
+  if (type_ != &etcdserverpb::WatchCreateRequest::default_instance()) {
+    GATEHOUSE_RETURN_IF_ERROR(check(json, request));
+    return has_fields ? merge(request) : Status();
+  }
   etcdserverpb::WatchRequest watch;
   GATEHOUSE_RETURN_IF_ERROR(rpc::parse_message(request, watch));
   if (watch.has_cancel_request() || watch.has_progress_request()) return Status();
   std::string create = rpc::serialize_message(watch.create_request());
+  GATEHOUSE_RETURN_IF_ERROR(check(json, create));
   GATEHOUSE_RETURN_IF_ERROR(merge(create));
   GATEHOUSE_RETURN_IF_ERROR(rpc::parse_message(create, *watch.mutable_create_request()));
   request = rpc::serialize_message(watch);

@@ -4,7 +4,15 @@
 //
 // Any scalar field can be a parameter; for a watch, those of create_request. Keys and values are
 // percent-encoded, not base64. A field in the body takes precedence. `prefix` and `from_key` set
-// range_end. Other parameters are ignored, because etcd ignores all of them.
+// range_end.
+//
+//   the body                 unusable parameter   unknown parameter or field, HTTP precondition
+//   is complete              ignored, as in etcd  ignored
+//   needs the URL, a read    refused              ignored
+//   needs the URL, a write   refused              refused
+//
+// A body is complete if it has the request's first field: the key, ID, TTL or revision. A delete
+// that takes its range from the URL needs the URL even then.
 //
 // Immutable; any thread.
 #pragma once
@@ -12,25 +20,30 @@
 #include <string>
 #include <string_view>
 
-#include "common/base/result.h"
+#include "common/base/status.h"
+#include "common/http/headers.h"
 #include "etcd/transcode/route_table.h"
 
 namespace gatehouse::gateway {
 
 class QueryFields {
  public:
-  // InvalidArgument for a value that does not fit its field, and for `prefix` or `from_key` on a
-  // route without a range.
-  static Result<QueryFields> parse(const transcode::Route& route, std::string_view query);
+  static QueryFields parse(const transcode::Route& route, std::string_view query,
+                           const http::Headers& headers);
 
-  // Adds the fields to an encoded request of that route.
-  Status apply(std::string& request) const;
+  // Adds the fields to `request`, which is the body `json` encoded for that route. InvalidArgument
+  // if the request is refused.
+  Status apply(std::string_view json, std::string& request) const;
 
  private:
+  Status add(std::string_view given, const std::string& value, bool empty_assignment);
+  Status check(std::string_view json, std::string_view message) const;
   Status merge(std::string& message) const;
 
   const google::protobuf::Message* type_ = nullptr;  // of the message that has the fields
   std::string encoded_;
+  Status unusable_;  // a parameter that does not fit its field or route
+  Status dropped_;   // something that a write would not obey
   bool prefix_ = false;
   bool from_key_ = false;
 };

@@ -100,7 +100,8 @@ class Stream final : public http::StreamHandler {
     }
     if (!sent_any_ && context_.info.route.streaming == Streaming::kBidirectional) {
       const Result<std::string> request = context_.request_from("");  // it may be all in the URL
-      if (request.ok() && !request->empty()) call_->send(*request);
+      if (!request.ok()) return fail(request.status());
+      if (!request->empty()) call_->send(*request);
     }
     if (!outlives_its_request(context_.info.route)) call_->half_close();
   }

@@ -105,6 +105,36 @@ class Parameters(RestCase):
             self.expect(400, server, "GET", "/v3/watch?key=a&prefix=yes")
             self.assertEqual(len(post("/v3/kv/deleterange?prefix&prev_kv", {"key": b64("/a/")})["prev_kvs"]), 2)
 
+    def test_a_write_addressed_by_its_url_obeys_everything_or_is_refused(self):
+        admin = self.users(enabled=False)
+        for server in self.servers(admin):
+            revision = admin.put("k", "v")
+            for path in ("put?key=k&value=w&ttl=5", "put?key=k&key=l", "put?key=k&ignore_value=", "deleterange?key=k&prefix&limit=1",
+                         "deleterange?key=k&from_key=", "deleterange?key=k&prefix&range_end=z", "compaction?revision=1&dry_run"):
+                self.expect(400, server, "POST", f"/v3/kv/{path}")
+            for body in ({"port": 80}, {"value": "abcd", "unit": "m"}, '{}{"port":80}'):
+                self.expect(400, server, "POST", "/v3/kv/put?key=k", body)
+            self.expect(400, server, "POST", "/v3/kv/deleterange?prefix&limit=1", {"key": b64("k")})
+            self.expect(400, server, "POST", "/v3/kv/deleterange?key=k", None, {"If-Match": '"1"'})
+            self.expect(400, server, "POST", "/v3/kv/put?key=k", None, {"If-None-Match": "*"})
+            previous = self.post(server, "/v3/kv/put?key=k&_=1", {"value": b64("w"), "prevKv": True})["prev_kv"]
+            self.assertEqual(int(previous["mod_revision"]), int(revision))
+            self.post(server, "/v3/kv/put?key=k&value=")
+            self.assertEqual(self.post(server, "/v3/kv/deleterange?key=k&from_key")["deleted"], "1")
+
+    def test_unusable_parameters_beside_a_complete_body_are_ignored(self):
+        admin = self.users(enabled=False)
+        admin.put("k2", "v")
+        body = {"key": b64("k")}
+        for server in self.servers(admin):
+            for query in ("prefix=abc", "from_key=", "prefix&from_key", "limit=1"):
+                self.post(server, "/v3/kv/put?prefix&lease=abc&ttl=5", {**body, "comment": "x"})
+                self.assertEqual(self.post(server, "/v3/kv/range?limit=abc", body)["count"], "1")
+                self.assertEqual(self.post(server, f"/v3/kv/deleterange?{query}", body)["deleted"], "1")
+            for path in ("kv/txn", "maintenance/status"):
+                self.post(server, f"/v3/{path}?prefix", {})
+            self.expect(400, server, "POST", "/v3/watch?key=k&start_revision=abc")
+
     def test_a_proxy_reports_the_urls_of_the_members(self):
         for kind in (cluster.OURS, cluster.ETCD_34):
             admin = self.users(kind=kind, enabled=False)

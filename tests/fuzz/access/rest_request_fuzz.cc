@@ -24,9 +24,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     CHECK(!request.ok() || (!request->key.empty() && request->if_match && request->if_none_match));
   }
   for (const transcode::Route& route : transcode::RouteTable::instance().routes()) {
-    const auto fields = gateway::QueryFields::parse(route, query);
+    const auto fields = gateway::QueryFields::parse(route, query, {});
     std::string message;
-    CHECK(!fields.ok() || fields->apply(message).ok());
+    const Status status = fields.apply("", message);
+    CHECK(status.ok() || status.code() == StatusCode::kInvalidArgument);
   }
   return 0;
 }
