@@ -1,11 +1,21 @@
 #include "proxy/templates/input.h"
 
+#include <cctype>
+
 namespace gatehouse::templates {
 
 void Input::add_keys(const std::string& prefix, const Values& values, bool layered) {
-  prefixes[prefix] = values;
+  // A prefix such as "app." or "/app/db-" ends in its own separator.
+  const bool lacks_slash =
+      !prefix.empty() && std::ispunct(static_cast<unsigned char>(prefix.back())) == 0;
+  Values& selected = prefixes[prefix] = values;
+  if (lacks_slash) {
+    std::erase_if(selected, [](const auto& key) {
+      return !key.first.empty() && !key.first.starts_with('/');
+    });
+  }
   const bool strips_slash = layered && !prefix.ends_with('/');
-  for (const auto& [name, value] : values) {
+  for (const auto& [name, value] : selected) {
     keys[strips_slash && name.starts_with('/') ? name.substr(1) : name] = value;
   }
 }

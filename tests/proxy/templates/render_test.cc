@@ -94,6 +94,22 @@ TEST(Render, SelectsByTag) {
   EXPECT_EQ(rendered("{{^services.absent}}none{{/services.absent}}", input), "none");
 }
 
+TEST(Render, APrefixWithoutItsSlashSelectsOnlyThatDirectory) {
+  for (const bool layered : {false, true}) {
+    Input input;
+    input.add_keys("/app/db", {{"/name", "1"}, {"2/name", "2"}, {"name", "3"}}, layered);
+    EXPECT_EQ(rendered("{{#keys}}{{value}}{{/keys}} {{key.name}}", input), "1 1");
+    EXPECT_EQ(rendered("{{#keys./app/db}}{{value}}{{/keys./app/db}}", input), "1");
+  }
+}
+
+TEST(Render, APrefixMayEndInAnotherSeparatorOrNameOneKey) {
+  Input input;
+  input.add_keys("app.", {{"name", "1"}}, /*layered=*/true);
+  input.add_keys("/motd", {{"", "2"}}, /*layered=*/true);
+  EXPECT_EQ(rendered("{{key.name}} {{key./motd}}", input), "1 2");
+}
+
 TEST(Render, LaterPrefixesOverride) {
   Input input;
   input.add_keys("/a/", {{"x", "1"}, {"y", "2"}}, /*layered=*/true);
