@@ -1,6 +1,8 @@
 #include "proxy/local_services/leased_records.h"
 
 #include <algorithm>
+#include <iomanip>
+#include <sstream>
 #include <utility>
 
 #include "common/rpc/typed.h"
@@ -76,11 +78,12 @@ void LeasedRecords::set(const std::string& key, std::string value, OnTaken on_ta
 
 void LeasedRecords::erase(const std::string& key) {
   claims_.erase(key);
-  if (wanted_.erase(key) > 0) step();
+  if (wanted_.erase(key) + adopted_.erase(key) > 0) step();
 }
 
 void LeasedRecords::erase_inherited(const std::string& key, std::string value) {
   wanted_.erase(key);
+  adopted_.erase(key);
   const auto known = written_.find(key);
   claims_.erase(key);
   if (known != written_.end()) drained_.insert(key);
@@ -111,6 +114,7 @@ void LeasedRecords::step() {
     return;
   }
   if (now >= renew_at_ms_) return renew();
+  if (now >= adopted_until_ms_) adopted_.clear();
   if (write_some() || delete_one() || delete_inherited() || audit()) return;
   timer_.arm(renew_at_ms_ - now);
 }
@@ -227,7 +231,7 @@ void LeasedRecords::on_written(const std::string& key, const std::string& value)
 
 bool LeasedRecords::delete_one() {
   const auto found = std::find_if(written_.begin(), written_.end(), [this](const auto& record) {
-    return !wanted_.contains(record.first);
+    return !wanted_.contains(record.first) && !adopted_.contains(record.first);
   });
   if (found == written_.end()) return false;
   found->second.reset();  // a deletion whose answer is lost may have happened
@@ -395,6 +399,35 @@ void LeasedRecords::abandon() {
   wanted_.clear();
   inherited_.clear();
   lease_ = 0;
+}
+
+// The lease and its TTL, then each key and value, quoted. Other releases read this.
+std::string LeasedRecords::save() const {
+  constexpr std::streamoff kMaxSavedBytes = 1 << 20;  // the handover message is bounded
+  if (lease_ == 0) return "";
+  std::ostringstream saved;
+  saved << lease_ << ' ' << options_.ttl_s;
+  for (const auto& [key, value] : written_) {
+    // No record is empty, so the successor rewrites one whose value is left out.
+    const bool omit = conflicts_.contains(key) || saved.tellp() > kMaxSavedBytes;
+    saved << ' ' << std::quoted(key) << ' ' << std::quoted(omit ? "" : value.value_or(""));
+  }
+  return saved.str();
+}
+
+void LeasedRecords::adopt(const std::string& saved) {
+  std::istringstream words(saved);
+  int64_t lease = 0;
+  int64_t ttl_s = 0;
+  if (!(words >> lease >> ttl_s) || ttl_s != options_.ttl_s) return;
+  lease_ = lease;
+  for (std::string key, value; words >> std::quoted(key) >> std::quoted(value);) {
+    written_[key] = value.empty() ? std::nullopt : std::optional(value);
+    adopted_.insert(key);
+  }
+  adopted_until_ms_ = executor_.now_ms() + static_cast<uint64_t>(ttl_s) * 1000;
+  count();
+  step();
 }
 
 void LeasedRecords::withdraw(UniqueFunction<void()> done) {

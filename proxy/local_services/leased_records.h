@@ -80,6 +80,13 @@ class LeasedRecords {
   // Makes no more calls and leaves the lease to expire. Only withdraw() may follow.
   void abandon();
 
+  // The lease and its keys, as text for another process. Empty if there is no lease.
+  std::string save() const;
+  // Before any other call. Continues what save() described, without a write, which a full cluster
+  // would refuse. Keys that are not set() within the TTL are deleted. Ignores a lease with another
+  // TTL.
+  void adopt(const std::string& saved);
+
  private:
   using Batch = std::vector<std::pair<std::string, std::string>>;  // keys and values
 
@@ -131,6 +138,8 @@ class LeasedRecords {
   int64_t lease_ = 0;                    // 0: none
   bool must_probe_;                      // optional records: no read has shown permission yet
   int denied_writes_ = 0;                // consecutive
+  std::set<std::string> adopted_;        // of written_: kept until adopted_until_ms_ unless erased
+  uint64_t adopted_until_ms_ = 0;
   uint64_t renew_at_ms_ = 0;
   uint64_t retry_at_ms_ = 0;
   uint64_t audit_at_ms_ = 0;

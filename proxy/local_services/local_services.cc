@@ -9,6 +9,13 @@
 #include "proxy/local_services/record.h"
 
 namespace gatehouse::local_services {
+namespace {
+
+// In the state that is handed over. An older release takes them for checks that it does not have.
+constexpr char kRecordsEntry[] = "lease of records";
+constexpr char kStatusesEntry[] = "lease of statuses";
+
+}  // namespace
 
 LocalServices::LocalServices(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer,
                              env::CommandRunner& commands, Options options, const Metrics& metrics,
@@ -144,13 +151,16 @@ void LocalServices::reconcile() {
 }
 
 // One line for each check: its key and its failure, both quoted. A passing check has "".
+// The leases have lines of the same form.
 std::string LocalServices::hand_over() {
   withdrawn_ = true;
+  std::ostringstream state;
+  state << std::quoted(kRecordsEntry) << ' ' << std::quoted(records_.save()) << '\n';
+  state << std::quoted(kStatusesEntry) << ' ' << std::quoted(statuses_.save()) << '\n';
   records_.abandon();
   statuses_.abandon();
   Verdicts verdicts = inherited_;
   for (const auto& [key, instance] : instances_) instance->save(verdicts);
-  std::ostringstream state;
   for (const auto& [key, verdict] : verdicts) {
     state << std::quoted(key) << ' ' << std::quoted(verdict.message()) << '\n';
   }
@@ -159,8 +169,14 @@ std::string LocalServices::hand_over() {
 
 void LocalServices::take_over(const std::string& state) {
   std::istringstream lines(state);
-  for (std::string key, failure; lines >> std::quoted(key) >> std::quoted(failure);) {
-    inherited_[key] = failure.empty() ? Status() : unavailable(failure);
+  for (std::string key, text; lines >> std::quoted(key) >> std::quoted(text);) {
+    if (key == kRecordsEntry) {
+      records_.adopt(text);
+    } else if (key == kStatusesEntry) {
+      statuses_.adopt(text);
+    } else {
+      inherited_[key] = text.empty() ? Status() : unavailable(text);
+    }
   }
 }
 

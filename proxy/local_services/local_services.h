@@ -55,7 +55,7 @@ class LocalServices {
   void withdraw(UniqueFunction<void()> done);
 
   // For an upgrade: stops all writes without deregistering anything, and returns the verdicts of
-  // the checks. A later withdraw() completes at once.
+  // the checks and the leases. A later withdraw() completes at once.
   std::string hand_over();
   // In the new process, before declare(): its records do not wait for the first checks.
   void take_over(const std::string& state);

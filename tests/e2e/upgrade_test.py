@@ -62,6 +62,21 @@ class Upgrade(UpgradeCase):
         self.assertEqual([created(users, key) for key in records], [None, None])
         self.assertEqual(self.first.log().count("stopped gRPC proxy"), 11)
 
+    def test_services_survive_an_upgrade_during_nospace(self):
+        users = self.users(enabled=False)
+        self.configure(users, services_ttl="5s")
+        self.start()
+        revision = wait_for(lambda: created(users, RECORD), "the record")
+        clock = users.as_root("lease/grant", TTL=9)["ID"]
+        users.as_root("maintenance/alarm", action="ACTIVATE", memberID=1, alarm="NOSPACE")
+        self.upgrade()
+        wait_for(lambda: {"ID": clock} not in users.as_root("lease/leases").get("leases", []), "the services' TTL to pass")
+        self.assertEqual(created(users, RECORD), revision)
+        connection = connection_to(self.port)
+        connection.request("PUT", "/local/services/web/drain?instance=one")
+        self.assertEqual(connection.getresponse().status // 100, 2)
+        wait_for(lambda: not created(users, RECORD), "the drained service to leave")
+
     def test_failed_upgrades_leave_the_old_process_serving(self):
         users = self.users()
         self.configure(users, upgrade_timeout="2s")

@@ -51,6 +51,21 @@ TEST_F(LeasedRecordsTest, AskNothingWithoutKeys) {
   EXPECT_EQ(cluster_.leases(), 0u);
 }
 
+TEST_F(LeasedRecordsTest, AreAdoptedWithTheirLease) {
+  start();
+  for (const char* key : {"erased", "kept", "undeclared"}) set(key, "1");
+  const std::string saved = records_->save();
+  start();
+  records_->adopt(saved);
+  records_->erase("erased");
+  set("kept", "1");
+  sim_.advance(1000);
+  EXPECT_EQ(cluster_.keys(), (Keys{{"kept", "1"}, {"undeclared", "1"}}));
+  EXPECT_EQ(cluster_.leases(), 1u);
+  sim_.advance(20'000);
+  EXPECT_EQ(cluster_.keys(), (Keys{{"kept", "1"}}));
+}
+
 TEST_F(LeasedRecordsTest, ComeBackAfterADeletionWhoseAnswerWasLost) {
   start();
   set("a", "1");
