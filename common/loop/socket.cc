@@ -1,7 +1,9 @@
 #include "common/loop/socket.h"
 
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <cerrno>
@@ -185,7 +187,23 @@ void Socket::finish_writing() {
   if (handle_->in_flight.empty()) shut_down();
 }
 
+void Socket::set_reset_on_close(bool reset) {
+  if (std::exchange(reset_on_close_, reset) == reset) return;
+  uv_os_fd_t fd = -1;
+  check_uv(uv_fileno(&handle_->any, &fd), "uv_fileno");
+  const linger option{.l_onoff = reset ? 1 : 0, .l_linger = 0};
+  ::setsockopt(fd, SOL_SOCKET, SO_LINGER, &option, sizeof option);
+}
+
+bool Socket::kernel_has_unsent() const {
+  uv_os_fd_t fd = -1;
+  check_uv(uv_fileno(&handle_->any, &fd), "uv_fileno");
+  int bytes = 0;
+  return ::ioctl(fd, SIOCOUTQNSD, &bytes) == 0 && bytes > 0;
+}
+
 void Socket::shut_down() {
+  set_reset_on_close(false);
   uv_os_fd_t fd = -1;
   check_uv(uv_fileno(&handle_->any, &fd), "uv_fileno");
   // Fails only where the connection is gone, which reading tells.
