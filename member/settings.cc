@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/env/resource_limits.h"
 #include "common/tls/reload_log.h"
 #include "common/tls/self_signed.h"
 
@@ -14,6 +15,12 @@ uint64_t ms(std::chrono::milliseconds duration) { return static_cast<uint64_t>(d
 
 // What gRPC's limit leaves above the largest request: names, lengths and headers.
 constexpr uint64_t kRequestOverhead = 512 * 1024;
+
+// The log and the write buffers are held in memory and grow with the rate of writes, on all members
+// at once. Together they must fit into a small memory limit too.
+uint64_t within_memory(uint64_t bytes) {
+  return std::min(bytes, env::available_memory_bytes() / 16);
+}
 
 std::optional<replica::AutoCompactor::Options> auto_compaction(const Options& options) {
   using Mode = Options::AutoCompaction::Mode;
@@ -45,6 +52,7 @@ replica::StorageOptions storage_options(const Options& options) {
   out.accept_lost_entries = options.force_new_cluster;
   out.backend.batch_interval = options.backend_batch_interval;
   out.backend.batch_limit = static_cast<uint32_t>(options.backend_batch_limit);
+  out.backend.max_buffered_bytes = within_memory(out.backend.max_buffered_bytes);
   out.backend.no_sync = options.unsafe_no_fsync;
   out.defragment_from_bytes = options.bootstrap_defrag_threshold_megabytes << 20;
   return out;
@@ -60,6 +68,8 @@ replica::ReplicaOptions replica_options(const Options& options) {
   out.max_request_bytes = options.max_request_bytes;
   out.snapshots.every = options.snapshot_count;
   out.snapshots.keep = options.snapshot_catchup_entries;
+  out.snapshots.every_bytes = within_memory(out.snapshots.every_bytes);
+  out.snapshots.keep_bytes = within_memory(out.snapshots.keep_bytes);
   out.snapshots.max_snapshots = static_cast<uint32_t>(options.max_snapshots);
   out.snapshots.max_wals = static_cast<uint32_t>(options.max_wals);
   out.strict_reconfiguration = options.strict_reconfig_check;
