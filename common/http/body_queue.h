@@ -58,8 +58,8 @@ class BodyQueue {
   void drop_front();
 
   std::string head_;
-  std::list<Piece> pieces_;        // what follows head_
-  size_t taken_ = 0;               // of head_, or of the first piece if head_ is empty
+  std::list<Piece> pieces_;  // what follows head_
+  size_t taken_ = 0;         // of head_, or of the first piece if head_ is empty
   size_t size_ = 0;
 };
 
