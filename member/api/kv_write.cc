@@ -9,6 +9,7 @@
 #include "member/api/long_read.h"
 #include "member/api/response_cost.h"
 #include "member/api/services.h"
+#include "member/api/txn_precheck.h"
 #include "member/api/unary.h"
 #include "member/api/validate.h"
 #include "member/apply/cost.h"
@@ -126,7 +127,7 @@ class Txn final : public RangeWrite {
     Status status = check_quota(context(), apply::txn_cost(txn_));
     if (status.ok()) status = validate(txn_, context().limits.max_txn_ops);
     if (!status.ok()) return fail(status);
-    if (!apply::is_read_only(txn_)) {
+    if (!apply::is_read_only(txn_) && precheck_txn(context(), call(), txn_).ok()) {
       return propose_within_budget(apply::Kind::kTxn, response_cost(context(), txn_));
     }
     began_us_ = context().lane.executor().now_us();
@@ -158,6 +159,11 @@ class Txn final : public RangeWrite {
   }
 
   void on_readable() override {
+    if (!apply::is_read_only(txn_)) {
+      const Status status = precheck_txn(context(), call(), txn_);
+      if (!status.ok()) return fail(status);
+      return propose_within_budget(apply::Kind::kTxn, response_cost(context(), txn_));
+    }
     const Status allowed = authorize();
     if (!allowed.ok()) return fail(allowed);
     if (wait_for_memory(response_cost(context(), txn_), [this] { on_readable(); })) return;

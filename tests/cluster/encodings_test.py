@@ -112,7 +112,7 @@ class Encodings(Case):
     def some(self, **values):
         return {name: value for name, value in values.items() if self.draw.random() < 0.3}
 
-    # Without open-ended deletes and reads at a revision, which trigger the etcd bugs in docs/migrate.md.
+    # Without open-ended deletes, which trigger an etcd bug in docs/migrate.md.
     def operation(self, lease, depth=0):
         """The method, its field in a RequestOp, and the request."""
         draw = self.draw
@@ -135,9 +135,17 @@ class Encodings(Case):
             method, _, values = self.operation(lease)
             self.both(method, **values)
 
+    def write_and_read(self, **read):
+        """If such a read fails in the log, etcd 3.6 still performs the write."""
+        put, get = {"request_put": {"key": b"k4"}}, {"request_range": read}
+        self.both("Txn", success=[put, get])
+        self.both("Txn", success=[put], failure=[get])
+
     def use_keys_and_locks(self, lease):
         self.both("LeaseGrant", TTL=600, ID=lease)
         self.use_keys(lease, 30)
+        for revision in (-5, 1, 1 << 40):
+            self.write_and_read(key=b"k4", revision=revision)
         self.both("Lock", name=b"lock", lease=lease)
         self.both("Unlock", key=b"lock/%x" % lease)
         elected = self.both("Campaign", name=b"vote", lease=lease, **self.some(value=b"a"))
@@ -162,6 +170,7 @@ class Encodings(Case):
         self.both("AuthEnable")
         self.both("Authenticate", name=b"app", password=b"pw")
         self.use_keys(1, 15)
+        self.write_and_read(key=b"denied")
         self.both("LeaseLeases")
         self.both("LeaseRevoke", ID=1)
         self.both("UserGet", name=b"app")
