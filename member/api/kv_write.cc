@@ -9,6 +9,7 @@
 #include "member/api/long_read.h"
 #include "member/api/response_cost.h"
 #include "member/api/services.h"
+#include "member/api/txn_precheck.h"
 #include "member/api/unary.h"
 #include "member/api/validate.h"
 #include "member/apply/cost.h"
@@ -99,7 +100,9 @@ class Txn final : public Unary {
     Status status = check_quota(context(), apply::txn_cost(txn_));
     if (status.ok()) status = validate(txn_, context().limits.max_txn_ops);
     if (!status.ok()) return fail(status);
-    if (!apply::is_read_only(txn_)) return propose_within_budget();
+    if (!apply::is_read_only(txn_) && precheck_txn(context(), call(), txn_).ok()) {
+      return propose_within_budget();
+    }
     began_us_ = context().lane.executor().now_us();
     apply::is_serializable(txn_) ? on_readable() : read_index();
   }
@@ -148,6 +151,10 @@ class Txn final : public Unary {
   }
 
   void on_readable() override {
+    if (!apply::is_read_only(txn_)) {
+      const Status status = precheck_txn(context(), call(), txn_);
+      return status.ok() ? propose_within_budget() : fail(status);
+    }
     const Status allowed = authorize();
     if (!allowed.ok()) return fail(allowed);
     const Result<size_t> cost = sort_cost(context(), txn_);
