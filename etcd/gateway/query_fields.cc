@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 #include <set>
+#include <utility>
 
 #include "common/base/prefix.h"
 #include "common/codec/base64.h"
@@ -18,7 +19,8 @@
 #include "proto/rpc.pb.h"
 
 // After its configuration in common/codec/rapidjson.h.
-#include <rapidjson/document.h>
+#include <rapidjson/memorystream.h>
+#include <rapidjson/reader.h>
 
 namespace gatehouse::gateway {
 namespace {
@@ -81,25 +83,40 @@ bool sets_field(std::string_view message, uint32_t number) {
   return false;
 }
 
+// Stops at the first name that is not a field. Writes have no nested messages.
+struct FieldNameChecker : rapidjson::BaseReaderHandler<> {
+  explicit FieldNameChecker(const google::protobuf::Descriptor& message) : type(message) {}
+
+  // NOLINTNEXTLINE(bugprone-derived-method-shadowing-base-method): how RapidJSON's handlers work
+  bool Key(const char* text, rapidjson::SizeType length, bool /*copy*/) {
+    name.assign(text, length);
+    if (name == "base64" && std::exchange(after_bytes_field, false)) return true;  // encoding=text
+    for (int i = 0; i < type.field_count(); ++i) {
+      const FieldDescriptor& field = *type.field(i);
+      after_bytes_field = field.type() == FieldDescriptor::TYPE_BYTES;
+      if (name == field.name() || name == field.json_name()) return true;
+    }
+    return false;
+  }
+
+  const google::protobuf::Descriptor& type;
+  std::string name;
+  bool after_bytes_field = false;
+};
+
 // The transcoder skips unknown fields, as etcd does, so a document that was meant as the value
 // would be stored as an empty one.
 Status check_body_fields(const google::protobuf::Descriptor& type, std::string_view json) {
-  rapidjson::Document body;
-  body.Parse<rapidjson::kParseIterativeFlag>(json.data(), json.size());
-  if (body.GetParseError() == rapidjson::kParseErrorDocumentEmpty) return Status();
-  if (body.HasParseError() || !body.IsObject())
-    return invalid_argument("the body is not one JSON object");
-  for (const auto& member : body.GetObject()) {
-    const std::string name(member.name.GetString(), member.name.GetStringLength());
-    bool known = false;
-    for (int i = 0; i < type.field_count(); ++i) {
-      known = known || name == type.field(i)->name() || name == type.field(i)->json_name();
-    }
-    if (known) continue;
-    return invalid_argument(name + ": not a field of " + type.name() +
+  if (json.find_first_not_of(" \t\r\n") == std::string_view::npos) return Status();
+  rapidjson::MemoryStream body(json.data(), json.size());
+  FieldNameChecker checker(type);
+  const rapidjson::ParseResult parsed =
+      rapidjson::Reader().Parse<rapidjson::kParseIterativeFlag>(body, checker);
+  if (parsed.Code() == rapidjson::kParseErrorTermination) {
+    return invalid_argument(checker.name + ": not a field of " + type.name() +
                             "; to store a document, use PUT /v3/key");
   }
-  return Status();
+  return parsed.IsError() ? invalid_argument("the body is not one JSON object") : Status();
 }
 
 }  // namespace

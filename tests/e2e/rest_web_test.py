@@ -120,6 +120,7 @@ class Parameters(RestCase):
             previous = self.post(server, "/v3/kv/put?key=k&_=1", {"value": b64("w"), "prevKv": True})["prev_kv"]
             self.assertEqual(int(previous["mod_revision"]), int(revision))
             self.post(server, "/v3/kv/put?key=k&value=")
+            self.post(server, "/v3/kv/put?key=k&encoding=text", {"value": {"base64": "/w=="}})
             self.assertEqual(self.post(server, "/v3/kv/deleterange?key=k&from_key")["deleted"], "1")
 
     def test_unusable_parameters_beside_a_complete_body_are_ignored(self):
