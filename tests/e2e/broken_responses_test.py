@@ -7,7 +7,6 @@
 import http.client
 import json
 import random
-import shutil
 import socket
 import ssl
 import struct
@@ -183,7 +182,8 @@ class Http10(BrokenCase):
         return response
 
     def nginx(self, server):
-        program = shutil.which("nginx") or shutil.which("/usr/sbin/nginx") or self.skipTest("install nginx-light")
+        subprocess.run([cluster.ROOT / "examples/zero-downtime/unpack"], check=True)
+        program = cluster.ROOT / "build/nginx/usr/sbin/nginx"
         home, port = self.scratch(), cluster.free_port()
         paths = "".join(f"{name}_temp_path {name};" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
         (home / "nginx.conf").write_text(f"""daemon off; master_process off; pid pid; events {{}}

@@ -67,6 +67,7 @@ PREREQUISITES = {
     **{f"tests/clients/install_driver {language}": r"clients/(scenarios|endurance)_test"
        for language in ("go", "python", "node", "java")},
     "tests/crash/build_go": r"crash/(build_go|cluster_test)",
+    "examples/zero-downtime/unpack": r"zero-downtime/unpack",
     "tests/dashboards/unpack": r"tests/dashboards/|promtool",
 }
 # Other scripts may start any of the programs without naming it on their command line.

@@ -26,6 +26,12 @@ class EndlessView final : public View {
   void items(std::string_view, std::string_view, int64_t, int64_t,
              std::vector<Item>&) const override {}
   std::string_view record(Revision) const override { return {}; }
+  int64_t count_after(std::string_view, std::string_view, Revision) const override { CHECK(false); }
+  void items_after(std::string_view, std::string_view, Revision, int64_t,
+                   std::vector<Item>&) const override {
+    CHECK(false);
+  }
+  uint64_t replaced_bytes() const override { return 0; }
   void newest_records(std::span<const std::string_view> /*keys*/,
                       std::span<std::string_view> /*records*/) const override {
     CHECK_MSG(false, "watches do not ask for it");
