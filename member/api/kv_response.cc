@@ -58,6 +58,7 @@ class KvResponse::Planner {
         mvcc::RangeCursor::after(pending_.view, read.query(), read.last));
     cursor->write_as(read.field);
     response_.size_ += cursor->measure();
+    response_.rows_.push_back(cursor->rows());
     response_.held_bytes_ += cursor->held_bytes();
     response_.segments_.push_back({{}, std::move(cursor)});
     if (response_.size_ > UINT32_MAX) {

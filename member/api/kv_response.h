@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/base/result.h"
 #include "common/rpc/response_writer.h"
@@ -37,6 +38,8 @@ class KvResponse final : public rpc::ResponseSource {
 
   // The memory that holds the order of sorted rows.
   size_t held_bytes() const { return held_bytes_; }
+  // The number of keys that each pending read returns.
+  const std::vector<size_t>& rows() const { return rows_; }
   // Moves to the newest view. False if compaction forces it to keep an old one.
   bool refresh(const std::shared_ptr<const mvcc::View>& newest);
   // Copies what is unread and releases all views, if the budget has room for that.
@@ -52,6 +55,7 @@ class KvResponse final : public rpc::ResponseSource {
   KvResponse() = default;
 
   std::list<Segment> segments_;
+  std::vector<size_t> rows_;
   size_t offset_ = 0;  // in the first segment's bytes
   size_t size_ = 0;
   size_t read_bytes_ = 0;

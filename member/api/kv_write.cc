@@ -1,5 +1,6 @@
 // KV.Put, DeleteRange, Txn and Compact.
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -181,17 +182,29 @@ class Txn final : public Unary {
 
   void tell(Found&& found, uint64_t start_us) {
     context().store.count_ranges(found.ranges);
-    const uint64_t end_us = context().lane.executor().now_us();
-    context().read_times.txn(
-        end_us - start_us, found.status, [&] { return apply::describe(txn_); },
-        [&] {
-          return "responses:<" + apply::describe_responses(found.fields) +
-                 "> size:" + std::to_string(found.fields.size());
-        });
+    start_us_ = start_us;
     Status status = check_still_current();
     if (status.ok()) status = found.status;
-    context().read_times.txn_request(end_us - began_us_, status.ok());
+    if (!status.ok() || found.pending == nullptr) {
+      account(status, found.fields, {}, found.fields.size());
+    }
     status.ok() ? answer_kv(std::move(found), /*is_txn=*/true) : fail(status);
+  }
+
+  void on_planned(std::string_view fields, const KvResponse& response) override {
+    if (apply::is_read_only(txn_)) account(Status(), fields, response.rows(), response.size());
+  }
+
+  void account(const Status& status, std::string_view fields, std::span<const size_t> pending_rows,
+               size_t bytes) {
+    const uint64_t end_us = context().lane.executor().now_us();
+    context().read_times.txn(
+        end_us - start_us_, status, [&] { return apply::describe(txn_); },
+        [&] {
+          return "responses:<" + apply::describe_responses(fields, pending_rows) +
+                 "> size:" + std::to_string(bytes);
+        });
+    context().read_times.txn_request(end_us - began_us_, status.ok());
   }
 
   RequestStats stats() const override {
@@ -202,6 +215,7 @@ class Txn final : public Unary {
 
   etcdserverpb::TxnRequest txn_;
   uint64_t began_us_ = 0;
+  uint64_t start_us_ = 0;  // of reading the store
 };
 
 class Compact final : public Unary {

@@ -39,6 +39,7 @@ void Unary::answer_kv(apply::Outcome outcome, bool is_txn) {
     if (reading_ == nullptr) return;
     const std::shared_ptr<Plan> plan = reading_->plan;
     if (!plan->response->ok()) return fail(plan->response->status());
+    on_planned(plan->outcome.fields, ***plan->response);
     stream(plan->outcome.revision, std::move(**plan->response));
   };
   if (quick) {

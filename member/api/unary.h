@@ -77,6 +77,8 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   }
   // Like answer(), for a successful Put, DeleteRange or Txn. Carries out its pending reads.
   void answer_kv(apply::Outcome outcome, bool is_txn);
+  // The pending reads of `fields` have been sized, and the response is about to be sent.
+  virtual void on_planned(std::string_view /*fields*/, const KvResponse& /*response*/) {}
   // Sends a KV response, a large one at the client's pace.
   void stream(int64_t revision, std::unique_ptr<KvResponse> fields);
   // False if the request may build a response of this cost now (response_cost.h). Otherwise it has

@@ -5,6 +5,7 @@
 
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
+#include "member/apply/results.h"
 #include "proto/raft_internal.pb.h"
 
 namespace gatehouse::apply {
@@ -164,7 +165,8 @@ std::string describe(const Request& request) {
 }
 
 // Counts without decoding: the responses that are slow enough to be logged are the largest ones.
-std::string describe_responses(std::string_view txn_response) {
+std::string describe_responses(std::string_view txn_response,
+                               std::span<const size_t> pending_rows) {
   std::string text;
   for (codec::ProtoFields txn(txn_response); txn.next();) {
     if (txn.number() != etcd::fields::TxnResponse::kResponses) continue;
@@ -173,6 +175,10 @@ std::string describe_responses(std::string_view txn_response) {
     size_t count = 0;
     for (codec::ProtoFields range(op.bytes()); range.next();) {
       if (range.number() == etcd::fields::RangeResponse::kKvs) ++count;
+      if (range.number() == PendingRead::kPlaceholder && !pending_rows.empty()) {
+        count = pending_rows.front();
+        pending_rows = pending_rows.subspan(1);
+      }
     }
     if (!text.empty()) text += ' ';
     text += "range_response_count:" + std::to_string(count);

@@ -2,6 +2,7 @@
 // and passwords are told by their size or not at all. For slow paths: it parses what it describes.
 #pragma once
 
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -24,6 +25,8 @@ std::string describe(const etcdserverpb::TxnRequest& txn);
 std::string describe(const Request& request);
 
 // "range_response_count:1", " " between those of several; of a TxnResponse's fields.
-std::string describe_responses(std::string_view txn_response);
+// `pending_rows` has the number of keys for each placeholder (results.h).
+std::string describe_responses(std::string_view txn_response,
+                               std::span<const size_t> pending_rows = {});
 
 }  // namespace gatehouse::apply
