@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/client_memory.h"
 #include "common/env/background_pool.h"
 #include "common/env/disk_file_system.h"
 #include "common/env/entropy.h"
@@ -132,7 +133,9 @@ class Member final : private replica::Host, private CorruptionCheck::Host {
   env::DiskFileSystem files_;
   env::SystemEntropy entropy_;
   loop::EventLoop loop_;  // signals and listeners
-  rpc::MemoryBudget response_budget_{options_.response_memory_bytes};
+  const client_memory::Bounds client_bounds_ =
+      client_memory::bounds_for(env::available_memory_bytes(), options_.response_memory_bytes);
+  rpc::MemoryBudget sort_budget_{client_bounds_.budget_bytes};
   metrics::Registry registry_;
   Metrics metrics_{registry_};
   const ClusterMetrics cluster_metrics_{registry_};
@@ -279,7 +282,8 @@ void Member::start_workers() {
   const size_t count = loops_->size();
   WorkerOptions options = worker_options(options_);
   options.gateway.background = &background_;
-  options.limits.responses.budget = &response_budget_;
+  client_memory::configure(client_bounds_);
+  options.limits.sort_budget = &sort_budget_;
   options.callers.web_tokens = state_.web_tokens.get();
   transcoder_.emplace(options.gateway.max_body_bytes);
   options.usage = usage_;
@@ -383,7 +387,7 @@ Status Member::start(const autopilot::Setback& previous) {
   registry_.add_process_metrics();
   metrics::add_limits(registry_);
   autopilot::add_disk_metrics(registry_, options_);
-  rpc::add_budget_metrics(registry_, response_budget_);
+  rpc::add_budget_metrics(registry_, &sort_budget_);
   tls_.add_metrics(registry_);
   metrics::add_dropped_log_lines(registry_, [this] { return logger_.dropped_lines(); });
   add_server_metrics(registry_, *replica_, state_.parts(),

@@ -6,6 +6,7 @@
 #include "common/env/resource_limits.h"
 #include "common/tls/reload_log.h"
 #include "common/tls/self_signed.h"
+#include "etcd/stall_timeout.h"
 
 namespace gatehouse::member {
 
@@ -90,8 +91,6 @@ WorkerOptions worker_options(const Options& options) {
   out.limits.warn_request = options.warning_unary_request_duration;
   out.server.max_receive_bytes = options.max_request_bytes + kRequestOverhead;
   out.gateway.max_receive_bytes = SIZE_MAX;
-  out.gateway.stall_timeout_ms = static_cast<uint64_t>(options.response_stall_timeout.count());
-  out.limits.responses.stall_timeout_ms = out.gateway.stall_timeout_ms;
   out.gateway.max_send_bytes = out.server.max_receive_bytes;
   // The largest request in base64, and room for names and punctuation.
   out.gateway.max_body_bytes = out.server.max_receive_bytes / 3 * 4 + 64 * 1024;
@@ -129,6 +128,7 @@ httpio::HttpServerOptions client_server_options(const Options& options) {
   out.connection.keepalive_timeout_ms = ms(options.keepalive_timeout);
   // An idle client that ignores GOAWAY must not delay a restart.
   out.connection.drain_idle_ms = 500;
+  out.connection.stall_timeout = etcd::StallTimeout{ms(options.response_stall_timeout)};
   return out;
 }
 

@@ -12,7 +12,6 @@
 #include "common/loop/listening_sockets.h"
 #include "common/metrics/metrics.h"
 #include "common/rpc/health.h"
-#include "common/rpc/memory_budget.h"
 #include "common/web/browsers.h"
 #include "etcd/transcode/transcoder.h"
 #include "etcd/usage/audit_log.h"
@@ -27,7 +26,6 @@ struct Process {
       : logger(std::move(the_logger)), transcoder(max_body_bytes) {}
 
   const log::Logger logger;
-  std::optional<rpc::MemoryBudget> response_budget;  // there before the first request
   metrics::Registry registry;
   std::unique_ptr<usage::AuditLog> audit;  // null if it is off
   debug::Pages pages{debug_pages()};

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/client_memory.h"
 #include "common/base/version.h"
 #include "common/env/resource_limits.h"
 #include "common/loop/event_loop.h"
@@ -129,8 +130,9 @@ Status run(const Options& options, const std::function<ParsedOptions()>& parse,
   process.audit = *std::move(audit);
   process.registry.add_process_metrics();
   metrics::add_limits(process.registry);
-  rpc::add_budget_metrics(process.registry,
-                          process.response_budget.emplace(options.response_memory_bytes));
+  client_memory::configure(
+      client_memory::bounds_for(env::available_memory_bytes(), options.response_memory_bytes));
+  rpc::add_budget_metrics(process.registry, nullptr);
   tls::add_file_metrics(process.registry, "client", client_tls->get());
   metrics::add_dropped_log_lines(process.registry, [logger] { return logger.dropped_lines(); });
   process.registry

@@ -33,11 +33,6 @@ bool speaks_tls(const std::string& address, bool unless_stated) {
   return parsed->security == net::Address::Security::kTls || unless_stated;
 }
 
-services::UpstreamLimits with_budget(services::UpstreamLimits limits, Process& process) {
-  if (process.response_budget) limits.responses.budget = &*process.response_budget;
-  return limits;
-}
-
 void add_mirror_metrics(metrics::Registry& registry, const mirror::Mirrors& mirrors) {
   registry.computed_gauge("etcd_grpc_proxy_cache_keys_total", "Total number of keys/ranges cached",
                           [&] {
@@ -111,8 +106,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
           }(),
           shared.logger, shared.upstream_metrics),
       keep_alives_(upstream_, options.services.limits, shared.mirror_metrics),
-      from_mirrors_(shared.mirrors, upstream_, shared.mirror_metrics,
-                    with_budget(options.services.limits, shared.process)),
+      from_mirrors_(shared.mirrors, upstream_, shared.mirror_metrics, options.services.limits),
       rest_targets_(upstream_),
       local_(server_, loop),
       gateway_(

@@ -13,6 +13,7 @@
 #include "common/tls/file_metrics.h"
 #include "common/tls/reload_log.h"
 #include "common/tls/self_signed.h"
+#include "etcd/stall_timeout.h"
 #include "proxy/discovery/discovery.h"
 
 namespace gatehouse::proxy {
@@ -27,6 +28,8 @@ rpc::SubchannelOptions connection_options(const Destination& destination) {
   connection.connection.keepalive_time_ms = ms(destination.dial_keepalive_time);
   connection.connection.keepalive_timeout_ms = ms(destination.dial_keepalive_timeout);
   connection.connection.keepalive_without_streams = destination.permit_without_stream;
+  // Every forwarded call can hold this much. It is widened for responses that keep flowing.
+  connection.connection.http2.stream_window_bytes = 64 * 1024;
   // A member that comes back is wanted at once, and there are few of them: gRPC's two minutes
   // between attempts are made for thousands of clients of one server.
   connection.backoff.first_ms = 200;
@@ -71,8 +74,6 @@ RouteOptions route_options(const Options& options, const Destination& destinatio
   route.gateway.max_send_bytes = route.services.limits.max_send_bytes;
   route.gateway.max_receive_bytes = route.services.limits.max_receive_bytes;
   route.gateway.max_body_bytes = max_body_bytes(options);
-  route.gateway.stall_timeout_ms = ms(options.response_stall_timeout);
-  route.services.limits.responses.stall_timeout_ms = route.gateway.stall_timeout_ms;
   route.connect_timeout_ms = ms(destination.connect_timeout);
   route.member_sync_interval_ms = ms(destination.endpoints_auto_sync_interval);
   route.tls_unless_stated = destination.tls_unless_stated;
@@ -182,6 +183,7 @@ httpio::HttpServerOptions server_options(const Options& options) {
   server.connection.http2.min_ping_interval_ms = ms(options.keepalive_min_time);
   server.connection.keepalive_interval_ms = ms(options.keepalive_interval);
   server.connection.keepalive_timeout_ms = ms(options.keepalive_timeout);
+  server.connection.stall_timeout = etcd::StallTimeout{ms(options.response_stall_timeout)};
   return server;
 }
 

@@ -1,5 +1,5 @@
 gatehouse_library(common_base
-  SOURCES check.cc duration.cc file_state.cc limit.cc plain_text.cc roff.cc saved_text.cc status.cc utf8.cc version.cc)
+  SOURCES check.cc client_memory.cc duration.cc file_state.cc limit.cc plain_text.cc roff.cc saved_text.cc status.cc utf8.cc version.cc)
 execute_process(COMMAND git rev-parse --short=9 HEAD WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
   OUTPUT_VARIABLE git_commit OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
 if(NOT git_commit)

@@ -10,7 +10,7 @@ namespace {
 constexpr std::array<std::string_view, kLimitCount> kLimitNames = {
     "connections", "handshake_time", "head_time",      "keepalive_time", "header_bytes",
     "streams",     "frames",         "request_bytes",  "json_depth",     "operations",
-    "watchers",    "waiting",        "response_queue", "response_time"};
+    "watchers",    "waiting",        "response_queue", "response_time",  "client_memory"};
 
 std::array<std::atomic<uint64_t>, kLimitCount> limit_counts{};
 

@@ -26,8 +26,9 @@ enum class Limit : uint8_t {
   kWaiting,
   kResponseQueue,
   kResponseTime,
+  kClientMemory,
 };
-inline constexpr size_t kLimitCount = static_cast<size_t>(Limit::kResponseTime) + 1;
+inline constexpr size_t kLimitCount = static_cast<size_t>(Limit::kClientMemory) + 1;
 
 std::string_view limit_name(Limit limit);
 

@@ -1,4 +1,4 @@
 gatehouse_library(common_codec
-  SOURCES base64.cc crc32c.cc json_string.cc json_writer.cc percent.cc sha1.cc sha256.cc
+  SOURCES base64.cc crc32c.cc gzip_encoder.cc json_string.cc json_writer.cc percent.cc sha1.cc sha256.cc
   DEPS common_base
-  PRIVATE_DEPS mbedtls PkgConfig::nettle rapidjson)
+  PRIVATE_DEPS mbedtls PkgConfig::nettle rapidjson ZLIB::ZLIB)

@@ -141,8 +141,10 @@ size_t available_cpus() {
 uint64_t available_memory_bytes() {
   const uint64_t physical =
       static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES)) * static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
-  rlimit data{};
-  const uint64_t heap = getrlimit(RLIMIT_DATA, &data) == 0 ? data.rlim_cur : physical;
+  static const uint64_t heap = [physical]() -> uint64_t {
+    rlimit data{};
+    return getrlimit(RLIMIT_DATA, &data) == 0 ? data.rlim_cur : physical;
+  }();
   return std::min({physical, heap, own_cgroup_limits().memory_bytes.value_or(physical)});
 }
 

@@ -10,24 +10,7 @@
 namespace gatehouse::http {
 namespace {
 
-// With a string's closing zero, one of the allocator's sizes.
-constexpr size_t kPieceBytes = size_t{32} * 1024 - 1;
 constexpr size_t kMaxSparePieces = 64;
-constexpr size_t kMinSharedBytes = size_t{256} * 1024;
-
-std::shared_ptr<const std::string> share_block(std::string_view bytes) {
-  constexpr size_t kMinSweptBlocks = 1024;
-  thread_local std::unordered_map<uint32_t, std::weak_ptr<const std::string>> blocks;
-  thread_local size_t sweep_at = kMinSweptBlocks;
-  if (blocks.size() >= sweep_at) {
-    std::erase_if(blocks, [](const auto& entry) { return entry.second.expired(); });
-    sweep_at = std::max(kMinSweptBlocks, 2 * blocks.size());
-  }
-  std::weak_ptr<const std::string>& known = blocks[codec::crc32c(bytes)];
-  std::shared_ptr<const std::string> block = known.lock();
-  if (block == nullptr || *block != bytes) known = block = std::make_shared<std::string>(bytes);
-  return block;
-}
 
 size_t room_in(const std::string& piece) { return piece.capacity() - piece.size(); }
 
@@ -39,11 +22,36 @@ std::list<BodyQueue::Piece>& BodyQueue::spare_pieces() {
   return spare;
 }
 
+std::shared_ptr<const BodyQueue::Piece> BodyQueue::share_block(std::string_view bytes) {
+  constexpr size_t kMinSweptBlocks = 1024;
+  thread_local std::unordered_map<uint32_t, std::weak_ptr<const Piece>> blocks;
+  thread_local size_t sweep_at = kMinSweptBlocks;
+  if (blocks.size() >= sweep_at) {
+    std::erase_if(blocks, [](const auto& entry) { return entry.second.expired(); });
+    sweep_at = std::max(kMinSweptBlocks, 2 * blocks.size());
+  }
+  std::weak_ptr<const Piece>& known = blocks[codec::crc32c(bytes)];
+  std::shared_ptr<const Piece> block = known.lock();
+  if (block == nullptr || block->own != bytes) {
+    known = block = std::make_shared<Piece>(
+        Piece{std::string(bytes), nullptr, client_memory::Hold(bytes.size())});
+  }
+  return block;
+}
+
+void BodyQueue::append_shared(std::string_view block) {
+  size_ += block.size();
+  pieces_.emplace_back().shared = share_block(block);
+}
+
 void BodyQueue::append_to_pieces(std::string_view bytes) {
-  const size_t copied = bytes.size() > kMinSharedBytes ? bytes.size() % kPieceBytes : bytes.size();
+  if (pieces_.empty() && bytes.size() < kPieceBytes && client_memory::over_budget()) {
+    return pieces_.push_back({std::string(bytes), nullptr, client_memory::Hold(bytes.size())});
+  }
+  const size_t copied = worth_sharing(bytes.size()) ? bytes.size() % kPieceBytes : bytes.size();
   copy_to_pieces(bytes.substr(0, copied));
   for (size_t at = copied; at < bytes.size(); at += kPieceBytes) {
-    pieces_.push_back({{}, share_block(bytes.substr(at, kPieceBytes))});
+    pieces_.emplace_back().shared = share_block(bytes.substr(at, kPieceBytes));
   }
 }
 
@@ -53,6 +61,7 @@ void BodyQueue::copy_to_pieces(std::string_view bytes) {
       std::list<Piece>& spare = spare_pieces();
       if (spare.empty()) spare.emplace_front().own.reserve(kPieceBytes);
       pieces_.splice(pieces_.end(), spare, spare.begin());
+      pieces_.back().hold.set(kPieceBytes);
     }
     const std::string_view part = bytes.substr(0, room_in(pieces_.back().own));
     pieces_.back().own.append(part);
@@ -62,7 +71,8 @@ void BodyQueue::copy_to_pieces(std::string_view bytes) {
 
 void BodyQueue::adopt(std::string piece) {
   size_ += piece.size();
-  pieces_.push_back({std::move(piece), nullptr});
+  client_memory::Hold hold(piece.capacity());
+  pieces_.push_back({std::move(piece), nullptr, std::move(hold)});
 }
 
 void BodyQueue::take(size_t count, std::string& out) {
@@ -84,6 +94,7 @@ void BodyQueue::drop_front() {
   std::list<Piece>& spare = spare_pieces();
   if (pieces_.front().own.capacity() == kPieceBytes && spare.size() < kMaxSparePieces) {
     pieces_.front().own.clear();
+    pieces_.front().hold.set(0);
     spare.splice(spare.begin(), pieces_, pieces_.begin());
   } else {
     pieces_.pop_front();

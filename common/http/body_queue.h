@@ -6,6 +6,8 @@
 //
 // Many watchers receive the same large events behind a few bytes of their own. A large append is
 // therefore cut into blocks from its end, and the queues of a thread keep one copy of equal blocks.
+//
+// Pieces count as client memory, a shared block once.
 #pragma once
 
 #include <cstddef>
@@ -15,11 +17,20 @@
 #include <string_view>
 
 #include "common/base/buffers.h"
+#include "common/base/client_memory.h"
 
 namespace gatehouse::http {
 
 class BodyQueue {
  public:
+  // With a string's closing zero, one of the allocator's sizes.
+  static constexpr size_t kPieceBytes = size_t{32} * 1024 - 1;
+
+  // Whether sharing the blocks of a message of this size is worth comparing them.
+  static bool worth_sharing(size_t bytes) {
+    return bytes > kPieceBytes && (bytes > 8 * (kPieceBytes + 1) || client_memory::over_budget());
+  }
+
   size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
 
@@ -33,6 +44,8 @@ class BodyQueue {
   }
 
   void adopt(std::string piece);
+  // Appends one block, of which the thread's queues keep one copy.
+  void append_shared(std::string_view block);
 
   // Appends the first `count` bytes to `out` and forgets them.
   void take(size_t count, std::string& out);
@@ -46,13 +59,15 @@ class BodyQueue {
 
  private:
   struct Piece {
-    const std::string& bytes() const { return shared != nullptr ? *shared : own; }
+    const std::string& bytes() const { return shared != nullptr ? shared->own : own; }
 
     std::string own;
-    std::shared_ptr<const std::string> shared;
+    std::shared_ptr<const Piece> shared;
+    client_memory::Hold hold;  // of `own`, unless the piece is spare
   };
 
   static std::list<Piece>& spare_pieces();
+  static std::shared_ptr<const Piece> share_block(std::string_view bytes);
   void copy_to_pieces(std::string_view bytes);
   void append_to_pieces(std::string_view bytes);
   void drop_front();

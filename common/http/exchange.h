@@ -66,6 +66,12 @@ class StreamHandler {
   // The response will end even though its length is not announced, so an HTTP/1 client that has
   // closed its direction still receives all of it.
   virtual bool response_is_finite() const { return false; }
+  // The bytes that it keeps of a message which the client has not finished sending.
+  virtual size_t incomplete_request_bytes() const { return 0; }
+  // The server has dropped the unsent part of the response, including its end. Returns true if the
+  // handler has ended it anew with an error that no client can miss; otherwise on_abort() follows.
+  // The handler is destroyed after.
+  virtual bool end_with_error(const Status& /*why*/) { return false; }
   // The peer or the connection ended the exchange before both directions finished. The handler is
   // destroyed after.
   virtual void on_abort(const Abort& abort) = 0;
@@ -99,6 +105,8 @@ class ServerStream {
 
   // Body bytes accepted by send_body that wait for the peer's flow control or the socket.
   virtual size_t unsent() const = 0;
+  // Asks for one more on_writable() when unsent() reaches 0. False if that is not supported.
+  virtual bool notify_when_sent() { return false; }
 
   // Gives `bytes` of the request body back to the peer's window: back-pressure is not calling this.
   virtual void consumed(size_t bytes) = 0;
@@ -147,6 +155,8 @@ class ClientStream {
   virtual void consumed(size_t bytes) = 0;
   // Lets the server send `bytes` ahead of consumed(), if that is more than it may already.
   virtual void widen_window(size_t /*bytes*/) {}
+  // The shortest recent time between a request and its response on this connection.
+  virtual uint64_t round_trip_ms() const { return 0; }
   // Gives the exchange up; no callback comes after.
   virtual void cancel(ErrorCode code = ErrorCode::kCancel) = 0;
 

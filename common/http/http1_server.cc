@@ -3,8 +3,10 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "common/base/check.h"
+#include "common/base/client_memory.h"
 #include "common/http/fields.h"
 #include "common/http/http1.h"
 #include "common/http/http1_parser.h"
@@ -24,6 +26,7 @@ constexpr size_t kMaxDiscardedBytes = 256 * 1024;
 // bytes in backlog_.
 class Http1ServerSession final : public Http1Server,
                                  private ServerStream,
+                                 private CancelableExchange,
                                  private Http1Parser::Sink {
  public:
   Http1ServerSession(SessionHost& host, RequestHandler& requests, const env::PeerInfo& peer,
@@ -47,6 +50,11 @@ class Http1ServerSession final : public Http1Server,
   bool wants_pause() const override {
     return unconsumed_ > options_.max_unread_bytes || backlog_.size() > options_.max_unread_bytes;
   }
+  void enforce_client_memory() override { enforces_memory_ = true; }
+  bool may_have_backlog() const override {
+    return handler_ != nullptr && (overflowed_ || held_bytes() > 0);
+  }
+  void report_backlogs(const Delivery& delivery, std::vector<Backlog>& out) override;
 
  private:
   const RequestHead& request() const override { return request_; }
@@ -56,9 +64,11 @@ class Http1ServerSession final : public Http1Server,
   void send_head(int status, const Headers& headers) override;
   void send_body(std::string_view bytes) override;
   void send_end(const Headers& trailers) override;
-  size_t unsent() const override { return writer_.waiting(); }
+  size_t unsent() const override { return overflowed_ ? kUnsentAfterOverflow : writer_.waiting(); }
   void consumed(size_t bytes) override;
   void abort(ErrorCode code) override;
+
+  void cancel_exchange(const Status& why) override;
 
   bool on_message_head() override;
   void on_message_body(std::string_view bytes) override;
@@ -81,7 +91,13 @@ class Http1ServerSession final : public Http1Server,
   }
   // The handler still listens to the request.
   bool listening() const { return handler_ != nullptr && !writer_.ended() && !aborted_; }
-  bool open_for_sending() const { return exchange_ && !finished_ && !aborted_ && !writer_.ended(); }
+  bool open_for_sending() const {
+    return exchange_ && !finished_ && !aborted_ && !overflowed_ && !writer_.ended();
+  }
+  size_t incomplete_request_bytes() const {
+    return listening() ? handler_->incomplete_request_bytes() : 0;
+  }
+  size_t held_bytes() const { return writer_.waiting() + incomplete_request_bytes(); }
 
   SessionHost& host_;
   RequestHandler& requests_;
@@ -100,6 +116,9 @@ class Http1ServerSession final : public Http1Server,
   bool keep_alive_ = true;
   bool above_low_water_ = false;
   bool aborted_ = false;
+  bool enforces_memory_ = false;
+  bool overflowed_ = false;
+  uint64_t idle_ms_ = 0;
   size_t unconsumed_ = 0;
   size_t discarded_ = 0;
 
@@ -169,6 +188,11 @@ void Http1ServerSession::on_message_body(std::string_view bytes) {
   if (listening()) {
     unconsumed_ += bytes.size();
     handler_->on_body(bytes);
+    if (!tunnel_) idle_ms_ = 0;
+    if (enforces_memory_ && incomplete_request_bytes() > client_memory::kSmallBytes &&
+        !client_memory::has_room_for_requests()) {
+      refuse(429, client_memory::refusal().message());
+    }
   } else {
     discarded_ += bytes.size();
   }
@@ -205,7 +229,32 @@ void Http1ServerSession::send_body(std::string_view bytes) {
   CHECK_MSG(writer_.started(), "send_body() before send_head()");
   writer_.append(bytes);
   if (writer_.waiting() > kLowWater) above_low_water_ = true;
+  if (enforces_memory_ && writer_.waiting() > client_memory::kSmallBytes &&
+      !client_memory::has_room(0)) {
+    writer_.drop_body();
+    overflowed_ = true;  // the handler is running, so it is canceled after the next report
+  }
   wake();
+}
+
+void Http1ServerSession::report_backlogs(const Delivery& delivery, std::vector<Backlog>& out) {
+  if (!may_have_backlog() || delivery.advanced_toward(UINT64_MAX)) idle_ms_ = 0;
+  if (!may_have_backlog()) return;
+  out.push_back({this, request_.path, held_bytes(), idle_ms_, writer_.started() && !writer_.ended(),
+                 overflowed_});
+  idle_ms_ += delivery.elapsed_ms;
+}
+
+void Http1ServerSession::cancel_exchange(const Status& why) {
+  if (writer_.head_drained()) {
+    writer_.drop_body();
+    finish(why);
+  } else {
+    writer_.reset();
+    refuse(429, why.message());
+    answer_refusal();
+  }
+  host_.wake();  // even if the driver has ignored an earlier call because its socket is full
 }
 
 void Http1ServerSession::send_end(const Headers& trailers) {
@@ -248,6 +297,7 @@ bool Http1ServerSession::drain_response(std::string& out, size_t budget) {
     finish(unavailable("exchange aborted by its handler"));
     return false;
   }
+  if (overflowed_) return false;
   if (!exchange_ && refusal_ == 0) return more_to_read();
   if (wishes_.continuation && !writer_.started()) {
     wishes_.continuation = false;
@@ -281,6 +331,7 @@ void Http1ServerSession::end_exchange() {
   above_low_water_ = false;
   unconsumed_ = 0;
   discarded_ = 0;
+  idle_ms_ = 0;
   writer_.reset();
   parser_.next();
 }
@@ -308,6 +359,7 @@ void Http1ServerSession::answer_refusal() {
     aborted_ = false;
   }
   wishes_.continuation = false;
+  overflowed_ = false;
   writer_.reset();
   const std::string text = refusal_text_ + "\n";
   std::string start_line = "HTTP/1.1 " + std::to_string(refusal_) + " ";

@@ -53,6 +53,8 @@ class Http1Writer {
   size_t waiting() const { return body_.size(); }
   // The fields given to start() asked for "Connection: close".
   bool asked_to_close() const { return asked_to_close_; }
+  // Frees what waits. The message must not be drained any further.
+  void drop_body() { body_.reset(); }
   void reset();
 
  private:

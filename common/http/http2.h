@@ -23,6 +23,7 @@
 #include <memory>
 
 #include "common/env/byte_stream.h"
+#include "common/http/backlog.h"
 #include "common/http/exchange.h"
 
 namespace gatehouse::http {
@@ -115,7 +116,7 @@ class Http2Liveness {
   ~Http2Liveness() = default;
 };
 
-class Http2Server : public Session, public Http2Liveness {};
+class Http2Server : public Session, public Http2Liveness, public BacklogReporter {};
 class Http2Client : public ClientSession, public Http2Liveness {};
 
 // Host and handler must outlive the session; `peer` is copied. The session speaks first, so the

@@ -184,7 +184,7 @@ void Http2Core::on_frame_sent(const nghttp2_frame& frame) {
   switch (frame.hd.type) {
     case NGHTTP2_HEADERS:
       floods_.sent_headers();
-      if (frame.headers.cat == NGHTTP2_HCAT_REQUEST) last_sent_id_ = frame.hd.stream_id;
+      if (frame.headers.cat == NGHTTP2_HCAT_REQUEST) on_request_sent(frame.hd.stream_id);
       break;
     case NGHTTP2_DATA:
       floods_.sent_data();
@@ -212,6 +212,19 @@ void Http2Core::on_frame_sent(const nghttp2_frame& frame) {
   }
 }
 
+void Http2Core::on_request_sent(int32_t id) {
+  // A narrow window would cost a response of medium size another round trip.
+  constexpr int32_t kDistantWindowBytes = 256 * 1024;
+  constexpr size_t kMaxDistantStreams = 128;
+  last_sent_id_ = id;
+  const bool distant = round_trip_ms_ > 1 && round_trip_ms_ != UINT64_MAX;
+  if (distant && options_.stream_window_bytes < kDistantWindowBytes &&
+      active_.size() <= kMaxDistantStreams) {
+    check_submitted(nghttp2_session_set_local_window_size(session(), NGHTTP2_FLAG_NONE, id,
+                                                          kDistantWindowBytes));
+  }
+}
+
 void Http2Core::on_frame_not_sent(const nghttp2_frame& frame, int error) {
   // Other reasons are streams and connections that ended meanwhile; those are told as such.
   if (frame.hd.type != NGHTTP2_HEADERS || error != NGHTTP2_ERR_FRAME_SIZE_ERROR) return;
@@ -225,7 +238,9 @@ void Http2Core::on_data_sent(Http2Stream& stream, const uint8_t* frame_header, s
   if (stream.has_large_body()) pace(bytes);
   stream.turn_unused_ = false;
   stream.out_.take(bytes, *out_);
-  if (stream.above_low_water_ && stream.out_.size() <= ServerStream::kLowWater) {
+  stream.data_end_offset_ = data_end_offset_ = output_bytes_ + out_->size();
+  if ((stream.out_.empty() && std::exchange(stream.notify_when_sent_, false)) ||
+      (stream.above_low_water_ && stream.out_.size() <= ServerStream::kLowWater)) {
     stream.above_low_water_ = false;
     stream.writable_due_ = true;
     enqueue(stream);

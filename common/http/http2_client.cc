@@ -22,6 +22,7 @@ class Http2ClientStream final : public Http2Stream, public ClientStream {
   size_t unsent() const override { return waiting(); }
   void consumed(size_t bytes) override { give_back(bytes); }
   void widen_window(size_t bytes) override;
+  uint64_t round_trip_ms() const override { return core_.round_trip_ms_; }
   void cancel(ErrorCode code) override;
 
  protected:
@@ -37,6 +38,7 @@ class Http2ClientStream final : public Http2Stream, public ClientStream {
 
  private:
   ClientStreamHandler* handler_ = nullptr;  // null once it had its last callback
+  uint64_t started_ms_ = 0;
   int status_ = 0;
   bool head_told_ = false;
   Headers head_in_;
@@ -91,6 +93,7 @@ bool Http2ClientStream::start(const RequestHead& head, bool end, ClientStreamHan
                            static_cast<Http2Stream*>(this));
   if (id_ < 0) return false;
   ended_ = end;
+  started_ms_ = window_updated_ms_ = core_.host_.now_ms();
   handler_ = &handler;
   core_.floods_.stream_opened();
   core_.wake();
@@ -136,6 +139,7 @@ void Http2ClientStream::on_fields_end(bool) {
     return;
   }
   head_told_ = true;
+  core_.measure_round_trip(started_ms_);
   fields_ = &trailers_in_;
   handler_->on_head(status_, head_in_);
 }

@@ -107,6 +107,7 @@ void Http2Core::take_bytes(std::string& out, size_t budget) {
   if (!finished_) {
     inside_ = true;
     out_ = &out;
+    output_bytes_ -= out.size();
     budget_ = budget;
     settle();
     while (!finished_ && !rejected_ && out.size() < budget) {
@@ -125,6 +126,7 @@ void Http2Core::take_bytes(std::string& out, size_t budget) {
       if (queued_.empty() && !can_resume_held()) break;
     }
     settle();
+    output_bytes_ += out.size();
     out_ = nullptr;
     inside_ = false;
   }
@@ -175,13 +177,34 @@ void Http2Core::flush_queued() {
                                                 static_cast<uint32_t>(stream->reset_code_)));
       continue;
     }
-    if (stream->consumed_unsaid_ > 0) {
-      check_submitted(nghttp2_session_consume_stream(session_.get(), stream->id_,
-                                                     std::exchange(stream->consumed_unsaid_, 0)));
-    }
+    if (stream->consumed_unsaid_ > 0) update_window(*stream);
     stream->submit();
   }
   queued_.clear();
+}
+
+void Http2Core::update_window(Http2Stream& stream) {
+  constexpr uint64_t kProgressIntervalMs = 100;
+  const size_t consumed = std::exchange(stream.consumed_unsaid_, 0);
+  check_submitted(nghttp2_session_consume_stream(session_.get(), stream.id_, consumed));
+  // nghttp2 waits for half a window, by which time the server may take a slow reader for stalled.
+  if (options_.side == Side::kServer || consumed < options_.stream_window_bytes / 8) return;
+  if (host_.now_ms() - stream.window_updated_ms_ < kProgressIntervalMs) return;
+  stream.window_updated_ms_ = host_.now_ms();
+  const int32_t withheld =
+      nghttp2_session_get_stream_effective_recv_data_length(session_.get(), stream.id_) -
+      static_cast<int32_t>(stream.unconsumed_);
+  if (withheld <= 0) return;
+  check_submitted(
+      nghttp2_submit_window_update(session_.get(), NGHTTP2_FLAG_NONE, stream.id_, withheld));
+}
+
+void Http2Core::measure_round_trip(uint64_t sent_ms) {
+  constexpr uint64_t kRecentMs = 3000;
+  const uint64_t now = host_.now_ms();
+  if (now - sent_ms > round_trip_ms_ && now - round_trip_seen_ms_ < kRecentMs) return;
+  round_trip_ms_ = now - sent_ms;
+  round_trip_seen_ms_ = now;
 }
 
 Http2Stream& Http2Core::activate(int32_t id) {

@@ -68,6 +68,7 @@ class Http2Core {
   bool may_open() const;
   bool takes_no_more() const;
   nghttp2_session* session() const { return session_.get(); }
+  const std::vector<std::unique_ptr<Http2Stream>>& streams() const { return active_; }
 
   bool finished_ = false;
   Status why_;
@@ -103,6 +104,8 @@ class Http2Core {
   }
   // True if the stream's large body has to wait for the pacer; resume_held() continues it.
   bool hold_if_paced(Http2Stream& stream);
+  // A request that was started at `sent_ms` has its response.
+  void measure_round_trip(uint64_t sent_ms);
   // Out of memory is the one way a submit can fail.
   void check_submitted(int result);
 
@@ -115,6 +118,7 @@ class Http2Core {
   void on_invalid_frame(const nghttp2_frame& frame) const;
   void on_data(int32_t id, std::string_view bytes);
   void on_frame_sent(const nghttp2_frame& frame);
+  void on_request_sent(int32_t id);
   void on_frame_not_sent(const nghttp2_frame& frame, int error);
   void on_data_sent(Http2Stream& stream, const uint8_t* frame_header, size_t bytes);
   void on_stream_close(int32_t id, ErrorCode code);
@@ -134,6 +138,7 @@ class Http2Core {
   void reject(ErrorCode code, std::string_view text);
   void after_library_error(int error);
   void flush_queued();
+  void update_window(Http2Stream& stream);
   void settle();
   void finish(Status why);
   Abort abort_for(const Http2Stream& stream, ErrorCode code) const;
@@ -159,6 +164,10 @@ class Http2Core {
   size_t connection_consumed_ = 0;  // given back by streams, not yet told to nghttp2
   int32_t last_sent_id_ = 0;        // of the HEADERS that left
   uint64_t last_received_ms_;
+  uint64_t output_bytes_ = 0;     // taken so far; during take_bytes, the offset of *out_
+  uint64_t data_end_offset_ = 0;  // of the last DATA frame in the output
+  uint64_t round_trip_ms_ = UINT64_MAX;
+  uint64_t round_trip_seen_ms_ = 0;
   std::string* out_ = nullptr;  // during take_bytes
   size_t budget_ = 0;
   bool inside_ = false;  // in feed_bytes or take_bytes: the driver is with us already

@@ -1,8 +1,11 @@
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "common/base/check.h"
+#include "common/base/client_memory.h"
 #include "common/base/limit.h"
 #include "common/http/fields.h"
 #include "common/http/http2.h"
@@ -14,7 +17,9 @@ namespace gatehouse::http {
 
 class Http2ServerSession;
 
-class Http2ServerStream final : public Http2Stream, public ServerStream {
+class Http2ServerStream final : public Http2Stream,
+                                public ServerStream,
+                                private CancelableExchange {
  public:
   explicit Http2ServerStream(Http2ServerSession& session);
 
@@ -26,11 +31,14 @@ class Http2ServerStream final : public Http2Stream, public ServerStream {
   void send_body(std::string_view bytes) override;
   void give_body(std::string&& bytes) override;
   void send_end(const Headers& trailers) override;
-  size_t unsent() const override { return waiting(); }
+  size_t unsent() const override { return overflowed_ ? kUnsentAfterOverflow : waiting(); }
+  bool notify_when_sent() override;
   void consumed(size_t bytes) override { give_back(bytes); }
   void abort(ErrorCode code) override {
     if (!ended_) reset_silently(code);
   }
+
+  void report_backlog(const Delivery& delivery, std::vector<Backlog>& out);
 
  protected:
   void on_field(std::string_view name, std::string_view value) override;
@@ -49,6 +57,10 @@ class Http2ServerStream final : public Http2Stream, public ServerStream {
   void answer(int status, std::string_view text);
   // False once the request is none: the stream is reset then.
   bool keeps_rules();
+  bool accepts_body() const { return open_for_sending() && !bodyless_ && !overflowed_; }
+  void check_response_memory();
+  void check_request_memory();
+  void cancel_exchange(const Status& why) override;
 
   Http2ServerSession& session_;
   std::unique_ptr<StreamHandler> handler_;
@@ -63,6 +75,9 @@ class Http2ServerStream final : public Http2Stream, public ServerStream {
   bool head_submitted_ = false;
   bool interleaved_ = false;
   bool bodyless_ = false;  // HEAD, 204, 304: what the handler sends as body is dropped
+  bool overflowed_ = false;
+  uint64_t idle_ms_ = 0;
+  client_memory::Hold short_body_;  // what BodyQueue does not count
 };
 
 class Http2ServerSession final : public Http2SessionOf<Http2Server> {
@@ -86,13 +101,27 @@ class Http2ServerSession final : public Http2SessionOf<Http2Server> {
   RequestHandler& handler() { return handler_; }
   const env::PeerInfo& peer() const { return peer_; }
 
+  void enforce_client_memory() override { enforces_memory_ = true; }
+  bool may_have_backlog() const override { return may_have_backlog_; }
+  void report_backlogs(const Delivery& delivery, std::vector<Backlog>& out) override {
+    const size_t before = out.size();
+    for (const auto& stream : streams()) {
+      static_cast<Http2ServerStream&>(*stream).report_backlog(delivery, out);
+    }
+    may_have_backlog_ = out.size() > before;
+  }
+
  private:
+  friend class Http2ServerStream;
+
   std::unique_ptr<Http2Stream> make_stream() override {
     return std::make_unique<Http2ServerStream>(*this);
   }
 
   RequestHandler& handler_;
   const env::PeerInfo peer_;
+  bool enforces_memory_ = false;
+  bool may_have_backlog_ = false;
 };
 
 Http2ServerStream::Http2ServerStream(Http2ServerSession& session)
@@ -116,22 +145,91 @@ void Http2ServerStream::send_head(int status, const Headers& headers) {
 }
 
 void Http2ServerStream::send_body(std::string_view bytes) {
-  if (!open_for_sending() || bodyless_) return;
+  if (!accepts_body()) return;
   CHECK_MSG(head_given_, "send_body() before send_head()");
   append_body(bytes);
+  check_response_memory();
 }
 
 void Http2ServerStream::give_body(std::string&& bytes) {
-  if (!open_for_sending() || bodyless_) return;
+  if (!accepts_body()) return;
   CHECK_MSG(head_given_, "give_body() before send_head()");
   adopt_body(std::move(bytes));
+  check_response_memory();
 }
 
 void Http2ServerStream::send_end(const Headers& trailers) {
-  if (!open_for_sending()) return;
+  if (!open_for_sending() || overflowed_) return;
   CHECK_MSG(head_given_, "send_end() before send_head()");
   trailers_out_ = trailers;
   end_body();
+}
+
+bool Http2ServerStream::notify_when_sent() {
+  notify_when_sent_ = true;
+  session_.may_have_backlog_ = true;
+  return true;
+}
+
+// The handler is running, so it is canceled only after the next report.
+void Http2ServerStream::check_response_memory() {
+  constexpr size_t kNegligibleBytes = 1024;
+  constexpr size_t kManyStreams = 64;
+  if (waiting() <= kNegligibleBytes || !session_.enforces_memory_) return;
+  session_.may_have_backlog_ = true;
+  // A connection with many requests is refused first, so that other clients find room.
+  const bool crowded = session_.active_streams() > kManyStreams;
+  if (crowded) short_body_.set(std::min(waiting(), kIdleBufferBytes));
+  if (!crowded && waiting() <= client_memory::kSmallBytes) return;
+  if (client_memory::has_room(crowded ? client_memory::max_bytes() / 8 : 0)) return;
+  short_body_.set(0);
+  drop_body();
+  overflowed_ = true;
+}
+
+void Http2ServerStream::check_request_memory() {
+  if (!session_.enforces_memory_ || !listening()) return;
+  const size_t bytes = handler_->incomplete_request_bytes();
+  if (bytes == 0) return;
+  idle_ms_ = 0;
+  session_.may_have_backlog_ = true;
+  if (bytes > client_memory::kSmallBytes && !client_memory::has_room_for_requests()) {
+    cancel_exchange(client_memory::refusal());
+  }
+}
+
+void Http2ServerStream::report_backlog(const Delivery& delivery, std::vector<Backlog>& out) {
+  if (handler_ == nullptr) return;
+  const size_t bytes = waiting() + (listening() ? handler_->incomplete_request_bytes() : 0);
+  if (bytes == 0 && !overflowed_) {
+    short_body_.set(0);
+    idle_ms_ = 0;
+    return;
+  }
+  // A stream whose window is open only waits for its turn on the connection.
+  const bool in_line =
+      waiting() > 0 && nghttp2_session_get_stream_remote_window_size(core_.session(), id_) > 0;
+  if (delivery.advanced_toward(in_line ? core_.data_end_offset_ : data_end_offset_)) idle_ms_ = 0;
+  out.push_back(
+      {this, request_.path, bytes, idle_ms_, head_given_ && open_for_sending(), overflowed_});
+  idle_ms_ += delivery.elapsed_ms;
+}
+
+void Http2ServerStream::cancel_exchange(const Status& why) {
+  if (handler_ == nullptr) return;
+  drop_body();
+  short_body_.set(0);
+  overflowed_ = false;
+  if (!silent_ && !handler_->end_with_error(why)) {
+    if (head_submitted_) {
+      reset_silently(ErrorCode::kInternalError);
+    } else {
+      head_given_ = false;
+      answer(429, why.message() + "\n");
+    }
+    handler_->on_abort({.code = ErrorCode::kInternalError, .status = why});
+  }
+  handler_.reset();
 }
 
 void Http2ServerStream::answer(int status, std::string_view text) {
@@ -194,6 +292,7 @@ bool Http2ServerStream::on_body(std::string_view bytes) {
   rules_.take_body(bytes.size());
   if (!listening() || !keeps_rules()) return false;
   handler_->on_body(bytes);
+  check_request_memory();
   return true;
 }
 
@@ -213,7 +312,7 @@ void Http2ServerStream::on_closed(const Abort* abort) {
 }
 
 void Http2ServerStream::submit() {
-  if (!head_given_) return;
+  if (!head_given_ || overflowed_) return;
   if (has_large_body() && !std::exchange(interleaved_, true)) {
     // By default nghttp2 completes one response before it starts the next (RFC 9218 section 4.2).
     const nghttp2_extpri incremental{NGHTTP2_EXTPRI_DEFAULT_URGENCY, 1};
@@ -256,6 +355,9 @@ void Http2ServerStream::recycle() {
   head_submitted_ = false;
   interleaved_ = false;
   bodyless_ = false;
+  short_body_.set(0);
+  overflowed_ = false;
+  idle_ms_ = 0;
 }
 
 std::unique_ptr<Http2Server> make_http2_server(SessionHost& host, RequestHandler& handler,

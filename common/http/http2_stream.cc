@@ -34,6 +34,14 @@ void Http2Stream::end_body() {
   core_.enqueue(*this);
 }
 
+void Http2Stream::drop_body() {
+  CHECK(!trailers_submitted_ && !end_sent_);
+  if (has_large_body()) core_.held_.remove(id_);
+  const BodyQueue dropped = std::exchange(out_, {});
+  trailers_out_.clear();
+  ended_ = false;
+}
+
 void Http2Stream::give_back(size_t bytes) {
   if (closed_) return;  // all of it went back when the stream closed
   CHECK_MSG(bytes <= unconsumed_, "consumed() of more than came");
@@ -85,6 +93,8 @@ void Http2Stream::recycle() {
   data_deferred_ = false;
   trailers_submitted_ = false;
   above_low_water_ = false;
+  notify_when_sent_ = false;
+  data_end_offset_ = 0;
   writable_due_ = false;
   turn_unused_ = false;
 }

@@ -36,6 +36,8 @@ class Http2Stream {
   void append_body(std::string_view bytes);
   void adopt_body(std::string bytes);
   void end_body();
+  // Forgets the queued body and its end.
+  void drop_body();
   size_t waiting() const { return out_.size(); }
   bool has_large_body() const { return out_.size() > kFrameBytes; }
   void give_back(size_t bytes);
@@ -81,8 +83,10 @@ class Http2Stream {
 
   size_t unconsumed_ = 0;       // received, not yet given back
   size_t consumed_unsaid_ = 0;  // given back, not yet told to nghttp2
+  uint64_t window_updated_ms_ = 0;
 
   BodyQueue out_;
+  uint64_t data_end_offset_ = 0;  // of its last DATA frame in the connection's output
   Headers trailers_out_;
   Status failure_;                 // why fail() was called
   const char* invalid_ = nullptr;  // what nghttp2 reset the stream for
@@ -97,6 +101,7 @@ class Http2Stream {
   bool data_deferred_ = false;  // nghttp2 waits for resume_data
   bool trailers_submitted_ = false;
   bool above_low_water_ = false;
+  bool notify_when_sent_ = false;
   bool writable_due_ = false;
   bool turn_unused_ = false;  // resumed after the pacer held it, and has sent nothing since
 

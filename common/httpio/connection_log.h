@@ -27,6 +27,11 @@ class ConnectionLog final : public ServerObserver {
   void on_connection_failed(const env::PeerInfo& peer, const Status& why) override {
     LOG_DEBUG(logger_, failed_, {"remote-addr", peer.address}, {"error", why.message()});
   }
+  void on_request_canceled(const env::PeerInfo& peer, std::string_view path,
+                           const Status& why) override {
+    LOG_WARN_LIMITED(logger_, "canceled a request that was waiting for its client",
+                     {"remote-addr", peer.address}, {"path", path}, {"error", why.message()});
+  }
   void on_accept_paused(const Status& why) override {
     LOG_WARN_LIMITED(logger_, "not accepting connections for a moment", {"error", why.message()});
   }

@@ -1,5 +1,6 @@
 #include "common/httpio/server_connection.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/httpio/server_worker.h"
@@ -83,6 +84,7 @@ void ServerConnection::on_end() {
 }
 
 void ServerConnection::on_drained() {
+  unsent_.set(0);
   if (drained_ms_ != kNever) {
     drained_ms_ = now_ms();  // the client is still reading
     set_timer();
@@ -118,6 +120,11 @@ void ServerConnection::begin_session(net::Protocol protocol) {
     session_ = http::make_http1_server(*this, *this, stream_->peer(), options_.http1);
     http1_ = static_cast<http::Http1Server*>(session_.get());
     head_since_ms_ = now_ms();
+  }
+  if (options_.stall_timeout) {
+    backlogs_ = http2_ != nullptr ? static_cast<http::BacklogReporter*>(http2_) : http1_;
+    backlogs_->enforce_client_memory();
+    if (socket_ != nullptr) socket_->limit_kernel_unsent(kMaxKernelUnsentBytes);
   }
   idle_since_ms_ = now_ms();
   const std::string first_bytes = std::move(first_bytes_);
@@ -187,7 +194,12 @@ void ServerConnection::flush(size_t bytes) {
     stream_->write(output);
   }
   flushing_ = false;
-  if (session_->finished() && !more) return finish();
+  written_bytes_ += written;
+  if (has_backlog()) {
+    unsent_.set(std::max(unsent_.bytes(), stream_->unsent()));
+    worker_.slow_clients_.add(*this);
+  }
+  if (session_->finished() && (!more || http1_ != nullptr)) return finish();
   set_pause();
   if (session_->active_streams() > 0) {
     idle_since_ms_ = 0;
@@ -196,6 +208,29 @@ void ServerConnection::flush(size_t bytes) {
     if (options_.idle_timeout_ms != 0 || retired_) set_timer();
   }
   if (more && stream_->unsent() <= kMaxUnsentBytes) worker_.add_bulk(*this);
+}
+
+size_t ServerConnection::bulk_write_bytes() const {
+  const bool frugal = backlogs_ != nullptr && (slow_ || client_memory::over_budget());
+  return frugal ? kWriteBytes : kBulkWriteBytes;
+}
+
+bool ServerConnection::has_backlog() const {
+  if (backlogs_ == nullptr || state_ == State::kClosed) return false;
+  return stream_->unsent() > 0 || backlogs_->may_have_backlog();
+}
+
+void ServerConnection::report_backlogs(uint64_t elapsed_ms, std::vector<http::Backlog>& out) {
+  // These include the overhead of TLS, which delays the figure a little.
+  const uint64_t undelivered =
+      stream_->unsent() + (socket_ != nullptr ? socket_->unacknowledged_bytes() : 0);
+  const http::Delivery delivery{delivered_bytes_,
+                                written_bytes_ - std::min(written_bytes_, undelivered), elapsed_ms};
+  delivered_bytes_ = delivery.now;
+  const bool blocked = stream_->unsent() > 0;
+  slow_ = blocked && delivery.now < delivery.before + kBulkWriteBytes;
+  blocked_ms_ = blocked && delivery.now <= delivery.before ? blocked_ms_ + elapsed_ms : 0;
+  backlogs_->report_backlogs(delivery, out);
 }
 
 // ---- the end
@@ -261,6 +296,7 @@ void ServerConnection::close(const Status& why) {
 void ServerConnection::destroy() {
   if (state_ == State::kClosed) return;
   state_ = State::kClosed;
+  unsent_.set(0);
   timer_.cancel();
   worker_.remove(*this);
 }

@@ -12,7 +12,9 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "common/base/client_memory.h"
 #include "common/debug/part.h"
 #include "common/env/background_pool.h"
 #include "common/env/byte_stream.h"
@@ -22,6 +24,7 @@
 #include "common/http/http1_server.h"
 #include "common/http/http2.h"
 #include "common/httpio/admission.h"
+#include "common/httpio/slow_clients.h"
 #include "common/loop/socket.h"
 #include "common/net/sniff.h"
 #include "common/tls/context.h"
@@ -57,6 +60,8 @@ struct ServerConnectionOptions {
   // While the server drains, a connection with no request and no output left is closed after this
   // long, even if its client has not acknowledged the end. 0: off.
   uint64_t drain_idle_ms = 0;
+  // If set, the connections are subject to SlowClients and to the maximum of client memory.
+  StallTimeout stall_timeout;
 };
 
 class ServerWorker;
@@ -74,7 +79,10 @@ class ServerConnection final : private http::SessionHost,
   static constexpr int kMaxWritesPerTurn = 4;
   // Bytes the stream has not got rid of, above which the session keeps its output: what a client
   // that does not read costs beside the session's own bounds.
-  static constexpr size_t kMaxUnsentBytes = 256 * 1024;
+  static constexpr size_t kMaxUnsentBytes = size_t{32} * 1024;
+  // The kernel would take megabytes, which count against the memory limit and hide a slow client's
+  // progress from the member behind a proxy.
+  static constexpr int kMaxKernelUnsentBytes = 128 * 1024;
 
   // With `tls` the client must speak TLS, but under `clear_too`; without it must not.
   ServerConnection(ServerWorker& worker, std::unique_ptr<env::ByteStream> stream,
@@ -93,6 +101,7 @@ class ServerConnection final : private http::SessionHost,
 
  private:
   friend class ServerWorker;
+  friend class SlowClients;
 
   enum class State : uint8_t {
     kTelling,      // waits for the first bytes
@@ -124,6 +133,9 @@ class ServerConnection final : private http::SessionHost,
   void begin_session(net::Protocol protocol);
   void feed(std::string_view bytes);
   void flush(size_t bytes);
+  size_t bulk_write_bytes() const;
+  bool has_backlog() const;
+  void report_backlogs(uint64_t elapsed_ms, std::vector<http::Backlog>& out);
   void set_pause();
   void note_progress(uint64_t requests_before);
   void finish();
@@ -159,6 +171,14 @@ class ServerConnection final : private http::SessionHost,
   bool has_bulk_ = false;  // in the worker's queue
   bool peer_ended_ = false;
   bool retired_ = false;
+
+  http::BacklogReporter* backlogs_ = nullptr;  // session_, if there is a stall timeout
+  bool watched_ = false;                       // by SlowClients
+  bool slow_ = false;  // took less than one bulk write between the last two reports
+  uint64_t written_bytes_ = 0;
+  uint64_t delivered_bytes_ = 0;  // at the last report
+  uint64_t blocked_ms_ = 0;       // for how long the stream has not got rid of any output
+  client_memory::Hold unsent_;
 
   uint64_t state_deadline_ms_;  // of every state but kServing
   uint64_t head_since_ms_ = 0;  // kServing, HTTP/1: a request head is under way; else 0

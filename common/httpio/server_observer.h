@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <string_view>
 
 #include "common/base/status.h"
 #include "common/env/byte_stream.h"
@@ -21,6 +22,9 @@ class ServerObserver {
   virtual void on_connection_failed(const env::PeerInfo& peer, const Status& why) {
     static_cast<void>(peer), static_cast<void>(why);
   }
+  // See SlowClients.
+  virtual void on_request_canceled(const env::PeerInfo& /*peer*/, std::string_view /*path*/,
+                                   const Status& /*why*/) {}
   // On the listener's thread: accepting rests (out of descriptors, or too many connections).
   virtual void on_accept_paused(const Status& why) { static_cast<void>(why); }
   // On the listener's thread: a certificate file changed and was loaded, or could not be.

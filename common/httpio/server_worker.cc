@@ -84,7 +84,7 @@ void ServerWorker::write_bulk() {
     bulk_.pop_front();
     connection.has_bulk_ = false;
     if (connection.state_ == ServerConnection::State::kServing) {
-      connection.flush(ServerConnection::kBulkWriteBytes);
+      connection.flush(connection.bulk_write_bytes());
     }
     if (executor_.now_us() - began_us >= kBulkUs) break;
   }
@@ -94,6 +94,7 @@ void ServerWorker::write_bulk() {
 
 void ServerWorker::remove(ServerConnection& connection) {
   if (std::exchange(connection.has_bulk_, false)) std::erase(bulk_, &connection);
+  slow_clients_.remove(connection);
   const size_t slot = connection.slot_;
   std::unique_ptr<ServerConnection> removed = std::move(connections_[slot]);
   if (slot + 1 != connections_.size()) {

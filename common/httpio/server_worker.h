@@ -76,6 +76,7 @@ class ServerWorker final : private env::TurnEndHook {
   const ServerConnectionOptions options_;
   TrafficCounters& counters_;
   ServerObserver* const observer_;
+  SlowClients slow_clients_{executor_, options_.stall_timeout, observer_};
   // What a turn's write is gathered in: connections write one after the other.
   std::string output_;
   std::vector<std::unique_ptr<ServerConnection>> connections_;

@@ -202,6 +202,19 @@ bool Socket::kernel_has_unsent() const {
   return ::ioctl(fd, SIOCOUTQNSD, &bytes) == 0 && bytes > 0;
 }
 
+size_t Socket::unacknowledged_bytes() const {
+  uv_os_fd_t fd = -1;
+  check_uv(uv_fileno(&handle_->any, &fd), "uv_fileno");
+  int bytes = 0;
+  return ::ioctl(fd, SIOCOUTQ, &bytes) == 0 ? static_cast<size_t>(bytes) : 0;
+}
+
+void Socket::limit_kernel_unsent(int bytes) {
+  uv_os_fd_t fd = -1;
+  check_uv(uv_fileno(&handle_->any, &fd), "uv_fileno");
+  ::setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
+}
+
 void Socket::shut_down() {
   set_reset_on_close(false);
   uv_os_fd_t fd = -1;

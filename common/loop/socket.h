@@ -34,6 +34,10 @@ class Socket final : public env::ByteStream {
   void reset_unless_finished() { set_reset_on_close(true); }
   // The kernel holds output that it has not sent yet. False for a Unix socket.
   bool kernel_has_unsent() const;
+  // The output that the kernel has taken and the peer has not acknowledged.
+  size_t unacknowledged_bytes() const;
+  // The kernel takes no more output while `bytes` wait for the peer's window. TCP only.
+  void limit_kernel_unsent(int bytes);
 
   // Errors told through on_broken are Unavailable: "connection reset by peer", "write: broken
   // pipe". When a write fails, what the peer had sent before is still delivered first, unless

@@ -1,6 +1,7 @@
 #include "common/rpc/framing.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/base/buffers.h"
 #include "common/base/check.h"
@@ -55,24 +56,50 @@ MessageDecoder::Next MessageDecoder::next(std::string_view& in, Message& message
     if (!read_prefix()) return Next::kError;
   }
   if (length_ > kMaxWholeMessageBytes && parts_ && prefix_[0] == 0) return next_part(in, message);
-  if (kept_.empty() && in.size() >= length_) {
+  if (blocks_ == nullptr && kept_.empty() && in.size() >= length_) {
     message.bytes = in.substr(0, length_);
     in.remove_prefix(length_);
   } else {
-    const size_t take = std::min(length_ - kept_.size(), in.size());
-    if (kept_.capacity() - kept_.size() < take) {
-      kept_.reserve(
-          std::min(length_, std::max({kFirstReserve, 2 * kept_.size(), kept_.size() + take})));
+    if (shares_ && kept_bytes() == 0 && http::BodyQueue::worth_sharing(length_)) {
+      blocks_ = std::make_unique<http::BodyQueue>();
     }
-    kept_.append(in.data(), take);
-    in.remove_prefix(take);
-    if (kept_.size() < length_) return Next::kNeedBytes;
+    const bool whole = blocks_ != nullptr ? gather_shared(in) : gather(in);
+    memory_.set(whole ? 0 : kept_.capacity());
+    if (!whole) return Next::kNeedBytes;
     message.bytes = kept_;
     handed_out_ = true;
   }
   message.compressed = prefix_[0] == 1;
   prefix_have_ = 0;
   return Next::kMessage;
+}
+
+bool MessageDecoder::gather(std::string_view& in) {
+  const size_t take = std::min(length_ - kept_.size(), in.size());
+  if (kept_.capacity() - kept_.size() < take) {
+    kept_.reserve(
+        std::min(length_, std::max({kFirstReserve, 2 * kept_.size(), kept_.size() + take})));
+  }
+  kept_.append(in.data(), take);
+  in.remove_prefix(take);
+  return kept_.size() == length_;
+}
+
+bool MessageDecoder::gather_shared(std::string_view& in) {
+  kept_.reserve(http::BodyQueue::kPieceBytes);
+  while (blocks_->size() < length_) {
+    // Blocks are cut from the end, because such messages differ at their start.
+    const size_t missing = (length_ - kept_bytes() - 1) % http::BodyQueue::kPieceBytes + 1;
+    const std::string_view part = in.substr(0, missing);
+    kept_.append(part);
+    in.remove_prefix(part.size());
+    if (part.size() < missing) return false;
+    blocks_->append_shared(kept_);
+    kept_.clear();
+  }
+  kept_.reserve(length_);
+  std::exchange(blocks_, nullptr)->take(length_, kept_);
+  return true;
 }
 
 MessageDecoder::Next MessageDecoder::next_part(std::string_view& in, Message& message) {

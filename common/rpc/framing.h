@@ -7,10 +7,13 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 
+#include "common/base/client_memory.h"
 #include "common/base/status.h"
+#include "common/http/body_queue.h"
 
 namespace gatehouse::rpc {
 
@@ -43,6 +46,10 @@ class MessageDecoder {
   // Uncompressed messages above kMaxWholeMessageBytes are returned in parts (parts.h).
   void allow_parts() { parts_ = true; }
 
+  // While large messages arrive, the decoders of a thread keep one copy of what they have in
+  // common. A proxy receives the same events once for each watcher that it forwards.
+  void share_blocks() { shares_ = true; }
+
   // Takes bytes off the front of `in` up to the end of one message. A message that lies whole in
   // `in` is a view of it, without a copy; one that came in pieces is a view of the decoder, valid
   // until the next call.
@@ -61,13 +68,16 @@ class MessageDecoder {
   bool inside_message() const { return prefix_have_ != 0; }
 
   // Bytes of an unfinished message that are kept.
-  size_t kept_bytes() const { return kept_.size(); }
+  size_t kept_bytes() const { return kept_.size() + (blocks_ != nullptr ? blocks_->size() : 0); }
 
  private:
   // Room is made as bytes come, not as the prefix promises: five bytes cost a peer nothing.
   static constexpr size_t kFirstReserve = 64 * 1024;
 
   bool read_prefix();
+  // Both return true once kept_ is the whole message.
+  bool gather(std::string_view& in);
+  bool gather_shared(std::string_view& in);
   Next next_part(std::string_view& in, Message& message);
 
   size_t max_bytes_;
@@ -77,7 +87,10 @@ class MessageDecoder {
   size_t returned_ = 0;  // of a message in parts
   bool parts_ = false;
   bool handed_out_ = false;
+  bool shares_ = false;
+  std::unique_ptr<http::BodyQueue> blocks_;  // what precedes kept_, if it is shared
   std::string kept_;
+  client_memory::Hold memory_;  // of kept_, until the message is whole
   Status error_;
 };
 

@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "common/base/check.h"
+#include "common/codec/gzip_encoder.h"
 
 namespace gatehouse::rpc {
 namespace {
@@ -29,29 +30,10 @@ struct Inflater {
   ~Inflater() { inflateEnd(&z); }
 };
 
-struct Deflater {
-  z_stream z{};
-  Deflater() {
-    CHECK(deflateInit2(&z, Z_DEFAULT_COMPRESSION, Z_DEFLATED, kGzipWindow, 8, Z_DEFAULT_STRATEGY) ==
-          Z_OK);
-  }
-  ~Deflater() { deflateEnd(&z); }
-};
-
 }  // namespace
 
 std::string gzip_compress(std::string_view bytes) {
-  CHECK(bytes.size() <= std::numeric_limits<uInt>::max());
-  Deflater deflater;
-  z_stream& z = deflater.z;
-  std::string out(deflateBound(&z, bytes.size()), '\0');
-  z.next_in = bytes_of(bytes.data());
-  z.avail_in = static_cast<uInt>(bytes.size());
-  z.next_out = bytes_of(out.data());
-  z.avail_out = static_cast<uInt>(out.size());
-  CHECK(deflate(&z, Z_FINISH) == Z_STREAM_END);  // deflateBound promises the room
-  out.resize(z.total_out);
-  return out;
+  return codec::GzipEncoder().encode(bytes, codec::GzipEncoder::Flush::kFinish);
 }
 
 Result<std::string> gzip_decompress(std::string_view bytes, size_t max_bytes) {

@@ -14,12 +14,19 @@ namespace {
 
 const char kDeadlineText[] = "context deadline exceeded";
 
-// For calls that receive in bulk: fills 1 Gbit/s over a round trip of 8 ms.
+// For calls that receive in bulk. The window is renewed by halves, so this fills 2 Gbit/s.
+constexpr size_t kWindowBytesPerMs = size_t{512} * 1024;
 constexpr size_t kWideWindowBytes = size_t{1024} * 1024;
-// A call that accepts parts holds its window in memory whenever its own client is slow, so only a
-// few of them in the process get the wide one.
+constexpr uint64_t kMaxWindowMs = 32;
+// On a short link, more wide windows would only put megabytes in front of small responses.
 constexpr int kMaxWidePartCalls = 4;
 std::atomic<int> wide_part_calls{0};
+
+// A message that is received whole is copied on its way to the client.
+size_t max_message_bytes(const CallOptions& options, bool accepts_parts) {
+  return std::min(options.max_receive_bytes,
+                  accepts_parts ? SIZE_MAX : client_memory::max_bytes() / 2);
+}
 
 // Bad metadata from a server costs it that metadata, not the call.
 Metadata lenient_metadata(const http::Headers& headers) {
@@ -36,9 +43,10 @@ HttpCall::HttpCall(env::Executor& executor, Owner& owner, const CallOptions& opt
       handler_(handler),
       accepts_parts_(handler.accepts_parts()),
       deadline_ms_(options.deadline_ms),
-      inbound_(options.max_receive_bytes),
+      inbound_(max_message_bytes(options, accepts_parts_)),
       timer_(executor, [this] { on_timer(); }) {
   if (accepts_parts_) inbound_.allow_parts();
+  if (client_memory::max_bytes() != SIZE_MAX) inbound_.share_blocks();
 }
 
 HttpCall::~HttpCall() {
@@ -191,14 +199,21 @@ bool HttpCall::on_inbound_part(std::string_view bytes, size_t remaining) {
 }
 
 void HttpCall::widen_window() {
+  size_t bytes = kWideWindowBytes;
   if (accepts_parts_) {
-    int calls = wide_part_calls;
-    if (calls >= kMaxWidePartCalls || !wide_part_calls.compare_exchange_weak(calls, calls + 1)) {
-      return;
-    }
+    bytes = std::max(bytes, std::min(stream_->round_trip_ms(), kMaxWindowMs) * kWindowBytesPerMs);
+    if (bytes == kWideWindowBytes && wide_part_calls >= kMaxWidePartCalls) return;
+    // The window is held in memory whenever the call's own client is slow. Each call leaves as much
+    // of the budget as it takes, so that paused clients do not use it all.
+    while (bytes > kWideWindowBytes && client_memory::try_hold(2 * bytes) == nullptr) bytes /= 2;
+    window_ = client_memory::try_hold(bytes);
+    if (window_ == nullptr) return;
+    ++wide_part_calls;
+  } else if (client_memory::over_budget()) {
+    return;
   }
   widened_ = true;
-  stream_->widen_window(kWideWindowBytes);
+  stream_->widen_window(bytes);
 }
 
 void HttpCall::pump(std::string_view bytes) {
@@ -211,10 +226,15 @@ void HttpCall::pump(std::string_view bytes) {
   if (stream_ != nullptr && credit > 0) {
     stream_->consumed(credit);
     consumed_bytes_ += credit;
-    if (!widened_ && consumed_bytes_ > kPartWindowBytes) widen_window();
+    if (!widened_ && consumed_bytes_ > (accepts_parts_ ? kPartBytes : kPartWindowBytes))
+      widen_window();
   }
   if (outcome == Inbound::Outcome::kFailed) {
     fail(inbound_.error());
+  } else if (accepts_parts_ && inbound_.incomplete_bytes() > client_memory::kSmallBytes / 2 &&
+             !client_memory::has_room_for_requests()) {
+    // A server interleaves its responses, so thousands can be incomplete at once.
+    fail(client_memory::refusal());
   } else {
     finish_when_drained();
   }

@@ -111,6 +111,7 @@ class HttpCall final : public ClientCall,
   bool blocked_ = false;  // the caller may be waiting for on_can_send
   const bool accepts_parts_;
   bool widened_ = false;
+  client_memory::OptionalHold window_;  // of a call that accepts parts, once widened
   size_t consumed_bytes_ = 0;
   http::ClientStream* stream_ = nullptr;
   std::optional<uint64_t> deadline_ms_;

@@ -59,6 +59,13 @@ Inbound::Outcome Inbound::feed(std::string_view piece, Sink& sink, size_t& credi
   if (has_backlog()) {
     // Held on the stack: a message may be a view of it and outlive this object.
     std::string held = std::move(backlog_);
+    if (held.size() + piece.size() > held.capacity()) {
+      // A string would double, and there can be thousands of full windows.
+      std::string grown;
+      grown.reserve((held.size() - backlog_at_ + piece.size()) / 4 * 5);
+      grown.append(held, std::exchange(backlog_at_, 0));
+      held.swap(grown);
+    }
     held.append(piece);
     std::string_view in(held);
     in.remove_prefix(backlog_at_);
@@ -70,10 +77,12 @@ Inbound::Outcome Inbound::feed(std::string_view piece, Sink& sink, size_t& credi
     backlog_at_ += credit;
     if (backlog_at_ == held.size()) {
       backlog_.clear();
+      memory_.set(0);
       backlog_at_ = 0;
       return outcome;
     }
     backlog_ = std::move(held);
+    memory_.set(backlog_.capacity());
     if (backlog_at_ > backlog_.size() / 2) {
       backlog_.erase(0, backlog_at_);
       backlog_at_ = 0;
@@ -87,12 +96,14 @@ Inbound::Outcome Inbound::feed(std::string_view piece, Sink& sink, size_t& credi
   if (outcome == Outcome::kFailed) in = {};
   credit = piece.size() - in.size();
   backlog_.assign(in);
+  memory_.set(in.size());
   return outcome;
 }
 
 size_t Inbound::drop_backlog() {
   const size_t dropped = backlog_bytes();
   free_buffer(backlog_);
+  memory_.set(0);
   backlog_at_ = 0;
   return dropped;
 }

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "common/base/client_memory.h"
 #include "common/base/status.h"
 #include "common/rpc/framing.h"
 
@@ -39,6 +40,7 @@ class Inbound {
   // Compressed messages are gzip from here on; before, they are errors.
   void allow_gzip() { gzip_ = true; }
   void allow_parts() { decoder_.allow_parts(); }
+  void share_blocks() { decoder_.share_blocks(); }
 
   // `credit` is the number of bytes that are done with.
   Outcome feed(std::string_view piece, Sink& sink, size_t& credit);
@@ -57,6 +59,7 @@ class Inbound {
   size_t drop_backlog();
   bool cut_short() const { return decoder_.inside_message(); }
   size_t kept_bytes() const { return backlog_bytes() + decoder_.kept_bytes(); }
+  size_t incomplete_bytes() const { return decoder_.kept_bytes(); }
   const Status& error() const { return error_; }
 
  private:
@@ -70,6 +73,7 @@ class Inbound {
   bool pumping_ = false;
   std::string backlog_;
   size_t backlog_at_ = 0;  // what is before has been handed out
+  client_memory::Hold memory_;  // of backlog_
   Status error_;
 };
 

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/client_memory.h"
+#include "common/http/body_queue.h"
 #include "common/rpc/call_span.h"
 
 namespace gatehouse::rpc {
@@ -23,12 +25,24 @@ Status too_large(size_t bytes, size_t limit) {
 // Messages on their way to one end. (std::deque allocates half a kilobyte before it holds any.)
 class Queue {
  public:
-  void push(std::string message) {
+  void push(std::string_view message) {
+    if (!http::BodyQueue::worth_sharing(message.size())) return adopt(std::string(message));
     bytes_ += message.size();
-    messages_.push_back(std::move(message));
+    large_.append(message);
+    messages_.emplace_back().large_bytes = message.size();
+  }
+  void adopt(std::string message) {
+    bytes_ += message.size();
+    client_memory::Hold memory(message.size() > kIdleBufferBytes ? message.size() : 0);
+    messages_.push_back({std::move(message), 0, std::move(memory)});
   }
   std::string pop() {
-    std::string message = std::move(messages_[at_]);
+    Message front = std::move(messages_[at_]);
+    std::string message = std::move(front.bytes);
+    if (front.large_bytes > 0) {
+      message.reserve(front.large_bytes);
+      large_.take(front.large_bytes, message);
+    }
     bytes_ -= message.size();
     if (++at_ == messages_.size()) {
       messages_.clear();
@@ -41,6 +55,7 @@ class Queue {
   }
   void clear() {
     messages_.clear();
+    large_.reset();
     at_ = 0;
     bytes_ = 0;
   }
@@ -48,7 +63,14 @@ class Queue {
   size_t bytes() const { return bytes_; }
 
  private:
-  std::vector<std::string> messages_;
+  struct Message {
+    std::string bytes;
+    size_t large_bytes = 0;  // instead, in large_
+    client_memory::Hold memory;
+  };
+
+  std::vector<Message> messages_;
+  http::BodyQueue large_;  // many watchers share one copy there
   size_t at_ = 0;  // those before are gone
   size_t bytes_ = 0;
 };
@@ -114,7 +136,7 @@ class LocalTarget::Call final : private ServerCall {
 
   void client_sends(std::string_view message) {
     if (finished_) return;
-    to_server_.push(std::string(message));
+    to_server_.push(message);
     if (!client_can_send()) client_blocked_ = true;
     schedule();
   }
@@ -170,7 +192,7 @@ class LocalTarget::Call final : private ServerCall {
     if (finished_) return;
     head_sent_ = true;
     if (observed_) target_.server_.observer()->on_message_sent(*method_, message.size());
-    to_client_.push(std::string(message));
+    to_client_.push(message);
     if (!can_send()) server_blocked_ = true;
     schedule();
   }
@@ -182,7 +204,7 @@ class LocalTarget::Call final : private ServerCall {
       parts_left_ = bytes.size() + remaining;
       if (observed_) target_.server_.observer()->on_message_sent(*method_, parts_left_);
     }
-    to_client_.push(std::move(bytes));
+    to_client_.adopt(std::move(bytes));
     if (!can_send()) server_blocked_ = true;
     schedule();
   }
@@ -229,6 +251,8 @@ class LocalTarget::Call final : private ServerCall {
         break;
       }
       server_wants_ = one_request();  // a second message is an error: not one to find out late
+      if (one_request() && message.size() > client_memory::kSmallBytes)
+        request_.set(2 * message.size());
       if (++messages_ > 1 && one_request()) {
         fail(internal_error("cardinality violation: received multiple request messages for "
                             "non-client-streaming RPC"));
@@ -285,7 +309,15 @@ class LocalTarget::Call final : private ServerCall {
     target_.rounds_ += kRoundsPerPart;
     parts_left_ -= part.size();
     if (client_.accepts_parts()) return client_.on_part(part, parts_left_);
-    if (assembled_.empty()) assembled_.reserve(part.size() + parts_left_);
+    if (assembled_.empty()) {
+      const size_t size = part.size() + parts_left_;
+      if (!client_memory::has_room(2 * size)) {  // the client converts it
+        end_client(client_memory::refusal());
+        return cancel(Status(StatusCode::kCanceled, "context canceled"));
+      }
+      assembled_.reserve(size);
+      assembled_memory_.set(size);
+    }
     assembled_ += part;
     if (parts_left_ == 0) return client_.on_message(std::exchange(assembled_, {}));
     client_wants_ = true;
@@ -377,10 +409,12 @@ class LocalTarget::Call final : private ServerCall {
   std::unique_ptr<ServerHandler> handler_;
   std::optional<Status> cancelled_;  // what the handler is still to be told
 
+  client_memory::Hold request_;  // as in ServerStreamCall
   Queue to_server_;
   Queue to_client_;
   size_t parts_left_ = 0;  // undelivered bytes of a response in parts
   std::string assembled_;  // for a client that does not accept parts
+  client_memory::Hold assembled_memory_;
   Metadata head_;
   std::optional<CallResult> result_;
   uint32_t messages_ = 0;  // handed to the handler

@@ -3,18 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/base/check.h"
 #include "common/base/limit.h"
-#include "common/env/resource_limits.h"
 
 namespace gatehouse::rpc {
-namespace {
-
-size_t default_budget_bytes() {
-  return std::clamp<uint64_t>(env::available_memory_bytes() / 16, 16 << 20, 128 << 20);
-}
-
-}  // namespace
 
 MemoryBudget::Reservation::~Reservation() {
   const MutexLock lock(budget_.mutex_);
@@ -25,17 +16,6 @@ MemoryBudget::Reservation::~Reservation() {
   }
   budget_.grant_waiting();
 }
-
-void MemoryBudget::Reservation::resize(size_t bytes) {
-  const MutexLock lock(budget_.mutex_);
-  CHECK(granted_);
-  budget_.used_bytes_ = budget_.used_bytes_ - bytes_ + bytes;
-  bytes_ = bytes;
-  budget_.grant_waiting();
-}
-
-MemoryBudget::MemoryBudget(size_t limit_bytes)
-    : limit_bytes_(limit_bytes != 0 ? limit_bytes : default_budget_bytes()) {}
 
 Result<std::shared_ptr<MemoryBudget::Reservation>> MemoryBudget::reserve(
     Requester requester, size_t bytes, env::Executor& executor, UniqueFunction<void()> on_granted) {
@@ -59,15 +39,6 @@ Result<std::shared_ptr<MemoryBudget::Reservation>> MemoryBudget::reserve(
   return reservation;
 }
 
-std::shared_ptr<MemoryBudget::Reservation> MemoryBudget::try_reserve(size_t bytes) {
-  const MutexLock lock(mutex_);
-  if (!queue_.empty() || used_bytes_ + bytes > limit_bytes_ / 2) return nullptr;
-  auto reservation = std::make_shared<Reservation>(*this, bytes);
-  reservation->granted_ = true;
-  used_bytes_ += bytes;
-  return reservation;
-}
-
 size_t MemoryBudget::used_bytes() const {
   const MutexLock lock(mutex_);
   return used_bytes_;
@@ -81,7 +52,7 @@ size_t MemoryBudget::waiting() const {
 void MemoryBudget::grant_waiting() {
   while (!queue_.empty()) {
     Reservation& next = *queue_.front();
-    if (used_bytes_ != 0 && used_bytes_ + next.bytes_ > limit_bytes_) return;
+    if (used_bytes_ != 0 && used_bytes_ + next.bytes_ > limit_bytes_) break;
     queue_.erase(queue_.begin());
     used_bytes_ += next.bytes_;
     next.granted_ = true;
@@ -97,6 +68,8 @@ void MemoryBudget::grant_waiting() {
       return entry->requester_.connection != served.connection;
     });
   }
+  // Estimates are generous, and an oversized one must not get other requests canceled.
+  memory_.set(std::min(used_bytes_, limit_bytes_));
 }
 
 }  // namespace gatehouse::rpc

@@ -1,4 +1,5 @@
-// MemoryBudget: bounds the memory of the responses that a process has to build whole.
+// MemoryBudget: bounds the working memory of requests that sort many keys. A reservation ends with
+// the sort, so no request waits here for another client to read.
 //
 // A request reserves its estimated size and waits until that fits. Clients take turns, and so do
 // the connections of one client. The request whose turn it is cannot be overtaken, so large ones do
@@ -12,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/client_memory.h"
 #include "common/base/mutex.h"
 #include "common/base/result.h"
 #include "common/base/unique_function.h"
@@ -21,8 +23,8 @@ namespace gatehouse::rpc {
 
 class MemoryBudget {
  public:
-  static constexpr size_t kMaxWaiting = 1024;
-  static constexpr size_t kMaxWaitingPerClient = 256;
+  static constexpr size_t kMaxWaiting = 4096;
+  static constexpr size_t kMaxWaitingPerClient = 1024;
 
   struct Requester {
     std::string client;
@@ -38,33 +40,25 @@ class MemoryBudget {
     Reservation(const Reservation&) = delete;
     Reservation& operator=(const Reservation&) = delete;
 
-    // Replaces the estimate of a granted reservation by the actual size. Never waits.
-    void resize(size_t bytes);
-    bool delays_others() const { return budget_.waiting() > 0; }
-
    private:
     friend class MemoryBudget;
 
     MemoryBudget& budget_;
-    size_t bytes_;          // guarded by the budget's mutex
-    bool granted_ = false;  // likewise
+    const size_t bytes_;
+    bool granted_ = false;  // guarded by the budget's mutex
     Requester requester_;
     env::Executor* executor_ = nullptr;
     UniqueFunction<void()> on_granted_;
   };
 
-  // 0 selects a sixteenth of the available memory, between 16 and 128 MiB.
-  explicit MemoryBudget(size_t limit_bytes);
+  explicit MemoryBudget(size_t limit_bytes) : limit_bytes_(limit_bytes) {}
 
   // Calls `on_granted` in a later turn of `executor`, unless the reservation is destroyed first.
   // ResourceExhausted if the queue is full.
   Result<std::shared_ptr<Reservation>> reserve(Requester requester, size_t bytes,
                                                env::Executor& executor,
                                                UniqueFunction<void()> on_granted);
-  // For optional uses. Null unless nobody waits and half of the budget remains free afterwards.
-  std::shared_ptr<Reservation> try_reserve(size_t bytes);
 
-  size_t limit_bytes() const { return limit_bytes_; }
   size_t used_bytes() const;
   size_t waiting() const;
 
@@ -74,6 +68,7 @@ class MemoryBudget {
   const size_t limit_bytes_;
   mutable Mutex mutex_;
   size_t used_bytes_ GUARDED_BY(mutex_) = 0;
+  client_memory::Hold memory_ GUARDED_BY(mutex_);
   std::vector<Reservation*> queue_ GUARDED_BY(mutex_);
 };
 

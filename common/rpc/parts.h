@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 
 namespace gatehouse::rpc {
 
@@ -15,12 +14,5 @@ inline constexpr size_t kPartBytes = size_t{32} * 1024 - 1;
 inline constexpr size_t kMinFirstPartBytes = 1024;
 // A sender of parts pauses while more than this is queued for the receiver.
 inline constexpr size_t kPartWindowBytes = size_t{128} * 1024;
-
-class MemoryBudget;
-
-struct ResponseLimits {
-  MemoryBudget* budget = nullptr;      // null: unlimited; outlives all calls
-  uint64_t stall_timeout_ms = 30'000;  // see StallTimer; 0: none
-};
 
 }  // namespace gatehouse::rpc

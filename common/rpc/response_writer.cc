@@ -27,15 +27,11 @@ void BufferSource::read(size_t fill, std::string& out) {
   offset_ += part.size();
 }
 
-ResponseWriter::ResponseWriter(ServerCall& call, uint64_t stall_timeout_ms, Response response,
-                               Done done)
+ResponseWriter::ResponseWriter(ServerCall& call, Response response, Done done)
     : call_(call),
       response_(std::move(response)),
       remaining_(response_.head.size() + response_.source->size()),
-      done_(std::move(done)),
-      stall_(
-          call.executor(), stall_timeout_ms, [this](const Status& why) { end(why); },
-          [this] { return tick(); }) {}
+      done_(std::move(done)) {}
 
 void ResponseWriter::write() {
   // Sources may overshoot by a field's tag and length, which should not reallocate the part.
@@ -56,15 +52,9 @@ void ResponseWriter::write() {
     call_.send_part(std::move(part), remaining_);
     if (remaining_ == 0) return end(Status());
   }
-  stall_.blocked();
-}
-
-bool ResponseWriter::tick() {
-  return response_.source->tick() || (response_.memory && response_.memory->delays_others());
 }
 
 void ResponseWriter::end(const Status& status) {
-  stall_.stop();
   response_ = {};
   Done done = std::move(done_);
   done(status);

@@ -9,9 +9,9 @@
 #include <string>
 #include <utility>
 
-#include "common/rpc/memory_budget.h"
+#include "common/base/client_memory.h"
+#include "common/base/unique_function.h"
 #include "common/rpc/server.h"
-#include "common/rpc/stall_timer.h"
 
 namespace gatehouse::rpc {
 
@@ -22,8 +22,6 @@ class ResponseSource {
   virtual size_t size() const = 0;
   // Appends the next bytes, until `out` holds about `fill` or all have been read.
   virtual void read(size_t fill, std::string& out) = 0;
-  // See StallTimer::Tick.
-  virtual bool tick() { return false; }
 };
 
 // Takes over a response for BufferSource. A very large one returns its pages to the system as soon
@@ -47,25 +45,23 @@ class ResponseWriter {
   struct Response {
     std::string head;  // short; precedes the source's bytes
     std::unique_ptr<ResponseSource> source;
-    std::shared_ptr<MemoryBudget::Reservation> memory;  // released with the source; may be null
+    client_memory::OptionalHold memory;  // released with the source; may be null
   };
   // Called once, possibly from write(), and must finish the call. The response has been released.
   using Done = UniqueFunction<void(const Status& status)>;
 
-  ResponseWriter(ServerCall& call, uint64_t stall_timeout_ms, Response response, Done done);
+  ResponseWriter(ServerCall& call, Response response, Done done);
 
   // Call it to start, and then from ServerHandler::on_can_send().
   void write();
 
  private:
-  bool tick();
   void end(const Status& status);
 
   ServerCall& call_;
   Response response_;
   size_t remaining_;
   Done done_;
-  StallTimer stall_;
 };
 
 }  // namespace gatehouse::rpc

@@ -61,9 +61,10 @@ class ServerCall {
   // The same for a large message that was written in pieces, which are not copied if the transport
   // can keep them.
   virtual void send_pieces(std::vector<std::string>&& pieces);
-  // Sends the next part of a unary response above kMaxWholeMessageBytes, uncompressed. `remaining`
-  // bytes follow it; until they have, can_send() uses kPartWindowBytes and the call can only be
-  // finished with an error. No part is empty, and the first holds the response's header.
+  // Sends the next part of a unary response above kMaxWholeMessageBytes. `remaining` bytes follow
+  // it; until they have, can_send() uses kPartWindowBytes or less and the call can only be finished
+  // with an error. No part is empty, and the first holds the response's header. The response is
+  // compressed only if client memory has room for all of it.
   virtual void send_part(std::string&& bytes, size_t remaining) = 0;
 
   // False while more than kSendWindow bytes wait for the client; on_can_send tells when that is

@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/limit.h"
+#include "common/codec/gzip_encoder.h"
 #include "common/rpc/framing.h"
 #include "common/rpc/gzip.h"
 #include "common/rpc/wire.h"
@@ -40,6 +41,21 @@ void set_response_head(http::Headers& headers, std::string_view subtype) {
     headers.add("content-type", "application/grpc" + std::string(subtype));
   }
 }
+
+// gRPC announces a message's length first, so all compressed parts are kept until the last.
+struct ServerStreamCall::Compression {
+  explicit Compression(ServerStreamCall& call)
+      : next_turn(call.executor_, [&call] {
+          call.compression_rests_ = false;
+          call.on_writable();
+        }) {}
+
+  client_memory::OptionalHold memory;
+  codec::GzipEncoder encoder;
+  size_t input_bytes = 0;
+  std::vector<std::string> output;
+  env::Timer next_turn;
+};
 
 ServerStreamCall::ServerStreamCall(http::ServerStream& stream, env::Executor& executor,
                                    const Method& method, const CallHead& head,
@@ -131,6 +147,8 @@ bool ServerStreamCall::on_inbound(std::string_view message) {
       return false;
     }
     inbound_.want();  // a second message is an error: not one to find out late
+    // The handler keeps one copy, and proposes or forwards another.
+    if (message.size() > client_memory::kSmallBytes) request_.set(2 * message.size());
   }
   if (observer_ != nullptr) observer_->on_message_received(method_, message.size());
   handler_->on_message(message);
@@ -221,10 +239,40 @@ void ServerStreamCall::send_pieces(std::vector<std::string>&& pieces) {
 void ServerStreamCall::send_part(std::string&& bytes, size_t remaining) {
   if (state_ == State::kFinished) return;
   const size_t size = bytes.size() + remaining;
+  if (reply_gzip_ && !inside_message_ && compression_ == nullptr) try_compression(size);
+  if (compression_ != nullptr) return compress_part(bytes, remaining == 0);
   if (!inside_message_) begin_message(size, size, /*compressed=*/false);
   inside_message_ = remaining > 0;
   stream_.give_body(std::move(bytes));
+  const bool frugal = client_memory::over_budget() && stream_.notify_when_sent();
+  window_bytes_ = frugal ? 0 : kPartWindowBytes;
   if (!can_send()) blocked_ = true;
+}
+
+void ServerStreamCall::try_compression(size_t size) {
+  if (client_memory::over_budget()) return;
+  client_memory::OptionalHold memory =
+      client_memory::try_hold(size + codec::GzipEncoder::kStateBytes);
+  if (memory == nullptr) return;
+  compression_ = std::make_unique<Compression>(*this);
+  compression_->memory = std::move(memory);
+}
+
+void ServerStreamCall::compress_part(std::string_view bytes, bool last) {
+  using Flush = codec::GzipEncoder::Flush;
+  Compression& work = *compression_;
+  work.input_bytes += bytes.size();
+  work.output.push_back(work.encoder.encode(bytes, last ? Flush::kFinish : Flush::kNone));
+  if (!last) {
+    // A part takes up to a millisecond, so other requests run between two of them.
+    compression_rests_ = blocked_ = true;
+    return work.next_turn.arm(0);
+  }
+  // The queue counts the output from here on.
+  const std::unique_ptr<Compression> done = std::move(compression_);
+  work.memory.reset();
+  begin_message(work.input_bytes, size_of(work.output), /*compressed=*/true);
+  for (std::string& piece : std::exchange(work.output, {})) stream_.give_body(std::move(piece));
 }
 
 void ServerStreamCall::finish(const Status& status, const Metadata& trailing) {
@@ -246,6 +294,8 @@ void ServerStreamCall::finish(const Status& status, const Metadata& trailing) {
   }
   state_ = State::kFinished;
   if (deadline_timer_) deadline_timer_->cancel();
+  request_.set(0);
+  compression_.reset();
   if (inbound_.has_backlog()) stream_.consumed(inbound_.drop_backlog());
   observe_finish(status.code());
   executor_.at_turn_end(*this);  // drops the handler
@@ -279,6 +329,19 @@ void ServerStreamCall::deadline_passed() {
 void ServerStreamCall::fail(const Status& status) {
   finish(status, {});
   handler_->on_cancel(status);
+}
+
+bool ServerStreamCall::end_with_error(const Status& why) {
+  // etcd's clients resume a watch or a keep-alive after Unavailable, but not after other codes.
+  const Status status = one_request() ? why : unavailable(why.message());
+  if (state_ != State::kFinished) {
+    fail(status);
+  } else {
+    http::Headers& trailers = scratch_headers();
+    append_status(trailers, status);
+    stream_.send_end(trailers);
+  }
+  return true;
 }
 
 void ServerStreamCall::on_abort(const http::Abort&) {

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string_view>
 
+#include "common/base/client_memory.h"
 #include "common/base/status.h"
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
@@ -44,6 +45,8 @@ class ServerStreamCall final : public http::StreamHandler,
   void on_body(std::string_view bytes) override;
   void on_end(const http::Headers& trailers) override;
   void on_writable() override;
+  size_t incomplete_request_bytes() const override { return inbound_.incomplete_bytes(); }
+  bool end_with_error(const Status& why) override;
   void on_abort(const http::Abort& abort) override;
 
  private:
@@ -52,6 +55,8 @@ class ServerStreamCall final : public http::StreamHandler,
     kHeadSent,
     kFinished,  // trailers sent, or cancelled: the handler hears nothing more
   };
+
+  struct Compression;
 
   // ServerCall
   const Method& method() const override { return method_; }
@@ -64,7 +69,7 @@ class ServerStreamCall final : public http::StreamHandler,
   void send_pieces(std::vector<std::string>&& pieces) override;
   void send_part(std::string&& bytes, size_t remaining) override;
   bool can_send() const override {
-    return stream_.unsent() <= (inside_message_ ? kPartWindowBytes : kSendWindow);
+    return !compression_rests_ && stream_.unsent() <= window_bytes_;
   }
   void finish(const Status& status, const Metadata& trailing) override;
   void want_message() override;
@@ -79,6 +84,8 @@ class ServerStreamCall final : public http::StreamHandler,
   }
   void send_head(const Metadata* metadata);
   void begin_message(size_t size, size_t wire_size, bool compressed);
+  void try_compression(size_t size);
+  void compress_part(std::string_view bytes, bool last);
   void pump(std::string_view bytes);
   void half_close_when_drained();
   void deadline_passed();
@@ -97,6 +104,10 @@ class ServerStreamCall final : public http::StreamHandler,
   bool reply_gzip_ = false;
   bool inside_message_ = false;  // more parts must follow
   bool observed_ = false;  // the observer waits for on_call_finished
+  bool compression_rests_ = false;  // until the next turn
+  size_t window_bytes_ = kSendWindow;
+  std::unique_ptr<Compression> compression_;
+  client_memory::Hold request_;
   uint32_t messages_ = 0;
   std::string_view subtype_;  // a view of the request's head
   Inbound inbound_;

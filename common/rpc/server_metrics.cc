@@ -94,16 +94,26 @@ void ServerMetrics::on_call_finished(const Method& method, StatusCode code, uint
   series.duration.observe(std::chrono::microseconds(duration_us));
 }
 
-void add_budget_metrics(metrics::Registry& registry, const MemoryBudget& budget) {
+void add_budget_metrics(metrics::Registry& registry, const MemoryBudget* sorts) {
   registry.computed_gauge("gatehouse_response_memory_limit_bytes",
-                          "Memory budget for large responses that are built whole.",
-                          [&budget] { return static_cast<double>(budget.limit_bytes()); });
-  registry.computed_gauge("gatehouse_response_memory_bytes",
-                          "Memory reserved for large responses that are built whole.",
-                          [&budget] { return static_cast<double>(budget.used_bytes()); });
+                          "Memory budget for sorting, copying and compressing large responses.",
+                          [] { return static_cast<double>(client_memory::budget_bytes()); });
+  registry.computed_gauge(
+      "gatehouse_response_memory_bytes",
+      "Memory reserved for sorting, copying and compressing large responses.", [sorts] {
+        return static_cast<double>(client_memory::optional_bytes() +
+                                   (sorts != nullptr ? sorts->used_bytes() : 0));
+      });
   registry.computed_gauge("gatehouse_response_memory_waiting",
-                          "Requests that are waiting for the response memory budget.",
-                          [&budget] { return static_cast<double>(budget.waiting()); });
+                          "Requests that are waiting for the response memory budget.", [sorts] {
+                            return static_cast<double>(sorts != nullptr ? sorts->waiting() : 0);
+                          });
+  registry.computed_gauge("gatehouse_client_memory_bytes",
+                          "Memory held for all requests and responses in flight.",
+                          [] { return static_cast<double>(client_memory::held_bytes()); });
+  registry.computed_gauge("gatehouse_client_memory_max_bytes",
+                          "Maximum of gatehouse_client_memory_bytes.",
+                          [] { return static_cast<double>(client_memory::max_bytes()); });
 }
 
 }  // namespace gatehouse::rpc

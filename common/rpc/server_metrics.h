@@ -52,7 +52,9 @@ class ServerMetrics final : public ServerObserver {
   Series* last_series_ = nullptr;
 };
 
-// The gatehouse_response_memory_* gauges. Once per process.
-void add_budget_metrics(metrics::Registry& registry, const MemoryBudget& budget);
+class MemoryBudget;
+
+// The gauges of client memory. Once per process. `sorts` is null if none ever waits.
+void add_budget_metrics(metrics::Registry& registry, const MemoryBudget* sorts);
 
 }  // namespace gatehouse::rpc

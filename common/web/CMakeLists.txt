@@ -1,4 +1,4 @@
 gatehouse_library(common_web
   SOURCES answer.cc browsers.cc compression.cc parameters.cc
   DEPS common_base common_env common_http
-  PRIVATE_DEPS common_codec ZLIB::ZLIB)
+  PRIVATE_DEPS common_codec)

@@ -1,8 +1,5 @@
 #include "common/web/compression.h"
 
-#define ZLIB_CONST
-#include <zlib.h>
-
 #include <algorithm>
 #include <array>
 #include <optional>
@@ -10,7 +7,9 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/client_memory.h"
 #include "common/base/trim.h"
+#include "common/codec/gzip_encoder.h"
 #include "common/http/fields.h"
 #include "common/http/send_buffer.h"
 #include "common/web/parameters.h"
@@ -22,39 +21,14 @@ constexpr int64_t kMinCompressedBytes = 1024;
 // Incompressible input of this size occupies the loop for about a millisecond.
 constexpr size_t kSliceBytes = size_t{32} * 1024;
 
-class GzipEncoder {
- public:
-  GzipEncoder() {
-    constexpr int kGzipWindow = MAX_WBITS + 16;
-    CHECK(deflateInit2(&zlib_, Z_DEFAULT_COMPRESSION, Z_DEFLATED, kGzipWindow, /*memLevel=*/8,
-                       Z_DEFAULT_STRATEGY) == Z_OK);
-  }
-  ~GzipEncoder() { deflateEnd(&zlib_); }
-  GzipEncoder(const GzipEncoder&) = delete;
-  GzipEncoder& operator=(const GzipEncoder&) = delete;
-
-  std::string encode(std::string_view input, int flush) {
-    zlib_.next_in = reinterpret_cast<const Bytef*>(input.data());
-    zlib_.avail_in = static_cast<uInt>(input.size());
-    std::string output;
-    std::array<char, kSliceBytes> block;
-    do {
-      zlib_.next_out = reinterpret_cast<Bytef*>(block.data());
-      zlib_.avail_out = kSliceBytes;
-      CHECK(deflate(&zlib_, flush) != Z_STREAM_ERROR);
-      output.append(block.data(), block.size() - zlib_.avail_out);
-    } while (zlib_.avail_out == 0);
-    return output;
-  }
-
- private:
-  z_stream zlib_{};
-};
+using codec::GzipEncoder;
+using Flush = GzipEncoder::Flush;
 
 bool should_compress(int status, const http::Headers& headers) {
   if (status != 200 || headers.get("content-encoding") || headers.get("x-accel-buffering")) {
     return false;
   }
+  if (!client_memory::has_room(client_memory::max_bytes() / 2)) return false;
   const std::optional<int64_t> length = parse_int64(headers.get("content-length").value_or(""));
   return !length || *length >= kMinCompressedBytes;
 }
@@ -102,6 +76,7 @@ class CompressedResponse final : public StreamDecorator {
     if (state_ == State::kUnchanged) return StreamDecorator::send_body(bytes);
     if (handler_is_done()) return;
     input_.append(bytes);
+    memory_.set(std::max(memory_.bytes(), GzipEncoder::kStateBytes + input_.size()));
     if (unsent() > kLowWater) owes_writable_ = true;
     schedule();
   }
@@ -147,8 +122,8 @@ class CompressedResponse final : public StreamDecorator {
   void encode_slice() {
     const std::string_view slice = input_.front(kSliceBytes);
     // Whenever the handler pauses, the client must be able to decode all that it has sent.
-    int flush = state_ == State::kFinishing ? Z_FINISH : Z_SYNC_FLUSH;
-    if (slice.size() < input_.size()) flush = Z_NO_FLUSH;
+    Flush flush = state_ == State::kFinishing ? Flush::kFinish : Flush::kSync;
+    if (slice.size() < input_.size()) flush = Flush::kNone;
     if (!encoder_) encoder_.emplace();
     const std::string output = encoder_->encode(slice, flush);
     input_.drop(slice.size());
@@ -168,6 +143,7 @@ class CompressedResponse final : public StreamDecorator {
   http::SendBuffer input_;
   http::Headers trailers_;
   std::optional<GzipEncoder> encoder_;
+  client_memory::Hold memory_;
   env::Timer next_slice_;
 };
 

@@ -23,6 +23,7 @@ class StreamDecorator : public http::StreamHandler, public http::ServerStream {
   void on_writable() override { handler_->on_writable(); }
   bool waits_for_others() const override { return handler_->waits_for_others(); }
   bool response_is_finite() const override { return handler_->response_is_finite(); }
+  size_t incomplete_request_bytes() const override { return handler_->incomplete_request_bytes(); }
   void on_abort(const http::Abort& why) override { handler_->on_abort(why); }
 
   const http::RequestHead& request() const override { return stream_.request(); }

@@ -51,6 +51,8 @@ class FrameReader {
 
   // Of the event that next() returned; valid until it is called again.
   std::string_view payload() const { return control_frame() ? control_ : message_; }
+  // Of the current message.
+  size_t kept_bytes() const { return message_.size(); }
   CloseCode error_code() const { return error_code_; }
   const char* error() const { return error_; }
 

@@ -66,7 +66,6 @@ struct Limits {
   // Of a request's body; looked at before any of it is decoded. Enough for a message of the largest
   // size in base64.
   size_t max_body_bytes = 3 * 1024 * 1024;
-  uint64_t stall_timeout_ms = rpc::ResponseLimits().stall_timeout_ms;
   // Converts large responses to JSON; null: the event loop does. Its work must be finished before
   // the executor and the transcoder are destroyed.
   env::BackgroundPool* background = nullptr;

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "common/base/client_memory.h"
 #include "common/rpc/typed.h"
 #include "etcd/access/credentials.h"
 #include "etcd/errors.h"
@@ -69,7 +70,9 @@ class KeyResource final : public http::StreamHandler {
     const size_t limit = context_.limits.max_body_bytes;
     if (value_.size() + bytes.size() > limit) return respond(key_error(body_too_large(limit)));
     value_.append(bytes);
+    memory_.set(value_.size());
   }
+  size_t incomplete_request_bytes() const override { return request_ended_ ? 0 : value_.size(); }
 
   void on_end(const http::Headers& trailers) override {
     if (refusal_) return refusal_->on_end(trailers);
@@ -237,6 +240,7 @@ class KeyResource final : public http::StreamHandler {
   const Context context_;
   const uint64_t started_us_;
   KeyRequest request_;
+  client_memory::Hold memory_;  // of value_
   std::string value_;
   int64_t store_revision_ = 0;
   bool request_ended_ = false;

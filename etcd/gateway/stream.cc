@@ -1,6 +1,7 @@
 #include <string>
 #include <utility>
 
+#include "common/base/client_memory.h"
 #include "common/web/answer.h"
 #include "etcd/gateway/exchange.h"
 #include "etcd/transcode/envelope.h"
@@ -54,6 +55,7 @@ class Stream final : public http::StreamHandler {
     if (std::exchange(member_waits_, false) && call_) call_->want_message();
   }
 
+  size_t incomplete_request_bytes() const override { return splitter_.kept_bytes(); }
   bool waits_for_others() const override { return context_.info.waits_for_others; }
 
   void on_abort(const http::Abort&) override { call_.reset(); }
@@ -87,6 +89,7 @@ class Stream final : public http::StreamHandler {
     }
     const size_t done = waiting_.size() - rest.size();
     waiting_.erase(0, done);
+    memory_.set(waiting_.size() + splitter_.kept_bytes());
     if (done > 0) context_.stream.consumed(done);
     if (body_ended_ && waiting_.empty()) end_request();
   }
@@ -107,6 +110,13 @@ class Stream final : public http::StreamHandler {
   }
 
   void on_message(std::string_view message) {
+    // The JSON is larger, and exists twice for a moment.
+    if (message.size() > client_memory::max_bytes() / 4) {
+      return fail(
+          resource_exhausted("gatehouse: a response of " + std::to_string(message.size()) +
+                             " bytes is too large to convert to JSON in this server's memory; use "
+                             "gRPC, or watch with fragment or without prev_kv"));
+    }
     std::string line;
     const Status status = transcode::append_result_line(context_.transcoder, context_.info.route,
                                                         message, line, context_.form);
@@ -163,6 +173,7 @@ class Stream final : public http::StreamHandler {
   std::unique_ptr<rpc::ClientCall> call_;
   std::unique_ptr<http::StreamHandler> rest_;  // after an early error: reads what still comes
   std::string waiting_;
+  client_memory::Hold memory_;  // of requests
   bool body_ended_ = false;
   bool request_ended_ = false;
   bool sent_any_ = false;

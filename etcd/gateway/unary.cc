@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "common/base/buffers.h"
+#include "common/base/client_memory.h"
 #include "common/base/limit.h"
-#include "common/rpc/stall_timer.h"
 #include "common/web/answer.h"
 #include "etcd/gateway/exchange.h"
 #include "etcd/transcode/envelope.h"
@@ -37,12 +37,13 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
       return;
     }
     body_.append(bytes);
+    if (body_.size() > kIdleBufferBytes) body_memory_.set(body_.capacity());
   }
 
   void on_end(const http::Headers& trailers) override {
     if (rest_) return rest_->on_end(trailers);
     Result<std::string> request = context_.request_from(body_);
-    free_buffer(body_);
+    free_body();
     if (!request.ok()) {
       fail(request.status());
       return;
@@ -58,11 +59,10 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
   }
 
   void on_writable() override {
-    if (streamed_ == nullptr) return;
-    streamed_->stall.unblocked();
-    call_->want_message();
+    if (streamed_ != nullptr) call_->want_message();
   }
 
+  size_t incomplete_request_bytes() const override { return body_.size(); }
   bool response_is_finite() const override { return true; }
   bool waits_for_others() const override { return context_.info.waits_for_others; }
 
@@ -74,17 +74,6 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
   }
 
  private:
-  // A large KV response, which is converted and sent as its parts arrive.
-  struct Streamed {
-    Streamed(Unary& owner, size_t size)
-        : json(*owner.streamed_type(), size, owner.context_.form),
-          stall(owner.context_.executor, owner.context_.limits.stall_timeout_ms,
-                [&owner](const Status& why) { owner.end_streamed(why); }) {}
-
-    transcode::JsonStream json;
-    rpc::StallTimer stall;
-  };
-
   const google::protobuf::Descriptor* streamed_type() const {
     return transcode::streamed_response_type(context_.info.route.grpc_path);
   }
@@ -101,12 +90,11 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
     if (streamed_ == nullptr) begin_streamed(bytes.size() + remaining);
     thread_local std::string json;
     recycle_buffer(json, rpc::kPartWindowBytes);
-    if (!streamed_->json.feed(bytes, json)) {
+    if (!streamed_->feed(bytes, json)) {
       return end_streamed(internal_error("malformed response"));
     }
     context_.stream.send_body(json);
-    if (context_.stream.unsent() > rpc::kPartWindowBytes) return streamed_->stall.blocked();
-    call_->want_message();
+    if (context_.stream.unsent() <= http::ServerStream::kLowWater) call_->want_message();
   }
 
   void on_finish(const rpc::CallResult& result) override {
@@ -117,7 +105,7 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
   }
 
   void begin_streamed(size_t size) {
-    streamed_ = std::make_unique<Streamed>(*this, size);
+    streamed_ = std::make_unique<transcode::JsonStream>(*streamed_type(), size, context_.form);
     http::Headers headers;
     context_.cors.add_to(headers, context_.stream.request());
     headers.add("content-type", "application/json");
@@ -129,7 +117,7 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
   void end_streamed(const Status& status) {
     if (status.ok()) {
       std::string json;
-      streamed_->json.finish(json);
+      streamed_->finish(json);
       context_.stream.send_body(json);
       context_.stream.send_end();
     } else {
@@ -192,8 +180,13 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
     count(transcode::http_status(status.code()));
   }
 
-  void count(int status) {
+  void free_body() {
     free_buffer(body_);
+    body_memory_.set(0);
+  }
+
+  void count(int status) {
+    free_body();
     context_.info.count(status);
     const uint64_t us = context_.executor.now_us() - started_us_;
     context_.info.duration.observe(std::chrono::microseconds(us));
@@ -202,11 +195,12 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
   const Context context_;
   const uint64_t started_us_;
   std::string body_;
+  client_memory::Hold body_memory_;
   std::unique_ptr<http::StreamHandler> rest_;  // once the body is too large: reads what still comes
   std::unique_ptr<rpc::ClientCall> call_;
   size_t messages_ = 0;
   std::string response_;
-  std::unique_ptr<Streamed> streamed_;
+  std::unique_ptr<transcode::JsonStream> streamed_;  // converts a large response part by part
   std::shared_ptr<Conversion> conversion_;
 };
 

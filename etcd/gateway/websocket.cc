@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/buffers.h"
+#include "common/base/client_memory.h"
 #include "common/web/answer.h"
 #include "common/websocket/frames.h"
 #include "common/websocket/handshake.h"
@@ -48,7 +49,11 @@ class WebSocket final : public http::StreamHandler, private http::ServerStream {
       if (event == FrameReader::Event::kNone) break;
       on_event(event);
     }
+    incomplete_.set(reader_.kept_bytes());
     give_back();
+  }
+  size_t incomplete_request_bytes() const override {
+    return incomplete_.bytes() + handler_->incomplete_request_bytes();
   }
 
   // The client's direction has no end but that of the connection, which is on_abort.
@@ -190,6 +195,7 @@ class WebSocket final : public http::StreamHandler, private http::ServerStream {
   std::unique_ptr<http::StreamHandler> handler_;
   std::string frame_;  // on its way out
   std::string line_;   // of the answer, without its end
+  client_memory::Hold incomplete_;
   size_t held_ = 0;    // bytes of the connection that have not been given back
   size_t untaken_ = 0;  // bytes of messages that the request has not taken
   bool request_ended_ = false;

@@ -30,6 +30,8 @@ class JsonSplitter {
   // The stream has ended. InvalidArgument when it did so within an object.
   Status finish() const;
 
+  size_t kept_bytes() const { return pending_.size(); }
+
  private:
   const size_t max_value_bytes_;
   std::string pending_;  // what earlier chunks held of the value under way

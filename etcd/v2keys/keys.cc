@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "common/base/buffers.h"
+#include "common/base/client_memory.h"
 #include "common/base/limit.h"
 #include "etcd/v2keys/clock.h"
 #include "etcd/v2keys/operation.h"
@@ -45,10 +46,13 @@ class Keys final : public http::StreamHandler {
       return;
     }
     form_.append(bytes);
+    incomplete_.set(form_.size());
   }
+  size_t incomplete_request_bytes() const override { return incomplete_.bytes(); }
 
   void on_end(const http::Headers& trailers) override {
     if (rest_) return rest_->on_end(trailers);
+    incomplete_.set(0);
     const http::RequestHead& head = stream_.request();
     if (!has_form(head)) form_.clear();
     auto request = read_request(method_, std::move(path_), web::query_of(head), form_);
@@ -90,6 +94,7 @@ class Keys final : public http::StreamHandler {
   http::ServerStream& stream_;
   const Method method_;
   std::string path_;
+  client_memory::Hold incomplete_;  // form_, while it arrives
   std::string form_;
   std::unique_ptr<http::StreamHandler> rest_;  // once the body is too large: reads what still comes
   std::unique_ptr<Operation> operation_;

@@ -10,6 +10,7 @@
 #include "common/env/background_pool.h"
 #include "common/env/paced_work.h"
 #include "common/log/log.h"
+#include "common/rpc/memory_budget.h"
 #include "common/rpc/parts.h"
 #include "member/alarm/alarm_store.h"
 #include "member/api/callers.h"
@@ -32,7 +33,7 @@ struct Limits {
   // --warning-unary-request-duration
   std::chrono::nanoseconds warn_request = std::chrono::milliseconds(300);
   uint32_t bcrypt_cost = 10;  // --bcrypt-cost
-  rpc::ResponseLimits responses = {};
+  rpc::MemoryBudget* sort_budget = nullptr;  // null: unlimited; outlives all calls
 };
 
 // What services ask of the member beside proposals and reads. Any loop's thread; answers come on

@@ -142,8 +142,10 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
   }
 
   void on_read(const PointReads::Outcome& outcome) override {
-    // A large value is streamed, so that paused clients do not hold a copy each.
-    if (outcome.record.size() > rpc::kMaxWholeMessageBytes) return on_turn();
+    // Streaming keeps less of a large value in the queue, but costs REST its Content-Length.
+    if (outcome.record.size() > rpc::kMaxWholeMessageBytes && client_memory::over_budget()) {
+      return on_turn();
+    }
     std::string& response = outcome.scratch;
     context().header.append(response, outcome.revision);
     mvcc::append_point_fields(outcome.record, response);
@@ -200,12 +202,7 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
 // whole is sorted first.
 class RangeStream final : public rpc::ServerHandler {
  public:
-  RangeStream(rpc::ServerCall& call, Context& context)
-      : call_(call),
-        context_(context),
-        stall_(
-            call.executor(), context.limits.responses.stall_timeout_ms,
-            [this](const Status& why) { finish(why); }, [this] { return tick(); }) {}
+  RangeStream(rpc::ServerCall& call, Context& context) : call_(call), context_(context) {}
   ~RangeStream() override { abandon(); }
 
   void on_message(std::string_view message) override { request_.assign(message); }
@@ -269,7 +266,7 @@ class RangeStream final : public rpc::ServerHandler {
     const int64_t keys = mvcc::reach(*view, query_);
     const size_t cost = sort_cost(query_, keys);
     if (memory_ == nullptr && needs_reservation(context_, cost)) {
-      auto reservation = context_.limits.responses.budget->reserve(
+      auto reservation = context_.limits.sort_budget->reserve(
           requester_of(call_, who), cost, call_.executor(), [this] { begin(); });
       if (!reservation.ok()) return finish(reservation.status());
       memory_ = *std::move(reservation);
@@ -286,7 +283,8 @@ class RangeStream final : public rpc::ServerHandler {
     const auto then = [this, sorted, memory = memory_, waits = std::weak_ptr<bool>(waits_)] {
       if (waits.expired()) return;
       cursor_ = std::move(*sorted);
-      if (memory != nullptr) memory->resize(cursor_->held_bytes());
+      memory_.reset();
+      order_.set(cursor_->held_bytes());
       piece_ = kLargestPiece;
       pump();
     };
@@ -310,18 +308,13 @@ class RangeStream final : public rpc::ServerHandler {
       send(rows);
       piece_ = std::min(piece_ * 2, kLargestPiece);
     }
-    stall_.blocked();
-  }
-
-  bool tick() {
-    if (!pin_ && !cursor_->refresh(context_.views.get())) {
-      pin_ = PinLimit::of_view(context_);
-      pin_timer_.arm(PinLimit::kCheckMs);
-    }
-    return memory_ && memory_->delays_others();
+    if (!pin_timer_.armed()) pin_timer_.arm(PinLimit::kRefreshMs);
   }
 
   void check_pin() {
+    if (!pin_ && cursor_->refresh(context_.views.get()))
+      return pin_timer_.arm(PinLimit::kRefreshMs);
+    if (!pin_) pin_ = PinLimit::of_view(context_);
     const Status status = pin_->check();
     status.ok() ? pin_timer_.arm(PinLimit::kCheckMs) : finish(status);
   }
@@ -340,7 +333,6 @@ class RangeStream final : public rpc::ServerHandler {
   }
   void abandon() {
     waits_.reset();
-    stall_.stop();
     pin_timer_.cancel();
     cursor_.reset();
     memory_.reset();
@@ -358,7 +350,7 @@ class RangeStream final : public rpc::ServerHandler {
   std::shared_ptr<bool> waits_;  // gone when nobody waits for what is sorted on another thread
   int64_t header_revision_ = 0;
   size_t piece_ = kFirstPiece;
-  rpc::StallTimer stall_;
+  client_memory::Hold order_;
   std::optional<PinLimit> pin_;  // once its revision is compacted
   env::Timer pin_timer_{call_.executor(), [this] { check_pin(); }};
 };

@@ -59,12 +59,12 @@ class KvResponse::Planner {
     cursor->write_as(read.field);
     response_.size_ += cursor->measure();
     response_.rows_.push_back(cursor->rows());
-    response_.held_bytes_ += cursor->held_bytes();
+    response_.orders_.set(response_.orders_.bytes() + cursor->held_bytes());
     response_.segments_.push_back({{}, std::move(cursor)});
     if (response_.size_ > UINT32_MAX) {
       return resource_exhausted("grpc: message too large (more than 4 GiB); request fewer keys");
     }
-    return check_order_bytes(response_.held_bytes_);
+    return check_order_bytes(response_.orders_.bytes());
   }
 
   KvResponse& response_;
@@ -74,7 +74,7 @@ class KvResponse::Planner {
 };
 
 KvResponse::KvResponse(std::unique_ptr<mvcc::RangeCursor> cursor, size_t size)
-    : size_(size), held_bytes_(cursor->held_bytes()) {
+    : size_(size), orders_(cursor->held_bytes()) {
   segments_.push_back({{}, std::move(cursor)});
 }
 
@@ -115,9 +115,9 @@ bool KvResponse::refresh(const std::shared_ptr<const mvcc::View>& newest) {
   return all;
 }
 
-bool KvResponse::try_copy_rest(rpc::MemoryBudget& budget) {
+bool KvResponse::try_copy_rest() {
   CHECK(copy_ == nullptr);
-  copy_ = budget.try_reserve(size_ - read_bytes_);
+  copy_ = client_memory::try_hold(size_ - read_bytes_);
   if (copy_ == nullptr) return false;
   std::string rest;
   rest.reserve(size_ - read_bytes_);

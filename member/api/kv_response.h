@@ -34,16 +34,13 @@ class KvResponse final : public rpc::ResponseSource {
 
   size_t size() const override { return size_; }
   void read(size_t fill, std::string& out) override;
-  bool tick() override { return copy_ != nullptr && copy_->delays_others(); }
 
-  // The memory that holds the order of sorted rows.
-  size_t held_bytes() const { return held_bytes_; }
   // The number of keys that each pending read returns.
   const std::vector<size_t>& rows() const { return rows_; }
   // Moves to the newest view. False if compaction forces it to keep an old one.
   bool refresh(const std::shared_ptr<const mvcc::View>& newest);
   // Copies what is unread and releases all views, if the budget has room for that.
-  bool try_copy_rest(rpc::MemoryBudget& budget);
+  bool try_copy_rest();
 
  private:
   class Planner;
@@ -59,8 +56,8 @@ class KvResponse final : public rpc::ResponseSource {
   size_t offset_ = 0;  // in the first segment's bytes
   size_t size_ = 0;
   size_t read_bytes_ = 0;
-  size_t held_bytes_ = 0;
-  std::shared_ptr<rpc::MemoryBudget::Reservation> copy_;
+  client_memory::Hold orders_;  // of sorted rows
+  client_memory::OptionalHold copy_;
 };
 
 }  // namespace gatehouse::api

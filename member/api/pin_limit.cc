@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <string>
 
+#include "common/base/client_memory.h"
 #include "common/base/limit.h"
-#include "common/rpc/memory_budget.h"
 
 namespace gatehouse::api {
 namespace {
@@ -19,10 +19,7 @@ Status pinned_too_much(uint64_t bytes, const char* flag) {
 }  // namespace
 
 PinLimit PinLimit::of_view(Context& context) {
-  constexpr uint64_t kMinBytes = 16 << 20;
-  const rpc::MemoryBudget* const budget = context.limits.responses.budget;
-  return {context,
-          budget != nullptr ? std::max<uint64_t>(budget->limit_bytes(), kMinBytes) : UINT64_MAX};
+  return {context, std::max(client_memory::budget_bytes(), client_memory::kMinDefaultBudgetBytes)};
 }
 
 PinLimit::PinLimit(Context& context, uint64_t max_bytes)

@@ -17,6 +17,8 @@ class PinLimit {
  public:
   // Writers can add tens of megabytes a second, so check() this often.
   static constexpr uint64_t kCheckMs = 20;
+  // A reader that can move to the newest view does so this often, and needs no limit.
+  static constexpr uint64_t kRefreshMs = 100;
 
   // A view, bounded by `max_bytes` and by the quota.
   static PinLimit of_view(Context& context, uint64_t max_bytes) { return {context, max_bytes}; }

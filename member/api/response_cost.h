@@ -24,7 +24,7 @@ Status check_order_bytes(size_t bytes);
 
 // Cheaper requests never wait.
 inline bool needs_reservation(const Context& context, size_t cost) {
-  return cost > rpc::kMaxWholeMessageBytes && context.limits.responses.budget != nullptr;
+  return cost > rpc::kMaxWholeMessageBytes && context.limits.sort_budget != nullptr;
 }
 
 // A client is a user at an IP address. The connections behind a proxy take turns within its share.

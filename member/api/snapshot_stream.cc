@@ -88,7 +88,7 @@ void SnapshotStream::send_batch() {
   reading_ = false;
   for (const std::string& message : std::exchange(transfer_->messages, {})) call_.send(message);
   if (transfer_->result) return finish(Status(*transfer_->result));
-  call_.can_send() ? read_batch() : stall_.blocked();
+  if (call_.can_send()) read_batch();
 }
 
 void SnapshotStream::check_pin() {
@@ -102,7 +102,6 @@ void SnapshotStream::finish(const Status& status) {
 }
 
 void SnapshotStream::abandon() {
-  stall_.stop();
   pin_timer_.cancel();
   transfer_.reset();
 }

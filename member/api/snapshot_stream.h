@@ -10,7 +10,6 @@
 #include <string>
 
 #include "common/rpc/server.h"
-#include "common/rpc/stall_timer.h"
 #include "member/api/context.h"
 #include "member/api/pin_limit.h"
 
@@ -28,10 +27,7 @@ class SnapshotStream final : public rpc::ServerHandler {
 
   void on_message(std::string_view) override {}
   void on_half_close() override;
-  void on_can_send() override {
-    stall_.unblocked();
-    read_batch();
-  }
+  void on_can_send() override { read_batch(); }
   void on_cancel(const Status&) override { abandon(); }
 
  private:
@@ -50,9 +46,6 @@ class SnapshotStream final : public rpc::ServerHandler {
   bool reading_ = false;  // the pool has transfer_
   std::optional<PinLimit> pin_;
   env::Timer pin_timer_{call_.executor(), [this] { check_pin(); }};
-  // A snapshot keeps its pages from reuse. It is often piped to slow storage, so it gets more time.
-  rpc::StallTimer stall_{call_.executor(), 10 * context_.limits.responses.stall_timeout_ms,
-                         [this](const Status& why) { finish(why); }};
 };
 
 }  // namespace gatehouse::api

@@ -9,8 +9,8 @@ namespace gatehouse::api {
 
 bool Unary::wait_for_memory(size_t cost, UniqueFunction<void()> resume) {
   if (memory_ != nullptr || !needs_reservation(context_, cost)) return false;
-  auto reservation = context_.limits.responses.budget->reserve(requester_of(call_, caller_), cost,
-                                                               call_.executor(), std::move(resume));
+  auto reservation = context_.limits.sort_budget->reserve(requester_of(call_, caller_), cost,
+                                                          call_.executor(), std::move(resume));
   if (reservation.ok()) {
     memory_ = *std::move(reservation);
   } else {
@@ -56,10 +56,9 @@ void Unary::check_pin() {
   if (response != nullptr) {
     if (response->refresh(context_.views.get())) {
       reading_->pin.reset();
-      return reading_->timer.arm(rpc::StallTimer::kTickMs);
+      return reading_->timer.arm(PinLimit::kRefreshMs);
     }
-    rpc::MemoryBudget* const budget = context_.limits.responses.budget;
-    if (budget != nullptr && response->try_copy_rest(*budget)) return;
+    if (response->try_copy_rest()) return;
   }
   if (!reading_->pin) reading_->pin = PinLimit::of_view(context_);
   const Status status = reading_->pin->check();
@@ -76,14 +75,13 @@ void Unary::stream(int64_t revision, std::unique_ptr<KvResponse> fields) {
     fields->read(SIZE_MAX, whole);
     return respond(whole);
   }
-  if (memory_ != nullptr) memory_->resize(fields->held_bytes());
+  memory_.reset();
   reading_ = std::make_unique<Reading>(*this);
   reading_->response = fields.get();
-  rpc::ResponseWriter::Response response{{}, std::move(fields), std::move(memory_)};
+  rpc::ResponseWriter::Response response{{}, std::move(fields), nullptr};
   context_.header.append(response.head, revision);
   response_bytes_ = response.head.size() + response.source->size();
-  writer_ = std::make_unique<rpc::ResponseWriter>(call_, context_.limits.responses.stall_timeout_ms,
-                                                  std::move(response),
+  writer_ = std::make_unique<rpc::ResponseWriter>(call_, std::move(response),
                                                   [this](const Status& status) { finish(status); });
   writer_->write();
 }

@@ -43,8 +43,8 @@ OptionList of_the_member() {
       {"data-dir", Type::kString, "", group, "data directory; defaults to <name>.etcd"},
       {"wal-dir", Type::kString, "", group, "separate directory for the write-ahead log (WAL)"},
       {"snapshot-count", Type::kUint64, "10000", group,
-       "take a Raft snapshot after this many applied entries, or after 256 MiB of entries if that "
-       "comes first"},
+       "take a Raft snapshot after this many applied entries, or sooner if they take 256 MiB or "
+       "1/16 of the available memory"},
       {"snapshot-catchup-entries", Type::kUint64, "5000", group,
        "log entries retained after a snapshot so that slow followers can catch up"},
       {"heartbeat-interval", Type::kUint64, "100", group,
@@ -103,7 +103,7 @@ OptionList of_the_member() {
       {"max-request-bytes", Type::kUint64, "1572864", group,
        "maximum size of a client request, in bytes"},
       {"response-memory-bytes", Type::kBytes, "0", group,
-       "memory budget for large responses that cannot be streamed; 0 means 1/16 "
+       "memory budget for sorting, copying and compressing large responses; 0 means 1/16 "
        "of the available memory, between 16 and 128 MiB"},
       {.name = "response-stall-timeout",
        .type = Type::kDuration,

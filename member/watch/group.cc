@@ -133,9 +133,8 @@ void WatchGroup::deliver_live(const WatchFeed::Batch& batch) {
 }
 
 void WatchGroup::flush_live() {
-  const size_t before = synced_->size();
-  pass_.deliver(*synced_, 0, [this] { return store_.view(); });
-  metrics_.slow_watchers.add(static_cast<int64_t>(before - synced_->size()));
+  const size_t parked = pass_.deliver(*synced_, 0, [this] { return store_.view(); });
+  metrics_.slow_watchers.add(static_cast<int64_t>(parked));
 }
 
 void WatchGroup::all_fall_behind(int64_t known) {

@@ -39,12 +39,17 @@ class WatchPass {
   // Sends what was added to the watchers of that index and forgets it. `view` gives previous pairs
   // and is asked for only when one is needed. `header_revision` 0: of the response's last event.
   using ViewSource = UniqueFunction<std::shared_ptr<const mvcc::View>()>;
-  void deliver(etcd::WatchIndex& index, int64_t header_revision, ViewSource view);
+  // Returns the number of watchers that it has parked.
+  size_t deliver(etcd::WatchIndex& index, int64_t header_revision, ViewSource view);
 
  private:
   // Notes the event with all ranges that have the key; false when there is none.
   bool match(etcd::WatchIndex& index, std::string_view key);
-  void encode(const etcd::Interest& interest, const etcd::WatchShape& shape);
+  // Fills frames_ with whole revisions from the interest's event `from` on, and returns where the
+  // next response begins. If one revision alone exceeds max_frames_bytes(), it is cut off.
+  size_t encode(const etcd::Interest& interest, const etcd::WatchShape& shape, size_t from);
+  // Returns false once no watcher wants more of this pass.
+  bool send_frames(const etcd::Interest::Shaped& shaped);
   void look_up_previous(WatchEvent& event);
   void send(Watcher& watcher);
 
@@ -57,6 +62,7 @@ class WatchPass {
   // While deliver() runs.
   etcd::EventFrames frames_;
   std::vector<Watcher*> stalled_;
+  std::vector<Watcher*> overwhelmed_;  // by a revision that is too large to send
   std::vector<mvcc::Item> items_;
   ViewSource view_source_;
   std::shared_ptr<const mvcc::View> view_;

@@ -93,6 +93,19 @@ void WatchStream::cancel_compacted(Watcher& watcher, int64_t compacted) {
   send_control({.watch_id = id, .canceled = true, .compact_revision = compacted});
 }
 
+void WatchStream::cancel_oversized(Watcher& watcher) {
+  count_reached(Limit::kClientMemory);
+  const int64_t id = watcher.id;
+  const int64_t revision = watcher.next;
+  drop(watcher);
+  // Clients answer a compaction by listing again, which is the remedy here too.
+  const std::string reason =
+      "gatehouse: the events of revision " + std::to_string(revision) +
+      " are too large for this member's memory; list again, or watch without prev_kv";
+  send_control(
+      {.watch_id = id, .canceled = true, .compact_revision = revision + 1, .reason = reason});
+}
+
 void WatchStream::drop(Watcher& watcher) {
   if (watcher.index == nullptr) parked_.erase(watcher);
   group_.remove(watcher);

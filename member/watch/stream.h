@@ -81,6 +81,8 @@ class WatchStream {
   bool resume(size_t limit);
   // Destroys the watcher.
   void cancel_compacted(Watcher& watcher, int64_t compacted);
+  // Destroys the watcher, for which the events of revision `next` do not fit in memory.
+  void cancel_oversized(Watcher& watcher);
   void on_progress_due();
 
  private:

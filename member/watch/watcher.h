@@ -14,6 +14,7 @@ struct Watcher : etcd::IndexedWatcher {
   bool fragment = false;
   bool progress_notify = false;
   bool got_events = false;  // since the last tick of the progress timer
+  bool left_out = false;    // of the rest of the current pass
 
   WatchStream* stream = nullptr;
   int64_t id = 0;

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "common/base/check.h"
+#include "common/base/client_memory.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
 #include "etcd/key_value.h"
@@ -54,9 +55,17 @@ Entry::Revisions Entry::revisions() const {
   return revisions;
 }
 
+void Entry::charge(size_t bytes) const {
+  const auto charged = static_cast<uint32_t>(bytes);
+  if (charged != 0) client_memory::add(charged);
+  const uint32_t before = charged_bytes_.exchange(charged);
+  if (before != 0) client_memory::subtract(before);
+}
+
 void EntryRef::release() {
   if (entry_ == nullptr) return;
   if (entry_->references_.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
+  entry_->charge(0);
   entry_->~Entry();
   std::free(const_cast<Entry*>(entry_));
 }

@@ -1,7 +1,7 @@
 // Entry: one encoded mvccpb.KeyValue in one allocation, immutable and shared by all trees, steps
 // and views that have it. Responses are spliced from its bytes; a value is never decoded.
 //
-// Thread: any; the count of references is atomic, the rest never changes.
+// Thread: any; the count of references and the charge are atomic, the rest never changes.
 #pragma once
 
 #include <atomic>
@@ -33,6 +33,10 @@ class Entry {
   };
   Revisions revisions() const;
 
+  // Counts `bytes` as client memory until the entry is freed, in place of an earlier charge. A
+  // store charges what it lets go of, since only readers can keep that alive.
+  void charge(size_t bytes) const;
+
   Entry(const Entry&) = delete;
   Entry& operator=(const Entry&) = delete;
 
@@ -42,6 +46,7 @@ class Entry {
   const char* bytes() const { return reinterpret_cast<const char*>(this + 1); }
 
   mutable std::atomic<uint32_t> references_{1};
+  mutable std::atomic<uint32_t> charged_bytes_{0};
   uint32_t size_ = 0;
   uint32_t key_at_ = 0;
   uint32_t key_size_ = 0;
@@ -54,6 +59,7 @@ class Entry {
 class EntryRef {
  public:
   EntryRef() = default;
+  explicit EntryRef(const Entry& entry) : entry_(&entry) { acquire(); }
   EntryRef(const EntryRef& other) : entry_(other.entry_) { acquire(); }
   EntryRef(EntryRef&& other) noexcept : entry_(std::exchange(other.entry_, nullptr)) {}
   EntryRef& operator=(EntryRef other) noexcept {
@@ -69,6 +75,7 @@ class EntryRef {
   const Entry* get() const { return entry_; }
   const Entry* operator->() const { return entry_; }
   const Entry& operator*() const { return *entry_; }
+  bool is_last() const { return entry_->references_.load(std::memory_order_relaxed) == 1; }
   explicit operator bool() const { return entry_ != nullptr; }
 
  private:

@@ -134,6 +134,7 @@ RangeCursor::RangeCursor(const Tree& tree, const RangeQuery& query, bool keys_on
   if (needs_sorting(query)) {
     count = choose(tree_, query, more, order_);
     order_.shrink_to_fit();
+    memory_.set(order_.size() * sizeof(void*));
     rows_left_ = order_.size();
   } else if (!query.count_only) {
     more = query.limit > 0 && count > query.limit;

@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/client_memory.h"
 #include "etcd/range_query.h"
 #include "proxy/mirror/tree.h"
 
@@ -47,9 +48,6 @@ bool append_range_fields(const Tree& tree, const RangeQuery& query, bool keys_on
 // The same bytes in parts. Keeps the entries of the range alive, and no others.
 class RangeCursor {
  public:
-  // The memory held for each row of a query that needs_sorting().
-  static constexpr size_t kSortedRowBytes = sizeof(void*);
-
   RangeCursor(const Tree& tree, const RangeQuery& query, bool keys_only_with_lease);
 
   size_t size() const { return size_; }
@@ -66,6 +64,7 @@ class RangeCursor {
   bool keys_only_;
   bool with_lease_;
   std::vector<const Entry*> order_;  // empty: the tree's
+  client_memory::Hold memory_;       // of order_
   std::string totals_;
   size_t size_ = 0;
   size_t rows_left_ = 0;

@@ -29,6 +29,13 @@ size_t bytes_of(const Step& step) {
   return bytes;
 }
 
+void charge_replaced(const Step& step) {
+  for (const Change& change : step.changes) {
+    // The reader's tree also keeps the leaf that the change has copied.
+    if (change.previous) change.previous->charge(bytes_of(change.previous) + sizeof(Tree::Node));
+  }
+}
+
 auto first_from(const std::deque<std::shared_ptr<const Step>>& steps, int64_t revision) {
   return std::lower_bound(steps.begin(), steps.end(), revision,
                           [](const auto& step, int64_t r) { return step->revision < r; });
@@ -36,19 +43,34 @@ auto first_from(const std::deque<std::shared_ptr<const Step>>& steps, int64_t re
 
 }  // namespace
 
+Store::~Store() { reset(Tree(), 0); }
+
 void Store::reset(Tree tree, int64_t revision, bool new_history) {
+  std::vector<EntryRef> old;
+  old.reserve(tree_.size());
+  tree_.visit({std::string_view("\0", 1), std::string_view("\0", 1)}, [&](const Entry& entry) {
+    old.emplace_back(entry);
+    return true;
+  });
+  install(std::move(tree), revision, new_history);
+  for (const EntryRef& entry : old) {
+    if (!entry.is_last() && tree_.find(entry->key()) != entry.get()) entry->charge(bytes_of(entry));
+  }
+}
+
+void Store::install(Tree tree, int64_t revision, bool new_history) {
   pending_.clear();
   tree_ = std::move(tree);
   record_bytes_ = 0;
   tree_.visit({std::string_view("\0", 1), std::string_view("\0", 1)}, [&](const Entry& entry) {
+    entry.charge(0);  // it may have been dropped before
     record_bytes_ += Entry::overhead() + entry.record().size() + kAllocation;
     return true;
   });
   auto view = std::make_shared<const View>(View{revision, tree_});
   const MutexLock lock(mutex_);
   if (new_history) ++history_;
-  steps_.clear();
-  window_bytes_ = 0;
+  while (!steps_.empty()) drop_oldest_step();
   oldest_ = revision;
   oldest_tree_ = tree_;
   compacted_ = 0;
@@ -123,12 +145,17 @@ void Store::publish(int64_t revision) {
 
 void Store::trim() {
   while (steps_.size() > kMaxSteps || (window_bytes_ > kMaxWindowBytes && !steps_.empty())) {
-    const std::shared_ptr<const Step> gone = std::move(steps_.front());
-    steps_.pop_front();
-    window_bytes_ -= bytes_of(*gone);
-    oldest_ = gone->revision;
-    oldest_tree_ = gone->tree;
+    drop_oldest_step();
   }
+}
+
+void Store::drop_oldest_step() {
+  const std::shared_ptr<const Step> gone = std::move(steps_.front());
+  steps_.pop_front();
+  window_bytes_ -= bytes_of(*gone);
+  charge_replaced(*gone);
+  oldest_ = gone->revision;
+  oldest_tree_ = gone->tree;
 }
 
 std::shared_ptr<const View> Store::view() const {
@@ -161,12 +188,7 @@ bool Store::steps(int64_t from, size_t limit,
 void Store::compact(int64_t revision) {
   const MutexLock lock(mutex_);
   // Watchers may begin at the compacted revision itself, so that its step stays.
-  while (!steps_.empty() && steps_.front()->revision < revision) {
-    oldest_ = steps_.front()->revision;
-    oldest_tree_ = steps_.front()->tree;
-    window_bytes_ -= bytes_of(*steps_.front());
-    steps_.pop_front();
-  }
+  while (!steps_.empty() && steps_.front()->revision < revision) drop_oldest_step();
   oldest_ = std::max(oldest_, std::min(revision - 1, view_->revision));
   compacted_ = std::max(compacted_, revision);
 }

@@ -4,14 +4,16 @@
 //   feed's loop                                    any loop
 //   -----------                                    --------
 //   store.reset(tree, revision)                    store.view()->tree     a whole tree, immutable
-//   store.apply(step of one revision) ...          store.at(revision)     an older one, in the window
-//   store.publish()    <- readers see it           store.steps(from, ...) what watchers are told
+//   store.apply(step of one revision) ...          store.at(revision)     an older one, in the
+//   window store.publish()    <- readers see it           store.steps(from, ...) what watchers are
+//   told
 //
 // Why so, and no lock for a reader's whole read: a reader that lists a thousand keys must not hold
 // up the feed, and loops that read should share nothing they write. A view is taken once a turn of
 // a loop (ViewCache) for a mutex and one reference; reading it costs neither.
 //
-// The window is bounded by kMaxSteps and kMaxWindowBytes; the oldest step goes first.
+// The window is bounded by kMaxSteps and kMaxWindowBytes; the oldest step goes first. Entries that
+// readers keep beyond it count as client memory.
 #pragma once
 
 #include <atomic>
@@ -57,6 +59,7 @@ class Store {
   static constexpr size_t kMaxWindowBytes = 64 * 1024 * 1024;
 
   Store() : view_(std::make_shared<const View>()) {}
+  ~Store();
   Store(const Store&) = delete;
   Store& operator=(const Store&) = delete;
 
@@ -96,10 +99,12 @@ class Store {
   size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
 
  private:
+  void install(Tree tree, int64_t revision, bool new_history);
   Step& pending(int64_t revision);
   // What a change of the pending step that replaces `replaced` tells as the pair before.
   EntryRef before_step(const Step& step, std::string_view key, const EntryRef& replaced) const;
   void trim() REQUIRES(mutex_);
+  void drop_oldest_step() REQUIRES(mutex_);
 
   // The feed's.
   Tree tree_;

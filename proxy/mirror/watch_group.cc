@@ -66,12 +66,19 @@ void WatchGroup::want_step() {
   if (!step_timer_.armed()) step_timer_.arm(0);
 }
 
+// Each step keeps a whole tree alive.
+void WatchGroup::release_pass() {
+  steps_.clear();
+  frames_.clear();
+}
+
 // ---- live
 
 void WatchGroup::on_changed() {
   if (mirror_.state() == State::kTooLarge || mirror_.locked_out()) return dismiss();
   follow_history();
   if (watchers_ > 0) deliver_live();
+  release_pass();
   if (!behind_.empty()) want_step();
 }
 
@@ -118,6 +125,7 @@ void WatchGroup::deliver_live() {
         if (!wanted) continue;
         pending_.push_back({&change, step->revision});
         bytes += change.entry->record().size();
+        if (change.previous) bytes += change.previous->record().size();
       }
       known_ = step->revision;
     }
@@ -209,6 +217,7 @@ void WatchGroup::step_behind() {
       fall_behind(watcher, watcher.next);
     }
   }
+  release_pass();
   for (Watcher* watcher : out) {
     // While a client takes nothing only its place is kept.
     if (!watcher->owner->can_send()) continue;

@@ -105,6 +105,7 @@ class WatchGroup {
   void flush();
   void fall_behind(Watcher& watcher, int64_t next);
   void want_step();
+  void release_pass();
   void step_behind();
   // Whether it got to the end of what there is.
   bool catch_up(Watcher& watcher);

@@ -91,7 +91,8 @@ OptionList listening() {
        "comma-separated origins allowed to make cross-origin requests (http://host:port), or * for "
        "all"},
       {"response-memory-bytes", Type::kBytes, "0", group,
-       "memory for large responses that are sorted or shared by clients; 0 means 1/16 of the "
+       "memory budget for sharing, prefetching and compressing large responses; 0 means 1/16 of "
+       "the "
        "available memory, between 16 and 128 MiB"},
       {.name = "response-stall-timeout",
        .type = Type::kDuration,

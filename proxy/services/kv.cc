@@ -67,7 +67,6 @@ class Range : public rpc::ServerHandler,
     if (reader_.mirrors().counts(mirror_)) count_miss();
     if (mirror_ == nullptr) return ask_member(false);
     if (!may_answer()) return ask_member(true);
-    if (wait_for_memory()) return;
 
     if (const auto bound = rpc::find(call_.metadata(), kMaxStaleness)) {
       const Result<std::chrono::nanoseconds> parsed = parse_duration(*bound);
@@ -112,8 +111,7 @@ class Range : public rpc::ServerHandler,
       response.resize(header_bytes);
       mirror::RangeCursor cursor(tree, query_, with_lease);
       if (cursor.size() > rpc::kMaxWholeMessageBytes) {
-        return stream(
-            {response, std::make_unique<MirrorSource>(std::move(cursor)), std::move(memory_)}, {});
+        return stream({response, std::make_unique<MirrorSource>(std::move(cursor)), nullptr}, {});
       }
       cursor.read(SIZE_MAX, response);
     }
@@ -131,7 +129,6 @@ class Range : public rpc::ServerHandler,
   }
 
   virtual void ask_member(bool bypass) {
-    memory_.reset();
     const bool joined =
         misses_.ask(usage::forwarded_metadata(call_.metadata(), call_.peer().address), request_,
                     query_.serializable && !bounded_, *this);
@@ -161,33 +158,13 @@ class Range : public rpc::ServerHandler,
     leave();
     writer_.reset();
     relayed_.reset();
-    memory_.reset();
   }
 
   void stream(rpc::ResponseWriter::Response response, const rpc::Metadata& trailing) {
     writer_ = std::make_unique<rpc::ResponseWriter>(
-        call_, misses_.response_limits().stall_timeout_ms, std::move(response),
+        call_, std::move(response),
         [this, trailing](const Status& status) { call_.finish(status, trailing); });
     writer_->write();
-  }
-
-  // True if the read has failed, or starts over once the memory for its sorted rows is reserved.
-  bool wait_for_memory() {
-    rpc::MemoryBudget* const budget = misses_.response_limits().budget;
-    if (!mirror::needs_sorting(query_) || budget == nullptr || memory_ != nullptr) return false;
-    size_t rows = mirror_->store.view()->tree.count(query_.range());
-    if (query_.limit > 0) rows = std::min(rows, static_cast<size_t>(query_.limit));
-    const size_t cost = rows * mirror::RangeCursor::kSortedRowBytes;
-    if (cost <= rpc::kMaxWholeMessageBytes) return false;
-    const env::PeerInfo& peer = call_.peer();
-    auto reservation = budget->reserve({std::string(peer.ip()), peer.address}, cost,
-                                       reader_.executor(), [this] { on_half_close(); });
-    if (reservation.ok()) {
-      memory_ = *std::move(reservation);
-    } else {
-      call_.finish(reservation.status());
-    }
-    return true;
   }
 
   bool may_answer() const {
@@ -317,7 +294,7 @@ class Range : public rpc::ServerHandler,
   void on_relay(std::unique_ptr<MemberCall>&& call, std::string_view first_part) override {
     begin_member_response(first_part);
     relayed_ = std::move(call);
-    relayed_->relay_to(call_, misses_.response_limits().stall_timeout_ms);
+    relayed_->relay_to(call_);
   }
   void on_shared(const Misses::SharedResponse& response) override {
     begin_member_response(*response.bytes);
@@ -338,8 +315,7 @@ class Range : public rpc::ServerHandler,
   uint64_t started_us_ = 0;  // 0: did not wait
   bool bounded_ = false;
   std::shared_ptr<Mirror> paced_;  // the mirror, once the read has to wait for its turn
-  rpc::Metadata before_answer_;  // a member's
-  std::shared_ptr<rpc::MemoryBudget::Reservation> memory_;
+  rpc::Metadata before_answer_;    // a member's
   std::unique_ptr<rpc::ResponseWriter> writer_;
   std::unique_ptr<MemberCall> relayed_;
 };
@@ -350,10 +326,7 @@ class RangeStream final : public Range {
  public:
   RangeStream(rpc::ServerCall& call, Reader& reader, Misses& misses, Authorizer& authorizer,
               const rpc::Server::HandlerFactory& pass_on)
-      : Range(call, reader, misses, authorizer),
-        pass_on_(pass_on),
-        stall_(call.executor(), misses.response_limits().stall_timeout_ms,
-               [this](const Status& why) { finish(why); }) {}
+      : Range(call, reader, misses, authorizer), pass_on_(pass_on) {}
 
   void on_can_send() override {
     if (member_side_) return member_side_->on_can_send();
@@ -361,7 +334,6 @@ class RangeStream final : public Range {
   }
   void on_cancel(const Status& why) override {
     if (member_side_) member_side_->on_cancel(why);
-    stall_.stop();
     pieces_.reset();
     Range::on_cancel(why);
   }
@@ -405,11 +377,9 @@ class RangeStream final : public Range {
       send(header_, rows);
       return finish(Status());
     }
-    stall_.blocked();
   }
 
   void finish(const Status& status) {
-    stall_.stop();
     pieces_.reset();
     call_.finish(status);
   }
@@ -442,7 +412,6 @@ class RangeStream final : public Range {
   std::string header_;
   std::optional<mirror::RangePieces> pieces_;  // once a mirror answers, until the last is sent
   std::optional<mirror::RangeCursor> sorted_;  // the same for another order
-  rpc::StallTimer stall_;
 };
 
 }  // namespace

@@ -30,9 +30,8 @@ void MemberCall::on_part(std::string_view bytes, size_t remaining) {
   call_->want_message();
 }
 
-void MemberCall::relay_to(rpc::ServerCall& client, uint64_t stall_timeout_ms) {
-  relay_ =
-      std::make_unique<Relay>(client, std::move(call_), size_, stall_timeout_ms, std::move(range_));
+void MemberCall::relay_to(rpc::ServerCall& client) {
+  relay_ = std::make_unique<Relay>(client, std::move(call_), size_, std::move(range_));
 }
 
 void MemberCall::on_finish(const rpc::CallResult& result) {

@@ -37,7 +37,7 @@ class MemberCall final : private rpc::ClientHandler {
   // Before relay_to(). Lets the relay resume the response if it breaks.
   void allow_resume(Relay::RangeCall range) { range_ = std::move(range); }
   // From Large only. Sends the response to `client` and finishes that call; Done is not called.
-  void relay_to(rpc::ServerCall& client, uint64_t stall_timeout_ms);
+  void relay_to(rpc::ServerCall& client);
   // The client's handler forwards this.
   void on_client_can_send() {
     if (relay_) relay_->on_can_send();

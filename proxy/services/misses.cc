@@ -12,7 +12,7 @@ struct Flight {
   std::string key;
   std::string request;
   rpc::Metadata metadata;
-  std::shared_ptr<rpc::MemoryBudget::Reservation> memory;  // of a large response that is shared
+  client_memory::OptionalHold memory;  // of a large response that is shared
   std::unique_ptr<MemberCall> call;
   std::list<Misses::Waiter*> now;   // of the call under way
   std::list<Misses::Waiter*> next;  // of the one after it
@@ -106,8 +106,8 @@ void Misses::start_next(Flight& flight) {
 }
 
 void Misses::on_large(Flight& flight, const MemberCall::Answer& first, size_t size) {
-  if (flight.now.size() > 1 && limits_.responses.budget != nullptr) {
-    flight.memory = limits_.responses.budget->try_reserve(size);
+  if (flight.now.size() > 1) {
+    flight.memory = client_memory::try_hold(size);
     if (flight.memory != nullptr) return;
   }
   Waiter& waiter = *flight.now.front();

@@ -18,8 +18,8 @@
 #include <string_view>
 #include <unordered_map>
 
+#include "common/base/client_memory.h"
 #include "common/rpc/client.h"
-#include "common/rpc/memory_budget.h"
 #include "proxy/services/member_call.h"
 #include "proxy/services/passthrough.h"
 #include "proxy/upstream/upstream.h"
@@ -29,7 +29,7 @@ namespace gatehouse::services {
 class Misses {
  public:
   struct SharedResponse {
-    std::shared_ptr<rpc::MemoryBudget::Reservation> memory;
+    client_memory::OptionalHold memory;
     std::shared_ptr<const std::string> bytes;
     rpc::Metadata trailing;
   };
@@ -69,7 +69,6 @@ class Misses {
   void cancel(Waiter& waiter);
   // Nobody waits for a member.
   bool idle() const { return flights_.empty(); }
-  const rpc::ResponseLimits& response_limits() const { return limits_.responses; }
 
  private:
   friend class Waiter;

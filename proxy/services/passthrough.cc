@@ -98,7 +98,6 @@ class Passthrough final : public rpc::ServerHandler {
       if (!self.relay_) {
         if (self.route_.observer) self.route_.observer(call, bytes);
         self.relay_ = std::make_unique<Relay>(call, std::move(self.call_), bytes.size() + remaining,
-                                              self.route_.limits.responses.stall_timeout_ms,
                                               self.take_range_call());
       }
       self.relay_->on_part(bytes);

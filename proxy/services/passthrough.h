@@ -17,7 +17,6 @@ namespace gatehouse::services {
 struct UpstreamLimits {
   size_t max_send_bytes = 1572864;
   size_t max_receive_bytes = 2147483647;
-  rpc::ResponseLimits responses = {};
 };
 
 // Changes an answer on its way back, where an RPC needs that. Pure; called on any loop.

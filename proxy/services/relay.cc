@@ -7,13 +7,12 @@
 namespace gatehouse::services {
 
 Relay::Relay(rpc::ServerCall& client, std::unique_ptr<rpc::ClientCall> member, size_t size,
-             uint64_t stall_timeout_ms, std::optional<RangeCall> range)
+             std::optional<RangeCall> range)
     : client_(client),
       member_(std::move(member)),
       remaining_(size),
       range_(std::move(range)),
-      backoff_(client.executor(), [this] { resume(); }),
-      stall_(client.executor(), stall_timeout_ms, [this](const Status& why) { end(why); }) {}
+      backoff_(client.executor(), [this] { resume(); }) {}
 
 void Relay::on_part(std::string_view bytes) {
   if (bytes.size() > remaining_) {
@@ -24,8 +23,7 @@ void Relay::on_part(std::string_view bytes) {
     if (range_) splicer_.on_sent(bytes, remaining_);
     client_.send_part(std::string(bytes), remaining_);
   }
-  if (remaining_ > 0 && !client_.can_send()) return stall_.blocked();
-  member_->want_message();
+  if (remaining_ == 0 || client_.can_send()) member_->want_message();
 }
 
 void Relay::on_part(std::string_view bytes, size_t remaining) {
@@ -35,7 +33,6 @@ void Relay::on_part(std::string_view bytes, size_t remaining) {
 }
 
 void Relay::on_can_send() {
-  stall_.unblocked();
   if (resume_due_) return resume();
   if (member_) member_->want_message();
 }
@@ -76,7 +73,6 @@ void Relay::end(const Status& status, const rpc::Metadata& trailing) {
   CHECK_MSG(remaining_ == 0 || !status.ok(), "a truncated message is an error");
   backoff_.cancel();
   resume_due_ = false;
-  stall_.stop();
   client_.finish(status, trailing);
   member_.reset();
 }

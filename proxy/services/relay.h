@@ -19,7 +19,6 @@
 
 #include "common/rpc/client.h"
 #include "common/rpc/server.h"
-#include "common/rpc/stall_timer.h"
 #include "proxy/services/range_splicer.h"
 #include "proxy/upstream/upstream.h"
 
@@ -42,7 +41,7 @@ class Relay final : private rpc::ClientHandler {
   // Takes over the call to the member, whose response has `size` bytes, and finishes `client`.
   // Without `range`, the response is not resumed.
   Relay(rpc::ServerCall& client, std::unique_ptr<rpc::ClientCall> member, size_t size,
-        uint64_t stall_timeout_ms, std::optional<RangeCall> range);
+        std::optional<RangeCall> range);
 
   // The owner forwards these callbacks of the two calls.
   void on_part(std::string_view bytes);
@@ -69,7 +68,6 @@ class Relay final : private rpc::ClientHandler {
   bool resume_due_ = false;  // an attempt waits for the client to read
   rpc::CallResult failure_;  // that last interrupted the response
   env::Timer backoff_;
-  rpc::StallTimer stall_;
 };
 
 }  // namespace gatehouse::services

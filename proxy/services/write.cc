@@ -109,7 +109,7 @@ class Write final : public rpc::ServerHandler {
   void relay(const MemberCall::Answer& first) {
     if (!first.initial.empty()) call_.send_initial_metadata(first.initial);
     note_written(first.response);
-    member_call_->relay_to(call_, limits_.responses.stall_timeout_ms);
+    member_call_->relay_to(call_);
   }
 
   void note_written(std::string_view response) {

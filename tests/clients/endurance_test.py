@@ -54,14 +54,14 @@ class Monitor:
 
 def run(options, directory, stack):
     drivers = [stack.enter_context(Driver(language, directory)) for language in options.clients]
-    # The servers inherit the limit, because they size their budgets at startup.
-    heap_bytes, own_limits = options.heap_mb * MB, resource.getrlimit(resource.RLIMIT_DATA)
-    resource.setrlimit(resource.RLIMIT_DATA, (heap_bytes + UNTOUCHED_BYTES, own_limits[1]))
-    members = stack.enter_context(cluster.EtcdCluster(3, directory, QUICKSTART_MEMBER_FLAGS, kind=options.member))
-    proxy = cluster.Proxy(members.endpoints, options.proxy, directory).start()
+    heap_bytes = options.heap_mb * MB
+    with cluster.sized_for(heap_bytes):
+        members = stack.enter_context(cluster.EtcdCluster(3, directory, QUICKSTART_MEMBER_FLAGS, kind=options.member))
+        proxy = cluster.Proxy(members.endpoints, options.proxy, directory).start()
     stack.callback(proxy.kill)
-    resource.setrlimit(resource.RLIMIT_DATA, own_limits)
     servers = [*members.members, proxy]
+    for server in servers:
+        resource.prlimit(server.process.pid, resource.RLIMIT_DATA, (heap_bytes + UNTOUCHED_BYTES,) * 2)
 
     workload = Workload(stack.enter_context(contextlib.closing(Client(members.endpoints[0]))), options.seed)
     monitor, lock_holders = Monitor(servers, workload, heap_bytes), {}

@@ -168,33 +168,26 @@ class LargeResponses(AuthCase):
             sock.shutdown(socket.SHUT_WR)
         self.assert_rest_list(json.load(response))
 
-    def test_large_sorts_wait_for_the_budget(self):
+    def test_large_sorts_take_turns_but_wait_for_no_reader(self):
         member = self.member([30] * 10_100, "--response-memory-bytes=1")
         sorted_in_txn = message(f2=message(f1=LIST + message(f5=1, f6=1)))
         holder = PausedCall(self, member, TXN, sorted_in_txn)
         client = self.client(member.endpoint)
         by_version = LIST + message(f3=1, f5=2, f6=1)
         sort_and_delete = sorted_in_txn + message(f2=message(f3=message(f1="/tenant", f2="/u", f3=True)))
-        requests = [(RANGE, by_version), (TXN, sort_and_delete), *[(TXN, sorted_in_txn)] * 254]
+        requests = [(RANGE, by_version), (TXN, sort_and_delete), *[(TXN, sorted_in_txn * 64)] * 254]
         sort, delete, *txns = [client.channel.unary_unary(path).future(request, 60) for path, request in requests]
-        wait_for(lambda: metric(member, "gatehouse_response_memory_waiting") == len(requests), "a full queue")
-        with self.assertRaises(grpc.RpcError) as refused:
-            client.call(TXN, sorted_in_txn)
-        self.assertEqual(refused.exception.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
-        self.assertIn("--response-memory-bytes", refused.exception.details())
-
+        wait_for(lambda: metric(member, "gatehouse_response_memory_waiting") > 0, "a queue")
         client.put("small", "v", lease=client.grant(60))
         self.assertEqual(range_in(client.call(TXN, message(f2=message(f1=message(f1="s", f2="t"))))).count, 1)
-        self.assertEqual(client.range("/tenant", "/u").count, len(self.data))
         self.assertTrue(member.healthy())
 
         for txn in txns:
             txn.cancel()
-        wait_for(lambda: metric(member, "gatehouse_response_memory_waiting") == 2, "canceled requests to leave the queue")
-        self.assert_same(pairs(range_in(holder.finish()).kvs), self.data)
         self.assertEqual(len(Answer(sort.result()).kvs), 1)
         self.assertEqual(len(fields(one(fields(fields(delete.result())[3][1]), 3))[3]), len(self.data))
         wait_for(lambda: metric(member, "gatehouse_response_memory_bytes") == 0, "the budget to be free")
+        self.assert_same(pairs(range_in(holder.finish()).kvs), self.data)
 
     def test_permissions_apply(self):
         users = self.users()

@@ -29,6 +29,7 @@ POLL_S = 0.02
 # makes it fork(): there gRPC waits until its threads have nothing to do, and while a member is away that may be never.
 DIE_WITH_PARENT = ("setpriv", "--pdeathsig", "KILL", "--")
 _port_locks = []  # of free_port
+_launcher: list[str] = []  # of sized_for
 
 
 class StartError(RuntimeError):
@@ -77,6 +78,16 @@ def memory(daemon: "Daemon", field: str = "VmRSS") -> int:
     """Bytes, by a field of /proc/PID/status."""
     status = pathlib.Path(f"/proc/{daemon.process.pid}/status").read_text()
     return 1024 * int(status.partition(f"\n{field}:")[2].split()[0])
+
+
+@contextlib.contextmanager
+def sized_for(memory_bytes):
+    """Servers started within it derive their budgets from this much memory, through a soft RLIMIT_DATA."""
+    _launcher[:] = ["prlimit", f"--data={memory_bytes}:", "--"]
+    try:
+        yield
+    finally:
+        _launcher.clear()
 
 
 def oracle_bin():
@@ -160,7 +171,7 @@ class Daemon:
         environment.update(self.environment)
         with open(self.log_path, "ab") as log:
             self._log_start = log.tell()
-            self.process = subprocess.Popen([*DIE_WITH_PARENT, *self.argv], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+            self.process = subprocess.Popen([*DIE_WITH_PARENT, *_launcher, *self.argv], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                             cwd=self.directory, env=environment)
 
     def log(self):

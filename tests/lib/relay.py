@@ -21,6 +21,7 @@ class Relay:
         self.held = b""     # what the server has answered since hold()
         self._allowance = None  # under the lock: bytes that may still pass before hold()
         self.bytes_per_s = None  # limits the answers on each connection
+        self.request_delay_s = 0
         threading.Thread(target=self._accept, daemon=True).start()
 
     def hold(self):
@@ -96,6 +97,8 @@ class Relay:
                     self._count(len(data))
                     if rate := self.bytes_per_s:
                         time.sleep(len(data) / rate)
+                elif self.request_delay_s:
+                    time.sleep(self.request_delay_s)
                 if answers and not self._answers_pass.is_set():
                     self.held += data
                     self._answers_pass.wait()

@@ -1,4 +1,4 @@
-// The memory budget, the stall timer, and messages in parts.
+// The memory budget, and large messages on their way in.
 #include <gtest/gtest.h>
 
 #include <map>
@@ -9,7 +9,6 @@
 #include "common/rpc/framing.h"
 #include "common/rpc/memory_budget.h"
 #include "common/rpc/parts.h"
-#include "common/rpc/stall_timer.h"
 #include "common/sim/executor.h"
 
 namespace gatehouse::rpc {
@@ -48,11 +47,9 @@ TEST_F(Budget, ClientsAndTheirConnectionsTakeTurns) {
 TEST_F(Budget, AnOversizedRequestRunsAloneAndIsNotOvertaken) {
   ASSERT_TRUE(reserve("a", 10).ok() && reserve("b", 500).ok() && reserve("c", 10).ok());
   EXPECT_EQ(granted().back(), "a");
-  EXPECT_TRUE(held_["a"]->delays_others());
-  EXPECT_EQ(budget_.try_reserve(1), nullptr);
   held_.erase("a");
   EXPECT_EQ(granted().back(), "b");
-  held_["b"]->resize(90);
+  held_.erase("b");
   EXPECT_EQ(granted().back(), "c");
 }
 
@@ -63,8 +60,7 @@ TEST_F(Budget, CancelingAfterTheGrantSuppressesTheCallback) {
 }
 
 TEST_F(Budget, OneClientCannotFillTheQueue) {
-  EXPECT_EQ(budget_.try_reserve(51), nullptr);
-  const auto half = budget_.try_reserve(50);
+  ASSERT_TRUE(reserve("z", 50).ok());
   for (const std::string client : {"a", "b", "c", "d"}) {
     for (size_t i = 0; i < MemoryBudget::kMaxWaitingPerClient; ++i) {
       ASSERT_TRUE(reserve(client + std::to_string(i), 100).ok());
@@ -74,33 +70,31 @@ TEST_F(Budget, OneClientCannotFillTheQueue) {
   EXPECT_EQ(reserve("e", 1).code(), StatusCode::kResourceExhausted);
 }
 
-TEST(StallTimer, ExpiresOnlyWhileBlocked) {
-  env::SimExecutor executor;
-  Status status;
-  StallTimer timer(executor, 1000, [&](const Status& why) { status = why; });
-  timer.blocked();
-  timer.unblocked();
-  executor.advance(5000);
-  timer.blocked();
-  executor.advance(1000);
-  EXPECT_TRUE(status.ok());
-  executor.advance(StallTimer::kTickMs);
-  EXPECT_EQ(status.code(), StatusCode::kResourceExhausted);
-}
-
-TEST(StallTimer, ToleratesASlowReaderUnlessItIsCostly) {
-  for (const bool costly : {false, true}) {
-    env::SimExecutor executor;
-    bool expired = false;
-    StallTimer timer(
-        executor, 1000, [&](const Status&) { expired = true; }, [&] { return costly; });
-    for (int i = 0; i < 5; ++i) {
-      ASSERT_FALSE(expired);
-      timer.blocked();
-      executor.advance(500);
+TEST(MessageDecoders, ShareWhatLargeMessagesHaveInCommon) {
+  std::string events;
+  while (events.size() < 4 * kMaxWholeMessageBytes) events += std::to_string(events.size());
+  const size_t before = client_memory::held_bytes();
+  std::vector<MessageDecoder> decoders;
+  MessageDecoder::Message message;
+  for (size_t i = 0; i < 10; ++i) {
+    std::string wire;
+    append_message(wire, std::string(i, 'h') + events + "!");
+    wire.pop_back();
+    decoders.emplace_back(SIZE_MAX).share_blocks();
+    const size_t chunk = 7 + 9'000 * i;
+    for (size_t at = 0; at < wire.size(); at += chunk) {
+      std::string_view in = std::string_view(wire).substr(at, chunk);
+      ASSERT_EQ(decoders.back().next(in, message), MessageDecoder::Next::kNeedBytes);
     }
-    EXPECT_EQ(expired, costly);
   }
+  EXPECT_GE(client_memory::held_bytes() - before, events.size());
+  EXPECT_LT(client_memory::held_bytes() - before, 2 * events.size());
+  for (size_t i = 0; i < decoders.size(); ++i) {
+    std::string_view last = "!";
+    ASSERT_EQ(decoders[i].next(last, message), MessageDecoder::Next::kMessage);
+    EXPECT_TRUE(message.bytes == std::string(i, 'h') + events + "!");
+  }
+  EXPECT_EQ(client_memory::held_bytes(), before);
 }
 
 TEST(MessageParts, AddUpToTheMessageInAnyChunking) {

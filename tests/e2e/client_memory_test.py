@@ -1,0 +1,212 @@
+#!/usr/bin/env python3
+"""Servers with little memory beside many paused and greedy clients, and what slow or distant clients receive.
+
+    client_memory_test.py [--proxy PROGRAM] [TEST]
+"""
+
+import concurrent.futures
+import contextlib
+import gzip
+import http.client
+import json
+import random
+import resource
+import socket
+import struct
+import time
+
+import grpc
+import h2
+from auth_support import AuthCase
+from greedy_readers_test import WATCH, messages_of
+from large_responses_test import LIST, LIST_IN_TXN, MB, REST_LIST, PausedCall, metric, pairs, port_of, range_in
+
+import support
+from support import wait_for
+
+import cluster
+from etcd_grpc import RANGE, TXN, Answer, message, one
+from relay import Relay
+
+HEAP_BYTES = 512 << 20
+HELD = "gatehouse_client_memory_bytes"
+PUT = "/etcdserverpb.KV/Put"
+GRPC = [("content-type", "application/grpc"), ("te", "trailers")]
+FORWARDING = "--mirror-by-use=false"
+
+
+def refusals(server):
+    return metric(server, "gatehouse_limits_reached_total", limit="client_memory")
+
+
+class ClientMemory(AuthCase):
+    def small(self, start):
+        """Starts a server that sizes itself for HEAP_BYTES, and checks its peak at the end."""
+        with cluster.sized_for(HEAP_BYTES):
+            server = start()
+        # The limit also counts address space that is not in use.
+        resource.prlimit(server.process.pid, resource.RLIMIT_DATA, resource.getrlimit(resource.RLIMIT_DATA))
+        self.addCleanup(lambda: self.assertLess(cluster.memory(server, "VmHWM") - cluster.memory(server, "RssFile"), HEAP_BYTES))
+        return server
+
+    def start_member(self, *flags):
+        self.keep(member := cluster.EtcdCluster(1, self.scratch(), ["--threads=2", *flags], kind=cluster.OURS).start().members[0])
+        return member
+
+    def servers(self, sizes, *flags, proxy_flag=FORWARDING):
+        member = self.small(lambda: self.start_member(*flags))
+        self.kv = self.client(member.endpoint)
+        self.fill(sizes)
+        return member, self.small(lambda: self.proxy([member.endpoint], "--threads=2", proxy_flag, *flags))
+
+    def fill(self, sizes):
+        values = random.Random(1)
+        self.data = [(b"/k/%05d" % i, values.randbytes(size)) for i, size in enumerate(sizes)]
+        for key, value in self.data:
+            self.kv.put(key, value)
+
+    def connect(self, server):
+        self.addCleanup((sock := support.connect(port_of(server))).close)
+        return sock
+
+    def assert_serves_and_recovers(self, server, sockets, before=0):
+        wait_for(lambda: refusals(server) > before, "requests to be canceled")
+        client = self.client(server.endpoint)
+        client.put("small", "v")
+        wait_for(lambda: metric(server, HELD) < HEAP_BYTES / 4, "room for other clients")
+        self.assertTrue(pairs(client.call(RANGE, LIST).kvs) == self.data)
+        for sock in sockets:
+            sock.close()
+        wait_for(lambda: metric(server, HELD) == 0, "the account to be empty")
+
+    def test_thousands_of_unread_responses(self):
+        servers = self.servers([225_000, 8_000, 600_000])
+        for request, count in ((message(f1="/k/00000"), 6_000), (message(f1="/k/00001"), 30_000), (LIST, 6_000)):
+            for server in servers:
+                with self.subTest(server.name, request=request):
+                    before, connection = refusals(server), h2.Connection(self.connect(server))
+                    connection.send(b"".join(h2.grpc_request(2 * i + 1, RANGE, request) for i in range(count)))
+                    self.assert_serves_and_recovers(server, [connection.sock], before)
+
+    def test_unfinished_uploads(self):
+        lines = [b"POST /v3/kv/put", b"PUT /v3/key/k", b"POST /v3/watch"]
+        for server in self.servers([MB]):
+            sockets = [self.connect(server) for _ in range(450)]
+            for i, sock in enumerate(sockets):
+                with contextlib.suppress(ConnectionError):
+                    sock.sendall(lines[i % 3] + b' HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1500000\r\n\r\n{"key":"' + b"a" * 1_400_000)
+            self.assert_serves_and_recovers(server, sockets)
+
+    def test_a_burst_of_large_puts_is_applied_or_refused(self):
+        for server in self.servers([1]):
+            put = self.client(server.endpoint).channel.unary_unary(PUT)
+            calls = [put.future(message(f1=f"{server.name}/{i}", f2=bytes(MB)), 120) for i in range(600)]
+            codes = [call.code() for call in calls]
+            self.assertLessEqual(set(codes), {grpc.StatusCode.OK, grpc.StatusCode.RESOURCE_EXHAUSTED})
+            self.assertEqual(self.kv.range(f"{server.name}/", f"{server.name}0", f9=True).count, codes.count(grpc.StatusCode.OK))
+
+    def test_concurrent_transactions_are_not_refused(self):
+        for server in self.servers([400_000]):
+            txn = self.client(server.endpoint).channel.unary_unary(TXN)
+            calls = [txn.future(LIST_IN_TXN, 120) for _ in range(800)]
+            while calls:
+                self.assertTrue(pairs(range_in(Answer(calls.pop().result())).kvs) == self.data)
+
+    def test_old_mirror_trees_are_counted(self):
+        _, proxy = self.servers([MB] * 32, "--response-stall-timeout=0", proxy_flag="--mirror=/k/")
+        wait_for(lambda: metric(proxy, "gatehouse_proxy_cache_serving"), "the mirror")
+        calls = []
+        for _ in range(7):
+            calls.append(PausedCall(self, proxy))
+            self.fill([MB] * 32)
+        wait_for(lambda: refusals(proxy) > 0, "the oldest reader to be canceled")
+        self.assertIsNone(calls[0].finish())
+        self.assert_serves_and_recovers(proxy, [call.connection.sock for call in calls])
+
+    def test_rest_and_forwarded_watchers_share_events(self):
+        member, proxy = self.servers([MB] * 8)
+        calls = [PausedCall(self, proxy, WATCH, message(f1=LIST + message(f6=True))) for _ in range(80)]
+        responses = []
+        for _ in range(80):
+            self.addCleanup((connection := http.client.HTTPConnection(member.endpoint, timeout=60)).close)
+            connection.request("POST", "/v3/watch", json.dumps({"create_request": {**REST_LIST, "prev_kv": True}}))
+            responses.append(connection.getresponse())
+            responses[-1].readline()
+        wait_for(lambda: metric(member, "etcd_debugging_mvcc_watcher_total") >= 160, "all watchers")
+        self.kv.delete("/k/", "/k0")
+        for call, response in zip(calls[::20], responses[::20]):
+            self.assertEqual(len(json.loads(response.readline())["result"]["events"]), 8)
+            self.assertEqual(len(next(frame[11] for frame in messages_of(call) if 11 in frame)), 8)
+        self.assertEqual((refusals(member), refusals(proxy)), (0, 0))
+
+    def test_previous_values_are_bounded(self):
+        member, _ = self.servers([MB] * 200)
+        revisions = [self.kv.delete(key, key + b"\0").revision for key, _ in self.data[:100]]
+        frames = messages_of(PausedCall(self, member, WATCH, message(f1=LIST + message(f3=revisions[0], f6=True))))
+        received = 0
+        while received < 100:
+            events = len(next(frames).get(11, []))
+            self.assertLessEqual(events, 2)
+            received += events
+        revision = self.kv.delete("/k/", "/k0").revision
+        canceled = next(frames)
+        self.assertEqual((one(canceled, 4), one(canceled, 5)), (1, revision + 1))
+        self.assertIn(b"prev_kv", one(canceled, 6))
+
+    def test_a_steady_reader_finishes(self):
+        """600 kB per timeout, like 20 kB/s with the default. A proxy cannot resume a Txn that its member has canceled."""
+        def read(server):
+            with Relay(server.endpoint) as relay:
+                relay.bytes_per_s = 200_000
+                call = self.client(relay.endpoint).channel.unary_unary(TXN).future(LIST_IN_TXN, 120)
+                time.sleep(10)
+                relay.bytes_per_s = None
+                return pairs(range_in(Answer(call.result())).kvs) == self.data
+
+        def read_rest(server):
+            with contextlib.closing(http.client.HTTPConnection(server.endpoint, timeout=60)) as connection:
+                connection.request("POST", "/v3/kv/range", json.dumps(REST_LIST))
+                connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
+                response, body = connection.getresponse(), b""
+                for _ in range(100):
+                    body += response.read(20_000)
+                    time.sleep(0.1)
+                return len(json.loads(body + response.read())["kvs"]) == len(self.data)
+
+        servers = self.servers([MB] * 16, "--response-stall-timeout=3s")
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            results = [pool.submit(reader, server) for reader in (read, read_rest) for server in servers]
+        self.assertEqual([result.result() for result in results], [True] * 4)
+
+    def test_the_upstream_window_follows_the_link(self):
+        member = self.start_member()
+        self.kv = self.client(member.endpoint)
+        self.fill([MB] * 32)
+        with Relay(member.endpoint) as link:
+            link.request_delay_s = 0.03
+            proxy = self.proxy([link.endpoint], FORWARDING, "--response-memory-bytes=128MiB")
+            call = PausedCall(self, proxy)
+            wait_for(lambda: metric(proxy, HELD) > 24 * MB, "a reserved and filled window of at least 12 MB")
+            self.assertTrue(pairs(call.finish().kvs) == self.data)
+
+    def test_gzip_within_the_budget(self):
+        for budget, compressed in ((0, True), (MB, False)):
+            servers = self.servers([], f"--response-memory-bytes={budget}")
+            data = [(b"/k/%d" % i, b"text " * 100_000) for i in range(4)]
+            for key, value in data:
+                self.kv.put(key, value)
+            for server in servers:
+                connection = h2.Connection(self.connect(server), settings=struct.pack(">HI", 4, 1 << 30))
+                connection.send(h2.frame(h2.WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 30)))
+                connection.send(h2.request(1, "POST", RANGE, [*GRPC, ("grpc-encoding", "gzip"), ("grpc-accept-encoding", "gzip")], end=False))
+                connection.send(h2.frame(h2.DATA, h2.END_STREAM, 1, struct.pack(">BI", 0, len(LIST)) + LIST))
+                connection.read_until(h2.HEADERS)
+                body = b""
+                while (frame := connection.read())[0] != h2.HEADERS:
+                    body += frame[3] if frame[0] == h2.DATA else b""
+                self.assertEqual(struct.unpack(">BI", body[:5]), (compressed, len(body) - 5))
+                self.assertTrue(pairs(Answer(gzip.decompress(body[5:]) if compressed else body[5:]).kvs) == data)
+
+
+if __name__ == "__main__":
+    support.main()
