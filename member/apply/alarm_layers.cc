@@ -3,6 +3,7 @@
 
 #include "etcd/errors.h"
 #include "member/apply/cost.h"
+#include "member/apply/decode.h"
 #include "member/apply/layers.h"
 
 namespace gatehouse::apply {
@@ -17,10 +18,8 @@ int64_t cost_of(const Request& request) {
       return parse_put(request.body, put) ? put_cost(put) : 0;
     }
     case Kind::kTxn: {
-      etcdserverpb::TxnRequest txn;
-      return txn.ParseFromArray(request.body.data(), static_cast<int>(request.body.size()))
-                 ? txn_cost(txn)
-                 : 0;
+      const DecodedTxn txn(request);
+      return txn.ok() ? txn_cost(*txn) : 0;
     }
     case Kind::kLeaseGrant:
       return kLeaseCost;

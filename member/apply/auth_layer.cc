@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "etcd/errors.h"
+#include "member/apply/decode.h"
 #include "member/apply/layers.h"
 #include "member/apply/permissions.h"
 #include "member/mvcc/range.h"
@@ -38,8 +39,8 @@ class Auth final : public Applier {
         return parse_delete(request.body, del) ? permissions.check_delete(del) : Status();
       }
       case Kind::kTxn: {
-        etcdserverpb::TxnRequest txn;
-        return parse(request, txn) ? permissions.check_txn(txn) : Status();
+        const DecodedTxn txn(request);
+        return txn.ok() ? permissions.check_txn(*txn) : Status();
       }
       case Kind::kRange: {
         etcd::RangeQuery query;
@@ -48,7 +49,7 @@ class Auth final : public Applier {
       }
       case Kind::kLeaseRevoke: {
         etcdserverpb::LeaseRevokeRequest revoke;
-        return parse(request, revoke) ? permissions.check_lease(revoke.id()) : Status();
+        return decode(request, revoke) ? permissions.check_lease(revoke.id()) : Status();
       }
       case Kind::kAuthEnable:
       case Kind::kAuthDisable:
@@ -67,12 +68,12 @@ class Auth final : public Applier {
       case Kind::kAuthUserGet: {
         // Everybody may know of themselves.
         etcdserverpb::AuthUserGetRequest get;
-        const bool own = parse(request, get) && get.name() == request.username;
+        const bool own = decode(request, get) && get.name() == request.username;
         return own ? Status() : users_.check_admin(caller);
       }
       case Kind::kAuthRoleGet: {
         etcdserverpb::AuthRoleGetRequest get;
-        const bool held = parse(request, get) && users_.has_role(request.username, get.role());
+        const bool held = decode(request, get) && users_.has_role(request.username, get.role());
         return held ? Status() : users_.check_admin(caller);
       }
       // The member that proposes these has checked the caller, or acts for itself. etcd applies
@@ -93,11 +94,6 @@ class Auth final : public Applier {
     }
     // The switch has no default, so that the compiler reports a kind without a rule.
     return etcd::errors::kPermissionDenied.status();
-  }
-
-  template <typename Message>
-  static bool parse(const Request& request, Message& message) {
-    return message.ParseFromArray(request.body.data(), static_cast<int>(request.body.size()));
   }
 
   const auth::Store& users_;

@@ -9,6 +9,7 @@
 #include "common/codec/proto_fields.h"
 #include "common/env/entropy.h"
 #include "etcd/errors.h"
+#include "member/apply/decode.h"
 #include "member/auth/password.h"
 #include "proto/raft_internal.pb.h"
 #include "proto/rpc.pb.h"
@@ -87,9 +88,7 @@ class AuthRequest {
   template <typename Message>
   Outcome with(Outcome (AuthRequest::*then)(const Message&)) {
     Message message;
-    if (!message.ParseFromArray(request_.body.data(), static_cast<int>(request_.body.size()))) {
-      return etcd::errors::kUndecodableEntry.status();
-    }
+    if (!decode(request_, message)) return etcd::errors::kUndecodableEntry.status();
     return (this->*then)(message);
   }
 

@@ -10,6 +10,7 @@
 #include "etcd/range_query.h"
 #include "member/apply/auth_request.h"
 #include "member/apply/cost.h"
+#include "member/apply/decode.h"
 #include "member/apply/layers.h"
 #include "member/apply/put.h"
 #include "member/apply/txn.h"
@@ -21,11 +22,6 @@
 namespace gatehouse::apply {
 
 namespace {
-
-template <typename Message>
-bool parse(const Request& request, Message& message) {
-  return message.ParseFromArray(request.body.data(), static_cast<int>(request.body.size()));
-}
 
 class BackendLayer final : public Applier {
  public:
@@ -96,9 +92,9 @@ class BackendLayer final : public Applier {
   }
 
   Outcome txn(const Request& request, Results& results) {
-    etcdserverpb::TxnRequest message;
-    if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
-    TxnRun run(message);
+    const DecodedTxn message(request);
+    if (!message.ok()) return etcd::errors::kUndecodableEntry.status();
+    TxnRun run(*message);
     run.decide(parts_.store.read());
     GATEHOUSE_RETURN_IF_ERROR(run.check(parts_.store.read(), exists()));
     Outcome outcome;
@@ -124,7 +120,7 @@ class BackendLayer final : public Applier {
 
   Outcome compact(const Request& request) {
     etcdserverpb::CompactionRequest message;
-    if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
+    if (!decode(request, message)) return etcd::errors::kUndecodableEntry.status();
     Outcome outcome;
     UniqueFunction<void()> done = [] {};
     if (message.physical() && parts_.complete_later) {
@@ -141,7 +137,7 @@ class BackendLayer final : public Applier {
 
   Outcome lease_grant(const Request& request) {
     etcdserverpb::LeaseGrantRequest message;
-    if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
+    if (!decode(request, message)) return etcd::errors::kUndecodableEntry.status();
     Result<int64_t> ttl =
         parts_.lessor.grant(parts_.backend.writer(), message.id(), message.ttl());
     if (!ttl.ok()) return ttl.status();
@@ -155,7 +151,7 @@ class BackendLayer final : public Applier {
   // revision.
   Outcome lease_revoke(const Request& request) {
     etcdserverpb::LeaseRevokeRequest message;
-    if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
+    if (!decode(request, message)) return etcd::errors::kUndecodableEntry.status();
     if (!parts_.lessor.exists(message.id())) return etcd::errors::kLeaseNotFound.status();
     const std::vector<std::string> keys = parts_.lessor.keys(message.id());
     if (!keys.empty()) {
@@ -169,7 +165,7 @@ class BackendLayer final : public Applier {
 
   Outcome lease_checkpoint(const Request& request) {
     etcdserverpb::LeaseCheckpointRequest message;
-    if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
+    if (!decode(request, message)) return etcd::errors::kUndecodableEntry.status();
     const bool durable = parts_.durable_checkpoints || cluster_keeps_checkpoints();
     for (const etcdserverpb::LeaseCheckpoint& checkpoint : message.checkpoints()) {
       // A lease that went meanwhile needs none.
@@ -188,7 +184,7 @@ class BackendLayer final : public Applier {
 
   Outcome alarm(const Request& request) {
     etcdserverpb::AlarmRequest message;
-    if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
+    if (!decode(request, message)) return etcd::errors::kUndecodableEntry.status();
     const alarm::Alarm wanted{message.memberid(), static_cast<int32_t>(message.alarm())};
     std::vector<alarm::Alarm> alarms;
     switch (message.action()) {
@@ -218,7 +214,7 @@ class BackendLayer final : public Applier {
     backend::Writer& writer = parts_.backend.writer();
     if (request.kind == Kind::kClusterVersionSet) {
       membershippb::ClusterVersionSetRequest message;
-      if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
+      if (!decode(request, message)) return etcd::errors::kUndecodableEntry.status();
       GATEHOUSE_RETURN_IF_ERROR(parts_.cluster.set_version(writer, message.ver()));
       // The storage follows the cluster: nothing of ours depends on it, other versions ask for it.
       // Not to the version that a cluster has until all its members have answered.
@@ -228,14 +224,14 @@ class BackendLayer final : public Applier {
       }
     } else if (request.kind == Kind::kClusterMemberAttrSet) {
       membershippb::ClusterMemberAttrSetRequest message;
-      if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
+      if (!decode(request, message)) return etcd::errors::kUndecodableEntry.status();
       parts_.cluster.set_attributes(writer, message.member_id(),
                                     message.member_attributes().name(),
                                     {message.member_attributes().client_urls().begin(),
                                      message.member_attributes().client_urls().end()});
     } else {
       membershippb::DowngradeInfoSetRequest message;
-      if (!parse(request, message)) return etcd::errors::kUndecodableEntry.status();
+      if (!decode(request, message)) return etcd::errors::kUndecodableEntry.status();
       parts_.cluster.set_downgrade(
           writer, {message.enabled(), message.enabled() ? message.ver() : std::string()});
     }

@@ -1,30 +1,35 @@
 #include "member/apply/cost.h"
 
 #include <algorithm>
+#include <array>
+#include <vector>
 
 namespace gatehouse::apply {
 
-namespace {
+int64_t txn_cost(const etcdserverpb::TxnRequest& txn) {
+  struct Node {
+    const etcdserverpb::TxnRequest* txn;
+    size_t parent;
+    size_t parent_branch;
+    std::array<int64_t, 2> costs;  // of its branches
 
-int64_t branch_cost(const google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>& ops) {
-  int64_t cost = 0;
-  for (const etcdserverpb::RequestOp& op : ops) {
-    if (op.has_request_put()) {
-      PutView put;
-      put.key = op.request_put().key();
-      put.value = op.request_put().value();
-      cost += put_cost(put);
-    } else if (op.has_request_txn()) {
-      cost += txn_cost(op.request_txn());
+    int64_t cost() const { return std::max(costs[0], costs[1]); }
+  };
+  std::vector<Node> nodes{{&txn, 0, 0, {}}};  // parents precede their children
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    for (size_t branch = 0; branch < 2; ++branch) {
+      for (const auto& op : branch == 0 ? nodes[i].txn->success() : nodes[i].txn->failure()) {
+        if (op.has_request_txn()) nodes.push_back({&op.request_txn(), i, branch, {}});
+        if (!op.has_request_put()) continue;
+        const etcdserverpb::PutRequest& put = op.request_put();
+        nodes[i].costs[branch] += put_cost({.key = put.key(), .value = put.value()});
+      }
     }
   }
-  return cost;
-}
-
-}  // namespace
-
-int64_t txn_cost(const etcdserverpb::TxnRequest& txn) {
-  return std::max(branch_cost(txn.success()), branch_cost(txn.failure()));
+  for (size_t i = nodes.size() - 1; i > 0; --i) {
+    nodes[nodes[i].parent].costs[nodes[i].parent_branch] += nodes[i].cost();
+  }
+  return nodes.front().cost();
 }
 
 }  // namespace gatehouse::apply

@@ -1,6 +1,6 @@
 #include "member/apply/kv_request.h"
 
-#include "common/codec/proto_fields.h"
+#include "etcd/canonical/stored.h"
 #include "etcd/fields.h"
 
 namespace gatehouse::apply {
@@ -9,7 +9,7 @@ using etcd::fields::DeleteRangeRequest;
 using etcd::fields::PutRequest;
 
 bool parse_put(std::string_view bytes, PutView& put) {
-  codec::ProtoFields fields(bytes);
+  canonical::StoredFields fields(bytes);
   while (fields.next()) {
     if (fields.is_bytes()) {
       if (fields.number() == PutRequest::kKey) put.key = fields.bytes();
@@ -25,7 +25,7 @@ bool parse_put(std::string_view bytes, PutView& put) {
 }
 
 bool parse_delete(std::string_view bytes, DeleteView& del) {
-  codec::ProtoFields fields(bytes);
+  canonical::StoredFields fields(bytes);
   while (fields.next()) {
     if (fields.is_bytes()) {
       if (fields.number() == DeleteRangeRequest::kKey) del.key = fields.bytes();

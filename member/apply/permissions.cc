@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace gatehouse::apply {
 
@@ -17,28 +18,33 @@ Status Permissions::check_delete(const DeleteView& del) const {
 }
 
 Status Permissions::check_txn(const etcdserverpb::TxnRequest& txn) const {
-  for (const etcdserverpb::Compare& compare : txn.compare()) {
-    GATEHOUSE_RETURN_IF_ERROR(users_.check_read(caller_, compare.key(), compare.range_end()));
-  }
-  for (const auto* branch : {&txn.success(), &txn.failure()}) {
-    for (const etcdserverpb::RequestOp& op : *branch) {
-      Status status;
-      if (op.has_request_range()) {
-        status =
-            users_.check_read(caller_, op.request_range().key(), op.request_range().range_end());
-      } else if (op.has_request_put()) {
-        const etcdserverpb::PutRequest& put = op.request_put();
-        status = check_put({.key = put.key(), .lease = put.lease(), .prev_kv = put.prev_kv()});
-      } else if (op.has_request_delete_range()) {
-        const etcdserverpb::DeleteRangeRequest& del = op.request_delete_range();
-        status = check_delete({del.key(), del.range_end(), del.prev_kv()});
-      } else if (op.has_request_txn()) {
-        status = check_txn(op.request_txn());
-      }
-      GATEHOUSE_RETURN_IF_ERROR(status);
+  std::vector<const etcdserverpb::RequestOp*> pending;  // the next one is last
+  const auto enter = [&](const etcdserverpb::TxnRequest& nested) -> Status {
+    for (const etcdserverpb::Compare& compare : nested.compare()) {
+      GATEHOUSE_RETURN_IF_ERROR(users_.check_read(caller_, compare.key(), compare.range_end()));
+    }
+    for (const auto* branch : {&nested.failure(), &nested.success()}) {
+      for (int i = branch->size(); i-- > 0;) pending.push_back(&branch->Get(i));
+    }
+    return Status();
+  };
+  Status status = enter(txn);
+  while (status.ok() && !pending.empty()) {
+    const etcdserverpb::RequestOp& op = *pending.back();
+    pending.pop_back();
+    if (op.has_request_range()) {
+      status = users_.check_read(caller_, op.request_range().key(), op.request_range().range_end());
+    } else if (op.has_request_put()) {
+      const etcdserverpb::PutRequest& put = op.request_put();
+      status = check_put({.key = put.key(), .lease = put.lease(), .prev_kv = put.prev_kv()});
+    } else if (op.has_request_delete_range()) {
+      const etcdserverpb::DeleteRangeRequest& del = op.request_delete_range();
+      status = check_delete({del.key(), del.range_end(), del.prev_kv()});
+    } else if (op.has_request_txn()) {
+      status = enter(op.request_txn());
     }
   }
-  return Status();
+  return status;
 }
 
 Status Permissions::check_lease(int64_t lease, auth::Store::Use use) const {

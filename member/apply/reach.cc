@@ -1,6 +1,8 @@
 #include "member/apply/reach.h"
 
-#include "common/codec/proto_fields.h"
+#include <vector>
+
+#include "etcd/canonical/stored.h"
 #include "etcd/fields.h"
 #include "etcd/range_query.h"
 #include "member/apply/kv_request.h"
@@ -20,7 +22,7 @@ int64_t delete_reach(const mvcc::ReadTxn& state, std::string_view bytes) {
 
 int64_t compare_reach(const mvcc::ReadTxn& state, std::string_view bytes) {
   etcd::RangeQuery query;
-  codec::ProtoFields field(bytes);
+  canonical::StoredFields field(bytes);
   while (field.next()) {
     if (field.number() == fields::Compare::kKey && field.is_bytes()) query.key = field.bytes();
     if (field.number() == fields::Compare::kRangeEnd && field.is_bytes())
@@ -29,9 +31,10 @@ int64_t compare_reach(const mvcc::ReadTxn& state, std::string_view bytes) {
   return mvcc::reach(state, query);
 }
 
-// Of a RequestOp.
-int64_t op_reach(const mvcc::ReadTxn& state, std::string_view bytes) {
-  codec::ProtoFields field(bytes);
+// Of a RequestOp. A nested transaction is added to `nested` instead.
+int64_t op_reach(const mvcc::ReadTxn& state, std::string_view bytes,
+                 std::vector<std::string_view>& nested) {
+  canonical::StoredFields field(bytes);
   if (!field.next() || !field.is_bytes()) return 0;
   etcd::RangeQuery query;
   switch (field.number()) {
@@ -40,17 +43,17 @@ int64_t op_reach(const mvcc::ReadTxn& state, std::string_view bytes) {
     case fields::RequestOp::kRequestDeleteRange:
       return delete_reach(state, field.bytes());
     case fields::RequestOp::kRequestTxn:
-      return txn_reach(state, field.bytes());
+      nested.push_back(field.bytes());
+      return 0;
     default:
       return 0;
   }
 }
 
-}  // namespace
-
-int64_t txn_reach(const mvcc::ReadTxn& state, std::string_view txn) {
+int64_t level_reach(const mvcc::ReadTxn& state, std::string_view txn,
+                    std::vector<std::string_view>& nested) {
   int64_t keys = 0;
-  codec::ProtoFields field(txn);
+  canonical::StoredFields field(txn);
   while (field.next()) {
     if (!field.is_bytes()) continue;
     switch (field.number()) {
@@ -59,12 +62,21 @@ int64_t txn_reach(const mvcc::ReadTxn& state, std::string_view txn) {
         break;
       case fields::TxnRequest::kSuccess:
       case fields::TxnRequest::kFailure:
-        keys += op_reach(state, field.bytes());
+        keys += op_reach(state, field.bytes(), nested);
         break;
       default:
         break;
     }
   }
+  return keys;
+}
+
+}  // namespace
+
+int64_t txn_reach(const mvcc::ReadTxn& state, std::string_view txn) {
+  std::vector<std::string_view> nested;
+  int64_t keys = level_reach(state, txn, nested);
+  for (size_t i = 0; i < nested.size(); ++i) keys += level_reach(state, nested[i], nested);
   return keys;
 }
 
@@ -75,7 +87,7 @@ int64_t reach(const mvcc::ReadTxn& state, const lease::Lessor& lessor, const Req
     case Kind::kTxn:
       return txn_reach(state, request.body);
     case Kind::kLeaseRevoke: {
-      codec::ProtoFields field(request.body);
+      canonical::StoredFields field(request.body);
       if (!field.next() || field.number() != 1 || !field.is_varint()) return 0;
       return static_cast<int64_t>(lessor.count_keys(field.int64(), kManyKeys + 1));
     }

@@ -76,20 +76,6 @@ const Ops& branch(const TxnRequest& txn, bool succeeded) {
   return succeeded ? txn.success() : txn.failure();
 }
 
-void decide(const mvcc::ReadTxn& state, const TxnRequest& txn, std::vector<bool>& path) {
-  bool succeeded = true;
-  for (const Compare& compare : txn.compare()) {
-    if (!compare_holds(state, compare)) {
-      succeeded = false;
-      break;
-    }
-  }
-  path.push_back(succeeded);
-  for (const RequestOp& op : branch(txn, succeeded)) {
-    if (op.has_request_txn()) decide(state, op.request_txn(), path);
-  }
-}
-
 PutView view_of(const etcdserverpb::PutRequest& put) {
   return PutView{.key = put.key(),
                  .value = put.value(),
@@ -105,76 +91,85 @@ Status check_range(const mvcc::ReadTxn& state, int64_t revision) {
   return state.check_revision(revision);
 }
 
-Status check(const mvcc::ReadTxn& state, const LeaseExists& exists, const TxnRequest& txn,
-             const std::vector<bool>& path, size_t& next) {
-  for (const RequestOp& op : branch(txn, path[next++])) {
-    if (op.has_request_range()) {
-      GATEHOUSE_RETURN_IF_ERROR(check_range(state, op.request_range().revision()));
-    } else if (op.has_request_put()) {
-      GATEHOUSE_RETURN_IF_ERROR(check_put(state, view_of(op.request_put()), exists));
-    } else if (op.has_request_txn()) {
-      GATEHOUSE_RETURN_IF_ERROR(check(state, exists, op.request_txn(), path, next));
-    }
-  }
-  return Status();
+// Appends the part of a TxnResponse's element that precedes `body_size` bytes of response fields.
+void append_response_prefix(std::string& out, uint32_t number, int64_t revision, size_t body_size) {
+  std::string header;
+  etcd::append_header(header, {.revision = revision});
+  const size_t size = header.size() + body_size;
+  codec::append_tag(out, fields::TxnResponse::kResponses, codec::WireType::kBytes);
+  codec::append_varint(out, codec::bytes_field_size(number, size));
+  codec::append_tag(out, number, codec::WireType::kBytes);
+  codec::append_varint(out, size);
+  out += header;
 }
 
-void execute(const mvcc::ReadTxn& read, mvcc::WriteTxn* write, const TxnRequest& txn,
-             const std::vector<bool>& path, size_t& next, Results& results, std::string& out,
-             uint64_t& ranges) {
-  const bool succeeded = path[next++];
-  codec::append_bool_field(out, fields::TxnResponse::kSucceeded, succeeded);
-  std::string body;      // of the operation's response, after its header
-  std::string response;  // that header
-  std::string op_bytes;  // the ResponseOp up to the body
-  for (const RequestOp& op : branch(txn, succeeded)) {
-    body.clear();
-    response.clear();
-    op_bytes.clear();
-    uint32_t number = 0;
-    switch (op.request_case()) {
-      case RequestOp::kRequestRange: {
-        number = fields::ResponseOp::kResponseRange;
-        ++ranges;
-        const mvcc::Revision last =
-            write != nullptr ? write->last_change() : mvcc::end_of(read.revision());
-        results.append_range(read, last, etcd::range_query(op.request_range()), body);
-        etcd::append_header(response, {.revision = read.revision()});
-        break;
-      }
-      case RequestOp::kRequestPut:
-        number = fields::ResponseOp::kResponsePut;
-        CHECK(write != nullptr);
-        execute_put(*write, view_of(op.request_put()), results, body);
-        etcd::append_header(response, {.revision = write->revision()});
-        break;
-      case RequestOp::kRequestDeleteRange: {
-        number = fields::ResponseOp::kResponseDeleteRange;
-        CHECK(write != nullptr);
-        const etcdserverpb::DeleteRangeRequest& del = op.request_delete_range();
-        execute_delete(*write, DeleteView{del.key(), del.range_end(), del.prev_kv()}, results,
-                       body);
-        etcd::append_header(response, {.revision = write->revision()});
-        break;
-      }
-      case RequestOp::kRequestTxn:
-        number = fields::ResponseOp::kResponseTxn;
-        execute(read, write, op.request_txn(), path, next, results, body, ranges);
-        etcd::append_header(response, {});  // without anything, as etcd has it
-        break;
-      case RequestOp::REQUEST_NOT_SET:
-        break;  // refused before it was proposed; an empty response if it came all the same
-    }
-    if (number != 0) {
-      codec::append_tag(op_bytes, number, codec::WireType::kBytes);
-      codec::append_varint(op_bytes, response.size() + body.size());
-      op_bytes += response;
-    }
-    codec::append_tag(out, fields::TxnResponse::kResponses, codec::WireType::kBytes);
-    codec::append_varint(out, op_bytes.size() + body.size());
-    out += op_bytes;
-    out += body;
+// Frames the responses of nested transactions. Their lengths are known only at their ends, so the
+// prefixes are inserted in one final pass; inserting each at once would take quadratic time.
+class NestedResponses {
+ public:
+  explicit NestedResponses(std::string& out) : out_(out) {}
+
+  void begin() {
+    open_.push_back(prefixes_.size());
+    prefixes_.push_back({out_.size(), size(), {}});
   }
+
+  void end() {
+    CHECK(!open_.empty());
+    Prefix& prefix = prefixes_[open_.back()];
+    open_.pop_back();
+    // With an empty header, as in etcd.
+    append_response_prefix(prefix.bytes, fields::ResponseOp::kResponseTxn, 0,
+                           size() - prefix.size_before);
+    prefix_bytes_ += prefix.bytes.size();
+  }
+
+  void finish() {
+    CHECK(open_.empty());
+    if (prefixes_.empty()) return;
+    std::string framed;
+    framed.reserve(size());
+    size_t copied = 0;
+    for (const Prefix& prefix : prefixes_) {
+      framed.append(out_, copied, prefix.offset - copied).append(prefix.bytes);
+      copied = prefix.offset;
+    }
+    out_.swap(framed.append(out_, copied));
+  }
+
+ private:
+  struct Prefix {
+    size_t offset;       // in out_
+    size_t size_before;  // size() at begin()
+    std::string bytes;
+  };
+
+  size_t size() const { return out_.size() + prefix_bytes_; }
+
+  std::string& out_;
+  std::vector<Prefix> prefixes_;
+  std::vector<size_t> open_;  // indexes into prefixes_
+  size_t prefix_bytes_ = 0;
+};
+
+// Executes a range, put or delete, and returns the number of its response in a ResponseOp.
+uint32_t execute_op(const mvcc::ReadTxn& read, mvcc::WriteTxn* write, const RequestOp& op,
+                    Results& results, std::string& body) {
+  if (op.has_request_range()) {
+    const mvcc::Revision last =
+        write != nullptr ? write->last_change() : mvcc::end_of(read.revision());
+    results.append_range(read, last, etcd::range_query(op.request_range()), body);
+    return fields::ResponseOp::kResponseRange;
+  }
+  CHECK(write != nullptr);
+  if (op.has_request_put()) {
+    execute_put(*write, view_of(op.request_put()), results, body);
+    return fields::ResponseOp::kResponsePut;
+  }
+  CHECK(op.has_request_delete_range());
+  const etcdserverpb::DeleteRangeRequest& del = op.request_delete_range();
+  execute_delete(*write, DeleteView{del.key(), del.range_end(), del.prev_kv()}, results, body);
+  return fields::ResponseOp::kResponseDeleteRange;
 }
 
 template <typename Predicate>
@@ -196,19 +191,65 @@ bool is_serializable(const TxnRequest& txn) {
 }
 
 void TxnRun::decide(const mvcc::ReadTxn& state) {
-  path_.clear();
-  apply::decide(state, txn_, path_);
+  std::vector<const RequestOp*> pending;  // the next one is last
+  const auto enter = [&](const TxnRequest& txn) {
+    const bool succeeded =
+        std::all_of(txn.compare().begin(), txn.compare().end(),
+                    [&](const Compare& compare) { return compare_holds(state, compare); });
+    const Ops& ops = branch(txn, succeeded);
+    for (int i = ops.size(); i-- > 0;) pending.push_back(&ops.Get(i));
+    return succeeded;
+  };
+  succeeded_ = enter(txn_);
+  steps_.clear();
+  steps_.reserve(pending.size());
+  while (!pending.empty()) {
+    Step step{pending.back(), false};
+    pending.pop_back();
+    if (step.op != nullptr && step.op->has_request_txn()) {
+      pending.push_back(nullptr);
+      step.succeeded = enter(step.op->request_txn());
+    }
+    steps_.push_back(step);
+  }
 }
 
 Status TxnRun::check(const mvcc::ReadTxn& state, const LeaseExists& exists) const {
-  size_t next = 0;
-  return apply::check(state, exists, txn_, path_, next);
+  for (const Step& step : steps_) {
+    if (step.op == nullptr) continue;
+    if (step.op->has_request_range()) {
+      GATEHOUSE_RETURN_IF_ERROR(check_range(state, step.op->request_range().revision()));
+    } else if (step.op->has_request_put()) {
+      GATEHOUSE_RETURN_IF_ERROR(check_put(state, view_of(step.op->request_put()), exists));
+    }
+  }
+  return Status();
 }
 
 void TxnRun::execute(const mvcc::ReadTxn& read, mvcc::WriteTxn* write, Results& results,
                      std::string& fields) {
-  size_t next = 0;
-  apply::execute(read, write, txn_, path_, next, results, fields, ranges_);
+  using etcd::fields::TxnResponse;
+  codec::append_bool_field(fields, TxnResponse::kSucceeded, succeeded_);
+  NestedResponses nested(fields);
+  std::string body;
+  for (const Step& step : steps_) {
+    if (step.op == nullptr) {
+      nested.end();
+    } else if (step.op->has_request_txn()) {
+      nested.begin();
+      codec::append_bool_field(fields, TxnResponse::kSucceeded, step.succeeded);
+    } else if (step.op->request_case() == RequestOp::REQUEST_NOT_SET) {
+      // Validation keeps this out of the log.
+      codec::append_bytes_field(fields, TxnResponse::kResponses, {});
+    } else {
+      if (step.op->has_request_range()) ++ranges_;
+      body.clear();
+      const uint32_t number = execute_op(read, write, *step.op, results, body);
+      append_response_prefix(fields, number, read.revision(), body.size());
+      fields += body;
+    }
+  }
+  nested.finish();
 }
 
 }  // namespace gatehouse::apply

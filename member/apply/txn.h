@@ -42,9 +42,14 @@ class TxnRun {
   uint64_t ranges() const { return ranges_; }
 
  private:
-  // The branches chosen, in the order in which transactions are met: a transaction, then the nested
-  // ones of its chosen branch.
-  std::vector<bool> path_;
+  struct Step {
+    const etcdserverpb::RequestOp* op;  // null: the end of a nested transaction
+    bool succeeded;                     // of a nested transaction
+  };
+
+  // The operations of the chosen branches in order. Flat, because the log may nest to any depth.
+  std::vector<Step> steps_;
+  bool succeeded_ = false;
   uint64_t ranges_ = 0;
   const etcdserverpb::TxnRequest& txn_;
 };

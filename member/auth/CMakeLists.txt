@@ -1,4 +1,4 @@
 gatehouse_library(member_auth
   SOURCES changes.cc key_ranges.cc password.cc password_pool.cc permission_order.cc simple_tokens.cc store.cc web_tokens.cc
   DEPS common_base common_env common_tls member_backend proto_etcd
-  PRIVATE_DEPS Threads::Threads common_codec etcd member_schema PkgConfig::nettle)
+  PRIVATE_DEPS Threads::Threads common_codec etcd etcd_canonical member_schema PkgConfig::nettle)

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "etcd/canonical/stored.h"
 #include "etcd/errors.h"
 #include "member/schema/meta.h"
 
@@ -22,7 +23,7 @@ Status read_rows(const backend::Reader& rows, Bucket bucket,
   Status status;
   rows.scan(bucket, {}, {}, [&](std::string_view name, std::string_view value) {
     Row row;
-    if (!row.ParseFromArray(value.data(), static_cast<int>(value.size()))) {
+    if (!canonical::decode_stored(value, row)) {
       status = Status(StatusCode::kDataLoss, "the row of \"" + std::string(name) + "\" in bucket " +
                                                  std::string(backend::bucket_name(bucket)) +
                                                  " cannot be read");

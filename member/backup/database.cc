@@ -1,5 +1,6 @@
 #include "member/backup/database.h"
 
+#include "member/apply/decode.h"
 #include "member/apply/supported.h"
 #include "member/backup/clock.h"
 #include "member/backup/state_hash.h"
@@ -52,12 +53,13 @@ Status Database::load(const std::string& path) {
   return {};
 }
 
-Status Database::apply(const Record& record) {
+Status Database::apply(const Header& segment, const Record& record) {
   std::optional<apply::Request> request = apply::parse_request(record.request.view());
   // v2 requests and member attributes describe the old cluster's members.
   if (!request || request->kind == apply::Kind::kClusterMemberAttrSet) return {};
   request->index = record.index;
   GATEHOUSE_RETURN_IF_ERROR(apply::check_supported(*request));
+  if (segment.decodes_like_etcd == 0 && !apply::decodes_strictly(*request)) return {};
   applier_->apply(*request);
   if (++applied_ % kRequestsPerPublish == 0) store_->publish();
   uncommitted_bytes_ += record.request.size();

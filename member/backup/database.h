@@ -18,8 +18,8 @@ class Database {
   ~Database();
 
   // Fails if the request is of an unknown kind or the file cannot be written. A request that the
-  // cluster refused is refused again, which is not an error.
-  Status apply(const Record& record);
+  // cluster refused is refused again, which is not an error. `segment` contains the record.
+  Status apply(const Header& segment, const Record& record);
   Status commit();
 
   // These include everything that has been applied.

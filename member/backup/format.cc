@@ -29,7 +29,7 @@ constexpr size_t kNameDigits = 12;
 
 // Defines the order of the fields on disk.
 template <typename H, typename Visit>
-void for_each_field(H& header, Visit visit) {
+void for_each_field(Kind kind, H& header, Visit visit) {
   visit(header.cluster_id);
   visit(header.writer);
   visit(header.written_ms);
@@ -41,7 +41,7 @@ void for_each_field(H& header, Visit visit) {
   }
   visit(header.changes_hash);
   visit(header.bytes);
-  visit(header.minimum_lease_ttl);
+  visit(kind == Kind::kSegment ? header.decodes_like_etcd : header.minimum_lease_ttl);
 }
 
 std::string padded(uint64_t number) {
@@ -97,8 +97,9 @@ std::string encode_object(Kind kind, const Header& header, std::string_view body
   std::string out(kMagic);
   codec::append_little_endian(out, kFormatVersion);
   codec::append_little_endian(out, static_cast<uint32_t>(kind));
-  for_each_field(
-      header, [&](auto field) { codec::append_little_endian(out, static_cast<uint64_t>(field)); });
+  for_each_field(kind, header, [&](auto field) {
+    codec::append_little_endian(out, static_cast<uint64_t>(field));
+  });
   CHECK(out.size() == kBodyOffset);
   if (!body.empty()) {
     const size_t bound = ZSTD_compressBound(body.size());
@@ -126,7 +127,7 @@ Result<Object> decode_object(Kind kind, std::string_view bytes) {
   if (word(kKindOffset) != static_cast<uint32_t>(kind)) return data_loss("wrong kind of object");
   Object object;
   bytes.remove_prefix(kFieldsOffset);
-  for_each_field(object.header, [&](auto& field) {
+  for_each_field(kind, object.header, [&](auto& field) {
     field = static_cast<std::remove_reference_t<decltype(field)>>(
         codec::load_little_endian<uint64_t>(bytes.data()));
     bytes.remove_prefix(sizeof(uint64_t));

@@ -58,6 +58,7 @@ struct Header {
   uint64_t changes_hash = 0;       // segment: see hash_changes(); 0 if unknown
   uint64_t bytes = 0;              // snapshot: size of the database; part: offset in it
   uint64_t minimum_lease_ttl = 0;  // snapshot: needed to replay lease grants
+  uint64_t decodes_like_etcd = 0;  // segment: 1, or 0 if its writer decoded strictly
 
   friend bool operator==(const Header&, const Header&) = default;
 };

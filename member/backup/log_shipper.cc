@@ -203,6 +203,7 @@ Status LogShipper::write_segment() {
   if (records.empty()) return {};
   Header header = make_header(records.back().point());
   header.after = state_.shipped;
+  header.decodes_like_etcd = 1;
   header.changes_hash = source_.changes_hash(header.after.revision, header.last.revision);
   const SegmentName name{header.after.index, header.last};
   std::string bytes = encode_object(Kind::kSegment, header, encode_records(header.after, records));

@@ -124,7 +124,8 @@ Result<bool> Replayer::apply(const Segment& segment, const Goal& goal) {
       if (applied != nullptr) point_ = applied->point();
       return true;
     }
-    GATEHOUSE_RETURN_IF_ERROR(database_->apply(record).with_context("replaying " + segment.path));
+    GATEHOUSE_RETURN_IF_ERROR(
+        database_->apply(segment.header, record).with_context("replaying " + segment.path));
     if (options_.check_results && database_->revision() != record.revision) {
       return mismatch("revision");
     }

@@ -32,6 +32,11 @@ KEYS = [b"k%d" % i for i in range(8)]
 EVERYTHING = {"key": b"\0", "range_end": b"\0"}
 # These differ between two clusters.
 LOCAL_FIELDS = {"clusterId", "memberId", "raftTerm", "token"}
+# Unknown fields that etcd copies into the log: a group that contains a key, deep groups, a long tag and a long length.
+UNKNOWN_FIELDS = [bytes.fromhex(each) for each in ("7b0a017a7c", "7b" * 5000 + "7c" * 5000, "f8808080800001", "7a808080808000")]
+# Only for 3.6: deeper groups, a group with another end, field 0 in a group, 65 bits, and a field number above 32 bits.
+UNKNOWN_FIELDS_36 = [bytes.fromhex(each) for each in ("7b" * 200_000 + "7c" * 200_000, "7b74", "7b00007c", "78ffffffffffffffffff02",
+                                                      "f8808080800101")]
 
 
 @functools.cache
@@ -246,6 +251,53 @@ class Encodings(Case):
         self.nest_deeply()
         self.assert_members_agree("Range", **EVERYTHING)
         self.group.assert_same()
+
+    def through_etcd(self, kind, unknown_fields, max_depth):
+        self.group = support.Members(self, [cluster.server_binary(kind), support.MEMBER_BINARY()], [*FLAGS, "--max-txn-ops=100000"])
+        self.direct = [self.connect(member) for member in self.group.all]
+        etcd, message = self.direct[0], etcd_grpc.message
+
+        def accepted(method, request):
+            self.assertIsInstance(send(etcd, method, request), dict, f"{method} {request[:60].hex()}")
+        accepted("UserAdd", message(f1="root", f2="pw"))
+        accepted("UserGrantRole", message(f1="root", f2="root"))
+        accepted("AuthEnable", b"")
+        for client in self.direct:
+            send(client, "Authenticate", message(f1="root", f2="pw"))
+        for depth in (50, 51, 128, max_depth):
+            txn = message(f2=message(f2=message(f1="deep", f2=str(depth))))
+            for _ in range(depth - 1):
+                txn = message(f2=message(f4=txn))
+            etcd.call(etcd_grpc.TXN, txn, timeout_s=120)
+            self.assertEqual(self.direct[1].value("deep"), etcd.value("deep"))
+        for lease, unknown in enumerate(unknown_fields, 1):
+            for method, request in (
+                    ("LeaseGrant", message(f1=600, f2=lease)), ("Put", message(f1="a", f3=lease)), ("Put", message(f1="b")),
+                    ("DeleteRange", message(f1="b")), ("LeaseRevoke", message(f1=lease)), ("RoleAdd", message(f1=f"r{lease}")),
+                    ("Txn", message(f1=message(f1=1, f3="c", f4=1), f3=message(f2=message(f1="c") + unknown) + unknown)),
+                    ("RoleGrantPermission", message(f1=f"r{lease}", f2=message(f1=2, f2="a") + unknown))):
+                accepted(method, request + unknown)
+                self.assert_members_agree("Range", **EVERYTHING)
+        if kind == cluster.ETCD_36:
+            accepted("RoleAdd", message(f1=b"\xff"))
+            accepted("UserGrantRole", message(f1="root", f2=b"\xff"))
+        for _ in range(30 * ROUNDS):
+            method, _, values = self.operation(0)
+            send(etcd, method, self.encode(method, values, self.draw.choice([0, 0.05, 0.3])) + self.draw.choice(UNKNOWN_FIELDS))
+        accepted("AuthDisable", b"")
+        for client in self.direct:
+            client.metadata = []
+        self.assert_members_agree("AuthStatus")
+        self.group.assert_same()
+        self.group[1].stop()
+        self.group[1].start()
+        self.group.assert_same()
+
+    def test_through_etcd_36_of_a_mixed_cluster(self):
+        self.through_etcd(cluster.ETCD_36, UNKNOWN_FIELDS + UNKNOWN_FIELDS_36, max_depth=6000)
+
+    def test_through_etcd_37_of_a_mixed_cluster(self):
+        self.through_etcd(cluster.ETCD_37, UNKNOWN_FIELDS, max_depth=4000)
 
     def through_proxy(self, kind, *flags):
         self.start(kind)

@@ -9,7 +9,10 @@ namespace {
 TEST(BackupFormat, RoundTripsAndDetectsEveryFlipAndTruncation) {
   const std::vector<Record> records{{5, 2, 3, 900, raft::Payload("one")},
                                     {8, 3, 3, 100, raft::Payload("the clock was set back")}};
-  const Header header{1, 2, 3, records.back().point(), {4, 2, 800, 77}, 4, 5, 6};
+  const Header header{1, 2, 3, records.back().point(), {4, 2, 800, 77}, 4, 5, 0, 1};
+  const Header manifest{.minimum_lease_ttl = 6};
+  EXPECT_EQ(decode_object(Kind::kSnapshot, encode_object(Kind::kSnapshot, manifest))->header,
+            manifest);
   const std::string bytes =
       encode_object(Kind::kSegment, header, encode_records(header.after, records));
   const Object object = *decode_object(Kind::kSegment, bytes);

@@ -105,6 +105,23 @@ TEST_F(BackupRoundTripTest, RefusesASegmentOfAnotherHistory) {
   }
 }
 
+TEST_F(BackupRoundTripTest, SkipsWhatTheWritingReleaseSkipped) {
+  ASSERT_TRUE(upload().ok());
+  const raft::Payload with_group =
+      apply::make_payload({.kind = apply::Kind::kPut, .body = "\x0a\x01k{|"});
+  member_.apply(with_group.view());
+  now_ms_ += 60'000;
+  ASSERT_TRUE(member_.shipper.step().ok());
+  EXPECT_EQ(replay(), "2 OK");
+
+  // The same request, from a release that left the revision unchanged.
+  const std::vector<Record> records{{3, 1, 2, now_ms_, with_group}};
+  const Header header{.last = records[0].point(), .after = member_.shipper.state().shipped};
+  target_.objects[SegmentName{2, header.last}.path(member_.shipper.state().generation)] =
+      encode_object(Kind::kSegment, header, encode_records(header.after, records));
+  EXPECT_EQ(replay(), "2 OK");
+}
+
 TEST_F(BackupRoundTripTest, ComparesTheMembersHash) {
   ASSERT_TRUE(upload().ok());
   add_segment(1, 4);

@@ -1,0 +1,53 @@
+#include "member/apply/decode.h"
+
+#include "common/base/check.h"
+#include "common/codec/proto_fields.h"
+#include "etcd/canonical/stored.h"
+#include "proto/raft_internal.pb.h"
+
+namespace gatehouse::apply {
+
+namespace {
+
+bool parse_strictly(const Request& request, google::protobuf::Message& message) {
+  return message.ParseFromArray(request.body.data(), static_cast<int>(request.body.size()));
+}
+
+// Release ea38c88, which had no users, proposed these kinds without decoding them. What it then
+// rejected must stay rejected. Every other entry that a release proposed decodes strictly.
+bool may_be_unvalidated(const Request& request) {
+  return request.username.empty() &&
+         (request.kind == Kind::kCompaction || request.kind == Kind::kLeaseRevoke ||
+          request.kind == Kind::kAlarm);
+}
+
+}  // namespace
+
+bool decode(const Request& request, google::protobuf::Message& message) {
+  CHECK(request.kind != Kind::kTxn || message.GetArena() != nullptr);
+  return may_be_unvalidated(request) ? parse_strictly(request, message)
+                                     : canonical::decode_stored(request.body, message);
+}
+
+DecodedTxn::DecodedTxn(const Request& request)
+    : txn_(google::protobuf::Arena::CreateMessage<etcdserverpb::TxnRequest>(&arena_)),
+      ok_(decode(request, *txn_)) {}
+
+bool decodes_strictly(const Request& request) {
+  if (request.kind == Kind::kAuthEnable || request.kind == Kind::kAuthDisable) {
+    return true;  // the body is never read
+  }
+  if (request.kind == Kind::kPut || request.kind == Kind::kDeleteRange) {
+    codec::ProtoFields fields(request.body);
+    while (fields.next()) {
+    }
+    return fields.ok();
+  }
+  using Entry = etcdserverpb::InternalRaftRequest;
+  const auto* const field = Entry::descriptor()->FindFieldByNumber(static_cast<int>(request.kind));
+  CHECK(field != nullptr);
+  Entry entry;
+  return parse_strictly(request, *Entry::GetReflection()->MutableMessage(&entry, field));
+}
+
+}  // namespace gatehouse::apply
