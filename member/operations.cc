@@ -28,6 +28,11 @@ constexpr uint64_t kHealthyMs = 5'000;
 // An heir that has not begun to lead by then, though a heartbeat is as long as messages take.
 constexpr uint64_t kPatienceHeartbeats = 3;
 
+// A stopping leader that has stepped down waits this long to hear from its successor.
+constexpr uint64_t kSuccessorWaitMs = 1000;
+// It then stays for a heartbeat interval, and at least this long, to forward proposals.
+constexpr uint64_t kMinLingerMs = 100;
+
 transport::Question lease_question(std::string path, std::string body) {
   return {.path = std::move(path),
           .method = "POST",
@@ -105,6 +110,7 @@ struct Operations::HandOver {
   std::set<uint64_t> asked;
   uint64_t heir = raft::kNoNode;  // the last of them
   uint64_t asked_ms = 0;
+  std::optional<uint64_t> leave_ms;  // once the successor is known
   std::optional<env::Timer> timer;
 };
 
@@ -153,6 +159,16 @@ bool Operations::go_on(HandOver& hand_over) {
     const auto connected = [this](const raft::Progress& member) { return could_inherit(member); };
     return !late && (leads || core.role() == raft::Role::kCandidate) &&
            std::ranges::any_of(core.tracker().members(), connected);
+  }
+  // Followers send their proposals here until they learn of the new term, and only this member can
+  // pass them on.
+  if (core.role() != raft::Role::kLeader) {
+    const uint64_t now = executor_.now_ms();
+    if (!hand_over.leave_ms && core.leader() != raft::kNoNode) {
+      hand_over.leave_ms = now + std::max(kMinLingerMs, heir_patience_ms_ / kPatienceHeartbeats);
+    }
+    return now <
+           hand_over.leave_ms.value_or(hand_over.asked_ms + heir_patience_ms_ + kSuccessorWaitMs);
   }
   // The core gives a transfer up by itself after an election timeout. Before that another member
   // may be asked: the first may be about to end, too.

@@ -6,6 +6,13 @@
 #include "common/base/check.h"
 
 namespace gatehouse::replica {
+namespace {
+
+// How long a proposal may take to reach the log by way of the previous leader: the longer of these.
+constexpr uint64_t kForwardingMs = 500;
+constexpr uint64_t kForwardingTicks = 5;
+
+}  // namespace
 
 Pump::Pump(env::Executor& executor, const Options& options, std::unique_ptr<raft::Core> core,
            wal::LogWriter& log_writer, PeerSender& peers, CommitSink& commits, Progress& progress,
@@ -77,12 +84,42 @@ void Pump::hold(LaneBatch batch) {
   held_.push_back(std::move(batch));
 }
 
+// A proposal is never sent twice: nothing proves that the first copy is gone, and neither etcd nor
+// this member would detect a duplicate in the log.
 void Pump::on_term_began(uint64_t term) {
-  for (size_t lane = 0; lane < proposed_.size(); ++lane) {
-    const Proposed& proposed = proposed_[lane];
-    const uint64_t last = proposed.term < term ? proposed.last_id : proposed.last_id_before;
-    if (last != 0) handler_.on_lost(lane, last);
+  orphans_ = Orphans();
+  for (const Proposed& proposed : proposed_) {
+    orphans_->last_ids.push_back(proposed.term < term ? proposed.last_id : proposed.last_id_before);
   }
+  if (term > transferred_term_) return report_lost();
+  orphans_->due_ms =
+      executor_.now_ms() + std::max(kForwardingMs, kForwardingTicks * options_.tick_ms);
+}
+
+void Pump::report_lost_when_due() {
+  if (!orphans_ || executor_.now_ms() < orphans_->due_ms) return;
+  // Those that have reached the log may still be waiting for a disk.
+  if (orphans_->last_index == 0) orphans_->last_index = core_->log().last_index();
+  if (core_->log().applied() >= orphans_->last_index) report_lost();
+}
+
+void Pump::report_lost() {
+  const std::vector<uint64_t> last_ids = std::exchange(orphans_, std::nullopt)->last_ids;
+  for (size_t lane = 0; lane < last_ids.size(); ++lane) {
+    if (last_ids[lane] != 0) handler_.on_lost(lane, last_ids[lane]);
+  }
+}
+
+void Pump::note_transfer(const raft::Message& message) {
+  using raft::MessageType;
+  if (message.term < core_->term()) return;
+  const bool vote =
+      message.type == MessageType::kVote && message.context == raft::kCampaignTransfer;
+  // Appends have their own connection, so they can overtake the vote request.
+  const bool overtook = message.type == MessageType::kAppend && message.term > core_->term() &&
+                        core_->role() == raft::Role::kFollower && core_->leader() != raft::kNoNode;
+  if (vote || overtook) transferred_term_ = message.term;
+  if (message.type == MessageType::kTimeoutNow) transferred_term_ = message.term + 1;
 }
 
 bool Pump::takes_proposals() const {
@@ -110,9 +147,12 @@ void Pump::step(raft::Message message) {
       (declines_leadership_ || !progress_.disk_health(executor_.now_ms()).ok())) {
     return;
   }
-  // A leader drops what it cannot take while leadership is handed over; the next one takes it.
-  if (message.type == raft::MessageType::kPropose && core_->role() == raft::Role::kLeader &&
-      !takes_proposals() && held_messages_.size() < options_.max_held_proposals) {
+  note_transfer(message);
+  // The core drops proposals from the start of a transfer until it knows the next leader.
+  const bool between_leaders = core_->term() == transferred_term_;
+  if (message.type == raft::MessageType::kPropose && !takes_proposals() &&
+      (core_->role() == raft::Role::kLeader || between_leaders) &&
+      held_messages_.size() < options_.max_held_proposals) {
     held_messages_.push_back(std::move(message));
     return turn();
   }
@@ -125,6 +165,7 @@ void Pump::step(raft::Message message) {
 
 void Pump::on_tick() {
   core_->tick();
+  report_lost_when_due();
   reads_.ask_again(executor_.now_ms(), /*all=*/false);
   // A commit index that no write carried along: not needed, but a restart is quicker with it.
   if (lazy_state_) write_aside(wal::Batch());

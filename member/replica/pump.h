@@ -95,7 +95,8 @@ class Pump final : private env::TurnEndHook {
   void write_aside(wal::Batch batch);
 
   // The first entry of a term is applied, and what was applied before it is told to the lanes: what
-  // they proposed to leaders of earlier terms and have no outcome of, is told to be lost.
+  // they proposed to leaders of earlier terms and have no outcome of, is told to be lost. After a
+  // leadership transfer, the previous leader first gets time to forward the proposals that it held.
   void on_term_began(uint64_t term);
 
   // What is asked of the core directly; the pump turns afterwards.
@@ -134,6 +135,9 @@ class Pump final : private env::TurnEndHook {
   void propose(LaneBatch batch);
   void hold(LaneBatch batch);
   bool takes_proposals() const;
+  void note_transfer(const raft::Message& message);
+  void report_lost_when_due();
+  void report_lost();
   bool proves_truncation(const raft::Message& message) const;
 
   env::Executor& executor_;
@@ -152,7 +156,7 @@ class Pump final : private env::TurnEndHook {
   bool halted_ = false;  // see PumpHandler::on_log_truncated()
 
   std::vector<LaneBatch> held_;  // until takes_proposals()
-  std::vector<raft::Message> held_messages_;  // followers' proposals that this leader cannot take
+  std::vector<raft::Message> held_messages_;  // followers' proposals, until takes_proposals()
   size_t held_count_ = 0;        // proposals in them
   // What went to a leader, by lane: up to which id, the newest of them in which term.
   struct Proposed {
@@ -161,6 +165,14 @@ class Pump final : private env::TurnEndHook {
     uint64_t last_id_before = 0;  // in earlier terms
   };
   std::vector<Proposed> proposed_;
+  // Proposals to earlier leaders that have not been reported as lost yet.
+  struct Orphans {
+    std::vector<uint64_t> last_ids;  // by lane
+    uint64_t due_ms = 0;
+    uint64_t last_index = 0;  // of the log at `due_ms`; 0 before that
+  };
+  std::optional<Orphans> orphans_;
+  uint64_t transferred_term_ = 0;  // the latest term that may have begun with a transfer
   raft::SoftState soft_state_;
 
   // Writes. A hard state that needs no sync waits for the next write that does, or the next tick.

@@ -16,6 +16,7 @@ namespace {
 
 constexpr raft::NodeId kSelf = 1;
 constexpr raft::NodeId kOther = 2;
+constexpr raft::NodeId kSuccessor = 3;
 
 // What the pump does, in the order in which it does it.
 class PumpTest : public ::testing::Test,
@@ -52,7 +53,7 @@ class PumpTest : public ::testing::Test,
 
   void on_soft_state(const raft::SoftState&, const raft::SoftState&) override {}
   void on_tick() override { ++ticks_; }
-  void on_lost(size_t, uint64_t) override {}
+  void on_lost(size_t, uint64_t id) override { lost_up_to_ = id; }
   void release_reads(size_t lane, uint64_t ticket) override {
     order_.push_back("read " + std::to_string(lane) + "/" + std::to_string(ticket));
   }
@@ -102,6 +103,29 @@ class PumpTest : public ::testing::Test,
     for (const char* text : texts) batch.proposals.emplace_back(std::string(text));
     pump_->submit(std::move(batch));
   }
+  void receive(raft::MessageType type, raft::NodeId from, uint64_t term) {
+    raft::Message message;
+    message.type = type;
+    message.from = from;
+    message.to = kSelf;
+    message.term = term;
+    if (type == raft::MessageType::kVote) message.context = raft::kCampaignTransfer;
+    if (type == raft::MessageType::kPropose) message.entries.resize(1);
+    pump_->step(std::move(message));
+    executor_.run_until_idle();
+    finish_writes();
+  }
+  void forward_proposal(uint64_t id) {
+    start({kSelf, kOther, kSuccessor});
+    receive(raft::MessageType::kHeartbeat, kOther, 2);
+    pump_->submit({.proposals = {raft::Payload("a")}, .last_id = id});
+    executor_.run_until_idle();
+  }
+  int64_t proposals_sent_to(raft::NodeId to) const {
+    return std::count_if(sent_.begin(), sent_.end(), [&](const raft::Message& message) {
+      return message.type == raft::MessageType::kPropose && message.to == to;
+    });
+  }
   void read(size_t lane, uint64_t ticket) {
     LaneBatch batch;
     batch.lane = lane;
@@ -116,6 +140,7 @@ class PumpTest : public ::testing::Test,
   std::deque<uint64_t> unwritten_;
   uint64_t to_apply_ = 0;
   uint64_t ticks_ = 0;
+  uint64_t lost_up_to_ = 0;
   std::unique_ptr<Pump> pump_;
 };
 
@@ -297,6 +322,41 @@ TEST_F(PumpTest, ALostReadIndexIsAskedForAgain) {
     executor_.run_until_idle();
   }
   EXPECT_EQ(order_, (Lines{"read 0/1"}));
+}
+
+TEST_F(PumpTest, ProposalsToACrashedLeaderFailAtOnce) {
+  forward_proposal(7);
+  pump_->report_gone(kOther);
+  receive(raft::MessageType::kAppend, kSuccessor, 3);
+  pump_->on_term_began(3);
+  EXPECT_EQ(lost_up_to_, 7U);
+}
+
+TEST_F(PumpTest, ProposalsToATransferringLeaderGetTimeAndAreNotRepeated) {
+  forward_proposal(7);
+  receive(raft::MessageType::kVote, kSuccessor, 3);
+  receive(raft::MessageType::kAppend, kSuccessor, 3);
+  pump_->on_term_began(3);
+  executor_.advance(400);
+  EXPECT_EQ(lost_up_to_, 0U);
+  executor_.advance(200);
+  EXPECT_EQ(lost_up_to_, 7U);
+  EXPECT_EQ(proposals_sent_to(kSuccessor), 0);
+}
+
+TEST_F(PumpTest, ALeaderThatSteppedDownForwardsProposalsToItsSuccessor) {
+  start({kSelf, kOther, kSuccessor});
+  pump_->campaign();
+  executor_.run_until_idle();
+  finish_writes();
+  receive(raft::MessageType::kVoteResponse, kOther, 2);
+  ASSERT_TRUE(progress_.is_leader);
+  pump_->transfer_leader(kSuccessor);
+  receive(raft::MessageType::kPropose, kOther, 0);
+  receive(raft::MessageType::kVote, kSuccessor, 3);
+  receive(raft::MessageType::kPropose, kOther, 0);
+  receive(raft::MessageType::kHeartbeat, kSuccessor, 3);
+  EXPECT_EQ(proposals_sent_to(kSuccessor), 2);
 }
 
 TEST_F(PumpTest, TicksKeepTheirGrid) {
