@@ -6,7 +6,9 @@
 #include "common/net/address.h"
 #include "common/rpc/reflection.h"
 #include "common/web/answer.h"
+#include "etcd/errors.h"
 #include "etcd/lasting_methods.h"
+#include "etcd/rpcs.h"
 #include "etcd/services/handler.h"
 #include "etcd/usage/pages.h"
 #include "proxy/dns/service_list.h"
@@ -16,6 +18,14 @@
 namespace gatehouse::proxy {
 
 namespace {
+
+// Lets an uncontended Lock or Campaign finish: the proxy cannot see whether a call is queued.
+constexpr uint64_t kWaitingCallGraceMs = 250;
+
+bool waits_for_other_clients(std::string_view path) {
+  const etcd::Rpc* const rpc = etcd::find_rpc(path);
+  return rpc != nullptr && rpc->waits;
+}
 
 net::TcpDialerOptions dialer_options(const RouteOptions& options,
                                      const tls::ReloadingContext* context) {
@@ -120,7 +130,8 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
           [this, knows = shared.mirrors.any() || !options.key_namespace.empty() || shared.order ||
                          tracer != nullptr](const transcode::Route& route) -> rpc::CallTarget& {
             const bool lasts = route.streaming != transcode::Streaming::kUnary ||
-                               etcd::is_lasting_method(route.grpc_path);
+                               etcd::is_lasting_method(route.grpc_path) ||
+                               waits_for_other_clients(route.grpc_path);
             if (knows || lasts) return local_;
             return recorder_.in_front_of(rest_targets_.target_for(route));
           },
@@ -159,6 +170,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
   });
   rpc::add_reflection(server_);
   lasting.watch_over(server_, etcd::is_lasting_method);
+  waiting_calls_.watch_over(server_, waits_for_other_clients);
   server_metrics_.prepare(server_.methods());
   usage::add_proxy_service(server_, upstream_, shared.usage, shared.process.background,
                            options.key_namespace);
@@ -199,6 +211,12 @@ void Route::show() {
   add(kTemplatesPage, [this](debug::Part& part) {
     if (templates_) templates_->describe(part);
   });
+}
+
+void Route::end_waiting_calls() {
+  waiting_calls_timer_.emplace(loop_,
+                               [this] { waiting_calls_.end_all(etcd::errors::kStopped.status()); });
+  waiting_calls_timer_->arm(kWaitingCallGraceMs);
 }
 
 void Route::begin_registration(const std::string& inherited) {

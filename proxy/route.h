@@ -129,6 +129,9 @@ class Route {
   // For /usage/top and /usage/du; null for other paths.
   std::unique_ptr<http::StreamHandler> start_usage(http::ServerStream& stream);
 
+  // The proxy is stopping: ends the Lock and Campaign calls that are still waiting after a moment.
+  void end_waiting_calls();
+
   usage::Recorder& recorder() { return recorder_; }
   upstream::Upstream& members() { return upstream_; }
 
@@ -168,6 +171,8 @@ class Route {
       loop_, *shared_.usage.meter,
       usage::recorder_options(shared_.usage, shared_.process.audit.get(), shared_.name)};
   etcd::TokenCache usage_tokens_;
+  rpc::LastingCalls waiting_calls_;
+  std::optional<env::Timer> waiting_calls_timer_;
   std::optional<key_space::KeySpace> key_space_;  // where there is a namespace
   std::optional<rpc::Server> confined_;           // the services, then: `server_` has them within it
   rpc::Server server_;

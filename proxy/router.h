@@ -58,7 +58,10 @@ class Router {
   }
 
   // The proxy is about to end: first what would never end by itself.
-  void end_lasting_calls(const Status& why) { lasting_.end_all(why); }
+  void end_lasting_calls(const Status& why) {
+    lasting_.end_all(why);
+    for (const auto& route : routes_) route->end_waiting_calls();
+  }
 
   // As those of the route without a name, where there is one.
   void begin_registration(const std::string& inherited = "");

@@ -51,6 +51,8 @@ rpc::CallOptions options_for(const rpc::ServerCall& call) {
 }
 
 Status as_told(const Status& inner) {
+  // Keeps Unavailable, which tells the client to retry on another member.
+  if (etcd::errors::kStopped.matches(inner)) return etcd::errors::kStopped.status();
   // The client library knows a member's errors by their texts and makes values of them that have
   // no gRPC code; these two it does not know.
   constexpr std::string_view kUnknownToClients[] = {etcd::errors::kCanceled.text,

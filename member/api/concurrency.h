@@ -8,6 +8,10 @@
 // They are clients of KV, Watch and Lease like any other. Errors are what etcd's in-process client
 // makes of a member's answer: the same text, but its code is lost and becomes Unknown.
 //
+// A stopping member ends the watches, and with them the waiting calls, with Unavailable. Their keys
+// stay: a retry with the same lease adopts the key, and a late delete would remove it under the
+// new holder. Only a call that named no lease, which no retry can continue, deletes its key.
+//
 // Thread: that of the call that is served.
 #pragma once
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "etcd/errors.h"
 #include "proto/v3election.pb.h"
 
 namespace gatehouse::api {
@@ -98,12 +99,10 @@ class Campaign final : public concurrency::Served<election::CampaignRequest> {
     state_ = State::kWaiting;
     turn_.emplace(service.target, concurrency::options_for(call), prefix_, revision_ - 1,
                   [this](const Status& waited) {
-                    // Its key stays where the wait fails otherwise than by the client's leave.
-                    if (waited.ok()) {
-                      lead();
-                    } else {
-                      end(waited);
-                    }
+                    if (waited.ok()) return lead();
+                    // After other failures the key stays, as in etcd.
+                    if (etcd::errors::kStopped.matches(waited) && request.lease() == 0) resign();
+                    end(waited);
                   });
   }
 

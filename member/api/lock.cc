@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "etcd/errors.h"
 #include "proto/v3lock.pb.h"
 
 namespace gatehouse::api {
@@ -73,7 +74,7 @@ class Lock final : public concurrency::Served<v3lockpb::LockRequest> {
   // Its turn has come; but the lease may have ended while it waited.
   void check(const Status& waited) {
     if (!waited.ok()) {
-      give_up_place();
+      if (!etcd::errors::kStopped.matches(waited) || request.lease() == 0) give_up_place();
       return end(waited);
     }
     state_ = State::kChecking;

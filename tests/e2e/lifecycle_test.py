@@ -54,7 +54,7 @@ class Lifecycle(Case):
         _, lease = support.rest(port, "/v3/lease/grant", {"TTL": "60"})
         return support.rest(port, "/v3/lock/lock", {"name": support.b64(name), "lease": lease["ID"]}, timeout_s)
 
-    def in_flight(self, port, path):
+    def in_flight(self, port):
         return support.total(support.metrics(port), "gatehouse_proxy_upstream_requests_in_flight")
 
     # -- start
@@ -220,12 +220,9 @@ class Lifecycle(Case):
     # -- drain
 
     def test_drain_finishes_what_is_in_flight(self):
-        """A waiting lock is a unary call as slow as one likes: it gets its answer after SIGTERM."""
+        """A put to a paused member gets its answer after SIGTERM."""
         proxy = self.proxy(self.etcd.endpoints, "--drain-timeout=15s")
         direct = self.etcd.members[0]
-        direct_port = int(direct.endpoint.rpartition(":")[2])
-        _, held = self.lock(direct_port, "drained")
-        waiting = InBackground(lambda: self.lock(proxy.port, "drained"))
         watcher = support.http.client.HTTPConnection("127.0.0.1", proxy.port, timeout=10)
         watcher.connect()  # opened before, used while it drains
         watcher.request("GET", "/readyz")
@@ -233,21 +230,25 @@ class Lifecycle(Case):
         streams = h2.Connection(support.connect(proxy.port))
         self.assertTrue(streams.exchange(1)[0])
         streams.send(h2.grpc_request(3, "/etcdserverpb.Watch/Watch", b"\x0a\x06\x0a\x04some", end=False))
-        wait_for(lambda: self.lock_waits(direct_port, "drained"), "the lock to wait")
         self.assertEqual(streams.read_until(h2.HEADERS)[2], 3)
+        before = self.in_flight(proxy.port)
+        direct.pause()
+        self.addCleanup(direct.resume)
+        waiting = InBackground(lambda: support.rest(proxy.port, "/v3/kv/put", {"key": support.b64("drained")}))
+        wait_for(lambda: self.in_flight(proxy.port) > before, "the put to be forwarded")
 
         proxy.process.send_signal(signal.SIGTERM)
         self.assertEqual(h2.goaway_reason(streams.read_until(h2.GOAWAY))[0], 0)
         self.assert_logs(proxy, "received signal; shutting down")
         with self.subTest("no new connections"):
             wait_for(lambda: self.refused(proxy.port), "connections to be refused", 5)
-        self.assertTrue(proxy.alive())
+        self.assertRaises(subprocess.TimeoutExpired, proxy.process.wait, 0.5)
         self.assertIsNone(waiting.value)
 
-        support.rest(direct_port, "/v3/lock/unlock", {"key": held["key"]})
+        direct.resume()
         status, answer = waiting.result()
         self.assertEqual(status, 200, answer)
-        self.assertIn("key", answer)
+        self.assertIn("header", answer)
         self.assertEqual(proxy.process.wait(10), 0)
         self.assertIn("stopped gRPC proxy", proxy.log())
 
