@@ -231,7 +231,7 @@ void HttpCall::pump(std::string_view bytes) {
   }
   if (outcome == Inbound::Outcome::kFailed) {
     fail(inbound_.error());
-  } else if (accepts_parts_ && inbound_.incomplete_bytes() > client_memory::kSmallBytes / 2 &&
+  } else if (accepts_parts_ && inbound_.kept_bytes() > client_memory::kSmallBytes / 2 &&
              !client_memory::has_room_for_requests()) {
     // A server interleaves its responses, so thousands can be incomplete at once.
     fail(client_memory::refusal());
