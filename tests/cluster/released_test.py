@@ -7,12 +7,22 @@ released/*.tar.xz holds, in "data", what each such build left on the disk, and w
     mirror/              --mirror-dir of a proxy that had --mirror=/app/
     *.expected           all pairs (json), their number, the pairs at revision 100, leases, members, hash; of the mirror: pairs
 
+Archives after 0.1.0.tar.xz are named after their commit, and also hold:
+
+    users/, agent/       a member with authentication and v2 keys; --data-dir of a proxy with two services, one of them drained
+    users.expected       users, the role app, a permitted and a refused read, a v2 directory, the services
+    backup/              from 5d0c108 on: the --backup-to directory of one/
+    backup.expected      "verified"; then pairs and leases, restored to the latest revision and to an earlier one
+
 Members go on at the addresses that their data names: in a network namespace of the test's own where one can be made.
 """
 
+import base64
 import contextlib
+import http.client
 import json
 import pathlib
+import re
 import subprocess
 import tarfile
 import tempfile
@@ -23,8 +33,10 @@ from support import MEMBER_BINARY, Case, cluster, wait_for
 import network
 
 ARCHIVES = sorted((pathlib.Path(__file__).parent / "released").glob("*.tar.xz"))
-FIRST_PORTS = {"one": 27100, "m1": 27110, "m2": 27120, "m3": 27130}
+FIRST_PORTS = {"one": 27100, "m1": 27110, "m2": 27120, "m3": 27130, "users": 27160, "restored": 27170}
 OLD_REVISION = 100
+# What the tests open. An archive with anything else needs a new test.
+PARTS = {"VERSION", "one", "m1", "m2", "m3", "three", "mirror", "users", "agent", "backup"}
 PIECE = 1 << 20
 
 
@@ -63,26 +75,40 @@ class Expected:
         self.hash = lines[-1]
 
 
-class Released(Case):
-    def builds(self):
-        """The data of each."""
-        self.assertTrue(ARCHIVES)
-        for archive in ARCHIVES:
-            with self.subTest(build=archive.name):
-                yield unpack(archive, pathlib.Path(tempfile.mkdtemp(dir=support.WORK)))
+def get_as_root(endpoint, path):
+    with contextlib.closing(http.client.HTTPConnection(endpoint, timeout=support.CALL_TIMEOUT_S)) as connection:
+        connection.request("GET", path, headers={"Authorization": "Basic " + base64.b64encode(b"root:pw").decode()})
+        return json.load(connection.getresponse())
 
-    def tool(self, *words):
-        """Output of today's tool."""
+
+class Released(Case):
+    @classmethod
+    def setUpClass(cls):
+        """Each archive is unpacked once, because no two tests use the same part."""
+        super().setUpClass()
+        cls.data = {archive.name: unpack(archive, pathlib.Path(tempfile.mkdtemp(dir=support.WORK))) for archive in ARCHIVES}
+        cls.parts = {path.name.removesuffix(".expected") for data in cls.data.values() for path in data.iterdir()}
+
+    def builds(self, part):
+        """The data of each build whose archive has that part."""
+        self.assertIn(part, self.parts)
+        for name, data in self.data.items():
+            if (data / part).exists():
+                print(f"{name}: {part}", flush=True)
+                yield data
+
+    def tool(self, *words, code=0):
+        """Output of today's tool, or its error message if it is expected to fail."""
         done = subprocess.run([MEMBER_BINARY().with_name("gatehousectl"), *map(str, words)], stdin=subprocess.DEVNULL,
                               capture_output=True, text=True, timeout=support.CALL_TIMEOUT_S, check=False)
-        self.assertEqual(done.returncode, 0, f"{words}: {done.stdout}{done.stderr}")
-        return done.stdout
+        self.assertEqual(done.returncode, code, f"{words}: {done.stdout}{done.stderr}")
+        return done.stderr if code else done.stdout
 
     def pairs(self, endpoint, *words):
         return pairs_of(self.tool(f"--endpoints={endpoint}", "get", "", "--prefix", "-w", "json", *words))["kvs"]
 
     @contextlib.contextmanager
-    def members(self, data, names):
+    def members(self, data, names, *flags):
         """Started on that data, with the addresses they had."""
         started = []
         for name in names:
@@ -90,7 +116,8 @@ class Released(Case):
             url, peer = (f"http://127.0.0.1:{port + i}" for i in range(2))
             started.append(cluster.Daemon(name, [
                 MEMBER_BINARY(), "--name", name, "--data-dir", data / name, "--listen-client-urls", url, "--advertise-client-urls",
-                url, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", f"{name}={peer}"], data))
+                url, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", f"{name}={peer}",
+                *flags], data))
         with contextlib.ExitStack() as stack:
             for member in started:
                 self.keep(member)
@@ -113,7 +140,7 @@ class Released(Case):
             self.tool(f"--endpoints={endpoints[0]}", "put", "new", "1")
 
     def test_members_and_tool(self):
-        for data in self.builds():
+        for data in self.builds("one"):
             for names, answers in ((["one"], "one"), (["m1", "m2", "m3"], "three")):
                 with self.subTest(members=names):
                     expected = Expected(data / f"{answers}.expected")
@@ -125,7 +152,7 @@ class Released(Case):
 
     def test_mirror(self):
         """A proxy that finds no member answers from the copy."""
-        for data in self.builds():
+        for data in self.builds("mirror"):
             expected = Expected(data / "mirror.expected")
             nobody = f"127.0.0.1:{cluster.free_port()}"
             with cluster.Proxy([nobody], MEMBER_BINARY().with_name("gatehouse-proxy"), data,
@@ -133,6 +160,47 @@ class Released(Case):
                 answer = pairs_of(self.tool(f"--endpoints={proxy.endpoint}", "get", "/app/", "--prefix", "--consistency=s", "-w",
                                               "json"))
             self.assertEqual(answer["kvs"], expected.pairs)
+
+    def test_users_v2_keys_and_services(self):
+        for data in self.builds("users"):
+            *printed, refusal, v2_directory, services = (data / "users.expected").read_text().splitlines()
+            self.assertNotIn("problem", self.tool("check", "data-dir", data / "users"))
+            with self.members(data, ["users"], "--enable-v2") as (endpoint,):
+                root, app = ([f"--endpoints={endpoint}", f"--user={user}"] for user in ("root:pw", "app:pw2"))
+                output = self.tool(*root, "user", "list") + self.tool(*root, "role", "get", "app") + self.tool(*app, "get", "/app/k")
+                self.assertEqual(output.splitlines(), printed)
+                self.assertIn(refusal, self.tool(*app, "get", "/secret", code=1).splitlines())
+                self.assertEqual(get_as_root(endpoint, "/v2/keys/dir?recursive=true")["node"], json.loads(v2_directory))
+                self.check_services(data, endpoint, json.loads(services))
+
+    def check_services(self, data, endpoint, expected):
+        root = [f"--endpoints={endpoint}", "--user=root:pw"]
+        self.tool(*root, "del", "/skydns", "--prefix")  # so that a record can only come from the proxy's files
+        with cluster.Proxy([endpoint], MEMBER_BINARY().with_name("gatehouse-proxy"), data,
+                           [f"--data-dir={data / 'agent'}", "--user=root:pw"]) as proxy:
+            def instances():
+                return get_as_root(proxy.endpoint, "/cluster/services")["instances"]
+            wait_for(lambda: len(instances()) == len(expected), "the services to be published")
+            self.assertCountEqual([[each["instance"], each["state"] == "drained"] for each in instances()], [row[1:] for row in expected])
+            self.assertCountEqual([(each["service"], each["address"], each["state"]) for each in instances()], [
+                ("cache.cluster.local", "127.0.0.1:5432", "drained"), ("db.cluster.local", "127.0.0.1:5432", "healthy")])
+
+    def test_backup(self):
+        for data in self.builds("backup"):
+            self.tool("backup", "verify", data / "backup")
+            latest, earlier = re.findall(r"(?m)^(\[.*)\n((?:\w+\n)*)found", (data / "backup.expected").read_text())
+            revision = max(pair["mod_revision"] for pair in json.loads(earlier[0]))
+            for (pairs, leases), flags in ((latest, []), (earlier, [f"--to-revision={revision}"])):
+                directory, peer = pathlib.Path(tempfile.mkdtemp(dir=data)), f"http://127.0.0.1:{FIRST_PORTS['restored'] + 1}"
+                self.tool("backup", "restore", data / "backup", "--name=restored", f"--data-dir={directory / 'restored'}",
+                          f"--initial-cluster=restored={peer}", f"--initial-advertise-peer-urls={peer}", *flags)
+                with self.members(directory, ["restored"]) as (endpoint,):
+                    self.assertEqual(self.pairs(endpoint), pairs_of(pairs))
+                    self.assertCountEqual(self.tool(f"--endpoints={endpoint}", "lease", "list").splitlines()[1:], leases.split())
+                    self.tool(f"--endpoints={endpoint}", "put", "new", "1")
+
+    def test_no_part_is_left_unopened(self):
+        self.assertEqual(self.parts, PARTS)
 
 
 if __name__ == "__main__":
