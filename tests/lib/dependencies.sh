@@ -7,7 +7,7 @@ test_packages=(
   libcli11-dev iproute2 bind9-dnsutils dnsmasq-base git procps groff-base strace systemd
 )
 # Not every release of Debian has these. Tests that need a missing one are skipped.
-optional_test_packages=(clang-format-14 clang-tidy-22 python3-grpcio python3-etcd3 python3-pip mold)
+optional_test_packages=(clang-format-14 clang-tidy-22 python3-grpcio python3-etcd3 python3-pip mold shellcheck)
 fuzz_packages=(clang-14 libclang-rt-14-dev)
 browser_packages=(chromium)
 chroot_packages=(debootstrap dpkg-dev file)
@@ -15,7 +15,7 @@ chroot_packages=(debootstrap dpkg-dev file)
 clients_packages=(python3-pip)
 command -v javac >/dev/null || clients_packages+=(default-jdk-headless)
 command -v mvn >/dev/null || clients_packages+=(maven)
-command -v npm >/dev/null || clients_packages+=(nodejs npm)
+command -v npm >/dev/null || optional_test_packages+=(nodejs npm)  # for ESLint and the Node.js client
 optional_packages=(
   "${optional_test_packages[@]}" "${fuzz_packages[@]}" "${browser_packages[@]}" "${chroot_packages[@]}" "${clients_packages[@]}"
 )

@@ -6,8 +6,10 @@ endif()
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
-foreach(what format tidy python includes)
+foreach(what format tidy python javascript shell includes)
   add_test(NAME lint/${what}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lint.py ${what} --build ${CMAKE_BINARY_DIR})
+  set_tests_properties(lint/${what} PROPERTIES TIMEOUT 1800 LABELS lint SKIP_RETURN_CODE 77)
 endforeach()
-set_tests_properties(lint/format lint/tidy lint/python lint/includes PROPERTIES TIMEOUT 1800 LABELS lint SKIP_RETURN_CODE 77)
+
+gatehouse_script_tests(lint)

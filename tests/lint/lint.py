@@ -4,11 +4,14 @@
     lint.py format [--all]       the lines of C++ in files changed since TIDIED, or in all, by clang-format
     lint.py tidy [--all]         the lines of C++ since TIDIED, or all, which takes half an hour, by clang-tidy
     lint.py python               new files of Python, by ruff and mypy
+    lint.py javascript           the web page and new JavaScript files, by ESLint
+    lint.py shell                new shell scripts, by shellcheck
     lint.py includes             the direction of includes between directories
 """
 
 import argparse
 import concurrent.futures
+import functools
 import json
 import os
 import pathlib
@@ -17,13 +20,15 @@ import shutil
 import subprocess
 import sys
 
+from tidy_cache import TidyCache
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RELEASE = "ea38c88"
 CLANG_FORMAT = 14  # other versions lay out code differently
 CLANG_TIDY = 22  # skips the system headers, which took older versions three quarters of their time
 SKIPPED = 77
-# The lines from RELEASE up to this commit have passed clang-format and clang-tidy. Each unit that has changed since
-# takes about ten seconds: move this on to a commit at which lint/format and lint/tidy have passed.
+# A fixed baseline: the lines from RELEASE up to this commit have passed clang-format and clang-tidy. Do not advance it.
+# Results for later lines are cached by content (tidy_cache.py).
 TIDIED = "17d0ce8"
 SOURCES = ("*.cc", "*.h")
 # What each directory may include. The first entry that a path begins with applies.
@@ -119,30 +124,71 @@ def sources_by_unit(build: pathlib.Path) -> dict[pathlib.Path, set[str]]:
     return found
 
 
+def clang_commands(build: pathlib.Path) -> dict[pathlib.Path, list[dict[str, str]]]:
+    """Each unit's entries in the compilation database, adapted to Clang."""
+    commands: dict[pathlib.Path, list[dict[str, str]]] = {}
+    for entry in json.loads((build / "compile_commands.json").read_text()):
+        # Clang cannot read GCC's precompiled headers. Parsing without them also finds the missing includes that they hide.
+        entry["command"] = re.sub(r" -include .*?cmake_pch\.hxx\S*| -fpch-preprocess", "", entry["command"])
+        entry["command"] += " -Wno-error -Wno-unknown-warning-option -Qunused-arguments -D__clang_analyzer__"
+        commands.setdefault(pathlib.Path(entry["directory"], entry["file"]), []).append(entry)
+    return commands
+
+
+def files_by_unit(database: pathlib.Path) -> dict[pathlib.Path, set[pathlib.Path]]:
+    """Every file that a unit reads, including system headers. Omits the units that cannot be preprocessed."""
+    done = subprocess.run([tool("clang-scan-deps", CLANG_TIDY), f"--compilation-database={database}"],
+                          capture_output=True, text=True, check=False)
+    found: dict[pathlib.Path, set[pathlib.Path]] = {}
+    resolve = functools.cache(lambda word: pathlib.Path(word.replace("\\", "")).resolve())
+    for rule in done.stdout.replace("\\\n", "").splitlines():
+        files = [resolve(word) for word in re.findall(r"(?:\\.|\S)+", rule.partition(": ")[2])]
+        found.setdefault(files[0], set()).update(files)
+    return found
+
+
+def units_to_check(names: set[str], sources: dict[pathlib.Path, set[str]],
+                   files: dict[pathlib.Path, set[pathlib.Path]]) -> list[pathlib.Path]:
+    """A header is checked with the source beside it, or else with the smallest unit that includes it."""
+    wanted = {re.sub(r"\.h$", ".cc", name) for name in names}
+    chosen = [unit for unit in sources if sources[unit] & wanted]
+    for path in sorted(ROOT / name for name in names):
+        readers = [unit for unit in sources if path in files.get(unit, ())]
+        if readers and set(readers).isdisjoint(chosen):
+            chosen.append(min(readers, key=lambda unit: len(files[unit])))
+    return chosen
+
+
 def tidy(build: pathlib.Path, everything: bool) -> int:
     """Sources that one unit has together are looked at together."""
     program = tool("clang-tidy", CLANG_TIDY)
     lines = new_lines(RELEASE if everything else TIDIED)
-    # A header is looked at with the source beside it.
-    wanted = {re.sub(r"\.h$", ".cc", name) for name in lines}
-    units = sources_by_unit(build)
-    # Clang cannot read GCC's precompiled headers. Parsing without them also finds the missing includes that they hide.
-    database = build / "tidy"
-    database.mkdir(exist_ok=True)
-    commands = (build / "compile_commands.json").read_text()
-    (database / "compile_commands.json").write_text(re.sub(r" -include .*?cmake_pch\.hxx\S*| -fpch-preprocess", "", commands))
+    sources, commands, cache = sources_by_unit(build), clang_commands(build), TidyCache(program, ROOT)
+    database = build / "tidy/compile_commands.json"
+    database.parent.mkdir(exist_ok=True)
+    database.write_text(json.dumps([entry for unit in sources for entry in commands[unit]]))
+    files = files_by_unit(database)
 
-    def passes(unit: pathlib.Path) -> bool:
+    def check(unit: pathlib.Path) -> str:
+        # The filter is part of the cache key, so it names only the files that this unit reads.
         only = json.dumps([{"name": name, "lines": spans} for name, spans in lines.items()
-                           if name in units[unit] or name.endswith(".h")], separators=(",", ":"))
-        done = subprocess.run([program, "-p", database, "--quiet", f"--line-filter={only}", "--warnings-as-errors=*",
-                               "--extra-arg=-Wno-error", "--extra-arg=-Wno-unknown-warning-option", "--extra-arg=-Qunused-arguments", unit],
-                              capture_output=True, text=True, check=False)
-        print(done.stdout, end="", flush=True)
-        return done.returncode == 0
+                           if unit not in files or ROOT / name in files[unit]] or [{"name": "no new lines"}], separators=(",", ":"))
+        arguments = ["-p", str(database.parent), "--quiet", f"--line-filter={only}", "--warnings-as-errors=*", str(unit)]
+        inputs = ([*arguments, *(each["command"] for each in commands[unit])], files.get(unit, set()))
+        entry = cache.entry(*inputs)
+        if entry.exists():
+            return "cached"
+        done = subprocess.run([program, *arguments], capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            print(done.stdout or done.stderr, end="", flush=True)
+            return "failed"
+        if unit in files and cache.entry(*inputs) == entry:  # no file was edited meanwhile
+            entry.touch()
+        return "passed"
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        verdicts = list(pool.map(passes, [unit for unit, sources in units.items() if sources & wanted]))
-    return 0 if all(verdicts) else 1
+        results = list(pool.map(check, units_to_check(set(lines), sources, files)))
+    print(f"Units: {len(results) - results.count('cached')} checked, {results.count('cached')} cached")
+    return 1 if "failed" in results else 0
 
 
 def wrong_includes() -> list[str]:
@@ -180,9 +226,35 @@ def python() -> int:
     return 1 if result else 0
 
 
+def new_files(*patterns: str) -> list[str]:
+    return git("diff", "--diff-filter=A", "-M", "-l0", "--name-only", "-z", RELEASE, "--", *patterns).split("\0")[:-1]
+
+
+def javascript() -> int:
+    done = subprocess.run([ROOT / "tests/lint/eslint/install"], stdout=subprocess.PIPE, text=True, check=False)
+    if done.returncode == SKIPPED:
+        raise NotHereError("ESLint cannot be installed")
+    done.check_returncode()
+    modules = done.stdout.strip()
+    return subprocess.run([f"{modules}/.bin/eslint", "--config=tests/lint/eslint/config.cjs", "--max-warnings=0",
+                           "etcd/ui", *new_files("*.js", "*.cjs", "*.mjs")], cwd=ROOT, env=os.environ | {"NODE_PATH": modules},
+                          check=False).returncode
+
+
+def shell() -> int:
+    if shutil.which("shellcheck") is None:
+        raise NotHereError("shellcheck is not installed")
+    scripts = [name for name in new_files() if (ROOT / name).is_file() and re.match(rb"#!.*\b(ba|da)?sh\b", (ROOT / name).read_bytes())]
+    libraries = [name for name in new_files("*.sh") if name not in scripts]
+    command = ["shellcheck", "--format=gcc", "--external-sources", "--source-path=SCRIPTDIR:tests/lib"]
+    # A library's variables are used by the scripts that source it (SC2034).
+    return max(subprocess.run([*command, *flags, *names], cwd=ROOT, check=False).returncode
+               for flags, names in (([], scripts), (["--shell=bash", "--exclude=SC2034"], libraries)) if names)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("what", choices=("format", "tidy", "python", "includes"))
+    parser.add_argument("what", choices=("format", "tidy", "python", "javascript", "shell", "includes"))
     parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build/release", help="where compile_commands.json is")
     parser.add_argument("--all", action="store_true")
     options = parser.parse_args()
@@ -194,7 +266,9 @@ def main() -> int:
         check_history(RELEASE)
         if options.what == "format":
             return format_lines(options.all)
-        return tidy(options.build.resolve(), options.all) if options.what == "tidy" else python()
+        if options.what == "tidy":
+            return tidy(options.build.resolve(), options.all)
+        return {"python": python, "javascript": javascript, "shell": shell}[options.what]()
     except NotHereError as why:
         print(f"skipped: {why}")
         return SKIPPED

@@ -8,6 +8,8 @@ from xml.etree import ElementTree
 # How scripts, unittest and GoogleTest report that they skipped a test or a part of one.
 SKIP_REASON = re.compile(r"(?:^skipped: | is skipped: |(?:^|\.\.\. )skipped ['\"]|: Skipped\n)(.*?)['\"]?$", re.MULTILINE)
 REMEDIES = {
+    r"ESLint": "install Node.js 18.18 or later with npm, and allow access to an npm registry",
+    r"shellcheck": "install shellcheck",
     r"\b[Gg]o\b": "install Go 1.26 or later and put it on PATH; it needs access to a module proxy",
     r"clang": "install clang-14, clang-format-14 and clang-tidy-22 (Debian 12 has them)",
     r"Git|git\b": "run the tests in a full Git clone",
