@@ -113,7 +113,7 @@ class Runner:
 def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
     parser = argparse.ArgumentParser(
         prog="tests/run", description=__doc__, allow_abbrev=False, formatter_class=argparse.RawDescriptionHelpFormatter,
-        epilog="stages:\n" + "\n".join(f"  {name:10}{stage.summary}" for name, stage in STAGES.items()))
+        epilog="stages:\n" + "\n".join(f"  {name:15}{stage.summary}" for name, stage in STAGES.items()))
     parser.add_argument("--full", nargs="*", choices=list(STAGES), metavar="STAGE", help="run these stages, or all of them")
     parser.add_argument("--ci", action="store_true", help=f"run the stages {', '.join(stages.CI_STAGES)}; fail on any skip")
     parser.add_argument("-R", dest="include", metavar="REGEX",

@@ -43,6 +43,8 @@ STAGES = {
     ), targets=("all",)),
     "clients": Stage("Go, Python, Node.js and Java clients during faults and beside demanding readers",
                      (r"clients/(scenarios|endurance)",), packages=("clients",)),
+    "compatibility": Stage("the previous release's tests, flags, routes and metrics; a rolling upgrade and rollback",
+                           (r"compatibility/(?!differences$).*",), jobs_per_core=1),
     "soak": Stage("long runs of the simulator, of crashes and of mixed clusters", (
         r".*soak.*", r"sim/planted-bugs", r"cluster/(mixed_for_long|stops)", r"crash/kill(-few-writers)?",
     )),
@@ -60,7 +62,7 @@ CI_STAGES = ("default", "etcd", "asan")
 # Scripts that fetch or compile other projects' programs, each with a pattern for the text of the tests that use it. Tests
 # call these scripts themselves; running them first keeps the time out of the tests' limits.
 PREREQUISITES = {
-    "tests/oracle/build_go": r"etcd-3\.7|ETCD_37|oracle_go_bin\(\)",
+    "tests/oracle/build_go": r"etcd-3\.7|ETCD_37|oracle_go_bin\(\)|compatibility/end_to_end",
     "tests/oracle/build_go 3.6": r"etcd-3\.6|ETCD_36",
     "tests/oracle/seaweedfs": r"oracle/seaweedfs",
     "tests/clients/build_go": r"clients/(build_go|go_test)",
@@ -68,13 +70,14 @@ PREREQUISITES = {
        for language in ("go", "python", "node", "java")},
     "tests/crash/build_go": r"crash/(build_go|cluster_test)",
     "examples/zero-downtime/unpack": r"zero-downtime/unpack",
-    "tests/dashboards/unpack": r"tests/dashboards/|promtool",
+    "tests/dashboards/unpack": r"tests/dashboards/|promtool|compatibility/end_to_end",
+    "tests/compatibility/previous_release programs": r"previous_and_current",
 }
 # Other scripts may start any of the programs without naming it on their command line.
 PROGRAMS = {"gatehouse-member", "gatehouse-proxy", "gatehousectl"}
-WITHOUT_PROGRAMS = r"lint/.*|runner/.*|pages|conformance/transcript|bench/(paired|side_by_side)"
-WITH_BOTH_TLS_ENGINES = r"(import|from) pki\b"  # in the text of a script
-WITH_ALL_INSTALLED_PROGRAMS = r"packages/(deb|source_install)|e2e/lifecycle"
+WITHOUT_PROGRAMS = r"lint/.*|runner/.*|pages|compatibility/differences|conformance/transcript|bench/(paired|side_by_side)"
+WITH_BOTH_TLS_ENGINES = r"(import|from) pki\b|tests/e2e/\*_test"  # in the text of a script
+WITH_ALL_INSTALLED_PROGRAMS = r"packages/(deb|source_install)|e2e/lifecycle|compatibility/end_to_end"
 
 
 def stage_of(test: Test, preset: str) -> str | None:

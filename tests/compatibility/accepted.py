@@ -1,0 +1,22 @@
+"""Accepted differences from the previous release. Empty these lists when `previous_release` names a new commit.
+
+Accept a difference only if it corrects a wrong result or if no user can depend on it.
+"""
+
+from differences import Accepted
+
+FLAGS: list[Accepted] = []
+ROUTES: list[Accepted] = []
+METRICS: list[Accepted] = []
+END_TO_END: list[Accepted] = [
+    Accepted("large_responses/test_a_member_that_dies_halfway_leaves_a_complete_message_and_a_broken_rest_transfer",
+             r"call\.finish\(\)\.kvs.*'NoneType' object has no attribute 'kvs'",
+             "The proxy padded a broken response so that it parsed, and jetcd took it for the whole list. The call now resumes "
+             "on another member or fails. See e2e/broken_responses."),
+    Accepted("large_responses/test_whole_responses_wait_for_the_budget", r"TimeoutError: waited \d+ s for a full queue",
+             "A paused reader of a large transaction made other transactions wait or fail. Their results are now streamed, so "
+             "they no longer queue for the memory budget. Large sorts still do; see e2e/large_responses."),
+    Accepted("watch_get/test_events_as_they_come", r"\('message', \d+, True\) != \('message', None, True\)",
+             "The first server-sent event now has an ID. Without one, an EventSource that reconnected before its first change "
+             "lost events."),
+]

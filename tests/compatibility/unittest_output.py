@@ -1,0 +1,17 @@
+"""Reads the failures from the output of a unittest script."""
+
+import re
+
+from differences import Difference
+
+FAILURE = re.compile(r"^={70}\n(?:FAIL|ERROR): (\w+) .*?^-{70}\n(.*?)(?=^={70}$|^-{70}\nRan )", re.MULTILINE | re.DOTALL)
+
+
+def failures(script: str, code: int, output: str) -> list[Difference]:
+    """One difference, named SCRIPT/TEST, for each failed test or subtest. A script that broke off is a difference too."""
+    found = [Difference(f"{script}/{test}", traceback) for test, traceback in FAILURE.findall(output)]
+    summary = re.search(r"^Ran [1-9]\d* tests? in .*\n\n((?:OK|FAILED).*)", output, re.MULTILINE)
+    counted = sum(map(int, re.findall(r"(?:\(|, )(?:failures|errors)=(\d+)", summary[1]))) if summary else None
+    if counted != len(found) or code != (1 if found else 0):
+        found.append(Difference(script, f"exited with {code} without a complete result:\n{output[-2000:]}"))
+    return found
