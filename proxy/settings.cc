@@ -33,7 +33,7 @@ rpc::SubchannelOptions connection_options(const Destination& destination) {
   // A member that comes back is wanted at once, and there are few of them: gRPC's two minutes
   // between attempts are made for thousands of clients of one server.
   connection.backoff.first_ms = 200;
-  connection.backoff.max_ms = 5000;
+  connection.backoff.max_ms = 1000;  // well below the TTL of a lease that needs the member
   return connection;
 }
 
