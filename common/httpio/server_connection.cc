@@ -229,6 +229,8 @@ void ServerConnection::report_backlogs(uint64_t elapsed_ms, std::vector<http::Ba
   delivered_bytes_ = delivery.now;
   const bool blocked = stream_->unsent() > 0;
   slow_ = blocked && delivery.now < delivery.before + kBulkWriteBytes;
+  resumed_ =
+      resumed_ || (blocked_ms_ > 3 * SlowClients::kSweepMs && delivery.now > delivery.before);
   blocked_ms_ = blocked && delivery.now <= delivery.before ? blocked_ms_ + elapsed_ms : 0;
   backlogs_->report_backlogs(delivery, out);
 }

@@ -174,7 +174,8 @@ class ServerConnection final : private http::SessionHost,
 
   http::BacklogReporter* backlogs_ = nullptr;  // session_, if there is a stall timeout
   bool watched_ = false;                       // by SlowClients
-  bool slow_ = false;  // took less than one bulk write between the last two reports
+  bool slow_ = false;     // took less than one bulk write between the last two reports
+  bool resumed_ = false;  // has read on after it was blocked
   uint64_t written_bytes_ = 0;
   uint64_t delivered_bytes_ = 0;  // at the last report
   uint64_t blocked_ms_ = 0;       // for how long the stream has not got rid of any output

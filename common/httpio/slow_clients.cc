@@ -12,7 +12,7 @@ namespace gatehouse::httpio {
 namespace {
 
 constexpr uint64_t kUrgentSweepMs = 5;
-// A short hiccup must cost a client neither its small responses nor its connection.
+// A short hiccup must not cost a client its small responses.
 constexpr uint64_t kHiccupMs = 1000;
 
 uint64_t pressure_timeout_ms() {
@@ -68,7 +68,8 @@ void SlowClients::sweep() {
   }
   for (ServerConnection* connection : std::exchange(connections_, {})) {
     connection->watched_ = false;
-    if (connection->blocked_ms_ > std::max(pressure_timeout_ms(), kHiccupMs)) {
+    // Closing frees little and also ends idle watches, so it comes last.
+    if (connection->blocked_ms_ > std::max(pressure_timeout_ms(), kPressureTimeoutMs)) {
       connection->close(client_memory::refusal());
     } else if (connection->has_backlog()) {
       add(*connection);
@@ -114,7 +115,11 @@ Status SlowClients::judge(const Candidate& candidate) const {
   }
   // A client that keeps up loses requests only if it has a large share itself.
   const bool greedy = candidate.connection_bytes > client_memory::max_bytes() / 32;
-  return greedy || backlog.idle_ms >= kSweepMs ? client_memory::refusal() : Status();
+  // TCP acknowledges a slow reader's progress in steps that are seconds apart.
+  const bool steady = candidate.connection->resumed_ && client_memory::has_room_for_requests();
+  return greedy || backlog.idle_ms >= (steady ? kPressureTimeoutMs : kSweepMs)
+             ? client_memory::refusal()
+             : Status();
 }
 
 }  // namespace gatehouse::httpio
