@@ -196,6 +196,9 @@ class Daemon:
 
     def pause(self):
         os.kill(self.process.pid, signal.SIGSTOP)
+        # The signal is asynchronous: until all threads have stopped, one of them can still answer.
+        with contextlib.suppress(ChildProcessError):
+            os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def resume(self):
         os.kill(self.process.pid, signal.SIGCONT)

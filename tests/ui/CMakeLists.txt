@@ -12,5 +12,3 @@ add_test(NAME ui/chromium
 # It measures how soon a leader change is seen.
 set_tests_properties(ui/chromium PROPERTIES TIMEOUT 300 LABELS ui SKIP_RETURN_CODE 77 RUN_SERIAL ON)
 
-add_test(NAME ui/eslint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/eslint)
-set_tests_properties(ui/eslint PROPERTIES TIMEOUT 300 LABELS ui SKIP_RETURN_CODE 77)

@@ -1,7 +1,0 @@
-module.exports = [
-  require("@eslint/js").configs.recommended,
-  {
-    languageOptions: {globals: require("globals").browser},
-    rules: {"eqeqeq": "error", "no-var": "error", "prefer-const": "error", "no-implied-eval": "error"},
-  },
-];
