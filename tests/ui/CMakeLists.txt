@@ -11,4 +11,3 @@ add_test(NAME ui/chromium
           --member $<TARGET_FILE:gatehouse-member> --proxy $<TARGET_FILE:gatehouse-proxy>)
 # It measures how soon a leader change is seen.
 set_tests_properties(ui/chromium PROPERTIES TIMEOUT 300 LABELS ui SKIP_RETURN_CODE 77 RUN_SERIAL ON)
-
