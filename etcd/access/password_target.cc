@@ -48,7 +48,7 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
         credentials_(credentials),
         options_(std::move(options)),
         token_(tokens_.find(credentials)),
-        login_ended_(executor_, [this] { on_login(); }) {
+        login_(executor_, [this] { on_login(); }) {
     std::erase_if(options_.metadata, [](const auto& entry) { return is_credential(entry.first); });
     if (options_.peer != nullptr) {
       peer_ = *options_.peer;
@@ -58,9 +58,6 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
     // A read is first tried anonymously: during an outage, a proxy's mirror serves only those.
     if (token_.empty() && path_ != "/etcdserverpb.KV/Range") token_ = kPlaceholderToken;
     needs_token_check() ? check_token() : start_call();
-  }
-  ~Call() override {
-    if (login_) login_->waiters.erase(&login_ended_);
   }
 
   void send(std::string_view message) override {
@@ -143,17 +140,15 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
     const uint64_t now_ms = executor_.now_ms();
     rpc::CallOptions options = options_;
     options.deadline_ms = now_ms + kLoginTimeoutMs;
-    login_ = tokens_.log_in(credentials_, target_, options);
-    login_->waiters.insert(&login_ended_);
-    if (options_.deadline_ms) login_ended_.arm(std::max(*options_.deadline_ms, now_ms) - now_ms);
+    login_.wait(tokens_.log_in(credentials_, target_, options));
+    if (options_.deadline_ms)
+      login_.give_up_after(std::max(*options_.deadline_ms, now_ms) - now_ms);
   }
 
   void on_login() {
-    login_->waiters.erase(&login_ended_);
-    const auto token = std::exchange(login_, nullptr)->token;
-    if (!token) return fail(Status(StatusCode::kDeadlineExceeded, "context deadline exceeded"));
-    if (!token->ok()) return fail(token->status());
-    token_ = **token;
+    const Result<std::string> token = login_.take();
+    if (!token.ok()) return fail(token.status());
+    token_ = *token;
     resume();
   }
 
@@ -198,8 +193,7 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
   bool committed_ = false;
   bool half_closed_ = false;
   bool metadata_delivered_ = false;
-  env::Timer login_ended_;  // also fires at this call's deadline
-  std::shared_ptr<TokenCache::Login> login_;
+  Login::Waiter login_;
   std::unique_ptr<rpc::ClientCall> check_;
   std::unique_ptr<rpc::ClientCall> call_;  // null during the check and during a login
 };

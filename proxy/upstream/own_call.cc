@@ -15,8 +15,6 @@ OwnCall::OwnCall(Upstream& upstream, SignIn& sign_in, std::string_view path, Cal
   start();
 }
 
-OwnCall::~OwnCall() { sign_in_.cancel(*this); }
-
 void OwnCall::start() {
   token_ = sign_in_.account().token();
   rpc::CallOptions options = options_;
@@ -45,13 +43,13 @@ void OwnCall::on_finish(const rpc::CallResult& result) {
     // Another loop may have signed in meanwhile.
     if (sign_in_.account().token() != token_) return repeat();
     refusal_ = result;
-    if (sign_in_.wait(*this)) return;
+    if (sign_in_.wait(login_)) return;
   }
   handler_.on_finish(result);
 }
 
-void OwnCall::on_signed_in(bool done) {
-  if (done) return repeat();
+void OwnCall::on_login() {
+  if (login_.take().ok()) return repeat();
   const rpc::CallResult refusal = std::move(refusal_);  // this may end in the call below
   handler_.on_finish(refusal);
 }

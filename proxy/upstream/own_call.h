@@ -12,12 +12,11 @@
 
 namespace gatehouse::upstream {
 
-class OwnCall final : public rpc::ClientCall, private rpc::ClientHandler, private SignIn::Waiter {
+class OwnCall final : public rpc::ClientCall, private rpc::ClientHandler {
  public:
   // As Upstream::start(); `sign_in` outlives it, too.
   OwnCall(Upstream& upstream, SignIn& sign_in, std::string_view path, CallKind kind,
           rpc::CallOptions options, rpc::ClientHandler& handler);
-  ~OwnCall() override;
 
   void send(std::string_view message) override;
   bool can_send() const override { return call_->can_send(); }
@@ -34,7 +33,7 @@ class OwnCall final : public rpc::ClientCall, private rpc::ClientHandler, privat
   void on_message(std::string_view message) override { handler_.on_message(message); }
   void on_can_send() override { handler_.on_can_send(); }
   void on_finish(const rpc::CallResult& result) override;
-  void on_signed_in(bool done) override;
+  void on_login();
 
   Upstream& upstream_;
   SignIn& sign_in_;
@@ -48,6 +47,7 @@ class OwnCall final : public rpc::ClientCall, private rpc::ClientHandler, privat
   std::unique_ptr<rpc::ClientCall> call_;
   bool repeated_ = false;
   rpc::CallResult refusal_;  // while it waits
+  etcd::Login::Waiter login_{upstream_.executor(), [this] { on_login(); }};
 };
 
 }  // namespace gatehouse::upstream

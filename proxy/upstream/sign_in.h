@@ -5,11 +5,11 @@
 #pragma once
 
 #include <cstdint>
-#include <list>
 #include <memory>
-#include <string_view>
+#include <string>
 
 #include "common/rpc/client.h"
+#include "etcd/access/login.h"
 #include "proxy/upstream/account.h"
 
 namespace gatehouse::upstream {
@@ -22,43 +22,26 @@ class SignIn {
   // After a wrong password. To look at one costs a member some 100 ms of a core.
   static constexpr uint64_t kPauseMs = 10'000;
 
-  class Waiter {
-   public:
-    // From a later turn, once. True: the account's token is another one now, or none as the cluster
-    // has no authentication any more.
-    virtual void on_signed_in(bool done) = 0;
-
-   protected:
-    virtual ~Waiter() = default;
-
-   private:
-    friend class SignIn;
-    std::list<Waiter*>* list_ = nullptr;
-    std::list<Waiter*>::iterator place_;
-  };
-
   // Both outlive it. Nobody waits when it is destroyed.
   SignIn(Upstream& upstream, Account& account) : upstream_(upstream), account_(account) {}
 
   Account& account() { return account_; }
 
   // False: there is nothing to wait for, the members have just refused name and password.
-  bool wait(Waiter& waiter);
-  void cancel(Waiter& waiter);
+  bool wait(etcd::Login::Waiter& waiter);
   // Signs in although no call waits, unless that was tried within kPauseMs.
   void refresh();
   // The account has a token, or the members have said that it needs none.
   bool accepted() const { return authentication_off_ || !account_.token().empty(); }
 
  private:
+  bool in_flight() const { return login_ && login_->in_flight(); }
   void ask();
-  void on_answer(const rpc::CallResult& result, std::string_view response);
-  bool take(const rpc::CallResult& result, std::string_view response);
+  void on_login(Result<std::string>& token, rpc::Executed executed);
 
   Upstream& upstream_;
   Account& account_;
-  std::list<Waiter*> waiters_;
-  std::unique_ptr<rpc::ClientCall> call_;
+  std::shared_ptr<etcd::Login> login_;  // the latest
   uint64_t paused_until_ms_ = 0;
   uint64_t refresh_from_ms_ = 0;
   bool authentication_off_ = false;
