@@ -10,6 +10,7 @@
 #include "common/loop/event_loop.h"
 #include "common/net/tcp_dialer.h"
 #include "common/rpc/subchannel.h"
+#include "etcd/access/login.h"
 #include "member/membership/ids.h"
 #include "member/schema/member_json.h"
 #include "proto/rpc.pb.h"
@@ -39,16 +40,16 @@ class Service {
   template <typename Answer, typename Request>
   Result<Answer> call(std::string_view path, const Request& request) {
     if (!options_.user.empty() && token_.empty()) {
-      etcdserverpb::AuthenticateRequest who;
-      who.set_name(options_.user);
-      who.set_password(options_.password);
-      const auto signed_in =
-          ask<etcdserverpb::AuthenticateResponse>("/etcdserverpb.Auth/Authenticate", who);
-      // FailedPrecondition: it has no users.
-      if (!signed_in.ok() && signed_in.status().code() != StatusCode::kFailedPrecondition) {
-        return signed_in.status();
-      }
-      if (signed_in.ok()) token_ = signed_in->token();
+      Status status;
+      etcd::Login login(*connection_, call_options(), options_.user, options_.password,
+                        [&](const Result<std::string>& token, rpc::Executed) {
+                          if (token.ok()) token_ = *token;
+                          status = token.status();
+                          loop_.stop();
+                        });
+      loop_.run();
+      // A learner refuses the call below too, which moves on to the next endpoint.
+      if (!status.ok() && status.code() != StatusCode::kFailedPrecondition) return status;
     }
     Result<Answer> answer = ask<Answer>(path, request);
     if (!answer.ok()) {
@@ -83,14 +84,18 @@ class Service {
         loop_, dialer_, entropy_, options_.endpoints[next_++ % options_.endpoints.size()], options);
   }
 
-  template <typename Answer, typename Request>
-  Result<Answer> ask(std::string_view path, const Request& request) {
+  rpc::CallOptions call_options() const {
     rpc::CallOptions options;
     options.deadline_ms = loop_.now_ms() + static_cast<uint64_t>(options_.request_timeout.count());
     if (!token_.empty()) options.metadata.emplace_back("token", token_);
+    return options;
+  }
+
+  template <typename Answer, typename Request>
+  Result<Answer> ask(std::string_view path, const Request& request) {
     Result<Answer> answer = internal_error("nothing was asked");
     const std::unique_ptr<rpc::ClientCall> call = rpc::call_unary(
-        *connection_, path, options, request.SerializeAsString(),
+        *connection_, path, call_options(), request.SerializeAsString(),
         [&](const rpc::CallResult& result, std::string_view response) {
           Answer message;
           if (!result.status.ok()) {
