@@ -14,9 +14,10 @@ struct ClusterStatus::Question {
 };
 
 ClusterStatus::ClusterStatus(env::Executor& executor, rpc::CallTarget& own,
-                             const transcode::Transcoder& transcoder, AskPeers ask_peers)
+                             etcd::TokenCache& tokens, const transcode::Transcoder& transcoder,
+                             AskPeers ask_peers)
     : executor_(executor),
-      own_(executor, own, tokens_),
+      own_(executor, own, tokens),
       transcoder_(transcoder),
       ask_peers_(std::move(ask_peers)) {}
 

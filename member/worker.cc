@@ -86,15 +86,17 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
       internal_(server_, loop, api::internal_peer()),
       lock_(local_),
       election_(local_),
-      cluster_status_(loop, local_, shared.transcoder, shared.ask_peers),
+      cluster_status_(loop, local_, tokens_, shared.transcoder, shared.ask_peers),
       gateway_(options.rest
                    ? std::make_unique<gateway::Gateway>(
                          loop,
                          [this](const transcode::Route&) -> rpc::CallTarget& { return local_; },
-                         shared.transcoder, shared.gateway_metrics, options.gateway, shared.cors)
+                         tokens_, shared.transcoder, shared.gateway_metrics, options.gateway,
+                         shared.cors)
                    : nullptr),
-      v2_(options.v2 ? std::make_unique<v2keys::Service>(loop, local_, *options.v2, shared.cors)
-                     : nullptr),
+      v2_(options.v2
+              ? std::make_unique<v2keys::Service>(loop, local_, tokens_, *options.v2, shared.cors)
+              : nullptr),
       paths_(*this, shared.registry, shared.admin_metrics, shared.logger),
       router_(server_, gateway_.get(), v2_.get(), paths_, shared.pages, *this, loop,
               options_.access, shared.cors) {
@@ -124,7 +126,7 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
   lasting_.watch_over(server_, etcd::is_lasting_method);
   recorder_.attach_to(server_, canonical::Purpose::kExecute);
   router_.set_usage_pages([this](http::ServerStream& stream) {
-    return usage::start_page(stream, loop_, local_, usage_tokens_);
+    return usage::start_page(stream, loop_, local_, tokens_);
   });
 
   const std::string name = "loop " + std::to_string(index);

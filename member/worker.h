@@ -132,13 +132,13 @@ class Worker final : private admin::State {
   std::unique_ptr<otlp::Exporter> spans_;  // where they are wanted
   usage::Recorder recorder_{loop_, options_.usage->meter,
                             usage::recorder_options(*options_.usage, callers_)};
-  etcd::TokenCache usage_tokens_;
   rpc::LastingCalls lasting_;
   rpc::Server services_;                   // without the gate
   rpc::Server server_;
   watch::WatchGroup watches_;
   api::WatchService watch_service_;
   rpc::LocalTarget local_;
+  etcd::TokenCache tokens_;
   rpc::LocalTarget internal_;  // calls run as root: never for a client's request
   api::LockService lock_;
   api::ElectionService election_;

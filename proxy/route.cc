@@ -129,7 +129,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
             if (knows || lasts) return local_;
             return recorder_.in_front_of(rest_targets_.target_for(route));
           },
-          shared.process.transcoder, shared.gateway_metrics,
+          tokens_, shared.process.transcoder, shared.gateway_metrics,
           [&] {
             gateway::Limits limits = options.gateway;
             limits.background = &shared.process.background;
@@ -171,7 +171,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
   recorder_.attach_to(server_, canonical::Purpose::kForward);
   if (options.v2) {
     for_v2_ = std::make_unique<rpc::LocalTarget>(server_, loop);
-    v2_ = std::make_unique<v2keys::Service>(loop, *for_v2_, *options.v2, web::Cors::any());
+    v2_ = std::make_unique<v2keys::Service>(loop, *for_v2_, tokens_, *options.v2, web::Cors::any());
     if (options.ends_v2_nodes) {
       v2_expiry_.emplace(loop, entropy_, own_calls_, own_watches_,
                          options.key_namespace + options.v2->prefix);
@@ -278,7 +278,7 @@ std::unique_ptr<http::StreamHandler> Route::start_rest(http::ServerStream& strea
 }
 std::unique_ptr<http::StreamHandler> Route::start_services(http::ServerStream& stream) {
   const std::string_view path = web::path_of(stream.request());
-  etcd::TokenCache& tokens = service_list_tokens_;
+  etcd::TokenCache& tokens = tokens_;
   if (!options_.local_services) {
     if (path != etcd::kClusterServicesPath) return nullptr;
     return etcd::start_cluster_services(stream, loop_, local_, tokens);
@@ -299,7 +299,7 @@ std::unique_ptr<http::StreamHandler> Route::start_plain(http::ServerStream& stre
   return admin_.start(stream);
 }
 std::unique_ptr<http::StreamHandler> Route::start_usage(http::ServerStream& stream) {
-  return usage::start_page(stream, loop_, local_, usage_tokens_);
+  return usage::start_page(stream, loop_, local_, tokens_);
 }
 
 net::Dialer& Route::dialer_for(const std::string& address, net::TcpDialer& over_tls) {

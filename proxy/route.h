@@ -170,7 +170,6 @@ class Route {
   usage::Recorder recorder_{
       loop_, *shared_.usage.meter,
       usage::recorder_options(shared_.usage, shared_.process.audit.get(), shared_.name)};
-  etcd::TokenCache usage_tokens_;
   rpc::LastingCalls waiting_calls_;
   std::optional<env::Timer> waiting_calls_timer_;
   std::optional<key_space::KeySpace> key_space_;  // where there is a namespace
@@ -185,6 +184,7 @@ class Route {
   // mirrors, a namespace, an order or spans, or the call lasts: a stream is to outlast its member,
   // and all of them end with the proxy.
   rpc::LocalTarget local_;
+  etcd::TokenCache tokens_;
   gateway::Gateway gateway_;
   // Where v2 is served, out of our own services.
   std::unique_ptr<rpc::LocalTarget> for_v2_;
@@ -193,7 +193,6 @@ class Route {
   upstream::Target own_calls_;
   upstream::Target own_watches_;
   std::optional<v2keys::Expiry> v2_expiry_;
-  etcd::TokenCache service_list_tokens_;
   admin::Admin admin_;
   std::unique_ptr<upstream::MemberSync> member_sync_;
   std::unique_ptr<registration::Roster> roster_;

@@ -111,7 +111,7 @@ bool Gateway::is_root(std::string_view path) {
   return path == "/v3" || path == "/v3beta" || path == "/v3alpha";
 }
 
-Gateway::Gateway(env::Executor& executor, const TargetFor& target_for,
+Gateway::Gateway(env::Executor& executor, const TargetFor& target_for, etcd::TokenCache& tokens,
                  const transcode::Transcoder& transcoder, const Metrics& metrics, Limits limits,
                  const web::Cors& cors)
     : executor_(executor),
@@ -120,7 +120,7 @@ Gateway::Gateway(env::Executor& executor, const TargetFor& target_for,
       limits_(limits),
       cors_(cors) {
   for (const transcode::Route& route : transcode::RouteTable::instance().routes()) {
-    const auto target = targets_.try_emplace(route.grpc_path, executor, target_for(route), tokens_);
+    const auto target = targets_.try_emplace(route.grpc_path, executor, target_for(route), tokens);
     routes_.try_emplace(&route, route, target.first->second, metrics_);
   }
   routes_.try_emplace(&key_route(), key_route(), any_method_, metrics_);

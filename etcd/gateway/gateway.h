@@ -83,7 +83,7 @@ class Gateway {
   using TargetFor = std::function<rpc::CallTarget&(const transcode::Route& route)>;
 
   // For one loop, on which the targets live too. All that is referred to must outlive it.
-  Gateway(env::Executor& executor, const TargetFor& target_for,
+  Gateway(env::Executor& executor, const TargetFor& target_for, etcd::TokenCache& tokens,
           const transcode::Transcoder& transcoder, const Metrics& metrics, Limits limits,
           const web::Cors& cors = web::Cors::any());
 
@@ -108,7 +108,6 @@ class Gateway {
   const Metrics& metrics_;
   const Limits limits_;
   const web::Cors& cors_;
-  etcd::TokenCache tokens_;
   std::unordered_map<std::string_view, etcd::PasswordTarget> targets_;  // by gRPC path
   AnyMethod any_method_{*this};
   std::unordered_map<const transcode::Route*, RouteInfo> routes_;

@@ -51,9 +51,9 @@ std::string hexadecimal(uint64_t id) {
   return std::string(digits, std::to_chars(digits, digits + sizeof digits, id, 16).ptr);
 }
 
-Service::Service(env::Executor& executor, rpc::CallTarget& store, const Options& options,
-                 const web::Cors& cors)
-    : executor_(executor), store_(store), options_(options), cors_(cors) {}
+Service::Service(env::Executor& executor, rpc::CallTarget& store, etcd::TokenCache& tokens,
+                 const Options& options, const web::Cors& cors)
+    : executor_(executor), store_(store), options_(options), cors_(cors), tokens_(tokens) {}
 
 Service::~Service() = default;
 

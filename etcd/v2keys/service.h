@@ -39,8 +39,8 @@ class Service {
   static constexpr size_t kMaxBodyBytes = size_t{10} << 20;
 
   // For one loop, as is all that it answers. What is referred to outlives it.
-  Service(env::Executor& executor, rpc::CallTarget& store, const Options& options,
-          const web::Cors& cors);
+  Service(env::Executor& executor, rpc::CallTarget& store, etcd::TokenCache& tokens,
+          const Options& options, const web::Cors& cors);
   ~Service();
 
   static bool is_for(std::string_view path) { return path == "/v2" || path.starts_with("/v2/"); }
@@ -71,7 +71,7 @@ class Service {
   const Layout layout_{options_.prefix};
   const web::Cors& cors_;
   Feeds feeds_{store_, layout_};
-  etcd::TokenCache tokens_;
+  etcd::TokenCache& tokens_;
   uint64_t cluster_id_ = 0;  // 0: not known yet
 
   // Calls that nobody waits for.

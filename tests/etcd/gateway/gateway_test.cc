@@ -120,11 +120,11 @@ class GatewayTest : public ::testing::Test {
   metrics::Registry registry_;
   Metrics metrics_{registry_, "some_rest"};
   transcode::Transcoder transcoder_;
-  Gateway gateway_{sim_,
-                   [this](const transcode::Route&) -> rpc::CallTarget& { return target_; },
-                   transcoder_,
-                   metrics_,
-                   {.max_send_bytes = 1000, .max_receive_bytes = 1 << 20, .max_body_bytes = 2000}};
+  etcd::TokenCache tokens_;
+  Gateway gateway_{
+      sim_,     [this](const transcode::Route&) -> rpc::CallTarget& { return target_; },
+      tokens_,  transcoder_,
+      metrics_, {.max_send_bytes = 1000, .max_receive_bytes = 1 << 20, .max_body_bytes = 2000}};
   rpc::Metadata metadata_;
   std::optional<uint64_t> deadline_;
   std::string log_;

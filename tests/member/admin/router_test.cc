@@ -92,12 +92,16 @@ class RouterTest : public ::testing::Test {
   rpc::Server server_;
   rpc::LocalTarget target_{server_, sim_};
   transcode::Transcoder transcoder_;
+  etcd::TokenCache tokens_;
   gateway::Metrics gateway_metrics_{registry_, "gatehouse_member_rest"};
   web::Cors cors_{{"*"}};
-  gateway::Gateway gateway_{
-      sim_,        [this](const transcode::Route&) -> rpc::CallTarget& { return target_; },
-      transcoder_, gateway_metrics_,
-      {},          cors_};
+  gateway::Gateway gateway_{sim_,
+                            [this](const transcode::Route&) -> rpc::CallTarget& { return target_; },
+                            tokens_,
+                            transcoder_,
+                            gateway_metrics_,
+                            {},
+                            cors_};
   Metrics metrics_{registry_};
   debug::Pages pages_{{{"one", "what it shows"}}};
   Paths paths_{state_, registry_, metrics_, log::Logger()};
