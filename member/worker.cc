@@ -98,8 +98,8 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
               ? std::make_unique<v2keys::Service>(loop, local_, tokens_, *options.v2, shared.cors)
               : nullptr),
       paths_(*this, shared.registry, shared.admin_metrics, shared.logger),
-      router_(server_, gateway_.get(), v2_.get(), paths_, shared.pages, *this, loop,
-              options_.access, shared.cors) {
+      router_(server_, local_, tokens_, gateway_.get(), v2_.get(), paths_, shared.pages, *this,
+              loop, options_.access, shared.cors) {
   if (spans_) server_.trace_with(spans_->tracer());
   if (options.v2 && index == 0) {
     v2_expiry_.emplace(loop, entropy_, internal_, internal_, options.v2->prefix);

@@ -138,7 +138,7 @@ class Worker final : private admin::State {
   watch::WatchGroup watches_;
   api::WatchService watch_service_;
   rpc::LocalTarget local_;
-  etcd::TokenCache tokens_;
+  etcd::TokenCache tokens_{local_};
   rpc::LocalTarget internal_;  // calls run as root: never for a client's request
   api::LockService lock_;
   api::ElectionService election_;

@@ -120,7 +120,7 @@ class Route {
 
   // What the page shows of each member.
   std::unique_ptr<http::StreamHandler> start_member_statuses(http::ServerStream& stream) {
-    return admin_.start_member_statuses(stream);
+    return admin_.start_member_statuses(stream, tokens_);
   }
 
   // For /services and /local/services; null for other paths, and where the route has no services.
@@ -132,6 +132,7 @@ class Route {
   // The proxy is stopping: ends the Lock and Campaign calls that are still waiting after a moment.
   void end_waiting_calls();
 
+  etcd::TokenCache& tokens() { return tokens_; }
   usage::Recorder& recorder() { return recorder_; }
   upstream::Upstream& members() { return upstream_; }
 
@@ -184,7 +185,7 @@ class Route {
   // mirrors, a namespace, an order or spans, or the call lasts: a stream is to outlast its member,
   // and all of them end with the proxy.
   rpc::LocalTarget local_;
-  etcd::TokenCache tokens_;
+  etcd::TokenCache tokens_{local_};
   gateway::Gateway gateway_;
   // Where v2 is served, out of our own services.
   std::unique_ptr<rpc::LocalTarget> for_v2_;

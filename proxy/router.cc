@@ -171,7 +171,7 @@ std::unique_ptr<http::StreamHandler> Router::start_debug(http::ServerStream& str
                           return source.substr(std::min(source.find(','), source.size())) ==
                                  access.debug_source;
                         },
-                        &access.debug_tokens});
+                        &each->tokens()});
   }
   return etcd::start_debug_page(stream, loop_, process_.pages, std::move(clusters));
 }

@@ -83,7 +83,6 @@ class Router {
 
     upstream::Target members;        // without the proxy's account
     const std::string debug_source;  // what follows "loop N" in the names of its sources
-    etcd::TokenCache debug_tokens;
     std::optional<identity::CertificateUsers> certificate_users;
   };
 

@@ -140,7 +140,7 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
     const uint64_t now_ms = executor_.now_ms();
     rpc::CallOptions options = options_;
     options.deadline_ms = now_ms + kLoginTimeoutMs;
-    login_.wait(tokens_.log_in(credentials_, target_, options));
+    login_.wait(tokens_.log_in(credentials_, options));
     if (options_.deadline_ms)
       login_.give_up_after(std::max(*options_.deadline_ms, now_ms) - now_ms);
   }

@@ -23,7 +23,7 @@ namespace gatehouse::etcd {
 
 class PasswordTarget final : public rpc::CallTarget {
  public:
-  // All references outlive this object and its calls. `target` also receives the logins.
+  // All references outlive this object and its calls.
   PasswordTarget(env::Executor& executor, rpc::CallTarget& target, TokenCache& tokens)
       : executor_(executor), target_(target), tokens_(tokens) {}
 

@@ -11,7 +11,7 @@ std::string TokenCache::find(std::string_view credentials) const {
   return found == tokens_.end() ? "" : found->second;
 }
 
-std::shared_ptr<Login> TokenCache::log_in(std::string_view credentials, rpc::CallTarget& target,
+std::shared_ptr<Login> TokenCache::log_in(std::string_view credentials,
                                           const rpc::CallOptions& options) {
   const Key key = codec::sha256(credentials);
   if (auto running = logins_[key].lock()) return running;
@@ -21,7 +21,7 @@ std::shared_ptr<Login> TokenCache::log_in(std::string_view credentials, rpc::Cal
   const std::string pair = decoded.ok() && is_utf8(*decoded) ? *decoded : "";
   const size_t colon = pair.find(':');
   auto login = std::make_shared<Login>(
-      target, options, pair.substr(0, colon),
+      server_, options, pair.substr(0, colon),
       colon == std::string::npos ? "" : pair.substr(colon + 1),
       [this, key](Result<std::string>& token, rpc::Executed) { store(key, token); });
   logins_[key] = login;

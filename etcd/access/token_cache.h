@@ -2,6 +2,8 @@
 // flight. It decides nothing: members verify the token of every call. Entries are indexed by a hash
 // of the credentials, so passwords are not retained.
 //
+// An event loop has one per cluster, for all HTTP paths. Clusters must not share one.
+//
 // Thread: one executor's.
 #pragma once
 
@@ -19,13 +21,16 @@ namespace gatehouse::etcd {
 
 class TokenCache {
  public:
+  // `server` receives the logins and outlives the cache. It is the program's own gRPC server,
+  // because a proxy can name the user of a token only if it has recorded the login.
+  explicit TokenCache(rpc::CallTarget& server) : server_(server) {}
+
   // `credentials` is the base64 of "name:password". Returns "" if there is no token.
   std::string find(std::string_view credentials) const;
 
   // Starts a login, or joins the one in flight. Its result replaces the cached token. Wrong
   // credentials are Unauthenticated.
-  std::shared_ptr<Login> log_in(std::string_view credentials, rpc::CallTarget& target,
-                                const rpc::CallOptions& options);
+  std::shared_ptr<Login> log_in(std::string_view credentials, const rpc::CallOptions& options);
 
  private:
   using Key = codec::Sha256::Digest;
@@ -34,6 +39,7 @@ class TokenCache {
 
   void store(const Key& key, Result<std::string>& token);
 
+  rpc::CallTarget& server_;
   std::map<Key, std::string> tokens_;
   std::map<Key, std::weak_ptr<Login>> logins_;
 };

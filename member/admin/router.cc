@@ -60,7 +60,7 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
   if (const auto refusal = route->refusal(stream)) return answer(*refusal, web::Cors::none());
   if (gateway_ != nullptr) {
     if (path == etcd::kClusterServicesPath) {
-      return etcd::start_cluster_services(stream, executor_, local_, service_tokens_);
+      return etcd::start_cluster_services(stream, executor_, local_, tokens_);
     }
     if (gateway::Gateway::is_for(path)) return gateway_->start(stream);
     if (path == gateway::kOpenApiPath) return gateway::start_openapi(stream, cors_);
@@ -72,7 +72,7 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
   if (auto handler = usage_pages_ ? usage_pages_(stream) : nullptr) return handler;
   if (auto handler = paths_.start(stream, cors_, /*metrics_surface=*/false)) return handler;
   const etcd::DebugCluster cluster{&local_, /*addressed=*/true,
-                                   [](std::string_view) { return true; }, &debug_tokens_};
+                                   [](std::string_view) { return true; }, &tokens_};
   // Not by a call while authentication is off: a learner would refuse it.
   if (auto handler = state_.auth_enabled()
                          ? etcd::start_debug_page(stream, executor_, pages_, {cluster})

@@ -10,7 +10,6 @@
 #include "common/debug/pages.h"
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
-#include "common/rpc/local_target.h"
 #include "common/rpc/server.h"
 #include "common/web/answer.h"
 #include "common/web/browsers.h"
@@ -39,10 +38,12 @@ class Router {
  public:
   // For one loop. All that is referred to must outlive it. `gateway` is null with
   // --enable-grpc-gateway=false, `v2` without --enable-v2.
-  Router(const rpc::Server& grpc, gateway::Gateway* gateway, v2keys::Service* v2, Paths& paths,
-         debug::Pages& pages, const State& state, env::Executor& executor, const Access& access,
-         const web::Cors& cors)
+  Router(const rpc::Server& grpc, rpc::CallTarget& local, etcd::TokenCache& tokens,
+         gateway::Gateway* gateway, v2keys::Service* v2, Paths& paths, debug::Pages& pages,
+         const State& state, env::Executor& executor, const Access& access, const web::Cors& cors)
       : grpc_(grpc),
+        local_(local),
+        tokens_(tokens),
         gateway_(gateway),
         v2_(v2),
         paths_(paths),
@@ -64,6 +65,8 @@ class Router {
   bool name_would_be_lost(const http::ServerStream& stream) const;
 
   const rpc::Server& grpc_;
+  rpc::CallTarget& local_;  // calls to grpc_
+  etcd::TokenCache& tokens_;
   gateway::Gateway* const gateway_;
   v2keys::Service* const v2_;
   Paths& paths_;
@@ -73,9 +76,6 @@ class Router {
   env::Executor& executor_;
   const Access& access_;
   const web::Cors& cors_;  // of access.origins; the gateway has the same
-  etcd::TokenCache debug_tokens_;
-  rpc::LocalTarget local_{grpc_, executor_};
-  etcd::TokenCache service_tokens_;
 };
 
 }  // namespace gatehouse::admin

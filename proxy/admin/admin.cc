@@ -138,8 +138,9 @@ Admin::Admin(upstream::Upstream& upstream, DialerFor http_dialer_for,
              const std::atomic<bool>& shutting_down)
     : parts_{upstream, std::move(http_dialer_for), shutting_down} {}
 
-std::unique_ptr<http::StreamHandler> Admin::start_member_statuses(http::ServerStream& stream) {
-  return admin::start_member_statuses(stream, parts_, tokens_);
+std::unique_ptr<http::StreamHandler> Admin::start_member_statuses(http::ServerStream& stream,
+                                                                  etcd::TokenCache& tokens) {
+  return admin::start_member_statuses(stream, parts_, tokens);
 }
 
 std::unique_ptr<http::StreamHandler> Admin::start(http::ServerStream& stream) {

@@ -52,7 +52,8 @@ class Admin {
   std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream);
 
   // For a GET of ui::kMembersPath.
-  std::unique_ptr<http::StreamHandler> start_member_statuses(http::ServerStream& stream);
+  std::unique_ptr<http::StreamHandler> start_member_statuses(http::ServerStream& stream,
+                                                             etcd::TokenCache& tokens);
 
   struct Parts {
     upstream::Upstream& upstream;
@@ -62,7 +63,6 @@ class Admin {
 
  private:
   Parts parts_;
-  etcd::TokenCache tokens_;
 };
 
 }  // namespace gatehouse::admin

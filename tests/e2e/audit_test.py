@@ -1,6 +1,7 @@
 """--audit-log on the member and the proxy."""
 
 import contextlib
+import http.client
 import json
 import os
 import signal
@@ -40,6 +41,19 @@ class Audit(UsageCase):
     def setUp(self):
         super().setUp()
         self.log = self.scratch() / "audit.log"
+
+    def test_all_paths_share_one_recorded_login(self):
+        admin = self.users()
+        proxy = self.proxy(admin.etcd.endpoints, f"--audit-log={self.log}", "--enable-v2")
+        # One connection stays on one event loop. The first two pages bypass the proxy's gRPC services.
+        with contextlib.closing(http.client.HTTPConnection(proxy.endpoint, timeout=15)) as connection:
+            for line in ("GET /debug/watchers", "GET /ui/members", "GET /cluster/services", "GET /usage/top", "GET /v2/keys",
+                         "POST /v3/kv/put?key=/shared"):
+                connection.request(*line.split(), headers=basic("root"))
+                response = connection.getresponse()
+                self.assertEqual(response.status, 200, response.read())
+        logged(self.log, "/shared", user="root", result="OK")
+        self.assertEqual(len(matching(self.log, method="Auth/Authenticate")), 1)
 
     def check_every_protocol(self, server):
         log, token = self.log, login(server, "app")

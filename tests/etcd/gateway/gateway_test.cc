@@ -120,7 +120,7 @@ class GatewayTest : public ::testing::Test {
   metrics::Registry registry_;
   Metrics metrics_{registry_, "some_rest"};
   transcode::Transcoder transcoder_;
-  etcd::TokenCache tokens_;
+  etcd::TokenCache tokens_{target_};
   Gateway gateway_{
       sim_,     [this](const transcode::Route&) -> rpc::CallTarget& { return target_; },
       tokens_,  transcoder_,
