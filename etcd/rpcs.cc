@@ -216,14 +216,27 @@ constexpr Rpc kRpcs[] = {
      .rest_path = "/election/resign"},
 };
 
+constexpr Rpc kExtensionRpcs[] = {
+    {.path = "/gatehousepb.Usage/Top",
+     .permission = Permission::kRoot,
+     .repeatable = true,
+     .keys = KeysIn::kWholeStore},
+    {.path = "/gatehousepb.Usage/DiskUsage",
+     .permission = Permission::kRoot,
+     .repeatable = true,
+     .keys = KeysIn::kMessages},
+};
+
 }  // namespace
 
 std::span<const Rpc> all_rpcs() { return kRpcs; }
+std::span<const Rpc> extension_rpcs() { return kExtensionRpcs; }
 
 const Rpc* find_rpc(std::string_view path) {
   static const auto by_path = [] {
     std::unordered_map<std::string_view, const Rpc*> all;
     for (const Rpc& rpc : kRpcs) all.emplace(rpc.path, &rpc);
+    for (const Rpc& rpc : kExtensionRpcs) all.emplace(rpc.path, &rpc);
     return all;
   }();
   const auto found = by_path.find(path);

@@ -56,8 +56,10 @@ struct Rpc {
 };
 
 std::span<const Rpc> all_rpcs();
+// Those that etcd does not have. A proxy has its own handlers for them.
+std::span<const Rpc> extension_rpcs();
 
-// Null for what etcd does not have.
+// Null if the path is in neither list.
 const Rpc* find_rpc(std::string_view path);
 
 }  // namespace gatehouse::etcd

@@ -1,9 +1,8 @@
 #include "member/worker.h"
 
-#include "common/base/check.h"
 #include "common/rpc/reflection.h"
+#include "etcd/access/rpc_routes.h"
 #include "etcd/lasting_methods.h"
-#include "etcd/rpcs.h"
 #include "etcd/usage/http_audit.h"
 #include "etcd/usage/pages.h"
 #include "member/api/services.h"
@@ -116,10 +115,6 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
   // etcd has no series of these before they are used.
   lock_.add_to(services_);
   election_.add_to(services_);
-  api::add_gated(services_, gate_, server_);
-  for (const rpc::Method& method : services_.methods()) {
-    CHECK_MSG(etcd::find_rpc(method.path()) != nullptr, "a method without a permission");
-  }
   usage::add_member_service(services_, context_, *options_.usage);
   api::add_gated(services_, gate_, server_);
   rpc::add_reflection(server_);
@@ -141,6 +136,7 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
         .add("watchers", watches_.watchers())
         .add("watchers_synced", watches_.synced_watchers());
   }));
+  etcd::check_rpc_routes(server_);
 }
 
 Worker::~Worker() = default;

@@ -6,6 +6,7 @@
 #include "common/net/address.h"
 #include "common/rpc/reflection.h"
 #include "common/web/answer.h"
+#include "etcd/access/rpc_routes.h"
 #include "etcd/errors.h"
 #include "etcd/lasting_methods.h"
 #include "etcd/rpcs.h"
@@ -182,6 +183,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
         std::make_unique<upstream::MemberSync>(upstream_, options.member_sync_interval_ms);
   }
   show();
+  etcd::check_rpc_routes(server_);
 }
 
 void Route::show() {

@@ -39,7 +39,7 @@ class UsageCall : public api::Unary {
  public:
   UsageCall(rpc::ServerCall& call, api::Context& context, MemberUsage& shared)
       : Unary(call, context), shared_(shared) {
-    require(api::Access::kAdmin);
+    require(api::access_of(call.method()));
   }
 
  protected:

@@ -5,6 +5,7 @@
 
 #include "etcd/access/credentials.h"
 #include "etcd/access/http_routes.h"
+#include "etcd/access/rpc_routes.h"
 #include "etcd/rpcs.h"
 #include "tests/common/rpc/fake_stream.h"
 
@@ -49,6 +50,20 @@ TEST(Credentials, TheTokenHeaderCountsInGrpcOnly) {
       with_certificate(
           {{"content-type", "application/grpc"}, {"authorization", "a"}, {"token", "Bearer t"}}),
       Chosen(Kind::kToken, "t"));
+}
+
+TEST(RpcRoutesDeathTest, HandlersAndRowsMustMatch) {
+  rpc::Server server;
+  const auto add = [&](std::string_view service, std::string_view name) {
+    server.add({std::string(service), std::string(name)}, [](rpc::ServerCall&) { return nullptr; });
+  };
+  for (const Rpc& row : all_rpcs()) add(row.service(), row.name());
+  EXPECT_DEATH(check_rpc_routes(server), "Usage/Top");
+  for (const Rpc& row : extension_rpcs()) add(row.service(), row.name());
+  add("grpc.health.v1.Health", "Check");
+  check_rpc_routes(server);
+  add("gatehousepb.Usage", "Unlisted");
+  EXPECT_DEATH(check_rpc_routes(server), "Usage/Unlisted");
 }
 
 TEST(HttpRoutes, MatchWholeSegmentsAndTheProgram) {
