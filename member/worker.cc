@@ -4,7 +4,6 @@
 #include "etcd/access/rpc_routes.h"
 #include "etcd/lasting_methods.h"
 #include "etcd/usage/http_audit.h"
-#include "etcd/usage/pages.h"
 #include "member/api/services.h"
 #include "member/debug_pages.h"
 
@@ -120,9 +119,6 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
   rpc::add_reflection(server_);
   lasting_.watch_over(server_, etcd::is_lasting_method);
   recorder_.attach_to(server_, canonical::Purpose::kExecute);
-  router_.set_usage_pages([this](http::ServerStream& stream) {
-    return usage::start_page(stream, loop_, local_, tokens_);
-  });
 
   const std::string name = "loop " + std::to_string(index);
   sources_.push_back(shared.pages.add(
@@ -146,7 +142,8 @@ std::unique_ptr<http::StreamHandler> Worker::start(http::ServerStream& stream,
   const auto route = [&](http::ServerStream& request) { return router_.start(request, surface); };
   usage::AuditLog* const audit = options_.usage->audit.get();
   if (audit == nullptr) return route(stream);
-  return usage::start_audited(stream, *audit, etcd::ServedBy::kMember, &recorder_, route);
+  return usage::start_audited(stream, *audit, router_.table().find(web::path_of(stream.request())),
+                              &recorder_, route);
 }
 
 std::vector<admin::Alarm> Worker::alarms() const {

@@ -11,7 +11,6 @@
 #include "etcd/lasting_methods.h"
 #include "etcd/rpcs.h"
 #include "etcd/services/handler.h"
-#include "etcd/usage/pages.h"
 #include "proxy/dns/service_list.h"
 #include "proxy/key_space/confined.h"
 #include "proxy/local_services/api.h"
@@ -138,12 +137,11 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
           }()),
       own_calls_(upstream_, {.repeat = upstream::Repeat::kNever, .own = true}),
       own_watches_(upstream_, {.stream = true, .repeat = upstream::Repeat::kNever, .own = true}),
-      admin_(
-          upstream_,
-          [this](const std::string& address) -> net::Dialer& {
-            return dialer_for(address, http_tls_);
-          },
-          shared.process.shutting_down) {
+      admin_{upstream_,
+             [this](const std::string& address) -> net::Dialer& {
+               return dialer_for(address, http_tls_);
+             },
+             shared.process.shutting_down} {
   if (tracer != nullptr) server_.trace_with(*tracer);
   if (!options.key_namespace.empty()) {
     key_space_.emplace(options.key_namespace);
@@ -273,35 +271,21 @@ Result<net::Address> Route::listen_for_dns(const net::Address& address, dns::Zon
 std::unique_ptr<http::StreamHandler> Route::start_call(http::ServerStream& stream) {
   return server_.start(stream, loop_);
 }
-std::unique_ptr<http::StreamHandler> Route::start_rest(http::ServerStream& stream) {
-  if (gateway::Gateway::is_for(web::path_of(stream.request()))) return gateway_.start(stream);
-  if (v2_) return v2_->start(stream);
-  return web::answer_now(stream, web::text_error(404, "404 page not found"));
+std::unique_ptr<http::StreamHandler> Route::start_cluster_services(http::ServerStream& stream) {
+  if (!options_.local_services) return etcd::start_cluster_services(stream, loop_, local_, tokens_);
+  return etcd::start_cluster_services(stream, loop_, local_, tokens_, options_.service_prefix,
+                                      options_.local_services->services.domain);
 }
-std::unique_ptr<http::StreamHandler> Route::start_services(http::ServerStream& stream) {
-  const std::string_view path = web::path_of(stream.request());
-  etcd::TokenCache& tokens = tokens_;
-  if (!options_.local_services) {
-    if (path != etcd::kClusterServicesPath) return nullptr;
-    return etcd::start_cluster_services(stream, loop_, local_, tokens);
-  }
-  const std::string& prefix = options_.service_prefix;
-  const std::string& domain = options_.local_services->services.domain;
-  if (path == etcd::kClusterServicesPath) {
-    return etcd::start_cluster_services(stream, loop_, local_, tokens, prefix, domain);
-  }
-  if (path == "/services" && stream.request().method == "GET") {
-    return dns::start_service_list(stream, loop_, local_, tokens, prefix, domain);
-  }
-  if (!local_services::is_api_path(path)) return nullptr;
+std::unique_ptr<http::StreamHandler> Route::start_service_list(http::ServerStream& stream) {
+  if (!options_.local_services) return nullptr;
+  return dns::start_service_list(stream, loop_, local_, tokens_, options_.service_prefix,
+                                 options_.local_services->services.domain);
+}
+std::unique_ptr<http::StreamHandler> Route::start_local_services(http::ServerStream& stream) {
+  if (!options_.local_services) return nullptr;
   return local_services::start_api(
-      stream, {loop_, local_, tokens, *shared_.process.catalog, prefix, domain});
-}
-std::unique_ptr<http::StreamHandler> Route::start_plain(http::ServerStream& stream) {
-  return admin_.start(stream);
-}
-std::unique_ptr<http::StreamHandler> Route::start_usage(http::ServerStream& stream) {
-  return usage::start_page(stream, loop_, local_, tokens_);
+      stream, {loop_, local_, tokens_, *shared_.process.catalog, options_.service_prefix,
+               options_.local_services->services.domain});
 }
 
 net::Dialer& Route::dialer_for(const std::string& address, net::TcpDialer& over_tls) {

@@ -112,26 +112,20 @@ class Route {
   Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options, trace::Tracer* tracer,
         rpc::LastingCalls& lasting);
 
-  // For gRPC's requests, and for those of the gateway and of the v2 API.
+  // For gRPC's requests.
   std::unique_ptr<http::StreamHandler> start_call(http::ServerStream& stream);
-  std::unique_ptr<http::StreamHandler> start_rest(http::ServerStream& stream);
-  // For others; null when the path is none that a member is needed for.
-  std::unique_ptr<http::StreamHandler> start_plain(http::ServerStream& stream);
-
-  // What the page shows of each member.
-  std::unique_ptr<http::StreamHandler> start_member_statuses(http::ServerStream& stream) {
-    return admin_.start_member_statuses(stream, tokens_);
-  }
-
-  // For /services and /local/services; null for other paths, and where the route has no services.
-  std::unique_ptr<http::StreamHandler> start_services(http::ServerStream& stream);
-
-  // For /usage/top and /usage/du; null for other paths.
-  std::unique_ptr<http::StreamHandler> start_usage(http::ServerStream& stream);
+  // Handlers for the table in router.cc. The last two return null if the route has no services.
+  std::unique_ptr<http::StreamHandler> start_cluster_services(http::ServerStream& stream);
+  std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream);
+  std::unique_ptr<http::StreamHandler> start_local_services(http::ServerStream& stream);
 
   // The proxy is stopping: ends the Lock and Campaign calls that are still waiting after a moment.
   void end_waiting_calls();
 
+  gateway::Gateway& rest() { return gateway_; }
+  v2keys::Service* v2() { return v2_.get(); }  // null without --enable-v2
+  const admin::Context& admin_context() const { return admin_; }
+  rpc::CallTarget& local() { return local_; }
   etcd::TokenCache& tokens() { return tokens_; }
   usage::Recorder& recorder() { return recorder_; }
   upstream::Upstream& members() { return upstream_; }
@@ -194,7 +188,7 @@ class Route {
   upstream::Target own_calls_;
   upstream::Target own_watches_;
   std::optional<v2keys::Expiry> v2_expiry_;
-  admin::Admin admin_;
+  const admin::Context admin_;
   std::unique_ptr<upstream::MemberSync> member_sync_;
   std::unique_ptr<registration::Roster> roster_;
   std::unique_ptr<registration::Registration> registration_;

@@ -6,7 +6,6 @@
 #include "common/web/answer.h"
 #include "common/web/compression.h"
 #include "etcd/access/debug_access.h"
-#include "etcd/access/http_routes.h"
 #include "etcd/gateway/gateway.h"
 #include "etcd/gateway/openapi.h"
 #include "etcd/lasting_methods.h"
@@ -14,8 +13,10 @@
 #include "etcd/ui/members.h"
 #include "etcd/ui/page.h"
 #include "etcd/usage/http_audit.h"
+#include "etcd/usage/pages.h"
 #include "etcd/v2keys/service.h"
 #include "proxy/admin/admin.h"
+#include "proxy/admin/members_page.h"
 #include "proxy/options/options.h"
 
 namespace gatehouse::proxy {
@@ -65,6 +66,71 @@ Router::Router(loop::EventLoop& loop, size_t index, Process& process, const Rout
   lasting_.watch_over(own_, etcd::is_lasting_method);
 }
 
+Router::Table Router::make_table() {
+  using enum etcd::HttpMethods;
+  using enum etcd::HttpPermission;
+  const auto ask_members = [](auto handler) {
+    return
+        [handler](auto& stream, Route* route) { return handler(stream, route->admin_context()); };
+  };
+  return {
+      {{{"/v3/*", "/v3beta/*", "/v3alpha/*"},
+        kAny,
+        kAsCaller,
+        {.rate_limited = true, .gateway = true}},
+       [](auto& stream, Route* route) { return route->rest().start(stream); }},
+      {{{"/v3", "/v3beta", "/v3alpha"}, kAny, kAsCaller, {.without_cluster = true}},
+       [](auto& stream, Route*) { return etcd::redirect_to_subtree(stream, web::Cors::any()); }},
+      {{{"/v2", "/v2/*"}, kAny, kAsCaller, {.rate_limited = true}},
+       [](auto& stream, Route* route) {
+         return route->v2() ? route->v2()->start(stream) : nullptr;
+       }},
+      {{{gateway::kOpenApiPath}, kGetOrHead, kPublic},
+       [](auto& stream, Route*) { return gateway::start_openapi(stream, web::Cors::any()); }},
+      {{{"/health", "/proxy/health"}, kGet, kPublic, {.metrics_port = true}},
+       ask_members(admin::start_members_health)},
+      {{{"/livez", "/livez/serving"},
+        kGet,
+        kPublic,
+        {.metrics_port = true, .without_cluster = true}},
+       [](auto& stream, Route*) { return admin::start_livez(stream); }},
+      {{{"/readyz", "/readyz/linearizable_read"}, kGet, kPublic, {.metrics_port = true}},
+       ask_members(admin::start_readyz)},
+      {{{"/version"}, kGet, kPublic, {.metrics_port = true}}, ask_members(admin::start_fetch)},
+      // A member's metrics, as in etcd's proxy.
+      {{{"/metrics"}, kAny, kPublic, {.metrics_port = true}}, ask_members(admin::start_fetch)},
+      {{{"/proxy/metrics"}, kAny, kPublic, {.metrics_port = true, .without_cluster = true}},
+       [this](auto& stream, Route*) {
+         return web::answer_now(stream, {.content_type = metrics::kTextContentType,
+                                         .body = process_.registry.serialize()});
+       }},
+      {{{"/usage/top", "/usage/du"}, kGet, kAsCaller, {.no_cors = true}},
+       [this](auto& stream, Route* route) {
+         return usage::start_page(stream, loop_, route->local(), route->tokens());
+       }},
+      {{{"/cluster/services"}, kGet, kAsCaller, {.no_cors = true}},
+       [](auto& stream, Route* route) { return route->start_cluster_services(stream); }},
+      {{{"/services"}, kGetOr404, kAsCaller},
+       [](auto& stream, Route* route) { return route->start_service_list(stream); }},
+      {{{"/local/services", "/local/services/*"}, kAny, kLocalAsCaller, {.json_errors = true}},
+       [](auto& stream, Route* route) { return route->start_local_services(stream); }},
+      // Scripts of other origins may not read the page.
+      {{ui::page_paths(), kGetOr404, kPublic},
+       [](auto& stream, Route*) {
+         return web::answer_now(stream, ui::page(ui::Role::kProxy), web::Cors::none());
+       }},
+      {{{ui::kMembersPath}, kGetOr404, kAsCaller},
+       [](auto& stream, Route* route) {
+         return admin::start_member_statuses(stream, route->admin_context(), route->tokens());
+       }},
+      {{{"/debug", "/debug/*"},
+        kAny,
+        kLocalAsCaller,
+        {.metrics_port = true, .without_cluster = true, .audit_reads = true}},
+       [this](auto& stream, Route* route) { return start_debug(stream, route); }},
+  };
+}
+
 void Router::begin_registration(const std::string& inherited) {
   if (others_ != nullptr) others_->begin_registration(inherited);
 }
@@ -94,7 +160,8 @@ std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream,
   if (!process_.audit) return start_unaudited(stream, entrance);
   Route* const route = route_for(stream.request(), entrance);
   return usage::start_audited(
-      stream, *process_.audit, etcd::ServedBy::kProxy, route ? &route->recorder() : nullptr,
+      stream, *process_.audit, table_.find(web::path_of(stream.request())),
+      route ? &route->recorder() : nullptr,
       [&](http::ServerStream& request) { return start_unaudited(request, entrance); });
 }
 
@@ -109,55 +176,36 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
                                                       const Entrance& entrance) {
   const http::RequestHead& head = stream.request();
   const bool grpc = !entrance.admin && rpc::Server::is_grpc(head);
-  const bool rest =
-      !entrance.admin && !grpc &&
-      (gateway::Gateway::is_for(web::path_of(head)) || v2keys::Service::is_for(web::path_of(head)));
+  const Table::Row* const row = grpc ? nullptr : table_.find(web::path_of(head));
+  const bool served = row != nullptr && (!entrance.admin || row->options.metrics_port);
   // Who watches over the proxy is not refused: the plain paths are not counted.
-  if (process_.client_limits && (grpc || rest) &&
+  if (process_.client_limits && (grpc || (served && row->options.rate_limited)) &&
       !process_.client_limits->admit_request(stream.peer(), loop_.now_us())) {
     return refuse_in_excess(stream);
   }
-  if (!grpc && !entrance.admin) {
-    if (const auto refusal = process_.browsers.refuse_host(stream)) {
-      return web::answer_now(stream, *refusal, web::Cors::none());
-    }
-  }
-  if (!grpc && head.method == "OPTIONS") {
-    web::Answer answer;
-    answer.content_type = "";
-    return web::answer_now(stream, answer);
-  }
-  if (!grpc) {
-    if (const auto refusal = process_.browsers.refuse_origin(head)) {
-      return web::answer_now(stream, *refusal, web::Cors::none());
-    }
-    const std::string_view path = web::path_of(head);
-    if (const auto clean = web::redirect_to_clean_path(head))
-      return web::answer_now(stream, *clean);
-    if (!entrance.admin && gateway::Gateway::is_root(path)) {
-      return web::answer_now(stream, web::redirect(head, std::string(path) + '/'));
-    }
-  }
   Route* const route = route_for(head, entrance);
-  if (!grpc) {
-    const etcd::HttpRoute* const known =
-        etcd::find_http_route(etcd::ServedBy::kProxy, web::path_of(head));
-    if (known == nullptr) {
-      if (route == nullptr) return refuse_host(stream, grpc);
-      return web::answer_now(stream, web::text_error(404, "404 page not found"));
-    }
-    if (const auto refusal = known->refusal(stream)) {
-      return web::answer_now(stream, *refusal, web::Cors::none());
-    }
-    if (known->permission == etcd::HttpPermission::kPublic) {
-      return start_plain(stream, entrance, route);
-    }
+  if (grpc) {
+    if (route == nullptr) return refuse_host(stream, grpc);
+    return as_caller(stream, route, [&](auto& request) { return route->start_call(request); });
   }
-  return as_caller(stream, route, [&](http::ServerStream& request) {
-    if (!grpc && !rest) return start_plain(request, entrance, route);
+  if (const auto refusal = entrance.admin ? std::nullopt : process_.browsers.refuse_host(stream)) {
+    return web::answer_now(stream, *refusal, web::Cors::none());
+  }
+  if (head.method == "OPTIONS") return web::answer_now(stream, {.content_type = ""});
+  if (const auto refusal = process_.browsers.refuse_origin(head)) {
+    return web::answer_now(stream, *refusal, web::Cors::none());
+  }
+  if (const auto clean = web::redirect_to_clean_path(head)) return web::answer_now(stream, *clean);
+  const auto serve = [&](http::ServerStream& request) {
+    if (served && (route != nullptr || row->options.without_cluster)) {
+      if (auto handler = row->start(request, web::Cors::any(), route)) return handler;
+    }
     if (route == nullptr) return refuse_host(request, grpc);
-    return grpc ? route->start_call(request) : route->start_rest(request);
-  });
+    return web::answer_now(request, web::text_error(404, "404 page not found"));
+  };
+  if (row == nullptr || row->permission == etcd::HttpPermission::kPublic) return serve(stream);
+  if (auto refusal = row->refuse(stream)) return refusal;
+  return as_caller(stream, route, serve);
 }
 
 std::unique_ptr<http::StreamHandler> Router::start_debug(http::ServerStream& stream,
@@ -174,31 +222,6 @@ std::unique_ptr<http::StreamHandler> Router::start_debug(http::ServerStream& str
                         &each->tokens()});
   }
   return etcd::start_debug_page(stream, loop_, process_.pages, std::move(clusters));
-}
-
-std::unique_ptr<http::StreamHandler> Router::start_plain(http::ServerStream& stream,
-                                                         const Entrance& entrance, Route* route) {
-  const http::RequestHead& head = stream.request();
-  if (auto handler = admin::start_own(stream, process_.registry)) return handler;
-  if (auto handler = start_debug(stream, route)) return handler;
-  if (route == nullptr) return refuse_host(stream, /*grpc=*/false);
-  if (!entrance.admin && web::path_of(head) == gateway::kOpenApiPath) {
-    return gateway::start_openapi(stream, web::Cors::any());
-  }
-  // Not on the plain surface, where the page would find no gateway to ask. Scripts of other origins
-  // have no business with it.
-  if (!entrance.admin && head.method == "GET" && ui::is_page(web::path_of(head))) {
-    return web::answer_now(stream, ui::page(ui::Role::kProxy), web::Cors::none());
-  }
-  if (!entrance.admin && head.method == "GET" && web::path_of(head) == ui::kMembersPath) {
-    return route->start_member_statuses(stream);
-  }
-  if (!entrance.admin) {
-    if (auto handler = route->start_services(stream)) return handler;
-    if (auto handler = route->start_usage(stream)) return handler;
-  }
-  if (auto handler = route->start_plain(stream)) return handler;
-  return web::answer_now(stream, web::text_error(404, "404 page not found"));
 }
 
 Route* Router::route_for(const http::RequestHead& head, const Entrance& entrance) const {

@@ -28,6 +28,7 @@
 #include "common/otlp/exporter.h"
 #include "common/rpc/lasting_calls.h"
 #include "common/rpc/server.h"
+#include "etcd/access/http_routes.h"
 #include "proxy/identity/certificate_users.h"
 #include "proxy/process.h"
 #include "proxy/route.h"
@@ -86,6 +87,10 @@ class Router {
     std::optional<identity::CertificateUsers> certificate_users;
   };
 
+  // The route is null only for rows that are served `without_cluster`.
+  using Table = etcd::HttpRoutes<Route*>;
+  Table make_table();
+
   std::unique_ptr<http::StreamHandler> dispatch(http::ServerStream& stream,
                                                 const Entrance& entrance);
 
@@ -93,8 +98,6 @@ class Router {
   template <typename Start>
   std::unique_ptr<http::StreamHandler> as_caller(http::ServerStream& stream, const Route* route,
                                                  const Start& start);
-  std::unique_ptr<http::StreamHandler> start_plain(http::ServerStream& stream,
-                                                   const Entrance& entrance, Route* route);
   std::unique_ptr<http::StreamHandler> start_debug(http::ServerStream& stream, const Route* route);
   std::unique_ptr<http::StreamHandler> start_unaudited(http::ServerStream& stream,
                                                        const Entrance& entrance);
@@ -114,6 +117,7 @@ class Router {
   Route* others_ = nullptr;
   rpc::Server own_;  // what is asked of the process, when there is no route
   const metrics::Counter unrouted_;
+  const Table table_ = make_table();
 };
 
 }  // namespace gatehouse::proxy

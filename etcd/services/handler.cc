@@ -66,7 +66,6 @@ std::unique_ptr<http::StreamHandler> start_cluster_services(http::ServerStream& 
                                                             rpc::CallTarget& target,
                                                             TokenCache& tokens, std::string prefix,
                                                             std::string domain) {
-  if (stream.request().method != "GET") return web::only_get(stream, web::Cors::none());
   ServiceFilter filter{.domain = std::move(domain)};
   for (const auto& [name, value] : web::query_pairs(web::query_of(stream.request()))) {
     if (name == "prefix") {

@@ -6,7 +6,6 @@
 
 #include <memory>
 #include <string>
-#include <string_view>
 
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
@@ -14,8 +13,6 @@
 #include "etcd/access/http_caller.h"
 
 namespace gatehouse::etcd {
-
-inline constexpr std::string_view kClusterServicesPath = "/cluster/services";
 
 // The executor, the target and the tokens outlive the stream.
 std::unique_ptr<http::StreamHandler> start_cluster_services(

@@ -50,11 +50,6 @@ web::Answer make_page(std::string_view role) {
 
 }  // namespace
 
-bool is_page(std::string_view path) {
-  return path == "/ui" || path == "/ui/" || path == "/ui/cluster" || path == "/ui/services" ||
-         path == "/ui/keys" || path == "/ui/usage" || path == "/ui/proxy";
-}
-
 const web::Answer& page(Role role) {
   static const web::Answer member = make_page("member");
   static const web::Answer proxy = make_page("proxy");

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <string_view>
+#include <vector>
 
 #include "common/web/answer.h"
 
@@ -15,8 +16,10 @@ namespace gatehouse::ui {
 
 enum class Role : uint8_t { kMember, kProxy };
 
-// Whether the path (without its query) is /ui or one of its views, which all serve the same page.
-bool is_page(std::string_view path);
+// /ui and its views, which all serve the same page.
+inline std::vector<std::string_view> page_paths() {
+  return {"/ui", "/ui/", "/ui/cluster", "/ui/services", "/ui/keys", "/ui/usage", "/ui/proxy"};
+}
 
 // The page with its headers. Content-Security-Policy lets nothing run but the page's own script, by
 // its hash, and nothing be asked but the port it came from; what is stored under a key cannot

@@ -7,7 +7,6 @@
 #include "common/rpc/wire.h"
 #include "common/web/answer.h"
 #include "etcd/access/credentials.h"
-#include "etcd/gateway/gateway.h"
 #include "etcd/usage/audit_entry.h"
 
 namespace gatehouse::usage {
@@ -24,14 +23,21 @@ std::string basic_user(std::string_view credentials) {
   return colon == std::string::npos ? "" : pair->substr(0, colon);
 }
 
+bool is_always_logged(const etcd::HttpRoute& row, std::string_view method, const AuditLog& log) {
+  if (row.options.gateway || row.permission == etcd::HttpPermission::kPublic) return false;
+  if (method == "GET" || method == "HEAD") return log.includes_reads() || row.options.audit_reads;
+  return method != "OPTIONS";
+}
+
 class AuditedStream final : public web::StreamDecorator {
  public:
-  AuditedStream(http::ServerStream& stream, AuditLog& log, etcd::ServedBy program,
+  AuditedStream(http::ServerStream& stream, AuditLog& log, const etcd::HttpRoute* row,
                 Recorder* recorder, const web::StartHandler& start)
       : StreamDecorator(stream),
         client_(stream),
         log_(log),
-        program_(program),
+        becomes_call_(row == nullptr || row->options.gateway),
+        always_logged_(row != nullptr && is_always_logged(*row, stream.request().method, log)),
         recorder_(recorder) {
     start_handler(start);
     routed_ = true;
@@ -39,7 +45,7 @@ class AuditedStream final : public web::StreamDecorator {
   ~AuditedStream() override { destroy_handler(); }
 
   void on_abort(const http::Abort& why) override {
-    if (!std::exchange(answered_, true) && !becomes_call() && is_always_logged()) write("Canceled");
+    if (!std::exchange(answered_, true) && always_logged_) write("Canceled");
     StreamDecorator::on_abort(why);
   }
   void send_head(int status, const http::Headers& headers) override {
@@ -49,23 +55,9 @@ class AuditedStream final : public web::StreamDecorator {
   void give_body(std::string&& bytes) override { client_.give_body(std::move(bytes)); }
 
  private:
-  // Decided by the path, because a client can put gRPC's content type on any request.
-  bool becomes_call() const {
-    const std::string_view path = web::path_of(request());
-    return gateway::Gateway::is_for(path) || etcd::find_http_route(program_, path) == nullptr;
-  }
-
-  bool is_always_logged() const {
-    const http::RequestHead& head = request();
-    const etcd::HttpRoute& route = *etcd::find_http_route(program_, web::path_of(head));
-    if (route.permission == etcd::HttpPermission::kPublic || head.method == "OPTIONS") return false;
-    return log_.includes_reads() || route.path == "/debug" ||
-           (head.method != "GET" && head.method != "HEAD");
-  }
-
   void on_answer(int status, const http::Headers& headers) {
-    if (!becomes_call()) {
-      if (is_http_refusal(status) || is_always_logged()) write(std::to_string(status));
+    if (!becomes_call_) {
+      if (is_http_refusal(status) || always_logged_) write(std::to_string(status));
       return;
     }
     // Routers refuse a request before there is a handler. Later answers are the Recorder's to log.
@@ -96,7 +88,9 @@ class AuditedStream final : public web::StreamDecorator {
 
   http::ServerStream& client_;
   AuditLog& log_;
-  const etcd::ServedBy program_;
+  // Decided by the path, because a client can put gRPC's content type on any request.
+  const bool becomes_call_;
+  const bool always_logged_;
   Recorder* const recorder_;
   bool answered_ = false;
   bool routed_ = false;
@@ -105,9 +99,9 @@ class AuditedStream final : public web::StreamDecorator {
 }  // namespace
 
 std::unique_ptr<http::StreamHandler> start_audited(http::ServerStream& stream, AuditLog& log,
-                                                   etcd::ServedBy program, Recorder* recorder,
+                                                   const etcd::HttpRoute* row, Recorder* recorder,
                                                    const web::StartHandler& start) {
-  return std::make_unique<AuditedStream>(stream, log, program, recorder, start);
+  return std::make_unique<AuditedStream>(stream, log, row, recorder, start);
 }
 
 }  // namespace gatehouse::usage

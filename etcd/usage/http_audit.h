@@ -14,9 +14,9 @@
 namespace gatehouse::usage {
 
 // Starts the request with `start` and logs its result. `recorder` names the user and the route; it
-// is null for a request without a route.
+// is null for a request without a route. `row` is that of the request's path, or null.
 std::unique_ptr<http::StreamHandler> start_audited(http::ServerStream& stream, AuditLog& log,
-                                                   etcd::ServedBy program, Recorder* recorder,
+                                                   const etcd::HttpRoute* row, Recorder* recorder,
                                                    const web::StartHandler& start);
 
 }  // namespace gatehouse::usage

@@ -91,10 +91,7 @@ class ReportPage final : public http::StreamHandler {
 
 std::unique_ptr<http::StreamHandler> start_page(http::ServerStream& stream, env::Executor& executor,
                                                 rpc::CallTarget& server, etcd::TokenCache& tokens) {
-  const std::string_view path = web::path_of(stream.request());
-  const bool top = path == "/usage/top";
-  if (!top && path != "/usage/du") return nullptr;
-  if (stream.request().method != "GET") return web::only_get(stream, web::Cors::none());
+  const bool top = web::path_of(stream.request()) == "/usage/top";
   auto page = std::make_unique<ReportPage>(stream, executor, server, tokens,
                                            top ? kTopPageTimeoutMs : kDiskPageTimeoutMs);
   if (top) {

@@ -9,7 +9,7 @@
 
 namespace gatehouse::usage {
 
-// Null for other paths. `server` has the Usage and Auth services. All arguments outlive the result.
+// For a GET of either path. `server` has the Usage service. All arguments outlive the result.
 std::unique_ptr<http::StreamHandler> start_page(http::ServerStream& stream, env::Executor& executor,
                                                 rpc::CallTarget& server, etcd::TokenCache& tokens);
 

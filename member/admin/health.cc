@@ -234,10 +234,9 @@ std::unique_ptr<http::StreamHandler> start_health(HealthContext context) {
   return std::make_unique<Health>(context);
 }
 
-bool is_check(std::string_view path) { return !asked_by(path).type.empty(); }
-
-std::unique_ptr<http::StreamHandler> start_checks(HealthContext context, std::string_view path) {
-  CHECK(is_check(path));
+std::unique_ptr<http::StreamHandler> start_checks(HealthContext context) {
+  const std::string_view path = web::path_of(context.stream.request());
+  CHECK(!asked_by(path).type.empty());
   return std::make_unique<Checks>(context, path);
 }
 

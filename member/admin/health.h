@@ -2,7 +2,6 @@
 #pragma once
 
 #include <memory>
-#include <string_view>
 
 #include "common/http/exchange.h"
 #include "common/log/log.h"
@@ -31,8 +30,7 @@ std::unique_ptr<http::StreamHandler> start_health(HealthContext context);
 //   /readyz  data_corruption, serializable_read, linearizable_read, non_learner
 //
 // ?exclude=<check> leaves one out (of the two roots), ?verbose lists them. 200 or 503.
-bool is_check(std::string_view path);
-// For paths that are checks.
-std::unique_ptr<http::StreamHandler> start_checks(HealthContext context, std::string_view path);
+// Aborts for any other path.
+std::unique_ptr<http::StreamHandler> start_checks(HealthContext context);
 
 }  // namespace gatehouse::admin

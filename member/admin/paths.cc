@@ -10,10 +10,6 @@
 #include <utility>
 
 #include "etcd/transcode/envelope.h"
-#include "etcd/ui/members.h"
-#include "etcd/ui/page.h"
-#include "member/admin/health.h"
-#include "member/admin/members_page.h"
 
 namespace gatehouse::admin {
 
@@ -57,30 +53,6 @@ std::string memory_statistics() {
 }
 
 }  // namespace
-
-std::unique_ptr<http::StreamHandler> Paths::start(http::ServerStream& stream, const web::Cors& cors,
-                                                  bool metrics_surface) {
-  const http::RequestHead& head = stream.request();
-  const std::string_view path = web::path_of(head);
-  if (path == "/metrics") return web::answer_now(stream, metrics_answer(), cors);
-
-  const bool health = path == "/health";
-  const bool check = is_check(path);
-  const bool version = path == "/version" && !metrics_surface;
-  const bool variables = path == "/debug/vars" && !metrics_surface;
-  const bool page = ui::is_page(path) && !metrics_surface;
-  const bool members = path == ui::kMembersPath && !metrics_surface;
-  if (!health && !check && !version && !variables && !page && !members) return nullptr;
-  if (head.method != "GET") return web::only_get(stream, cors);
-
-  // Scripts of other origins have no business with it, whatever --cors lets them read.
-  if (page) return web::answer_now(stream, ui::page(ui::Role::kMember), web::Cors::none());
-  if (members) return start_member_statuses(stream, state_);
-  if (version) return web::answer_now(stream, version_answer(), cors);
-  if (variables) return web::answer_now(stream, debug_variables_answer(), cors);
-  const HealthContext context{stream, state_, metrics_, cors, logger_};
-  return health ? start_health(context) : start_checks(context, path);
-}
 
 web::Answer Paths::metrics_answer() const {
   web::Answer answer;

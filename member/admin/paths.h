@@ -4,17 +4,15 @@
 //   /metrics                   Prometheus text, gzip where it is accepted; any method
 //   /version                   {"etcdserver":…,"etcdcluster":…,"storage":…}
 //   /debug/vars                {"cmdline":…,"memstats":…} and what the State adds
-//   /ui                        a page to look at it all (etcd/ui)
-//   /ui/members                what it shows of each member
 #pragma once
 
-#include <memory>
 #include <utility>
 
 #include "common/http/exchange.h"
 #include "common/log/log.h"
 #include "common/metrics/metrics.h"
 #include "common/web/answer.h"
+#include "member/admin/health.h"
 #include "member/admin/metrics.h"
 #include "member/admin/state.h"
 
@@ -27,16 +25,14 @@ class Paths {
         log::Logger logger)
       : state_(state), registry_(registry), metrics_(metrics), logger_(std::move(logger)) {}
 
-  // `metrics_surface`: of --listen-metrics-urls, which has metrics and health only. Null when the
-  // path is none of ours.
-  std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream, const web::Cors& cors,
-                                             bool metrics_surface);
-
- private:
+  HealthContext health(http::ServerStream& stream, const web::Cors& cors) const {
+    return {stream, state_, metrics_, cors, logger_};
+  }
   web::Answer metrics_answer() const;
   web::Answer version_answer() const;
   web::Answer debug_variables_answer() const;
 
+ private:
   State& state_;
   const metrics::Registry& registry_;
   const Metrics& metrics_;

@@ -1,16 +1,70 @@
 #include "member/admin/router.h"
 
-#include <algorithm>
 #include <string>
 #include <string_view>
 
 #include "common/web/compression.h"
 #include "etcd/access/debug_access.h"
-#include "etcd/access/http_routes.h"
 #include "etcd/gateway/openapi.h"
 #include "etcd/services/handler.h"
+#include "etcd/ui/members.h"
+#include "etcd/ui/page.h"
+#include "etcd/usage/pages.h"
+#include "member/admin/members_page.h"
 
 namespace gatehouse::admin {
+
+Router::Table Router::make_table() {
+  using enum etcd::HttpMethods;
+  using enum etcd::HttpPermission;
+  const bool no_rest = gateway_ == nullptr;
+  const auto answer = [this](web::Answer (Paths::*make)() const) {
+    return [this, make](auto& stream, auto& cors) {
+      return web::answer_now(stream, (paths_.*make)(), cors);
+    };
+  };
+  return {
+      {{{"/v3/*", "/v3beta/*", "/v3alpha/*"},
+        kAny,
+        kAsCaller,
+        {.disabled = no_rest, .gateway = true}},
+       [this](auto& stream, auto&) { return gateway_->start(stream); }},
+      {{{"/v3", "/v3beta", "/v3alpha"}, kAny, kAsCaller, {.disabled = no_rest}},
+       etcd::redirect_to_subtree},
+      {{{"/v2", "/v2/*"}, kAny, kAsCaller, {.disabled = v2_ == nullptr}},
+       [this](auto& stream, auto&) { return v2_->start(stream); }},
+      {{{gateway::kOpenApiPath}, kGetOrHead, kPublic, {.disabled = no_rest}},
+       gateway::start_openapi},
+      {{{"/health"}, kGet, kPublic, {.metrics_port = true}},
+       [this](auto& stream, auto& cors) { return start_health(paths_.health(stream, cors)); }},
+      {{{"/livez", "/livez/serializable_read", "/readyz", "/readyz/data_corruption",
+         "/readyz/serializable_read", "/readyz/linearizable_read", "/readyz/non_learner"},
+        kGet,
+        kPublic,
+        {.metrics_port = true}},
+       [this](auto& stream, auto& cors) { return start_checks(paths_.health(stream, cors)); }},
+      {{{"/metrics"}, kAny, kPublic, {.metrics_port = true}}, answer(&Paths::metrics_answer)},
+      {{{"/version"}, kGet, kPublic}, answer(&Paths::version_answer)},
+      {{{"/usage/top", "/usage/du"}, kGet, kAsCaller, {.no_cors = true}},
+       [this](auto& stream, auto&) {
+         return usage::start_page(stream, executor_, local_, tokens_);
+       }},
+      {{{"/cluster/services"}, kGet, kAsCaller, {.disabled = no_rest, .no_cors = true}},
+       [this](auto& stream, auto&) {
+         return etcd::start_cluster_services(stream, executor_, local_, tokens_);
+       }},
+      // Scripts of other origins may not read the page, whatever --cors allows.
+      {{ui::page_paths(), kGet, kPublic},
+       [](auto& stream, auto&) {
+         return web::answer_now(stream, ui::page(ui::Role::kMember), web::Cors::none());
+       }},
+      {{{ui::kMembersPath}, kGet, kAsCaller},
+       [this](auto& stream, auto&) { return start_member_statuses(stream, state_); }},
+      {{{"/debug/vars"}, kGet, kPublic}, answer(&Paths::debug_variables_answer)},
+      {{{"/debug", "/debug/*"}, kAny, kLocalAsCaller, {.audit_reads = true}},
+       [this](auto& stream, auto&) { return start_debug(stream); }},
+  };
+}
 
 std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream, Surface surface) {
   if (rpc::Server::is_grpc(stream.request())) return dispatch(stream, surface);
@@ -23,26 +77,24 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
   const auto answer = [&](const web::Answer& with, const web::Cors& cors) {
     return web::answer_now(stream, with, cors);
   };
-  const auto not_found = [] { return web::text_error(404, "404 page not found"); };
-  const std::string_view path = web::path_of(head);
-  if (surface == Surface::kMetrics) {
-    if (const auto clean = web::redirect_to_clean_path(head))
-      return answer(*clean, web::Cors::none());
-    const etcd::HttpRoute* const route = etcd::find_http_route(etcd::ServedBy::kMember, path);
-    if (route == nullptr || route->permission != etcd::HttpPermission::kPublic) {
-      return answer(not_found(), web::Cors::none());
-    }
-    if (auto handler = paths_.start(stream, web::Cors::none(), /*metrics_surface=*/true)) return handler;
-    return answer(not_found(), web::Cors::none());
-  }
   if (surface == Surface::kGrpcOnly ||
       (surface == Surface::kAll && rpc::Server::is_grpc(head))) {
     return grpc_.start(stream, executor_);
   }
+  const Table::Row* const row = table_.find(web::path_of(head));
+  const auto serve = [&](const web::Cors& cors) {
+    if (const auto clean = web::redirect_to_clean_path(head)) return answer(*clean, cors);
+    if (row != nullptr && (surface != Surface::kMetrics || row->options.metrics_port)) {
+      if (auto refusal = row->refuse(stream)) return refusal;
+      if (auto handler = row->start(stream, cors, cors)) return handler;
+    }
+    return answer(web::text_error(404, "404 page not found"), cors);
+  };
+  if (surface == Surface::kMetrics) return serve(web::Cors::none());
 
   // The order is etcd's: what is refused up to here names no origins.
   if (const auto refusal = access_.refuse_host(stream)) return answer(*refusal, web::Cors::none());
-  if (name_would_be_lost(stream)) {
+  if (row != nullptr && row->options.gateway && name_would_be_lost(stream)) {
     return answer(web::text_error(400,
                                   "CommonName of client sending a request against gateway will be "
                                   "ignored and not used as expected"),
@@ -54,32 +106,15 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
     return answer(nothing, cors_);
   }
   if (const auto refusal = access_.refuse_origin(head)) return answer(*refusal, cors_);
-  if (const auto clean = web::redirect_to_clean_path(head)) return answer(*clean, cors_);
-  const etcd::HttpRoute* const route = etcd::find_http_route(etcd::ServedBy::kMember, path);
-  if (route == nullptr) return answer(not_found(), cors_);
-  if (const auto refusal = route->refusal(stream)) return answer(*refusal, web::Cors::none());
-  if (gateway_ != nullptr) {
-    if (path == etcd::kClusterServicesPath) {
-      return etcd::start_cluster_services(stream, executor_, local_, tokens_);
-    }
-    if (gateway::Gateway::is_for(path)) return gateway_->start(stream);
-    if (path == gateway::kOpenApiPath) return gateway::start_openapi(stream, cors_);
-    if (gateway::Gateway::is_root(path)) {
-      return answer(web::redirect(head, std::string(path) + "/"), cors_);
-    }
-  }
-  if (v2_ != nullptr && v2keys::Service::is_for(path)) return v2_->start(stream);
-  if (auto handler = usage_pages_ ? usage_pages_(stream) : nullptr) return handler;
-  if (auto handler = paths_.start(stream, cors_, /*metrics_surface=*/false)) return handler;
+  return serve(cors_);
+}
+
+std::unique_ptr<http::StreamHandler> Router::start_debug(http::ServerStream& stream) {
   const etcd::DebugCluster cluster{&local_, /*addressed=*/true,
                                    [](std::string_view) { return true; }, &tokens_};
   // Not by a call while authentication is off: a learner would refuse it.
-  if (auto handler = state_.auth_enabled()
-                         ? etcd::start_debug_page(stream, executor_, pages_, {cluster})
-                         : pages_.start(stream, executor_, cluster.sources)) {
-    return handler;
-  }
-  return answer(not_found(), cors_);
+  return state_.auth_enabled() ? etcd::start_debug_page(stream, executor_, pages_, {cluster})
+                               : pages_.start(stream, executor_, cluster.sources);
 }
 
 // The gateway's calls do not carry the client's certificate. One who has a name there and a cluster
@@ -87,8 +122,7 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
 bool Router::name_would_be_lost(const http::ServerStream& stream) const {
   const env::PeerInfo& peer = stream.peer();
   return access_.client_cert_auth && gateway_ != nullptr && peer.tls && peer.certificate_verified &&
-         !peer.certificate_common_name.empty() && state_.auth_enabled() &&
-         gateway::Gateway::is_for(web::path_of(stream.request()));
+         !peer.certificate_common_name.empty() && state_.auth_enabled();
 }
 
 }  // namespace gatehouse::admin

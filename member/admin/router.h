@@ -13,7 +13,8 @@
 #include "common/rpc/server.h"
 #include "common/web/answer.h"
 #include "common/web/browsers.h"
-#include "etcd/access/http_caller.h"
+#include "etcd/access/http_routes.h"
+#include "etcd/access/token_cache.h"
 #include "etcd/gateway/gateway.h"
 #include "etcd/v2keys/service.h"
 #include "member/admin/paths.h"
@@ -40,7 +41,7 @@ class Router {
   // --enable-grpc-gateway=false, `v2` without --enable-v2.
   Router(const rpc::Server& grpc, rpc::CallTarget& local, etcd::TokenCache& tokens,
          gateway::Gateway* gateway, v2keys::Service* v2, Paths& paths, debug::Pages& pages,
-         const State& state, env::Executor& executor, const Access& access, const web::Cors& cors)
+         State& state, env::Executor& executor, const Access& access, const web::Cors& cors)
       : grpc_(grpc),
         local_(local),
         tokens_(tokens),
@@ -53,15 +54,16 @@ class Router {
         access_(access),
         cors_(cors) {}
 
-  // Returns null for paths that are not its own.
-  using UsagePages = std::function<std::unique_ptr<http::StreamHandler>(http::ServerStream&)>;
-  void set_usage_pages(UsagePages pages) { usage_pages_ = std::move(pages); }
+  using Table = etcd::HttpRoutes<const web::Cors&>;
+  const Table& table() const { return table_; }
 
   // Never null.
   std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream, Surface surface);
 
  private:
+  Table make_table();
   std::unique_ptr<http::StreamHandler> dispatch(http::ServerStream& stream, Surface surface);
+  std::unique_ptr<http::StreamHandler> start_debug(http::ServerStream& stream);
   bool name_would_be_lost(const http::ServerStream& stream) const;
 
   const rpc::Server& grpc_;
@@ -71,11 +73,11 @@ class Router {
   v2keys::Service* const v2_;
   Paths& paths_;
   debug::Pages& pages_;
-  UsagePages usage_pages_;
-  const State& state_;
+  State& state_;
   env::Executor& executor_;
   const Access& access_;
   const web::Cors& cors_;  // of access.origins; the gateway has the same
+  const Table table_ = make_table();
 };
 
 }  // namespace gatehouse::admin

@@ -1,11 +1,11 @@
 #include "proxy/admin/admin.h"
 
+#include <functional>
 #include <utility>
 
 #include "common/httpio/one_request.h"
 #include "common/web/answer.h"
 #include "etcd/transcode/envelope.h"
-#include "proxy/admin/members_page.h"
 #include "proxy/upstream/read_probe.h"
 
 namespace gatehouse::admin {
@@ -80,7 +80,7 @@ std::string alarm_lines(const upstream::Alarms& alarms) {
 // Passes a member's answer to a GET on.
 class Fetch final : public Waiting {
  public:
-  Fetch(http::ServerStream& the_stream, const Admin::Parts& parts, std::string path)
+  Fetch(http::ServerStream& the_stream, const Context& parts, std::string path)
       : Waiting(the_stream) {
     const std::string address = parts.upstream.preferred_address();
     get_ = std::make_unique<httpio::OneRequest>(
@@ -118,54 +118,33 @@ std::unique_ptr<rpc::ClientCall> check_members(
       });
 }
 
-std::unique_ptr<http::StreamHandler> start_own(http::ServerStream& stream,
-                                               const metrics::Registry& registry) {
-  const http::RequestHead& head = stream.request();
-  const std::string_view path = web::path_of(head);
-  if (path == "/proxy/metrics") {
-    web::Answer answer;
-    answer.content_type = metrics::kTextContentType;
-    answer.body = registry.serialize();
-    return web::answer_now(stream, answer);
-  }
-  if (path != "/livez" && path != "/livez/serving") return nullptr;
-  if (head.method != "GET") return web::only_get(stream);
-  const bool verbose = web::query_has(web::query_of(head), "verbose");
+std::unique_ptr<http::StreamHandler> start_livez(http::ServerStream& stream) {
+  const bool verbose = web::query_has(web::query_of(stream.request()), "verbose");
   return web::answer_now(stream, checks_answer("serving", "", verbose));
 }
 
-Admin::Admin(upstream::Upstream& upstream, DialerFor http_dialer_for,
-             const std::atomic<bool>& shutting_down)
-    : parts_{upstream, std::move(http_dialer_for), shutting_down} {}
-
-std::unique_ptr<http::StreamHandler> Admin::start_member_statuses(http::ServerStream& stream,
-                                                                  etcd::TokenCache& tokens) {
-  return admin::start_member_statuses(stream, parts_, tokens);
+std::unique_ptr<http::StreamHandler> start_members_health(http::ServerStream& stream,
+                                                          const Context& context) {
+  return std::make_unique<ReadCheck>(stream, context.upstream, health_answer);
 }
 
-std::unique_ptr<http::StreamHandler> Admin::start(http::ServerStream& stream) {
-  const http::RequestHead& head = stream.request();
-  const std::string_view path = web::path_of(head);
-  const bool verbose = web::query_has(web::query_of(head), "verbose");
-
-  if (path == "/metrics") return std::make_unique<Fetch>(stream, parts_, "/metrics");
-
-  const bool health = path == "/health" || path == "/proxy/health";
-  const bool ready = path == "/readyz" || path == "/readyz/linearizable_read";
-  if (!health && !ready && path != "/version") return nullptr;
-  if (head.method != "GET") return web::only_get(stream);
-
-  if (path == "/version") return std::make_unique<Fetch>(stream, parts_, "/version");
-  if (ready && parts_.shutting_down.load(std::memory_order_relaxed)) {
+std::unique_ptr<http::StreamHandler> start_readyz(http::ServerStream& stream,
+                                                  const Context& context) {
+  const bool verbose = web::query_has(web::query_of(stream.request()), "verbose");
+  if (context.shutting_down.load(std::memory_order_relaxed)) {
     return web::answer_now(stream, checks_answer("serving", "shutting down", verbose));
   }
-  if (health) return std::make_unique<ReadCheck>(stream, parts_.upstream, health_answer);
   return std::make_unique<ReadCheck>(
-      stream, parts_.upstream, [this, verbose](const std::string& reason) {
+      stream, context.upstream, [&context, verbose](const std::string& reason) {
         web::Answer answer = checks_answer("linearizable_read", reason, verbose);
-        if (verbose) answer.body.insert(0, alarm_lines(parts_.upstream.alarms()));
+        if (verbose) answer.body.insert(0, alarm_lines(context.upstream.alarms()));
         return answer;
       });
+}
+
+std::unique_ptr<http::StreamHandler> start_fetch(http::ServerStream& stream,
+                                                 const Context& context) {
+  return std::make_unique<Fetch>(stream, context, std::string(web::path_of(stream.request())));
 }
 
 }  // namespace gatehouse::admin

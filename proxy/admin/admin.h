@@ -1,27 +1,13 @@
-// The plain HTTP paths: is it alive, is it ready, which version, how is it doing.
-//
-// Of the process:
-//   /livez          it turns; nothing about the members, which a restart would not mend
-//   /proxy/metrics  our own
-// Of one way to the members, by Admin:
-//   /health         a linearizable read through the proxy: {"health":"true","reason":""} or 503
-//   /readyz         as /health, and not shutting down; ?verbose lists the checks and active alarms
-//   /version        a member's answer
-//   /metrics        a member's metrics, as etcd's proxy has it
-//   /proxy/health   as /health
+// The handlers of a proxy's health checks, version and metrics. Their paths are in proxy/router.cc.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
-#include <string_view>
 
 #include "common/http/exchange.h"
-#include "common/metrics/metrics.h"
 #include "common/net/dialer.h"
-#include "etcd/access/token_cache.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::admin {
@@ -35,34 +21,23 @@ inline constexpr uint64_t kFetchTimeoutMs = 5000;
 std::unique_ptr<rpc::ClientCall> check_members(
     upstream::Upstream& upstream, UniqueFunction<void(const std::string& failure)> done);
 
-// Null when the path is none of the process's.
-std::unique_ptr<http::StreamHandler> start_own(http::ServerStream& stream,
-                                               const metrics::Registry& registry);
-
-class Admin {
- public:
-  using DialerFor = upstream::Upstream::DialerFor;
-
-  // For one loop. All that is referred to must outlive it. `http_dialer_for`: as OneRequest wants it.
-  // `shutting_down` is set by the process, on any thread.
-  Admin(upstream::Upstream& upstream, DialerFor http_dialer_for,
-        const std::atomic<bool>& shutting_down);
-
-  // Null when the path is none of its own.
-  std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream);
-
-  // For a GET of ui::kMembersPath.
-  std::unique_ptr<http::StreamHandler> start_member_statuses(http::ServerStream& stream,
-                                                             etcd::TokenCache& tokens);
-
-  struct Parts {
-    upstream::Upstream& upstream;
-    DialerFor http_dialer_for;
-    const std::atomic<bool>& shutting_down;
-  };
-
- private:
-  Parts parts_;
+// One route's members, on one loop. It outlives the handlers, and so does all that it refers to.
+struct Context {
+  upstream::Upstream& upstream;
+  upstream::Upstream::DialerFor http_dialer_for;  // for httpio::OneRequest
+  const std::atomic<bool>& shutting_down;         // set by the process, on any thread
 };
+
+// The event loop runs. It ignores the members, which a restart of the proxy would not repair.
+std::unique_ptr<http::StreamHandler> start_livez(http::ServerStream& stream);
+// check_members(): {"health":"true","reason":""} or 503.
+std::unique_ptr<http::StreamHandler> start_members_health(http::ServerStream& stream,
+                                                          const Context& context);
+// The same check, and the proxy is not shutting down. ?verbose lists checks and active alarms.
+std::unique_ptr<http::StreamHandler> start_readyz(http::ServerStream& stream,
+                                                  const Context& context);
+// A member's response to a GET of the same path.
+std::unique_ptr<http::StreamHandler> start_fetch(http::ServerStream& stream,
+                                                 const Context& context);
 
 }  // namespace gatehouse::admin

@@ -21,7 +21,7 @@ constexpr int kNotFound = 404;
 
 class Statuses final : public http::StreamHandler {
  public:
-  Statuses(http::ServerStream& stream, const Admin::Parts& parts, etcd::TokenCache& tokens)
+  Statuses(http::ServerStream& stream, const Context& parts, etcd::TokenCache& tokens)
       : stream_(stream),
         parts_(parts),
         members_(parts.upstream, {.repeat = upstream::Repeat::kUntilAnswered}),
@@ -117,7 +117,7 @@ class Statuses final : public http::StreamHandler {
   }
 
   http::ServerStream& stream_;
-  const Admin::Parts& parts_;
+  const Context& parts_;
   upstream::Target members_;
   etcd::HttpCaller caller_;
   std::string member_list_;
@@ -132,7 +132,7 @@ class Statuses final : public http::StreamHandler {
 }  // namespace
 
 std::unique_ptr<http::StreamHandler> start_member_statuses(http::ServerStream& stream,
-                                                           const Admin::Parts& parts,
+                                                           const Context& parts,
                                                            etcd::TokenCache& tokens) {
   return std::make_unique<Statuses>(stream, parts, tokens);
 }

@@ -7,13 +7,14 @@
 #include <memory>
 
 #include "common/http/exchange.h"
+#include "etcd/access/token_cache.h"
 #include "proxy/admin/admin.h"
 
 namespace gatehouse::admin {
 
 // For a GET. `parts` outlives it.
 std::unique_ptr<http::StreamHandler> start_member_statuses(http::ServerStream& stream,
-                                                           const Admin::Parts& parts,
+                                                           const Context& parts,
                                                            etcd::TokenCache& tokens);
 
 }  // namespace gatehouse::admin

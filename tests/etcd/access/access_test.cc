@@ -2,6 +2,7 @@
 
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "etcd/access/credentials.h"
 #include "etcd/access/http_routes.h"
@@ -22,8 +23,8 @@ concept CompilesWith = requires(Columns... columns) {
 
 static_assert(CompilesWith<Rpc, std::string_view, Permission>);
 static_assert(!CompilesWith<Rpc, std::string_view>);
-static_assert(CompilesWith<HttpRoute, std::string_view, HttpPermission>);
-static_assert(!CompilesWith<HttpRoute, std::string_view>);
+static_assert(CompilesWith<HttpRoute, std::vector<std::string_view>, HttpMethods, HttpPermission>);
+static_assert(!CompilesWith<HttpRoute, std::vector<std::string_view>, HttpMethods>);
 
 Chosen with_certificate(const http::Headers& headers, bool verified = true) {
   rpc::testing::FakeServerStream stream;
@@ -66,15 +67,42 @@ TEST(RpcRoutesDeathTest, HandlersAndRowsMustMatch) {
   EXPECT_DEATH(check_rpc_routes(server), "Usage/Unlisted");
 }
 
-TEST(HttpRoutes, MatchWholeSegmentsAndTheProgram) {
-  for (const char* path : {"", "/", "/v33", "/debugger", "/metrics/x", "/ui/x", "/services"}) {
-    EXPECT_EQ(find_http_route(ServedBy::kMember, path), nullptr) << path;
-  }
-  EXPECT_NE(find_http_route(ServedBy::kProxy, "/services"), nullptr);
-  EXPECT_TRUE(find_http_route(ServedBy::kMember, "/debug/vars")->permission ==
-              HttpPermission::kPublic);
-  EXPECT_TRUE(find_http_route(ServedBy::kMember, "/debug/vars/x")->permission ==
-              HttpPermission::kLocalAsCaller);
+using enum HttpMethods;
+using enum HttpPermission;
+using Table = HttpRoutes<int>;
+
+std::unique_ptr<http::StreamHandler> respond(http::ServerStream& stream, int status) {
+  return web::answer_now(stream, {.status = status});
+}
+
+TEST(HttpRoutes, OnlyTheDeclaredMethodsReachTheHandler) {
+  const auto statuses = [](HttpMethods methods, bool disabled = false) {
+    const Table table{{{{"/a"}, methods, kPublic, {.disabled = disabled}}, respond}};
+    std::vector<int> all;
+    for (const char* method : {"GET", "HEAD", "POST"}) {
+      rpc::testing::FakeServerStream stream;
+      stream.head = {method, "/a", "http", "localhost", {}};
+      const auto handler = table.find("/a")->start(stream, web::Cors::any(), 200);
+      if (handler) handler->on_end({});
+      all.push_back(handler ? stream.status : 404);
+    }
+    return all;
+  };
+  EXPECT_EQ(statuses(kAny), std::vector({200, 200, 200}));
+  EXPECT_EQ(statuses(kGet), std::vector({200, 405, 405}));
+  EXPECT_EQ(statuses(kGetOrHead), std::vector({200, 200, 405}));
+  EXPECT_EQ(statuses(kGetOr404), std::vector({200, 404, 404}));
+  EXPECT_EQ(statuses(kGet, /*disabled=*/true), std::vector({404, 404, 404}));
+}
+
+TEST(HttpRoutesDeathTest, AFaultyTableAborts) {
+  const Table::Row subtree{{{"/a/*"}, kAny, kPublic}, respond};
+  const Table::Row hidden{{{"/a/secret"}, kAny, kLocalAsCaller}, respond};
+  const Table::Row incomplete{{{"/b"}, kAny, kPublic}, nullptr};
+  const Table::Row exposed{{{"/keys"}, kAny, kAsCaller, {.metrics_port = true}}, respond};
+  EXPECT_DEATH(Table({subtree, hidden}), "/a/secret");
+  EXPECT_DEATH(Table({subtree, incomplete}), "handler");
+  EXPECT_DEATH(Table({subtree, exposed}), "/keys");
 }
 
 }  // namespace

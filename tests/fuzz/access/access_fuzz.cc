@@ -19,7 +19,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const etcd::Credentials credentials = etcd::credentials_of(stream);
     CHECK(credentials.in_header() && text.ends_with(credentials.value));
   }
-  const etcd::HttpRoute* const route = etcd::find_http_route(etcd::ServedBy::kProxy, text);
-  CHECK(route == nullptr || text.starts_with(route->path));
+  const etcd::HttpRoute route{
+      {"/v2", "/v2/*"}, etcd::HttpMethods::kAny, etcd::HttpPermission::kAsCaller};
+  CHECK(route.matches(text) == (text == "/v2" || text.starts_with("/v2/")));
   return 0;
 }

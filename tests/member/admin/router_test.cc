@@ -124,6 +124,17 @@ TEST_F(RouterTest, WhatThePageShowsOfEachMember) {
   EXPECT_EQ(ask("GET", "/ui/members", {}, Surface::kMetrics).substr(0, 3), "404");
 }
 
+TEST_F(RouterTest, RowsMatchWholeSegments) {
+  const Router router(server_, target_, tokens_, &gateway_, /*v2=*/nullptr, paths_, pages_, state_,
+                      sim_, access_, cors_);
+  const Router::Table& table = router.table();
+  for (const char* path : {"", "/", "/v33", "/debugger", "/metrics/x", "/ui/x", "/services"}) {
+    EXPECT_EQ(table.find(path), nullptr) << path;
+  }
+  EXPECT_TRUE(table.find("/debug/vars")->permission == etcd::HttpPermission::kPublic);
+  EXPECT_TRUE(table.find("/debug/vars/x")->permission == etcd::HttpPermission::kLocalAsCaller);
+}
+
 TEST_F(RouterTest, ThePage) {
   for (const char* path : {"/ui", "/ui/", "/ui?x"}) {
     EXPECT_EQ(get(path).substr(0, 19), "200 <!doctype html>") << path;
