@@ -103,14 +103,6 @@ void RouteInfo::count(int status) const {
   }
 }
 
-bool Gateway::is_for(std::string_view path) {
-  return path.starts_with("/v3/") || path.starts_with("/v3beta/") || path.starts_with("/v3alpha/");
-}
-
-bool Gateway::is_root(std::string_view path) {
-  return path == "/v3" || path == "/v3beta" || path == "/v3alpha";
-}
-
 Gateway::Gateway(env::Executor& executor, const TargetFor& target_for, etcd::TokenCache& tokens,
                  const transcode::Transcoder& transcoder, const Metrics& metrics, Limits limits,
                  const web::Cors& cors)

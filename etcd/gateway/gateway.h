@@ -73,12 +73,6 @@ struct Limits {
 
 class Gateway {
  public:
-  // True for the paths that are the gateway's to answer, known to it or not: /v3/…, /v3beta/…,
-  // /v3alpha/….
-  static bool is_for(std::string_view path);
-  // For /v3, /v3beta and /v3alpha, from where Go's ServeMux redirects to the same with a slash.
-  static bool is_root(std::string_view path);
-
   // Where a route's calls go; asked once for each route. It must outlive the gateway.
   using TargetFor = std::function<rpc::CallTarget&(const transcode::Route& route)>;
 
@@ -87,7 +81,7 @@ class Gateway {
           const transcode::Transcoder& transcoder, const Metrics& metrics, Limits limits,
           const web::Cors& cors = web::Cors::any());
 
-  // For requests whose path is_for() the gateway.
+  // For requests below /v3/, /v3beta/ and /v3alpha/.
   std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream);
 
  private:

@@ -296,8 +296,6 @@ std::string openapi_document() {
 
 std::unique_ptr<http::StreamHandler> start_openapi(http::ServerStream& stream,
                                                    const web::Cors& cors) {
-  const std::string& method = stream.request().method;
-  if (method != "GET" && method != "HEAD") return web::only_get(stream, cors);
   static const web::Answer document{.body = openapi_document(), .headers = {}};
   return web::answer_now(stream, document, cors);
 }

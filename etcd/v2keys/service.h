@@ -43,9 +43,7 @@ class Service {
           const Options& options, const web::Cors& cors);
   ~Service();
 
-  static bool is_for(std::string_view path) { return path == "/v2" || path.starts_with("/v2/"); }
-
-  // For requests whose path is_for() it. Never null.
+  // For /v2 and the paths below it. Never null.
   std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream);
 
   // ---- for the exchanges

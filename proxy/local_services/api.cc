@@ -202,13 +202,9 @@ class ApiRequest final : public http::StreamHandler {
 
 }  // namespace
 
-bool is_api_path(std::string_view path) {
-  return path.starts_with(kApiRoot) && (path == kApiRoot || path[kApiRoot.size()] == '/');
-}
-
 std::unique_ptr<http::StreamHandler> start_api(http::ServerStream& stream,
                                                const ApiContext& context) {
-  // The router has refused clients that are not on this host (etcd/access/http_routes.cc).
+  // The router has refused clients that are not on this host (proxy/router.cc).
   return std::make_unique<ApiRequest>(stream, context);
 }
 

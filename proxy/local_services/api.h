@@ -17,7 +17,6 @@
 
 #include <memory>
 #include <string>
-#include <string_view>
 
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
@@ -37,7 +36,7 @@ struct ApiContext {
   const std::string& domain;
 };
 
-bool is_api_path(std::string_view path);
+// For /local/services and the paths below it.
 std::unique_ptr<http::StreamHandler> start_api(http::ServerStream& stream,
                                                const ApiContext& context);
 
