@@ -13,13 +13,9 @@ struct ClusterStatus::Question {
   std::vector<admin::MemberStatus> members;
 };
 
-ClusterStatus::ClusterStatus(env::Executor& executor, rpc::CallTarget& own,
-                             etcd::TokenCache& tokens, const transcode::Transcoder& transcoder,
-                             AskPeers ask_peers)
-    : executor_(executor),
-      own_(executor, own, tokens),
-      transcoder_(transcoder),
-      ask_peers_(std::move(ask_peers)) {}
+ClusterStatus::ClusterStatus(env::Executor& executor, etcd::PasswordTarget& own,
+                             const transcode::Transcoder& transcoder, AskPeers ask_peers)
+    : executor_(executor), own_(own), transcoder_(transcoder), ask_peers_(std::move(ask_peers)) {}
 
 ClusterStatus::~ClusterStatus() = default;
 

@@ -25,7 +25,7 @@ class ClusterStatus {
   using AskPeers = std::function<void(PeerStatuses::Done)>;
 
   // All that is referred to outlives it.
-  ClusterStatus(env::Executor& executor, rpc::CallTarget& own, etcd::TokenCache& tokens,
+  ClusterStatus(env::Executor& executor, etcd::PasswordTarget& own,
                 const transcode::Transcoder& transcoder, AskPeers ask_peers);
   ~ClusterStatus();  // nobody hears anything any more
 
@@ -42,7 +42,7 @@ class ClusterStatus {
   Result<std::string> json(std::string_view response) const;
 
   env::Executor& executor_;
-  etcd::PasswordTarget own_;
+  etcd::PasswordTarget& own_;
   const transcode::Transcoder& transcoder_;
   const AskPeers ask_peers_;
   Questions questions_;

@@ -84,7 +84,7 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
       internal_(server_, loop, api::internal_peer()),
       lock_(local_),
       election_(local_),
-      cluster_status_(loop, local_, tokens_, shared.transcoder, shared.ask_peers),
+      cluster_status_(loop, with_passwords_, shared.transcoder, shared.ask_peers),
       gateway_(options.rest
                    ? std::make_unique<gateway::Gateway>(
                          loop,
@@ -96,7 +96,7 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
               ? std::make_unique<v2keys::Service>(loop, local_, tokens_, *options.v2, shared.cors)
               : nullptr),
       paths_(*this, shared.registry, shared.admin_metrics, shared.logger),
-      router_(server_, local_, tokens_, gateway_.get(), v2_.get(), paths_, shared.pages, *this,
+      router_(server_, with_passwords_, gateway_.get(), v2_.get(), paths_, shared.pages, *this,
               loop, options_.access, shared.cors) {
   if (spans_) server_.trace_with(spans_->tracer());
   if (options.v2 && index == 0) {

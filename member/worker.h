@@ -139,6 +139,7 @@ class Worker final : private admin::State {
   api::WatchService watch_service_;
   rpc::LocalTarget local_;
   etcd::TokenCache tokens_{local_};
+  etcd::PasswordTarget with_passwords_{loop_, local_, tokens_};
   rpc::LocalTarget internal_;  // calls run as root: never for a client's request
   api::LockService lock_;
   api::ElectionService election_;

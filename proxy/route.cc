@@ -272,19 +272,19 @@ std::unique_ptr<http::StreamHandler> Route::start_call(http::ServerStream& strea
   return server_.start(stream, loop_);
 }
 std::unique_ptr<http::StreamHandler> Route::start_cluster_services(http::ServerStream& stream) {
-  if (!options_.local_services) return etcd::start_cluster_services(stream, loop_, local_, tokens_);
-  return etcd::start_cluster_services(stream, loop_, local_, tokens_, options_.service_prefix,
+  if (!options_.local_services) return etcd::start_cluster_services(stream, local());
+  return etcd::start_cluster_services(stream, local(), options_.service_prefix,
                                       options_.local_services->services.domain);
 }
 std::unique_ptr<http::StreamHandler> Route::start_service_list(http::ServerStream& stream) {
   if (!options_.local_services) return nullptr;
-  return dns::start_service_list(stream, loop_, local_, tokens_, options_.service_prefix,
+  return dns::start_service_list(stream, local(), options_.service_prefix,
                                  options_.local_services->services.domain);
 }
 std::unique_ptr<http::StreamHandler> Route::start_local_services(http::ServerStream& stream) {
   if (!options_.local_services) return nullptr;
   return local_services::start_api(
-      stream, {loop_, local_, tokens_, *shared_.process.catalog, options_.service_prefix,
+      stream, {loop_, local(), *shared_.process.catalog, options_.service_prefix,
                options_.local_services->services.domain});
 }
 

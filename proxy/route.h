@@ -125,7 +125,7 @@ class Route {
   gateway::Gateway& rest() { return gateway_; }
   v2keys::Service* v2() { return v2_.get(); }  // null without --enable-v2
   const admin::Context& admin_context() const { return admin_; }
-  rpc::CallTarget& local() { return local_; }
+  etcd::PasswordTarget& local() { return with_passwords_; }
   etcd::TokenCache& tokens() { return tokens_; }
   usage::Recorder& recorder() { return recorder_; }
   upstream::Upstream& members() { return upstream_; }
@@ -180,6 +180,7 @@ class Route {
   // and all of them end with the proxy.
   rpc::LocalTarget local_;
   etcd::TokenCache tokens_{local_};
+  etcd::PasswordTarget with_passwords_{loop_, local_, tokens_};
   gateway::Gateway gateway_;
   // Where v2 is served, out of our own services.
   std::unique_ptr<rpc::LocalTarget> for_v2_;

@@ -105,9 +105,7 @@ Router::Table Router::make_table() {
                                          .body = process_.registry.serialize()});
        }},
       {{{"/usage/top", "/usage/du"}, kGet, kAsCaller, {.no_cors = true}},
-       [this](auto& stream, Route* route) {
-         return usage::start_page(stream, loop_, route->local(), route->tokens());
-       }},
+       [](auto& stream, Route* route) { return usage::start_page(stream, route->local()); }},
       {{{"/cluster/services"}, kGet, kAsCaller, {.no_cors = true}},
        [](auto& stream, Route* route) { return route->start_cluster_services(stream); }},
       {{{"/services"}, kGetOr404, kAsCaller},
@@ -120,8 +118,9 @@ Router::Table Router::make_table() {
          return web::answer_now(stream, ui::page(ui::Role::kProxy), web::Cors::none());
        }},
       {{{ui::kMembersPath}, kGetOr404, kAsCaller},
-       [](auto& stream, Route* route) {
-         return admin::start_member_statuses(stream, route->admin_context(), route->tokens());
+       [this](auto& stream, Route* route) {
+         return admin::start_member_statuses(stream, route->admin_context(),
+                                             access_.at(route).with_passwords);
        }},
       {{{"/debug", "/debug/*"},
         kAny,
@@ -214,12 +213,10 @@ std::unique_ptr<http::StreamHandler> Router::start_debug(http::ServerStream& str
   clusters.reserve(routes_.size());
   for (const auto& each : routes_) {
     RouteAccess& access = access_.at(each.get());
-    clusters.push_back({&access.members, each.get() == route,
-                        [&access](std::string_view source) {
-                          return source.substr(std::min(source.find(','), source.size())) ==
-                                 access.debug_source;
-                        },
-                        &each->tokens()});
+    clusters.push_back(
+        {&access.with_passwords, each.get() == route, [&access](std::string_view source) {
+           return source.substr(std::min(source.find(','), source.size())) == access.debug_source;
+         }});
   }
   return etcd::start_debug_page(stream, loop_, process_.pages, std::move(clusters));
 }

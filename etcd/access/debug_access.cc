@@ -47,7 +47,7 @@ class PageWithKeys final : public http::StreamHandler {
       if (++answers_ == clusters_.size()) show();
     };
     if (cluster.addressed) {
-      caller_.emplace(stream_, executor_, *cluster.members, *cluster.tokens, kKeyCheckTimeoutMs);
+      caller_.emplace(stream_, *cluster.members, kKeyCheckTimeoutMs);
       return caller_->call(kTxnMethod, may_read_all_request(), done);
     }
     rpc::CallOptions options;

@@ -11,19 +11,17 @@
 #include "common/debug/pages.h"
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
-#include "common/rpc/client.h"
-#include "etcd/access/token_cache.h"
+#include "etcd/access/password_target.h"
 
 namespace gatehouse::etcd {
 
 // A cluster whose keys can appear on a page.
 struct DebugCluster {
-  rpc::CallTarget* members = nullptr;  // outlives the request
+  PasswordTarget* members = nullptr;  // outlives the request
   // The request is addressed to this cluster. Others are asked anonymously: they must not see the
   // caller's credentials.
   bool addressed = false;
   debug::Pages::SourceFilter sources;  // those that show its keys
-  TokenCache* tokens = nullptr;        // required if `addressed`; outlives the request
 };
 
 // Like Pages::start(): null if the path is not a page.

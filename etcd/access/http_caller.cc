@@ -4,17 +4,16 @@
 
 namespace gatehouse::etcd {
 
-HttpCaller::HttpCaller(const http::ServerStream& stream, env::Executor& executor,
-                       rpc::CallTarget& target, TokenCache& tokens, uint64_t timeout_ms)
+HttpCaller::HttpCaller(const http::ServerStream& stream, PasswordTarget& target,
+                       uint64_t timeout_ms)
     : stream_(stream),
-      executor_(executor),
-      target_(executor, target, tokens),
-      tokens_(tokens),
+      target_(target),
       timeout_ms_(timeout_ms),
       credentials_(credentials_of(stream)) {}
 
 std::string HttpCaller::token() const {
-  if (credentials_.kind == Credentials::Kind::kPassword) return tokens_.find(credentials_.value);
+  if (credentials_.kind == Credentials::Kind::kPassword)
+    return target_.tokens().find(credentials_.value);
   return std::string(credentials_.in_header() ? credentials_.value : "");
 }
 
@@ -30,7 +29,7 @@ rpc::CallOptions HttpCaller::watch_options() const {
 
 void HttpCaller::call(std::string_view method, std::string_view message, rpc::UnaryDone done) {
   rpc::CallOptions options = options_as_caller(stream_);
-  options.deadline_ms = executor_.now_ms() + timeout_ms_;
+  options.deadline_ms = target_.executor().now_ms() + timeout_ms_;
   if (credentials_.kind == Credentials::Kind::kPassword) {
     options.metadata.emplace_back("authorization", authorization_of(stream_));
     options.peer = &stream_.peer();

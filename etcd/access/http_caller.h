@@ -1,7 +1,7 @@
 // HttpCaller: makes unary calls as the caller of one HTTP request (credentials.h). A name and
 // password (HTTP Basic) are exchanged for a token (password_target.h).
 //
-// Thread: the executor's.
+// Thread: the target's.
 #pragma once
 
 #include <cstdint>
@@ -9,20 +9,17 @@
 #include <string>
 #include <string_view>
 
-#include "common/env/executor.h"
 #include "common/http/exchange.h"
 #include "common/rpc/client.h"
 #include "etcd/access/credentials.h"
 #include "etcd/access/password_target.h"
-#include "etcd/access/token_cache.h"
 
 namespace gatehouse::etcd {
 
 class HttpCaller {
  public:
   // All references outlive it. `timeout_ms` applies to each call, including its login.
-  HttpCaller(const http::ServerStream& stream, env::Executor& executor, rpc::CallTarget& target,
-             TokenCache& tokens, uint64_t timeout_ms);
+  HttpCaller(const http::ServerStream& stream, PasswordTarget& target, uint64_t timeout_ms);
 
   // One at a time. `done` is not called if this is destroyed or cancelled first.
   void call(std::string_view method, std::string_view message, rpc::UnaryDone done);
@@ -35,9 +32,7 @@ class HttpCaller {
 
  private:
   const http::ServerStream& stream_;
-  env::Executor& executor_;
-  PasswordTarget target_;
-  TokenCache& tokens_;
+  PasswordTarget& target_;
   const uint64_t timeout_ms_;
   const Credentials credentials_;
   std::unique_ptr<rpc::ClientCall> call_;

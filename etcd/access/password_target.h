@@ -29,6 +29,8 @@ class PasswordTarget final : public rpc::CallTarget {
 
   std::unique_ptr<rpc::ClientCall> start(std::string_view path, const rpc::CallOptions& options,
                                          rpc::ClientHandler& handler) override;
+  env::Executor& executor() const { return executor_; }
+  const TokenCache& tokens() const { return tokens_; }
 
  private:
   class Call;

@@ -16,11 +16,8 @@ constexpr uint64_t kReadTimeoutMs = 4000;
 
 class ClusterServices final : public http::StreamHandler {
  public:
-  ClusterServices(http::ServerStream& stream, env::Executor& executor, rpc::CallTarget& target,
-                  TokenCache& tokens, ServiceListing listing)
-      : stream_(stream),
-        listing_(std::move(listing)),
-        caller_(stream, executor, target, tokens, kReadTimeoutMs) {
+  ClusterServices(http::ServerStream& stream, PasswordTarget& target, ServiceListing listing)
+      : stream_(stream), listing_(std::move(listing)), caller_(stream, target, kReadTimeoutMs) {
     read(listing_.record_prefix(), &ClusterServices::on_records);
   }
 
@@ -62,9 +59,8 @@ class ClusterServices final : public http::StreamHandler {
 }  // namespace
 
 std::unique_ptr<http::StreamHandler> start_cluster_services(http::ServerStream& stream,
-                                                            env::Executor& executor,
-                                                            rpc::CallTarget& target,
-                                                            TokenCache& tokens, std::string prefix,
+                                                            PasswordTarget& target,
+                                                            std::string prefix,
                                                             std::string domain) {
   ServiceFilter filter{.domain = std::move(domain)};
   for (const auto& [name, value] : web::query_pairs(web::query_of(stream.request()))) {
@@ -74,7 +70,7 @@ std::unique_ptr<http::StreamHandler> start_cluster_services(http::ServerStream& 
       return web::answer_now(stream, gateway::error_answer(added), web::Cors::none());
     }
   }
-  return std::make_unique<ClusterServices>(stream, executor, target, tokens,
+  return std::make_unique<ClusterServices>(stream, target,
                                            ServiceListing(std::move(prefix), std::move(filter)));
 }
 

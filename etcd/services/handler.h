@@ -7,16 +7,15 @@
 #include <memory>
 #include <string>
 
-#include "common/env/executor.h"
 #include "common/http/exchange.h"
-#include "common/rpc/client.h"
 #include "etcd/access/http_caller.h"
 
 namespace gatehouse::etcd {
 
-// The executor, the target and the tokens outlive the stream.
-std::unique_ptr<http::StreamHandler> start_cluster_services(
-    http::ServerStream& stream, env::Executor& executor, rpc::CallTarget& target,
-    TokenCache& tokens, std::string prefix = "/skydns", std::string domain = "cluster.local");
+// The target outlives the stream.
+std::unique_ptr<http::StreamHandler> start_cluster_services(http::ServerStream& stream,
+                                                            PasswordTarget& target,
+                                                            std::string prefix = "/skydns",
+                                                            std::string domain = "cluster.local");
 
 }  // namespace gatehouse::etcd

@@ -51,9 +51,8 @@ Status set_parameter(gatehousepb::DiskUsageRequest& request, std::string_view na
 
 class ReportPage final : public http::StreamHandler {
  public:
-  ReportPage(http::ServerStream& stream, env::Executor& executor, rpc::CallTarget& server,
-             etcd::TokenCache& tokens, uint64_t timeout_ms)
-      : stream_(stream), caller_(stream, executor, server, tokens, timeout_ms) {}
+  ReportPage(http::ServerStream& stream, etcd::PasswordTarget& server, uint64_t timeout_ms)
+      : stream_(stream), caller_(stream, server, timeout_ms) {}
 
   template <typename Request, typename Response>
   void call(std::string_view method) {
@@ -89,11 +88,11 @@ class ReportPage final : public http::StreamHandler {
 
 }  // namespace
 
-std::unique_ptr<http::StreamHandler> start_page(http::ServerStream& stream, env::Executor& executor,
-                                                rpc::CallTarget& server, etcd::TokenCache& tokens) {
+std::unique_ptr<http::StreamHandler> start_page(http::ServerStream& stream,
+                                                etcd::PasswordTarget& server) {
   const bool top = web::path_of(stream.request()) == "/usage/top";
-  auto page = std::make_unique<ReportPage>(stream, executor, server, tokens,
-                                           top ? kTopPageTimeoutMs : kDiskPageTimeoutMs);
+  auto page =
+      std::make_unique<ReportPage>(stream, server, top ? kTopPageTimeoutMs : kDiskPageTimeoutMs);
   if (top) {
     page->call<gatehousepb::TopRequest, gatehousepb::TopResponse>(kTopPath);
   } else {

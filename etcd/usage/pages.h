@@ -10,7 +10,7 @@
 namespace gatehouse::usage {
 
 // For a GET of either path. `server` has the Usage service. All arguments outlive the result.
-std::unique_ptr<http::StreamHandler> start_page(http::ServerStream& stream, env::Executor& executor,
-                                                rpc::CallTarget& server, etcd::TokenCache& tokens);
+std::unique_ptr<http::StreamHandler> start_page(http::ServerStream& stream,
+                                                etcd::PasswordTarget& server);
 
 }  // namespace gatehouse::usage

@@ -53,7 +53,7 @@ std::string hexadecimal(uint64_t id) {
 
 Service::Service(env::Executor& executor, rpc::CallTarget& store, etcd::TokenCache& tokens,
                  const Options& options, const web::Cors& cors)
-    : executor_(executor), store_(store), options_(options), cors_(cors), tokens_(tokens) {}
+    : store_(store), options_(options), cors_(cors), with_passwords_(executor, store, tokens) {}
 
 Service::~Service() = default;
 

@@ -54,7 +54,7 @@ class Service {
   bool one_member() const { return options_.one_member; }
   // Makes calls as the client of this request.
   etcd::HttpCaller caller(const http::ServerStream& stream) {
-    return {stream, executor_, store_, tokens_, options_.request_timeout_ms};
+    return {stream, with_passwords_, options_.request_timeout_ms};
   }
 
   // The answer in HTTP's form.
@@ -63,13 +63,12 @@ class Service {
   void tidy(const Response& response, const rpc::CallOptions& options);
 
  private:
-  env::Executor& executor_;
   rpc::CallTarget& store_;
   const Options options_;
   const Layout layout_{options_.prefix};
   const web::Cors& cors_;
   Feeds feeds_{store_, layout_};
-  etcd::TokenCache& tokens_;
+  etcd::PasswordTarget with_passwords_;
   uint64_t cluster_id_ = 0;  // 0: not known yet
 
   // Calls that nobody waits for.

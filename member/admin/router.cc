@@ -46,13 +46,9 @@ Router::Table Router::make_table() {
       {{{"/metrics"}, kAny, kPublic, {.metrics_port = true}}, answer(&Paths::metrics_answer)},
       {{{"/version"}, kGet, kPublic}, answer(&Paths::version_answer)},
       {{{"/usage/top", "/usage/du"}, kGet, kAsCaller, {.no_cors = true}},
-       [this](auto& stream, auto&) {
-         return usage::start_page(stream, executor_, local_, tokens_);
-       }},
+       [this](auto& stream, auto&) { return usage::start_page(stream, local_); }},
       {{{"/cluster/services"}, kGet, kAsCaller, {.disabled = no_rest, .no_cors = true}},
-       [this](auto& stream, auto&) {
-         return etcd::start_cluster_services(stream, executor_, local_, tokens_);
-       }},
+       [this](auto& stream, auto&) { return etcd::start_cluster_services(stream, local_); }},
       // Scripts of other origins may not read the page, whatever --cors allows.
       {{ui::page_paths(), kGet, kPublic},
        [](auto& stream, auto&) {
@@ -111,7 +107,7 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
 
 std::unique_ptr<http::StreamHandler> Router::start_debug(http::ServerStream& stream) {
   const etcd::DebugCluster cluster{&local_, /*addressed=*/true,
-                                   [](std::string_view) { return true; }, &tokens_};
+                                   [](std::string_view) { return true; }};
   // Not by a call while authentication is off: a learner would refuse it.
   return state_.auth_enabled() ? etcd::start_debug_page(stream, executor_, pages_, {cluster})
                                : pages_.start(stream, executor_, cluster.sources);

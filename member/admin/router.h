@@ -14,7 +14,7 @@
 #include "common/web/answer.h"
 #include "common/web/browsers.h"
 #include "etcd/access/http_routes.h"
-#include "etcd/access/token_cache.h"
+#include "etcd/access/password_target.h"
 #include "etcd/gateway/gateway.h"
 #include "etcd/v2keys/service.h"
 #include "member/admin/paths.h"
@@ -39,12 +39,11 @@ class Router {
  public:
   // For one loop. All that is referred to must outlive it. `gateway` is null with
   // --enable-grpc-gateway=false, `v2` without --enable-v2.
-  Router(const rpc::Server& grpc, rpc::CallTarget& local, etcd::TokenCache& tokens,
-         gateway::Gateway* gateway, v2keys::Service* v2, Paths& paths, debug::Pages& pages,
-         State& state, env::Executor& executor, const Access& access, const web::Cors& cors)
+  Router(const rpc::Server& grpc, etcd::PasswordTarget& local, gateway::Gateway* gateway,
+         v2keys::Service* v2, Paths& paths, debug::Pages& pages, State& state,
+         env::Executor& executor, const Access& access, const web::Cors& cors)
       : grpc_(grpc),
         local_(local),
-        tokens_(tokens),
         gateway_(gateway),
         v2_(v2),
         paths_(paths),
@@ -67,8 +66,7 @@ class Router {
   bool name_would_be_lost(const http::ServerStream& stream) const;
 
   const rpc::Server& grpc_;
-  rpc::CallTarget& local_;  // calls to grpc_
-  etcd::TokenCache& tokens_;
+  etcd::PasswordTarget& local_;  // calls to grpc_
   gateway::Gateway* const gateway_;
   v2keys::Service* const v2_;
   Paths& paths_;

@@ -21,11 +21,8 @@ constexpr int kNotFound = 404;
 
 class Statuses final : public http::StreamHandler {
  public:
-  Statuses(http::ServerStream& stream, const Context& parts, etcd::TokenCache& tokens)
-      : stream_(stream),
-        parts_(parts),
-        members_(parts.upstream, {.repeat = upstream::Repeat::kUntilAnswered}),
-        caller_(stream, parts.upstream.executor(), members_, tokens, kAllMs) {
+  Statuses(http::ServerStream& stream, const Context& parts, etcd::PasswordTarget& members)
+      : stream_(stream), parts_(parts), caller_(stream, members, kAllMs) {
     // This comes first because it also exchanges a password for a token.
     caller_.call("/etcdserverpb.Cluster/MemberList", "",
                  [this](const rpc::CallResult& result, std::string_view list) {
@@ -118,7 +115,6 @@ class Statuses final : public http::StreamHandler {
 
   http::ServerStream& stream_;
   const Context& parts_;
-  upstream::Target members_;
   etcd::HttpCaller caller_;
   std::string member_list_;
   std::unique_ptr<httpio::OneRequest> all_;
@@ -133,8 +129,8 @@ class Statuses final : public http::StreamHandler {
 
 std::unique_ptr<http::StreamHandler> start_member_statuses(http::ServerStream& stream,
                                                            const Context& parts,
-                                                           etcd::TokenCache& tokens) {
-  return std::make_unique<Statuses>(stream, parts, tokens);
+                                                           etcd::PasswordTarget& members) {
+  return std::make_unique<Statuses>(stream, parts, members);
 }
 
 }  // namespace gatehouse::admin

@@ -7,14 +7,14 @@
 #include <memory>
 
 #include "common/http/exchange.h"
-#include "etcd/access/token_cache.h"
+#include "etcd/access/password_target.h"
 #include "proxy/admin/admin.h"
 
 namespace gatehouse::admin {
 
-// For a GET. `parts` outlives it.
+// For a GET. `parts` and `members` outlive it.
 std::unique_ptr<http::StreamHandler> start_member_statuses(http::ServerStream& stream,
                                                            const Context& parts,
-                                                           etcd::TokenCache& tokens);
+                                                           etcd::PasswordTarget& members);
 
 }  // namespace gatehouse::admin

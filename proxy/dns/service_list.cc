@@ -22,11 +22,9 @@ constexpr uint64_t kListTimeoutMs = 5000;
 
 class ServiceList final : public http::StreamHandler {
  public:
-  ServiceList(http::ServerStream& stream, env::Executor& executor, rpc::CallTarget& target,
-              etcd::TokenCache& tokens, const std::string& prefix, const std::string& domain)
-      : stream_(stream),
-        prefix_(prefix),
-        caller_(stream, executor, target, tokens, kListTimeoutMs) {
+  ServiceList(http::ServerStream& stream, etcd::PasswordTarget& target, const std::string& prefix,
+              const std::string& domain)
+      : stream_(stream), prefix_(prefix), caller_(stream, target, kListTimeoutMs) {
     options_.filter.domain = domain;
     for (const auto& [name, value] : web::query_pairs(web::query_of(stream.request()))) {
       if (name == "service" || name == "tag") static_cast<void>(options_.filter.add(name, value));
@@ -92,10 +90,11 @@ std::string target_item(std::string_view path, std::string_view value, const Lis
   return json.end_object().end_object().take();
 }
 
-std::unique_ptr<http::StreamHandler> start_service_list(
-    http::ServerStream& stream, env::Executor& executor, rpc::CallTarget& target,
-    etcd::TokenCache& tokens, const std::string& prefix, const std::string& domain) {
-  return std::make_unique<ServiceList>(stream, executor, target, tokens, prefix, domain);
+std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream,
+                                                        etcd::PasswordTarget& target,
+                                                        const std::string& prefix,
+                                                        const std::string& domain) {
+  return std::make_unique<ServiceList>(stream, target, prefix, domain);
 }
 
 }  // namespace gatehouse::dns

@@ -14,9 +14,7 @@
 #include <string>
 #include <string_view>
 
-#include "common/env/executor.h"
 #include "common/http/exchange.h"
-#include "common/rpc/client.h"
 #include "etcd/access/http_caller.h"
 #include "etcd/services/listing.h"
 
@@ -33,8 +31,9 @@ std::string target_item(std::string_view path, std::string_view value,
 
 // For a GET. The keys below `prefix` ("/skydns") are read by a call to `target`, as the client that
 // asks and with its rights. All that is referred to outlives the stream.
-std::unique_ptr<http::StreamHandler> start_service_list(
-    http::ServerStream& stream, env::Executor& executor, rpc::CallTarget& target,
-    etcd::TokenCache& tokens, const std::string& prefix, const std::string& domain);
+std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream,
+                                                        etcd::PasswordTarget& target,
+                                                        const std::string& prefix,
+                                                        const std::string& domain);
 
 }  // namespace gatehouse::dns

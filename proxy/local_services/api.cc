@@ -96,7 +96,7 @@ class ApiRequest final : public http::StreamHandler {
   ApiRequest(http::ServerStream& stream, const ApiContext& context)
       : stream_(std::make_shared<http::ServerStream*>(&stream)),
         context_(context),
-        caller_(stream, context.executor, context.members, context.tokens, kAuthorizeTimeoutMs),
+        caller_(stream, context.members, kAuthorizeTimeoutMs),
         grace_(context.executor, [this] {
           caller_.cancel();
           apply();

@@ -20,7 +20,6 @@
 
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
-#include "common/rpc/client.h"
 #include "etcd/access/http_caller.h"
 #include "proxy/local_services/catalog.h"
 
@@ -29,8 +28,7 @@ namespace gatehouse::local_services {
 // All that it refers to outlives the stream.
 struct ApiContext {
   env::Executor& executor;   // the stream's
-  rpc::CallTarget& members;  // for calls with the client's credentials
-  etcd::TokenCache& tokens;
+  etcd::PasswordTarget& members;  // for calls with the client's credentials
   Catalog& catalog;
   const std::string& prefix;  // of the records' keys, as clients see them
   const std::string& domain;
