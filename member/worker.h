@@ -147,7 +147,6 @@ class Worker final : private admin::State {
   std::unique_ptr<gateway::Gateway> gateway_;
   std::unique_ptr<v2keys::Service> v2_;      // where it is enabled
   std::optional<v2keys::Expiry> v2_expiry_;  // on the first loop, then
-  admin::Paths paths_;
   admin::Router router_;
   std::vector<std::unique_ptr<debug::Pages::Source>> sources_;
 };

@@ -54,18 +54,18 @@ std::string memory_statistics() {
 
 }  // namespace
 
-web::Answer Paths::metrics_answer() const {
+web::Answer metrics_answer(const metrics::Registry& registry, const Metrics& own) {
   web::Answer answer;
   answer.content_type = metrics::kTextContentType;
-  metrics_.scrapes_in_flight.add();
-  answer.body = registry_.serialize();
-  metrics_.scrapes_in_flight.sub();
-  metrics_.scrapes.add();
+  own.scrapes_in_flight.add();
+  answer.body = registry.serialize();
+  own.scrapes_in_flight.sub();
+  own.scrapes.add();
   return answer;
 }
 
-web::Answer Paths::version_answer() const {
-  const Versions versions = state_.versions();
+web::Answer version_answer(const State& state) {
+  const Versions versions = state.versions();
   web::Answer answer;
   const std::string cluster = versions.cluster.empty() ? "not_decided" : versions.cluster;
   const std::string storage = versions.storage.empty() ? "unknown" : versions.storage;
@@ -74,10 +74,10 @@ web::Answer Paths::version_answer() const {
   return answer;
 }
 
-web::Answer Paths::debug_variables_answer() const {
+web::Answer debug_variables_answer(const State& state) {
   std::map<std::string, std::string> variables{{"cmdline", command_line()},
                                                {"memstats", memory_statistics()}};
-  for (auto& [name, value] : state_.debug_variables()) {
+  for (auto& [name, value] : state.debug_variables()) {
     variables.insert_or_assign(std::move(name), std::move(value));
   }
   web::Answer answer;

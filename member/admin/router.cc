@@ -11,6 +11,7 @@
 #include "etcd/ui/page.h"
 #include "etcd/usage/pages.h"
 #include "member/admin/members_page.h"
+#include "member/admin/paths.h"
 
 namespace gatehouse::admin {
 
@@ -18,9 +19,14 @@ Router::Table Router::make_table() {
   using enum etcd::HttpMethods;
   using enum etcd::HttpPermission;
   const bool no_rest = gateway_ == nullptr;
-  const auto answer = [this](web::Answer (Paths::*make)() const) {
+  const auto answer = [this](auto make) {
     return [this, make](auto& stream, auto& cors) {
-      return web::answer_now(stream, (paths_.*make)(), cors);
+      return web::answer_now(stream, make(state_), cors);
+    };
+  };
+  const auto check = [this](auto run) {
+    return [this, run](auto& stream, auto& cors) {
+      return run({stream, state_, metrics_, cors, logger_});
     };
   };
   return {
@@ -35,16 +41,16 @@ Router::Table Router::make_table() {
        [this](auto& stream, auto&) { return v2_->start(stream); }},
       {{{gateway::kOpenApiPath}, kGetOrHead, kPublic, {.disabled = no_rest}},
        gateway::start_openapi},
-      {{{"/health"}, kGet, kPublic, {.metrics_port = true}},
-       [this](auto& stream, auto& cors) { return start_health(paths_.health(stream, cors)); }},
+      {{{"/health"}, kGet, kPublic, {.metrics_port = true}}, check(start_health)},
       {{{"/livez", "/livez/serializable_read", "/readyz", "/readyz/data_corruption",
          "/readyz/serializable_read", "/readyz/linearizable_read", "/readyz/non_learner"},
         kGet,
         kPublic,
         {.metrics_port = true}},
-       [this](auto& stream, auto& cors) { return start_checks(paths_.health(stream, cors)); }},
-      {{{"/metrics"}, kAny, kPublic, {.metrics_port = true}}, answer(&Paths::metrics_answer)},
-      {{{"/version"}, kGet, kPublic}, answer(&Paths::version_answer)},
+       check(start_checks)},
+      {{{"/metrics"}, kAny, kPublic, {.metrics_port = true}},
+       answer([this](const State&) { return metrics_answer(registry_, metrics_); })},
+      {{{"/version"}, kGet, kPublic}, answer(version_answer)},
       {{{"/usage/top", "/usage/du"}, kGet, kAsCaller, {.no_cors = true}},
        [this](auto& stream, auto&) { return usage::start_page(stream, local_); }},
       {{{"/cluster/services"}, kGet, kAsCaller, {.disabled = no_rest, .no_cors = true}},
@@ -56,7 +62,7 @@ Router::Table Router::make_table() {
        }},
       {{{ui::kMembersPath}, kGet, kAsCaller},
        [this](auto& stream, auto&) { return start_member_statuses(stream, state_); }},
-      {{{"/debug/vars"}, kGet, kPublic}, answer(&Paths::debug_variables_answer)},
+      {{{"/debug/vars"}, kGet, kPublic}, answer(debug_variables_answer)},
       {{{"/debug", "/debug/*"}, kAny, kLocalAsCaller, {.audit_reads = true}},
        [this](auto& stream, auto&) { return start_debug(stream); }},
   };
@@ -96,11 +102,7 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
                                   "ignored and not used as expected"),
                   web::Cors::none());
   }
-  if (head.method == "OPTIONS") {
-    web::Answer nothing;
-    nothing.content_type = "";
-    return answer(nothing, cors_);
-  }
+  if (head.method == "OPTIONS") return answer({.content_type = ""}, cors_);
   if (const auto refusal = access_.refuse_origin(head)) return answer(*refusal, cors_);
   return serve(cors_);
 }

@@ -4,8 +4,7 @@
 
 #include <cstdint>
 #include <memory>
-#include <string>
-#include <vector>
+#include <utility>
 
 #include "common/debug/pages.h"
 #include "common/env/executor.h"
@@ -17,7 +16,7 @@
 #include "etcd/access/password_target.h"
 #include "etcd/gateway/gateway.h"
 #include "etcd/v2keys/service.h"
-#include "member/admin/paths.h"
+#include "member/admin/health.h"
 #include "member/admin/state.h"
 
 namespace gatehouse::admin {
@@ -40,13 +39,16 @@ class Router {
   // For one loop. All that is referred to must outlive it. `gateway` is null with
   // --enable-grpc-gateway=false, `v2` without --enable-v2.
   Router(const rpc::Server& grpc, etcd::PasswordTarget& local, gateway::Gateway* gateway,
-         v2keys::Service* v2, Paths& paths, debug::Pages& pages, State& state,
-         env::Executor& executor, const Access& access, const web::Cors& cors)
+         v2keys::Service* v2, const metrics::Registry& registry, const Metrics& metrics,
+         log::Logger logger, debug::Pages& pages, State& state, env::Executor& executor,
+         const Access& access, const web::Cors& cors)
       : grpc_(grpc),
         local_(local),
         gateway_(gateway),
         v2_(v2),
-        paths_(paths),
+        registry_(registry),
+        metrics_(metrics),
+        logger_(std::move(logger)),
         pages_(pages),
         state_(state),
         executor_(executor),
@@ -69,7 +71,9 @@ class Router {
   etcd::PasswordTarget& local_;  // calls to grpc_
   gateway::Gateway* const gateway_;
   v2keys::Service* const v2_;
-  Paths& paths_;
+  const metrics::Registry& registry_;
+  const Metrics& metrics_;
+  const log::Logger logger_;
   debug::Pages& pages_;
   State& state_;
   env::Executor& executor_;
