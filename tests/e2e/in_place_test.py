@@ -75,11 +75,11 @@ class InPlace(Case):
                 self.assertEqual(answer, b"")
                 self.assertIn("10.9.9.9", self.assert_logs(member, "rejected connection on peer endpoint"))
 
-    def discovers(self, kind, number, size, service, token):
+    def discovers(self, kind, number, size, service, token, *flags):
         client = cluster.free_port()
         daemon = self.daemon(cluster.server_binary(kind), f"--name=m{number}", f"--data-dir={self.scratch()}/data",
                              *urls(client, cluster.free_port()), f"--discovery-endpoints={service}", f"--discovery-token={token}",
-                             name=f"m{number} of {size}")
+                             *flags, name=f"m{number} of {size}")
         daemon.port = client
         return daemon
 
@@ -103,6 +103,17 @@ class InPlace(Case):
 
     def test_a_cluster_found_through_another(self):
         self.discover([cluster.OURS] * 3)
+
+    def test_discovery_logs_in_if_the_service_requires_it(self):
+        with cluster.EtcdCluster(1, self.scratch(), ["--bcrypt-cost=4"], kind=cluster.OURS) as service:
+            endpoint = service.endpoints[0]
+            for token, commands in (("open", []), ("closed", ["user add root:secret", "auth enable"])):
+                for command in (f"put /_etcd/registry/{token}/_config/size 1", *commands):
+                    code, _, err = etcdctl(endpoint, *command.split())
+                    self.assertEqual(code, 0, err)
+                self.wait_ready(self.discovers(cluster.OURS, 0, 1, endpoint, token, "--discovery-user=root", "--discovery-password=secret"))
+            refused = self.discovers(cluster.OURS, 1, 1, endpoint, "closed", "--discovery-user=root", "--discovery-password=wrong")
+            self.assert_logs(refused, "authentication failed")
 
     def test_one_of_both_kinds_is_found_too(self):
         try:
