@@ -13,12 +13,9 @@ struct ClusterStatus::Question {
   std::vector<admin::MemberStatus> members;
 };
 
-ClusterStatus::ClusterStatus(env::Executor& executor, rpc::CallTarget& own,
+ClusterStatus::ClusterStatus(env::Executor& executor, etcd::PasswordTarget& own,
                              const transcode::Transcoder& transcoder, AskPeers ask_peers)
-    : executor_(executor),
-      own_(executor, own, tokens_),
-      transcoder_(transcoder),
-      ask_peers_(std::move(ask_peers)) {}
+    : executor_(executor), own_(own), transcoder_(transcoder), ask_peers_(std::move(ask_peers)) {}
 
 ClusterStatus::~ClusterStatus() = default;
 

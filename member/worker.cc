@@ -1,11 +1,9 @@
 #include "member/worker.h"
 
-#include "common/base/check.h"
 #include "common/rpc/reflection.h"
+#include "etcd/access/rpc_routes.h"
 #include "etcd/lasting_methods.h"
-#include "etcd/rpcs.h"
 #include "etcd/usage/http_audit.h"
-#include "etcd/usage/pages.h"
 #include "member/api/services.h"
 #include "member/debug_pages.h"
 
@@ -86,18 +84,20 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
       internal_(server_, loop, api::internal_peer()),
       lock_(local_),
       election_(local_),
-      cluster_status_(loop, local_, shared.transcoder, shared.ask_peers),
+      cluster_status_(loop, with_passwords_, shared.transcoder, shared.ask_peers),
       gateway_(options.rest
                    ? std::make_unique<gateway::Gateway>(
                          loop,
                          [this](const transcode::Route&) -> rpc::CallTarget& { return local_; },
-                         shared.transcoder, shared.gateway_metrics, options.gateway, shared.cors)
+                         tokens_, shared.transcoder, shared.gateway_metrics, options.gateway,
+                         shared.cors)
                    : nullptr),
-      v2_(options.v2 ? std::make_unique<v2keys::Service>(loop, local_, *options.v2, shared.cors)
-                     : nullptr),
-      paths_(*this, shared.registry, shared.admin_metrics, shared.logger),
-      router_(server_, gateway_.get(), v2_.get(), paths_, shared.pages, *this, loop,
-              options_.access, shared.cors) {
+      v2_(options.v2
+              ? std::make_unique<v2keys::Service>(loop, local_, tokens_, *options.v2, shared.cors)
+              : nullptr),
+      router_(server_, with_passwords_, gateway_.get(), v2_.get(), shared.registry,
+              shared.admin_metrics, shared.logger, shared.pages, *this, loop, options_.access,
+              shared.cors) {
   if (spans_) server_.trace_with(spans_->tracer());
   if (options.v2 && index == 0) {
     v2_expiry_.emplace(loop, entropy_, internal_, internal_, options.v2->prefix);
@@ -114,18 +114,11 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
   // etcd has no series of these before they are used.
   lock_.add_to(services_);
   election_.add_to(services_);
-  api::add_gated(services_, gate_, server_);
-  for (const rpc::Method& method : services_.methods()) {
-    CHECK_MSG(etcd::find_rpc(method.path()) != nullptr, "a method without a permission");
-  }
   usage::add_member_service(services_, context_, *options_.usage);
   api::add_gated(services_, gate_, server_);
   rpc::add_reflection(server_);
   lasting_.watch_over(server_, etcd::is_lasting_method);
   recorder_.attach_to(server_, canonical::Purpose::kExecute);
-  router_.set_usage_pages([this](http::ServerStream& stream) {
-    return usage::start_page(stream, loop_, local_, usage_tokens_);
-  });
 
   const std::string name = "loop " + std::to_string(index);
   sources_.push_back(shared.pages.add(
@@ -139,6 +132,7 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
         .add("watchers", watches_.watchers())
         .add("watchers_synced", watches_.synced_watchers());
   }));
+  etcd::check_rpc_routes(server_);
 }
 
 Worker::~Worker() = default;
@@ -148,7 +142,8 @@ std::unique_ptr<http::StreamHandler> Worker::start(http::ServerStream& stream,
   const auto route = [&](http::ServerStream& request) { return router_.start(request, surface); };
   usage::AuditLog* const audit = options_.usage->audit.get();
   if (audit == nullptr) return route(stream);
-  return usage::start_audited(stream, *audit, etcd::ServedBy::kMember, &recorder_, route);
+  return usage::start_audited(stream, *audit, router_.table().find(web::path_of(stream.request())),
+                              &recorder_, route);
 }
 
 std::vector<admin::Alarm> Worker::alarms() const {

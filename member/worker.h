@@ -132,13 +132,14 @@ class Worker final : private admin::State {
   std::unique_ptr<otlp::Exporter> spans_;  // where they are wanted
   usage::Recorder recorder_{loop_, options_.usage->meter,
                             usage::recorder_options(*options_.usage, callers_)};
-  etcd::TokenCache usage_tokens_;
   rpc::LastingCalls lasting_;
   rpc::Server services_;                   // without the gate
   rpc::Server server_;
   watch::WatchGroup watches_;
   api::WatchService watch_service_;
   rpc::LocalTarget local_;
+  etcd::TokenCache tokens_{local_};
+  etcd::PasswordTarget with_passwords_{loop_, local_, tokens_};
   rpc::LocalTarget internal_;  // calls run as root: never for a client's request
   api::LockService lock_;
   api::ElectionService election_;
@@ -146,7 +147,6 @@ class Worker final : private admin::State {
   std::unique_ptr<gateway::Gateway> gateway_;
   std::unique_ptr<v2keys::Service> v2_;      // where it is enabled
   std::optional<v2keys::Expiry> v2_expiry_;  // on the first loop, then
-  admin::Paths paths_;
   admin::Router router_;
   std::vector<std::unique_ptr<debug::Pages::Source>> sources_;
 };

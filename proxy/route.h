@@ -112,26 +112,21 @@ class Route {
   Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options, trace::Tracer* tracer,
         rpc::LastingCalls& lasting);
 
-  // For gRPC's requests, and for those of the gateway and of the v2 API.
+  // For gRPC's requests.
   std::unique_ptr<http::StreamHandler> start_call(http::ServerStream& stream);
-  std::unique_ptr<http::StreamHandler> start_rest(http::ServerStream& stream);
-  // For others; null when the path is none that a member is needed for.
-  std::unique_ptr<http::StreamHandler> start_plain(http::ServerStream& stream);
-
-  // What the page shows of each member.
-  std::unique_ptr<http::StreamHandler> start_member_statuses(http::ServerStream& stream) {
-    return admin_.start_member_statuses(stream);
-  }
-
-  // For /services and /local/services; null for other paths, and where the route has no services.
-  std::unique_ptr<http::StreamHandler> start_services(http::ServerStream& stream);
-
-  // For /usage/top and /usage/du; null for other paths.
-  std::unique_ptr<http::StreamHandler> start_usage(http::ServerStream& stream);
+  // Handlers for the table in router.cc. The last two return null if the route has no services.
+  std::unique_ptr<http::StreamHandler> start_cluster_services(http::ServerStream& stream);
+  std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream);
+  std::unique_ptr<http::StreamHandler> start_local_services(http::ServerStream& stream);
 
   // The proxy is stopping: ends the Lock and Campaign calls that are still waiting after a moment.
   void end_waiting_calls();
 
+  gateway::Gateway& rest() { return gateway_; }
+  v2keys::Service* v2() { return v2_.get(); }  // null without --enable-v2
+  const admin::Context& admin_context() const { return admin_; }
+  etcd::PasswordTarget& local() { return with_passwords_; }
+  etcd::TokenCache& tokens() { return tokens_; }
   usage::Recorder& recorder() { return recorder_; }
   upstream::Upstream& members() { return upstream_; }
 
@@ -170,7 +165,6 @@ class Route {
   usage::Recorder recorder_{
       loop_, *shared_.usage.meter,
       usage::recorder_options(shared_.usage, shared_.process.audit.get(), shared_.name)};
-  etcd::TokenCache usage_tokens_;
   rpc::LastingCalls waiting_calls_;
   std::optional<env::Timer> waiting_calls_timer_;
   std::optional<key_space::KeySpace> key_space_;  // where there is a namespace
@@ -185,6 +179,8 @@ class Route {
   // mirrors, a namespace, an order or spans, or the call lasts: a stream is to outlast its member,
   // and all of them end with the proxy.
   rpc::LocalTarget local_;
+  etcd::TokenCache tokens_{local_};
+  etcd::PasswordTarget with_passwords_{loop_, local_, tokens_};
   gateway::Gateway gateway_;
   // Where v2 is served, out of our own services.
   std::unique_ptr<rpc::LocalTarget> for_v2_;
@@ -193,8 +189,7 @@ class Route {
   upstream::Target own_calls_;
   upstream::Target own_watches_;
   std::optional<v2keys::Expiry> v2_expiry_;
-  etcd::TokenCache service_list_tokens_;
-  admin::Admin admin_;
+  const admin::Context admin_;
   std::unique_ptr<upstream::MemberSync> member_sync_;
   std::unique_ptr<registration::Roster> roster_;
   std::unique_ptr<registration::Registration> registration_;

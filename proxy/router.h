@@ -28,6 +28,7 @@
 #include "common/otlp/exporter.h"
 #include "common/rpc/lasting_calls.h"
 #include "common/rpc/server.h"
+#include "etcd/access/http_routes.h"
 #include "proxy/identity/certificate_users.h"
 #include "proxy/process.h"
 #include "proxy/route.h"
@@ -79,13 +80,18 @@ class Router {
   struct RouteAccess {
     RouteAccess(Route& route, std::string source)
         : members(route.members(), {.repeat = upstream::Repeat::kUntilAnswered}),
+          with_passwords(route.members().executor(), members, route.tokens()),
           debug_source(std::move(source)) {}
 
     upstream::Target members;        // without the proxy's account
+    etcd::PasswordTarget with_passwords;
     const std::string debug_source;  // what follows "loop N" in the names of its sources
-    etcd::TokenCache debug_tokens;
     std::optional<identity::CertificateUsers> certificate_users;
   };
+
+  // The route is null only for rows that are served `without_cluster`.
+  using Table = etcd::HttpRoutes<Route*>;
+  Table make_table();
 
   std::unique_ptr<http::StreamHandler> dispatch(http::ServerStream& stream,
                                                 const Entrance& entrance);
@@ -94,8 +100,6 @@ class Router {
   template <typename Start>
   std::unique_ptr<http::StreamHandler> as_caller(http::ServerStream& stream, const Route* route,
                                                  const Start& start);
-  std::unique_ptr<http::StreamHandler> start_plain(http::ServerStream& stream,
-                                                   const Entrance& entrance, Route* route);
   std::unique_ptr<http::StreamHandler> start_debug(http::ServerStream& stream, const Route* route);
   std::unique_ptr<http::StreamHandler> start_unaudited(http::ServerStream& stream,
                                                        const Entrance& entrance);
@@ -115,6 +119,7 @@ class Router {
   Route* others_ = nullptr;
   rpc::Server own_;  // what is asked of the process, when there is no route
   const metrics::Counter unrouted_;
+  const Table table_ = make_table();
 };
 
 }  // namespace gatehouse::proxy

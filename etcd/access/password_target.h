@@ -23,12 +23,14 @@ namespace gatehouse::etcd {
 
 class PasswordTarget final : public rpc::CallTarget {
  public:
-  // All references outlive this object and its calls. `target` also receives the logins.
+  // All references outlive this object and its calls.
   PasswordTarget(env::Executor& executor, rpc::CallTarget& target, TokenCache& tokens)
       : executor_(executor), target_(target), tokens_(tokens) {}
 
   std::unique_ptr<rpc::ClientCall> start(std::string_view path, const rpc::CallOptions& options,
                                          rpc::ClientHandler& handler) override;
+  env::Executor& executor() const { return executor_; }
+  const TokenCache& tokens() const { return tokens_; }
 
  private:
   class Call;

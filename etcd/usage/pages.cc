@@ -51,9 +51,8 @@ Status set_parameter(gatehousepb::DiskUsageRequest& request, std::string_view na
 
 class ReportPage final : public http::StreamHandler {
  public:
-  ReportPage(http::ServerStream& stream, env::Executor& executor, rpc::CallTarget& server,
-             etcd::TokenCache& tokens, uint64_t timeout_ms)
-      : stream_(stream), caller_(stream, executor, server, tokens, timeout_ms) {}
+  ReportPage(http::ServerStream& stream, etcd::PasswordTarget& server, uint64_t timeout_ms)
+      : stream_(stream), caller_(stream, server, timeout_ms) {}
 
   template <typename Request, typename Response>
   void call(std::string_view method) {
@@ -89,14 +88,11 @@ class ReportPage final : public http::StreamHandler {
 
 }  // namespace
 
-std::unique_ptr<http::StreamHandler> start_page(http::ServerStream& stream, env::Executor& executor,
-                                                rpc::CallTarget& server, etcd::TokenCache& tokens) {
-  const std::string_view path = web::path_of(stream.request());
-  const bool top = path == "/usage/top";
-  if (!top && path != "/usage/du") return nullptr;
-  if (stream.request().method != "GET") return web::only_get(stream, web::Cors::none());
-  auto page = std::make_unique<ReportPage>(stream, executor, server, tokens,
-                                           top ? kTopPageTimeoutMs : kDiskPageTimeoutMs);
+std::unique_ptr<http::StreamHandler> start_page(http::ServerStream& stream,
+                                                etcd::PasswordTarget& server) {
+  const bool top = web::path_of(stream.request()) == "/usage/top";
+  auto page =
+      std::make_unique<ReportPage>(stream, server, top ? kTopPageTimeoutMs : kDiskPageTimeoutMs);
   if (top) {
     page->call<gatehousepb::TopRequest, gatehousepb::TopResponse>(kTopPath);
   } else {

@@ -39,13 +39,11 @@ class Service {
   static constexpr size_t kMaxBodyBytes = size_t{10} << 20;
 
   // For one loop, as is all that it answers. What is referred to outlives it.
-  Service(env::Executor& executor, rpc::CallTarget& store, const Options& options,
-          const web::Cors& cors);
+  Service(env::Executor& executor, rpc::CallTarget& store, etcd::TokenCache& tokens,
+          const Options& options, const web::Cors& cors);
   ~Service();
 
-  static bool is_for(std::string_view path) { return path == "/v2" || path.starts_with("/v2/"); }
-
-  // For requests whose path is_for() it. Never null.
+  // For /v2 and the paths below it. Never null.
   std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream);
 
   // ---- for the exchanges
@@ -56,7 +54,7 @@ class Service {
   bool one_member() const { return options_.one_member; }
   // Makes calls as the client of this request.
   etcd::HttpCaller caller(const http::ServerStream& stream) {
-    return {stream, executor_, store_, tokens_, options_.request_timeout_ms};
+    return {stream, with_passwords_, options_.request_timeout_ms};
   }
 
   // The answer in HTTP's form.
@@ -65,13 +63,12 @@ class Service {
   void tidy(const Response& response, const rpc::CallOptions& options);
 
  private:
-  env::Executor& executor_;
   rpc::CallTarget& store_;
   const Options options_;
   const Layout layout_{options_.prefix};
   const web::Cors& cors_;
   Feeds feeds_{store_, layout_};
-  etcd::TokenCache tokens_;
+  etcd::PasswordTarget with_passwords_;
   uint64_t cluster_id_ = 0;  // 0: not known yet
 
   // Calls that nobody waits for.

@@ -4,20 +4,19 @@
 
 #include <cstdint>
 #include <memory>
-#include <string>
-#include <vector>
+#include <utility>
 
 #include "common/debug/pages.h"
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
-#include "common/rpc/local_target.h"
 #include "common/rpc/server.h"
 #include "common/web/answer.h"
 #include "common/web/browsers.h"
-#include "etcd/access/http_caller.h"
+#include "etcd/access/http_routes.h"
+#include "etcd/access/password_target.h"
 #include "etcd/gateway/gateway.h"
 #include "etcd/v2keys/service.h"
-#include "member/admin/paths.h"
+#include "member/admin/health.h"
 #include "member/admin/state.h"
 
 namespace gatehouse::admin {
@@ -39,43 +38,48 @@ class Router {
  public:
   // For one loop. All that is referred to must outlive it. `gateway` is null with
   // --enable-grpc-gateway=false, `v2` without --enable-v2.
-  Router(const rpc::Server& grpc, gateway::Gateway* gateway, v2keys::Service* v2, Paths& paths,
-         debug::Pages& pages, const State& state, env::Executor& executor, const Access& access,
-         const web::Cors& cors)
+  Router(const rpc::Server& grpc, etcd::PasswordTarget& local, gateway::Gateway* gateway,
+         v2keys::Service* v2, const metrics::Registry& registry, const Metrics& metrics,
+         log::Logger logger, debug::Pages& pages, State& state, env::Executor& executor,
+         const Access& access, const web::Cors& cors)
       : grpc_(grpc),
+        local_(local),
         gateway_(gateway),
         v2_(v2),
-        paths_(paths),
+        registry_(registry),
+        metrics_(metrics),
+        logger_(std::move(logger)),
         pages_(pages),
         state_(state),
         executor_(executor),
         access_(access),
         cors_(cors) {}
 
-  // Returns null for paths that are not its own.
-  using UsagePages = std::function<std::unique_ptr<http::StreamHandler>(http::ServerStream&)>;
-  void set_usage_pages(UsagePages pages) { usage_pages_ = std::move(pages); }
+  using Table = etcd::HttpRoutes<const web::Cors&>;
+  const Table& table() const { return table_; }
 
   // Never null.
   std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream, Surface surface);
 
  private:
+  Table make_table();
   std::unique_ptr<http::StreamHandler> dispatch(http::ServerStream& stream, Surface surface);
+  std::unique_ptr<http::StreamHandler> start_debug(http::ServerStream& stream);
   bool name_would_be_lost(const http::ServerStream& stream) const;
 
   const rpc::Server& grpc_;
+  etcd::PasswordTarget& local_;  // calls to grpc_
   gateway::Gateway* const gateway_;
   v2keys::Service* const v2_;
-  Paths& paths_;
+  const metrics::Registry& registry_;
+  const Metrics& metrics_;
+  const log::Logger logger_;
   debug::Pages& pages_;
-  UsagePages usage_pages_;
-  const State& state_;
+  State& state_;
   env::Executor& executor_;
   const Access& access_;
   const web::Cors& cors_;  // of access.origins; the gateway has the same
-  etcd::TokenCache debug_tokens_;
-  rpc::LocalTarget local_{grpc_, executor_};
-  etcd::TokenCache service_tokens_;
+  const Table table_ = make_table();
 };
 
 }  // namespace gatehouse::admin

@@ -21,11 +21,8 @@ constexpr int kNotFound = 404;
 
 class Statuses final : public http::StreamHandler {
  public:
-  Statuses(http::ServerStream& stream, const Admin::Parts& parts, etcd::TokenCache& tokens)
-      : stream_(stream),
-        parts_(parts),
-        members_(parts.upstream, {.repeat = upstream::Repeat::kUntilAnswered}),
-        caller_(stream, parts.upstream.executor(), members_, tokens, kAllMs) {
+  Statuses(http::ServerStream& stream, const Context& parts, etcd::PasswordTarget& members)
+      : stream_(stream), parts_(parts), caller_(stream, members, kAllMs) {
     // This comes first because it also exchanges a password for a token.
     caller_.call("/etcdserverpb.Cluster/MemberList", "",
                  [this](const rpc::CallResult& result, std::string_view list) {
@@ -117,8 +114,7 @@ class Statuses final : public http::StreamHandler {
   }
 
   http::ServerStream& stream_;
-  const Admin::Parts& parts_;
-  upstream::Target members_;
+  const Context& parts_;
   etcd::HttpCaller caller_;
   std::string member_list_;
   std::unique_ptr<httpio::OneRequest> all_;
@@ -132,9 +128,9 @@ class Statuses final : public http::StreamHandler {
 }  // namespace
 
 std::unique_ptr<http::StreamHandler> start_member_statuses(http::ServerStream& stream,
-                                                           const Admin::Parts& parts,
-                                                           etcd::TokenCache& tokens) {
-  return std::make_unique<Statuses>(stream, parts, tokens);
+                                                           const Context& parts,
+                                                           etcd::PasswordTarget& members) {
+  return std::make_unique<Statuses>(stream, parts, members);
 }
 
 }  // namespace gatehouse::admin

@@ -7,13 +7,14 @@
 #include <memory>
 
 #include "common/http/exchange.h"
+#include "etcd/access/password_target.h"
 #include "proxy/admin/admin.h"
 
 namespace gatehouse::admin {
 
-// For a GET. `parts` outlives it.
+// For a GET. `parts` and `members` outlive it.
 std::unique_ptr<http::StreamHandler> start_member_statuses(http::ServerStream& stream,
-                                                           const Admin::Parts& parts,
-                                                           etcd::TokenCache& tokens);
+                                                           const Context& parts,
+                                                           etcd::PasswordTarget& members);
 
 }  // namespace gatehouse::admin

@@ -17,11 +17,9 @@
 
 #include <memory>
 #include <string>
-#include <string_view>
 
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
-#include "common/rpc/client.h"
 #include "etcd/access/http_caller.h"
 #include "proxy/local_services/catalog.h"
 
@@ -30,14 +28,13 @@ namespace gatehouse::local_services {
 // All that it refers to outlives the stream.
 struct ApiContext {
   env::Executor& executor;   // the stream's
-  rpc::CallTarget& members;  // for calls with the client's credentials
-  etcd::TokenCache& tokens;
+  etcd::PasswordTarget& members;  // for calls with the client's credentials
   Catalog& catalog;
   const std::string& prefix;  // of the records' keys, as clients see them
   const std::string& domain;
 };
 
-bool is_api_path(std::string_view path);
+// For /local/services and the paths below it.
 std::unique_ptr<http::StreamHandler> start_api(http::ServerStream& stream,
                                                const ApiContext& context);
 

@@ -71,8 +71,8 @@ class RouterTest : public ::testing::Test {
     stream_->from.address = client_;
     stream_->from.certificate_verified = !common_name_.empty();
     stream_->from.certificate_common_name = common_name_;
-    Router router(server_, with_gateway_ ? &gateway_ : nullptr, /*v2=*/nullptr, paths_, pages_,
-                  state_, sim_, access_, cors_);
+    Router router(server_, local_, with_gateway_ ? &gateway_ : nullptr, /*v2=*/nullptr, registry_,
+                  metrics_, log::Logger(), pages_, state_, sim_, access_, cors_);
     const auto handler = router.start(*stream_, surface);
     handler->on_end({});
     sim_.run_until_idle();
@@ -92,15 +92,19 @@ class RouterTest : public ::testing::Test {
   rpc::Server server_;
   rpc::LocalTarget target_{server_, sim_};
   transcode::Transcoder transcoder_;
+  etcd::TokenCache tokens_{target_};
+  etcd::PasswordTarget local_{sim_, target_, tokens_};
   gateway::Metrics gateway_metrics_{registry_, "gatehouse_member_rest"};
   web::Cors cors_{{"*"}};
-  gateway::Gateway gateway_{
-      sim_,        [this](const transcode::Route&) -> rpc::CallTarget& { return target_; },
-      transcoder_, gateway_metrics_,
-      {},          cors_};
+  gateway::Gateway gateway_{sim_,
+                            [this](const transcode::Route&) -> rpc::CallTarget& { return target_; },
+                            tokens_,
+                            transcoder_,
+                            gateway_metrics_,
+                            {},
+                            cors_};
   Metrics metrics_{registry_};
   debug::Pages pages_{{{"one", "what it shows"}}};
-  Paths paths_{state_, registry_, metrics_, log::Logger()};
   Access access_;
   bool with_gateway_ = true;
   bool tls_ = false;
@@ -118,6 +122,17 @@ TEST_F(RouterTest, WhatThePageShowsOfEachMember) {
   EXPECT_EQ(get("/ui/members").substr(0, 3), "401");
   EXPECT_EQ(ask("POST", "/ui/members").substr(0, 3), "405");
   EXPECT_EQ(ask("GET", "/ui/members", {}, Surface::kMetrics).substr(0, 3), "404");
+}
+
+TEST_F(RouterTest, RowsMatchWholeSegments) {
+  const Router router(server_, local_, &gateway_, /*v2=*/nullptr, registry_, metrics_,
+                      log::Logger(), pages_, state_, sim_, access_, cors_);
+  const Router::Table& table = router.table();
+  for (const char* path : {"", "/", "/v33", "/debugger", "/metrics/x", "/ui/x", "/services"}) {
+    EXPECT_EQ(table.find(path), nullptr) << path;
+  }
+  EXPECT_TRUE(table.find("/debug/vars")->permission == etcd::HttpPermission::kPublic);
+  EXPECT_TRUE(table.find("/debug/vars/x")->permission == etcd::HttpPermission::kLocalAsCaller);
 }
 
 TEST_F(RouterTest, ThePage) {
@@ -248,7 +263,8 @@ TEST_F(RouterTest, AClientThatDoesNotWait) {
   for (const char* path : {"/health", "/readyz"}) {
     FakeServerStream stream;
     stream.head = {"GET", path, "http", host_, {}};
-    Router router(server_, &gateway_, /*v2=*/nullptr, paths_, pages_, state_, sim_, access_, cors_);
+    Router router(server_, local_, &gateway_, /*v2=*/nullptr, registry_, metrics_, log::Logger(),
+                  pages_, state_, sim_, access_, cors_);
     auto handler = router.start(stream, Surface::kAll);
     handler->on_abort({});
     handler.reset();
@@ -380,7 +396,8 @@ TEST_F(RouterTest, OriginsAndOptions) {
   EXPECT_EQ(header("content-length"), "0");
 
   const web::Cors listed({"https://a.example:1"});
-  Router router(server_, nullptr, /*v2=*/nullptr, paths_, pages_, state_, sim_, access_, listed);
+  Router router(server_, local_, nullptr, /*v2=*/nullptr, registry_, metrics_, log::Logger(),
+                pages_, state_, sim_, access_, listed);
   for (const auto& [origin, allowed] : std::vector<std::pair<std::string, std::string>>{
            {"https://a.example:1", "https://a.example:1"},
            {"https://b.example:1", "(none)"},
@@ -437,7 +454,8 @@ TEST_F(RouterTest, Surfaces) {
   const auto call = [&](Surface surface, const http::Headers& headers) {
     FakeServerStream stream;
     stream.head = {"POST", "/test.Echo/Unary", "http", host_, headers};
-    Router router(server_, &gateway_, /*v2=*/nullptr, paths_, pages_, state_, sim_, access_, cors_);
+    Router router(server_, local_, &gateway_, /*v2=*/nullptr, registry_, metrics_, log::Logger(),
+                  pages_, state_, sim_, access_, cors_);
     const auto handler = router.start(stream, surface);
     if (stream.heads == 0) {
       stream.message(*handler, "hello");
