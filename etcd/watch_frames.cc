@@ -79,18 +79,15 @@ std::string_view EventFrames::response(int64_t watch_id, int64_t from) {
   return partial_;
 }
 
-std::vector<std::string> EventFrames::fragments(int64_t watch_id, int64_t from,
-                                                size_t limit) const {
+void EventFrames::fragments(int64_t watch_id, int64_t from, size_t limit,
+                            const std::function<void(std::string_view)>& send) const {
   std::string head = header_;
   codec::append_int64_field(head, WatchResponse::kWatchId, watch_id);
   size_t index = index_from(from);
   CHECK(index < marks_.size());
 
-  std::vector<std::string> pieces;
   if (head.size() + bytes_.size() - begin_of(index) < limit) {
-    pieces.push_back(head);
-    pieces.back() += std::string_view(bytes_).substr(begin_of(index));
-    return pieces;
+    return send(head.append(bytes_, begin_of(index)));
   }
   constexpr size_t kMarkBytes = 2;
   while (index < marks_.size()) {
@@ -99,11 +96,10 @@ std::vector<std::string> EventFrames::fragments(int64_t watch_id, int64_t from,
     while (index < marks_.size() && head.size() + kMarkBytes + marks_[index].end - begin < limit) {
       end = marks_[index++].end;
     }
-    pieces.push_back(head);
-    codec::append_bool_field(pieces.back(), WatchResponse::kFragment, index < marks_.size());
-    pieces.back() += std::string_view(bytes_).substr(begin, end - begin);
+    std::string piece = head;
+    codec::append_bool_field(piece, WatchResponse::kFragment, index < marks_.size());
+    send(piece.append(bytes_, begin, end - begin));
   }
-  return pieces;
 }
 
 }  // namespace gatehouse::etcd

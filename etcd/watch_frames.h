@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,6 +16,9 @@ namespace gatehouse::etcd {
 
 // On frames that speak for no watcher: refusals, manual progress.
 inline constexpr int64_t kNoWatchId = -1;
+
+inline constexpr std::string_view kNoMemoryForWatcher =
+    "gatehouse: too many watchers for this server's memory; cancel some or add memory";
 
 // A frame without events: created, cancelled, progress.
 struct ControlFrame {
@@ -42,6 +46,7 @@ class EventFrames {
  public:
   // Starts anew.
   void clear();
+  void reserve(size_t bytes) { bytes_.reserve(kRoom + bytes); }
   // In the order of revisions.
   void append(const EventView& event);
 
@@ -60,7 +65,8 @@ class EventFrames {
   std::string_view response(int64_t watch_id, int64_t from);
 
   // The same, in pieces of less than `limit` bytes, or of one event; all but the last are marked.
-  std::vector<std::string> fragments(int64_t watch_id, int64_t from, size_t limit) const;
+  void fragments(int64_t watch_id, int64_t from, size_t limit,
+                 const std::function<void(std::string_view)>& send) const;
 
  private:
   // Room for the header, the watch id and the mark of a fragment in front of the events.

@@ -67,6 +67,7 @@ replica::ReplicaOptions replica_options(const Options& options) {
   out.pre_vote = options.pre_vote;
   out.initial_tick_advance = options.initial_election_tick_advance;
   out.max_request_bytes = options.max_request_bytes;
+  out.max_backlog_bytes = 2 * within_memory(out.max_backlog_bytes / 2);
   out.snapshots.every = options.snapshot_count;
   out.snapshots.keep = options.snapshot_catchup_entries;
   out.snapshots.every_bytes = within_memory(out.snapshots.every_bytes);
@@ -87,6 +88,7 @@ WorkerOptions worker_options(const Options& options) {
   WorkerOptions out;
   out.limits.max_txn_ops = options.max_txn_ops;
   out.limits.quota_bytes = quota_bytes(options);
+  out.limits.write_budget = std::make_shared<rpc::MemoryBudget>(within_memory(128 << 20) / 2);
   out.warn_apply = options.warning_apply_duration;
   out.limits.warn_request = options.warning_unary_request_duration;
   out.server.max_receive_bytes = options.max_request_bytes + kRequestOverhead;

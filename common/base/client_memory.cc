@@ -14,6 +14,7 @@ std::atomic<size_t> budget{kMaxDefaultBudgetBytes};
 std::atomic<size_t> maximum{SIZE_MAX};
 std::atomic<size_t> held{0};
 std::atomic<size_t> held_optionally{0};
+std::atomic<size_t> held_standing{0};
 
 }  // namespace
 
@@ -50,6 +51,12 @@ void add(size_t bytes) { held.fetch_add(bytes, std::memory_order_relaxed); }
 void subtract(size_t bytes) {
   const size_t before = held.fetch_sub(bytes, std::memory_order_relaxed);
   CHECK(before >= bytes);
+}
+
+bool StandingHold::has_room(size_t bytes) { return held_standing + bytes <= max_bytes(); }
+
+void StandingHold::set(size_t bytes) {
+  if (bytes != bytes_) held_standing += bytes - std::exchange(bytes_, bytes);
 }
 
 OptionalHold try_hold(size_t bytes) {

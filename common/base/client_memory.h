@@ -69,6 +69,23 @@ class Hold {
   size_t bytes_ = 0;
 };
 
+// Memory that lasts as long as its client wants: watchers and open streams. Nothing can be gained
+// by waiting for it, so it is counted apart, against a maximum of the same size.
+class StandingHold {
+ public:
+  StandingHold() = default;
+  StandingHold(const StandingHold&) = delete;
+  StandingHold& operator=(const StandingHold&) = delete;
+  ~StandingHold() { set(0); }
+
+  static bool has_room(size_t bytes);
+  size_t bytes() const { return bytes_; }
+  void set(size_t bytes);
+
+ private:
+  size_t bytes_ = 0;
+};
+
 // For memory that only makes a response faster or smaller. Null if all such holds together would
 // exceed half of the budget, or the account half of its maximum.
 using OptionalHold = std::shared_ptr<const Hold>;

@@ -58,6 +58,7 @@ class Http2ServerStream final : public Http2Stream,
   // False once the request is none: the stream is reset then.
   bool keeps_rules();
   bool accepts_body() const { return open_for_sending() && !bodyless_ && !overflowed_; }
+  bool admit();
   void check_response_memory();
   void check_request_memory();
   void cancel_exchange(const Status& why) override;
@@ -77,6 +78,7 @@ class Http2ServerStream final : public Http2Stream,
   bool bodyless_ = false;  // HEAD, 204, 304: what the handler sends as body is dropped
   bool overflowed_ = false;
   uint64_t idle_ms_ = 0;
+  client_memory::StandingHold memory_;
   client_memory::Hold short_body_;  // what BodyQueue does not count
 };
 
@@ -168,6 +170,19 @@ void Http2ServerStream::send_end(const Headers& trailers) {
 bool Http2ServerStream::notify_when_sent() {
   notify_when_sent_ = true;
   session_.may_have_backlog_ = true;
+  return true;
+}
+
+bool Http2ServerStream::admit() {
+  constexpr size_t kFreeStreams = 256;
+  constexpr size_t kStreamBytes = 2048;  // with its call and handler
+  if (!session_.enforces_memory_ || session_.active_streams() <= kFreeStreams) return true;
+  const size_t bytes = kStreamBytes + field_bytes_;
+  if (!client_memory::StandingHold::has_room(bytes) || !client_memory::has_room(0)) {
+    count_reached(Limit::kClientMemory);
+    return false;
+  }
+  memory_.set(bytes);
   return true;
 }
 
@@ -284,6 +299,7 @@ void Http2ServerStream::on_fields_end(bool end_stream) {
   if (request_.authority.empty()) {
     if (const auto host = request_.headers.get("host")) request_.authority = *host;
   }
+  if (!admit()) return reset_silently(ErrorCode::kRefusedStream);
   handler_ = session_.handler().on_request(*this);
   CHECK(handler_ != nullptr);
 }
@@ -341,6 +357,7 @@ void Http2ServerStream::submit() {
 
 void Http2ServerStream::recycle() {
   Http2Stream::recycle();
+  memory_.set(0);
   rules_ = RequestRules();
   request_.method.clear();
   request_.path.clear();

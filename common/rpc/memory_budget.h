@@ -1,5 +1,5 @@
-// MemoryBudget: bounds the working memory of requests that sort many keys. A reservation ends with
-// the sort, so no request waits here for another client to read.
+// MemoryBudget: bounds the working memory of large sorts, or of large writes. A reservation ends
+// with the work, so no request waits here for another client to read.
 //
 // A request reserves its estimated size and waits until that fits. Clients take turns, and so do
 // the connections of one client. The request whose turn it is cannot be overtaken, so large ones do
@@ -23,8 +23,8 @@ namespace gatehouse::rpc {
 
 class MemoryBudget {
  public:
-  static constexpr size_t kMaxWaiting = 4096;
-  static constexpr size_t kMaxWaitingPerClient = 1024;
+  static constexpr size_t kMaxWaiting = 8192;
+  static constexpr size_t kMaxWaitingPerClient = 4096;
 
   struct Requester {
     std::string client;

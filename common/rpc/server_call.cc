@@ -15,6 +15,9 @@ namespace {
 // Below this, gzip's own 18 bytes and the time for it are not worth it.
 constexpr size_t kCompressFrom = 128;
 
+// Smaller requests are covered by the cost of their stream.
+constexpr size_t kCountedFrom = 2048;
+
 // Header lists are built in one place per thread, so that a response allocates nothing for them.
 http::Headers& scratch_headers() {
   thread_local http::Headers headers;
@@ -148,7 +151,7 @@ bool ServerStreamCall::on_inbound(std::string_view message) {
     }
     inbound_.want();  // a second message is an error: not one to find out late
     // The handler keeps one copy, and proposes or forwards another.
-    if (message.size() > client_memory::kSmallBytes) request_.set(2 * message.size());
+    if (message.size() > kCountedFrom) request_.set(2 * message.size());
   }
   if (observer_ != nullptr) observer_->on_message_received(method_, message.size());
   handler_->on_message(message);

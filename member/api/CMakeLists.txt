@@ -5,11 +5,11 @@ gatehouse_library(member_api_watch
 gatehouse_library(member_api
   SOURCES auth.cc callers.cc cluster.cc gate.cc kv.cc kv_read.cc kv_write.cc lease.cc long_read.cc maintenance.cc
           point_reads.cc read_times.cc request_log.cc request_metrics.cc snapshot_stream.cc
-          kv_response.cc pin_limit.cc response_cost.cc txn_precheck.cc unary.cc validate.cc
+          kv_response.cc pin_limit.cc response_cost.cc txn_precheck.cc txn_weight.cc unary.cc validate.cc
   DEPS common_base common_codec common_env common_log common_metrics common_rpc common_rpc_metrics member_alarm
        member_apply member_auth member_backend member_lease member_membership member_mvcc member_replica
   PRIVATE_DEPS etcd_access member_schema proto_etcd proto_internal)
 # Lock and Election: clients of the other services.
 gatehouse_library(member_api_concurrency
-  SOURCES concurrency.cc election.cc lock.cc
+  SOURCES concurrency.cc election.cc lock.cc queue_place.cc
   DEPS common_base common_rpc proto_etcd)

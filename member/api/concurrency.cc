@@ -79,52 +79,6 @@ uint64_t Farewells::keep(std::unique_ptr<rpc::ClientCall> call) {
   return id;
 }
 
-// ---- Join
-
-// What the transaction's end finds, whoever still waits for it.
-struct Join::Fate {
-  Service& service;
-  rpc::CallOptions options;
-  env::PeerInfo peer;
-  std::string key;
-  Done done;             // empty once the one who waited has gone
-  uint64_t farewell = 0;  // then
-
-  void ended(const rpc::CallResult& result, const pb::TxnResponse& response) {
-    if (done) {
-      Done tell = std::move(done);
-      done = nullptr;
-      tell(result, response);
-      return;
-    }
-    if (result.status.ok() && response.succeeded()) {
-      pb::TxnRequest txn;
-      if_created_at(txn, key, response.header().revision());
-      txn.add_success()->mutable_request_delete_range()->set_key(key);
-      options.peer = &peer;
-      service.farewells.call(service.target, kTxn, options, rpc::serialize_message(txn));
-    }
-    service.farewells.drop(farewell);
-  }
-};
-
-Join::Join(Service& service, const rpc::ServerCall& caller, const pb::TxnRequest& request,
-           std::string key, Done done)
-    : fate_(new Fate{service, options_for(caller), caller.peer(), std::move(key),
-                     std::move(done)}) {
-  call_ = rpc::call_unary_typed<pb::TxnResponse>(
-      service.target, kTxn, fate_->options, request,
-      [fate = fate_](const rpc::CallResult& result, const pb::TxnResponse& response) {
-        fate->ended(result, response);
-      });
-}
-
-Join::~Join() {
-  if (!fate_->done) return;
-  fate_->done = nullptr;
-  fate_->farewell = fate_->service.farewells.keep(std::move(call_));
-}
-
 // ---- Watch
 
 Watch::Watch(rpc::CallTarget& target, const rpc::CallOptions& options,

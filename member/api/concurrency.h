@@ -9,8 +9,8 @@
 // makes of a member's answer: the same text, but its code is lost and becomes Unknown.
 //
 // A stopping member ends the watches, and with them the waiting calls, with Unavailable. Their keys
-// stay: a retry with the same lease adopts the key, and a late delete would remove it under the
-// new holder. Only a call that named no lease, which no retry can continue, deletes its key.
+// stay, so that a retry with the same lease keeps its place. Only a call that named no lease, which
+// no retry can continue, deletes its key.
 //
 // Thread: that of the call that is served.
 #pragma once
@@ -80,27 +80,6 @@ class Farewells {
 struct Service {
   rpc::CallTarget& target;
   Farewells farewells;
-};
-
-// Takes a place in the queue by a transaction whose first success is the put of `key`.
-class Join {
- public:
-  using Done = UniqueFunction<void(const rpc::CallResult& result,
-                                   const etcdserverpb::TxnResponse& response)>;
-
-  // `done` comes once, unless this is destroyed; it may destroy this.
-  Join(Service& service, const rpc::ServerCall& caller, const etcdserverpb::TxnRequest& request,
-       std::string key, Done done);
-  // Before `done`: the transaction goes on, for it cannot be called back, and the key that it makes
-  // is deleted again. (etcd leaves such a key behind.)
-  ~Join();
-  Join(const Join&) = delete;
-  Join& operator=(const Join&) = delete;
-
- private:
-  struct Fate;
-  std::shared_ptr<Fate> fate_;
-  std::unique_ptr<rpc::ClientCall> call_;
 };
 
 // A watch of one range. Destroying it ends it; it may be destroyed within its callbacks.

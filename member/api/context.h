@@ -34,6 +34,8 @@ struct Limits {
   std::chrono::nanoseconds warn_request = std::chrono::milliseconds(300);
   uint32_t bcrypt_cost = 10;  // --bcrypt-cost
   rpc::MemoryBudget* sort_budget = nullptr;  // null: unlimited; outlives all calls
+  // For large writes between their proposal and their outcome. Null: unlimited.
+  std::shared_ptr<rpc::MemoryBudget> write_budget;
 };
 
 // What services ask of the member beside proposals and reads. Any loop's thread; answers come on

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "etcd/errors.h"
+#include "member/api/queue_place.h"
 #include "proto/v3election.pb.h"
 
 namespace gatehouse::api {
@@ -14,9 +15,8 @@ namespace {
 
 namespace pb = etcdserverpb;
 namespace election = v3electionpb;
-using concurrency::Join;
+using concurrency::QueuePlace;
 using concurrency::Service;
-using concurrency::Turn;
 
 Status no_leader_field() {
   return Status(StatusCode::kUnknown, "\"leader\" field must be provided");
@@ -43,100 +43,42 @@ pb::TxnRequest resignation(const std::string& key, int64_t revision) {
   return txn;
 }
 
-//   lease --> kJoining --> (kProclaiming) --> kWaiting --> answer
 class Campaign final : public concurrency::Served<election::CampaignRequest> {
  public:
   using Served::Served;
 
   void on_cancel(const Status&) override {
-    if (state_ == State::kProclaiming || state_ == State::kWaiting) resign();
-    join_.reset();
-    proclaim_.reset();
-    turn_.reset();
+    if (place_) place_->leave();
+    place_.reset();
   }
 
  private:
-  enum class State : uint8_t { kLeasing, kJoining, kProclaiming, kWaiting, kAnswered };
-
   void run() override {
-    prefix_ = concurrency::queue_prefix(request.name());
-    with_lease(request.lease(), [this](int64_t lease) { join(lease); });
+    with_lease(request.lease(), [this](int64_t lease) {
+      place_.emplace(service, call,
+                     QueuePlace::Request{concurrency::queue_prefix(request.name()), lease,
+                                         request.lease() == 0, request.value(), not_leader()},
+                     [this, lease](const Status& status) { on_turn(status, lease); });
+    });
   }
 
-  void join(int64_t lease) {
-    state_ = State::kJoining;
-    lease_ = lease;
-    key_ = concurrency::place_key(prefix_, lease);
-    pb::TxnRequest txn = proclamation(key_, 0, lease, request.value());
-    txn.add_failure()->mutable_request_range()->set_key(key_);
-    join_.emplace(service, call, txn, key_,
-                  [this](const rpc::CallResult& result, const pb::TxnResponse& response) {
-                    joined(result.status, response);
-                  });
-  }
-
-  void joined(const Status& status, const pb::TxnResponse& response) {
-    if (!status.ok()) return end(concurrency::as_told(status));
-    header_ = response.header();
-    revision_ = response.header().revision();
-    if (response.succeeded()) return wait();
-    const mvccpb::KeyValue& mine = response.responses(0).response_range().kvs(0);
-    revision_ = mine.create_revision();
-    if (mine.value() == request.value()) return wait();
-    // The lease has a place already, with something else to say.
-    state_ = State::kProclaiming;
-    proclaim_ = rpc::call_unary_typed<pb::TxnResponse>(
-        service.target, concurrency::kTxn, concurrency::options_for(call),
-        proclamation(key_, revision_, lease_, request.value()),
-        [this](const rpc::CallResult& result, const pb::TxnResponse& said) {
-          if (result.status.ok() && said.succeeded()) return wait();
-          resign();
-          end(result.status.ok() ? not_leader() : concurrency::as_told(result.status));
-        });
-  }
-
-  void wait() {
-    state_ = State::kWaiting;
-    turn_.emplace(service.target, concurrency::options_for(call), prefix_, revision_ - 1,
-                  [this](const Status& waited) {
-                    if (waited.ok()) return lead();
-                    // After other failures the key stays, as in etcd.
-                    if (etcd::errors::kStopped.matches(waited) && request.lease() == 0) resign();
-                    end(waited);
-                  });
-  }
-
-  void lead() {
-    state_ = State::kAnswered;
+  void on_turn(const Status& status, int64_t lease) {
+    if (!status.ok()) {
+      // After other failures the key stays, as in etcd.
+      if (etcd::errors::kStopped.matches(status) && request.lease() == 0) place_->leave();
+      return call.finish(status);
+    }
     election::CampaignResponse response;
-    *response.mutable_header() = header_;
+    *response.mutable_header() = place_->first_header();
     election::LeaderKey& leader = *response.mutable_leader();
     leader.set_name(request.name());
-    leader.set_key(key_);
-    leader.set_rev(revision_);
-    leader.set_lease(lease_);
+    leader.set_key(place_->key());
+    leader.set_rev(place_->create_revision());
+    leader.set_lease(lease);
     answer(response);
   }
 
-  void end(const Status& status) {
-    state_ = State::kAnswered;
-    call.finish(status);
-  }
-
-  void resign() {
-    service.farewells.call(service.target, concurrency::kTxn, concurrency::options_for(call),
-                           rpc::serialize_message(resignation(key_, revision_)));
-  }
-
-  State state_ = State::kLeasing;
-  std::string prefix_;
-  std::string key_;
-  int64_t lease_ = 0;
-  int64_t revision_ = 0;
-  pb::ResponseHeader header_;  // of the transaction that took the place
-  std::optional<Join> join_;
-  std::unique_ptr<rpc::ClientCall> proclaim_;
-  std::optional<Turn> turn_;
+  std::optional<QueuePlace> place_;
 };
 
 class Proclaim final : public concurrency::Served<election::ProclaimRequest> {

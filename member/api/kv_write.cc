@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "common/base/client_memory.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/errors.h"
 #include "etcd/fields.h"
@@ -11,6 +12,7 @@
 #include "member/api/response_cost.h"
 #include "member/api/services.h"
 #include "member/api/txn_precheck.h"
+#include "member/api/txn_weight.h"
 #include "member/api/unary.h"
 #include "member/api/validate.h"
 #include "member/apply/cost.h"
@@ -46,7 +48,8 @@ class Put final : public Unary {
     Status status = check_quota(context(), apply::put_cost(put));
     if (status.ok()) status = validate(put);
     if (!status.ok()) return fail(status);
-    propose(apply::Kind::kPut, request());
+    propose_write(apply::Kind::kPut,
+                  put.ignore_value ? rewritten_bytes(*context().views.get(), put.key) : 0);
   }
   void on_outcome(apply::Outcome outcome) override {
     if (!outcome.status.ok()) return fail(outcome.status);
@@ -70,7 +73,7 @@ class DeleteRange final : public Unary {
     if (!apply::parse_delete(request(), del)) return fail(etcd::errors::kUndecodable.status());
     const Status status = validate(del);
     if (!status.ok()) return fail(status);
-    propose(apply::Kind::kDeleteRange, request());
+    propose_write(apply::Kind::kDeleteRange, 0);
   }
   void on_outcome(apply::Outcome outcome) override {
     if (!outcome.status.ok()) return fail(outcome.status);
@@ -100,12 +103,28 @@ class Txn final : public Unary {
     if (!parse_or_fail(txn_)) return;
     Status status = check_quota(context(), apply::txn_cost(txn_));
     if (status.ok()) status = validate(txn_, context().limits.max_txn_ops);
-    if (!status.ok()) return fail(status);
+    if (status.ok()) status = admit();
+    if (!status.ok()) {
+      // Many can be refused before their handlers are destroyed at the end of the turn.
+      fail(status);
+      return etcdserverpb::TxnRequest().Swap(&txn_);
+    }
     if (!apply::is_read_only(txn_) && precheck_txn(context(), call(), txn_).ok()) {
       return propose_within_budget();
     }
     began_us_ = context().lane.executor().now_us();
     apply::is_serializable(txn_) ? on_readable() : read_index();
+  }
+
+  Status admit() {
+    weight_ = weight_of(*context().views.get(), txn_);
+    if (!apply::is_read_only(txn_)) GATEHOUSE_RETURN_IF_ERROR(check_weight(weight_));
+    if (weight_.operation_bytes <= client_memory::kSmallBytes) return Status();
+    if (!client_memory::has_room(weight_.operation_bytes + client_memory::max_bytes() / 8)) {
+      return client_memory::refusal();
+    }
+    operations_.set(weight_.operation_bytes);
+    return Status();
   }
 
   Status authorize() {
@@ -117,7 +136,13 @@ class Txn final : public Unary {
   // Memory for sorting is reserved first, so a refused write has no effect. A caller without
   // permission takes no place in the queue; applying refuses the request.
   void propose_within_budget() {
-    const auto submit = [this] { propose(apply::Kind::kTxn, request()); };
+    const auto submit = [this] {
+      // Applying takes about as long for a compared key as for this many written bytes.
+      constexpr size_t kBytesPerComparedKey = 16;
+      propose_write(apply::Kind::kTxn,
+                    weight_.rewritten_bytes + weight_.operation_bytes / 4 +
+                        static_cast<size_t>(weight_.compared_keys) * kBytesPerComparedKey);
+    };
     const Result<size_t> cost = sort_cost(context(), txn_);
     if ((cost.ok() && !needs_reservation(context(), *cost)) || !authorize().ok()) return submit();
     if (!cost.ok()) return fail(cost.status());
@@ -214,6 +239,8 @@ class Txn final : public Unary {
   }
 
   etcdserverpb::TxnRequest txn_;
+  TxnWeight weight_;
+  client_memory::Hold operations_;
   uint64_t began_us_ = 0;
   uint64_t start_us_ = 0;  // of reading the store
 };

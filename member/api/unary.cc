@@ -19,6 +19,31 @@ bool Unary::wait_for_memory(size_t cost, UniqueFunction<void()> resume) {
   return true;
 }
 
+void Unary::propose_write(apply::Kind kind, size_t extra_bytes) {
+  constexpr size_t kLargeWriteBytes = size_t{32} * 1024;
+  const std::shared_ptr<rpc::MemoryBudget>& budget = context_.limits.write_budget;
+  const size_t bytes = request_.size() + extra_bytes;
+  if (bytes <= kLargeWriteBytes || budget == nullptr) return propose(kind, request_);
+  if (const Status identified = identify(); !identified.ok()) return fail(identified);
+  const uint64_t deadline_ms = call_.executor().now_ms() + context_.lane.timeout_ms();
+  auto reservation = budget->reserve(
+      requester_of(call_, caller_), bytes, call_.executor(), [this, kind, deadline_ms] {
+        call_.executor().now_ms() < deadline_ms ? propose(kind, request_)
+                                                : fail(etcd::errors::kTimedOut.status());
+      });
+  if (!reservation.ok()) return fail(etcd::errors::kTooManyRequests.status());
+  write_turn_ = std::make_shared<WriteTurn>(WriteTurn{budget, *std::move(reservation), this});
+}
+
+void Unary::propose_in_turn(const apply::Request& request) {
+  proposal_ = context_.lane.propose(request, [turn = write_turn_](apply::Outcome outcome) {
+    turn->reservation.reset();
+    if (turn->call == nullptr) return;
+    turn->call->proposal_ = 0;
+    turn->call->on_outcome(std::move(outcome));
+  });
+}
+
 void Unary::answer_kv(apply::Outcome outcome, bool is_txn) {
   if (outcome.pending == nullptr) return answer(outcome.revision, outcome.fields);
   const std::vector<apply::PendingRead>& reads = outcome.pending->reads;

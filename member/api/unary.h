@@ -110,12 +110,16 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
     if (!identified.ok()) return fail(identified);
     propose_as(caller_, kind, body);
   }
+  // The same for request(). Large writes take turns, because every member holds each of them until
+  // it is applied. `extra_bytes` is what applying takes beyond the request's size.
+  void propose_write(apply::Kind kind, size_t extra_bytes);
   void propose_as(const Identity& who, apply::Kind kind, std::string_view body) {
     apply::Request request;
     request.kind = kind;
     request.username = who.name;
     request.auth_revision = who.revision;
     request.body = body;
+    if (write_turn_ != nullptr) return propose_in_turn(request);
     proposal_ = context_.lane.propose(request, [this](apply::Outcome outcome) {
       proposal_ = 0;
       on_outcome(std::move(outcome));
@@ -175,6 +179,13 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
     std::optional<PinLimit> pin;     // once the view cannot be refreshed
   };
 
+  struct WriteTurn {
+    std::shared_ptr<rpc::MemoryBudget> budget;
+    std::shared_ptr<rpc::MemoryBudget::Reservation> reservation;
+    Unary* call;  // null once it is canceled
+  };
+
+  void propose_in_turn(const apply::Request& request);
   void check_pin();
   const std::string& remote() const final { return call_.peer().address; }
   void finish(const Status& status) {
@@ -187,6 +198,11 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
     reading_.reset();
     writer_.reset();
     memory_.reset();
+    if (write_turn_ != nullptr) {
+      // The proposal goes on, and keeps its reservation until its outcome.
+      std::exchange(write_turn_, nullptr)->call = nullptr;
+      proposal_ = 0;
+    }
     if (proposal_ != 0) context_.lane.cancel(std::exchange(proposal_, 0));
     if (read_ != 0) context_.lane.cancel_read(std::exchange(read_, 0));
   }
@@ -201,6 +217,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   size_t response_bytes_ = 0;
   std::shared_ptr<bool> alive_;
   std::shared_ptr<rpc::MemoryBudget::Reservation> memory_;
+  std::shared_ptr<WriteTurn> write_turn_;
   std::unique_ptr<rpc::ResponseWriter> writer_;
   std::unique_ptr<Reading> reading_;
 };

@@ -1,6 +1,9 @@
 #include "member/api/validate.h"
 
 #include <algorithm>
+#include <iterator>
+#include <map>
+#include <optional>
 #include <set>
 #include <string_view>
 #include <vector>
@@ -67,27 +70,53 @@ Status validate_op(const RequestOp& op, uint64_t max_ops) {
 // What a branch writes. The rule, and its peculiarities, are etcd's: clients have come to rely on
 // what it lets pass.
 struct Writes {
-  struct Interval {
-    std::string_view begin;
-    std::string_view end;  // "" : the one key
-    bool contains(std::string_view key) const {
-      return end.empty() ? key == begin : key >= begin && key < end;
-    }
-  };
   std::set<std::string_view> puts;
-  std::vector<Interval> deletes;
+  std::set<std::string_view> deleted_keys;
+  std::map<std::string_view, std::string_view> deleted_ranges;  // disjoint; begin to end
+
+  void add_delete(std::string_view begin, std::string_view end) {
+    if (end.empty()) deleted_keys.insert(begin);
+    if (end <= begin) return;
+    auto next = deleted_ranges.upper_bound(end);
+    while (next != deleted_ranges.begin() && std::prev(next)->second >= begin) {
+      begin = std::min(begin, std::prev(next)->first);
+      end = std::max(end, std::prev(next)->second);
+      deleted_ranges.erase(std::prev(next));
+    }
+    deleted_ranges.emplace_hint(next, begin, end);
+  }
 
   bool deletes_key(std::string_view key) const {
-    return std::any_of(deletes.begin(), deletes.end(),
-                       [&](const Interval& each) { return each.contains(key); });
+    const auto next = deleted_ranges.upper_bound(key);
+    return deleted_keys.contains(key) ||
+           (next != deleted_ranges.begin() && key < std::prev(next)->second);
   }
 };
+
+// etcd's rule overlooks deletes of open-ended ranges. A later put has no value or lease left to
+// keep, and etcd members crash on it at every start. `from` is the first key that may be deleted.
+bool keeps_deleted_key(const TxnRequest& txn, std::optional<std::string_view>& from) {
+  const std::optional<std::string_view> before = from;
+  for (const Ops* branch : {&txn.success(), &txn.failure()}) {
+    std::optional<std::string_view> first = before;
+    for (const RequestOp& op : *branch) {
+      if (op.has_request_txn() && keeps_deleted_key(op.request_txn(), first)) return true;
+      const etcdserverpb::DeleteRangeRequest& del = op.request_delete_range();
+      if (del.range_end() == std::string_view("\0", 1) && (!first || del.key() < *first))
+        first = del.key();
+      const etcdserverpb::PutRequest& put = op.request_put();
+      if (first && (put.ignore_value() || put.ignore_lease()) && put.key() >= *first) return true;
+    }
+    if (first && (!from || *first < *from)) from = first;
+  }
+  return false;
+}
 
 Status collect(const Ops& ops, Writes& out) {
   for (const RequestOp& op : ops) {
     if (!op.has_request_delete_range()) continue;
     const etcdserverpb::DeleteRangeRequest& del = op.request_delete_range();
-    out.deletes.push_back({del.key(), del.range_end()});
+    out.add_delete(del.key(), del.range_end());
   }
   // Branches of one nested transaction exclude each other and may write the same; those of two may
   // not.
@@ -105,7 +134,8 @@ Status collect(const Ops& ops, Writes& out) {
     }
     for (const Writes* nested : {&then, &otherwise}) {
       out.puts.insert(nested->puts.begin(), nested->puts.end());
-      out.deletes.insert(out.deletes.end(), nested->deletes.begin(), nested->deletes.end());
+      out.deleted_keys.insert(nested->deleted_keys.begin(), nested->deleted_keys.end());
+      for (const auto& [begin, end] : nested->deleted_ranges) out.add_delete(begin, end);
     }
   }
   for (const RequestOp& op : ops) {
@@ -142,7 +172,8 @@ Status validate(const TxnRequest& txn, uint64_t max_ops) {
     Writes writes;
     GATEHOUSE_RETURN_IF_ERROR(collect(*branch, writes));
   }
-  return Status();
+  std::optional<std::string_view> deleted_from;
+  return keeps_deleted_key(txn, deleted_from) ? etcd::errors::kDuplicateKey.status() : Status();
 }
 
 }  // namespace gatehouse::api

@@ -79,7 +79,8 @@ void Pump::propose(LaneBatch batch) {
 void Pump::hold(LaneBatch batch) {
   const size_t room = options_.max_held_proposals - held_count_;
   if (batch.proposals.size() > room) batch.proposals.resize(room);
-  if (batch.proposals.empty()) return;
+  if (batch.proposals.empty() || held_bytes_ > options_.max_held_bytes) return;
+  for (const raft::Payload& payload : batch.proposals) held_bytes_ += payload.size();
   held_count_ += batch.proposals.size();
   held_.push_back(std::move(batch));
 }
@@ -153,6 +154,8 @@ void Pump::step(raft::Message message) {
   if (message.type == raft::MessageType::kPropose && !takes_proposals() &&
       (core_->role() == raft::Role::kLeader || between_leaders) &&
       held_messages_.size() < options_.max_held_proposals) {
+    if (held_bytes_ > options_.max_held_bytes) return;
+    for (const raft::Entry& entry : message.entries) held_bytes_ += entry.data.size();
     held_messages_.push_back(std::move(message));
     return turn();
   }
@@ -185,6 +188,7 @@ void Pump::advance_ticks(uint64_t ticks) {
 
 void Pump::on_turn_end() {
   if (halted_) return;
+  if (held_bytes_ > 0 && takes_proposals()) held_bytes_ = 0;
   if (!held_.empty() && takes_proposals()) {
     held_count_ = 0;
     for (LaneBatch& batch : std::exchange(held_, {})) propose(std::move(batch));

@@ -69,6 +69,7 @@ class Pump final : private env::TurnEndHook {
     // Proposals that wait for a leader, or for one that is behind, and messages with some of
     // followers, at most; more are dropped and time out where they were made.
     size_t max_held_proposals = 16'384;
+    uint64_t max_held_bytes = UINT64_MAX;
     metrics::Counter slow_read_indexes;
     uint64_t first_read_context = 1;  // see Reads
   };
@@ -157,6 +158,7 @@ class Pump final : private env::TurnEndHook {
 
   std::vector<LaneBatch> held_;  // until takes_proposals()
   std::vector<raft::Message> held_messages_;  // followers' proposals, until takes_proposals()
+  uint64_t held_bytes_ = 0;                   // in both
   size_t held_count_ = 0;        // proposals in them
   // What went to a leader, by lane: up to which id, the newest of them in which term.
   struct Proposed {

@@ -45,6 +45,8 @@ Result<std::unique_ptr<Replica>> Replica::create(env::Executor& executor, env::F
   raft_options.election_ticks = options.election_ticks;
   raft_options.pre_vote = options.pre_vote;
   raft_options.max_append_bytes = options.max_append_bytes;
+  raft_options.max_backlog_bytes = options.max_backlog_bytes;
+  raft_options.max_uncommitted_bytes = 2 * options.max_backlog_bytes;
   raft_options.entropy = [&host] { return host.entropy(); };
   raft_options.trace = [logger](const std::string& line) { LOG_INFO(logger, line); };
   Result<std::unique_ptr<raft::Core>> core =
@@ -107,6 +109,7 @@ void Replica::wire(env::FileSystem& files, Storage& storage, std::unique_ptr<raf
   pump_ = std::make_unique<Pump>(
       executor_,
       Pump::Options{.tick_ms = options_.tick_ms,
+                    .max_held_bytes = options_.max_backlog_bytes,
                     .slow_read_indexes = options_.metrics.slow_read_indexes,
                     .first_read_context = host_.entropy()},
       std::move(core), log_writer, peers, *apply_, progress_, pump_handler, logger_);

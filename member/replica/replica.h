@@ -42,6 +42,8 @@ struct ReplicaOptions {
   bool initial_tick_advance = true;
   uint64_t max_request_bytes = 1536 * 1024;
   uint64_t max_append_bytes = 1024 * 1024;  // raft::Options
+  // Of entries that wait to be applied. Also scales the bounds of those that wait to be committed.
+  uint64_t max_backlog_bytes = raft::Options().max_backlog_bytes;
   Snapshotter::Options snapshots;  // the directories are storage's
   MemberDuties::Options duties;    // the id is storage's
   bool strict_reconfiguration = true;  // --strict-reconfig-check

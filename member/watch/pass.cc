@@ -1,6 +1,7 @@
 #include "member/watch/pass.h"
 
 #include <algorithm>
+#include <atomic>
 #include <utility>
 
 #include "common/base/client_memory.h"
@@ -11,8 +12,36 @@
 namespace gatehouse::watch {
 namespace {
 
-// The events of a revision are one message, which exists twice while it is being queued.
-size_t max_frames_bytes() { return client_memory::max_bytes() / 2; }
+// The size of a pass does not include previous values, which can be far larger.
+constexpr size_t kResponseBytes = 4 * WatchGroup::kPassBytes;
+
+// The events of a revision are one message, which exists twice while it is being queued. Event
+// loops build large ones in turns, and only when the queues have room.
+class BuildingTurn {
+ public:
+  // Slow clients are canceled until half of client memory is free, so this much will fit.
+  static size_t max_bytes() { return client_memory::max_bytes() / 8 * 3; }
+
+  explicit BuildingTurn(size_t bytes) {
+    const bool room = bytes <= WatchGroup::kPassBytes ||
+                      client_memory::has_room(bytes + client_memory::max_bytes() / 8);
+    const bool large = bytes > max_bytes() / 16;
+    exclusive_ = room && large && !taken_.exchange(true);
+    granted_ = large ? exclusive_ : room;
+  }
+  ~BuildingTurn() {
+    if (exclusive_) taken_ = false;
+  }
+  BuildingTurn(const BuildingTurn&) = delete;
+  BuildingTurn& operator=(const BuildingTurn&) = delete;
+
+  bool granted() const { return granted_; }
+
+ private:
+  static inline std::atomic<bool> taken_{false};
+  bool exclusive_;
+  bool granted_;
+};
 
 }  // namespace
 
@@ -63,11 +92,10 @@ size_t WatchPass::deliver(etcd::WatchIndex& index, int64_t header_revision, View
   for (etcd::Interest* interest : touched_) {
     for (const etcd::Interest::Shaped& shaped : interest->shapes) {
       for (size_t next = 0; next < interest->events.size();) {
-        next = encode(*interest, shaped.shape, next);
-        if (frames_.empty()) continue;
-        header.revision = header_revision != 0 ? header_revision : frames_.last_revision();
-        frames_.set_header(header);
-        if (!send_frames(shaped)) break;
+        const Slice slice = slice_from(*interest, shaped.shape, next);
+        next = slice.end;
+        header.revision = header_revision != 0 ? header_revision : slice.last_revision;
+        if (slice.bytes == 0 || !send_slice(*interest, shaped, slice, header)) break;
       }
     }
     interest->events.clear();
@@ -80,7 +108,6 @@ size_t WatchPass::deliver(etcd::WatchIndex& index, int64_t header_revision, View
   }
   for (Watcher* watcher : std::exchange(overwhelmed_, {}))
     watcher->stream->cancel_oversized(*watcher);
-  frames_.clear();
   if (options_.metrics != nullptr) options_.metrics->events.add(sent_events_ - sent_before);
   const size_t parked = stalled_.size();
   stalled_.clear();
@@ -93,9 +120,11 @@ size_t WatchPass::deliver(etcd::WatchIndex& index, int64_t header_revision, View
   return parked;
 }
 
-bool WatchPass::send_frames(const etcd::Interest::Shaped& shaped) {
+bool WatchPass::send_slice(const etcd::Interest& interest, const etcd::Interest::Shaped& shaped,
+                           const Slice& slice, const etcd::ResponseHeader& header) {
   constexpr size_t kAhead = 8;  // watchers: thousands of them are in no cache
-  const bool oversized = frames_.bytes() > max_frames_bytes();
+  const bool oversized = slice.bytes > BuildingTurn::max_bytes();
+  const BuildingTurn turn(slice.bytes);
   bool wanted = false;
   for (size_t i = 0; i < shaped.watchers.size(); ++i) {
     if (i + kAhead < shaped.watchers.size()) {
@@ -104,37 +133,58 @@ bool WatchPass::send_frames(const etcd::Interest::Shaped& shaped) {
     }
     auto* const watcher = static_cast<Watcher*>(shaped.watchers[i]);
     if (watcher->left_out) continue;
-    if (watcher->next <= frames_.last_revision()) {
-      if (!oversized && watcher->stream->can_send()) {
-        send(*watcher);
-      } else {
-        watcher->left_out = true;
-        watcher->next =
-            oversized ? frames_.last_revision() : std::max(watcher->next, frames_.first_revision());
-        (oversized ? overwhelmed_ : stalled_).push_back(watcher);
+    if (watcher->next > slice.last_revision) {
+      wanted = true;
+    } else if (oversized) {
+      watcher->left_out = true;
+      watcher->next = slice.last_revision;
+      overwhelmed_.push_back(watcher);
+    } else if (turn.granted() && watcher->stream->can_send()) {
+      if (frames_.empty()) {
+        encode(interest, shaped.shape, slice);
+        frames_.set_header(header);
       }
+      send(*watcher);
+      wanted = true;
+    } else {
+      watcher->left_out = true;
+      watcher->next = std::max(watcher->next, slice.first_revision);
+      stalled_.push_back(watcher);
+      if (!turn.granted()) watcher->stream->resume_soon();
     }
-    wanted = wanted || !watcher->left_out;
   }
+  frames_.clear();
   return wanted;
 }
 
-size_t WatchPass::encode(const etcd::Interest& interest, const etcd::WatchShape& shape,
-                         size_t from) {
-  // The size of a pass does not include previous values, which can be far larger.
-  constexpr size_t kResponseBytes = 4 * WatchGroup::kPassBytes;
-  frames_.clear();
-  for (; from < interest.events.size(); ++from) {
-    WatchEvent& event = events_[interest.events[from]];
-    if (frames_.bytes() >= kResponseBytes && event.revision != frames_.last_revision()) break;
-    if (shape.drops(event.deleted) || frames_.bytes() > max_frames_bytes()) continue;
+WatchPass::Slice WatchPass::slice_from(const etcd::Interest& interest,
+                                       const etcd::WatchShape& shape, size_t begin) {
+  constexpr size_t kFramingBytes = 20;
+  Slice slice{.begin = begin, .end = begin};
+  for (; slice.end < interest.events.size(); ++slice.end) {
+    WatchEvent& event = events_[interest.events[slice.end]];
+    if (slice.bytes >= kResponseBytes && event.revision != slice.last_revision) break;
+    if (shape.drops(event.deleted)) continue;
     if (shape.prev_kv && !event.previous_known) look_up_previous(event);
+    if (slice.bytes == 0) slice.first_revision = event.revision;
+    slice.last_revision = event.revision;
+    slice.bytes +=
+        kFramingBytes + event.record.size() + (shape.prev_kv ? event.previous.size() : 0);
+  }
+  return slice;
+}
+
+void WatchPass::encode(const etcd::Interest& interest, const etcd::WatchShape& shape,
+                       const Slice& slice) {
+  frames_.reserve(slice.bytes);
+  for (size_t i = slice.begin; i < slice.end; ++i) {
+    const WatchEvent& event = events_[interest.events[i]];
+    if (shape.drops(event.deleted)) continue;
     frames_.append({.revision = event.revision,
                     .deleted = event.deleted,
                     .pair = event.record,
                     .previous = shape.prev_kv ? event.previous : std::string_view()});
   }
-  return from;
 }
 
 void WatchPass::look_up_previous(WatchEvent& event) {
@@ -154,10 +204,8 @@ void WatchPass::send(Watcher& watcher) {
   sent_events_ += watcher.next <= frames_.first_revision() ? frames_.count()
                                                            : frames_.count_from(watcher.next);
   if (watcher.fragment) {
-    for (const std::string& piece :
-         frames_.fragments(watcher.id, watcher.next, options_.fragment_bytes)) {
-      sink.send(piece);
-    }
+    frames_.fragments(watcher.id, watcher.next, options_.fragment_bytes,
+                      [&](std::string_view piece) { sink.send(piece); });
   } else {
     sink.send(frames_.response(watcher.id, watcher.next));
   }

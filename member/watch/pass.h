@@ -45,11 +45,19 @@ class WatchPass {
  private:
   // Notes the event with all ranges that have the key; false when there is none.
   bool match(etcd::WatchIndex& index, std::string_view key);
-  // Fills frames_ with whole revisions from the interest's event `from` on, and returns where the
-  // next response begins. If one revision alone exceeds max_frames_bytes(), it is cut off.
-  size_t encode(const etcd::Interest& interest, const etcd::WatchShape& shape, size_t from);
+  // The whole revisions of one response, as positions in Interest::events.
+  struct Slice {
+    size_t begin = 0;
+    size_t end = 0;
+    size_t bytes = 0;  // at most; 0: the shape drops all its events
+    int64_t first_revision = 0;
+    int64_t last_revision = 0;
+  };
+  Slice slice_from(const etcd::Interest& interest, const etcd::WatchShape& shape, size_t begin);
+  void encode(const etcd::Interest& interest, const etcd::WatchShape& shape, const Slice& slice);
   // Returns false once no watcher wants more of this pass.
-  bool send_frames(const etcd::Interest::Shaped& shaped);
+  bool send_slice(const etcd::Interest& interest, const etcd::Interest::Shaped& shaped,
+                  const Slice& slice, const etcd::ResponseHeader& header);
   void look_up_previous(WatchEvent& event);
   void send(Watcher& watcher);
 

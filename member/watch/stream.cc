@@ -44,9 +44,13 @@ void WatchStream::create(WatchRequest request) {
   range->end = std::move(request.end);
   if (request.start < 0) return refuse(etcd::errors::kCompacted.text);
   if (range->view().empty()) return refuse(kEmptyRangeReason);
-  if (watcher_bytes_ + bytes_of(*range) > kMaxWatcherBytes) {
+  if (memory_.bytes() + bytes_of(*range) > kMaxWatcherBytes) {
     count_reached(Limit::kWatchers);
     return refuse(kTooManyReason);
+  }
+  if (!client_memory::StandingHold::has_room(bytes_of(*range))) {
+    count_reached(Limit::kWatchers);
+    return refuse(etcd::kNoMemoryForWatcher);
   }
   if (request.watch_id == 0) {
     while (watchers_.contains(next_id_)) ++next_id_;
@@ -59,7 +63,7 @@ void WatchStream::create(WatchRequest request) {
   made->stream = this;
   made->id = request.watch_id;
   made->start = request.start;
-  watcher_bytes_ += bytes_of(*range);
+  memory_.set(memory_.bytes() + bytes_of(*range));
   made->range = std::move(range);
   made->shape = request.shape;
   made->fragment = request.fragment;
@@ -109,7 +113,7 @@ void WatchStream::cancel_oversized(Watcher& watcher) {
 void WatchStream::drop(Watcher& watcher) {
   if (watcher.index == nullptr) parked_.erase(watcher);
   group_.remove(watcher);
-  watcher_bytes_ -= bytes_of(*watcher.range);
+  memory_.set(memory_.bytes() - bytes_of(*watcher.range));
   watchers_.erase(watcher.id);
   if (watchers_.empty()) {
     group_.forget(*this);
@@ -132,6 +136,13 @@ bool WatchStream::resume(size_t limit) {
 
 void WatchStream::on_can_send() {
   if (!parked_.empty()) group_.resume_later(*this);
+}
+
+void WatchStream::resume_soon() {
+  constexpr uint64_t kRetryMs = 50;
+  if (!resume_timer_)
+    resume_timer_ = std::make_unique<env::Timer>(group_.executor(), [this] { on_can_send(); });
+  if (!resume_timer_->armed()) resume_timer_->arm(kRetryMs);
 }
 
 // ---- progress

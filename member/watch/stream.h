@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 
+#include "common/base/client_memory.h"
 #include "common/env/executor.h"
 #include "etcd/watch_frames.h"
 #include "member/watch/group.h"
@@ -83,6 +84,8 @@ class WatchStream {
   void cancel_compacted(Watcher& watcher, int64_t compacted);
   // Destroys the watcher, for which the events of revision `next` do not fit in memory.
   void cancel_oversized(Watcher& watcher);
+  // Resumes its parked watchers after a moment, although the sink will not ask for it.
+  void resume_soon();
   void on_progress_due();
 
  private:
@@ -94,9 +97,10 @@ class WatchStream {
   WatchGroup& group_;
   WatchSink& sink_;
   std::map<int64_t, std::unique_ptr<Watcher>> watchers_;
-  size_t watcher_bytes_ = 0;  // of watchers_
+  client_memory::StandingHold memory_;  // of watchers_
   int64_t next_id_ = 0;
   ParkedWatchers parked_;
+  std::unique_ptr<env::Timer> resume_timer_;
   bool progress_awaited_ = false;
   std::optional<env::Timer> progress_timer_;  // from the first watcher on that wants it
 };

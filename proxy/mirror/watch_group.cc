@@ -190,9 +190,8 @@ void WatchGroup::deliver(Watcher& watcher) {
   watcher.got_events = true;
   metrics_.events_out.add(frames_.count_from(watcher.next));
   if (!watcher.fragment) return watcher.owner->send(frames_.response(watcher.id, watcher.next));
-  for (const std::string& piece : frames_.fragments(watcher.id, watcher.next, kFragmentBytes)) {
-    watcher.owner->send(piece);
-  }
+  frames_.fragments(watcher.id, watcher.next, kFragmentBytes,
+                    [&](std::string_view piece) { watcher.owner->send(piece); });
 }
 
 // ---- behind

@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/client_memory.h"
+#include "common/base/limit.h"
 #include "etcd/errors.h"
 #include "etcd/gateway/peer.h"
 #include "proxy/services/member_watches.h"
@@ -25,6 +27,12 @@ constexpr std::string_view kDuplicate = "mvcc: duplicate watch ID provided on th
 constexpr std::string_view kAnotherCluster =
     "gatehouse: the history of the cluster has changed, for example by a restore; read the keys "
     "again";
+
+// The range is kept by the stream, and again by the mirror's index or for the member's stream.
+size_t watcher_bytes(const WatchCreate& request) {
+  constexpr size_t kFixedBytes = 512;
+  return kFixedBytes + 4 * (request.key.size() + request.range_end.size());
+}
 
 }  // namespace
 
@@ -126,6 +134,7 @@ class WatchCall final : public rpc::ServerHandler,
  private:
   struct Slot {
     WatchCreate request;
+    client_memory::StandingHold memory;
     std::unique_ptr<Watcher> watcher;  // null: a member's
     Mirror* mirror = nullptr;          // of the watcher
     int64_t member_id = 0;
@@ -199,6 +208,13 @@ class WatchCall final : public rpc::ServerHandler,
   }
 
   void create(const WatchCreate& request) {
+    if (!client_memory::StandingHold::has_room(watcher_bytes(request))) {
+      count_reached(Limit::kWatchers);
+      return send(etcd::encode_control({}, {.revision = floor(),
+                                            .created = true,
+                                            .canceled = true,
+                                            .reason = etcd::kNoMemoryForWatcher}));
+    }
     const mirror::KeyRange range{request.key, request.range_end};
     const bool empty = !range.point() && !range.open() && range.end <= range.key;
     int64_t id = request.watch_id;
@@ -258,6 +274,7 @@ class WatchCall final : public rpc::ServerHandler,
     if (request.watch_id == 0) ++next_id_;
     Slot& slot = slots_[id];
     slot.request = request;
+    slot.memory.set(watcher_bytes(request));
     return slot;
   }
 

@@ -9,62 +9,32 @@ import contextlib
 import gzip
 import http.client
 import json
-import random
-import resource
 import socket
 import struct
 import time
 
 import grpc
 import h2
-from auth_support import AuthCase
 from greedy_readers_test import WATCH, messages_of
 from large_responses_test import LIST, LIST_IN_TXN, MB, REST_LIST, PausedCall, metric, pairs, port_of, range_in
+from small_servers import FORWARDING, HEAP_BYTES, SmallServers
 
 import support
 from support import wait_for
 
-import cluster
 from etcd_grpc import RANGE, TXN, Answer, message, one
 from relay import Relay
 
-HEAP_BYTES = 512 << 20
 HELD = "gatehouse_client_memory_bytes"
 PUT = "/etcdserverpb.KV/Put"
 GRPC = [("content-type", "application/grpc"), ("te", "trailers")]
-FORWARDING = "--mirror-by-use=false"
 
 
 def refusals(server):
     return metric(server, "gatehouse_limits_reached_total", limit="client_memory")
 
 
-class ClientMemory(AuthCase):
-    def small(self, start):
-        """Starts a server that sizes itself for HEAP_BYTES, and checks its peak at the end."""
-        with cluster.sized_for(HEAP_BYTES):
-            server = start()
-        # The limit also counts address space that is not in use.
-        resource.prlimit(server.process.pid, resource.RLIMIT_DATA, resource.getrlimit(resource.RLIMIT_DATA))
-        self.addCleanup(lambda: self.assertLess(cluster.memory(server, "VmHWM") - cluster.memory(server, "RssFile"), HEAP_BYTES))
-        return server
-
-    def start_member(self, *flags):
-        self.keep(member := cluster.EtcdCluster(1, self.scratch(), ["--threads=2", *flags], kind=cluster.OURS).start().members[0])
-        return member
-
-    def servers(self, sizes, *flags, proxy_flag=FORWARDING):
-        member = self.small(lambda: self.start_member(*flags))
-        self.kv = self.client(member.endpoint)
-        self.fill(sizes)
-        return member, self.small(lambda: self.proxy([member.endpoint], "--threads=2", proxy_flag, *flags))
-
-    def fill(self, sizes):
-        values = random.Random(1)
-        self.data = [(b"/k/%05d" % i, values.randbytes(size)) for i, size in enumerate(sizes)]
-        for key, value in self.data:
-            self.kv.put(key, value)
-
+class ClientMemory(SmallServers):
     def connect(self, server):
         self.addCleanup((sock := support.connect(port_of(server))).close)
         return sock

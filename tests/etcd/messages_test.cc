@@ -89,7 +89,8 @@ TEST(EventFrames, GiveEachWatcherItsPart) {
   EXPECT_EQ(response.events(1).prev_kv().key(), "a");
   ASSERT_TRUE(response.ParseFromString(std::string(frames.response(0, 6))));
   EXPECT_EQ(response.events_size(), 1);
-  const std::vector<std::string> pieces = frames.fragments(3, 5, 20);
+  std::vector<std::string> pieces;
+  frames.fragments(3, 5, 20, [&](std::string_view piece) { pieces.emplace_back(piece); });
   ASSERT_EQ(pieces.size(), 2u);
   ASSERT_TRUE(response.ParseFromString(pieces[0]));
   EXPECT_TRUE(response.fragment());

@@ -230,7 +230,7 @@ TEST(ServerConnection, WhoDoesNotReadCostsABoundedAmount) {
   server.sim.advance(60'000);
   EXPECT_LT(sent, 4'000'000u) << "the handler is held back";
   EXPECT_LE(server.numbers.most_unsent,
-            ServerConnection::kMaxUnsentBytes + ServerConnection::kWriteBytes + piece.size());
+            ServerConnection::kMaxUnsentBytes + ServerConnection::kBulkWriteBytes + piece.size());
   client.stream->resume_reading();
   server.sim.advance(1'000);
   EXPECT_EQ(sent, (total + piece.size() - 1) / piece.size() * piece.size());

@@ -61,7 +61,7 @@ TEST_F(Budget, CancelingAfterTheGrantSuppressesTheCallback) {
 
 TEST_F(Budget, OneClientCannotFillTheQueue) {
   ASSERT_TRUE(reserve("z", 50).ok());
-  for (const std::string client : {"a", "b", "c", "d"}) {
+  for (const std::string client : {"a", "b"}) {
     for (size_t i = 0; i < MemoryBudget::kMaxWaitingPerClient; ++i) {
       ASSERT_TRUE(reserve(client + std::to_string(i), 100).ok());
     }

@@ -186,7 +186,13 @@ class FakeEtcd {
   void range(const pb::RangeRequest& request, pb::RangeResponse& response) const {
     response.mutable_header()->set_revision(revision);
     std::vector<const mvccpb::KeyValue*> found;
-    for (const auto& [key, kv] : keys) {
+    std::map<std::string, mvccpb::KeyValue> earlier;
+    for (const mvccpb::Event& event : history_) {
+      if (event.kv().mod_revision() > request.revision()) break;
+      earlier[event.kv().key()] = event.kv();
+      if (event.type() == mvccpb::Event::DELETE) earlier.erase(event.kv().key());
+    }
+    for (const auto& [key, kv] : request.revision() == 0 ? keys : earlier) {
       const bool inside = request.range_end().empty()
                               ? key == request.key()
                               : key >= request.key() && key < request.range_end();
@@ -206,7 +212,11 @@ class FakeEtcd {
   void transact(const pb::TxnRequest& request, pb::TxnResponse& response) {
     const auto found = keys.find(request.compare(0).key());
     const int64_t created = found == keys.end() ? 0 : found->second.create_revision();
-    response.set_succeeded(created == request.compare(0).create_revision());
+    const int64_t modified = found == keys.end() ? 0 : found->second.mod_revision();
+    const pb::Compare& compare = request.compare(0);
+    response.set_succeeded(compare.target() == pb::Compare::MOD
+                               ? modified == compare.mod_revision()
+                               : created == compare.create_revision());
     for (const pb::RequestOp& op : response.succeeded() ? request.success() : request.failure()) {
       pb::ResponseOp& answer = *response.add_responses();
       if (op.has_request_put()) {

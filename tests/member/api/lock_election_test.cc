@@ -139,17 +139,58 @@ TEST_F(ConcurrencyTest, WhoIsCancelledLeavesTheQueue) {
 // The transaction that takes the place is under way, and cannot be called back.
 TEST_F(ConcurrencyTest, CancelledWhileItTakesItsPlace) {
   etcd_.txn_delay_ms = 100;
-  auto cancelled = lock(1);
+  auto cancelled = lock(0);
   auto candidate = campaign(2, "v");
   sim_.advance(50);
   EXPECT_EQ(etcd_.names(), Names());
   cancelled->call.reset();
   candidate->call.reset();
   sim_.advance(50);
-  EXPECT_EQ(etcd_.names(), Names({"n/1", "n/2"}));
+  EXPECT_EQ(etcd_.names(), Names({"n/2", "n/abc"}));
   sim_.advance(100);
   EXPECT_EQ(etcd_.names(), Names());
   EXPECT_EQ(inner_.calls_in_flight(), 0u);
+}
+
+// As in etcd, the key stays if it is first at once. A retry may already hold the lock with it.
+TEST_F(ConcurrencyTest, ARetryKeepsTheLockThatACanceledCallHasTaken) {
+  etcd_.txn_delay_ms = 100;
+  lock(1)->call.reset();
+  sim_.advance(10);
+  const auto retry = lock(1);
+  sim_.advance(500);
+  EXPECT_EQ(retry->text(), "OK");
+  EXPECT_EQ(etcd_.names(), Names({"n/1"}));
+}
+
+TEST_F(ConcurrencyTest, ALateCleanupSparesTheRetry) {
+  const auto check = [this](const auto& acquire) {
+    for (const bool released_before_retry : {false, true}) {
+      ASSERT_EQ(acquire(1)->text(), "OK");
+      const auto abandoned = acquire(2);
+      etcd_.txn_delay_ms = 1000;
+      abandoned->call.reset();
+      sim_.run_until_idle();
+      etcd_.txn_delay_ms = 0;
+      if (released_before_retry) etcd_.remove({"n/1"});
+      const auto retry = acquire(2);
+      if (!released_before_retry) etcd_.remove({"n/1"});
+      sim_.advance(2000);
+      EXPECT_EQ(retry->text(), "OK");
+      ASSERT_EQ(etcd_.names(), Names({"n/2"}));
+      etcd_.remove({"n/2"});
+    }
+  };
+  check([this](int64_t lease) { return lock(lease); });
+  check([this](int64_t lease) { return campaign(lease, "v"); });
+}
+
+TEST_F(ConcurrencyTest, ACandidateWhoseKeyIsGoneDoesNotLead) {
+  const auto first = campaign(1, "a"), second = campaign(2, "b");
+  etcd_.revoke(2);
+  etcd_.revoke(1);
+  sim_.run_until_idle();
+  EXPECT_EQ(second->text(), "Unknown: election: not leader");
 }
 
 // The place was another call's already: it is not this one's to give up.

@@ -1,0 +1,84 @@
+#include "member/api/txn_weight.h"
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "common/base/client_memory.h"
+#include "common/base/limit.h"
+#include "member/mvcc/range.h"
+
+namespace gatehouse::api {
+namespace {
+
+constexpr size_t kDecodedOperationBytes = 256;
+constexpr size_t kPendingReadBytes = 768;
+// Each key of a range may be compared a few times. The rest takes about a second.
+constexpr int64_t kComparesPerKey = 4;
+constexpr int64_t kMaxExtraComparedKeys = 4'000'000;
+
+TxnWeight weight_of(const mvcc::ReadTxn& state, const etcdserverpb::RequestOp& op) {
+  TxnWeight weight = op.has_request_txn() ? api::weight_of(state, op.request_txn()) : TxnWeight();
+  const etcdserverpb::PutRequest& put = op.request_put();
+  const bool reads = op.has_request_range() || put.prev_kv() || op.request_delete_range().prev_kv();
+  weight.operation_bytes += kDecodedOperationBytes + (reads ? kPendingReadBytes : 0);
+  if (put.ignore_value()) weight.rewritten_bytes = rewritten_bytes(state, put.key());
+  return weight;
+}
+
+Status too_heavy(const std::string& work) {
+  count_reached(Limit::kOperations);
+  return resource_exhausted("gatehouse: this transaction " + work + "; split it into smaller ones");
+}
+
+}  // namespace
+
+size_t rewritten_bytes(const mvcc::ReadTxn& state, std::string_view key) {
+  std::vector<mvcc::Item> items;
+  state.items(key, {}, 0, 1, items);
+  return items.empty() ? 0 : state.record(items.front().modified).size();
+}
+
+TxnWeight weight_of(const mvcc::ReadTxn& state, const etcdserverpb::TxnRequest& txn) {
+  TxnWeight all;
+  for (const auto* branch : {&txn.success(), &txn.failure()}) {
+    size_t rewritten = 0;
+    int64_t compared = 0;
+    for (const etcdserverpb::RequestOp& op : *branch) {
+      const TxnWeight weight = weight_of(state, op);
+      all.operation_bytes += weight.operation_bytes;
+      all.widest_compare = std::max(all.widest_compare, weight.widest_compare);
+      rewritten += weight.rewritten_bytes;
+      compared += weight.compared_keys;
+    }
+    all.rewritten_bytes = std::max(all.rewritten_bytes, rewritten);
+    all.compared_keys = std::max(all.compared_keys, compared);
+  }
+  for (const etcdserverpb::Compare& compare : txn.compare()) {
+    const int64_t keys =
+        mvcc::reach(state, {.key = compare.key(), .range_end = compare.range_end()});
+    all.operation_bytes += kDecodedOperationBytes;
+    all.compared_keys += keys;
+    all.widest_compare = std::max(all.widest_compare, keys);
+  }
+  return all;
+}
+
+// The messages give no figures of the store, because permissions have not been checked yet.
+Status check_weight(const TxnWeight& weight) {
+  if (weight.compared_keys > kMaxExtraComparedKeys + kComparesPerKey * weight.widest_compare) {
+    return too_heavy("compares more than " + std::to_string(kMaxExtraComparedKeys) + " keys");
+  }
+  // Each member holds three copies of what is written.
+  const size_t max_rewritten = client_memory::max_bytes() / 3;
+  if (weight.rewritten_bytes > max_rewritten) {
+    return too_heavy("rewrites more than " + std::to_string(max_rewritten) +
+                     " bytes with ignore_value");
+  }
+  if (weight.operation_bytes > client_memory::max_bytes() / 2) {
+    return too_heavy("has too many operations for the member's memory");
+  }
+  return Status();
+}
+
+}  // namespace gatehouse::api
