@@ -47,7 +47,7 @@ class ClientHandler {
   virtual void on_initial_metadata(const Metadata& metadata) { static_cast<void>(metadata); }
   // Valid during the call.
   virtual void on_message(std::string_view message) = 0;
-  // If true, a message above kMaxWholeMessageBytes may arrive through on_part() instead. Must not
+  // If true, a large message (parts.h) may arrive through on_part() instead. Must not
   // change once the call starts.
   virtual bool accepts_parts() const { return false; }
   // `remaining` bytes of the message follow, unless the call fails. As with messages, the next part

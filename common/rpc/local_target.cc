@@ -252,7 +252,7 @@ class LocalTarget::Call final : private ServerCall {
       }
       server_wants_ = one_request();  // a second message is an error: not one to find out late
       if (one_request() && message.size() > client_memory::kSmallBytes)
-        request_.set(2 * message.size());
+        request_.set(message.size());
       if (++messages_ > 1 && one_request()) {
         fail(internal_error("cardinality violation: received multiple request messages for "
                             "non-client-streaming RPC"));
@@ -311,7 +311,7 @@ class LocalTarget::Call final : private ServerCall {
     if (client_.accepts_parts()) return client_.on_part(part, parts_left_);
     if (assembled_.empty()) {
       const size_t size = part.size() + parts_left_;
-      if (!client_memory::has_room(2 * size)) {  // the client converts it
+      if (!client_memory::has_room(4 * size)) {  // the client converts it
         end_client(client_memory::refusal());
         return cancel(Status(StatusCode::kCanceled, "context canceled"));
       }

@@ -6,7 +6,7 @@
 
 namespace gatehouse::rpc {
 
-// Messages up to this size are always handled whole.
+// Messages up to this size always arrive whole from the network.
 inline constexpr size_t kMaxWholeMessageBytes = size_t{256} * 1024;
 // With a string's terminator, the largest size that the allocator caches per thread.
 inline constexpr size_t kPartBytes = size_t{32} * 1024 - 1;

@@ -15,6 +15,11 @@
 
 namespace gatehouse::rpc {
 
+// Larger responses are streamed. While client memory is short, those of medium size are too.
+inline size_t max_built_bytes() {
+  return kMaxWholeMessageBytes / (client_memory::over_budget() ? 4 : 1);
+}
+
 // Bytes whose number is known before they are produced.
 class ResponseSource {
  public:

@@ -150,8 +150,12 @@ bool ServerStreamCall::on_inbound(std::string_view message) {
       return false;
     }
     inbound_.want();  // a second message is an error: not one to find out late
-    // The handler keeps one copy, and proposes or forwards another.
-    if (message.size() > kCountedFrom) request_.set(2 * message.size());
+    // A compressed request may have arrived in one frame.
+    if (message.size() > client_memory::kSmallBytes && !client_memory::has_room_for_requests()) {
+      fail(client_memory::refusal());
+      return false;
+    }
+    if (message.size() > kCountedFrom) request_.set(message.size());
   }
   if (observer_ != nullptr) observer_->on_message_received(method_, message.size());
   handler_->on_message(message);

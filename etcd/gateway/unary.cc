@@ -82,6 +82,14 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
   bool accepts_parts() const override { return streamed_type() != nullptr; }
 
   void on_message(std::string_view message) override {
+    if (message.size() > kLargeResponseBytes) {
+      // It waits for a thread, and is then decoded and written as JSON.
+      if (!client_memory::has_room(4 * message.size())) {
+        call_.reset();
+        return fail(client_memory::refusal());
+      }
+      response_memory_.set(3 * message.size());
+    }
     if (++messages_ == 1) response_ = message;
     call_->want_message();
   }
@@ -142,11 +150,13 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
     std::string response;
     web::Answer answer;
     Status status;
+    client_memory::Hold memory;
   };
 
   void convert_in_background(std::string_view response) {
     conversion_ = std::make_shared<Conversion>();
     conversion_->response = response;
+    conversion_->memory = std::move(response_memory_);
     const std::weak_ptr<Conversion> wanted = conversion_;
     context_.limits.background->run(
         context_.executor,
@@ -160,6 +170,7 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
         [this, wanted] {
           if (wanted.expired()) return;
           const auto work = std::exchange(conversion_, nullptr);
+          work->memory.set(0);
           send(work->status, work->answer);
         });
   }
@@ -200,6 +211,7 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
   std::unique_ptr<rpc::ClientCall> call_;
   size_t messages_ = 0;
   std::string response_;
+  client_memory::Hold response_memory_;
   std::unique_ptr<transcode::JsonStream> streamed_;  // converts a large response part by part
   std::shared_ptr<Conversion> conversion_;
 };

@@ -77,6 +77,20 @@ class Keys final : public http::StreamHandler {
   void go_on(Step step) {
     if (const Response* response = std::get_if<Response>(&step)) return answer(*response);
     const Call& call = std::get<Call>(step);
+    collected_.set(operation_->held_bytes());
+    if (collected_.bytes() <= rpc::kMaxWholeMessageBytes) return send(call);
+    if (!client_memory::has_room_for_requests()) return refuse(client_memory::refusal());
+    if (turn_ != nullptr || !client_memory::over_budget()) return send(call);
+    auto turn = service_.await_turn(stream_.peer(), [this, call] { send(call); });
+    if (!turn.ok()) return refuse(turn.status());
+    turn_ = *std::move(turn);
+  }
+
+  void refuse(const Status& why) {
+    answer(error_response({ErrorCode::kRaftInternal, why.message()}, /*index=*/0));
+  }
+
+  void send(const Call& call) {
     caller_.call(call.method, call.message,
                  [this](const rpc::CallResult& result, std::string_view message) {
                    go_on(operation_->resume(result.status, message));
@@ -84,6 +98,9 @@ class Keys final : public http::StreamHandler {
   }
 
   void answer(const Response& response) {
+    operation_.reset();
+    collected_.set(0);
+    turn_.reset();
     const rpc::CallOptions as_caller = caller_.watch_options();  // reads the request
     if (response.wait_from) return poll_->begin(response, as_caller);
     web::send(stream_, service_.answer_of(response), service_.cors());
@@ -98,6 +115,8 @@ class Keys final : public http::StreamHandler {
   std::string form_;
   std::unique_ptr<http::StreamHandler> rest_;  // once the body is too large: reads what still comes
   std::unique_ptr<Operation> operation_;
+  client_memory::Hold collected_;  // by operation_
+  std::shared_ptr<rpc::MemoryBudget::Reservation> turn_;
   std::unique_ptr<Poll> poll_;  // of a wait
   etcd::HttpCaller caller_ = service_.caller(stream_);
 };

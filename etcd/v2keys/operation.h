@@ -36,6 +36,8 @@ class Operation {
   virtual Step begin() = 0;
   // Of the last Call. `message` is empty unless the status is OK, and not kept.
   virtual Step resume(const Status& status, std::string_view message) = 0;
+  // About what it has collected so far, and will need to turn that into the response.
+  virtual size_t held_bytes() const { return 0; }
 };
 
 // `layout` must outlive it. `now_ms` since 1970: where a ttl starts, and what answers count from.

@@ -40,7 +40,11 @@ Step Read::on_found(const TxnResponse& found) {
 }
 
 Step Read::add(const RangeResponse& found) {
-  for (const mvccpb::KeyValue& kv : found.kvs()) listing_->add(kv);
+  constexpr size_t kNodeBytes = 300;
+  for (const mvccpb::KeyValue& kv : found.kvs()) {
+    listing_->add(kv);
+    held_bytes_ += kNodeBytes + 3 * (kv.key().size() + kv.value().size());
+  }
   if (found.more() && found.kvs_size() > 0) {
     return read_on(listing_->next_key(found.kvs(found.kvs_size() - 1).key()));
   }

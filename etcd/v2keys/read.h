@@ -15,6 +15,7 @@ class Read final : public Conversation {
  public:
   using Conversation::Conversation;
   Step begin() override;
+  size_t held_bytes() const override { return held_bytes_; }
 
  private:
   static constexpr int64_t kKeysAtOnce = 1000;
@@ -31,6 +32,7 @@ class Read final : public Conversation {
   uint64_t term_ = 0;
   bool needs_leader_ = false;  // a member that has not seen the revision yet was asked
   std::optional<Listing> listing_;
+  size_t held_bytes_ = 0;
 };
 
 // Whether the history still reaches back to waitIndex, and where the store is. The events are not

@@ -15,6 +15,7 @@
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
 #include "common/rpc/client.h"
+#include "common/rpc/memory_budget.h"
 #include "common/web/answer.h"
 #include "etcd/access/http_caller.h"
 #include "etcd/v2keys/feeds.h"
@@ -57,6 +58,13 @@ class Service {
     return {stream, with_passwords_, options_.request_timeout_ms};
   }
 
+  // While client memory is short, long listings continue one at a time, so that each can finish.
+  Result<std::shared_ptr<rpc::MemoryBudget::Reservation>> await_turn(
+      const env::PeerInfo& peer, UniqueFunction<void()> resume) {
+    return turns_.reserve({std::string(peer.ip()), peer.address}, 1, with_passwords_.executor(),
+                          std::move(resume));
+  }
+
   // The answer in HTTP's form.
   web::Answer answer_of(const Response& response);
   // Revokes what the response says, behind its back, on behalf of who asked.
@@ -69,6 +77,7 @@ class Service {
   const web::Cors& cors_;
   Feeds feeds_{store_, layout_};
   etcd::PasswordTarget with_passwords_;
+  rpc::MemoryBudget turns_{1};
   uint64_t cluster_id_ = 0;  // 0: not known yet
 
   // Calls that nobody waits for.

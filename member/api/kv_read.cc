@@ -75,7 +75,7 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
     found.bytes = found.cursor->measure();
     found.count = found.cursor->count();
     found.items = found.cursor->rows();
-    if (found.bytes > rpc::kMaxWholeMessageBytes) return;
+    if (found.bytes > rpc::max_built_bytes()) return;
     found.bytes += found.response.size();
     found.response.reserve(found.bytes);
     std::exchange(found.cursor, nullptr)->read(SIZE_MAX, found.response);
@@ -88,7 +88,7 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
     found.bytes = mvcc::range_fields_size(outcome);
     found.count = outcome.count;
     found.items = outcome.items.size();
-    if (found.bytes > rpc::kMaxWholeMessageBytes) {
+    if (found.bytes > rpc::max_built_bytes()) {
       found.cursor = std::make_unique<mvcc::RangeCursor>(view, query, std::move(outcome));
       return;
     }
@@ -143,7 +143,7 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
 
   void on_read(const PointReads::Outcome& outcome) override {
     // Streaming keeps less of a large value in the queue, but costs REST its Content-Length.
-    if (outcome.record.size() > rpc::kMaxWholeMessageBytes && client_memory::over_budget()) {
+    if (outcome.record.size() > rpc::kPartBytes && client_memory::over_budget()) {
       return on_turn();
     }
     std::string& response = outcome.scratch;

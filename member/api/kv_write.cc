@@ -119,11 +119,12 @@ class Txn final : public Unary {
   Status admit() {
     weight_ = weight_of(*context().views.get(), txn_);
     if (!apply::is_read_only(txn_)) GATEHOUSE_RETURN_IF_ERROR(check_weight(weight_));
-    if (weight_.operation_bytes <= client_memory::kSmallBytes) return Status();
-    if (!client_memory::has_room(weight_.operation_bytes + client_memory::max_bytes() / 8)) {
+    const size_t decoded_bytes = weight_.operation_bytes + request().size();
+    if (decoded_bytes <= client_memory::kSmallBytes) return Status();
+    if (!client_memory::has_room(decoded_bytes + client_memory::max_bytes() / 8)) {
       return client_memory::refusal();
     }
-    operations_.set(weight_.operation_bytes);
+    operations_.set(decoded_bytes);
     return Status();
   }
 

@@ -97,7 +97,15 @@ class LeaseTimeToLive final : public Unary {
   }
   void on_readable() override { look(); }
 
+  // The keys are copied several times, here and on the leader.
+  size_t keys_cost() {
+    constexpr size_t kBytesPerKey = 1024;
+    const size_t enough = client_memory::budget_bytes() / kBytesPerKey + 1;
+    return message_.keys() ? context().lessor.count_keys(message_.id(), enough) * kBytesPerKey : 0;
+  }
+
   void look() {
+    if (wait_for_memory(keys_cost(), [this] { look(); })) return;
     if (!context().lessor.primary()) {
       if (!context().lane.progress().is_leader) return ask_leader();
       if (!wait_.wait()) fail(etcd::errors::kTimedOut.status());

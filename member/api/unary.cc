@@ -93,7 +93,7 @@ void Unary::check_pin() {
 }
 
 void Unary::stream(int64_t revision, std::unique_ptr<KvResponse> fields) {
-  if (fields->size() <= rpc::kMaxWholeMessageBytes) {
+  if (fields->size() <= rpc::max_built_bytes()) {
     std::string whole;
     whole.reserve(HeaderWriter::kMaxBytes + fields->size());
     context_.header.append(whole, revision);

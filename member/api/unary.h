@@ -82,7 +82,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   // Sends a KV response, a large one at the client's pace.
   void stream(int64_t revision, std::unique_ptr<KvResponse> fields);
   // False if the request may build a response of this cost now (response_cost.h). Otherwise it has
-  // failed, or `resume` is called once the memory is reserved. Requires identify().
+  // failed, or `resume` is called once the memory is reserved. Users take turns after identify().
   bool wait_for_memory(size_t cost, UniqueFunction<void()> resume);
   size_t response_bytes() const { return response_bytes_; }
   // For the log, when it was slow.

@@ -31,7 +31,11 @@ bool Results::append_if_small(const mvcc::ReadTxn& state, const etcd::RangeQuery
                               uint32_t field, std::string& out) {
   // An older revision can have any number of keys that reach() does not count.
   if (query.revision > 0 && !query.range_end.empty()) return false;
-  if (mvcc::reach(state, query) > kMaxInlineKeys) return false;
+  // A small result can take long to find, and the log waits meanwhile.
+  const int64_t keys = mvcc::reach(state, query);
+  inline_keys_ += keys;
+  if (inline_keys_ > kMaxInlineKeys) return false;
+  if (keys > 1 && query.sort_target == static_cast<int32_t>(etcd::SortTarget::kValue)) return false;
   mvcc::RangeOutcome outcome;
   const Status status = mvcc::range(state, query, outcome);
   CHECK_MSG(status.ok(), status.message());

@@ -70,6 +70,7 @@ class Results {
 
   const bool wanted_;
   size_t inline_bytes_ = 0;
+  int64_t inline_keys_ = 0;
   std::shared_ptr<PendingReads> pending_;
 };
 

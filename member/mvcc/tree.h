@@ -36,15 +36,16 @@ class Tree {
   void walk_living(const KeyRange& range, const Visit& visit) const;
 
  private:
-  // The leaves of a range, each with the part of it that is in the range.
+  // The leaves of a range, each with the part of it that is in the range. `only_living` skips
+  // subtrees of deletions.
   template <typename Visit>
-  void leaves(const KeyRange& range, const Visit& visit) const;
+  void leaves(const KeyRange& range, bool only_living, const Visit& visit) const;
 
   const Node* root_;
 };
 
 template <typename Visit>
-void Tree::leaves(const KeyRange& range, const Visit& visit) const {
+void Tree::leaves(const KeyRange& range, bool only_living, const Visit& visit) const {
   struct Step {
     const Inner* node;
     uint32_t index;
@@ -68,12 +69,17 @@ void Tree::leaves(const KeyRange& range, const Visit& visit) const {
     if (from < to && !visit(leaf, from, to)) return;
     if (last) return;
     from = 0;
-    while (depth > 0 && path[depth - 1].index + 1 == path[depth - 1].node->count) --depth;
-    if (depth == 0) return;
-    node = path[depth - 1].node->children[++path[depth - 1].index];
+    do {
+      while (depth > 0 && path[depth - 1].index + 1 == path[depth - 1].node->count) --depth;
+      if (depth == 0) return;
+      ++path[depth - 1].index;
+    } while (only_living && path[depth - 1].node->living[path[depth - 1].index] == 0);
+    node = path[depth - 1].node->children[path[depth - 1].index];
     while (!node->leaf) {
-      path[depth++] = {as_inner(node), 0};
-      node = as_inner(node)->children[0];
+      uint32_t index = 0;
+      while (only_living && as_inner(node)->living[index] == 0) ++index;
+      path[depth++] = {as_inner(node), index};
+      node = as_inner(node)->children[index];
     }
   }
 }
@@ -81,7 +87,7 @@ void Tree::leaves(const KeyRange& range, const Visit& visit) const {
 template <typename Visit>
 void Tree::walk(const KeyRange& range, const Visit& visit) const {
   if (range.empty()) return;
-  leaves(range, [&](const Leaf& leaf, uint32_t from, uint32_t to) {
+  leaves(range, /*only_living=*/false, [&](const Leaf& leaf, uint32_t from, uint32_t to) {
     for (uint32_t i = from; i < to; ++i) {
       if (i + 8 < to) __builtin_prefetch(leaf.newest[i + 8]);
       if (!visit(*leaf.newest[i])) return false;
@@ -93,7 +99,7 @@ void Tree::walk(const KeyRange& range, const Visit& visit) const {
 template <typename Visit>
 void Tree::walk_living(const KeyRange& range, const Visit& visit) const {
   if (range.empty()) return;
-  leaves(range, [&](const Leaf& leaf, uint32_t from, uint32_t to) {
+  leaves(range, /*only_living=*/true, [&](const Leaf& leaf, uint32_t from, uint32_t to) {
     for (uint32_t i = from; i < to; ++i) {
       if (i + 8 < to) __builtin_prefetch(leaf.newest[i + 8]);
       if ((leaf.living >> i & 1) != 0 && !visit(*leaf.newest[i])) return false;

@@ -47,6 +47,7 @@ Result<std::unique_ptr<Replica>> Replica::create(env::Executor& executor, env::F
   raft_options.max_append_bytes = options.max_append_bytes;
   raft_options.max_backlog_bytes = options.max_backlog_bytes;
   raft_options.max_uncommitted_bytes = 2 * options.max_backlog_bytes;
+  raft_options.max_inflight_bytes = options.max_backlog_bytes / 2;
   raft_options.entropy = [&host] { return host.entropy(); };
   raft_options.trace = [logger](const std::string& line) { LOG_INFO(logger, line); };
   Result<std::unique_ptr<raft::Core>> core =

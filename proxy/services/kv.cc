@@ -106,11 +106,10 @@ class Range : public rpc::ServerHandler,
     const bool with_lease = mirror_->keys_only_with_lease();
     // Most responses are small, so try that first, unless it could mean sorting twice.
     if (mirror::needs_sorting(query_) ||
-        !mirror::append_range_fields(tree, query_, with_lease, response,
-                                     rpc::kMaxWholeMessageBytes)) {
+        !mirror::append_range_fields(tree, query_, with_lease, response, rpc::max_built_bytes())) {
       response.resize(header_bytes);
       mirror::RangeCursor cursor(tree, query_, with_lease);
-      if (cursor.size() > rpc::kMaxWholeMessageBytes) {
+      if (cursor.size() > rpc::max_built_bytes()) {
         return stream({response, std::make_unique<MirrorSource>(std::move(cursor)), nullptr}, {});
       }
       cursor.read(SIZE_MAX, response);

@@ -5,15 +5,18 @@
 """
 
 import concurrent.futures
+import contextlib
+import http.client
+import json
 
 import grpc
-from large_responses_test import LIST, MB
+from large_responses_test import LIST, MB, metric
 from small_servers import HEAP_BYTES, SmallServers
 
 import support
 
 import cluster
-from etcd_grpc import TXN, WATCH, WatchAnswer, message
+from etcd_grpc import RANGE, TXN, WATCH, WatchAnswer, message
 
 PUT = "/etcdserverpb.KV/Put"
 
@@ -32,6 +35,69 @@ class HeavyRequests(SmallServers):
         with self.assertRaisesRegex(grpc.RpcError, text):
             self.kv.call(TXN, txn)
         self.assertEqual(self.kv.range("a", "b").revision, revision)
+
+    def put_many(self, prefix, thousands, **options):
+        for k in range(thousands):
+            self.kv.call(TXN, b"".join(nested(b"".join(put(f"{prefix}{k}-{i}-{j}", **options) for j in range(50))) for i in range(20)))
+
+    def fetch_together(self, server, count, summary, *request):
+        """The summaries of concurrent JSON responses. None stands for one that was visibly refused or canceled."""
+        def fetch(_):
+            with contextlib.closing(http.client.HTTPConnection(server.endpoint, timeout=120)) as connection:
+                connection.request(*request)
+                response = connection.getresponse()
+                with contextlib.suppress(http.client.IncompleteRead, ConnectionError):
+                    body = response.read()
+                    if response.status == 200:
+                        return summary(body)
+                    self.assertIn(b"retry later", body)
+                return None
+
+        with concurrent.futures.ThreadPoolExecutor(count) as pool:
+            return set(pool.map(fetch, range(count)))
+
+    def test_v2_listings_take_turns(self):
+        servers = self.servers([])
+        self.put_many("/v2/d/", 60, f2="v" * 50)
+        for server in servers:
+            counts = self.fetch_together(server, 40, lambda body: body.count(b'"value"'), "GET", "/v2/keys/d?recursive=true")
+            self.assertEqual(counts - {None}, {60_000})
+
+    def test_lists_of_a_leases_keys_are_bounded(self):
+        member, _ = self.servers([])
+        self.put_many("k" * 400, 25, f3=(lease := self.kv.grant(600)))
+        counts = self.fetch_together(member, 60, lambda body: len(json.loads(body)["keys"]), "POST", "/v3/lease/timetolive",
+                                     json.dumps({"ID": str(lease), "keys": True}))
+        self.assertEqual(counts - {None}, {25_000})
+
+    def test_slow_reads_and_deleted_keys_do_not_hold_up_the_log(self):
+        self.servers([])
+        for i in range(50):
+            self.kv.put(f"/k/{i}", bytes(MB))
+        by_value = message(f2=message(f1=LIST + message(f3=1, f5=1, f6=4, f8=True)))
+        sorts = self.kv.channel.unary_unary(TXN).future(put("sorting") + nested(by_value * 60) * 60, 120)
+        support.wait_for(lambda: self.kv.range("s", "t").count == 1, "the transaction to be applied")
+        self.kv.put("small", "v")
+        self.assertTrue(sorts.cancel())
+
+        self.put_many("d/", 100)
+        delete = message(f2=message(f3=message(f1="d/", f2="d0")))
+        self.kv.call(TXN, nested(nested(delete * 40) * 40) * 40)  # the member gives up after 7 s
+        self.assertEqual(self.kv.range("d/", "d0").count, 0)
+
+    def test_compressed_requests_are_counted(self):
+        for server in self.servers([]):
+            call, request = self.client(server.endpoint).channel.unary_unary(PUT), message(f1="k", f2=bytes(1_400_000))
+            calls = [call.future(request, 120, compression=grpc.Compression.Gzip) for _ in range(500)]
+            self.assertIn(grpc.StatusCode.OK, [call.code() for call in calls])
+
+    def test_a_burst_of_medium_lists_is_served(self):
+        member, proxy = self.servers([1_000] * 200, proxy_flag="--mirror=/k/")
+        support.wait_for(lambda: metric(proxy, "gatehouse_proxy_cache_serving"), "the mirror")
+        for server in (member, proxy):
+            call = self.client(server.endpoint).channel.unary_unary(RANGE)
+            expected, calls = call(LIST, 120), [call.future(LIST, 120) for _ in range(1000)]
+            self.assertTrue(all(each.result() == expected for each in calls))
 
     def test_a_put_cannot_keep_what_the_transaction_has_deleted(self):
         self.servers([1, 1])
