@@ -11,10 +11,10 @@
 #include "common/env/service.h"
 #include "common/log/log.h"
 #include "common/log/nonblocking.h"
-#include "member/member.h"
 #include "member/options/options.h"
 #include "member/options/proxy_commands.h"
 #include "member/options/start_line.h"
+#include "member/process.h"
 
 int main(int argc, char** argv) {
   using namespace gatehouse;

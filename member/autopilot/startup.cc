@@ -1,42 +1,38 @@
 #include "member/autopilot/startup.h"
 
-#include <csignal>
 #include <utility>
 
-#include "common/env/watchdog.h"
-#include "common/loop/signals.h"
 #include "member/autopilot/policy.h"
 #include "member/bootstrap/join.h"
 
 namespace gatehouse::autopilot {
 
 Result<std::optional<member::InitialMembers>> prepare_start(
-    env::FileSystem& files, const member::Options& options, tls::ReloadingContext* listening,
+    const Disk& disk, const member::Options& options, tls::ReloadingContext* listening,
     const tls::ReloadingContext* dialing, const Setback& setback, const log::Logger& logger,
-    int& signal) {
-  release_ballast(files, options.data_dir);  // the last run may have ended on a full disk
-  const Result<bool> needed = needs_joiner(files, options, setback);
+    const RunJoiner& run) {
+  release_ballast(disk.files, options.data_dir);  // the last run may have ended on a full disk
+  const Result<bool> needed = needs_joiner(disk.files, options, setback);
   GATEHOUSE_RETURN_IF_ERROR(needed.status());
   if (!*needed) return std::optional<member::InitialMembers>();
 
   Result<member::InitialMembers> initial = internal_error("the joiner did not finish");
+  bool canceled = false;
   {
     loop::EventLoop loop;
     env::BackgroundThreads background;
-    Joiner joiner(loop, {options, {files}, background, listening, dialing}, setback, logger,
+    Joiner joiner(loop, {options, disk, background, listening, dialing}, setback, logger,
                   [&](Result<member::InitialMembers> result) {
                     initial = std::move(result);
                     loop.stop();
                   });
-    const loop::SignalWatcher signals(loop, {SIGTERM, SIGINT}, [&](int received) {
-      signal = received;
+    run(loop, [&] {
+      canceled = true;
       joiner.cancel();
     });
-    const env::Watchdog watchdog(loop, {}, [](const Status&) {});
-    loop.run();
     background.wait();
   }
-  if (signal != 0) return Status(StatusCode::kCanceled, "interrupted");
+  if (canceled) return Status(StatusCode::kCanceled, "interrupted");
   GATEHOUSE_RETURN_IF_ERROR(initial.status());
 
   std::vector<std::string> urls;

@@ -221,12 +221,12 @@ class ThreadedService final : public Service, private Source {
 
 }  // namespace
 
-Result<std::unique_ptr<Service>> Service::create(const Options& options,
+Result<std::unique_ptr<Service>> Service::create(const Options& options, const OpenTarget& open,
                                                  metrics::Registry& registry, log::Logger logger) {
   const bool enabled = !options.target.location.empty();
   ServiceMetrics metrics(registry, enabled);
   if (!enabled) return std::unique_ptr<Service>();
-  Result<std::unique_ptr<Target>> target = open_target(options.target);
+  Result<std::unique_ptr<Target>> target = open(options.target);
   GATEHOUSE_RETURN_IF_ERROR(target.status().with_context("--backup-to"));
   return std::unique_ptr<Service>(std::make_unique<ThreadedService>(
       options, *std::move(target), std::move(metrics), std::move(logger)));

@@ -6,6 +6,7 @@
 // The Raft loop only appends to the buffer. Nothing that serves the cluster waits for the target.
 #pragma once
 
+#include <functional>
 #include <memory>
 
 #include "common/base/result.h"
@@ -14,6 +15,7 @@
 #include "common/metrics/metrics.h"
 #include "member/apply/state.h"
 #include "member/backup/options.h"
+#include "member/backup/target.h"
 #include "member/raft/types.h"
 
 namespace gatehouse::replica {
@@ -33,9 +35,11 @@ class Service {
     int64_t minimum_lease_ttl = 0;
   };
 
+  using OpenTarget = std::function<Result<std::unique_ptr<Target>>(const TargetOptions&)>;
+
   // Registers the metrics, and returns null if no target is configured. Fails for invalid options,
   // but not for an unavailable target.
-  static Result<std::unique_ptr<Service>> create(const Options& options,
+  static Result<std::unique_ptr<Service>> create(const Options& options, const OpenTarget& open,
                                                  metrics::Registry& registry, log::Logger logger);
   virtual ~Service() = default;
 

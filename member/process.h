@@ -1,5 +1,5 @@
-// A member from start to end: storage, replica, services, listeners, and the order in which they
-// come and go. Wiring, no logic.
+// Process: runs a Node (node.h) on the operating system. It has the signals, the service manager,
+// the real disk and backup target, and the settings that apply to a whole process.
 #pragma once
 
 #include "common/base/status.h"

@@ -1,0 +1,123 @@
+#include "member/process.h"
+
+#include <csignal>
+#include <filesystem>
+#include <memory>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "common/base/client_memory.h"
+#include "common/env/disk_file_system.h"
+#include "common/env/resource_limits.h"
+#include "common/env/service.h"
+#include "common/env/watchdog.h"
+#include "common/loop/signals.h"
+#include "common/metrics/limits.h"
+#include "member/node.h"
+
+namespace gatehouse::member {
+namespace {
+
+class Process final : private Environment {
+ public:
+  Process(const Options& options, const log::Logger& logger) : options_(options), logger_(logger) {}
+
+  Ended run();
+
+ private:
+  void warn_of_readers(const std::string& directory) const;
+  void log_notify_failure(const Status& status) const;
+
+  // Environment
+  autopilot::Disk disk() override { return {files_}; }
+  env::Entropy& entropy() override { return entropy_; }
+  std::unique_ptr<wal::LogWriter> make_log_writer(replica::Storage& storage, env::Executor&,
+                                                  wal::WriterCallbacks callbacks) override {
+    return std::make_unique<wal::ThreadWriter>(
+        std::move(storage.log), std::move(callbacks),
+        [&backend = *storage.backend] { return backend.uses_disk(); });
+  }
+  Result<std::unique_ptr<backup::Target>> open_backup_target(
+      const backup::TargetOptions& options) override {
+    return backup::open_target(options);
+  }
+  void add_process_metrics(metrics::Registry& registry) override;
+  void run_joiner(loop::EventLoop& loop, const std::function<void()>& cancel) override;
+  void run_node(Node& node) override;
+  bool stop_requested() const override { return signal_ != 0; }
+  void on_ready() override { log_notify_failure(env::notify_supervisor("READY=1")); }
+  void on_stopping() override { log_notify_failure(env::notify_supervisor("STOPPING=1")); }
+
+  const Options& options_;
+  const log::Logger& logger_;
+  env::DiskFileSystem files_;
+  env::SystemEntropy entropy_;
+  int signal_ = 0;
+};
+
+Ended Process::run() {
+  if (options_.memory_mlock) {
+    if (const Status locked = env::lock_memory(); !locked.ok()) return {locked, 0};
+  }
+  // Rotation needs no signal, but logrotate scripts customarily send this one.
+  if (!options_.audit.path.empty()) std::signal(SIGHUP, SIG_IGN);
+  client_memory::configure(
+      client_memory::bounds_for(env::available_memory_bytes(), options_.response_memory_bytes));
+  warn_of_readers(options_.data_dir);
+  const Status status = run_nodes(options_, *this, logger_);
+  return {status, signal_};
+}
+
+// A directory that was there before keeps the permissions that it has.
+void Process::warn_of_readers(const std::string& directory) const {
+  using std::filesystem::perms;
+  std::error_code error;
+  const perms found = std::filesystem::status(directory, error).permissions();
+  if (error || (found & (perms::group_all | perms::others_all)) == perms::none) return;
+  LOG_WARN(logger_, "others on this host may read the data directory: chmod 0700",
+           {"path", directory});
+}
+
+void Process::log_notify_failure(const Status& status) const {
+  if (status.ok()) return;
+  LOG_WARN(logger_, "failed to notify the service manager", {"error", status.message()});
+}
+
+void Process::add_process_metrics(metrics::Registry& registry) {
+  registry.add_process_metrics();
+  metrics::add_limits(registry);
+  autopilot::add_disk_metrics(registry, options_);
+  metrics::add_dropped_log_lines(registry, [this] { return logger_.dropped_lines(); });
+}
+
+void Process::run_joiner(loop::EventLoop& loop, const std::function<void()>& cancel) {
+  const loop::SignalWatcher signals(loop, {SIGTERM, SIGINT}, [&](int signal) {
+    signal_ = signal;
+    cancel();
+  });
+  const env::Watchdog watchdog(loop, {}, [](const Status&) {});
+  loop.run();
+}
+
+void Process::run_node(Node& node) {
+  const loop::SignalWatcher signals(node.main_loop(), {SIGTERM, SIGINT, SIGUSR1}, [&](int signal) {
+    if (signal == SIGUSR1) return log::toggle_debug(logger_, options_.log.level);
+    LOG_INFO(logger_, "received signal; shutting down",
+             {"signal", signal == SIGTERM ? "terminated" : "interrupt"});
+    if (signal_ == 0) signal_ = signal;
+    node.stop();
+  });
+  const std::vector<loop::EventLoop*> loops = node.other_loops();
+  const env::Watchdog watchdog(node.main_loop(), {loops.begin(), loops.end()},
+                               [this](const Status& status) { log_notify_failure(status); });
+  node.serve();
+}
+
+}  // namespace
+
+Ended run(const Options& options, const log::Logger& logger) {
+  return Process(options, logger).run();
+}
+
+}  // namespace gatehouse::member

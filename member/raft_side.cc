@@ -1,0 +1,165 @@
+#include "member/raft_side.h"
+
+#include <chrono>
+#include <future>
+#include <utility>
+
+#include "common/base/check.h"
+#include "member/settings.h"
+
+namespace gatehouse::member {
+
+Status RaftSide::configure_backup() {
+  const auto open_target = [this](const backup::TargetOptions& target) {
+    return node_.environment.open_backup_target(target);
+  };
+  auto backup = backup::Service::create(options_.backup, open_target, node_.registry, logger_);
+  if (!backup.ok()) return backup.status();
+  backup_ = std::move(*backup);
+  return Status();
+}
+
+Status RaftSide::open(size_t lanes) {
+  CHECK(thread_ == nullptr && state_.store != nullptr);
+  thread_ = std::make_unique<loop::LoopThreads>("raft", 1);
+  operations_ =
+      std::make_unique<Operations>(loop(), *state_.cluster, options_.strict_reconfig_check,
+                                   static_cast<uint64_t>(options_.heartbeat_interval.count()));
+  wal::WriterCallbacks callbacks;
+  callbacks.on_durable = [this](uint64_t sequence) {
+    if (replica::Replica* replica = replica_seen_.load()) replica->on_durable(sequence);
+  };
+  callbacks.on_failed = [this](const Status& why) {
+    owner_.fail(why.with_context("the write-ahead log"));
+  };
+  log_writer_ = node_.environment.make_log_writer(state_.storage, loop(), std::move(callbacks));
+  Status status;
+  thread_->run_on(0, [&] { status = open_replica(lanes); });
+  return status;
+}
+
+Status RaftSide::open_replica(size_t lanes) {
+  const Peers::Deps deps{*state_.cluster,
+                         *state_.store,
+                         *state_.lessor,
+                         *state_.storage.backend,
+                         state_.alarms,
+                         node_.background,
+                         replication_,
+                         node_.disk.files,
+                         state_.storage.snap_directory,
+                         quota_bytes(options_)};
+  peers_ = std::make_unique<Peers>(loop(), options_, deps, node_.tls.dialing.get(), node_.registry,
+                                   node_.cluster_metrics, logger_);
+  replica::ReplicaOptions options = replica_options(options_);
+  options.metrics = node_.replica_metrics;
+  auto made = replica::Replica::create(loop(), node_.disk.files, options, state_.storage,
+                                       *log_writer_, *peers_, replication_, state_.parts(), lanes,
+                                       static_cast<replica::Host&>(*this), logger_);
+  if (!made.ok()) return made.status();
+  replica_ = std::move(*made);
+  peers_->share_traffic(node_.usage->meter);
+  peers_->set_replica(replica_.get());
+  operations_->set_replica(replica_.get(), peers_.get());
+  replica_seen_ = replica_.get();
+  if (state_.storage.first_start) peers_->begin_with(state_.initial_members);
+  peers_->follow_members();
+  return peers_->listen(options_.listen_peer_urls, node_.tls.peer.get());
+}
+
+void RaftSide::start() {
+  CHECK(replica_ != nullptr);
+  thread_->run_on(0, [this] {
+    if (backup_) start_backup();
+    if (options_.autopilot) start_autopilot();
+    replica_->start();
+    check_for_corruption();
+    replica_pages_ = std::make_unique<ReplicaPages>(node_.pages, loop(), *replica_, *peers_);
+  });
+}
+
+void RaftSide::start_backup() {
+  const int64_t minimum_ttl =
+      lease::minimum_ttl(static_cast<uint64_t>(options_.election_ticks()),
+                         static_cast<uint64_t>(options_.heartbeat_interval.count()));
+  backup_->start({loop(), *replica_, state_.parts(), quota_bytes(options_), minimum_ttl});
+}
+
+void RaftSide::start_autopilot() {
+  autopilot_.emplace(
+      loop(),
+      autopilot::Autopilot::Deps{options_, *replica_, state_.parts(), *this, *peers_,
+                                 node_.background, replication_, node_.disk, node_.journal,
+                                 operations_->guard_space(state_.alarms)},
+      logger_);
+}
+
+void RaftSide::check_for_corruption() {
+  CorruptionCheck::Options options;
+  options.self = state_.storage.identity.node_id;
+  options.interval_ms = static_cast<uint64_t>(options_.corrupt_check_interval.count());
+  if (options_.gates.compact_hash_check) {
+    options.compact_interval_ms =
+        static_cast<uint64_t>(options_.compact_hash_check_interval.count());
+  }
+  corruption_check_ = std::make_unique<CorruptionCheck>(
+      loop(), node_.background, options, static_cast<CorruptionCheck::Host&>(*this), logger_);
+}
+
+void RaftSide::wake_writer() {
+  if (replica::Replica* replica = replica_seen_.load()) replica->wake_writer();
+}
+
+void RaftSide::on_leader_changed() {
+  node_.metrics.leader_changes.add();
+  peers_->on_leader_changed();
+}
+
+uint64_t RaftSide::unix_ms() {
+  return static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(
+                                   std::chrono::system_clock::now().time_since_epoch())
+                                   .count());
+}
+
+void RaftSide::read_revisions(Read then) {
+  replica_->read_index([this, then = std::move(then)](const Status& status) {
+    const auto view = state_.store->view();
+    then(status, view->revision(), view->compacted());
+  });
+}
+
+void RaftSide::stop_backup() {
+  if (backup_) backup_->stop();
+}
+
+void RaftSide::stop() {
+  replica_seen_ = nullptr;
+  if (peers_) {
+    std::promise<void> stopped;
+    loop().post([&] {
+      replica_pages_.reset();
+      corruption_check_.reset();
+      autopilot_.reset();
+      peers_->set_replica(nullptr);
+      if (replica_) replica_->stop();
+      peers_->stop([&] { stopped.set_value(); });
+    });
+    stopped.get_future().wait();
+  }
+  node_.background.wait();
+  replication_.wait();  // a snapshot that is being put in place is, before the state machine goes
+  log_writer_.reset();  // writes what waits
+}
+
+void RaftSide::close() {
+  CHECK(log_writer_ == nullptr);
+  operations_.reset();
+  if (!thread_) return;
+  thread_->run_on(0, [&] {
+    peers_.reset();
+    replica_.reset();
+  });
+  thread_->join();
+}
+
+}  // namespace gatehouse::member
