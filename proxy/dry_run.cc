@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/env/disk_file_system.h"
 #include "common/loop/event_loop.h"
 #include "proxy/settings.h"
 #include "proxy/templates/input_feed.h"
@@ -49,7 +50,8 @@ Result<TemplateInputs> read_template_inputs(Options options, const TemplateList&
   if (!logger.ok()) return logger.status();
   loop::EventLoop loop;
   Process process(*logger, max_body_bytes(options));
-  const Result<Routes> routes = load_routes(options, process);
+  env::DiskFileSystem files;
+  const Result<Routes> routes = load_routes(options, process, files);
   if (!routes.ok()) return routes.status();
   rpc::LastingCalls lasting;
   Route route(loop, *routes->front(), routes->front()->options, nullptr, lasting);

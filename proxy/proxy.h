@@ -1,4 +1,5 @@
-// Proxy: the process: loops, listeners, workers, signals, and the order in which they come and go.
+// The proxy's process: runs a Node (node.h) on the operating system. It has the signals, the real
+// disk, the configuration file, and the settings that apply to a whole process.
 #pragma once
 
 #include <functional>

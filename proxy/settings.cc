@@ -107,12 +107,12 @@ void add_names(const Options& options, std::vector<std::string>& prefixes) {
 }
 
 // Where the mirrors of a route leave their copies; each has a place of its own.
-Status open_mirror_copies(const Destination& destination, Shared& shared) {
+Status open_mirror_copies(const Destination& destination, env::FileSystem& files, Shared& shared) {
   if (destination.mirror_dir.empty()) return Status();
   const std::string own = shared.name.empty() ? "" : "/route-" + shared.name;
   shared.disk_thread = std::make_unique<loop::LoopThreads>("proxy-disk", 1);
   const auto open = [&] {
-    return mirror::CopyDirectory::open(shared.files, destination.mirror_dir + own,
+    return mirror::CopyDirectory::open(files, destination.mirror_dir + own,
                                        shared.mirrors.options().prefixes, (*shared.disk_thread)[0],
                                        nullptr, /*lock_later=*/shared.process.has_predecessor);
   };
@@ -208,7 +208,7 @@ Result<std::unique_ptr<tls::ReloadingContext>> load_client_tls(const Options& op
   return tls::ReloadingContext::server(std::move(server));
 }
 
-Result<Routes> load_routes(const Options& options, Process& process) {
+Result<Routes> load_routes(const Options& options, Process& process, env::FileSystem& files) {
   Routes routes;
   const auto load = [&](std::string name, std::vector<std::string> hosts,
                         const Destination& destination) -> Status {
@@ -232,7 +232,7 @@ Result<Routes> load_routes(const Options& options, Process& process) {
     if (destination.max_requests_per_member > 0) {
       shared.call_limits.emplace(destination.max_requests_per_member);
     }
-    GATEHOUSE_RETURN_IF_ERROR(open_mirror_copies(destination, shared));
+    GATEHOUSE_RETURN_IF_ERROR(open_mirror_copies(destination, files, shared));
     if (!destination.user.empty()) shared.account.emplace(destination.user, destination.password);
     if (!destination.user_token_key.empty()) {
       Result<std::unique_ptr<identity::Voucher>> voucher =

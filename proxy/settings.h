@@ -29,7 +29,8 @@ Result<std::unique_ptr<tls::ReloadingContext>> load_client_tls(const Options& op
 
 // The routes in the order of the options, then the one that takes all other requests, where there
 // is such. Looks their members up where a domain names them, and loads the files for TLS to them.
-Result<Routes> load_routes(const Options& options, Process& process);
+// `files` holds --mirror-dir and outlives the routes.
+Result<Routes> load_routes(const Options& options, Process& process, env::FileSystem& files);
 
 // Whether other endpoints may take the place of the present ones while the proxy runs.
 Status check_new_endpoints(const Destination& destination, const Shared& shared);

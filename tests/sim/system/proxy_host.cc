@@ -37,7 +37,7 @@ class ProxyHost::Process {
       : machine_(machine),
         options_(parse_flags<proxy::Options>(proxy::parse_options, machine.flags_)),
         process_(machine.logger_, proxy::max_body_bytes(options_)),
-        routes_(*proxy::load_routes(options_, process_)),
+        routes_(*proxy::load_routes(options_, process_, files_)),
         loops_(options_.threads) {
     proxy::Shared& shared = *routes_.front();
     if (machine.disk_) {
@@ -83,6 +83,7 @@ class ProxyHost::Process {
   ProxyHost& machine_;
   const proxy::Options& options_;
   ImmediateExecutor disk_thread_;
+  env::SimFileSystem files_;
   proxy::Process process_;
   const proxy::Routes routes_;
   std::vector<loop::EventLoop> loops_;

@@ -1,0 +1,175 @@
+#include "proxy/node.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "common/base/check.h"
+#include "common/base/version.h"
+#include "common/env/resource_limits.h"
+#include "common/tls/faults.h"
+#include "common/tls/file_metrics.h"
+#include "proxy/settings.h"
+
+namespace gatehouse::proxy {
+namespace {
+
+size_t thread_count(const Options& options) {
+  // Every loop costs each member a connection, and a proxy shares its host with its clients.
+  constexpr size_t kMaxDefaultThreads = 4;
+  if (options.threads > 0) return options.threads;
+  return std::min(env::available_cpus(), kMaxDefaultThreads);
+}
+
+}  // namespace
+
+// One router for each loop. Made and destroyed on the loops' own threads.
+class Node::Routers {
+ public:
+  Routers(loop::LoopThreads& threads, Process& process, const Routes& routes,
+          const std::optional<otlp::Options>& tracing)
+      : threads_(threads), background_(process.background), routers_(threads.size()) {
+    on_each([&](size_t i) {
+      routers_[i] = std::make_unique<Router>(threads_[i], i, process, routes, tracing);
+    });
+  }
+  ~Routers() {
+    on_each([&](size_t i) { routers_[i].reset(); });
+    background_.wait();  // its jobs post to the loops
+  }
+
+  // Soon, on the loops' threads.
+  void set_endpoints(size_t route, const std::vector<std::string>& endpoints) {
+    for (size_t i = 0; i < threads_.size(); ++i) {
+      threads_[i].post(
+          [this, i, route, endpoints] { routers_[i]->set_endpoints(route, endpoints); });
+    }
+  }
+  // From the first loop's thread: it has what a proxy has only once.
+  Router& first() { return *routers_.front(); }
+  // Waits for that thread.
+  Result<net::Address> listen_for_dns(const net::Address& address, const dns::Zones& zones) {
+    Result<net::Address> bound = address;
+    threads_.run_on(0, [&] { bound = first().listen_for_dns(address, zones); });
+    return bound;
+  }
+  // That of the loop that asks.
+  Router& on(const env::Executor& executor) {
+    size_t i = 0;
+    while (&threads_[i] != &executor) ++i;
+    return *routers_[i];
+  }
+
+ private:
+  template <typename F>
+  void on_each(F task) {
+    for (size_t i = 0; i < threads_.size(); ++i) threads_.run_on(i, [&] { task(i); });
+  }
+
+  loop::LoopThreads& threads_;
+  env::BackgroundThreads& background_;
+  std::vector<std::unique_ptr<Router>> routers_;
+};
+
+Node::Node(loop::EventLoop& main_loop, const Options& options, env::FileSystem& files,
+           upgrade::Inheritance& inheritance, const log::Logger& logger)
+    : loop_(main_loop),
+      options_(options),
+      files_(files),
+      inheritance_(inheritance),
+      process_(logger, max_body_bytes(options)) {
+  process_.sockets = &inheritance.sockets;
+  process_.has_predecessor = inheritance.predecessor.has_value();
+}
+
+Node::~Node() = default;
+
+Status Node::load() {
+  Result<Routes> routes = load_routes(options_, process_, files_);
+  if (!routes.ok()) return routes.status();
+  routes_ = *std::move(routes);
+  Result<std::unique_ptr<tls::ReloadingContext>> client_tls = load_client_tls(options_);
+  if (!client_tls.ok()) return client_tls.status();
+  client_tls_ = *std::move(client_tls);
+  if (client_tls_ != nullptr) {
+    for (const std::string& warning : tls::warnings(*client_tls_->current())) {
+      LOG_WARN(logger_, warning);
+    }
+  }
+
+  auto audit = usage::AuditLog::open(options_.audit, process_.registry, logger_);
+  if (!audit.ok()) return audit.status();
+  process_.audit = *std::move(audit);
+  tls::add_file_metrics(process_.registry, "client", client_tls_.get());
+  process_.registry
+      .gauge_family("gatehouse_proxy_build_info", "Always 1; the label holds the running version.",
+                    {"version"})
+      .with({kVersion})
+      .set(1);
+  process_.catalog.emplace(loop_, service_sources(options_), options_.data_dir + "/services",
+                           logger_);
+  process_.browsers = options_.browsers;
+  if (options_.client_limits.any()) {
+    process_.client_limits.emplace(options_.client_limits, process_.registry, logger_);
+  }
+  return Status();
+}
+
+Status Node::start() {
+  CHECK(!threads_);
+  GATEHOUSE_RETURN_IF_ERROR(load());
+  threads_.emplace("proxy", thread_count(options_));
+  routers_ = std::make_unique<Routers>(*threads_, process_, routes_, options_.tracing);
+  const auto router_on = [&routers = *routers_](const env::Executor& executor) -> Router& {
+    return routers.on(executor);
+  };
+  entrances_.emplace(loop_, threads_->loops(), router_on, options_, routes_, process_);
+  lifecycle_.emplace(
+      Lifecycle::Parts{loop_, *threads_, router_on, *entrances_, routes_, process_, inheritance_},
+      options_);
+  prepared_ = lifecycle_->prepare([this] {
+    // DNS first: clients get every socket from systemd that is still unclaimed.
+    GATEHOUSE_RETURN_IF_ERROR(open_dns());
+    return entrances_->open(client_tls_.get());
+  });
+  return Status();
+}
+
+Status Node::open_dns() {
+  if (!options_.dns_address) return Status();
+  const dns::Zones zones = dns_zones(options_);
+  const Result<net::Address> bound = routers_->listen_for_dns(*options_.dns_address, zones);
+  if (!bound.ok()) return bound.status();
+  LOG_INFO(logger_, "listening for DNS queries", {"address", bound->to_string()},
+           {"keys", zones.prefix});
+  return Status();
+}
+
+Status Node::serve() {
+  CHECK(lifecycle_.has_value());
+  if (prepared_.ok()) {
+    LOG_INFO(logger_, "started gRPC proxy", {"address", options_.listen_addr},
+             {"endpoints", options_.nowhere() ? std::vector<std::string>()
+                                              : routes_.back()->options.upstream.endpoints},
+             {"threads", threads_->size()});
+    lifecycle_->serve();
+  } else {
+    lifecycle_->stop();
+  }
+  loop_.run();
+  if (prepared_.ok()) LOG_INFO(logger_, "stopped gRPC proxy");
+  return prepared_;
+}
+
+Status Node::change_endpoints(const std::string& name, const Destination& destination) {
+  const auto route = std::find_if(routes_.begin(), routes_.end(),
+                                  [&](const auto& each) { return each->name == name; });
+  if (route == routes_.end()) {
+    return Status(StatusCode::kFailedPrecondition, "it had none at the start");
+  }
+  GATEHOUSE_RETURN_IF_ERROR(check_new_endpoints(destination, **route));
+  routers_->set_endpoints(static_cast<size_t>(route - routes_.begin()), destination.endpoints);
+  return Status();
+}
+
+}  // namespace gatehouse::proxy
