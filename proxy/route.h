@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "common/debug/pages.h"
-#include "common/env/disk_file_system.h"
 #include "common/env/entropy.h"
 #include "common/http/exchange.h"
 #include "common/log/log.h"
@@ -90,7 +89,6 @@ struct Shared {
   usage::RouteUsage usage;
   mirror::Mirrors mirrors;
   // Null where mirrors leave nothing on disk; else with a thread that may wait for it.
-  env::DiskFileSystem files;
   std::unique_ptr<loop::LoopThreads> disk_thread;
   std::unique_ptr<mirror::CopyDirectory> mirror_copies;
   const mirror::Metrics mirror_metrics{registry};
