@@ -46,7 +46,8 @@ foreach(source ${edited})
   list(APPEND copies ${overlay}/${source})
 endforeach()
 set(planted_units)
-foreach(library member_autopilot_policy member_bootstrap member_raft member_replica member_transport member_wal proxy_feed proxy_upstream)
+foreach(library member_autopilot_policy member_backup member_bootstrap member_mvcc member_peers member_raft
+                member_replica member_transport member_wal proxy_feed proxy_upstream)
   get_target_property(sources ${library} GATEHOUSE_SOURCES)
   get_target_property(directory ${library} SOURCE_DIR)
   file(RELATIVE_PATH directory ${CMAKE_SOURCE_DIR} ${directory})
@@ -77,6 +78,7 @@ endfunction()
 
 sim_test(seeds 400 gatehouse-sim --seeds 1..400)
 sim_test(replay 400 gatehouse-sim --seeds 401..450 --twice)
+sim_test(known-faults 120 gatehouse-sim --known-faults all --seeds 1..20)
 sim_test(raft-seeds 400 gatehouse-sim --raft --seeds 1..400)
 sim_test(raft-replay 120 gatehouse-sim --raft --seeds 401..450 --twice)
 

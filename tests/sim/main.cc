@@ -7,6 +7,7 @@
 //   ... --keep-going                          report every failing seed, not only the first
 //   ... --raft                                the Raft simulation instead of the system simulation
 //   ... --autopilot                           members run with --autopilot in every seed
+//   ... --known-faults NAME                   an expected failure, or `all`: some seed must show it
 //
 // Exit codes: 0 all is well; 2 usage; 3 crash (a CHECK, a signal); 4 a progress check failed;
 // 5 a safety check failed. See README.md.
@@ -43,6 +44,7 @@ struct Arguments {
   bool keep_going = false;
   bool raft = false;
   bool autopilot = false;
+  std::string_view known_faults;
 };
 
 volatile uint64_t current_seed = 0;
@@ -75,6 +77,9 @@ std::optional<Arguments> parse(int argc, char** argv) {
       out.autopilot = true;
     } else if (value == nullptr) {
       return std::nullopt;
+    } else if (flag == "--known-faults") {
+      out.known_faults = value;
+      ++i;
     } else if (flag == "--seed") {
       out.first = out.last = std::strtoull(value, nullptr, 10);
       chosen = true;
@@ -105,9 +110,54 @@ void print_summary(const Life& sum, uint64_t seeds, double seconds) {
   const auto n = [](uint64_t number) { return static_cast<unsigned long long>(number); };
   std::printf("%llu seeds in %.1f s (%.1f s of CPU)", n(seeds), seconds,
               static_cast<double>(std::clock()) / CLOCKS_PER_SEC);
-  for (const auto& [name, count] : sum.counts) std::printf(", %s: %llu", name.c_str(), n(count));
+  for (const auto& [name, count] : sum.counts) {
+    if (name.find('/') == std::string::npos) std::printf(", %s: %llu", name.c_str(), n(count));
+  }
   std::printf("\n");
   std::fflush(stdout);
+}
+
+// The counts whose names have the form "group/name".
+void print_coverage(const Life& sum) {
+  std::string group;
+  for (const auto& [name, count] : sum.counts) {
+    const size_t slash = name.find('/');
+    if (slash == std::string::npos) continue;
+    if (group != name.substr(0, slash)) {
+      group = name.substr(0, slash);
+      std::printf("%s:\n", group.c_str());
+    }
+    std::printf("%9llu  %s\n", static_cast<unsigned long long>(count), &name[slash + 1]);
+  }
+}
+
+// Whether a seed fails as expected before any fails in another way.
+bool reproduces(const system_sim::ExpectedFailure& fault, const Arguments& arguments) {
+  LifeOptions options;
+  options.print = arguments.verbose;
+  for (options.seed = arguments.first; options.seed <= arguments.last; ++options.seed) {
+    current_seed = options.seed;
+    const Life life = fault.run(options);
+    if (life.verdict == Life::Verdict::kFine) continue;
+    const bool expected = life.why.find(fault.report) != std::string::npos;
+    std::printf("%s failure \"%s\", seed %llu: %s\n", expected ? "expected" : "UNEXPECTED",
+                fault.name, static_cast<unsigned long long>(options.seed), life.why.c_str());
+    return expected;
+  }
+  std::printf("\"%s\" no longer fails: make it a regular incident\n", fault.name);
+  return false;
+}
+
+int run_known_faults(const Arguments& arguments) {
+  std::optional<bool> as_expected;
+  for (const system_sim::ExpectedFailure& fault : system_sim::expected_failures()) {
+    if (arguments.known_faults != "all" && arguments.known_faults != fault.name) continue;
+    as_expected = reproduces(fault, arguments) && as_expected.value_or(true);
+    std::fflush(stdout);
+  }
+  if (as_expected) return *as_expected ? kWell : kCorrectness;
+  std::fprintf(stderr, "no known fault has that name\n");
+  return kUsage;
 }
 
 log::Logger stderr_logger() {
@@ -161,6 +211,7 @@ int run(const Arguments& arguments) {
     }
   }
   print_summary(sum, seeds, seconds());
+  print_coverage(sum);
   return exit_code;
 }
 
@@ -169,12 +220,12 @@ int main(int argc, char** argv) {
   if (!arguments) {
     std::fprintf(stderr,
                  "usage: %s --seed N [--verbose] | --seeds A..B | --minutes M [--seeds A..] "
-                 "[--twice] [--keep-going] [--raft | --autopilot]\n",
+                 "[--twice] [--keep-going] [--raft | --autopilot | --known-faults NAME]\n",
                  argv[0]);
     return kUsage;
   }
   for (const int signal : {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL}) std::signal(signal, on_crash);
-  return run(*arguments);
+  return arguments->known_faults.empty() ? run(*arguments) : run_known_faults(*arguments);
 }
 
 }  // namespace

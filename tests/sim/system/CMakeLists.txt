@@ -1,16 +1,23 @@
-gatehouse_library(sim_kernel SOURCES kernel.cc sockets.cc DEPS common_env common_log common_loop common_net)
+gatehouse_library(sim_kernel SOURCES kernel.cc recovery_paths.cc scheduler.cc sockets.cc DEPS common_env common_log common_loop common_net)
 gatehouse_library(sim_member_host
-  SOURCES member_host.cc storage.cc
+  SOURCES bucket.cc member_host.cc storage.cc
   DEPS common_config common_sim member_run sim_kernel
   PRIVATE_DEPS member_json member_schema)
 gatehouse_library(sim_proxy_host SOURCES proxy_host.cc DEPS common_config common_sim proxy_run sim_kernel)
 gatehouse_library(sim_system COLD
-  SOURCES deployment.cc kv_clients.cc lease_clients.cc ledger.cc repairs.cc scenario.cc session.cc watch_client.cc
+  SOURCES administration.cc backup_checks.cc deployment.cc known_faults.cc kv_clients.cc lease_clients.cc ledger.cc
+          maintenance.cc repairs.cc scenario.cc session.cc slow_reader.cc watch_client.cc
   DEPS proto_etcd sim_member_host sim_proxy_host)
 
 # An object file precedes all libraries on the link line, and the first definition of a symbol wins.
-set(open_storage _ZN9gatehouse7replica12open_storageERNS_3env10FileSystemERKNS0_14StorageOptionsERKNS_3log6LoggerE)
-add_library(sim_seams OBJECT seams.cc)
-target_compile_definitions(sim_seams PRIVATE OPEN_STORAGE_SYMBOL="${open_storage}")
-target_link_libraries(sim_seams PRIVATE sim_member_host PkgConfig::uv gatehouse_warnings)
-target_link_options(sim_seams INTERFACE LINKER:--allow-multiple-definition LINKER:--wrap=${open_storage})
+set(seams seams.cc thread_seams.cc)
+# The library's copy of loop_threads.cc may have inlined the real event loop.
+add_library(sim_seams OBJECT ${seams} ${CMAKE_SOURCE_DIR}/common/loop/loop_threads.cc)
+target_link_libraries(sim_seams PRIVATE sim_member_host sim_proxy_host PkgConfig::uv gatehouse_warnings)
+target_link_options(sim_seams INTERFACE LINKER:--allow-multiple-definition)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${seams})
+foreach(source ${seams})
+  file(STRINGS ${source} wrapped REGEX "^WRAP\\(")
+  list(TRANSFORM wrapped REPLACE "^WRAP\\(\"([^\"]+)\".*" "LINKER:--wrap=\\1")
+  target_link_options(sim_seams INTERFACE ${wrapped})
+endforeach()

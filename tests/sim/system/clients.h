@@ -20,6 +20,8 @@ class Client {
   virtual bool recovered(uint64_t since_ms) = 0;
   // The cluster was just restored. `mirrored`: proxies that serve all their watchers from mirrors.
   virtual void on_restore(const std::set<HostId>& /*mirrored*/) {}
+  // It starts nothing more.
+  void dismiss() { timer_.cancel(); }
 
  protected:
   // step() is called about once per interval.
@@ -47,8 +49,11 @@ class Client {
 std::unique_ptr<Client> make_writer(Session& session, uint64_t interval_ms);
 // Linearizable and serializable reads of keys and prefixes.
 std::unique_ptr<Client> make_reader(Session& session, uint64_t interval_ms);
-// Watches the prefix, and resumes or starts over when its stream ends.
+// Watches the prefix, and resumes or starts over when its stream ends. A watcher of kBulkPrefix
+// stops reading while World::slow_clients_paused is set.
 std::unique_ptr<Client> make_watcher(Session& session, std::string prefix);
+// Starts to list kBulkPrefix when slow clients pause, and reads the rest when they resume.
+std::unique_ptr<Client> make_slow_reader(Session& session);
 // Keeps a lease with one key alive.
 std::unique_ptr<Client> make_lease_holder(Session& session, int64_t ttl_s);
 // Sends nothing: checks the record of the proxy's local service.

@@ -1,45 +1,73 @@
 #include "tests/sim/system/deployment.h"
 
 #include <algorithm>
-#include <optional>
+#include <utility>
 
-#include "proto/rpc.pb.h"
+#include "etcd/key_value.h"
+#include "tests/sim/system/backup_checks.h"
 
 namespace gatehouse::system_sim {
 namespace {
 
 constexpr HostId kFirstProxy = 11;
 constexpr uint64_t kPollMs = 20;
-// After all faults have ended: reconnection back-off, elections, reloads of mirrors, and the audit
-// of service records, which runs once in two TTLs.
-constexpr uint64_t kRecoveryMs = 30'000;
 
 }  // namespace
 
 Deployment::Deployment(World& world, const Options& options)
-    : world_(world), kernel_(world.kernel), sync_ms_(kernel_.between(1, 8)) {
+    : world_(world), kernel_(world.kernel), options_(options), sync_ms_(kernel_.between(1, 8)) {
   kernel_.sockets().set_max_delay(kernel_.one_in(3) ? kernel_.between(2, 10) : 1);
   const HostId members = kernel_.one_in(12) ? 5 : 3;
   description_ = std::to_string(members) + " members";
   for (HostId host = 1; host <= members; ++host) {
-    const MemberHost& member = world_.members.emplace_back(kernel_, host);
+    const MemberHost& member = world_.members.emplace_back(kernel_, host, world_.bucket);
     initial_cluster_ += (host == 1 ? "" : ",") + member.name() + "=" + url_of(host, kPeerPort);
     operator_sessions_.emplace_back(world_, host, "root");
   }
   member_flags_ = {"--initial-cluster=" + initial_cluster_, "--bcrypt-cost=4",
                    "--strict-reconfig-check=false", "--enable-grpc-gateway=false"};
-  if (kernel_.one_in(4)) {
-    member_flags_.insert(member_flags_.end(),
-                         {"--snapshot-count=30", "--snapshot-catchup-entries=5"});
-    description_ += " with frequent snapshots";
-  }
-  if (options.autopilot) {
-    member_flags_.emplace_back("--autopilot");
-    description_ += ", --autopilot";
-  }
+  // Rare commits are cheaper, and leave more of the WAL to replay after a crash.
+  if (!kernel_.one_in(8)) member_flags_.emplace_back("--backend-batch-interval=3s");
+  add_features();
   add_proxy(kFirstProxy, options);
   if (kernel_.one_in(10)) add_proxy(kFirstProxy + 1, options);
   repair();
+}
+
+void Deployment::add_features() {
+  const auto add = [this](bool wanted, const std::string& name, const Flags& flags) {
+    kernel_.count("seeds with/" + name, wanted ? 1 : 0);
+    if (!wanted) return;
+    description_ += ", " + name;
+    add_member_flags(flags);
+  };
+  add(options_.autopilot, "autopilot", {"--autopilot"});
+  add(options_.short_log, "frequent snapshots",
+      {"--snapshot-count=30", "--snapshot-catchup-entries=5"});
+  add(options_.compaction, "compaction",
+      {"--auto-compaction-retention=2s", "--compaction-batch-limit=3"});
+  add(options_.hash_checks, "hash checks",
+      {"--corrupt-check-time=1500ms", "--feature-gates=CompactHashCheck=true",
+       "--compact-hash-check-time=2s"});
+  add(options_.quota, "quota", {"--quota-backend-bytes=" + std::to_string(quota_bytes())});
+  add(options_.slow_clients, "slow clients", {});
+  add(options_.backup, "backup",
+      {"--backup-to=/backup",
+       "--backup-snapshot-interval=" + std::to_string(options_.backup_interval_s) + "s",
+       "--backup-retention=" + std::to_string(options_.backup_retention_s) + "s"});
+  if (options_.backup) {
+    clients_.push_back(make_backup_observer(world_, options_.backup_retention_s * 1000));
+  }
+  if (options_.slow_clients) {
+    const HostId server = kernel_.one_in(2) ? kFirstProxy : any_member().host();
+    Session& session = sessions_.emplace_back(world_, server, "root");
+    add_watcher(session, kBulkPrefix);
+    clients_.push_back(make_slow_reader(session));
+  }
+}
+
+void Deployment::add_member_flags(const Flags& flags) {
+  member_flags_.insert(member_flags_.end(), flags.begin(), flags.end());
 }
 
 void Deployment::add_proxy(HostId host, const Options& options) {
@@ -48,17 +76,19 @@ void Deployment::add_proxy(HostId host, const Options& options) {
   if (mirrors) flags.push_back(std::string("--mirror=") + (kernel_.one_in(5) ? "*" : kAreas[0]));
   const bool has_account = options.with_users && !kernel_.one_in(4);
   if (has_account) flags.push_back(std::string("--user=root:") + kPassword);
-  const bool disk_copies = mirrors && kernel_.one_in(2);
-  description_ += disk_copies ? "; proxy --mirror-dir" : "; proxy";
+  if (mirrors && kernel_.one_in(2)) flags.emplace_back("--mirror-dir=/mirrors");
+  description_ += "; proxy";
   for (const std::string& flag : flags) description_ += " " + flag;
 
   std::string endpoints;
   for (const MemberHost& member : world_.members) {
     endpoints += (endpoints.empty() ? "" : ",") + url_of(member.host(), kClientPort);
   }
-  flags.insert(flags.end(), {"--endpoints=" + endpoints, "--services-address=" + ip_of(host),
+  flags.insert(flags.end(), {"--endpoints=" + endpoints,
+                             "--listen-addr=" + ip_of(host) + ":" + std::to_string(kClientPort),
+                             "--services-address=" + ip_of(host),
                              "--services-ttl=" + std::to_string(options.lease_ttl_s) + "s"});
-  const ProxyHost& proxy = world_.proxies.emplace_back(kernel_, host, flags, disk_copies);
+  const ProxyHost& proxy = world_.proxies.emplace_back(kernel_, host, flags);
 
   Session& root = sessions_.emplace_back(world_, host, "root");
   // Most seeds have a light load, which keeps them cheap.
@@ -93,7 +123,7 @@ bool Deployment::wait_until(uint64_t limit_ms, const std::function<bool()>& cond
   const uint64_t end_ms = kernel_.now_ms() + limit_ms;
   for (;;) {
     world_.history();
-    check_exits();
+    check_members();
     if (kernel_.failure()) return false;
     if (condition()) return true;
     if (kernel_.now_ms() >= end_ms) return false;
@@ -101,9 +131,16 @@ bool Deployment::wait_until(uint64_t limit_ms, const std::function<bool()>& cond
   }
 }
 
-void Deployment::check_exits() {
+void Deployment::require(const std::string& what, const std::function<bool()>& condition) {
+  if (!wait_until(kRecoveryMs, condition)) kernel_.fail_progress("expected " + what);
+}
+
+void Deployment::check_members() {
   for (MemberHost& member : world_.members) {
-    member.supervise();
+    const auto corrupt = [](const alarm::Alarm& alarm) { return alarm.type == alarm::kCorrupt; };
+    if (!ever_damaged_ && member.running() && std::ranges::any_of(member.alarms(), corrupt)) {
+      kernel_.fail_safety("CORRUPT was raised although no data is damaged");
+    }
     if (member.exit_status().ok()) continue;
     const std::string what = member.name() + " exited: " + member.exit_status().message();
     if (&member != may_exit_) return kernel_.fail_safety("healthy member " + what);
@@ -115,6 +152,8 @@ void Deployment::check_exits() {
 void Deployment::repair() {
   kernel_.note("repair");
   kernel_.sockets().heal();
+  world_.bucket.set_fault(Bucket::Fault::kNone);
+  world_.slow_clients_paused = false;
   for (MemberHost& member : world_.members) {
     kernel_.freeze(member.host(), false);
     member.set_sync_time(sync_ms_);
@@ -153,17 +192,38 @@ void Deployment::compare_members() {
   if (kernel_.failure()) return;
   const Epoch& history = world_.history();
   for (const MemberHost& member : world_.members) {
-    Ledger own;
-    own.extend(*member.store().view(), 0);
-    const std::vector<Change>& changes = own.current().changes;
-    const auto same = [](const Change& a, const Change& b) {
-      return a.revision == b.revision && a.key == b.key && a.record == b.record;
-    };
-    if (changes.size() > history.changes.size() ||
-        !std::equal(changes.begin(), changes.end(), history.changes.begin(), same)) {
+    if (!member.running() || !history.matches(*member.store().view())) {
       kernel_.fail_safety("the history of " + member.name() + " differs from the cluster's");
     }
   }
+  // Clients check their answers against the ledger, so this covers everything that they received.
+  for (size_t epoch = 0; epoch <= world_.ledger.epoch(); ++epoch) {
+    for (const Change& change : world_.ledger.at(epoch).changes) {
+      const auto contains = [&](const char* prefix) { return change.key.starts_with(prefix); };
+      if (std::ranges::none_of(kAreas, contains) && !contains(kBulkPrefix)) continue;
+      etcd::KeyValue pair;
+      if (change.record.empty()) continue;
+      if (!etcd::parse_key_value(change.record, pair) ||
+          !world_.written.contains({change.key, std::string(pair.value)})) {
+        kernel_.fail_safety(change.key + " has a value that nobody wrote");
+      }
+    }
+  }
+}
+
+void Deployment::check_backup(bool recovered) {
+  if (!options_.backup || (damaged_ && !recovered)) return;
+  if (std::exchange(damaged_, false)) {
+    // The damaged member may have uploaded its database: see the known fault "damaged backup".
+    backup_trusted_from_ms_ = kernel_.unix_ms();
+    require("a backup snapshot after the repair", [&] {
+      return std::ranges::any_of(catalog_of(world_.bucket.objects()), [&](const auto& each) {
+        return !each.snapshots.empty() &&
+               each.snapshots.back().point.time_ms >= backup_trusted_from_ms_;
+      });
+    });
+  }
+  check_backup_restores(world_, backup_trusted_from_ms_);
 }
 
 MemberHost& Deployment::any_member() {
@@ -178,11 +238,13 @@ MemberHost& Deployment::victim() {
 }
 
 void Deployment::start(MemberHost& member, bool join) {
-  if (member.running() || member.joining() || kernel_.failure()) return;
+  if (member.alive() || kernel_.failure()) return;
   Flags flags = member_flags_;
-  flags.push_back("--initial-cluster-token=" + token_);
+  flags.insert(flags.begin(), "--initial-cluster-token=" + token_);
   if (join) flags.emplace_back("--initial-cluster-state=existing");
-  member.start(std::move(flags));
+  member.start(flags);
+  require(member.name() + " to start",
+          [&] { return member.running() || member.joining() || !member.alive(); });
 }
 
 void Deployment::kill(MemberHost& member) {
@@ -190,112 +252,39 @@ void Deployment::kill(MemberHost& member) {
   member.kill();
 }
 
-template <typename Response, typename Request>
-void Deployment::administer(std::string_view path, const Request& request,
-                            std::string_view done_already) {
-  constexpr uint64_t kTimeoutMs = 1000;
-  const uint64_t end_ms = kernel_.now_ms() + kRecoveryMs;
-  while (!kernel_.failure()) {
-    const auto result = std::make_shared<std::optional<Status>>();
-    operator_sessions_[any_member().host() - 1].call<Response>(
-        path, request, kTimeoutMs,
-        [result](const Status& status, const Response&) { *result = status; });
-    if (!wait_until(2 * kTimeoutMs, [&] { return result->has_value(); })) continue;
-    const Status& status = **result;
-    if (status.ok() || (!done_already.empty() && status.message().ends_with(done_already))) {
-      return kernel_.note(path);
-    }
-    if (kernel_.now_ms() > end_ms)
-      kernel_.fail_progress(std::string(path) + ": " + status.message());
+void Deployment::add_background_faults() {
+  if (options_.backup) world_.bucket.set_fault(static_cast<Bucket::Fault>(kernel_.between(0, 5)));
+  if (!options_.slow_clients) return;
+  kernel_.count("fault/clients paused");
+  world_.slow_clients_paused = true;
+  for (size_t i = 0; i < kBulkKeys; ++i) {
+    put(bulk_key(i), std::to_string(kernel_.now_ms()).append(kBulkValueBytes, 'b'));
   }
 }
 
-void Deployment::remove(uint64_t id) {
-  etcdserverpb::MemberRemoveRequest request;
-  request.set_id(id);
-  administer<etcdserverpb::MemberRemoveResponse>("/etcdserverpb.Cluster/MemberRemove", request,
-                                                 "member not found");
-}
-
-void Deployment::remove_and_add(const MemberHost& member, uint64_t id) {
-  remove(id);
-  // A member that has not applied the removal would answer that the URL exists.
-  wait(300);
-  etcdserverpb::MemberAddRequest add;
-  add.add_peerurls(url_of(member.host(), kPeerPort));
-  administer<etcdserverpb::MemberAddResponse>("/etcdserverpb.Cluster/MemberAdd", add,
-                                              "Peer URLs already exists");
-  wait(300);
-}
-
-void Deployment::restore(const std::string& backup, int64_t revision, bool new_token) {
-  kernel_.note("restore", 0, static_cast<uint64_t>(revision), new_token);
-  if (new_token) token_ += "+";
-  for (MemberHost& member : world_.members) {
-    member.replace_disk(restore_backup(backup, member.name(), initial_cluster_, token_));
-  }
-  world_.ledger.restore(revision);
-  world_.acknowledged = revision;
-
-  std::set<HostId> mirrored;
-  for (const ProxyHost& proxy : world_.proxies) {
-    if (proxy.mirror_watchers() == watchers_[proxy.host()]) mirrored.insert(proxy.host());
-  }
-  for (const auto& client : clients_) client->on_restore(mirrored);
-}
-
-void Deployment::create_users() {
-  for (const char* name : {"root", "guest"}) {
-    etcdserverpb::AuthUserAddRequest user;
-    user.set_name(name);
-    user.set_password(kPassword);
-    administer<etcdserverpb::AuthUserAddResponse>("/etcdserverpb.Auth/UserAdd", user, "exists");
-    etcdserverpb::AuthRoleAddRequest role;
-    role.set_name(name);
-    administer<etcdserverpb::AuthRoleAddResponse>("/etcdserverpb.Auth/RoleAdd", role, "exists");
-    etcdserverpb::AuthUserGrantRoleRequest grant;
-    grant.set_user(name);
-    grant.set_role(name);
-    administer<etcdserverpb::AuthUserGrantRoleResponse>("/etcdserverpb.Auth/UserGrantRole", grant);
-  }
-  for (const char* area : kAreas) {
-    etcdserverpb::AuthRoleGrantPermissionRequest grant;
-    grant.set_name("guest");
-    grant.mutable_perm()->set_key(std::string(area) + kAccess[0]);
-    grant.mutable_perm()->set_range_end(prefix_end(grant.perm().key()));
-    administer<etcdserverpb::AuthRoleGrantPermissionResponse>(
-        "/etcdserverpb.Auth/RoleGrantPermission", grant);
-  }
-}
-
-void Deployment::enable_auth() {
-  administer<etcdserverpb::AuthEnableResponse>("/etcdserverpb.Auth/AuthEnable",
-                                               etcdserverpb::AuthEnableRequest());
-  // Members check a new watch against their own state, so all of them must have applied it.
+std::string Deployment::damage(MemberHost& member, const std::string& key) {
+  std::string value = "intact " + std::to_string(kernel_.now_ms());
+  put(key, value);
+  const int64_t revision = world_.history().revision();
+  require("the write to be applied", [&] { return member.store().view()->revision() >= revision; });
+  if (kernel_.failure()) return value;
+  const Status committed = member.backend().commit();
+  CHECK(committed.ok());
+  write_directly(1);  // readers get a view of the file instead of the write buffer
   wait(100);
-  world_.auth_enabled_ms = kernel_.now_ms();
+  kernel_.note("a byte changes", member.host());
+  kernel_.count("fault/byte changed");
+  change_stored_value(member.disk(), value);
+  damaged_ = ever_damaged_ = true;
+  return value;
 }
 
-void Deployment::raise_corrupt(uint64_t id) {
-  etcdserverpb::AlarmRequest alarm;
-  alarm.set_action(etcdserverpb::AlarmRequest::ACTIVATE);
-  alarm.set_alarm(etcdserverpb::CORRUPT);
-  alarm.set_memberid(id);
-  administer<etcdserverpb::AlarmResponse>("/etcdserverpb.Maintenance/Alarm", alarm);
-}
-
-void Deployment::put(const std::string& key, const std::string& value) {
-  etcdserverpb::PutRequest request;
-  request.set_key(key);
-  request.set_value(value);
-  administer<etcdserverpb::PutResponse>("/etcdserverpb.KV/Put", request);
-}
-
-void Deployment::write_directly(uint64_t count) {
-  for (uint64_t i = 0; i < count; ++i) {
-    const std::string key = std::string(kAreas[kernel_.between(0, 1)]) + kAccess[i % 2] + "0";
-    put(key, std::to_string(kernel_.entropy().next()));
-  }
+void Deployment::dismiss_clients() {
+  world_.promised_from_ms = kNever;
+  for (const auto& client : clients_) client->dismiss();
+  for (ProxyHost& proxy : world_.proxies) proxy.stop(/*crash=*/true);
+  // Leases that nobody renews any more must not expire in the middle of what follows.
+  wait(static_cast<uint64_t>(options_.lease_ttl_s + 2) * 1000);
 }
 
 }  // namespace gatehouse::system_sim

@@ -17,35 +17,64 @@ namespace gatehouse::system_sim {
 class Deployment {
  public:
   struct Options {
-    bool with_users;  // authentication will be enabled
-    int64_t lease_ttl_s;
+    bool with_users = false;  // authentication will be enabled
+    int64_t lease_ttl_s = 5;
     bool autopilot = false;
+    bool short_log = false;  // frequent Raft snapshots
+    bool compaction = false;
+    bool hash_checks = false;
+    bool quota = false;  // of quota_bytes()
+    bool slow_clients = false;
+    bool backup = false;
+    uint64_t backup_interval_s = 2;
+    uint64_t backup_retention_s = 4;
   };
 
   // Chooses sizes and flags from the seed, and starts everything.
   Deployment(World& world, const Options& options);
+  ~Deployment() { world_.shut_down(); }
 
   World& world() { return world_; }
+  const Options& options() const { return options_; }
+  // Small, because filling it is expensive, but with room for the slow clients' values.
+  size_t quota_bytes() const { return size_t{options_.slow_clients ? 4096U : 512U} << 10; }
   const std::string& description() const { return description_; }
 
   void wait(uint64_t ms);
   // Whether the condition became true in time.
   bool wait_until(uint64_t limit_ms, const std::function<bool()>& condition);
+  // Fails unless the condition becomes true within the time allowed for a recovery.
+  void require(const std::string& what, const std::function<bool()>& condition);
+
+  // Starts what accompanies an incident until repair(): a faulty backup target and paused clients.
+  void add_background_faults();
+  // Writes the key, then changes one byte of its value in the member's database file. Returns the
+  // value as it was written.
+  std::string damage(MemberHost& member, const std::string& key);
+  // Ends the clients with their load and their checks.
+  void dismiss_clients();
 
   // Ends all faults and starts what is stopped.
   void repair();
   // Requires all members and clients to recover within a bound, then promises progress.
   void await_recovery();
-  // Requires the members' stores to be equal.
+  // Requires the members' stores to match the ledger, and the ledger to have only written values.
   void compare_members();
+  // Requires the backup, if there is one, to restore. `recovered`: no member has damaged data.
+  void check_backup(bool recovered);
 
   MemberHost& any_member();
   // Prefers the leader.
   MemberHost& victim();
+  // Waits until the member serves, waits to join, or has exited.
   void start(MemberHost& member, bool join = false);
+  // They override earlier flags from each member's next start.
+  void add_member_flags(const Flags& flags);
   void kill(MemberHost& member);
   // This member may exit; null: none may.
   void allow_exit(const MemberHost* member) { may_exit_ = member; }
+
+  // The operator's commands (administration.cc).
 
   // `member remove` and `member add` of a stopped member with this id.
   void remove_and_add(const MemberHost& member, uint64_t id);
@@ -56,26 +85,41 @@ class Deployment {
   void enable_auth();
   // As the periodic hash check of a leader would.
   void raise_corrupt(uint64_t id);
-  void put(const std::string& key, const std::string& value);
+  void put(const std::string& key, const std::string& value, std::string_view accepted_error = {});
+  void delete_if_equal(const std::string& key, const std::string& value);
+  // At the latest revision, which it returns.
+  int64_t compact();
+  // Deletes the prefix, compacts, and defragments every member.
+  void reclaim_space(const std::string& prefix);
+  void disarm_alarms();
   // Writes that bypass the proxies.
   void write_directly(uint64_t count);
 
  private:
+  // After all faults have ended: reconnection back-off, elections, reloads of mirrors, and the
+  // audit of service records, which runs once in two TTLs.
+  static constexpr uint64_t kRecoveryMs = 30'000;
+
+  void add_features();
   void add_proxy(HostId host, const Options& options);
   void add_watcher(Session& session, const std::string& prefix);
-  void check_exits();
-  // Calls running members until one succeeds or fails with `done_already`.
+  void check_members();
+  // Calls random members, or `only`, until one succeeds or fails with `done_already`.
   template <typename Response, typename Request>
-  void administer(std::string_view path, const Request& request,
-                  std::string_view done_already = {});
+  void administer(std::string_view path, const Request& request, std::string_view done_already = {},
+                  const MemberHost* only = nullptr);
 
   World& world_;
   Kernel& kernel_;
+  const Options options_;
   std::string description_;
   std::string initial_cluster_;
   std::string token_ = "simulation";
   Flags member_flags_;
   uint64_t sync_ms_;  // of a healthy disk
+  bool ever_damaged_ = false;
+  bool damaged_ = false;  // since the backup was last checked
+  uint64_t backup_trusted_from_ms_ = 0;
   const MemberHost* may_exit_ = nullptr;
   std::deque<Session> operator_sessions_;  // one for each member
   std::deque<Session> sessions_;

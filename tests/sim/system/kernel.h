@@ -1,14 +1,12 @@
-// Kernel: the clock, the scheduler and the random numbers of one simulation. Every loop::EventLoop
-// of the process registers here (seams.cc) and takes turns on the calling thread, in an order that
-// the seed decides. Time advances only when no loop has work.
+// Kernel: the operating system of one simulation: threads, sockets and random numbers, which the
+// product reaches through seams.cc and thread_seams.cc. It also keeps the trace and the verdict.
 #pragma once
 
 #include <cstdint>
-#include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "common/env/entropy.h"
 #include "common/log/log.h"
@@ -18,17 +16,8 @@
 
 namespace gatehouse::system_sim {
 
-inline constexpr uint64_t kNever = UINT64_MAX;
-
 class Kernel {
  public:
-  struct Loop {
-    const loop::EventLoop* owner;
-    std::function<uint64_t()> due_ms;  // when it has work
-    std::function<void()> turn;
-    HostId host = 0;
-    bool frozen = false;
-  };
   struct Failure {
     bool progress;  // otherwise safety
     std::string what;
@@ -40,34 +29,33 @@ class Kernel {
   // Null outside a simulation and on other threads.
   static Kernel* current();
 
-  uint64_t now_ms() const { return now_ms_; }
-  uint64_t unix_ms() const { return 1'700'000'000'000 + now_ms_; }
+  uint64_t now_ms() const { return scheduler_.now_ms(); }
+  uint64_t unix_ms() const { return wall_offset_ms_ + now_ms(); }
+  void advance_wall_clock(uint64_t ms) { wall_offset_ms_ += ms; }
   env::Entropy& entropy() { return entropy_; }
   uint64_t between(uint64_t low, uint64_t high) { return low + entropy_.below(high - low + 1); }
   bool one_in(uint64_t n) { return entropy_.below(n) == 0; }
   Sockets& sockets() { return sockets_; }
+  Scheduler& scheduler() { return scheduler_; }
 
-  // Loops that are created from now on belong to this host.
-  void boot(HostId host) { booting_ = host; }
-  void add(Loop loop);
-  void remove(const loop::EventLoop& loop);
-  HostId host_of(const loop::EventLoop& loop) const;
-  // As SIGSTOP and SIGCONT.
-  void freeze(HostId host, bool frozen);
-
-  // None of these may be called from a turn.
-  void run_for(uint64_t ms);
-  // Runs what is due on one host, frozen or not, without advancing time.
-  void run_host(HostId host);
+  void freeze(HostId host, bool frozen) { scheduler_.freeze(host, frozen); }
+  // Cuts the host's process off from the network for good. Its owner must then make it end.
+  void kill(HostId host);
+  // For the scenario. With 0, it runs what is due without advancing time.
+  void run_for(uint64_t ms) { scheduler_.sleep(ms); }
 
   // Adds to the trace. `what` is printed in verbose mode.
   void note(std::string_view what, uint64_t who = 0, uint64_t a = 0, uint64_t b = 0) {
-    trace_.note(now_ms_ * 1000, what, who, a, b);
+    trace_.note(now_ms() * 1000, what, who, a, b);
   }
-  // Discards everything unless in verbose mode, where each line starts with the name.
+  // Adds to the report. Names of the form "group/name" are listed by group.
+  void count(const std::string& name, uint64_t times = 1) { counts_[name] += times; }
+  const std::map<std::string, uint64_t>& counts() const { return counts_; }
+  bool verbose() const { return verbose_; }
+  // Lines are counted (recovery_paths.h). In verbose mode they are printed after the name.
   log::Logger logger_for(const std::string& name) const;
-  uint64_t trace_hash() const { return sim::fingerprint(trace_.hash(), turns_); }
-  uint64_t turns() const { return turns_; }
+  uint64_t trace_hash() const { return sim::fingerprint(trace_.hash(), turns()); }
+  uint64_t turns() const { return scheduler_.switches(); }
 
   // Only the first failure is kept.
   void fail_safety(const std::string& what) { fail(false, "safety: " + what); }
@@ -77,14 +65,13 @@ class Kernel {
  private:
   void fail(bool progress, const std::string& what);
 
-  uint64_t now_ms_ = 100'000;
-  uint64_t turns_ = 0;
+  uint64_t wall_offset_ms_ = 1'700'000'000'000;
+  std::map<std::string, uint64_t> counts_;
   env::SeededEntropy entropy_;
   const bool verbose_;
   sim::Trace trace_;
-  Sockets sockets_{entropy_};
-  HostId booting_ = 0;
-  std::vector<Loop> loops_;
+  Scheduler scheduler_{entropy_, /*now_ms=*/100'000};
+  Sockets sockets_{entropy_, scheduler_};
   std::optional<Failure> failure_;
 };
 

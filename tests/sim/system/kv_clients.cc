@@ -52,6 +52,7 @@ class Writer final : public Client {
     etcdserverpb::PutRequest request;
     request.set_key(key);
     request.set_value(std::to_string(kernel_.entropy().next()));
+    world_.written.emplace(key, request.value());
     session_.call<etcdserverpb::PutResponse>(
         "/etcdserverpb.KV/Put", request, kCallTimeoutMs,
         [this, key, value = request.value(), sent = Sent(world_)](const Status& status,

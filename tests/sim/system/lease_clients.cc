@@ -63,6 +63,7 @@ class LeaseHolder final : public Client, private rpc::ClientHandler {
   void attach_key(int64_t lease) {
     etcdserverpb::PutRequest request;
     request.set_key(key_of(lease));
+    world_.written.emplace(request.key(), request.value());
     request.set_lease(lease);
     session_.call<etcdserverpb::PutResponse>("/etcdserverpb.KV/Put", request, kTimeoutMs,
                                              [this, lease](const Status& status, const auto&) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <span>
 #include <utility>
 
 #include "common/base/check.h"
@@ -40,6 +41,23 @@ std::string Epoch::range(std::string_view prefix, int64_t revision) const {
   std::string all;
   for (const auto& [key, record] : records) all += record;
   return all;
+}
+
+bool Epoch::matches(const mvcc::View& view) const {
+  Ledger ledger;
+  ledger.extend(view, 0);
+  const Epoch& own = ledger.current();
+  const auto uncompacted = [&](const Epoch& epoch) {
+    return std::span(epoch.changes)
+        .first(epoch.position_after(view.revision()))
+        .subspan(epoch.position_after(view.compacted()));
+  };
+  const auto same = [](const Change& a, const Change& b) {
+    return a.revision == b.revision && a.key == b.key && a.record == b.record;
+  };
+  return view.revision() <= revision() &&
+         own.range("", view.compacted()) == range("", view.compacted()) &&
+         std::ranges::equal(uncompacted(own), uncompacted(*this), same);
 }
 
 void Ledger::extend(const mvcc::View& view, uint64_t now_ms) {

@@ -33,6 +33,8 @@ struct Epoch {
   const Change* last(std::string_view key) const;
   // The concatenated records that a Range of the prefix returns at `revision`.
   std::string range(std::string_view prefix, int64_t revision) const;
+  // Whether the store has this state at its compacted revision, and these changes up to its own.
+  bool matches(const mvcc::View& view) const;
 };
 
 class Ledger {

@@ -1,44 +1,52 @@
-// MemberHost: a machine with a disk, and the member process on it. The process consists of the
-// parts that member/member.cc assembles: state machine, replica, peer transport and client API.
+// MemberHost: a machine with a disk, and the member process on it. The process is
+// member::run_nodes() in a simulated member::Environment.
 //
-// start(), kill() and supervise() run event loops, so they must not be called from a turn.
+// Only the scenario may start and end processes.
 #pragma once
 
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
+#include <vector>
 
 #include "common/log/log.h"
-#include "member/autopilot/joiner.h"
+#include "member/alarm/alarm_store.h"
 #include "member/membership/members.h"
 #include "member/mvcc/store.h"
 #include "member/replica/progress.h"
+#include "tests/sim/system/bucket.h"
 #include "tests/sim/system/kernel.h"
 #include "tests/sim/system/program.h"
 #include "tests/sim/system/storage.h"
+
+namespace gatehouse::member {
+class Node;
+}
 
 namespace gatehouse::system_sim {
 
 class MemberHost {
  public:
-  MemberHost(Kernel& kernel, HostId host);
-  ~MemberHost();
+  MemberHost(Kernel& kernel, HostId host, Bucket& bucket);
 
   HostId host() const { return host_; }
   std::string name() const { return "m" + std::to_string(host_); }
 
-  // `flags` are added to the name, the URLs and the data directory.
-  void start(Flags flags);
+  // `flags` follow the name, the URLs and the data directory. Does not wait for the process.
+  void start(const Flags& flags);
   // A power loss: writes that were not synced may be lost.
   void kill();
-  bool running() const { return process_ != nullptr; }
-  // With --autopilot: the process is waiting for a place in the cluster, and is not running() yet.
-  bool joining() const { return joining_ != nullptr; }
-  // Moves between joining and running, as the loop in member::run() does.
-  void supervise();
-  // Why the process refused to start or wants to exit. OK otherwise, and after kill().
-  const Status& exit_status() const { return exit_status_; }
+  // As SIGTERM, while it is running. The process ends by itself.
+  void terminate();
+  bool alive() const;
+  // The process is alive, and its node serves.
+  bool running() const;
+  // It is running, and the cluster has accepted it.
+  bool ready() const;
+  // With --autopilot: the process is alive and waits for a place in the cluster.
+  bool joining() const;
+  // Why the process has exited unasked. OK otherwise, and after kill().
+  Status exit_status() const;
 
   // How long a sync of the WAL takes from now on; kNever: it hangs.
   void set_sync_time(uint64_t ms);
@@ -51,31 +59,29 @@ class MemberHost {
 
   // While it is running.
   uint64_t id() const;
-  bool ready() const;
   const replica::Progress& progress() const;
   const mvcc::Store& store() const;
   backend::Backend& backend();
   std::shared_ptr<const membership::Members> members() const;
-  bool has_alarm() const;
+  std::vector<alarm::Alarm> alarms() const;
+  bool has_alarm() const { return running() && !alarms().empty(); }
+  // The value of a series without labels.
+  double metric(const std::string& series) const;
 
  private:
   class Process;
-  struct Joining;
 
-  void launch(const autopilot::Setback& setback);
-  void open(const std::optional<member::InitialMembers>& admitted);
-  autopilot::Disk autopilot_disk();
+  member::Node& node() const;
 
   Kernel& kernel_;
   const HostId host_;
   const log::Logger logger_;
-  Disk disk_ = empty_disk();
+  Bucket& bucket_;
+  // A killed process keeps itself and its former disk until its threads have ended.
+  std::shared_ptr<env::SimFileSystem> disk_ = empty_disk();
+  std::shared_ptr<Process> process_;
   uint64_t sync_ms_ = 1;
-  Status exit_status_;
   uint64_t capacity_bytes_ = kDiskBytes;
-  const member::Options* options_ = nullptr;  // of the last start
-  std::unique_ptr<Joining> joining_;
-  std::unique_ptr<Process> process_;
 };
 
 }  // namespace gatehouse::system_sim

@@ -1,9 +1,7 @@
 // What simulated members and proxies have in common: a command line and a client port.
 #pragma once
 
-#include <functional>
 #include <map>
-#include <memory>
 #include <string>
 #include <utility>
 #include <variant>
@@ -11,7 +9,6 @@
 
 #include "common/base/check.h"
 #include "common/config/config.h"
-#include "common/http/exchange.h"
 
 namespace gatehouse::system_sim {
 
@@ -33,18 +30,5 @@ const Options& parse_flags(Parse parse, const Flags& flags) {
   CHECK_MSG(parsed.index() == 0, std::get<config::Exit>(parsed).text);
   return cache.emplace(flags, std::get<Options>(std::move(parsed))).first->second;
 }
-
-class FunctionHandler final : public http::RequestHandler {
- public:
-  using Start = std::function<std::unique_ptr<http::StreamHandler>(http::ServerStream&)>;
-
-  explicit FunctionHandler(Start start) : start_(std::move(start)) {}
-  std::unique_ptr<http::StreamHandler> on_request(http::ServerStream& stream) override {
-    return start_(stream);
-  }
-
- private:
-  const Start start_;
-};
 
 }  // namespace gatehouse::system_sim

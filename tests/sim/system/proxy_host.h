@@ -1,7 +1,6 @@
-// ProxyHost: a machine with a proxy process that registers one local service. The process consists
-// of the routers that proxy/proxy.cc creates, one for each of --threads.
+// ProxyHost: a machine with a process that runs a proxy::Node and registers one local service.
 //
-// start() and stop() run event loops, so they must not be called from a turn.
+// Only the scenario may start and stop processes.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +9,7 @@
 
 #include "common/log/log.h"
 #include "common/sim/file_system.h"
+#include "proxy/local_services/declared_files.h"
 #include "tests/sim/system/kernel.h"
 #include "tests/sim/system/program.h"
 
@@ -17,9 +17,11 @@ namespace gatehouse::system_sim {
 
 class ProxyHost {
  public:
-  // `disk_copies`: as with --mirror-dir.
-  ProxyHost(Kernel& kernel, HostId host, Flags flags, bool disk_copies);
-  ~ProxyHost();
+  ProxyHost(Kernel& kernel, HostId host, Flags flags);
+
+  // Replaces the service files of the process with this main loop (seams.cc).
+  static void follow_declarations(env::Executor& main_loop,
+                                  local_services::DeclaredFiles::OnChange on_change);
 
   HostId host() const { return host_; }
   std::string name() const { return "p" + std::to_string(host_); }
@@ -39,15 +41,16 @@ class ProxyHost {
   std::string service_value() const;
 
  private:
-  class Process;
+  struct Process;
 
   Kernel& kernel_;
   const HostId host_;
   const Flags flags_;
   const log::Logger logger_;
   uint16_t service_port_ = 8000;
-  std::unique_ptr<env::SimFileSystem> disk_;  // null without disk copies
-  std::unique_ptr<Process> process_;
+  // A stopped process keeps itself and its former disk until its threads have ended.
+  std::shared_ptr<env::SimFileSystem> disk_ = std::make_shared<env::SimFileSystem>();
+  std::shared_ptr<Process> process_;
 };
 
 }  // namespace gatehouse::system_sim

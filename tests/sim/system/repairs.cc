@@ -3,10 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "member/autopilot/disk_guard.h"
+
 namespace gatehouse::system_sim {
 namespace {
 
-constexpr uint64_t kRepairMs = 30'000;
 constexpr uint64_t kObservationMs = 4'000;
 
 void commit_now(backend::Backend& database) {
@@ -23,10 +24,6 @@ Repairs::Repairs(Deployment& deployment, std::function<void()> storm)
       kernel_(world_.kernel),
       storm_(std::move(storm)) {
   for (const MemberHost& member : world_.members) expected_[member.host()] = {member.id()};
-}
-
-void Repairs::require(const std::string& what, const std::function<bool()>& condition) {
-  if (!deployment_.wait_until(kRepairMs, condition)) kernel_.fail_progress("expected " + what);
 }
 
 void Repairs::destroy_data(MemberHost& member) {
@@ -74,28 +71,15 @@ void Repairs::stale_data() {
 }
 
 void Repairs::corruption() {
-  // No client reads this key. Deployment::compare_members() does.
-  const std::string value = "intact " + std::to_string(kernel_.now_ms());
-  deployment_.put("unread", value);
-  deployment_.wait(500);
-  if (kernel_.failure()) return;
   MemberHost& member = deployment_.victim();
-  backend::Backend& database = member.backend();
-  database.read()->scan(
-      backend::Bucket::kKey, {}, {}, [&](std::string_view key, std::string_view row) {
-        const size_t at = row.find(value);
-        if (at == std::string_view::npos) return true;
-        database.writer().put(backend::Bucket::kKey, key, std::string(row).replace(at, 1, "X"));
-        return false;
-      });
-  commit_now(database);
-  deployment_.write_directly(1);  // readers get a view with the changed row
   expected_[member.host()] = {member.id(), Expectation::kNewId, true};
+  // No client reads this key. Deployment::compare_members() does.
+  deployment_.damage(member, "unread");
+  if (kernel_.failure()) return;
   world_.promised_from_ms = kNever;
-  deployment_.raise_corrupt(deployment_.any_member().id());
-  // If a member falls behind the log now, the vote can tie, and the repair needs an operator.
-  const bool short_log = deployment_.description().find("frequent snapshots") != std::string::npos;
-  if (kernel_.one_in(3) && !short_log) storm_();
+  if (!deployment_.options().hash_checks) deployment_.raise_corrupt(deployment_.any_member().id());
+  // A member that falls behind a short log can copy the damage: the known fault "damaged snapshot".
+  if (kernel_.one_in(3) && !deployment_.options().short_log) storm_();
 }
 
 // Volumes are detached, and later return.
@@ -147,8 +131,8 @@ void Repairs::low_disk() {
     deployment_.wait(100);
   }
   member.set_capacity(autopilot::DiskSpace{MemberHost::kDiskBytes}.reserve_bytes());
-  require("NOSPACE", [&] { return member.has_alarm(); });
-  require("a defragmentation", [&] { return database.size_bytes() < kUnusedBytes; });
+  deployment_.require("NOSPACE", [&] { return member.has_alarm(); });
+  deployment_.require("a defragmentation", [&] { return database.size_bytes() < kUnusedBytes; });
   if (deployment_.wait_until(2000, [&] { return !member.has_alarm(); })) {
     kernel_.fail_safety("NOSPACE was cleared while a disk was low");
   }
@@ -164,8 +148,8 @@ void Repairs::removal() {
   deployment_.remove(id);
   for (const char* directory : {"old", "empty"}) {
     deployment_.start(member);
-    require(std::string("a removed member to exit with an ") + directory + " directory",
-            [&] { return !member.running() && !member.joining(); });
+    deployment_.require(std::string("a removed member to exit with an ") + directory + " directory",
+                        [&] { return !member.alive(); });
     if (kernel_.failure()) return;
     member.replace_disk(empty_disk());
   }
@@ -183,8 +167,8 @@ void Repairs::await_repair() {
            member.members()->learners() == 0 &&
            (expected.identity != Expectation::kNewId || member.id() != expected.former_id);
   };
-  require("the autopilot to repair the cluster",
-          [&] { return std::ranges::all_of(world_.members, repaired); });
+  deployment_.require("the autopilot to repair the cluster",
+                      [&] { return std::ranges::all_of(world_.members, repaired); });
   if (kernel_.failure()) return;
   for (MemberHost& member : world_.members) {
     const Expectation& expected = expected_[member.host()];

@@ -36,7 +36,6 @@ class Repairs {
   };
 
   void destroy_data(MemberHost& member);
-  void require(const std::string& what, const std::function<bool()>& condition);
 
   Deployment& deployment_;
   World& world_;

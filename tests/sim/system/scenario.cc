@@ -7,6 +7,9 @@
 #include <vector>
 
 #include "tests/sim/system/deployment.h"
+#include "tests/sim/system/known_faults.h"
+#include "tests/sim/system/maintenance.h"
+#include "tests/sim/system/recovery_paths.h"
 #include "tests/sim/system/repairs.h"
 
 namespace gatehouse::system_sim {
@@ -76,7 +79,7 @@ class Incidents {
     deployment_.allow_exit(&member);
     for (uint64_t starts = kernel_.between(1, 3); starts > 0; --starts) {
       deployment_.start(member, /*join=*/true);
-      if (!deployment_.wait_until(world_.bounds.read_ms, [&] { return !member.running(); })) {
+      if (!deployment_.wait_until(world_.bounds.read_ms, [&] { return !member.alive(); })) {
         kernel_.fail_progress("removed member " + member.name() + " keeps running");
       }
       pause(0, 300);
@@ -154,6 +157,11 @@ class Incidents {
     }
   }
 
+  template <void (*kIncident)(Deployment&)>
+  void attended() {
+    kIncident(deployment_);
+  }
+
   template <void (Repairs::*kIncident)()>
   void unattended() {
     Repairs repairs(deployment_, [this] { storm(); });
@@ -211,7 +219,7 @@ class Incidents {
     deployment_.allow_exit(&member);
     deployment_.start(member, /*join=*/true);
     const auto stopped_or_current = [&] {
-      return !member.running() || member.store().view()->revision() > revision;
+      return !member.alive() || (member.running() && member.store().view()->revision() > revision);
     };
     if (!deployment_.wait_until(world_.bounds.read_ms, stopped_or_current)) {
       kernel_.fail_safety(member.name() + " keeps running without its data");
@@ -238,6 +246,7 @@ struct Incident {
   const char* name;
   void (Incidents::*run)();
   Bounds bounds = kMemberFaultBounds;
+  bool Deployment::Options::*needs = nullptr;
 };
 
 constexpr Incident kEnableAuth{"auth enable", &Incidents::enable_auth};
@@ -252,6 +261,13 @@ constexpr Incident kIncidents[] = {
     {"restore", &Incidents::restore},
     {"restore", &Incidents::restore},
     {"storm", &Incidents::storm},
+    {"rolling restart", &Incidents::attended<rolling_restart>},
+    {"late volume", &Incidents::attended<late_volume>},
+    {"deleted directory", &Incidents::attended<deleted_directory>},
+    {"exceeded quota", &Incidents::attended<exceeded_quota>, kMemberFaultBounds,
+     &Deployment::Options::quota},
+    {"changed byte", &Incidents::attended<changed_byte>, kMemberFaultBounds,
+     &Deployment::Options::hash_checks},
 };
 constexpr Incident kAutopilotIncidents[] = {
     {"autopilot: data loss", &Incidents::unattended<&Repairs::data_loss>},
@@ -266,47 +282,12 @@ constexpr Incident kAutopilotIncidents[] = {
     {"autopilot: storm", &Incidents::without_repair<&Incidents::storm>},
 };
 
-}  // namespace
-
-sim::Life run_scenario(const sim::LifeOptions& options) {
-  World world(options.seed, options.print);
+sim::Life conclude(Deployment& deployment, const std::string& story) {
+  World& world = deployment.world();
   Kernel& kernel = world.kernel;
-
-  std::vector<Incident> plan;
-  Deployment::Options setup{.with_users = kernel.one_in(6), .lease_ttl_s = 5};
-  if (setup.with_users) plan.push_back(kEnableAuth);
-  setup.autopilot = options.autopilot || options.seed % 5 == 0;
-  std::span<const Incident> choices = kIncidents;
-  if (setup.autopilot) choices = kAutopilotIncidents;
-  do {
-    plan.push_back(choices[kernel.entropy().below(choices.size())]);
-    // Two thirds of the TTL must cover the time that a proxy takes to give up on a silent member.
-    if (plan.back().run == &Incidents::lost_member ||
-        plan.back().run == &Incidents::without_repair<&Incidents::lost_member> ||
-        plan.back().run == &Incidents::peer_partition) {
-      setup.lease_ttl_s = 10;
-    }
-  } while (plan.size() < 3 && kernel.one_in(8));
-
+  list_recovery_paths(kernel);
   sim::Life life;
-  Deployment deployment(world, setup);
-  Incidents incidents(deployment, setup.lease_ttl_s);
-  std::string story = "start";
-  deployment.await_recovery();
-  for (const Incident& incident : plan) {
-    deployment.wait(kernel.between(0, 2000));
-    if (kernel.failure()) break;
-    kernel.note(incident.name);
-    story += std::string(", ") + incident.name;
-    ++life.counts[incident.name];
-    world.bounds = incident.bounds;
-    (incidents.*incident.run)();
-    deployment.repair();
-    deployment.await_recovery();
-  }
-  deployment.wait(500);
-  deployment.compare_members();
-
+  life.counts = kernel.counts();
   if (const auto& failure = kernel.failure()) {
     life.verdict =
         failure->progress ? sim::Life::Verdict::kLiveness : sim::Life::Verdict::kCorrectness;
@@ -320,6 +301,73 @@ sim::Life run_scenario(const sim::LifeOptions& options) {
                       {"lease renewals", world.counts.renewals},
                       {"calls denied", world.counts.denials}});
   return life;
+}
+
+}  // namespace
+
+sim::Life run_scenario(const sim::LifeOptions& options) {
+  World world(options.seed, options.print);
+  Kernel& kernel = world.kernel;
+
+  std::vector<Incident> plan;
+  Deployment::Options setup{.with_users = kernel.one_in(6),
+                            .short_log = kernel.one_in(4),
+                            .compaction = kernel.one_in(3),
+                            .hash_checks = kernel.one_in(4),
+                            .slow_clients = kernel.one_in(16),
+                            .backup = kernel.one_in(5)};
+  if (setup.with_users) plan.push_back(kEnableAuth);
+  setup.autopilot = options.autopilot || options.seed % 5 == 0;
+  std::span<const Incident> choices = kIncidents;
+  if (setup.autopilot) choices = kAutopilotIncidents;
+  do {
+    plan.push_back(choices[kernel.entropy().below(choices.size())]);
+    if (plan.back().needs != nullptr) setup.*plan.back().needs = true;
+    // Two thirds of the TTL must cover the time that a proxy takes to give up on a silent member.
+    if (plan.back().run == &Incidents::lost_member ||
+        plan.back().run == &Incidents::without_repair<&Incidents::lost_member> ||
+        plan.back().run == &Incidents::peer_partition) {
+      setup.lease_ttl_s = 10;
+    }
+  } while (plan.size() < 3 && kernel.one_in(8));
+
+  Deployment deployment(world, setup);
+  Incidents incidents(deployment, setup.lease_ttl_s);
+  std::string story = "start";
+  deployment.await_recovery();
+  for (const Incident& incident : plan) {
+    deployment.wait(kernel.between(0, 2000));
+    deployment.add_background_faults();
+    if (kernel.failure()) break;
+    kernel.note(incident.name);
+    story += std::string(", ") + incident.name;
+    kernel.count(std::string("incident/") + incident.name);
+    world.bounds = incident.bounds;
+    (incidents.*incident.run)();
+    if (kernel.one_in(2)) deployment.check_backup(/*recovered=*/false);
+    deployment.repair();
+    deployment.await_recovery();
+    deployment.check_backup(/*recovered=*/true);
+  }
+  deployment.wait(500);
+  deployment.compare_members();
+  return conclude(deployment, story);
+}
+
+std::vector<ExpectedFailure> expected_failures() {
+  std::vector<ExpectedFailure> all;
+  for (const KnownFault& fault : known_faults()) {
+    const auto run = [&fault](const sim::LifeOptions& options) {
+      World world(options.seed, options.print);
+      Deployment deployment(world, fault.options);
+      deployment.await_recovery();
+      world.bounds = kMemberFaultBounds;
+      if (!world.kernel.failure()) fault.run(deployment);
+      return conclude(deployment, fault.name);
+    };
+    all.push_back({fault.name, fault.report, run});
+  }
+  return all;
 }
 
 }  // namespace gatehouse::system_sim

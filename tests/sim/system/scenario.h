@@ -2,10 +2,22 @@
 // incidents, and must recover after each. See tests/sim/README.md.
 #pragma once
 
+#include <functional>
+#include <string_view>
+#include <vector>
+
 #include "tests/sim/life.h"
 
 namespace gatehouse::system_sim {
 
 sim::Life run_scenario(const sim::LifeOptions& options);
+
+// A scenario of known_faults.h.
+struct ExpectedFailure {
+  const char* name;
+  std::string_view report;  // part of Life::why
+  std::function<sim::Life(const sim::LifeOptions&)> run;
+};
+std::vector<ExpectedFailure> expected_failures();
 
 }  // namespace gatehouse::system_sim

@@ -23,6 +23,12 @@ inline constexpr const char* kAreas[] = {"/mirrored/", "/plain/"};
 // With authentication, "guest" may read the first of these, "root" everything, and "" nothing.
 inline constexpr const char* kAccess[] = {"public/", "secret/"};
 
+// Values for the slow clients, which together exceed an HTTP/2 window.
+inline constexpr const char* kBulkPrefix = "/bulk/";
+inline constexpr size_t kBulkKeys = 6;
+inline constexpr size_t kBulkValueBytes = size_t{64} << 10;
+inline std::string bulk_key(size_t i) { return kBulkPrefix + std::to_string(i); }
+
 std::string prefix_end(std::string prefix);
 
 class Session {

@@ -1,6 +1,7 @@
 #include "tests/sim/system/sockets.h"
 
 #include <deque>
+#include <list>
 
 #include "common/base/check.h"
 #include "common/net/address.h"
@@ -115,6 +116,25 @@ class Sockets::Stream final : public env::ByteStream {
   env::Timer timer_;
 };
 
+struct Sockets::OpenPort : Port, std::enable_shared_from_this<OpenPort> {
+  explicit OpenPort(const Port& port) : Port(port), backlogs(workers.size()) {}
+
+  void enqueue(size_t worker, std::unique_ptr<Stream> stream) {
+    backlogs[worker].push_back(std::move(stream));
+    acceptor->post([weak = weak_from_this(), worker] {
+      if (weak.expired()) return;
+      weak.lock()->workers[worker]->post([weak, worker] {
+        const auto port = weak.lock();
+        if (!port) return;
+        port->accept(worker, std::move(port->backlogs[worker].front()));
+        port->backlogs[worker].pop_front();
+      });
+    });
+  }
+
+  std::vector<std::list<std::unique_ptr<Stream>>> backlogs;  // by worker
+};
+
 class Sockets::Dial final : public net::Dial {
  public:
   Dial(Sockets& sockets, env::Executor& executor, HostId from, std::pair<HostId, uint16_t> to,
@@ -141,17 +161,16 @@ class Sockets::Dial final : public net::Dial {
     const std::string context = "dial " + ip_of(to_.first) + ":" + std::to_string(to_.second);
     if (now >= deadline_ms_) return done(unavailable(context + ": i/o timeout"));
     const auto port = sockets_.ports_.find(to_);
-    if (port == sockets_.ports_.end()) return done(unavailable(context + ": connection refused"));
+    if (port == sockets_.ports_.end() || sockets_.scheduler_.killed()) {
+      return done(unavailable(context + ": connection refused"));
+    }
 
-    const size_t worker = sockets_.entropy_.below(port->second.workers.size());
-    env::Executor& remote = *port->second.workers[worker];
+    const size_t worker = sockets_.entropy_.below(port->second->workers.size());
+    env::Executor& remote = *port->second->workers[worker];
     auto client = std::make_unique<Stream>(sockets_, executor_, from_, to_.first);
     auto server = std::make_unique<Stream>(sockets_, remote, to_.first, from_);
     client->connect(*server);
-    remote.post([&ports = sockets_.ports_, to = to_, worker, server = std::move(server)]() mutable {
-      const auto open = ports.find(to);
-      if (open != ports.end()) open->second.accept(worker, std::move(server));
-    });
+    port->second->enqueue(worker, std::move(server));
     done(std::unique_ptr<env::ByteStream>(std::move(client)));
   }
 
@@ -164,23 +183,28 @@ class Sockets::Dial final : public net::Dial {
   env::Timer timer_;
 };
 
-void Sockets::listen(HostId host, uint16_t port, const Port& listener) {
-  const bool added = ports_.try_emplace({host, port}, listener).second;
+void Sockets::listen(uint16_t port, const Port& listener) {
+  if (scheduler_.killed()) return;
+  const bool added =
+      ports_.try_emplace({scheduler_.host(), port}, std::make_shared<OpenPort>(listener)).second;
   CHECK(added);
 }
 
 void Sockets::close(const void* owner) {
-  std::erase_if(ports_, [owner](const auto& port) { return port.second.owner == owner; });
+  std::erase_if(ports_, [owner](const auto& port) { return port.second->owner == owner; });
 }
 
-std::unique_ptr<net::Dial> Sockets::dial(HostId from, env::Executor& executor,
-                                         const std::string& address, uint64_t timeout_ms,
-                                         net::Dialer::Done done) {
+void Sockets::close_ports(HostId host) {
+  std::erase_if(ports_, [host](const auto& port) { return port.first.first == host; });
+}
+
+std::unique_ptr<net::Dial> Sockets::dial(env::Executor& executor, const std::string& address,
+                                         uint64_t timeout_ms, net::Dialer::Done done) {
   const Result<net::Address> parsed = net::parse_address(address);
   CHECK_MSG(parsed.ok() && parsed->host.starts_with(kSubnet), address);
   const auto host = static_cast<HostId>(std::stoul(parsed->host.substr(kSubnet.size())));
-  return std::make_unique<Dial>(*this, executor, from, std::pair(host, parsed->port), timeout_ms,
-                                std::move(done));
+  return std::make_unique<Dial>(*this, executor, scheduler_.host(), std::pair(host, parsed->port),
+                                timeout_ms, std::move(done));
 }
 
 void Sockets::heal() {

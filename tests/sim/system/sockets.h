@@ -16,10 +16,9 @@
 #include "common/env/entropy.h"
 #include "common/env/executor.h"
 #include "common/net/dialer.h"
+#include "tests/sim/system/scheduler.h"
 
 namespace gatehouse::system_sim {
-
-using HostId = uint32_t;
 
 // "127.0.1.<host>" and "http://127.0.1.<host>:<port>". No real socket is ever opened.
 std::string ip_of(HostId host);
@@ -29,16 +28,20 @@ class Sockets {
  public:
   struct Port {
     const void* owner;
+    env::Executor* acceptor;  // connections wait in the backlog until it runs
     std::vector<env::Executor*> workers;
     // Called on the chosen worker.
     std::function<void(size_t worker, std::unique_ptr<env::ByteStream>)> accept;
   };
 
-  explicit Sockets(env::Entropy& entropy) : entropy_(entropy) {}
+  Sockets(env::Entropy& entropy, const Scheduler& scheduler)
+      : entropy_(entropy), scheduler_(scheduler) {}
 
-  void listen(HostId host, uint16_t port, const Port& listener);
+  // listen() and dial() act for the calling thread's host. A killed thread reaches nobody.
+  void listen(uint16_t port, const Port& listener);
   void close(const void* owner);
-  std::unique_ptr<net::Dial> dial(HostId from, env::Executor& executor, const std::string& address,
+  void close_ports(HostId host);
+  std::unique_ptr<net::Dial> dial(env::Executor& executor, const std::string& address,
                                   uint64_t timeout_ms, net::Dialer::Done done);
 
   // One way. The minimum is 1 ms.
@@ -54,14 +57,16 @@ class Sockets {
  private:
   class Stream;
   class Dial;
+  struct OpenPort;
 
   bool partitioned(HostId a, HostId b) const { return partitions_.contains(std::minmax(a, b)); }
   uint64_t delay_ms() { return 1 + entropy_.below(max_delay_ms_); }
 
   env::Entropy& entropy_;
+  const Scheduler& scheduler_;
   uint64_t max_delay_ms_ = 1;
   uint64_t delivered_ = 0;
-  std::map<std::pair<HostId, uint16_t>, Port> ports_;
+  std::map<std::pair<HostId, uint16_t>, std::shared_ptr<OpenPort>> ports_;
   std::set<std::pair<HostId, HostId>> partitions_;
   std::vector<Stream*> streams_;
 };

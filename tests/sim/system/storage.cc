@@ -1,6 +1,5 @@
 #include "tests/sim/system/storage.h"
 
-#include <chrono>
 #include <vector>
 
 #include "common/base/check.h"
@@ -38,14 +37,23 @@ void replace_members(backend::Backend& database, const std::vector<membership::M
 }  // namespace
 
 void adjust_for_simulation(replica::StorageOptions& options) {
-  options.backend.batch_interval = std::chrono::hours(24);
-  options.backend.batch_limit = UINT32_MAX;
   options.backend.initial_map_bytes = kMaxFileBytes / 2;
   options.wal.segment_bytes = uint64_t{32} << 10;
-  options.wal.prepare_ahead = false;
 }
 
 Disk empty_disk() { return std::make_unique<env::SimFileSystem>(kMaxFileBytes); }
+
+void change_stored_value(env::SimFileSystem& disk, const std::string& value) {
+  const std::string path = "/data/member/snap/db";
+  const std::string bytes = *disk.contents(path);
+  const auto file = disk.open(path, env::OpenMode::kReadWrite);
+  size_t at = bytes.find(value);
+  CHECK(at != std::string::npos);
+  for (; at != std::string::npos; at = bytes.find(value, at + 1)) {
+    check_ok((*file)->write_at(at, "X"));
+  }
+  check_ok((*file)->sync_data());
+}
 
 std::string save_backup(backend::Backend& backend) {
   std::string bytes;

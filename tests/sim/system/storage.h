@@ -11,10 +11,13 @@ namespace gatehouse::system_sim {
 
 using Disk = std::unique_ptr<env::SimFileSystem>;
 
-// Small files, and no thread that works on its own schedule.
+// Small files.
 void adjust_for_simulation(replica::StorageOptions& options);
 
 Disk empty_disk();
+
+// Changes the first byte of `value` wherever the database file has it, as a faulty disk would.
+void change_stored_value(env::SimFileSystem& disk, const std::string& value);
 
 // As `snapshot save`.
 std::string save_backup(backend::Backend& backend);

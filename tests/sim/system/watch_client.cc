@@ -26,10 +26,13 @@ class Watcher final : public Client, private rpc::ClientHandler {
   // A mirror must cancel its watchers. Members cannot, without --bump-revision, so the operator
   // restarts all other watchers.
   void on_restore(const std::set<HostId>& mirrored) override {
-    if (!created_ || !established_ || !mirrored.contains(session_.server())) close();
+    if (slow() || !created_ || !established_ || !mirrored.contains(session_.server())) close();
   }
 
  private:
+  bool slow() const { return prefix_ == kBulkPrefix; }
+  bool paused() const { return slow() && world_.slow_clients_paused; }
+
   bool forbidden_at(uint64_t ms) const {
     return ms > world_.auth_enabled_ms && !session_.may_read(prefix_);
   }
@@ -51,7 +54,9 @@ class Watcher final : public Client, private rpc::ClientHandler {
   }
 
   void step() override {
-    if (!forbidden_at(now_ms()) && world_.overdue(due_ms(), world_.bounds.read_ms)) {
+    if (paused()) return;
+    if (slow() && stream_ != nullptr) stream_->want_message();
+    if (!slow() && !forbidden_at(now_ms()) && world_.overdue(due_ms(), world_.bounds.read_ms)) {
       fail_progress("stuck at revision " + std::to_string(revision_));
     }
     if (stream_ == nullptr) return open();
@@ -96,7 +101,7 @@ class Watcher final : public Client, private rpc::ClientHandler {
                  static_cast<uint64_t>(response.events_size()));
     world_.history();
     if (response.canceled()) return on_canceled(response);
-    stream_->want_message();
+    if (!paused()) stream_->want_message();
     if (response.created()) {
       created_ = true;
       established_ = revision_ <= header && world_.promised_since(opened_ms_);
@@ -141,7 +146,10 @@ class Watcher final : public Client, private rpc::ClientHandler {
 
   void on_canceled(const etcdserverpb::WatchResponse& response) {
     session_.on_error("watch canceled: " + response.cancel_reason());
-    if (response.compact_revision() != 0) revision_ = 0;
+    if (response.compact_revision() != 0) {
+      kernel_.count("path/watch canceled as compacted");
+      revision_ = 0;
+    }
     close();
   }
 

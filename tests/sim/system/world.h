@@ -5,6 +5,9 @@
 #include <algorithm>
 #include <cstdint>
 #include <deque>
+#include <set>
+#include <string>
+#include <utility>
 
 #include "tests/sim/system/kernel.h"
 #include "tests/sim/system/ledger.h"
@@ -25,7 +28,18 @@ inline constexpr Bounds kDiskFaultBounds{2000, 5000};
 inline constexpr Bounds kMemberFaultBounds{7000, 7000};
 
 struct World {
-  World(uint64_t seed, bool verbose) : kernel(seed, verbose) {}
+  World(uint64_t seed, bool verbose) : kernel(seed, verbose) {
+    kernel.scheduler().launch(0, [this] { client_loop.run(); });
+  }
+
+  // Ends all threads. Required before the clients are destroyed.
+  void shut_down() {
+    client_loop.stop();
+    kernel.run_for(0);
+    for (MemberHost& member : members) member.kill();
+    for (ProxyHost& proxy : proxies) proxy.stop(/*crash=*/true);
+    kernel.scheduler().join_all();
+  }
 
   // The current epoch with everything that any member has applied.
   const Epoch& history() {
@@ -44,6 +58,7 @@ struct World {
   }
 
   Kernel kernel;
+  Bucket bucket{kernel};
   loop::EventLoop client_loop;  // on host 0
   std::deque<MemberHost> members;
   std::deque<ProxyHost> proxies;
@@ -54,6 +69,9 @@ struct World {
   Bounds bounds = kDiskFaultBounds;
   // The highest revision of this epoch in the answer to a write or a linearizable read.
   int64_t acknowledged = 0;
+  // Every key and value that a writer or the operator has sent.
+  std::set<std::pair<std::string, std::string>> written;
+  bool slow_clients_paused = false;
   // When AuthEnable was acknowledged.
   uint64_t auth_enabled_ms = kNever;
 

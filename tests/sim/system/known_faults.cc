@@ -1,0 +1,238 @@
+#include "tests/sim/system/known_faults.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "member/autopilot/disk_guard.h"
+#include "tests/sim/system/backup_checks.h"
+
+namespace gatehouse::system_sim {
+namespace {
+
+void forbid(Deployment& deployment, const std::string& what, const std::function<bool()>& condition,
+            uint64_t for_ms = 15'000) {
+  if (deployment.wait_until(for_ms, condition)) deployment.world().kernel.fail_safety(what);
+}
+
+// The n-th member that does not lead.
+MemberHost& follower(World& world, size_t n = 0) {
+  return *std::ranges::find_if(world.members, [&n](const MemberHost& member) {
+    return !member.progress().is_leader && n-- == 0;
+  });
+}
+
+bool has_set_data_aside(MemberHost& member) { return *member.disk().exists("/data/set-aside-1"); }
+
+Disk detach_volume(Deployment& deployment, MemberHost& member) {
+  deployment.kill(member);
+  Disk volume = member.copy_disk();
+  member.replace_disk(empty_disk());
+  return volume;
+}
+
+// All members start on empty directories, and are written to beyond the former revision. Returns
+// the former volumes.
+std::vector<Disk> found_by_accident(Deployment& deployment) {
+  World& world = deployment.world();
+  deployment.dismiss_clients();
+  std::vector<Disk> volumes;
+  volumes.reserve(world.members.size());
+  for (MemberHost& member : world.members) volumes.push_back(detach_volume(deployment, member));
+  const auto revision = static_cast<uint64_t>(world.history().revision());
+  world.ledger.restore(1);
+  deployment.repair();
+  deployment.write_directly(revision + 50);
+  return volumes;
+}
+
+void reused_address(Deployment& deployment) {
+  MemberHost& member = follower(deployment.world());
+  Disk volume = detach_volume(deployment, member);
+  member.start({"--autopilot", "--name=a", "--initial-cluster-token=other",
+                "--initial-cluster=a=" + url_of(member.host(), kPeerPort) +
+                    ",b=" + url_of(8, kPeerPort) + ",c=" + url_of(9, kPeerPort)});
+  forbid(deployment, "a member of another cluster was recruited", [&] { return member.running(); });
+  deployment.kill(member);
+  member.replace_disk(std::move(volume));
+}
+
+void directory_corrected_in_turn(Deployment& deployment) {
+  std::vector<Disk> volumes = found_by_accident(deployment);
+  MemberHost& member = follower(deployment.world());
+  deployment.kill(member);
+  member.replace_disk(std::move(volumes[member.host() - 1]));
+  deployment.start(member);
+  forbid(deployment, "the real data was set aside", [&] { return has_set_data_aside(member); });
+}
+
+void damaged_snapshot(Deployment& deployment) {
+  World& world = deployment.world();
+  world.promised_from_ms = kNever;
+  MemberHost& leader = *std::ranges::find_if(
+      world.members, [](const MemberHost& member) { return member.progress().is_leader.load(); });
+  MemberHost& lagging = follower(world);
+  deployment.damage(leader, "unread");
+  deployment.kill(lagging);
+  deployment.write_directly(80);
+  deployment.start(lagging);
+  forbid(deployment, "the damage spread to another member",
+         [&] { return lagging.running() && !world.history().matches(*lagging.store().view()); });
+}
+
+void damaged_compare(Deployment& deployment) {
+  World& world = deployment.world();
+  deployment.dismiss_clients();
+  MemberHost& member = follower(world);
+  deployment.delete_if_equal("compared", deployment.damage(member, "compared"));
+  deployment.require("the diverged member to be noticed",
+                     [&] { return !member.running() || member.has_alarm(); });
+}
+
+void damaged_read(Deployment& deployment) {
+  World& world = deployment.world();
+  world.promised_from_ms = kNever;
+  MemberHost& member = follower(world);
+  deployment.damage(member, std::string(kAreas[0]) + kAccess[0] + "9");
+  ProxyHost& proxy = world.proxies.front();
+  proxy.stop(/*crash=*/true);
+  for (const MemberHost& other : world.members) {
+    if (&other != &member) world.kernel.sockets().partition(proxy.host(), other.host());
+  }
+  proxy.start();
+  deployment.wait(15'000);
+}
+
+void damaged_backup(Deployment& deployment) {
+  for (MemberHost& member : deployment.world().members) {
+    if (member.metric("gatehouse_backup_writer") == 0) continue;
+    deployment.damage(member, "unread");
+    break;
+  }
+  deployment.wait(10'000);
+  check_backup_restores(deployment.world(), 0);
+}
+
+void full_follower(Deployment& deployment) {
+  MemberHost& member = follower(deployment.world());
+  member.set_capacity(autopilot::DiskSpace{MemberHost::kDiskBytes}.reserve_bytes());
+  deployment.wait(20'000);
+  member.set_capacity(MemberHost::kDiskBytes);
+}
+
+void late_volume_with_autopilot(Deployment& deployment) {
+  MemberHost& member = follower(deployment.world());
+  const MemberHost& witness = follower(deployment.world(), 1);
+  const uint64_t id = member.id();
+  Disk volume = detach_volume(deployment, member);
+  deployment.start(member);
+  deployment.wait_until(15'000, [&] { return witness.members()->find(id) == nullptr; });
+  deployment.kill(member);
+  member.replace_disk(std::move(volume));
+  deployment.repair();
+  deployment.await_recovery();
+}
+
+void wrong_directory_rolled_out(Deployment& deployment) {
+  World& world = deployment.world();
+  world.promised_from_ms = kNever;
+  for (MemberHost& member : world.members) {
+    detach_volume(deployment, member);
+    deployment.start(member);
+    const auto votes = [&] {
+      return member.running() && member.ready() && member.members()->learners() == 0;
+    };
+    if (!deployment.wait_until(30'000, votes)) return;
+  }
+  world.kernel.fail_safety("every member was replaced");
+}
+
+// Whether every snapshot that is in the bucket now is still there when the function is called.
+std::function<bool()> snapshots_kept(Bucket& bucket) {
+  std::vector<std::string> paths;
+  for (const backup::Generation& generation : catalog_of(bucket.objects())) {
+    for (const auto& each : generation.snapshots) paths.push_back(each.path(generation.name));
+  }
+  return [&bucket, paths] {
+    return std::ranges::all_of(paths,
+                               [&](const auto& path) { return bucket.objects().contains(path); });
+  };
+}
+
+void copied_backup_flag(Deployment& deployment) {
+  deployment.wait(5000);
+  const auto kept = snapshots_kept(deployment.world().bucket);
+  deployment.add_member_flags({"--initial-cluster-token=test", "--backup-retention=1s"});
+  found_by_accident(deployment);
+  forbid(deployment, "another cluster pruned the backup", std::not_fn(kept));
+}
+
+void all_volumes_lost(Deployment& deployment) {
+  Bucket& bucket = deployment.world().bucket;
+  std::vector<std::string> heads;
+  for (const backup::Generation& generation : catalog_of(bucket.objects())) {
+    if (!generation.snapshots.empty()) heads.push_back(backup::head_path(generation.name));
+  }
+  found_by_accident(deployment);
+  const auto exists = [&](const std::string& path) { return bucket.objects().contains(path); };
+  const auto deleted = [&] { return std::ranges::none_of(heads, exists); };
+  forbid(deployment, "the last backup of the lost data was deleted", deleted, 90'000);
+}
+
+void stalled_upload(Deployment& deployment) {
+  World& world = deployment.world();
+  const std::string value(deployment.quota_bytes() / 32, 'v');
+  const auto churn = [&](const std::string& failure) {
+    for (int i = 0; i < 80; ++i) {
+      deployment.put("churn/" + std::to_string(i % 4), value, "database space exceeded");
+      deployment.compact();
+      const auto full = [&] { return world.members.front().has_alarm(); };
+      forbid(deployment, failure, full, 50);
+    }
+  };
+  churn("the load alone exceeds the quota");
+  world.bucket.set_fault(Bucket::Fault::kStalledParts);
+  churn("a stalled upload caused NOSPACE");
+}
+
+void deleted_part(Deployment& deployment) {
+  std::erase_if(deployment.world().bucket.objects(), [](const auto& object) {
+    return object.first.find("/parts/") != std::string::npos;
+  });
+  deployment.dismiss_clients();
+  deployment.wait(90'000);
+  check_backup_restores(deployment.world(), 0);
+}
+
+void clock_jump(Deployment& deployment) {
+  deployment.wait(5000);
+  deployment.world().kernel.advance_wall_clock(uint64_t{48} * 3'600'000);
+  deployment.wait(5000);
+}
+
+constexpr Deployment::Options kAutopilot{.autopilot = true};
+constexpr Deployment::Options kLongRetention{.backup = true, .backup_retention_s = 3600};
+
+constexpr KnownFault kKnownFaults[] = {
+    {"reused address", "was recruited", reused_address, kAutopilot},
+    {"directory corrected in turn", "was set aside", directory_corrected_in_turn, kAutopilot},
+    {"damaged snapshot", "damage spread", damaged_snapshot, {.autopilot = true, .short_log = true}},
+    {"damaged compare", "to be noticed", damaged_compare, {.hash_checks = true}},
+    {"damaged read", "is not in the cluster's history", damaged_read, {}},
+    {"damaged backup", "does not restore", damaged_backup, {.backup = true}},
+    {"full follower", "no write succeeded", full_follower, kAutopilot},
+    {"late volume with autopilot", "it was removed", late_volume_with_autopilot, kAutopilot},
+    {"wrong directory rolled out", "every member", wrong_directory_rolled_out, kAutopilot},
+    {"copied backup flag", "another cluster pruned", copied_backup_flag, kLongRetention},
+    {"all volumes lost", "lost data was deleted", all_volumes_lost, {.backup = true}},
+    {"stalled upload", "caused NOSPACE", stalled_upload, {.quota = true, .backup = true}},
+    {"deleted part", "does not restore", deleted_part, {.backup = true, .backup_interval_s = 3600}},
+    {"clock jump", "within the retention", clock_jump, kLongRetention},
+};
+
+}  // namespace
+
+std::span<const KnownFault> known_faults() { return kKnownFaults; }
+
+}  // namespace gatehouse::system_sim

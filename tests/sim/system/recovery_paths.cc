@@ -1,0 +1,49 @@
+#include "tests/sim/system/recovery_paths.h"
+
+#include <string>
+
+namespace gatehouse::system_sim {
+namespace {
+
+// The beginnings of log messages.
+constexpr std::string_view kPaths[] = {
+    "repaired the write-ahead log",
+    "applied snapshot",
+    "transferring leadership because the local disk",
+    "refusing writes",
+    "finished scheduled compaction",
+    "finished peer corruption check",
+    "finished compaction hash check",
+    "found corruption",
+    "saved backup snapshot",
+    "backup resumed",
+    "backup is incomplete",
+    "backup target is not responding",
+    "cannot continue backup generation",
+    "autopilot moved the former data aside",
+    "autopilot is joining the cluster",
+    "autopilot cannot act",
+    "avoiding an impaired member",
+    "calls and streams leave a member",
+    "a mirror was read from disk",
+    "the cluster's history differs from the mirror's",
+    "the mirror's watch cannot be resumed",
+};
+
+}  // namespace
+
+void list_recovery_paths(Kernel& kernel) {
+  for (const std::string_view path : kPaths) kernel.count("path/" + std::string(path), 0);
+}
+
+void count_recovery_path(Kernel& kernel, std::string_view message,
+                         std::span<const log::Field> fields) {
+  if (message == "autopilot action") {
+    return kernel.count("path/autopilot action: " + std::string(fields.front().string()));
+  }
+  for (const std::string_view path : kPaths) {
+    if (message.starts_with(path)) return kernel.count("path/" + std::string(path));
+  }
+}
+
+}  // namespace gatehouse::system_sim
