@@ -32,6 +32,7 @@ RevisionQuestion::RevisionQuestion(upstream::Upstream& upstream, bool own, std::
 }
 
 void RevisionQuestion::ask(int64_t revision) {
+  silence_timer_.cancel();
   rpc::CallOptions options;
   options.deadline_ms = upstream_.executor().now_ms() + kTimeoutMs;
   upstream::Target target(upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = own_});
@@ -75,7 +76,10 @@ void RevisionQuestion::on_message(std::string_view response) {
       compact_revision = fields.int64();
     }
   }
-  if (compact_revision == 0 && created) return call_->want_message();
+  if (compact_revision == 0 && created) {
+    silence_timer_.arm(kCompactionWaitMs);
+    return call_->want_message();
+  }
   if (compact_revision != 0) compacted_(compact_revision);
   ask(0);
 }

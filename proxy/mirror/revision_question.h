@@ -42,6 +42,10 @@ class RevisionQuestion final : private rpc::ClientHandler {
                    Compacted compacted, rpc::UnaryDone done);
 
  private:
+  // The watch may reach a member that has not applied the compaction yet, and then stays silent.
+  // Reads wait for this question, so the next one has to find the compaction instead.
+  static constexpr uint64_t kCompactionWaitMs = 1000;
+
   void ask(int64_t revision);
   void on_answer(int64_t revision, const rpc::CallResult& result, std::string_view response);
   void look_for_compaction(int64_t from);
@@ -55,6 +59,7 @@ class RevisionQuestion final : private rpc::ClientHandler {
   Compacted compacted_;
   rpc::UnaryDone done_;
   std::unique_ptr<rpc::ClientCall> call_;
+  env::Timer silence_timer_{upstream_.executor(), [this] { ask(0); }};
 };
 
 }  // namespace gatehouse::mirror
