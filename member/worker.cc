@@ -70,7 +70,7 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
                shared.logger},
       server_metrics_(shared.registry),
       request_metrics_(shared.registry, server_metrics_, request_log_),
-      gate_(*lane_, callers_, options.election_timeout_ms),
+      gate_(*lane_, callers_, options.election_timeout_ms, &shared.state.cluster),
       to_collector_(loop, {}),
       spans_(options.tracing
                  ? std::make_unique<otlp::Exporter>(loop, entropy_, to_collector_, *options.tracing,

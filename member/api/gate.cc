@@ -175,6 +175,15 @@ Gate::OnLearner Gate::on_learner(const rpc::Method& method) {
              : OnLearner::kRefused;
 }
 
+// A member publishes its client URLs through the log, after everything that preceded its start.
+bool Gate::is_joining() {
+  if (cluster_ == nullptr) return false;
+  const auto members = cluster_->members();
+  const membership::Member* const self = members->find(cluster_->local_id());
+  if (self != nullptr && !self->client_urls.empty()) cluster_ = nullptr;
+  return cluster_ != nullptr;
+}
+
 bool Gate::lacks_leader(const rpc::ServerCall& call) const {
   return progress_.leader == 0 && rpc::find(call.metadata(), "hasleader") == "true";
 }
@@ -221,6 +230,19 @@ std::unique_ptr<rpc::ServerHandler> Gate::pass_now(rpc::ServerCall& call,
     call.finish(refused);
     return std::make_unique<Refused>();
   }
+  if (is_joining() &&
+      (method.service == "etcdserverpb.KV" || method.service == "etcdserverpb.Watch")) {
+    return std::make_unique<WhenCaughtUp>(
+        call, lane_, std::nullopt,
+        [this, &call, &factory, on_learner] { return admit(call, factory, on_learner); });
+  }
+  return admit(call, factory, on_learner);
+}
+
+std::unique_ptr<rpc::ServerHandler> Gate::admit(rpc::ServerCall& call,
+                                                const rpc::Server::HandlerFactory& factory,
+                                                OnLearner on_learner) {
+  const rpc::Method& method = call.method();
   std::unique_ptr<rpc::ServerHandler> handler = factory(call);
   if (progress_.is_learner && on_learner == OnLearner::kServedIfSerializable) {
     return std::make_unique<IfSerializable>(call, std::move(handler));

@@ -53,6 +53,19 @@ void deleted_directory(Deployment& deployment) {
   replace_member(deployment, member, id);
 }
 
+void watch_on_joining_member(Deployment& deployment) {
+  MemberHost& member = deployment.victim();
+  member.set_sync_time(kNever);
+  replace_member(deployment, member, member.id());
+  Session anonymous(deployment.world(), member.host(), "");
+  const std::string prefix = std::string(kAreas[0]) + kAccess[1];
+  deployment.put(prefix + "0", "secret");
+  const auto watcher = make_watcher(anonymous, prefix);
+  deployment.wait(2000);
+  deployment.repair();
+  deployment.await_recovery();
+}
+
 void exceeded_quota(Deployment& deployment) {
   constexpr size_t kValues = 4;
   World& world = deployment.world();

@@ -11,6 +11,8 @@ void rolling_restart(Deployment& deployment);
 void late_volume(Deployment& deployment);
 // The data directory of a running member is deleted. The member must exit.
 void deleted_directory(Deployment& deployment);
+// With authentication, an anonymous client watches at a new member before that has any data.
+void watch_on_joining_member(Deployment& deployment);
 // Writes exceed the quota. The operator deletes, compacts, defragments and disarms NOSPACE.
 void exceeded_quota(Deployment& deployment);
 // A byte of one database changes. The hash check must raise CORRUPT; the operator replaces the

@@ -250,6 +250,8 @@ struct Incident {
 };
 
 constexpr Incident kEnableAuth{"auth enable", &Incidents::enable_auth};
+constexpr Incident kEarlyWatch{"watch on a joining member",
+                               &Incidents::attended<watch_on_joining_member>};
 constexpr Incident kIncidents[] = {
     {"hung disk", &Incidents::hung_disk, kDiskFaultBounds},
     {"slow disk", &Incidents::slow_disk, kDiskFaultBounds},
@@ -318,6 +320,7 @@ sim::Life run_scenario(const sim::LifeOptions& options) {
                             .backup = kernel.one_in(5)};
   if (setup.with_users) plan.push_back(kEnableAuth);
   setup.autopilot = options.autopilot || options.seed % 5 == 0;
+  if (setup.with_users && !setup.autopilot && options.seed % 8 == 0) plan.push_back(kEarlyWatch);
   std::span<const Incident> choices = kIncidents;
   if (setup.autopilot) choices = kAutopilotIncidents;
   do {
