@@ -36,7 +36,18 @@ void Link::reached(std::string_view what) {
   LOG_INFO_LIMITED(shared_.logger, "peer became active", {"peer-id", name_}, {"by", what});
 }
 
+void Link::post_failed(const Status& why) {
+  const bool only_posts = active_since_.has_value() || only_posts_failed_;
+  failed("pipeline", why);
+  only_posts_failed_ = only_posts;
+}
+
+void Link::on_heartbeat(std::string_view stream) {
+  if (only_posts_failed_ && !active_since_) reached(stream);
+}
+
 void Link::failed(std::string_view what, const Status& why) {
+  only_posts_failed_ = false;
   if (closed_) return;
   if (!active_since_) {
     LOG_DEBUG(shared_.logger, "peer stays inactive", {"peer-id", name_}, {"by", what},

@@ -34,6 +34,10 @@ class Link {
   // Something got through, or failed. Logged where it changes the state.
   void reached(std::string_view what);
   void failed(std::string_view what, const Status& why);
+  // An old POST can fail after the streams have reconnected, and they do not open again. Unless
+  // something else has failed too, the next heartbeat on a stream makes the peer active.
+  void post_failed(const Status& why);
+  void on_heartbeat(std::string_view stream);
   std::optional<uint64_t> active_since() const { return active_since_; }
 
   // Nobody listens at the address in use. When that is so of all of them, one after the other, the
@@ -62,6 +66,7 @@ class Link {
   size_t picked_ = 0;
   std::optional<uint64_t> active_since_;
   size_t refusals_ = 0;  // in a row, since something got through
+  bool only_posts_failed_ = false;  // since the peer was last active
   bool closed_ = false;
 };
 

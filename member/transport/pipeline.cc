@@ -118,7 +118,7 @@ void Pipeline::next(Post& post) {
 void Pipeline::lost(const std::string& url, const Status& why) {
   link_.url_failed(url);
   link_.metrics().sent_failures.add();
-  link_.failed("pipeline", why);
+  link_.post_failed(why);
   link_.report_lost_messages();
 }
 

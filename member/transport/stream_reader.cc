@@ -95,7 +95,11 @@ void StreamReader::on_body(std::string_view bytes) {
 }
 
 bool StreamReader::on_frame(raft::Message message) {
-  if (!is_link_heartbeat(message)) link_.shared().deliver(std::move(message));
+  if (is_link_heartbeat(message)) {
+    link_.on_heartbeat(stream_name(kind_));
+  } else {
+    link_.shared().deliver(std::move(message));
+  }
   // What the owner did about the message may have stopped this peer.
   return state_ == State::kReading;
 }
