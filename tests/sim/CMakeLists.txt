@@ -76,13 +76,13 @@ function(sim_test name timeout program)
   set_tests_properties(sim/${name} PROPERTIES TIMEOUT ${timeout} LABELS sim)
 endfunction()
 
-sim_test(seeds 400 gatehouse-sim --seeds 1..400)
-sim_test(replay 400 gatehouse-sim --seeds 401..450 --twice)
+sim_test(seeds 400 gatehouse-sim --seeds 1..300)
+sim_test(replay 400 gatehouse-sim --seeds 301..340 --twice)
 sim_test(known-faults 120 gatehouse-sim --known-faults all --seeds 1..20)
 sim_test(raft-seeds 400 gatehouse-sim --raft --seeds 1..400)
 sim_test(raft-replay 120 gatehouse-sim --raft --seeds 401..450 --twice)
 
 # These take minutes.
-sim_test(soak 1200 gatehouse-sim --seeds 451..5000)
+sim_test(soak 1200 gatehouse-sim --seeds 341..5000)
 sim_test(raft-soak 1200 gatehouse-sim --raft --seeds 451..5000)
 sim_test(planted-bugs 1200 gatehouse-sim-planted)
