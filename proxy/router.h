@@ -83,7 +83,7 @@ class Router {
           with_passwords(route.members().executor(), members, route.tokens()),
           debug_source(std::move(source)) {}
 
-    upstream::Target members;        // without the proxy's account
+    upstream::Target members;  // without the proxy's account
     etcd::PasswordTarget with_passwords;
     const std::string debug_source;  // what follows "loop N" in the names of its sources
     std::optional<identity::CertificateUsers> certificate_users;

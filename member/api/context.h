@@ -32,7 +32,7 @@ struct Limits {
   uint64_t quota_bytes = 0;           // 0: none
   // --warning-unary-request-duration
   std::chrono::nanoseconds warn_request = std::chrono::milliseconds(300);
-  uint32_t bcrypt_cost = 10;  // --bcrypt-cost
+  uint32_t bcrypt_cost = 10;                 // --bcrypt-cost
   rpc::MemoryBudget* sort_budget = nullptr;  // null: unlimited; outlives all calls
   // For large writes between their proposal and their outcome. Null: unlimited.
   std::shared_ptr<rpc::MemoryBudget> write_budget;

@@ -201,8 +201,8 @@ void WatchPass::look_up_previous(WatchEvent& event) {
 void WatchPass::send(Watcher& watcher) {
   WatchSink& sink = watcher.stream->sink();
   watcher.got_events = true;
-  sent_events_ += watcher.next <= frames_.first_revision() ? frames_.count()
-                                                           : frames_.count_from(watcher.next);
+  sent_events_ +=
+      watcher.next <= frames_.first_revision() ? frames_.count() : frames_.count_from(watcher.next);
   if (watcher.fragment) {
     frames_.fragments(watcher.id, watcher.next, options_.fragment_bytes,
                       [&](std::string_view piece) { sink.send(piece); });

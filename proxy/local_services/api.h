@@ -27,7 +27,7 @@ namespace gatehouse::local_services {
 
 // All that it refers to outlives the stream.
 struct ApiContext {
-  env::Executor& executor;   // the stream's
+  env::Executor& executor;        // the stream's
   etcd::PasswordTarget& members;  // for calls with the client's credentials
   Catalog& catalog;
   const std::string& prefix;  // of the records' keys, as clients see them
