@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <utility>
@@ -88,7 +89,7 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
         call_.reset();
         return fail(client_memory::refusal());
       }
-      response_memory_.set(3 * message.size());
+      response_memory_.set(std::min(6 * message.size(), client_memory::max_bytes() / 4 * 3));
     }
     if (++messages_ == 1) response_ = message;
     call_->want_message();

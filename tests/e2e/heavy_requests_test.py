@@ -57,7 +57,7 @@ class HeavyRequests(SmallServers):
             return set(pool.map(fetch, range(count)))
 
     def test_v2_listings_take_turns(self):
-        servers = self.servers([])
+        servers = self.servers([], "--enable-v2")
         self.put_many("/v2/d/", 60, f2="v" * 50)
         for server in servers:
             counts = self.fetch_together(server, 40, lambda body: body.count(b'"value"'), "GET", "/v2/keys/d?recursive=true")
