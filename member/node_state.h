@@ -37,6 +37,7 @@ struct NodeState {
   StateMachine state{
       options, disk.files, {metrics, lease_metrics, mvcc_metrics, watch_metrics}, logger};
   TlsContexts tls{};
+  // NOLINTNEXTLINE(readability-redundant-member-init): the aggregate's initializer omits it.
   env::BackgroundThreads background{};
   autopilot::Journal journal{registry, options.autopilot, logger};
   debug::Pages pages{debug_pages()};

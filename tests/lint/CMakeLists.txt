@@ -11,5 +11,7 @@ foreach(what format tidy python javascript shell includes)
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lint.py ${what} --build ${CMAKE_BINARY_DIR})
   set_tests_properties(lint/${what} PROPERTIES TIMEOUT 1800 LABELS lint SKIP_RETURN_CODE 77)
 endforeach()
+# With an empty cache, beside other tests.
+set_tests_properties(lint/tidy PROPERTIES TIMEOUT 3000)
 
 gatehouse_script_tests(lint)

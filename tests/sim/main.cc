@@ -75,7 +75,7 @@ std::optional<Arguments> parse(int argc, char** argv) {
       out.raft = true;
     } else if (flag == "--autopilot") {
       out.autopilot = true;
-    } else if (value == nullptr) {
+    } else if (value == nullptr) {  // NOLINT(bugprone-branch-clone): the rest need a value
       return std::nullopt;
     } else if (flag == "--known-faults") {
       out.known_faults = value;
@@ -231,4 +231,5 @@ int main(int argc, char** argv) {
 }  // namespace
 }  // namespace gatehouse::sim
 
+// NOLINTNEXTLINE(bugprone-exception-escape): Result CHECKs before it calls std::get.
 int main(int argc, char** argv) { return gatehouse::sim::main(argc, argv); }
