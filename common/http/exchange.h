@@ -155,7 +155,7 @@ class ClientStream {
   virtual void consumed(size_t bytes) = 0;
   // Lets the server send `bytes` ahead of consumed(), if that is more than it may already.
   virtual void widen_window(size_t /*bytes*/) {}
-  // The shortest recent time between a request and its response on this connection.
+  // The shortest time in which the server has answered anything on this connection.
   virtual uint64_t round_trip_ms() const { return 0; }
   // Gives the exchange up; no callback comes after.
   virtual void cancel(ErrorCode code = ErrorCode::kCancel) = 0;

@@ -151,8 +151,8 @@ void Http2Core::on_frame_received(const nghttp2_frame& frame) {
       if (Http2Stream* stream = find(frame.hd.stream_id)) stream->reset_by_peer_ = true;
       return;
     case NGHTTP2_SETTINGS:
-      if ((frame.hd.flags & NGHTTP2_FLAG_ACK) == 0) charge(floods_.on_settings(host_.now_ms()));
-      return;
+      if ((frame.hd.flags & NGHTTP2_FLAG_ACK) != 0) return measure_round_trip(created_ms_);
+      return charge(floods_.on_settings(host_.now_ms()));
     case NGHTTP2_PING:
       return on_ping_received(frame.ping);
     case NGHTTP2_GOAWAY:

@@ -200,11 +200,7 @@ void Http2Core::update_window(Http2Stream& stream) {
 }
 
 void Http2Core::measure_round_trip(uint64_t sent_ms) {
-  constexpr uint64_t kRecentMs = 3000;
-  const uint64_t now = host_.now_ms();
-  if (now - sent_ms > round_trip_ms_ && now - round_trip_seen_ms_ < kRecentMs) return;
-  round_trip_ms_ = now - sent_ms;
-  round_trip_seen_ms_ = now;
+  round_trip_ms_ = std::min(round_trip_ms_, host_.now_ms() - sent_ms);
 }
 
 Http2Stream& Http2Core::activate(int32_t id) {

@@ -104,7 +104,7 @@ class Http2Core {
   }
   // True if the stream's large body has to wait for the pacer; resume_held() continues it.
   bool hold_if_paced(Http2Stream& stream);
-  // A request that was started at `sent_ms` has its response.
+  // The peer has answered what was sent at `sent_ms`.
   void measure_round_trip(uint64_t sent_ms);
   // Out of memory is the one way a submit can fail.
   void check_submitted(int result);
@@ -167,7 +167,7 @@ class Http2Core {
   uint64_t output_bytes_ = 0;     // taken so far; during take_bytes, the offset of *out_
   uint64_t data_end_offset_ = 0;  // of the last DATA frame in the output
   uint64_t round_trip_ms_ = UINT64_MAX;
-  uint64_t round_trip_seen_ms_ = 0;
+  const uint64_t created_ms_ = last_received_ms_;
   std::string* out_ = nullptr;  // during take_bytes
   size_t budget_ = 0;
   bool inside_ = false;  // in feed_bytes or take_bytes: the driver is with us already
