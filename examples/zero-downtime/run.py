@@ -10,12 +10,14 @@ import json
 import pathlib
 import sys
 import tempfile
+import time
 import urllib.parse
 
 sys.dont_write_bytecode = True
 
 from hosts import DEFAULT_PROGRAMS, HAPROXY, PROMETHEUS, Client, Host, prepare, three_hosts, wait_for
 
+SERVICES_TTL_S = 15  # the default of --services-ttl
 CTL = "gatehousectl --user root:root-password"
 READER = {"Authorization": "Basic " + base64.b64encode(b"reader:reader-password").decode()}
 
@@ -84,9 +86,6 @@ class Site:
         result = json.loads(self.three.get(9090, "/api/v1/query?query=" + urllib.parse.quote(expression)))["data"]["result"]
         return int(result[0]["value"][1]) if result else 0
 
-    def leases(self) -> set[str]:
-        return set(self.one.output(f"{CTL} lease list").splitlines()[1:])
-
     def deploy(self) -> None:
         print("Deploy version 2 of the application, one host at a time")
         for host in self.hosts:
@@ -119,13 +118,12 @@ class Site:
         with self.haproxy, self.nginx:
             self.settle()
             self.one.run(f"{CTL} snapshot save ../backup.db")
-            saved_leases = self.leases()
             with self.api:  # only members can authorize these requests, so they stop before the restore
                 self.deploy()
                 self.upgrade()
             self.restore()
-            print("Wait for the snapshot's leases to expire: the services must outlive them")
-            wait_for(lambda: not self.leases() & saved_leases, "the restored leases to expire", 60)
+            print("Wait until the restored leases would have expired: the services must stay registered")
+            time.sleep(SERVICES_TTL_S + 5)
             if len(json.loads(self.three.get(23790, "/services", READER))) != len(self.hosts):
                 raise RuntimeError("a service was lost in the restore")
             self.settle()

@@ -19,4 +19,12 @@ END_TO_END: list[Accepted] = [
     Accepted("watch_get/test_events_as_they_come", r"\('message', \d+, True\) != \('message', None, True\)",
              "The first server-sent event now has an ID. Without one, an EventSource that reconnected before its first change "
              "lost events."),
+    Accepted("upgrade/test_a_new_proxy_starts_while_the_old_one_drains", r"TimeoutExpired not raised by wait",
+             "A waiting Lock kept a stopping proxy for ten seconds. It is now told to retry at once."),
+    Accepted("references/test_pages_are_current", r"after 256 MiB of entries",
+             "The old manual has the old help texts. compatibility/flags compares names and defaults."),
+    Accepted("references/test_scraped_metrics_have_the_documented_types_and_labels", r"None != \('gauge', set\(\)\)",
+             "The old manual lacks the new gatehouse_client_memory gauges."),
+    Accepted("strangers/test_each_limit_has_a_name_a_line_and_a_count", r"first set but not the second:\s+'client_memory'\s*$",
+             "The old manual lacks the new limit."),
 ]
