@@ -53,3 +53,9 @@ if(TARGET gatehouse-member)
 endif()
 
 gatehouse_script_tests(e2e --proxy $<TARGET_FILE:gatehouse-proxy>)
+# These saturate the machine, and a client that gets no CPU counts as paused.
+foreach(name e2e/client_memory e2e/heavy_requests)
+  if(TEST ${name})
+    set_tests_properties(${name} PROPERTIES RUN_SERIAL ON TIMEOUT 900)
+  endif()
+endforeach()

@@ -83,7 +83,8 @@ class ClientMemory(SmallServers):
                 self.assertTrue(pairs(range_in(Answer(calls.pop().result())).kvs) == self.data)
 
     def test_old_mirror_trees_are_counted(self):
-        _, proxy = self.servers([MB] * 32, "--response-stall-timeout=0", proxy_flag="--mirror=/k/")
+        """Each event loop cancels its own longest-idle reader first, so the order is certain only with one loop."""
+        _, proxy = self.servers([MB] * 32, "--response-stall-timeout=0", "--threads=1", proxy_flag="--mirror=/k/")
         wait_for(lambda: metric(proxy, "gatehouse_proxy_cache_serving"), "the mirror")
         calls = []
         for _ in range(7):
