@@ -18,6 +18,7 @@
 #include "member/apply/cost.h"
 #include "member/apply/describe.h"
 #include "member/apply/permissions.h"
+#include "member/apply/put.h"
 #include "member/apply/reach.h"
 #include "member/apply/txn.h"
 
@@ -48,8 +49,9 @@ class Put final : public Unary {
     Status status = check_quota(context(), apply::put_cost(put));
     if (status.ok()) status = validate(put);
     if (!status.ok()) return fail(status);
-    propose_write(apply::Kind::kPut,
-                  put.ignore_value ? rewritten_bytes(*context().views.get(), put.key) : 0);
+    propose_write(
+        apply::Kind::kPut,
+        put.ignore_value ? apply::find_record(*context().views.get(), put.key).size() : 0);
   }
   void on_outcome(apply::Outcome outcome) override {
     if (!outcome.status.ok()) return fail(outcome.status);

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <string>
-#include <vector>
 
 #include "common/base/client_memory.h"
 #include "common/base/limit.h"
+#include "member/apply/put.h"
 #include "member/mvcc/range.h"
 
 namespace gatehouse::api {
@@ -22,7 +22,7 @@ TxnWeight weight_of(const mvcc::ReadTxn& state, const etcdserverpb::RequestOp& o
   const etcdserverpb::PutRequest& put = op.request_put();
   const bool reads = op.has_request_range() || put.prev_kv() || op.request_delete_range().prev_kv();
   weight.operation_bytes += kDecodedOperationBytes + (reads ? kPendingReadBytes : 0);
-  if (put.ignore_value()) weight.rewritten_bytes = rewritten_bytes(state, put.key());
+  if (put.ignore_value()) weight.rewritten_bytes = apply::find_record(state, put.key()).size();
   return weight;
 }
 
@@ -32,12 +32,6 @@ Status too_heavy(const std::string& work) {
 }
 
 }  // namespace
-
-size_t rewritten_bytes(const mvcc::ReadTxn& state, std::string_view key) {
-  std::vector<mvcc::Item> items;
-  state.items(key, {}, 0, 1, items);
-  return items.empty() ? 0 : state.record(items.front().modified).size();
-}
 
 TxnWeight weight_of(const mvcc::ReadTxn& state, const etcdserverpb::TxnRequest& txn) {
   TxnWeight all;

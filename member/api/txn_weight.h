@@ -4,7 +4,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <string_view>
 
 #include "common/base/status.h"
 #include "member/mvcc/store.h"
@@ -21,8 +20,6 @@ struct TxnWeight {
 };
 
 TxnWeight weight_of(const mvcc::ReadTxn& state, const etcdserverpb::TxnRequest& txn);
-// Of one put with ignore_value.
-size_t rewritten_bytes(const mvcc::ReadTxn& state, std::string_view key);
 
 // ResourceExhausted for a transaction that is too heavy to go through the log.
 Status check_weight(const TxnWeight& weight);

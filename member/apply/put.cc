@@ -9,17 +9,12 @@
 
 namespace gatehouse::apply {
 
-namespace {
-
-// The record of the living key, or nothing.
 std::string_view find_record(const mvcc::ReadTxn& state, std::string_view key) {
   thread_local std::vector<mvcc::Item> items;
   items.clear();
   state.items(key, {}, 0, 1, items);
   return items.empty() ? std::string_view() : state.record(items.front().modified);
 }
-
-}  // namespace
 
 Status check_put(const mvcc::ReadTxn& state, const PutView& put, const LeaseExists& exists) {
   if (put.lease != 0 && !exists(put.lease)) return etcd::errors::kLeaseNotFound.status();

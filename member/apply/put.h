@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "common/base/status.h"
 #include "member/apply/kv_request.h"
@@ -9,6 +10,9 @@
 #include "member/mvcc/store.h"
 
 namespace gatehouse::apply {
+
+// The key's current record, or empty if it has none. Valid until `state` changes.
+std::string_view find_record(const mvcc::ReadTxn& state, std::string_view key);
 
 // What has to hold before anything is written: kInvalidArgument (an absent key cannot keep its
 // value or lease), kNotFound (no such lease).
