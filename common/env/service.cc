@@ -15,6 +15,10 @@
 #include <string>
 #include <system_error>
 
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/lsan_interface.h>
+#endif
+
 namespace gatehouse::env {
 
 Status notify_supervisor(std::string_view state) {
@@ -60,6 +64,9 @@ std::optional<uint64_t> supervisor_number(const char* variable) {
 }
 
 void end_by_signal(int signal) {
+#ifdef __SANITIZE_ADDRESS__
+  __lsan_do_leak_check();  // otherwise only exit() runs it
+#endif
   if (::getpid() == 1) ::_exit(0);
   struct sigaction standard {};
   standard.sa_handler = SIG_DFL;
