@@ -1,8 +1,23 @@
-# Crashes of real processes: kill -9 under load, torn and flipped files, a full disk, a failing fsync. They run the
-# programs as users do, so only builds without a sanitizer have them.
+# Crashes of real processes: kill -9 under load, torn and flipped files, a full disk, a failing fsync. Builds with a
+# sanitizer have only sanitized_test.py.
 
 gatehouse_library(crash_ledger SOURCES ledger.cc)
 gatehouse_test(crash_ledger_test SOURCES ledger_test.cc DEPS crash_ledger LABELS crash)
+
+# sanitized_test(name rounds LAUNCHER...)
+function(sanitized_test name rounds)
+  add_test(NAME ${name} COMMAND ${ARGN} /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/sanitized_test.py --rounds ${rounds}
+    --member $<TARGET_FILE:gatehouse-member> --proxy $<TARGET_FILE:gatehouse-proxy>)
+  math(EXPR timeout "300 + 120 * ${rounds}")
+  set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout} LABELS crash SKIP_RETURN_CODE 77)
+endfunction()
+
+if(GATEHOUSE_SANITIZE STREQUAL "thread")
+  sanitized_test(tsan/cluster 10 setarch -R)  # tests/tsan explains setarch
+elseif(GATEHOUSE_SANITIZE)
+  sanitized_test(asan/cluster 1)
+  sanitized_test(asan/cluster-soak 10)
+endif()
 
 if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE)
   return()

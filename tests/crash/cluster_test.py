@@ -258,4 +258,5 @@ def main():
     return 0 if writes > 100 * options.rounds else 1  # where nothing is written nothing is proved
 
 
-sys.exit(main())
+if __name__ == "__main__":
+    sys.exit(main())

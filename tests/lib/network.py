@@ -129,19 +129,27 @@ class Network:
 class Node(cluster.Daemon):
     """What runs at node i and answers clients."""
 
+    METRICS_PATH = "/metrics"
+
     def __init__(self, name, net, i, argv, directory):
         self.number = i
         self.headers = {}
         super().__init__(name, [*net.at(i), *argv], directory)
 
-    def get(self, path, body=None, timeout_s=1.0):
-        """The decoded JSON of an answer, None when there is none in time."""
+    def get(self, path, body=None, timeout_s=1.0, decode=json.loads):
+        """The decoded body of an answer, None when there is none in time."""
         request = urllib.request.Request(f"http://{self.endpoint}{path}", data=body, headers=self.headers)
         try:
             with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=timeout_s) as answer:
-                return json.loads(answer.read())
+                return decode(answer.read())
         except (OSError, ValueError):
             return None
+
+    def metrics(self) -> dict[str, float]:
+        """The value of each series; empty if the node does not answer."""
+        text = self.get(self.METRICS_PATH, timeout_s=10, decode=bytes.decode) or ""
+        samples = (line.rpartition(" ") for line in text.splitlines() if line and not line.startswith("#"))
+        return {series: float(value) for series, _, value in samples}
 
     def healthy(self):
         self.check_alive()
@@ -170,6 +178,8 @@ class Member(Node):
 
 class Proxy(Node):
     """A proxy at node i, which reaches the members by the links that can be cut."""
+
+    METRICS_PATH = "/proxy/metrics"
 
     def __init__(self, binary, net, i, directory, flags=()):
         self.endpoint = f"{net.client_address(i)}:{CLIENT_PORT}"

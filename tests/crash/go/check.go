@@ -17,14 +17,19 @@ const checkTimeout = 60 * time.Second
 
 // Check compares the members with each other, and the calls and what was watched with the members' history. It changes calls whose outcome was
 // not known to what the history says of them. Returns a summary, or what is wrong.
-func Check(ctx context.Context, settings Settings, calls []*Call, watchers []*Watcher, picture string) (string, error) {
+func Check(ctx context.Context, settings Settings, calls []*Call, load *Load, picture string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	events, err := membersHistory(ctx, settings)
+	if load.Churn != nil {
+		if err := load.Churn.Finish(ctx); err != nil {
+			return "", err
+		}
+	}
+	events, err := membersHistory(ctx, settings, load.Histories)
 	if err != nil {
 		return "", err
 	}
-	if err := checkWatchers(ctx, watchers, settings.Members[0], events); err != nil {
+	if err := checkWatchers(ctx, load.Watchers, settings.Members[0], events); err != nil {
 		return "", err
 	}
 	summary := summarize(calls)
@@ -48,7 +53,7 @@ func Check(ctx context.Context, settings Settings, calls []*Call, watchers []*Wa
 }
 
 // The history of all writes, which has to be the same on all members, as their hashes have to be.
-func membersHistory(ctx context.Context, settings Settings) ([]Event, error) {
+func membersHistory(ctx context.Context, settings Settings, watchers map[string]*Watcher) ([]Event, error) {
 	all, err := Dial(settings.Members...)
 	if err != nil {
 		return nil, err
@@ -71,9 +76,11 @@ func membersHistory(ctx context.Context, settings Settings) ([]Event, error) {
 			return nil, err
 		}
 		defer client.Close()
-		watcher, err := StartWatcher(ctx, member, "")
-		if err != nil {
-			return nil, err
+		watcher := watchers[member]
+		if watcher == nil {
+			if watcher, err = StartWatcher(ctx, member, ""); err != nil {
+				return nil, err
+			}
 		}
 		events, err := watcher.Until(ctx, last)
 		if err != nil {
@@ -135,7 +142,7 @@ func checkWrites(calls []*Call, events []Event) (map[*Call]int64, error) {
 		if want := events[0].Rev + int64(i); event.Rev != want {
 			return nil, fmt.Errorf("the history has revision %d in place of %d", event.Rev, want)
 		}
-		if event.Key == "end" {
+		if event.Key == "end" || strings.HasPrefix(event.Key, leasePrefix) {
 			continue
 		}
 		call := byValue[event.Value]

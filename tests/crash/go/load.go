@@ -26,6 +26,7 @@ type Settings struct {
 	Pace    time.Duration
 	Members []string
 	Proxies []string
+	Churn   bool
 }
 
 // Kind of a call.
@@ -65,13 +66,15 @@ func (c *Call) Writes() bool {
 
 // Load is a running load.
 type Load struct {
-	Watchers []*Watcher // one at each proxy
-	settings Settings
-	began    time.Time
-	stop     context.CancelFunc
-	running  sync.WaitGroup
-	mutex    sync.Mutex
-	history  []*Call
+	Watchers  []*Watcher          // one at each proxy
+	Churn     *Churn              // or nil
+	Histories map[string]*Watcher // by member; only with Churn, whose compactions rule out a watch at the end
+	settings  Settings
+	began     time.Time
+	stop      context.CancelFunc
+	running   sync.WaitGroup
+	mutex     sync.Mutex
+	history   []*Call
 }
 
 // Dial makes a client as a user's program would; it is not heard from.
@@ -112,6 +115,11 @@ func StartLoad(settings Settings) (*Load, error) {
 		}
 		load.Watchers = append(load.Watchers, watcher)
 	}
+	if settings.Churn {
+		if err := load.startChurn(); err != nil {
+			return nil, err
+		}
+	}
 	roads := [][]string{settings.Members}
 	for _, address := range append(append([]string(nil), settings.Members...), settings.Proxies...) {
 		roads = append(roads, []string{address})
@@ -134,6 +142,19 @@ func StartLoad(settings Settings) (*Load, error) {
 		}()
 	}
 	return load, nil
+}
+
+func (l *Load) startChurn() (err error) {
+	l.Histories = map[string]*Watcher{}
+	watchers := append([]*Watcher(nil), l.Watchers...)
+	for _, member := range l.settings.Members {
+		if l.Histories[member], err = StartWatcher(context.Background(), member, ""); err != nil {
+			return err
+		}
+		watchers = append(watchers, l.Histories[member])
+	}
+	l.Churn, err = StartChurn(l.settings, watchers)
+	return err
 }
 
 // Stop ends the clients, each after its call under way, and returns all calls. The watchers go on.

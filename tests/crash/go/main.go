@@ -23,6 +23,7 @@ func main() {
 	flag.IntVar(&settings.Clients, "clients", 8, "that call, each one call at a time")
 	flag.IntVar(&settings.Keys, "keys", 5, "they share")
 	flag.DurationVar(&settings.Pace, "pace", 4*time.Millisecond, "between a client's calls, on average")
+	flag.BoolVar(&settings.Churn, "churn", false, "also compact, and use leases and short-lived watches")
 	proxies := flag.String("proxies", "", "HOST:PORT,...: other ways to the members, for some of the clients")
 	picture := flag.String("picture", "", "where to draw a history that is not linearizable (HTML)")
 	flag.Parse()
@@ -42,7 +43,7 @@ func main() {
 		os.Exit(2)
 	}
 	history := load.Stop()
-	summary, err := Check(context.Background(), settings, history, load.Watchers, *picture)
+	summary, err := Check(context.Background(), settings, history, load, *picture)
 	if err != nil {
 		fmt.Println("wrong", err)
 		os.Exit(1)

@@ -3,6 +3,9 @@ package main
 import (
 	"context"
 	"fmt"
+	"sort"
+	"sync"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -16,43 +19,76 @@ type Event struct {
 // Watcher follows the keys with a prefix from the first revision on, by one watch, which the client library takes up again
 // when its connection breaks.
 type Watcher struct {
-	Address   string
-	client    *clientv3.Client
-	responses clientv3.WatchChan
+	Address string
+	client  *clientv3.Client
+	mutex   sync.Mutex
+	events  []Event
+	err     error // why the watch ended
 }
 
-// StartWatcher begins at once: what is not fetched yet waits in the client.
+// StartWatcher collects events in the background.
 func StartWatcher(ctx context.Context, address, prefix string) (*Watcher, error) {
 	client, err := Dial(address)
 	if err != nil {
 		return nil, err
 	}
-	return &Watcher{address, client, client.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(1))}, nil
+	w := &Watcher{Address: address, client: client}
+	responses := client.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(1))
+	go func() {
+		err := w.collect(responses)
+		w.mutex.Lock()
+		defer w.mutex.Unlock()
+		w.err = err
+	}()
+	return w, nil
+}
+
+func (w *Watcher) collect(responses clientv3.WatchChan) error {
+	for response := range responses {
+		if err := response.Err(); err != nil {
+			return fmt.Errorf("%s: a watch ended after revision %d: %v", w.Address, w.Revision(), err)
+		}
+		for _, event := range response.Events {
+			if last := w.Revision(); event.Kv.ModRevision <= last {
+				return fmt.Errorf("%s: a watch gave revision %d after %d", w.Address, event.Kv.ModRevision, last)
+			}
+			w.mutex.Lock()
+			w.events = append(w.events, Event{string(event.Kv.Key), string(event.Kv.Value), event.Kv.ModRevision})
+			w.mutex.Unlock()
+		}
+	}
+	return fmt.Errorf("%s: a watch ended after revision %d", w.Address, w.Revision())
+}
+
+// Revision returns that of the last event received, or 0.
+func (w *Watcher) Revision() int64 {
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	if len(w.events) == 0 {
+		return 0
+	}
+	return w.events[len(w.events)-1].Rev
 }
 
 // Until returns all events up to that of revision `last`, and ends the watch.
 func (w *Watcher) Until(ctx context.Context, last int64) ([]Event, error) {
 	defer w.client.Close()
-	var events []Event
-	for {
-		select {
-		case <-ctx.Done():
-			return nil, fmt.Errorf("%s: a watch did not get to revision %d but to event %d", w.Address, last, len(events))
-		case response, more := <-w.responses:
-			if err := response.Err(); err != nil || !more {
-				return nil, fmt.Errorf("%s: a watch ended before revision %d: %v", w.Address, last, err)
-			}
-			for _, event := range response.Events {
-				if n := len(events); n > 0 && event.Kv.ModRevision <= events[n-1].Rev {
-					return nil, fmt.Errorf("%s: a watch gave revision %d after %d", w.Address, event.Kv.ModRevision, events[n-1].Rev)
-				}
-				events = append(events, Event{string(event.Kv.Key), string(event.Kv.Value), event.Kv.ModRevision})
-				if event.Kv.ModRevision == last {
-					return events, nil
-				}
-			}
+	for ctx.Err() == nil {
+		w.mutex.Lock()
+		events, err := w.events, w.err
+		w.mutex.Unlock()
+		if err != nil {
+			return nil, err
 		}
+		if i := sort.Search(len(events), func(i int) bool { return events[i].Rev >= last }); i < len(events) {
+			if events[i].Rev != last {
+				return nil, fmt.Errorf("%s: a watch skipped revision %d", w.Address, last)
+			}
+			return events[:i+1], nil
+		}
+		time.Sleep(10 * time.Millisecond)
 	}
+	return nil, fmt.Errorf("%s: a watch did not get to revision %d but to %d", w.Address, last, w.Revision())
 }
 
 // Compare tells where two histories of the same keys differ.
