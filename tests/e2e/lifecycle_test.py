@@ -339,7 +339,7 @@ class Lifecycle(Case):
     # -- install
 
     def test_install(self):
-        build = pathlib.Path(support.PROXY).parents[1]
+        build = pathlib.Path(support.PROXY.replace("/bin/static/", "/bin/")).parents[1]
         if not (build / "cmake_install.cmake").exists():
             self.skipTest(f"{support.PROXY} is not in a build directory")
         prefix = self.scratch()
@@ -348,7 +348,7 @@ class Lifecycle(Case):
         self.assertEqual(code, 0, err)
         installed = prefix / "usr/bin" / "gatehouse-proxy"
         self.assertTrue(os.access(installed, os.X_OK), out)
-        self.assertEqual(command(installed, "--version"), command(support.PROXY, "--version"))
+        self.assertEqual(command(installed, "--version"), command(build / "bin/gatehouse-proxy", "--version"))
         self.assertEqual(subprocess.run([installed, "--version"], stdout=subprocess.DEVNULL).returncode, 0)
 
 

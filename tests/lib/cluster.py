@@ -119,6 +119,10 @@ def oracle_go_bin(release="3.7"):
     return pathlib.Path(done.stdout.strip())
 
 
+def _our_member() -> pathlib.Path:
+    return pathlib.Path(os.environ.get("GATEHOUSE_MEMBER", ROOT / "build/release/bin/gatehouse-member")).resolve()
+
+
 def server_binary(kind):
     """The program of a kind of member: one of KINDS, or a path to another that takes etcd's flags. Ours is
     GATEHOUSE_MEMBER if set, else that of the release build."""
@@ -126,8 +130,7 @@ def server_binary(kind):
         return oracle_bin() / "etcd"
     if kind in (ETCD_36, ETCD_37):
         return oracle_go_bin(kind.removeprefix("etcd-")) / "etcd"
-    given = pathlib.Path(os.environ.get("GATEHOUSE_MEMBER", ROOT / "build/release/bin/gatehouse-member") if kind == OURS
-                         else kind).resolve()
+    given = pathlib.Path(_our_member() if kind == OURS else kind).resolve()
     if not given.exists():
         raise NotHere(f"{given} is missing")
     return given
@@ -328,7 +331,7 @@ class Proxy(Daemon):
 
     def __init__(self, endpoints, command=None, directory=None, flags=()):
         given = os.environ.get("GATEHOUSE_PROXY")
-        self.command = shlex.split(given) if given else [str(command or ROOT / "build/release/bin/gatehouse-proxy")]
+        self.command = shlex.split(given) if given else [str(command or _our_member().with_name("gatehouse-proxy"))]
         self.upstream = list(endpoints)
         self.flags = list(flags)
         self._own_directory = directory is None

@@ -11,6 +11,7 @@ import sys
 import time
 
 import catalog
+import programs
 import stages
 from catalog import ROOT, Test
 from report import Report
@@ -47,8 +48,11 @@ class Runner:
         if preset not in self.catalogs:
             shell("configure_preset", preset, "-DGATEHOUSE_TESTS=ON")
             self.catalogs[preset] = catalog.read(ROOT / "build" / preset)
-        return [test for test in self.catalogs[preset] if stages.stage_of(test, preset) == name
-                and (not include or test.matches(include)) and not (exclude and re.search(exclude, test.name))]
+        tests = [test for test in self.catalogs[preset] if stages.stage_of(test, preset) == name]
+        if preset == "release" and not self.options.dynamic:
+            tests = [variant for test in tests for variant in programs.shipped(test)]
+        return [test for test in tests
+                if (not include or test.matches(include)) and not (exclude and re.search(exclude, test.name))]
 
     def run_stage(self, name: str) -> None:
         stage, began = STAGES[name], time.monotonic()
@@ -94,7 +98,9 @@ class Runner:
         directory.mkdir(parents=True, exist_ok=True)
         # Scripts start first, so that the short unit tests fill the idle time at the end.
         ordered = sorted(tests, key=lambda test: test.is_gtest)
-        (directory / "CTestTestfile.cmake").write_text("".join(test.definition for test in ordered), encoding="utf-8")
+        costs = "".join(f'set_tests_properties("{test.name}" PROPERTIES COST 500)\n'
+                        for test in tests if re.fullmatch(stages.LONG, test.name))
+        (directory / "CTestTestfile.cmake").write_text("".join(test.definition for test in ordered) + costs, encoding="utf-8")
         results = directory / "results.xml"
         results.unlink(missing_ok=True)
         jobs = self.options.jobs or int(len(os.sched_getaffinity(0)) * STAGES[name].jobs_per_core)
@@ -116,12 +122,17 @@ def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
         epilog="stages:\n" + "\n".join(f"  {name:15}{stage.summary}" for name, stage in STAGES.items()))
     parser.add_argument("--full", nargs="*", choices=list(STAGES), metavar="STAGE", help="run these stages, or all of them")
     parser.add_argument("--ci", action="store_true", help=f"run the stages {', '.join(stages.CI_STAGES)}; fail on any skip")
+    parser.add_argument("--dynamic", action="store_true",
+                        help="test the dynamically linked programs of the quickstart instead of the archive's static ones")
     parser.add_argument("-R", dest="include", metavar="REGEX",
                         help="build and run only the matching tests, by default from every stage of the release build")
     parser.add_argument("-E", dest="exclude", metavar="REGEX", help="exclude the matching tests")
     parser.add_argument("-j", dest="jobs", type=int, help="number of tests to run at once")
     parser.add_argument("-N", "--list", action="store_true", help="list the tests and their targets without building")
     options, ctest_options = parser.parse_known_args()
+    if not (options.ci or options.dynamic or programs.can_link_statically()):
+        print("Testing the dynamically linked programs: the static ones are built on Debian 12.", flush=True)
+        options.dynamic = True
     if ctest_options and not ctest_options[0].startswith("-"):
         parser.error(f"unexpected argument {ctest_options[0]}; use --full STAGE or -R REGEX")
     for pattern in (options.include, options.exclude):

@@ -1,7 +1,7 @@
 """Which stage runs which test, and what the tests need besides the build.
 
-A test of the release build belongs to the first stage with a pattern that matches its whole name. A test that no pattern
-matches belongs to the default stage, so a new test needs no entry here.
+A test belongs to the first stage of its preset with a pattern that matches its whole name. Any other test of the release
+build belongs to the default stage, so a new test needs no entry here.
 """
 
 import dataclasses
@@ -27,8 +27,9 @@ STAGES = {
         r"conformance/(auth-matrix|odd-values|member-metrics|slow-log|old-data)",
         r"ctl/differential-member", r"cluster/(autopilot_)?mixed", r"clients/go-member", r"crash/cluster-five", r"e2e/certificate_table",
         r"cluster/encodings", r"clients/scenarios-brief",
-    ), packages=("clients",)),
-    "asan": Stage("unit tests under AddressSanitizer and UndefinedBehaviorSanitizer", preset="asan-ubsan", jobs_per_core=1),
+    ), packages=("clients",), jobs_per_core=2),
+    "asan": Stage("unit tests and a cluster with faults under AddressSanitizer and UndefinedBehaviorSanitizer",
+                  (r"asan/cluster",), preset="asan-ubsan", jobs_per_core=1),
     "extended": Stage("the remaining conformance, cluster, crash and end-to-end tests, examples and dashboards", (
         r"conformance/(oracles|cluster|namespace|mirror-part)-.*", r"conformance/(etcdctl|rest|grpc)-(3|1-tls)",
         r"conformance/mirror-((etcdctl|random|rest)-.*|grpc-etcd-3\.7)", r"conformance/v2-(etcd-.*|proxy-.*|cluster)",
@@ -38,7 +39,7 @@ STAGES = {
         r"cluster/autopilot_(join|space)", r"crash/(kill-oracle|cluster-.*|failover|stall|disk)",
         r"e2e/(lifecycle|slow_clients|discovery|gateway|registration|proxy_weaknesses|proxy_faults|mirror_consistency)",
         r"e2e/(client_limits|range_stream|serializable_ordering|tracing|compaction|balancing|mirrors_by_use|gone_clients)",
-        r"e2e/(frozen_members|mirror_truth|odd_requests|renewal|memory|in_place|deadlines|rolling|faults)",
+        r"e2e/(frozen_members|mirror_truth|odd_requests|memory|deadlines|rolling|faults)",
         r"examples/.*", r"dashboards/.*", r"bench/operations", r"e2e/(openapi|backup_faults)",
     ), targets=("all",)),
     "clients": Stage("Go, Python, Node.js and Java clients during faults and beside demanding readers",
@@ -48,8 +49,11 @@ STAGES = {
     "soak": Stage("long runs of the simulator, of crashes and of mixed clusters", (
         r".*soak.*", r"sim/planted-bugs", r"cluster/(mixed_for_long|stops)", r"crash/kill(-few-writers)?",
     )),
-    "tsan": Stage("unit tests with threads under ThreadSanitizer", preset="tsan", jobs_per_core=1),
-    "fuzz": Stage("every fuzz target, briefly", preset="fuzz", packages=("fuzz",), targets=("fuzz-targets",), jobs_per_core=1),
+    "asan-soak": Stage("the cluster of the asan stage for five minutes", (r"asan/.*",), preset="asan-ubsan"),
+    "tsan": Stage("unit tests with threads and a cluster with faults under ThreadSanitizer", (r"tsan/.*",),
+                  preset="tsan", jobs_per_core=1),
+    "fuzz": Stage("every fuzz target, briefly", (r"fuzz/.*",),
+                  preset="fuzz", packages=("fuzz",), targets=("fuzz-targets",), jobs_per_core=1),
     "s3": Stage("backup and restore with a real S3 server", (r"e2e/backup_s3",)),
     "browser": Stage("the web page in Chromium", (r"ui/.*",), packages=("browser",)),
     "bare": Stage("the quickstart on freshly installed Debian 12 and 13", (r"packages/quickstart-.*",), packages=("chroot",)),
@@ -58,6 +62,10 @@ STAGES = {
                       packages=("chroot", "image")),
 }
 CI_STAGES = ("default", "etcd", "asan")
+# Tests of a minute or more start first, so that no stage ends with one of them alone. CTest knows durations only from an
+# earlier run in the same directory.
+LONG = (r"lint/tidy|asan/cluster|tsan/cluster|conformance/(cluster-.*grpc|cluster-mirror-rest|auth-matrix)|cluster/snapshot|"
+        r"e2e/(mirror_auth|broken_responses|auth_changes|impaired_members)|examples/(takeover|zero-downtime|three-hosts)")
 
 # Scripts that fetch or compile other projects' programs, each with a pattern for the text of the tests that use it. Tests
 # call these scripts themselves; running them first keeps the time out of the tests' limits.
@@ -68,7 +76,7 @@ PREREQUISITES = {
     "tests/clients/build_go": r"clients/(build_go|go_test)",
     **{f"tests/clients/install_driver {language}": r"clients/(scenarios|endurance)_test"
        for language in ("go", "python", "node", "java")},
-    "tests/crash/build_go": r"crash/(build_go|cluster_test)",
+    "tests/crash/build_go": r"crash/(build_go|cluster_test|sanitized_test)",
     "examples/zero-downtime/unpack": r"zero-downtime/unpack",
     "tests/dashboards/unpack": r"tests/dashboards/|promtool|compatibility/end_to_end",
     "tests/compatibility/previous_release programs": r"previous_and_current",
@@ -82,12 +90,12 @@ WITH_ALL_INSTALLED_PROGRAMS = r"packages/(deb|source_install)|e2e/lifecycle|comp
 
 def stage_of(test: Test, preset: str) -> str | None:
     """Returns None for a test that this preset registers but that only runs in another one."""
-    if preset == "release":
-        return next((name for name, stage in STAGES.items()
-                     if any(re.fullmatch(pattern, test.name) for pattern in stage.patterns)), "default")
+    for name, stage in STAGES.items():
+        if stage.preset == preset and any(re.fullmatch(pattern, test.name) for pattern in stage.patterns):
+            return name
     if preset == "asan-ubsan":
         return "asan" if test.is_gtest and test.suite in ("common", "etcd", "member", "proxy") else None
-    return preset if test.name.startswith(f"{preset}/") else None
+    return "default" if preset == "release" else None
 
 
 def runs_programs(test: Test) -> bool:
@@ -103,12 +111,17 @@ def targets_of(test: Test, outputs: dict[str, str]) -> set[str]:
     if re.fullmatch(WITHOUT_PROGRAMS, test.name):
         return set()
     targets = {path for path in test.built_paths() if path in outputs}
+    if test.name.startswith(("asan/", "tsan/")):
+        return targets
     if re.fullmatch(WITH_ALL_INSTALLED_PROGRAMS, test.name):
         targets.add("programs")
-    if any(re.search(WITH_BOTH_TLS_ENGINES, script.read_text(encoding="utf-8")) for script in test.scripts()):
+    if test.name.endswith("-mbedtls") or any(
+            re.search(WITH_BOTH_TLS_ENGINES, script.read_text(encoding="utf-8")) for script in test.scripts()):
         targets |= {f"gatehouse-{server}-{engine}" for server in ("member", "proxy") for engine in ("mbedtls", "openssl")}
     if test.suite == "packages":
         targets.add("gatehouse-manuals")
+    if any(path.startswith("bin/static/") for path in targets):
+        targets.add("static-programs")
     return targets | PROGRAMS if runs_programs(test) else targets
 
 

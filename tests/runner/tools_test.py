@@ -13,6 +13,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lint"))
 
 import catalog
 import lint
+import programs
 import stages
 from report import Report
 
@@ -25,6 +26,19 @@ add_test(NAME sim/new-soak COMMAND sh -c "echo skipped: Go is not installed && e
 set_tests_properties(sim/new-soak PROPERTIES SKIP_RETURN_CODE 77)
 add_test(NAME failing COMMAND false)
 add_test(NAME unbuilt COMMAND ${CMAKE_BINARY_DIR}/bin/tool)
+"""
+SCRIPTS = """
+foreach(name e2e/sample crash/disk)
+  add_test(NAME ${name} COMMAND python3 ${CMAKE_SOURCE_DIR}/sample_test.py ${CMAKE_BINARY_DIR}/bin/gatehouse-proxy)
+  set_tests_properties(${name} PROPERTIES ENVIRONMENT GATEHOUSE_MEMBER=${CMAKE_BINARY_DIR}/bin/gatehouse-member)
+endforeach()
+"""
+SAMPLE = """
+import os, sys
+class Sample:
+    def test_plain(self): pass
+    def test_secure(self): certificates.make()
+print("got", os.environ["GATEHOUSE_MEMBER"], *sys.argv[1:])
 """
 
 
@@ -40,8 +54,8 @@ class Tools(unittest.TestCase):
     def command(self, *words, check=True):
         return subprocess.run(words, cwd=self.root, capture_output=True, text=True, check=check)
 
-    def configure(self):
-        self.write("CMakeLists.txt", PROJECT)
+    def configure(self, more=""):
+        self.write("CMakeLists.txt", PROJECT + more)
         self.command("cmake", "-G", "Ninja", "-B", "build")
 
     def report(self, pattern):
@@ -55,6 +69,26 @@ class Tools(unittest.TestCase):
         tests = catalog.read(self.root / "build")
         self.assertEqual([stages.stage_of(test, "release") for test in tests], ["default", "soak", "default", "default"])
         self.assertEqual(stages.targets_of(tests[-1], {"bin/tool": "LINK", "bin/other": "LINK"}), {"bin/tool"})
+
+    def test_scripts_get_the_shipped_programs_and_tls_cases_get_both_engines(self):
+        self.write("sample_test.py", SAMPLE)
+        self.configure(SCRIPTS)
+        tests = [variant for test in catalog.read(self.root / "build")[-2:] for variant in programs.shipped(test)]
+        self.write("stage/CTestTestfile.cmake", "".join(test.definition for test in tests))
+        for name, expected in {"e2e/sample": "static/gatehouse-member static/gatehouse-proxy",
+                               "e2e/sample-mbedtls": "mbedtls/gatehouse-member mbedtls/gatehouse-proxy -k *.test_secure",
+                               "crash/disk": "gatehouse-member gatehouse-proxy"}.items():
+            output = self.command("ctest", "--test-dir", "stage", "-V", "-R", f"^{name}$").stdout
+            self.assertIn(f"got {expected}\n", output.replace(f"{self.root}/build/bin/", ""))
+        self.assertIn("static-programs", stages.targets_of(tests[0], {"bin/static/gatehouse-member": "LINK"}))
+
+    def test_tls_in_a_fixture_repeats_the_whole_script(self):
+        self.configure(SCRIPTS)
+        test = catalog.read(self.root / "build")[-2]
+        self.write("sample_test.py", SAMPLE.replace("test_secure", "setUp"))
+        self.assertEqual(programs.tls_arguments(test), [])
+        self.write("sample_test.py", SAMPLE.replace("certificates.make()", "pass"))
+        self.assertIsNone(programs.tls_arguments(test))
 
     def test_skips_are_explained_and_fail_only_a_strict_run(self):
         self.configure()
