@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "common/base/check.h"
 #include "member/transport/peer_port.h"
 
 namespace gatehouse::autopilot {
@@ -11,62 +10,55 @@ namespace {
 
 constexpr int kHttpNotFound = 404;
 
+using transport::FanOut;
+
+Status decode_answer(const FanOut::Answer& raw, Poll::Answer& answer) {
+  if (!raw.fetched.ok()) return raw.fetched.status();
+  answer.cluster_id = raw.fetched->cluster_id;
+  answer.unmanaged = raw.fetched->status == kHttpNotFound;
+  if (!answer.unmanaged && !answer.response.ParseFromString(raw.fetched->body)) {
+    answer.response.Clear();
+    return unavailable("the response is not that of a peer port");
+  }
+  if (!raw.fallback) return Status();
+  const Result<transport::Fetched>& list = *raw.fallback;
+  if (!list.ok()) return list.status().with_context("not a peer URL?");
+  answer.cluster_id = list->cluster_id;
+  answer.response.set_members(list->body);
+  return Status();
+}
+
 }  // namespace
 
 Poll::Poll(env::Executor& executor, net::Dialer& dialer, uint64_t timeout_ms)
-    : executor_(executor), dialer_(dialer), timeout_ms_(timeout_ms), done_timer_(executor, [this] {
-        fetches_.clear();
-        std::exchange(done_, nullptr)(std::exchange(answers_, {}));
-      }) {}
+    : timeout_ms_(timeout_ms), fan_out_(executor, dialer) {}
 
 void Poll::start(std::vector<Target> targets, const autopilotpb::Request& request, Done done) {
-  CHECK(!done_);
-  done_ = std::move(done);
-  pending_ = targets.size();
-  answers_.resize(pending_);
-  if (targets.empty()) done_timer_.arm(0);
-  for (size_t i = 0; i < targets.size(); ++i) {
-    const Target& target = answers_[i].target = std::move(targets[i]);
-    fetches_.push_back(transport::fetch(
-        executor_, dialer_, target.urls,
-        transport::Question{.path = std::string(transport::kAutopilotPath),
-                            .method = "POST",
-                            .content_type = "application/protobuf",
-                            .body = request.SerializeAsString(),
-                            .answers = {kHttpNotFound},
-                            .to = target.addressee},
-        {.timeout_ms = timeout_ms_},
-        [this, i, list = request.list_members()](const Result<transport::Fetched>& fetched) {
-          on_response(i, fetched, list);
-        }));
-  }
-}
-
-void Poll::on_response(size_t index, const Result<transport::Fetched>& fetched, bool list_members) {
-  if (!fetched.ok()) return finish(index, fetched.status());
-  Answer& answer = answers_[index];
-  answer.cluster_id = fetched->cluster_id;
-  answer.unmanaged = fetched->status == kHttpNotFound;
-  if (!answer.unmanaged && !answer.response.ParseFromString(fetched->body)) {
-    answer.response.Clear();
-    return finish(index, unavailable("the response is not that of a peer port"));
-  }
-  if (!answer.unmanaged || !list_members) return finish(index, Status());
-  fetches_.push_back(transport::fetch(executor_, dialer_, {fetched->url}, "/members",
-                                      {.timeout_ms = timeout_ms_, .needs_cluster_id = true},
-                                      [this, index](const Result<transport::Fetched>& list) {
-                                        if (!list.ok())
-                                          return finish(
-                                              index, list.status().with_context("not a peer URL?"));
-                                        answers_[index].cluster_id = list->cluster_id;
-                                        answers_[index].response.set_members(list->body);
-                                        finish(index, Status());
-                                      }));
-}
-
-void Poll::finish(size_t index, Status status) {
-  answers_[index].status = std::move(status);
-  if (--pending_ == 0) done_timer_.arm(0);
+  const auto list_members = [this, wanted = request.list_members()](
+                                const Target&,
+                                const transport::Fetched& first) -> std::optional<FanOut::Request> {
+    if (!wanted || first.status != kHttpNotFound) return {};
+    return FanOut::Request{
+        {first.url}, {.path = "/members"}, {.timeout_ms = timeout_ms_, .needs_cluster_id = true}};
+  };
+  fan_out_.ask(
+      std::move(targets),
+      {.path = std::string(transport::kAutopilotPath),
+       .method = "POST",
+       .content_type = "application/protobuf",
+       .body = request.SerializeAsString(),
+       .answers = {kHttpNotFound}},
+      {.timeout_ms = timeout_ms_},
+      [done = std::move(done)](const std::vector<FanOut::Answer>& all) mutable {
+        std::vector<Answer> answers;
+        for (const FanOut::Answer& raw : all) {
+          Answer& answer = answers.emplace_back();
+          answer.target = raw.target;
+          answer.status = decode_answer(raw, answer);
+        }
+        done(std::move(answers));
+      },
+      list_members);
 }
 
 }  // namespace gatehouse::autopilot

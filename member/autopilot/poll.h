@@ -4,21 +4,16 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
-#include <string>
 #include <vector>
 
-#include "member/transport/fetch.h"
+#include "member/transport/fan_out.h"
 #include "proto/autopilot.pb.h"
 
 namespace gatehouse::autopilot {
 
 class Poll {
  public:
-  struct Target {
-    std::vector<std::string> urls;  // tried in order
-    transport::Addressee addressee = {};
-  };
+  using Target = transport::FanOut::Target;
   struct Answer {
     Target target;
     Status status;
@@ -31,22 +26,12 @@ class Poll {
 
   Poll(env::Executor& executor, net::Dialer& dialer, uint64_t timeout_ms);
 
-  // One at a time. `done` runs in a later turn with the answers in the order of `targets`, unless
-  // the Poll is destroyed first. It may start the next poll or destroy this one.
+  // `done` runs as that of FanOut::ask() does.
   void start(std::vector<Target> targets, const autopilotpb::Request& request, Done done);
 
  private:
-  void on_response(size_t index, const Result<transport::Fetched>& fetched, bool list_members);
-  void finish(size_t index, Status status);
-
-  env::Executor& executor_;
-  net::Dialer& dialer_;
   const uint64_t timeout_ms_;
-  std::vector<Answer> answers_;
-  std::vector<std::unique_ptr<transport::Fetch>> fetches_;
-  size_t pending_ = 0;
-  Done done_;
-  env::Timer done_timer_;
+  transport::FanOut fan_out_;
 };
 
 }  // namespace gatehouse::autopilot

@@ -6,8 +6,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <list>
-#include <memory>
 #include <string_view>
 #include <vector>
 
@@ -18,6 +16,7 @@
 #include "member/membership/cluster.h"
 #include "member/mvcc/store.h"
 #include "member/options/options.h"
+#include "member/transport/fan_out.h"
 
 namespace gatehouse::tls {
 class ReloadingContext;
@@ -40,25 +39,17 @@ Result<PeerHash> parse_hash_answer(const transcode::Transcoder& transcoder, std:
 
 class PeerHashes {
  public:
-  // All outlive it.
+  // All outlive it. Destroying it cancels the callbacks.
   PeerHashes(env::Executor& executor, net::Dialer& dialer, membership::Cluster& cluster);
-  ~PeerHashes();  // nobody hears anything any more
 
   // Of all other members, in the order of their ids; `done` from a later turn.
   using Done = std::function<void(std::vector<PeerHash>)>;
   void ask(int64_t revision, Done done);
 
  private:
-  struct Round;
-  using Rounds = std::list<std::unique_ptr<Round>>;
-
-  void end(Round& round);
-
-  env::Executor& executor_;
-  net::Dialer& dialer_;
   membership::Cluster& cluster_;
   const transcode::Transcoder transcoder_;
-  Rounds rounds_;
+  transport::FanOut fan_out_;
 };
 
 // The same before there is a loop: blocks until all have answered or had their time. `dialing` is

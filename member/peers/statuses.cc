@@ -12,84 +12,49 @@ constexpr int kNotFound = 404;
 constexpr transport::FetchOptions kSoon = {.timeout_ms = 1'000,
                                            .max_body_bytes = size_t{64} * 1024};
 
-}  // namespace
+using transport::FanOut;
 
-struct PeerStatuses::Round {
-  Rounds::iterator place;
-  Done done;
-  std::vector<PeerStatus> answers;
-  std::vector<std::unique_ptr<transport::Fetch>> asking;  // one for each answer
-  size_t left = 0;
-  std::unique_ptr<env::Timer> none;  // there is nobody to ask
-};
+Result<std::string> status_in(const transcode::Transcoder& transcoder,
+                              const FanOut::Answer& answer) {
+  const Result<transport::Fetched>& last = answer.fallback ? *answer.fallback : answer.fetched;
+  if (!last.ok()) return last.status();
+  if (last->status == kNotFound) return unavailable("has not published its client URLs");
+  if (!answer.fallback) return last->body;
+  return transcoder.json_to_proto(etcdserverpb::StatusResponse::default_instance(), last->body);
+}
+
+}  // namespace
 
 PeerStatuses::PeerStatuses(env::Executor& executor, net::Dialer& dialer,
                            const membership::Cluster& cluster)
-    : executor_(executor), dialer_(dialer), cluster_(cluster) {}
-
-PeerStatuses::~PeerStatuses() = default;
+    : cluster_(cluster), fan_out_(executor, dialer) {}
 
 void PeerStatuses::ask(Done done) {
-  rounds_.push_front(std::make_unique<Round>());
-  Round& round = *rounds_.front();
-  round.place = rounds_.begin();
-  round.done = std::move(done);
-  const auto members = cluster_.members();
-  for (const auto& [id, member] : members->by_id) {
-    if (id != cluster_.local_id()) {
-      round.answers.push_back({id, unavailable("not asked")});
-    }
-  }
-  round.left = round.answers.size();
-  round.asking.resize(round.left);
-  for (size_t place = 0; place < round.answers.size(); ++place) {
-    const membership::Member& member = *members->find(round.answers[place].member);
-    transport::Question question;
-    question.path = "/members/status";
-    question.answers = {kNotFound};
-    question.to = {cluster_.id(), member.id};
-    round.asking[place] = transport::fetch(
-        executor_, dialer_, member.peer_urls, std::move(question), kSoon,
-        [this, &round, place, urls = member.client_urls](Result<transport::Fetched> answer) {
-          if (answer.ok() && answer->status == kNotFound) {
-            return ask_client_urls(round, place, urls);
-          }
-          if (!answer.ok()) return take(round, place, answer.status());
-          take(round, place, std::move(answer->body));
-        });
-  }
-  if (round.left > 0) return;
-  round.none = std::make_unique<env::Timer>(executor_, [this, &round] {
-    const std::unique_ptr<Round> ended = std::move(*round.place);
-    rounds_.erase(ended->place);
-    ended->done({});
-  });
-  round.none->arm(0);
-}
-
-void PeerStatuses::ask_client_urls(Round& round, size_t place, std::vector<std::string> urls) {
-  if (urls.empty()) return take(round, place, unavailable("has not published its client URLs"));
-  transport::Question question;
-  question.path = "/v3/maintenance/status";
-  question.method = "POST";
-  question.content_type = "application/json";
-  question.body = "{}";
-  round.asking[place] =
-      transport::fetch(executor_, dialer_, std::move(urls), std::move(question), kSoon,
-                       [this, &round, place](Result<transport::Fetched> answer) {
-                         if (!answer.ok()) return take(round, place, answer.status());
-                         take(round, place,
-                              transcoder_.json_to_proto(
-                                  etcdserverpb::StatusResponse::default_instance(), answer->body));
-                       });
-}
-
-void PeerStatuses::take(Round& round, size_t place, Result<std::string> response) {
-  round.answers[place].response = std::move(response);
-  if (--round.left > 0) return;
-  const std::unique_ptr<Round> ended = std::move(*round.place);
-  rounds_.erase(ended->place);
-  ended->done(std::move(ended->answers));
+  const auto ask_client_urls =
+      [members = cluster_.members()](
+          const FanOut::Target& target,
+          const transport::Fetched& first) -> std::optional<FanOut::Request> {
+    const membership::Member* member = members->find(target.addressee.member_id);
+    if (first.status != kNotFound || member == nullptr || member->client_urls.empty()) return {};
+    return FanOut::Request{member->client_urls,
+                           {.path = "/v3/maintenance/status",
+                            .method = "POST",
+                            .content_type = "application/json",
+                            .body = "{}"},
+                           kSoon};
+  };
+  fan_out_.ask(
+      transport::other_members(cluster_), {.path = "/members/status", .answers = {kNotFound}},
+      kSoon,
+      [this, done = std::move(done)](const std::vector<FanOut::Answer>& answers) {
+        std::vector<PeerStatus> statuses;
+        statuses.reserve(answers.size());
+        for (const FanOut::Answer& answer : answers) {
+          statuses.push_back({answer.target.addressee.member_id, status_in(transcoder_, answer)});
+        }
+        done(std::move(statuses));
+      },
+      ask_client_urls);
 }
 
 }  // namespace gatehouse::member

@@ -7,8 +7,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <list>
-#include <memory>
 #include <string>
 #include <vector>
 
@@ -17,7 +15,7 @@
 #include "common/net/dialer.h"
 #include "etcd/transcode/transcoder.h"
 #include "member/membership/cluster.h"
-#include "member/transport/fetch.h"
+#include "member/transport/fan_out.h"
 
 namespace gatehouse::member {
 
@@ -29,9 +27,8 @@ struct PeerStatus {
 
 class PeerStatuses {
  public:
-  // All outlive it.
+  // All outlive it. Destroying it cancels the callbacks.
   PeerStatuses(env::Executor& executor, net::Dialer& dialer, const membership::Cluster& cluster);
-  ~PeerStatuses();  // nobody hears anything any more
 
   // Of all other members, in the order of their ids; `done` from a later turn, after about two
   // seconds at most.
@@ -39,17 +36,9 @@ class PeerStatuses {
   void ask(Done done);
 
  private:
-  struct Round;
-  using Rounds = std::list<std::unique_ptr<Round>>;
-
-  void ask_client_urls(Round& round, size_t place, std::vector<std::string> urls);
-  void take(Round& round, size_t place, Result<std::string> response);
-
-  env::Executor& executor_;
-  net::Dialer& dialer_;
   const membership::Cluster& cluster_;
   const transcode::Transcoder transcoder_;
-  Rounds rounds_;
+  transport::FanOut fan_out_;
 };
 
 }  // namespace gatehouse::member

@@ -44,57 +44,37 @@ PeerVersions::PeerVersions(env::Executor& executor, net::Dialer& dialer,
                            membership::Cluster& cluster, membership::Release own,
                            std::function<void()> on_known)
     : executor_(executor),
-      dialer_(dialer),
       cluster_(cluster),
       own_(own),
-      on_known_(std::move(on_known)) {}
+      on_known_(std::move(on_known)),
+      fan_out_(executor, dialer) {}
 
 std::string PeerVersions::lowest() {
-  if (!asking_.empty()) return "";
+  if (asking_) return "";
   const uint64_t known = std::exchange(known_ms_, 0);
   if (known == 0 || executor_.now_ms() > known + kFreshMs) {
-    begin_round();
+    asking_ = true;
+    fan_out_.ask(transport::other_members(cluster_), {.path = "/version"}, {},
+                 [this](const auto& answers) { end_round(answers); });
     return "";
   }
   if (complete_) return lowest_.without_patch().text();
   return cluster_.members()->version.empty() ? "3.0.0" : "";
 }
 
-void PeerVersions::begin_round() {
+void PeerVersions::end_round(const std::vector<transport::FanOut::Answer>& answers) {
+  asking_ = false;
   complete_ = true;
   lowest_ = own_;
-  const auto members = cluster_.members();
-  for (const auto& [id, member] : members->by_id) {
-    if (id == cluster_.local_id()) continue;
-    const transport::Question question{.path = "/version", .to = {cluster_.id(), id}};
-    asking_[id] = transport::fetch(
-        executor_, dialer_, member.peer_urls, question, {},
-        [this, id = id](const Result<transport::Fetched>& answer) { on_answer(id, answer); });
+  for (const auto& answer : answers) {
+    const Result<membership::Release> version =
+        answer.fetched.ok() ? parse_server_version(answer.fetched->body) : answer.fetched.status();
+    if (version.ok()) {
+      lowest_ = std::min(lowest_, *version);
+    } else {
+      complete_ = false;
+    }
   }
-  // Alone: from a later turn all the same.
-  if (asking_.empty()) {
-    asking_[cluster_.local_id()] = nullptr;
-    executor_.post([this, alive = std::weak_ptr<bool>(alive_)] {
-      if (alive.expired()) return;
-      asking_.clear();
-      end_round();
-    });
-  }
-}
-
-void PeerVersions::on_answer(uint64_t id, const Result<transport::Fetched>& answer) {
-  const Result<membership::Release> version =
-      answer.ok() ? parse_server_version(answer->body) : answer.status();
-  if (version.ok()) {
-    lowest_ = std::min(lowest_, *version);
-  } else {
-    complete_ = false;
-  }
-  asking_.erase(id);
-  if (asking_.empty()) end_round();
-}
-
-void PeerVersions::end_round() {
   known_ms_ = executor_.now_ms();
   on_known_();
 }

@@ -6,8 +6,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
-#include <memory>
 #include <string>
 #include <string_view>
 
@@ -16,7 +14,7 @@
 #include "common/net/dialer.h"
 #include "member/membership/cluster.h"
 #include "member/membership/release.h"
-#include "member/transport/fetch.h"
+#include "member/transport/fan_out.h"
 
 namespace gatehouse::member {
 
@@ -38,20 +36,17 @@ class PeerVersions {
  private:
   static constexpr uint64_t kFreshMs = 1'000;
 
-  void begin_round();
-  void on_answer(uint64_t id, const Result<transport::Fetched>& answer);
-  void end_round();
+  void end_round(const std::vector<transport::FanOut::Answer>& answers);
 
   env::Executor& executor_;
-  net::Dialer& dialer_;
   membership::Cluster& cluster_;
   const membership::Release own_;
   const std::function<void()> on_known_;
-  std::map<uint64_t, std::unique_ptr<transport::Fetch>> asking_;
-  bool complete_ = true;         // of the round: all have answered so far
+  transport::FanOut fan_out_;
+  bool asking_ = false;
+  bool complete_ = true;         // of the round: all have answered
   membership::Release lowest_;   // of those
   uint64_t known_ms_ = 0;        // when a round ended; 0: its result was taken
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
 }  // namespace gatehouse::member

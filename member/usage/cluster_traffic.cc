@@ -1,5 +1,6 @@
 #include "member/usage/cluster_traffic.h"
 
+#include <memory>
 #include <utility>
 
 #include "etcd/usage/report.h"
@@ -21,33 +22,25 @@ Result<std::string> traffic_in(Result<transport::Fetched> answer) {
 }  // namespace
 
 void ClusterTraffic::collect(const std::string& request, Done done) {
-  const auto round = rounds_.emplace(rounds_.end());
-  round->done = std::move(done);
-  const auto finish_if_complete = [this, round] {
-    if (round->reports.size() < round->fetches.size()) return;
-    Round complete = std::move(*round);
-    rounds_.erase(round);
-    complete.done(std::move(complete.reports));
-  };
-  const auto members = cluster_.members();
-  for (const auto& [id, member] : members->by_id) {
-    if (id == cluster_.local_id()) continue;
-    round->fetches.push_back(transport::fetch(
-        executor_, dialer_, member.peer_urls,
-        {.path = "/members/traffic",
-         .method = "POST",
-         .content_type = "application/protobuf",
-         .body = request,
-         .answers = {kNoSuchPeerPath},
-         .to = {cluster_.id(), id}},
-        kTrafficFetch,
-        [round, finish_if_complete, name = member.name.empty() ? schema::id_text(id) : member.name](
-            Result<transport::Fetched> answer) {
-          round->reports.push_back({name, traffic_in(std::move(answer))});
-          finish_if_complete();
-        }));
-  }
-  finish_if_complete();
+  fan_out_.ask(transport::other_members(cluster_),
+               {.path = "/members/traffic",
+                .method = "POST",
+                .content_type = "application/protobuf",
+                .body = request,
+                .answers = {kNoSuchPeerPath}},
+               kTrafficFetch,
+               [members = cluster_.members(),
+                done = std::move(done)](std::vector<transport::FanOut::Answer> answers) {
+                 std::vector<Report> reports;
+                 for (auto& answer : answers) {
+                   const uint64_t id = answer.target.addressee.member_id;
+                   const membership::Member* member = members->find(id);
+                   const bool has_name = member != nullptr && !member->name.empty();
+                   reports.push_back({has_name ? member->name : schema::id_text(id),
+                                      traffic_in(std::move(answer.fetched))});
+                 }
+                 done(std::move(reports));
+               });
 }
 
 void answer_peer(const Meter& meter, env::Executor& executor, env::BackgroundPool& background,

@@ -5,15 +5,13 @@
 #pragma once
 
 #include <functional>
-#include <list>
-#include <memory>
 #include <string>
 #include <vector>
 
 #include "common/env/background_pool.h"
 #include "etcd/usage/meter.h"
 #include "member/membership/cluster.h"
-#include "member/transport/fetch.h"
+#include "member/transport/fan_out.h"
 #include "member/transport/peer_port.h"
 
 namespace gatehouse::usage {
@@ -28,22 +26,14 @@ class ClusterTraffic {
 
   // All arguments outlive it. Destroying it cancels the callbacks.
   ClusterTraffic(env::Executor& executor, net::Dialer& dialer, const membership::Cluster& cluster)
-      : executor_(executor), dialer_(dialer), cluster_(cluster) {}
+      : cluster_(cluster), fan_out_(executor, dialer) {}
 
-  // `request` is encoded. Without other members, `done` is called at once.
+  // `request` is encoded. `done` runs in a later turn.
   void collect(const std::string& request, Done done);
 
  private:
-  struct Round {
-    Done done;
-    std::vector<Report> reports;
-    std::vector<std::unique_ptr<transport::Fetch>> fetches;
-  };
-
-  env::Executor& executor_;
-  net::Dialer& dialer_;
   const membership::Cluster& cluster_;
-  std::list<Round> rounds_;
+  transport::FanOut fan_out_;
 };
 
 // The other end of collect(). The meter outlives the background work.

@@ -1,5 +1,5 @@
 gatehouse_test(test_member_transport
-  SOURCES fetch_test.cc framing_test.cc peer_port_test.cc snapshot_test.cc sockets_test.cc transport_test.cc
+  SOURCES fan_out_test.cc fetch_test.cc framing_test.cc peer_port_test.cc snapshot_test.cc sockets_test.cc transport_test.cc
   DEPS member_transport common_codec tls_test_certificates)
 
 # One cluster of stock etcd and members of ours: real processes, so only builds without a sanitizer have it.
