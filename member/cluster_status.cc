@@ -40,12 +40,9 @@ void ClusterStatus::on_own(Questions::iterator question, const rpc::CallResult& 
     return ended->done(result.status);
   }
   (*question)->members.push_back({"", json(response)});
-  ask_peers_([this, question, &executor = executor_,
-              alive = std::weak_ptr<bool>(alive_)](std::vector<PeerStatus> peers) {
-    executor.post([this, question, alive, peers = std::move(peers)] {
-      if (!alive.expired()) on_peers(question, peers);
-    });
-  });
+  ask_peers_(lifetime_.guard_on(executor_, [this, question](const std::vector<PeerStatus>& peers) {
+    on_peers(question, peers);
+  }));
 }
 
 void ClusterStatus::on_peers(Questions::iterator question, const std::vector<PeerStatus>& peers) {

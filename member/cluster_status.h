@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "common/env/executor.h"
+#include "common/env/lifetime.h"
 #include "common/rpc/client.h"
 #include "etcd/access/password_target.h"
 #include "etcd/transcode/transcoder.h"
@@ -46,7 +47,7 @@ class ClusterStatus {
   const transcode::Transcoder& transcoder_;
   const AskPeers ask_peers_;
   Questions questions_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+  env::Lifetime lifetime_;
 };
 
 }  // namespace gatehouse::member

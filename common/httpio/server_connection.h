@@ -19,6 +19,7 @@
 #include "common/env/background_pool.h"
 #include "common/env/byte_stream.h"
 #include "common/env/executor.h"
+#include "common/env/lifetime.h"
 #include "common/http/exchange.h"
 #include "common/http/http1.h"
 #include "common/http/http1_server.h"
@@ -188,7 +189,7 @@ class ServerConnection final : private http::SessionHost,
   uint64_t drained_ms_ = kNever;  // when drain() was called
   uint64_t timer_due_ms_ = kNever;
   env::Timer timer_;
-  const std::shared_ptr<const bool> alive_ = std::make_shared<bool>();  // for who may come too late
+  env::Lifetime lifetime_;
 };
 
 }  // namespace gatehouse::httpio

@@ -90,13 +90,12 @@ void ServerConnection::on_handshake(const Status& status, const tls::PeerCertifi
   if (options_.certificate_check == nullptr || certificate == nullptr) return begin_tls_session();
   state_deadline_ms_ = deadline_after(now_ms(), options_.tls_handshake_timeout_ms);
   set_timer();
-  options_.certificate_check->check(
-      stream_->peer(), *certificate,
-      [this, alive = std::weak_ptr<const bool>(alive_)](const Status& checked) {
-        if (alive.expired() || state_ != State::kHandshaking) return;
-        if (!checked.ok()) return fail_handshake(checked);
-        begin_tls_session();
-      });
+  options_.certificate_check->check(stream_->peer(), *certificate,
+                                    lifetime_.guard([this](const Status& checked) {
+                                      if (state_ != State::kHandshaking) return;
+                                      if (!checked.ok()) return fail_handshake(checked);
+                                      begin_tls_session();
+                                    }));
 }
 
 void ServerConnection::begin_tls_session() {

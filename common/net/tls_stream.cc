@@ -69,7 +69,7 @@ void TlsStream::fail(const Status& why) {
   if (state_ == State::kFailed) return;
   state_ = State::kFailed;
   failure_ = why;
-  awaits_pool_.reset();
+  lifetime_.cancel();
   lower_->pause_reading();
   timer_.arm(0);
 }
@@ -99,13 +99,13 @@ void TlsStream::feed_in_background() {
   struct Step {
     std::unique_ptr<tls::Engine> session;
     std::string bytes;
-    std::weak_ptr<bool> awaited;
+    env::Lifetime::Observer awaited;
     Status status;
   };
   lower_->pause_reading();
-  awaits_pool_ = std::make_shared<bool>();
+  lifetime_.cancel();
   const auto step = std::make_shared<Step>(
-      Step{std::move(session_), std::exchange(received_, {}), awaits_pool_, {}});
+      Step{std::move(session_), std::exchange(received_, {}), lifetime_.observe(), {}});
   pool_->run(
       executor_,
       [step] {

@@ -12,6 +12,7 @@
 #include "common/env/background_pool.h"
 #include "common/env/byte_stream.h"
 #include "common/env/executor.h"
+#include "common/env/lifetime.h"
 #include "common/tls/engine.h"
 
 namespace gatehouse::net {
@@ -66,7 +67,7 @@ class TlsStream final : public env::ByteStream, private env::ByteStream::Sink {
   env::BackgroundPool* pool_ = nullptr;
   std::unique_ptr<env::ByteStream> lower_;
   std::unique_ptr<tls::Engine> session_;  // null while the pool has it
-  std::shared_ptr<bool> awaits_pool_;     // work in the pool is void once this has gone
+  env::Lifetime lifetime_;                // of the handshake step in the pool
   std::string received_;                  // of the handshake, and not fed yet
   env::PeerInfo peer_;
   State state_ = State::kNew;

@@ -4,6 +4,7 @@
 
 #include "common/base/buffers.h"
 #include "common/base/client_memory.h"
+#include "common/env/lifetime.h"
 #include "common/web/answer.h"
 #include "common/websocket/frames.h"
 #include "common/websocket/handshake.h"
@@ -32,13 +33,11 @@ class WebSocket final : public http::StreamHandler, private http::ServerStream {
       : stream_(stream),
         executor_(executor),
         request_(post_for(stream.request())),
-        alive_(std::make_shared<WebSocket*>(this)),
         reader_(limits.max_body_bytes) {
     const auto route = transcode::RouteTable::instance().find(request_.method, request_.path);
     one_message_ = !route.ok() || (*route)->streaming != transcode::Streaming::kBidirectional;
     handler_ = start(*this);
   }
-  ~WebSocket() override { *alive_ = nullptr; }
 
   // ---- from the client
 
@@ -134,9 +133,7 @@ class WebSocket final : public http::StreamHandler, private http::ServerStream {
   void send_head(int status, const http::Headers&) override {
     if (status == 200 || request_ended_) return;
     // An early refusal waits for the rest of the request; of this one nothing else is read.
-    executor_.post([alive = alive_] {
-      if (*alive != nullptr) (*alive)->end_request();
-    });
+    executor_.post(lifetime_.guard([this] { end_request(); }));
   }
 
   void send_body(std::string_view bytes) override {
@@ -187,8 +184,7 @@ class WebSocket final : public http::StreamHandler, private http::ServerStream {
   http::ServerStream& stream_;
   env::Executor& executor_;
   const http::RequestHead request_;
-  // Null once this is gone, for what comes late.
-  const std::shared_ptr<WebSocket*> alive_;
+  env::Lifetime lifetime_;
   bool one_message_ = false;
   Opcode next_opcode_ = Opcode::kText;
   FrameReader reader_;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/env/lifetime.h"
 #include "etcd/transcode/envelope.h"
 
 namespace gatehouse::admin {
@@ -35,14 +36,12 @@ class Waiting : public http::StreamHandler {
   explicit Waiting(HealthContext the_context) : context(the_context) {}
   void on_body(std::string_view bytes) override { context.stream.consumed(bytes.size()); }
   void on_end(const http::Headers&) override {}
-  void on_abort(const http::Abort&) override { waits_.reset(); }
+  void on_abort(const http::Abort&) override { lifetime_.cancel(); }
 
  protected:
   // Then on_read() is called, unless the client has gone.
   void read(bool linearizable) {
-    State::Done done = [this, waits = std::weak_ptr<bool>(waits_)](const Status& status) {
-      if (!waits.expired()) on_read(status);
-    };
+    State::Done done = lifetime_.guard([this](const Status& status) { on_read(status); });
     if (linearizable) {
       context.state.linearizable_read(std::move(done));
     } else {
@@ -54,7 +53,7 @@ class Waiting : public http::StreamHandler {
   const HealthContext context;
 
  private:
-  std::shared_ptr<bool> waits_ = std::make_shared<bool>();
+  env::Lifetime lifetime_;
 };
 
 class Health final : public Waiting {

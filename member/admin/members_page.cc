@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "common/env/lifetime.h"
 #include "etcd/access/credentials.h"
 #include "etcd/transcode/envelope.h"
 #include "etcd/ui/members.h"
@@ -16,14 +17,13 @@ class Statuses final : public http::StreamHandler {
   Statuses(http::ServerStream& stream, State& state) : stream_(stream), state_(state) {
     // Like the REST gateway, which the rest of the page uses, this ignores certificates.
     const std::string token = etcd::authorization_of(stream);
-    state.member_statuses(token, [this, waits = std::weak_ptr<bool>(waits_)](
-                                     const Result<std::vector<MemberStatus>>& members) {
-      if (!waits.expired()) answer(members);
-    });
+    state.member_statuses(
+        token, lifetime_.guard(
+                   [this](const Result<std::vector<MemberStatus>>& members) { answer(members); }));
   }
   void on_body(std::string_view bytes) override { stream_.consumed(bytes.size()); }
   void on_end(const http::Headers&) override {}
-  void on_abort(const http::Abort&) override { waits_.reset(); }
+  void on_abort(const http::Abort&) override { lifetime_.cancel(); }
 
  private:
   // Scripts of other origins have no business with it, as with the page.
@@ -48,7 +48,7 @@ class Statuses final : public http::StreamHandler {
 
   http::ServerStream& stream_;
   State& state_;
-  std::shared_ptr<bool> waits_ = std::make_shared<bool>();
+  env::Lifetime lifetime_;
 };
 
 }  // namespace

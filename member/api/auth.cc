@@ -85,12 +85,11 @@ class WithPassword : public Unary {
           work->hash = auth::hash_password(work->password, cost, salt);
           auth::wipe(work->password);
         },
-        [this, work, alive = alive()] {
-          if (alive.expired()) return;
+        lifetime().guard([this, work] {
           if (!work->hash.ok()) return fail(work->hash.status());
           message_.set_hashedpassword(codec::base64_encode(*work->hash));
           propose(kKind, message_.SerializeAsString());
-        });
+        }));
     if (!begun) fail(etcd::errors::kTooManyRequests.status());
   }
 
@@ -160,10 +159,9 @@ class Authenticate final : public Unary {
         [attempt = attempt_] {
           attempt->matches = auth::password_matches(attempt->password, attempt->hash);
         },
-        [this, alive = alive()] {
-          if (alive.expired()) return;
+        lifetime().guard([this] {
           attempt_->matches ? log_in() : refuse(etcd::errors::kLoginFailed.status());
-        });
+        }));
     if (!begun) fail(etcd::errors::kTooManyRequests.status());
   }
 
@@ -189,13 +187,12 @@ class Authenticate final : public Unary {
          login = auth::WebTokens::Login{attempt_->name, revision_}] {
           *token = tokens->issue(login);
         },
-        [this, token, revision, alive = alive()] {
-          if (alive.expired()) return;
+        lifetime().guard([this, token, revision] {
           if (!token->ok()) return fail(token->status());
           std::string fields;
           codec::append_bytes_field(fields, 2, **token);
           answer(revision, fields);
-        });
+        }));
     if (!begun) fail(etcd::errors::kTooManyRequests.status());
   }
 

@@ -73,13 +73,12 @@ class Change : public Unary {
     if (!allowed.ok()) return fail(allowed);
     context().operations.change_membership(context().lane, std::move(change),
                                            std::string(token_of(call()).value_or("")),
-                                           [this, alive = alive()](const Status& status) {
-                                             if (alive.expired()) return;  // the client went
+                                           lifetime().guard([this](const Status& status) {
                                              if (!status.ok()) return fail(status);
                                              std::string fields;
                                              on_changed(fields);
                                              answer(0, fields);
-                                           });
+                                           }));
   }
   virtual void on_changed(std::string& out) {
     append_members(context().cluster, etcd::fields::MemberRemoveResponse::kMembers, out);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/env/lifetime.h"
 #include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "etcd/range_query.h"
@@ -272,7 +273,6 @@ class RangeStream final : public rpc::ServerHandler {
       memory_ = *std::move(reservation);
       return;
     }
-    waits_ = std::make_shared<bool>(true);
     const auto sorted = std::make_shared<std::optional<mvcc::RangeCursor>>();
     const auto work = [sorted, view, request = request_] {
       etcd::RangeQuery query;
@@ -280,14 +280,13 @@ class RangeStream final : public rpc::ServerHandler {
       CHECK(etcd::parse_range_request(request, query) && mvcc::range(*view, query, outcome).ok());
       sorted->emplace(view, query, std::move(outcome));
     };
-    const auto then = [this, sorted, memory = memory_, waits = std::weak_ptr<bool>(waits_)] {
-      if (waits.expired()) return;
+    auto then = lifetime_.guard([this, sorted, memory = memory_] {
       cursor_ = std::move(*sorted);
       memory_.reset();
       order_.set(cursor_->held_bytes());
       piece_ = kLargestPiece;
       pump();
-    };
+    });
     if (takes_long(context_, *view, keys)) {
       return context_.background.run(context_.lane.executor(), work, then);
     }
@@ -332,7 +331,7 @@ class RangeStream final : public rpc::ServerHandler {
     call_.finish(current ? status : etcd::errors::kOldAuthRevision.status());
   }
   void abandon() {
-    waits_.reset();
+    lifetime_.cancel();
     pin_timer_.cancel();
     cursor_.reset();
     memory_.reset();
@@ -347,7 +346,7 @@ class RangeStream final : public rpc::ServerHandler {
   uint64_t caller_revision_ = 0;
   std::shared_ptr<rpc::MemoryBudget::Reservation> memory_;  // for sorting
   std::optional<mvcc::RangeCursor> cursor_;
-  std::shared_ptr<bool> waits_;  // gone when nobody waits for what is sorted on another thread
+  env::Lifetime lifetime_;
   int64_t header_revision_ = 0;
   size_t piece_ = kFirstPiece;
   client_memory::Hold order_;

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/env/lifetime.h"
 #include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "member/api/services.h"
@@ -136,9 +137,7 @@ class LeaseTimeToLive final : public Unary {
 
   void ask_leader() {
     context().operations.time_to_live_at_leader(
-        context().lane, request(),
-        [this, alive = alive()](const Result<std::string>& fields) {
-          if (alive.expired()) return;
+        context().lane, request(), lifetime().guard([this](const Result<std::string>& fields) {
           const int64_t revision = context().views.get()->revision();
           etcdserverpb::LeaseTimeToLiveResponse response;
           if (fields.ok()) {
@@ -156,7 +155,7 @@ class LeaseTimeToLive final : public Unary {
             default:
               return fail(fields.status());
           }
-        });
+        }));
   }
 
   etcdserverpb::LeaseTimeToLiveRequest message_;
@@ -273,21 +272,20 @@ class KeepAlive final : public rpc::ServerHandler {
   void catch_up(int64_t id) {
     under_way_ = true;
     replica::await_renewable(context_.lane, context_.lessor, id,
-                             [this, alive = std::weak_ptr<bool>(alive_)](const Status& status) {
-                               if (alive.expired() || finished_) return;
+                             lifetime_.guard([this](const Status& status) {
+                               if (finished_) return;
                                under_way_ = false;
                                if (!status.ok()) return finish(status);
                                current_ = true;
                                answer_waiting();
-                             });
+                             }));
   }
 
   void ask_leader(int64_t id) {
     under_way_ = true;
     context_.operations.renew_at_leader(
-        context_.lane, id,
-        [this, alive = std::weak_ptr<bool>(alive_)](const Result<int64_t>& ttl) {
-          if (alive.expired() || finished_) return;
+        context_.lane, id, lifetime_.guard([this](const Result<int64_t>& ttl) {
+          if (finished_) return;
           under_way_ = false;
           const StatusCode code = ttl.status().code();
           if (!ttl.ok() && code != StatusCode::kNotFound && code != StatusCode::kAborted) {
@@ -295,33 +293,29 @@ class KeepAlive final : public rpc::ServerHandler {
           }
           if (code != StatusCode::kAborted) answer(ttl.ok() ? *ttl : 0);
           answer_waiting();
-        });
+        }));
   }
 
   // Of a lease that has expired: its revoke is on its way through the log, and comes from there.
   lease::Lessor::OnEnd when_over() {
-    return [this, alive = std::weak_ptr<bool>(alive_),
-            &executor = context_.lane.executor()](lease::Lessor::Renewal state) {
-      executor.post([this, alive, state] {
-        if (alive.expired() || finished_) return;
-        under_way_ = false;
-        if (state == lease::Lessor::Renewal::kNotFound) answer(0);
-        answer_waiting();
-      });
-    };
+    return lifetime_.guard_on(context_.lane.executor(), [this](lease::Lessor::Renewal state) {
+      if (finished_) return;
+      under_way_ = false;
+      if (state == lease::Lessor::Renewal::kNotFound) answer(0);
+      answer_waiting();
+    });
   }
 
   // It has its whole life again, which a next leader must know before the client does.
   void clear_checkpoint(int64_t id, int64_t ttl) {
     under_way_ = true;
-    replica::clear_checkpoint(
-        context_.lane, id, [this, ttl, alive = std::weak_ptr<bool>(alive_)](const Status& status) {
-          if (alive.expired() || finished_) return;
-          under_way_ = false;
-          if (!status.ok() && status.code() != StatusCode::kAborted) return finish(status);
-          if (status.ok()) answer(ttl);
-          answer_waiting();
-        });
+    replica::clear_checkpoint(context_.lane, id, lifetime_.guard([this, ttl](const Status& status) {
+      if (finished_) return;
+      under_way_ = false;
+      if (!status.ok() && status.code() != StatusCode::kAborted) return finish(status);
+      if (status.ok()) answer(ttl);
+      answer_waiting();
+    }));
   }
 
   rpc::ServerCall& call_;
@@ -333,7 +327,7 @@ class KeepAlive final : public rpc::ServerHandler {
   bool ended_ = false;
   bool finished_ = false;
   LeaderWait wait_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  env::Lifetime lifetime_;
 };
 
 }  // namespace

@@ -149,13 +149,11 @@ class MoveLeader final : public Unary {
     if (!context().lane.progress().is_leader) return fail(etcd::errors::kNotLeader.status());
     const Status allowed = context().cluster.check_transferee(message.targetid());
     if (!allowed.ok()) return fail(allowed);
-    context().operations.move_leader(
-        context().lane, message.targetid(),
-        [this, alive = alive()](const Status& status) {
-          if (alive.expired()) return;
-          if (!status.ok()) return fail(status);
-          respond("");  // no header, in etcd neither
-        });
+    context().operations.move_leader(context().lane, message.targetid(),
+                                     lifetime().guard([this](const Status& status) {
+                                       if (!status.ok()) return fail(status);
+                                       respond("");  // no header, in etcd neither
+                                     }));
   }
 };
 

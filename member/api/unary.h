@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/env/lifetime.h"
 #include "common/rpc/response_writer.h"
 #include "common/rpc/server.h"
 #include "common/rpc/typed.h"
@@ -143,18 +144,14 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   virtual void on_readable() {}
   virtual void on_unreadable() {}  // before it fails
 
-  // For answers that may come after this call: expired then.
-  std::weak_ptr<bool> alive() {
-    if (alive_ == nullptr) alive_ = std::make_shared<bool>(true);
-    return alive_;
-  }
+  // Guards callbacks that may run after this call has ended.
+  env::Lifetime& lifetime() { return lifetime_; }
   // Work that takes long, whose end this call may not live to see; then `then` here if it does.
   void run_in_background(std::function<void()> work, std::function<void()> then) {
-    context_.background.run(context_.lane.executor(), std::move(work),
-                            // The work uses the memory even if the call is canceled.
-                            [then = std::move(then), alive = alive(), memory = memory_] {
-                              if (!alive.expired()) then();
-                            });
+    context_.background.run(
+        context_.lane.executor(), std::move(work),
+        // The work uses the memory even if the call is canceled.
+        lifetime_.guard([then = std::move(then), memory = memory_] { then(); }));
   }
 
  private:
@@ -215,7 +212,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   uint64_t proposal_ = 0;
   uint64_t read_ = 0;
   size_t response_bytes_ = 0;
-  std::shared_ptr<bool> alive_;
+  env::Lifetime lifetime_;
   std::shared_ptr<rpc::MemoryBudget::Reservation> memory_;
   std::shared_ptr<WriteTurn> write_turn_;
   std::unique_ptr<rpc::ResponseWriter> writer_;

@@ -59,14 +59,6 @@ Autopilot::Autopilot(env::Executor& executor, Deps deps, log::Logger logger)
 
 Autopilot::~Autopilot() { deps_.peers.set_autopilot(nullptr); }
 
-template <typename Function>
-auto Autopilot::if_alive(Function function) {
-  return
-      [alive = std::weak_ptr<bool>(alive_), function = std::move(function)](const auto&... args) {
-        if (!alive.expired()) function(args...);
-      };
-}
-
 Autopilot::Position Autopilot::position() const {
   const auto view = deps_.state.store.view();
   return {deps_.replica.progress().committed, view->revision(), view->compacted()};
@@ -86,7 +78,7 @@ void Autopilot::confirm_majority(std::function<void(bool)> done) {
         if (progress.leader != 0) return std::nullopt;
         return unavailable("no leader");
       },
-      if_alive([done = std::move(done)](const Status& status) { done(status.ok()); })));
+      lifetime_.guard([done = std::move(done)](const Status& status) { done(status.ok()); })));
 }
 
 // --- Requests of peers
@@ -168,7 +160,7 @@ void Autopilot::defragment() {
   };
   deps_.background.run(
       executor_, [&backend = deps_.state.backend, result] { *result = backend.defragment(); },
-      if_alive(finish));
+      lifetime_.guard(finish));
 }
 
 // --- The survey
@@ -197,11 +189,7 @@ void Autopilot::tick() {
   }
   if (now_ms < surveyed_ms_ + interval_ms) return timer_.arm(kRepairIntervalMs);
 
-  std::vector<Poll::Target> targets;
-  const auto members = deps_.state.cluster.members();
-  for (const auto& [id, member] : members->by_id) {
-    if (id != self()) targets.push_back({member.peer_urls, {deps_.state.cluster.id(), id}});
-  }
+  std::vector<Poll::Target> targets = transport::other_members(deps_.state.cluster);
   for (const auto& [urls, expiry_ms] : candidates_) targets.push_back({urls});
   poll_.start(std::move(targets), {}, [this](std::vector<Poll::Answer> answers) {
     confirm_majority(
@@ -295,7 +283,7 @@ void Autopilot::compare_hashes(const Position& settled) {
   };
   deps_.background.run(
       executor_, [&store = deps_.state.store, own] { *own = store.hash_kv(0); },
-      if_alive([this, judge] { deps_.peers.hashes().ask(0, if_alive(judge)); }));
+      lifetime_.guard([this, judge] { deps_.peers.hashes().ask(0, lifetime_.guard(judge)); }));
 }
 
 void Autopilot::conclude(const Action& action) {
@@ -349,11 +337,11 @@ void Autopilot::execute(const Action& action, Done done) {
   const auto event = std::make_shared<autopilotpb::Event>(describe(action));
   LOG_INFO(logger_, "autopilot action", {"action", event->action()}, {"member", event->member()},
            {"reason", event->reason()});
-  dispatch(action, if_alive([this, event, done = std::move(done)](const Status& status) {
-             event->set_error(status.message());
-             deps_.journal.record(*event);
-             done(status);
-           }));
+  dispatch(action, lifetime_.guard([this, event, done = std::move(done)](const Status& status) {
+    event->set_error(status.message());
+    deps_.journal.record(*event);
+    done(status);
+  }));
 }
 
 void Autopilot::dispatch(const Action& action, Done done) {
@@ -387,7 +375,7 @@ void Autopilot::dispatch(const Action& action, Done done) {
       request.set_revision(state_.compactable);
       request.set_physical(true);  // defragmentation should see all the pages that it frees
       return propose_request(replica, apply::Kind::kCompaction, request,
-                             if_alive([this, done = std::move(done)](const Status& status) {
+                             lifetime_.guard([this, done = std::move(done)](const Status& status) {
                                next_compaction_ms_ = executor_.now_ms() + kCompactionPauseMs;
                                done(status);
                              }));

@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "common/env/lifetime.h"
 #include "member/autopilot/disk_guard.h"
 #include "member/autopilot/journal.h"
 #include "member/autopilot/policy.h"
@@ -57,8 +58,6 @@ class Autopilot {
     int64_t compacted = 0;
   };
 
-  template <typename Function>
-  auto if_alive(Function function);
   uint64_t self() const { return deps_.state.cluster.local_id(); }
   Position position() const;
   bool keys_unchanged_since(const Position& then) const;
@@ -108,7 +107,7 @@ class Autopilot {
   bool defragment_failed_ = false;
   std::optional<uint64_t> defragmented_ms_;
 
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+  env::Lifetime lifetime_;
   env::Timer timer_{executor_, [this] { tick(); }};  // unarmed during a survey
   env::Timer rejoin_timer_;
   std::string rejoin_reason_;

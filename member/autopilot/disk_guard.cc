@@ -90,9 +90,7 @@ void DiskGuard::sample() {
         *spaces = {disk.measure(options.data_dir), disk.measure(log_directory(options))};
         adjust_ballast(disk, options.data_dir, spaces->first);
       },
-      [this, alive = std::weak_ptr<bool>(alive_), spaces] {
-        if (!alive.expired()) evaluate(spaces->first, spaces->second);
-      });
+      lifetime_.guard([this, spaces] { evaluate(spaces->first, spaces->second); }));
 }
 
 void DiskGuard::evaluate(DiskSpace data, DiskSpace wal) {

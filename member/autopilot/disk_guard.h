@@ -14,6 +14,7 @@
 
 #include "common/env/background_pool.h"
 #include "common/env/file_system.h"
+#include "common/env/lifetime.h"
 #include "common/metrics/metrics.h"
 #include "member/backend/backend.h"
 #include "member/options/options.h"
@@ -68,7 +69,7 @@ class DiskGuard {
   const std::function<void()> on_sample_;
   DiskSpace data_;
   std::string shortage_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+  env::Lifetime lifetime_;
   env::Timer timer_{executor_, [this] { sample(); }};
 };
 

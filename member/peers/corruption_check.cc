@@ -139,13 +139,6 @@ Status CorruptionCheck::at_start(
   return Status();
 }
 
-template <typename Function>
-auto CorruptionCheck::if_alive(Function then) {
-  return [alive = std::weak_ptr<bool>(alive_), then = std::move(then)](auto&&... values) mutable {
-    if (!alive.expired()) then(std::forward<decltype(values)>(values)...);
-  };
-}
-
 // ---- the states
 
 void CorruptionCheck::begin() {
@@ -157,7 +150,7 @@ void CorruptionCheck::begin() {
   const auto hash = [&host = host_](int64_t revision) { return host.hash_at(revision); };
   background_.run(
       executor_, [hash, status, own] { *status = check_twice(hash, own.get()); },
-      if_alive([this, status, own] {
+      lifetime_.guard([this, status, own] {
         if (status->ok()) return ask_about(*own);
         under_way_ = false;
         if (status->code() == StatusCode::kDataLoss) {
@@ -168,14 +161,15 @@ void CorruptionCheck::begin() {
 }
 
 void CorruptionCheck::ask_about(const mvcc::HashResult& own) {
-  host_.ask_peers(own.revision, if_alive([this, own](std::vector<PeerHash> peers) {
-                    judge(own, std::move(peers));
-                  }));
+  host_.ask_peers(own.revision, lifetime_.guard([this, own](std::vector<PeerHash> peers) {
+    judge(own, std::move(peers));
+  }));
 }
 
 void CorruptionCheck::judge(const mvcc::HashResult& own, std::vector<PeerHash> peers) {
-  host_.read_revisions(if_alive([this, own, peers = std::move(peers)](
-                                    const Status& status, int64_t newest, int64_t compacted) {
+  host_.read_revisions(lifetime_.guard([this, own, peers = std::move(peers)](const Status& status,
+                                                                             int64_t newest,
+                                                                             int64_t compacted) {
     under_way_ = false;
     if (!status.ok()) {
       LOG_WARN(logger_, "the corruption check failed", {"error", status.message()});
@@ -208,16 +202,15 @@ void CorruptionCheck::ask_about(std::vector<mvcc::HashResult> own, size_t next) 
     return;
   }
   const int64_t revision = own[next].revision;
-  host_.ask_peers(
-      revision,
-      if_alive([this, own = std::move(own), next](const std::vector<PeerHash>& peers) mutable {
-        const auto found = compare_compactions(options_.self, own[next], peers);
-        if (!found) return ask_about(std::move(own), next + 1);
-        checked_compaction_ = own[next].revision;
-        tell(*found);
-        compactions_under_way_ = false;
-        LOG_INFO(logger_, "finished compaction hash check", {"number-of-hashes-checked", next + 1});
-      }));
+  host_.ask_peers(revision, lifetime_.guard([this, own = std::move(own),
+                                             next](const std::vector<PeerHash>& peers) mutable {
+    const auto found = compare_compactions(options_.self, own[next], peers);
+    if (!found) return ask_about(std::move(own), next + 1);
+    checked_compaction_ = own[next].revision;
+    tell(*found);
+    compactions_under_way_ = false;
+    LOG_INFO(logger_, "finished compaction hash check", {"number-of-hashes-checked", next + 1});
+  }));
 }
 
 void CorruptionCheck::tell(const std::vector<Mismatch>& mismatches) {

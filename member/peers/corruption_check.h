@@ -21,6 +21,7 @@
 #include "common/base/result.h"
 #include "common/env/background_pool.h"
 #include "common/env/executor.h"
+#include "common/env/lifetime.h"
 #include "common/log/log.h"
 #include "member/mvcc/store.h"
 #include "member/peers/hashes.h"
@@ -90,9 +91,6 @@ class CorruptionCheck {
   // The newest that all have counts; older ones are asked for while that is not known.
   void ask_about(std::vector<mvcc::HashResult> own, size_t next);
   void tell(const std::vector<Mismatch>& mismatches);
-  // For `then` that may come when this is gone.
-  template <typename Function>
-  auto if_alive(Function then);
 
   env::Executor& executor_;
   env::BackgroundPool& background_;
@@ -102,7 +100,7 @@ class CorruptionCheck {
   bool under_way_ = false;
   bool compactions_under_way_ = false;
   int64_t checked_compaction_ = 0;  // the newest that was the same everywhere, or told of
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  env::Lifetime lifetime_;
   env::Timer timer_;
   env::Timer compact_timer_;
 };

@@ -41,13 +41,10 @@ ApplyLoop::ApplyLoop(env::Executor& executor, env::BackgroundPool& background,
       next_slice_(executor, [this] { run(); }) {
   progress_.applied = applied.index;
   // From the backend's thread, which outlives this.
-  end_rest_ = [this, &executor, alive = std::weak_ptr<bool>(alive_)] {
-    executor.post([this, alive] {
-      if (alive.expired()) return;
-      set_resting(false);
-      run();
-    });
-  };
+  end_rest_ = lifetime_.guard_on(executor, [this] {
+    set_resting(false);
+    run();
+  });
 }
 
 void ApplyLoop::on_committed(std::shared_ptr<const raft::Snapshot> snapshot,
@@ -157,8 +154,8 @@ void ApplyLoop::apply_in_background(const raft::Entry& entry, const apply::Reque
         work->outcome = applier_->apply(request);
         work->changes = publish();
       },
-      [this, request, work, alive = std::weak_ptr<bool>(alive_)] {
-        if (alive.expired() || stopped_) return;
+      lifetime_.guard([this, request, work] {
+        if (stopped_) return;
         waiting_ = away_ = false;
         settle(request, std::move(work->outcome));
         Batch& batch = batches_.front();
@@ -166,7 +163,7 @@ void ApplyLoop::apply_in_background(const raft::Entry& entry, const apply::Reque
         tell(std::move(work->changes));
         parts_.store.run_writer_tasks();  // what it asked for meanwhile
         run();
-      });
+      }));
 }
 
 void ApplyLoop::settle(const apply::Request& request, apply::Outcome outcome) {

@@ -20,6 +20,7 @@
 
 #include "common/env/background_pool.h"
 #include "common/env/executor.h"
+#include "common/env/lifetime.h"
 #include "common/log/log.h"
 #include "common/metrics/metrics.h"
 #include "member/apply/applier.h"
@@ -150,8 +151,7 @@ class ApplyLoop final : public CommitSink {
   env::Timer next_slice_;
   uint64_t slice_end_us_ = 0;
   std::function<void()> end_rest_;
-  // What comes back from the backend's thread finds here whether this is still there.
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  env::Lifetime lifetime_;
 };
 
 }  // namespace gatehouse::replica

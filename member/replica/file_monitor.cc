@@ -48,13 +48,12 @@ void FileMonitor::check(env::FileSystem& files) {
        database = env::join_path(progress_.database_directory, "db")] {
         *deleted = is_deleted(files, wal) || is_deleted(files, database);
       },
-      [this, deleted, alive = std::weak_ptr<bool>(alive_)] {
-        if (alive.expired()) return;
+      lifetime_.guard([this, deleted] {
         next_ms_ = executor_.now_ms() + (*deleted ? kSettleAfterDeletionMs : kFileCheckIntervalMs);
         if (!*deleted) return;
         progress_.files_deleted = true;
         LOG_ERROR(logger_, "refusing writes", {"error", progress_.files_deleted_error().message()});
-      });
+      }));
 }
 
 }  // namespace gatehouse::replica

@@ -14,6 +14,7 @@
 
 #include "common/env/background_pool.h"
 #include "common/env/file_system.h"
+#include "common/env/lifetime.h"
 #include "common/log/log.h"
 #include "member/replica/progress.h"
 
@@ -38,7 +39,7 @@ class FileMonitor {
   const log::Logger logger_;
   uint64_t next_ms_ = 0;
   std::optional<int64_t> settled_revision_;  // once this member's own writes are applied
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+  env::Lifetime lifetime_;
 };
 
 }  // namespace gatehouse::replica

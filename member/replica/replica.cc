@@ -92,12 +92,9 @@ void Replica::wire(env::FileSystem& files, Storage& storage, std::unique_ptr<raf
   parts.quota_bytes = state_.quota_bytes;
   parts.durable_checkpoints = options_.durable_checkpoints;
   // From the compactor's thread, which outlives this.
-  parts.complete_later = [this, &executor = executor_, alive = std::weak_ptr<bool>(alive_)](
-                             uint64_t id, apply::Outcome outcome) {
-    executor.post([this, alive, id, outcome = std::move(outcome)]() mutable {
-      if (!alive.expired()) apply_->complete_later(id, std::move(outcome));
-    });
-  };
+  parts.complete_later = lifetime_.guard_on(executor_, [this](uint64_t id, apply::Outcome outcome) {
+    apply_->complete_later(id, std::move(outcome));
+  });
   ApplyHandler& handler = *this;
   apply_ = std::make_unique<ApplyLoop>(
       executor_, background_,
@@ -185,9 +182,8 @@ void Replica::restore(std::shared_ptr<const raft::Snapshot> snapshot, std::funct
   auto work = [files = files_, directory = snap_directory_, snapshot, state = state_, result] {
     *result = install_snapshot(*files, directory, *snapshot, state);
   };
-  auto then = [this, snapshot, done = std::move(done), result,
-               alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired() || pump_ == nullptr) return;
+  auto then = lifetime_.guard([this, snapshot, done = std::move(done), result] {
+    if (pump_ == nullptr) return;
     if (!result->ok()) return host_.on_fatal(result->with_context("applying a snapshot"));
     host_.on_restoring(false);
     LOG_INFO(logger_, "applySnapshot: opened snapshot backend");
@@ -198,7 +194,7 @@ void Replica::restore(std::shared_ptr<const raft::Snapshot> snapshot, std::funct
     host_.on_members_changed();
     // Removed by a change that this member never saw.
     if (state_.cluster.members()->removed.contains(member_id_)) end_removed(kRemovedText);
-  };
+  });
   background_.run(executor_, std::move(work), std::move(then));
 }
 

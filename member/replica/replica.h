@@ -21,6 +21,7 @@
 #include "common/base/mutex.h"
 #include "common/env/background_pool.h"
 #include "common/env/executor.h"
+#include "common/env/lifetime.h"
 #include "common/log/log.h"
 #include "member/replica/apply_loop.h"
 #include "member/replica/auto_compactor.h"
@@ -210,8 +211,7 @@ class Replica final : private ApplyHandler,
   // Peers to whom a snapshot is under way (UINT64_MAX), or has come, and until when the log is
   // held.
   std::unordered_map<raft::NodeId, uint64_t> held_for_;
-  // What comes back from another thread finds here whether this is still there.
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  env::Lifetime lifetime_;
   env::FileSystem* files_ = nullptr;
   bool failed_ = false;  // the backend, and it was told
   env::Timer removal_timer_;

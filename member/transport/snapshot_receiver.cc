@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/codec/fixed.h"
+#include "common/env/lifetime.h"
 #include "member/transport/answers.h"
 #include "member/transport/framing.h"
 #include "member/transport/message_codec.h"
@@ -21,7 +22,6 @@ class SnapshotReceiver final : public http::StreamHandler {
       : shared_(shared),
         stream_(stream),
         cluster_id_(to_hex(shared.self().cluster_id)),
-        self_(std::make_shared<SnapshotReceiver*>(this)),
         stall_(shared.executor, [this] { look_for_stall(); }),
         started_ms_(shared.executor.now_ms()),
         heard_ms_(started_ms_) {
@@ -31,7 +31,7 @@ class SnapshotReceiver final : public http::StreamHandler {
 
   ~SnapshotReceiver() override {
     if (state_ != State::kDone) over(false);
-    *self_ = nullptr;
+    lifetime_.cancel();
   }
 
   void on_body(std::string_view bytes) override {
@@ -129,14 +129,11 @@ class SnapshotReceiver final : public http::StreamHandler {
     if (state_ != State::kDatabase || writing_ > 0) return;
     if (!waiting_.empty()) {
       writing_ = waiting_.size();
-      sink_->write(std::exchange(waiting_, {}), [self = self_](Status status) {
-        if (*self != nullptr) (*self)->written(status);
-      });
+      sink_->write(std::exchange(waiting_, {}),
+                   lifetime_.guard([this](const Status& status) { written(status); }));
     } else if (ended_) {
       state_ = State::kFinishing;
-      sink_->finish([self = self_](Status status) {
-        if (*self != nullptr) (*self)->finished(status);
-      });
+      sink_->finish(lifetime_.guard([this](const Status& status) { finished(status); }));
     }
   }
 
@@ -217,8 +214,7 @@ class SnapshotReceiver final : public http::StreamHandler {
   Shared& shared_;
   http::ServerStream& stream_;
   const std::string cluster_id_;
-  // Null once this is gone, for callbacks that come late.
-  const std::shared_ptr<SnapshotReceiver*> self_;
+  env::Lifetime lifetime_;
   State state_ = State::kLength;
   Gathered gathered_;
   raft::Message message_;

@@ -40,15 +40,13 @@ void SnapshotSender::send(raft::Message message) {
   state_ = State::kPreparing;
   started_ms_ = shared.executor.now_ms();
   bytes_ = 0;
-  transfer_ = std::make_shared<SnapshotSender*>(this);
   // From a later turn: send() calls nobody back.
-  shared.executor.post([transfer = transfer_, message = std::move(message)]() mutable {
-    if (*transfer == nullptr) return;
-    (*transfer)->link_.shared().handler.open_snapshot(
-        std::move(message), [transfer](Result<OutgoingSnapshot> snapshot) {
-          if (*transfer != nullptr) (*transfer)->prepared(std::move(snapshot));
-        });
-  });
+  shared.executor.post(transfer_.guard([this, message = std::move(message)]() mutable {
+    link_.shared().handler.open_snapshot(std::move(message),
+                                         transfer_.guard([this](Result<OutgoingSnapshot> snapshot) {
+                                           prepared(std::move(snapshot));
+                                         }));
+  }));
 }
 
 void SnapshotSender::prepared(Result<OutgoingSnapshot> snapshot) {
@@ -80,9 +78,8 @@ void SnapshotSender::on_opened() {
 void SnapshotSender::read_on() {
   if (state_ != State::kSending || reading_ || exchange_.unsent() >= kEnoughWaiting) return;
   reading_ = true;
-  snapshot_.database->read([transfer = transfer_](SnapshotSource::Piece piece) {
-    if (*transfer != nullptr) (*transfer)->got(std::move(piece));
-  });
+  snapshot_.database->read(
+      transfer_.guard([this](SnapshotSource::Piece piece) { got(std::move(piece)); }));
 }
 
 void SnapshotSender::got(SnapshotSource::Piece piece) {
@@ -152,8 +149,7 @@ void SnapshotSender::finish(const Status& result) {
 }
 
 void SnapshotSender::reset() {
-  *transfer_ = nullptr;
-  transfer_.reset();
+  transfer_.cancel();
   state_ = State::kIdle;
   reading_ = false;
   exchange_.stop();

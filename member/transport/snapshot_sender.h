@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "common/env/lifetime.h"
 #include "member/raft/types.h"
 #include "member/transport/exchange.h"
 #include "member/transport/link.h"
@@ -46,8 +47,7 @@ class SnapshotSender final : private Exchange::User {
   Link& link_;
   Exchange exchange_;
   State state_ = State::kIdle;
-  // Callbacks of others find here whether they still concern the transfer under way.
-  std::shared_ptr<SnapshotSender*> transfer_;
+  env::Lifetime transfer_;  // canceled at the end of each transfer
   OutgoingSnapshot snapshot_;
   bool reading_ = false;
   std::string url_;

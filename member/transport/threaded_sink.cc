@@ -5,6 +5,7 @@
 
 #include "common/base/check.h"
 #include "common/base/mutex.h"
+#include "common/env/lifetime.h"
 #include "member/transport/snapshot.h"
 
 namespace gatehouse::transport {
@@ -13,15 +14,14 @@ namespace {
 class ThreadedSink final : public SnapshotSink {
  public:
   ThreadedSink(env::Executor& executor, UniqueFunction<Status(std::string_view)> take)
-      : executor_(executor),
-        alive_(std::make_shared<ThreadedSink*>(this)),
+      : report_(lifetime_.guard_on(
+            executor, [this](const Status& status) { std::exchange(done_, nullptr)(status); })),
         thread_([this, own = std::move(take)]() mutable {
           run(own);
           own = nullptr;
         }) {}
 
   ~ThreadedSink() override {
-    *alive_ = nullptr;
     {
       const MutexLock lock(mutex_);
       ended_ = true;
@@ -59,16 +59,13 @@ class ThreadedSink final : public SnapshotSink {
       }
       const bool last = piece.empty();
       const Status status = take(piece);
-      executor_.post([alive = alive_, status] {
-        if (*alive != nullptr) std::exchange((*alive)->done_, nullptr)(status);
-      });
+      report_(status);
       if (last || !status.ok()) return;
     }
   }
 
-  env::Executor& executor_;
-  // Null once this is gone; touched on the executor only.
-  const std::shared_ptr<ThreadedSink*> alive_;
+  env::Lifetime lifetime_;
+  UniqueFunction<void(Status)> report_;  // called by thread_
   Done done_;
   Mutex mutex_;
   std::condition_variable changed_;

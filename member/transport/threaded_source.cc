@@ -5,6 +5,7 @@
 
 #include "common/base/check.h"
 #include "common/base/mutex.h"
+#include "common/env/lifetime.h"
 #include "member/transport/snapshot.h"
 
 namespace gatehouse::transport {
@@ -13,15 +14,14 @@ namespace {
 class ThreadedSource final : public SnapshotSource {
  public:
   ThreadedSource(env::Executor& executor, UniqueFunction<Piece()> next_piece)
-      : executor_(executor),
-        alive_(std::make_shared<ThreadedSource*>(this)),
+      : report_(lifetime_.guard_on(
+            executor, [this](Piece piece) { std::exchange(done_, nullptr)(std::move(piece)); })),
         thread_([this, next = std::move(next_piece)]() mutable {
           run(next);
           next = nullptr;
         }) {}
 
   ~ThreadedSource() override {
-    *alive_ = nullptr;
     {
       const MutexLock lock(mutex_);
       ended_ = true;
@@ -52,15 +52,12 @@ class ThreadedSource final : public SnapshotSource {
       if (ended_) return;
       wanted_ = false;
       lock.unlock();
-      executor_.post([alive = alive_, piece = std::move(piece)]() mutable {
-        if (*alive != nullptr) std::exchange((*alive)->done_, nullptr)(std::move(piece));
-      });
+      report_(std::move(piece));
     }
   }
 
-  env::Executor& executor_;
-  // Null once this is gone; touched on the executor only.
-  const std::shared_ptr<ThreadedSource*> alive_;
+  env::Lifetime lifetime_;
+  UniqueFunction<void(Piece)> report_;  // called by thread_
   UniqueFunction<void(Piece)> done_;
   Mutex mutex_;
   std::condition_variable changed_;

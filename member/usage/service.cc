@@ -74,11 +74,9 @@ class TopCall final : public UsageCall {
     each_ = top_;
     each_.set_limit(kMaxReportRows);
     shared_.collect(each_.SerializeAsString(),
-                    [this, &executor = call().executor(), alive = alive()](Reports reports) {
-                      executor.post([this, alive, reports = std::move(reports)]() mutable {
-                        if (!alive.expired()) on_reports(std::move(reports));
-                      });
-                    });
+                    lifetime().guard_on(call().executor(), [this](Reports reports) {
+                      on_reports(std::move(reports));
+                    }));
   }
 
   void on_reports(Reports reports) {
@@ -112,8 +110,8 @@ class DiskUsageCall final : public UsageCall {
                                      " disk usage scans; try again when one has finished"));
     }
     respond_from_background([&store = context().store, &scans = shared_.disk_scans, scan,
-                             alive = alive()]() -> Result<std::string> {
-      const auto sizes = measure_disk_usage(store, scan, [&] { return !alive.expired(); });
+                             caller = lifetime().observe()]() -> Result<std::string> {
+      const auto sizes = measure_disk_usage(store, scan, [&] { return !caller.expired(); });
       --scans;
       if (!sizes.ok()) return sizes.status();
       return sizes->SerializeAsString();

@@ -35,14 +35,14 @@ void Connection::on_drained() {
 void Connection::on_broken(const Status&) { end(); }
 
 void Connection::wait_for(const std::string& host) {
-  waiting_ = std::make_shared<bool>();
+  waiting_ = true;
   idle_.arm(kIdleMs);
-  responder_.wait(host, [this, alive = std::weak_ptr(waiting_)] {
-    if (alive.expired() || !ended_) return;
-    waiting_.reset();
+  responder_.wait(host, lifetime_.guard([this] {
+    if (!ended_) return;
+    waiting_ = false;
     stream_->resume_reading();
     answer(/*may_wait=*/false);
-  });
+  }));
 }
 
 void Connection::answer(bool may_wait) {

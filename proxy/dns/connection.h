@@ -14,6 +14,7 @@
 #include "common/base/unique_function.h"
 #include "common/env/byte_stream.h"
 #include "common/env/executor.h"
+#include "common/env/lifetime.h"
 #include "proxy/dns/responder.h"
 
 namespace gatehouse::dns {
@@ -48,7 +49,8 @@ class Connection final : private env::ByteStream::Sink {
   std::string received_;  // and not answered
   bool last_ = false;     // the client sends no more
   env::Timer idle_;
-  std::shared_ptr<bool> waiting_;  // set while the first query waits for an external host
+  bool waiting_ = false;  // set while the first query waits for an external host
+  env::Lifetime lifetime_;
 };
 
 }  // namespace gatehouse::dns

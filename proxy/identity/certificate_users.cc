@@ -18,9 +18,12 @@ constexpr size_t kMaxRefusalBytes = 512;
 // The stream with one more field, for who handles it; and the handler, for the stream.
 class CertificateUsers::Vouched final : public web::StreamDecorator {
  public:
-  Vouched(http::ServerStream& stream, std::shared_ptr<CertificateUsers*> users,
-          const std::string& token, const Start& start)
-      : StreamDecorator(stream), users_(std::move(users)), request_(stream.request()) {
+  Vouched(http::ServerStream& stream, CertificateUsers& users, const std::string& token,
+          const Start& start)
+      : StreamDecorator(stream),
+        users_(users),
+        users_lifetime_(users.lifetime_.observe()),
+        request_(stream.request()) {
     request_.headers.add("authorization", token);
     request_.headers.add(kIssuedTokenHeader, "true");
     start_handler(start);
@@ -43,20 +46,19 @@ class CertificateUsers::Vouched final : public web::StreamDecorator {
   }
 
   void look_at(std::string_view text) const {
-    if (!text.empty() && *users_ != nullptr) (*users_)->look_at(text);
+    if (!text.empty() && !users_lifetime_.expired()) users_.look_at(text);
   }
 
-  const std::shared_ptr<CertificateUsers*> users_;
+  CertificateUsers& users_;
+  const env::Lifetime::Observer users_lifetime_;
   http::RequestHead request_;
 };
 
 CertificateUsers::CertificateUsers(env::Executor& executor, Voucher& voucher,
                                    rpc::CallTarget& members, log::Logger logger, bool polls)
-    : voucher_(voucher),
-      revision_(executor, voucher, members, std::move(logger), polls),
-      self_(std::make_shared<CertificateUsers*>(this)) {}
+    : voucher_(voucher), revision_(executor, voucher, members, std::move(logger), polls) {}
 
-CertificateUsers::~CertificateUsers() { *self_ = nullptr; }
+CertificateUsers::~CertificateUsers() { lifetime_.cancel(); }
 
 std::unique_ptr<http::StreamHandler> CertificateUsers::start(http::ServerStream& stream,
                                                              const Start& start) {
@@ -66,7 +68,7 @@ std::unique_ptr<http::StreamHandler> CertificateUsers::start(http::ServerStream&
   }
   const std::string token = voucher_.token_for(std::string(caller.value));
   if (token.empty()) return start(stream);
-  return std::make_unique<Vouched>(stream, self_, token, start);
+  return std::make_unique<Vouched>(stream, *this, token, start);
 }
 
 void CertificateUsers::look_at(std::string_view text) {

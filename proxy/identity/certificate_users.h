@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "common/env/executor.h"
+#include "common/env/lifetime.h"
 #include "common/http/exchange.h"
 #include "common/rpc/client.h"
 #include "proxy/identity/auth_revision.h"
@@ -41,7 +42,7 @@ class CertificateUsers {
 
   Voucher& voucher_;
   AuthRevision revision_;
-  const std::shared_ptr<CertificateUsers*> self_;  // for streams that outlive it
+  env::Lifetime lifetime_;  // for streams that outlive it
 };
 
 }  // namespace gatehouse::identity

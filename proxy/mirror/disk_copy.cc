@@ -79,19 +79,16 @@ DiskCopy::DiskCopy(Mirror& mirror, Feed& feed, CopyDirectory& directory, env::Ex
       logger_(std::move(logger)),
       metrics_(metrics),
       path_(copy_path(directory.path(), mirror.prefix())),
-      alive_(std::make_shared<bool>(true)),
       timer_(executor, [this] { look(); }),
       wake_(std::make_shared<Wake>(executor, [this] {
         if (!busy_ && must_remove()) look();
       })) {
   mirror_.listeners.add(wake_);
   directory_.copies_.push_back(this);
-  directory_.worker().post([this, alive = std::weak_ptr<bool>(alive_)] {
-    executor_.post([this, alive, copy = read_copy(directory_.files(), path_,
-                                                  mirror_.prefix())]() mutable {
-      if (!alive.expired()) on_read(std::move(copy));
-    });
-  });
+  const auto report =
+      lifetime_.guard_on(executor_, [this](Result<Copy> copy) { on_read(std::move(copy)); });
+  directory_.worker().post(
+      [this, report] { report(read_copy(directory_.files(), path_, mirror_.prefix())); });
   timer_.arm(kLookMs);
 }
 
@@ -150,12 +147,9 @@ void DiskCopy::look() {
 void DiskCopy::submit(Work work) {
   if (!work) return;
   busy_ = true;
-  directory_.worker().post([this, alive = std::weak_ptr<bool>(alive_),
-                            work = std::move(work)]() mutable {
-    executor_.post([this, alive, status = work()] {
-      if (!alive.expired()) on_done(status);
-    });
-  });
+  const auto report =
+      lifetime_.guard_on(executor_, [this](const Status& status) { on_done(status); });
+  directory_.worker().post([report, work = std::move(work)]() mutable { report(work()); });
 }
 
 bool DiskCopy::must_remove() const {

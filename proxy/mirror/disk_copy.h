@@ -17,6 +17,7 @@
 
 #include "common/env/executor.h"
 #include "common/env/file_system.h"
+#include "common/env/lifetime.h"
 #include "common/log/log.h"
 #include "proxy/mirror/copy_file.h"
 #include "proxy/mirror/feed.h"
@@ -103,7 +104,7 @@ class DiskCopy {
   const log::Logger logger_;
   const Metrics& metrics_;
   const std::string path_;
-  const std::shared_ptr<bool> alive_;  // what the worker sends back is for nobody without it
+  env::Lifetime lifetime_;
 
   bool busy_ = true;                  // the worker has something of ours
   bool there_ = true;                 // a file, as far as is known

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "common/env/lifetime.h"
 #include "common/rpc/typed.h"
 #include "etcd/access/credentials.h"
 #include "etcd/usage/forwarded.h"
@@ -95,15 +96,14 @@ class ProxyTop final : public ForwardedCall<gatehousepb::TopRequest> {
         [traffic, meter = parts_.meter, request = request_, now_ms = call_.executor().now_ms()] {
           *traffic = meter->report(now_ms, request);
         },
-        [this, traffic, alive = std::weak_ptr<bool>(alive_)] {
-          if (alive.expired()) return;
+        lifetime_.guard([this, traffic] {
           *response_.mutable_proxy() = std::move(*traffic);
           respond(response_);
-        });
+        }));
   }
 
   gatehousepb::TopResponse response_;
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+  env::Lifetime lifetime_;
 };
 
 class ProxyDiskUsage final : public ForwardedCall<gatehousepb::DiskUsageRequest> {
