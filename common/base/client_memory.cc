@@ -16,6 +16,12 @@ std::atomic<size_t> held{0};
 std::atomic<size_t> held_optionally{0};
 std::atomic<size_t> held_standing{0};
 
+Status exhausted(const char* consequence) {
+  count_reached(Limit::kClientMemory);
+  return resource_exhausted("gatehouse: requests and responses in flight have used up their " +
+                            std::to_string(max_bytes()) + " bytes of memory; " + consequence);
+}
+
 }  // namespace
 
 Bounds bounds_for(size_t memory_bytes, size_t budget_bytes) {
@@ -39,11 +45,10 @@ bool over_budget() { return held_bytes() > budget_bytes(); }
 bool has_room(size_t bytes) { return held_bytes() + bytes <= max_bytes(); }
 bool has_room_for_requests() { return has_room(max_bytes() / 16); }
 
-Status refusal() {
-  count_reached(Limit::kClientMemory);
-  return resource_exhausted("gatehouse: requests and responses in flight have used up their " +
-                            std::to_string(max_bytes()) +
-                            " bytes of memory; retry later or send fewer large requests at once");
+Status refusal() { return exhausted("retry later or send fewer large requests at once"); }
+
+Status cancellation() {
+  return exhausted("the transfer was canceled, and a write may have been applied");
 }
 
 void add(size_t bytes) { held.fetch_add(bytes, std::memory_order_relaxed); }

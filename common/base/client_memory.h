@@ -39,8 +39,9 @@ bool over_budget();
 bool has_room(size_t bytes);
 // Large requests are refused earlier than responses, which may belong to applied writes.
 bool has_room_for_requests();
-// The error of a request that is refused or canceled for lack of room. Counts it.
+// The errors for lack of room, before a request is executed and when it may have been. Both count.
 Status refusal();
+Status cancellation();
 
 // For owners too small to contain a Hold.
 void add(size_t bytes);

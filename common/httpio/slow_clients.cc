@@ -70,7 +70,7 @@ void SlowClients::sweep() {
     connection->watched_ = false;
     // Closing frees little and also ends idle watches, so it comes last.
     if (connection->blocked_ms_ > std::max(pressure_timeout_ms(), kPressureTimeoutMs)) {
-      connection->close(client_memory::refusal());
+      connection->close(client_memory::cancellation());
     } else if (connection->has_backlog()) {
       add(*connection);
     }
@@ -100,7 +100,7 @@ std::vector<SlowClients::Candidate> SlowClients::collect(uint64_t elapsed_ms) co
 
 Status SlowClients::judge(const Candidate& candidate) const {
   const http::Backlog& backlog = candidate.backlog;
-  if (backlog.overflowed) return client_memory::refusal();
+  if (backlog.overflowed) return client_memory::cancellation();
   const uint64_t timeout_ms = backlog.producing ? stall_timeout_(without_query(backlog.target)) : 0;
   if (timeout_ms != 0 && backlog.idle_ms > timeout_ms) {
     count_reached(Limit::kResponseTime);
@@ -118,7 +118,7 @@ Status SlowClients::judge(const Candidate& candidate) const {
   // TCP acknowledges a slow reader's progress in steps that are seconds apart.
   const bool steady = candidate.connection->resumed_ && client_memory::has_room_for_requests();
   return greedy || backlog.idle_ms >= (steady ? kPressureTimeoutMs : kSweepMs)
-             ? client_memory::refusal()
+             ? client_memory::cancellation()
              : Status();
 }
 

@@ -234,7 +234,7 @@ void HttpCall::pump(std::string_view bytes) {
   } else if (accepts_parts_ && inbound_.kept_bytes() > client_memory::kSmallBytes / 2 &&
              !client_memory::has_room_for_requests()) {
     // A server interleaves its responses, so thousands can be incomplete at once.
-    fail(client_memory::refusal());
+    fail(client_memory::cancellation());
   } else {
     finish_when_drained();
   }

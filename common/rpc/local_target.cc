@@ -312,7 +312,7 @@ class LocalTarget::Call final : private ServerCall {
     if (assembled_.empty()) {
       const size_t size = part.size() + parts_left_;
       if (!client_memory::has_room(4 * size)) {  // the client converts it
-        end_client(client_memory::refusal());
+        end_client(client_memory::cancellation());
         return cancel(Status(StatusCode::kCanceled, "context canceled"));
       }
       assembled_.reserve(size);

@@ -87,7 +87,7 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
       // It waits for a thread, and is then decoded and written as JSON.
       if (!client_memory::has_room(4 * message.size())) {
         call_.reset();
-        return fail(client_memory::refusal());
+        return fail(client_memory::cancellation());
       }
       response_memory_.set(std::min(6 * message.size(), client_memory::max_bytes() / 4 * 3));
     }

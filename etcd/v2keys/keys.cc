@@ -79,7 +79,7 @@ class Keys final : public http::StreamHandler {
     const Call& call = std::get<Call>(step);
     collected_.set(operation_->held_bytes());
     if (collected_.bytes() <= rpc::kMaxWholeMessageBytes) return send(call);
-    if (!client_memory::has_room_for_requests()) return refuse(client_memory::refusal());
+    if (!client_memory::has_room_for_requests()) return refuse(client_memory::cancellation());
     if (turn_ != nullptr || !client_memory::over_budget()) return send(call);
     auto turn = service_.await_turn(stream_.peer(), [this, call] { send(call); });
     if (!turn.ok()) return refuse(turn.status());

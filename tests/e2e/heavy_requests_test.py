@@ -50,7 +50,7 @@ class HeavyRequests(SmallServers):
                     body = response.read()
                     if response.status == 200:
                         return summary(body)
-                    self.assertIn(b"retry later", body)
+                    self.assertRegex(body, b"retry later|the transfer was canceled")
                 return None
 
         with concurrent.futures.ThreadPoolExecutor(count) as pool:

@@ -80,7 +80,7 @@ TEST_F(SlowClientsTest, AResponseWithoutRoomIsRefused) {
   http1.stream->write("GET /whole HTTP/1.1\r\nHost: h\r\n\r\n");
   server_.sim.advance(SlowClients::kSweepMs);
   EXPECT_EQ(call.status, 429);
-  EXPECT_THAT(call.body, ::testing::HasSubstr("retry later"));
+  EXPECT_THAT(call.body, ::testing::HasSubstr("may have been applied"));
   EXPECT_THAT(http1.sink.bytes, ::testing::StartsWith("HTTP/1.1 429"));
   EXPECT_EQ(client_memory::held_bytes(), others.bytes());
 }
