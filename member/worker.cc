@@ -31,6 +31,8 @@ api::WatchContext watch_context(const WorkerOptions& options, const replica::Pro
     const Result<api::Identity> who = callers.identify(call);
     return who.ok() ? callers.users().check_read(who->caller(), key, range_end) : who.status();
   };
+  context.caught_up = [&progress] { return progress.published.load(); };
+  context.auth_enabled = [&callers] { return callers.users().enabled(); };
   context.has_leader = [&progress] { return progress.leader != 0; };
   context.election_timeout_ms = options.election_timeout_ms;
   return context;
@@ -82,8 +84,8 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
       watch_service_(watches_, watch_context(options, lane_->progress(), callers_)),
       local_(server_, loop),
       internal_(server_, loop, api::internal_peer()),
-      lock_(local_),
-      election_(local_),
+      lock_(local_, [&shared] { return !shared.state.cluster.all_current(); }),
+      election_(local_, [&shared] { return !shared.state.cluster.all_current(); }),
       cluster_status_(loop, with_passwords_, shared.transcoder, shared.ask_peers),
       gateway_(options.rest
                    ? std::make_unique<gateway::Gateway>(

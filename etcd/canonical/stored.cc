@@ -64,6 +64,19 @@ Message* store_field(const StoredFields& from, Message& message) {
   return nullptr;
 }
 
+// Requires input that libprotobuf has accepted, which bounds the depth.
+bool has_wide_tag(std::string_view bytes, const google::protobuf::Descriptor& type) {
+  StoredFields fields(bytes);
+  while (fields.next()) {
+    const FieldDescriptor* const field = type.FindFieldByNumber(static_cast<int>(fields.number()));
+    if (field != nullptr && fields.is_bytes() && field->message_type() != nullptr &&
+        has_wide_tag(fields.bytes(), *field->message_type())) {
+      return true;
+    }
+  }
+  return fields.skipped_wide_tag();
+}
+
 }  // namespace
 
 bool StoredFields::read_varint(uint64_t& value) {
@@ -112,6 +125,7 @@ bool StoredFields::next() {
     uint64_t tag = 0;
     ok_ =
         read_varint(tag) && (tag >> 3 != 0 || open_groups > 0) && read_value(tag & 7, open_groups);
+    skipped_wide_tag_ |= tag > UINT32_MAX;
     if (!ok_ || open_groups > 0 || tag > UINT32_MAX) continue;
     number_ = static_cast<uint32_t>(tag >> 3);
     is_bytes_ = (tag & 7) == kWireBytes;
@@ -120,8 +134,11 @@ bool StoredFields::next() {
   return false;
 }
 
-bool decode_stored(std::string_view bytes, Message& message) {
-  if (message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return true;
+bool decode_stored(std::string_view bytes, Message& message, WideTags wide_tags) {
+  const bool parsed = message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
+  if (parsed &&
+      (wide_tags == WideTags::kTruncate || !has_wide_tag(bytes, *message.GetDescriptor())))
+    return true;
   message.Clear();
   std::vector<std::pair<StoredFields, Message*>> open{{StoredFields(bytes), &message}};
   while (!open.empty()) {

@@ -28,6 +28,7 @@ class StoredFields {
   // False at the end of the message, and if it is malformed: see ok().
   bool next();
   bool ok() const { return ok_; }
+  bool skipped_wide_tag() const { return skipped_wide_tag_; }
 
   // Of the field that next() found.
   uint32_t number() const { return number_; }
@@ -48,11 +49,19 @@ class StoredFields {
   uint32_t number_ = 0;
   bool is_bytes_ = false;
   bool ok_ = true;
+  bool skipped_wide_tag_ = false;
 };
 
-// Replaces `message`; false if `bytes` is malformed. Input that libprotobuf accepts has
+// What a five-byte tag with more than 32 bits means. etcd 3.7 never stores one.
+enum class WideTags : uint8_t {
+  kTruncate,  // the field that its low bits name, as in libprotobuf
+  kSkip,      // an unknown field, as in etcd 3.6
+};
+
+// Replaces `message`; false if `bytes` is malformed. Other input that libprotobuf accepts has
 // libprotobuf's result. A TxnRequest must be on an arena and must not be copied, cleared or
 // serialized afterwards, because those operations and the destructor are recursive.
-bool decode_stored(std::string_view bytes, google::protobuf::Message& message);
+bool decode_stored(std::string_view bytes, google::protobuf::Message& message,
+                   WideTags wide_tags = WideTags::kTruncate);
 
 }  // namespace gatehouse::canonical

@@ -16,6 +16,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -80,6 +81,8 @@ class Farewells {
 struct Service {
   rpc::CallTarget& target;
   Farewells farewells;
+  // Whether a retry may reach a member that adopts a key without writing it. Null: never.
+  std::function<bool()> mixed_cluster;
 };
 
 // A watch of one range. Destroying it ends it; it may be destroyed within its callbacks.

@@ -12,7 +12,8 @@ class LockService {
  public:
   // For one loop. `target` leads to KV, Watch and Lease (a LocalTarget within a member) and
   // outlives this.
-  explicit LockService(rpc::CallTarget& target) : service_{target, {}} {}
+  explicit LockService(rpc::CallTarget& target, std::function<bool()> mixed_cluster = {})
+      : service_{target, {}, std::move(mixed_cluster)} {}
 
   // Adds Lock and Unlock. This outlives the server's calls.
   void add_to(rpc::Server& server);

@@ -11,14 +11,24 @@ bool is_first(const pb::RangeResponse& first, const std::string& key) {
   return first.kvs_size() > 0 && first.kvs(0).key() == key;
 }
 
-void delete_if_unchanged(Service& service, const rpc::CallOptions& options, const std::string& key,
+void delete_if_unchanged(Service& service, const rpc::CallOptions& options,
+                         const QueuePlace::Request& request, int64_t create_revision,
                          int64_t mod_revision) {
+  const std::string key = place_key(request.prefix, request.lease);
   pb::TxnRequest txn;
   pb::Compare& compare = *txn.add_compare();
   compare.set_target(pb::Compare::MOD);
   compare.set_key(key);
   compare.set_mod_revision(mod_revision);
-  txn.add_success()->mutable_request_delete_range()->set_key(key);
+  pb::RequestOp* operation = txn.add_success();
+  if (!request.own_lease && service.mixed_cluster && service.mixed_cluster()) {
+    pb::TxnRequest& unless_first = *operation->mutable_request_txn();
+    if_created_at(unless_first, request.prefix, create_revision - 1);
+    unless_first.mutable_compare(0)->set_range_end(queue_end(request.prefix));
+    unless_first.mutable_compare(0)->set_result(pb::Compare::GREATER);
+    operation = unless_first.add_failure();
+  }
+  operation->mutable_request_delete_range()->set_key(key);
   service.farewells.call(service.target, kTxn, options, rpc::serialize_message(txn));
 }
 
@@ -32,9 +42,12 @@ struct QueuePlace::Write {
       return status.ok() ? place->on_written(response) : place->done_(as_told(status));
     }
     if (status.ok() && response.succeeded() &&
-        (own_lease || !is_first(response.responses(1).response_range(), key))) {
+        (request.own_lease || !is_first(response.responses(1).response_range(),
+                                        place_key(request.prefix, request.lease)))) {
       options.peer = &peer;
-      delete_if_unchanged(service, options, key, response.header().revision());
+      const int64_t revision = response.header().revision();
+      delete_if_unchanged(service, options, request,
+                          create_revision != 0 ? create_revision : revision, revision);
     }
     service.farewells.drop(farewell);
   }
@@ -43,8 +56,8 @@ struct QueuePlace::Write {
   Service& service;
   rpc::CallOptions options;
   env::PeerInfo peer;
-  std::string key;
-  bool own_lease;
+  Request request;          // without the value
+  int64_t create_revision;  // 0: this write creates the key
   uint64_t farewell = 0;
 };
 
@@ -65,7 +78,8 @@ QueuePlace::~QueuePlace() {
 
 void QueuePlace::leave() {
   if (waiting_revision_ == 0) return;
-  delete_if_unchanged(service_, options_for(caller_), key_, std::exchange(waiting_revision_, 0));
+  delete_if_unchanged(service_, options_for(caller_), request_, create_revision_,
+                      std::exchange(waiting_revision_, 0));
 }
 
 void QueuePlace::write(int64_t create_revision, const std::string& value) {
@@ -80,8 +94,13 @@ void QueuePlace::write(int64_t create_revision, const std::string& value) {
   *txn.add_success()->mutable_request_range() = first_in_queue(request_.prefix);
   txn.add_failure()->mutable_request_range()->set_key(key_);
   *txn.add_failure()->mutable_request_range() = first_in_queue(request_.prefix);
-  write_ = std::make_shared<Write>(
-      Write{this, service_, options_for(caller_), caller_.peer(), key_, request_.own_lease});
+  write_ =
+      std::make_shared<Write>(Write{this,
+                                    service_,
+                                    options_for(caller_),
+                                    caller_.peer(),
+                                    {request_.prefix, request_.lease, request_.own_lease, {}, {}},
+                                    create_revision});
   call_ = rpc::call_unary_typed<pb::TxnResponse>(
       service_.target, kTxn, write_->options, txn,
       [write = write_](const rpc::CallResult& result, const pb::TxnResponse& response) {

@@ -6,6 +6,8 @@
 // - A call deletes the key only if nobody has written it since, and only if it had to wait.
 // - A call that adopts a key writes it again, unless the key has been first since its creation. In
 //   that case no delete can be pending, and repeating a call changes nothing, as in etcd.
+// - etcd adopts a key without writing it. In a mixed cluster, a key that is first when the delete
+//   is applied therefore stays.
 //
 // Thread: that of the call that is served.
 #pragma once

@@ -57,6 +57,11 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
       stream_.emplace(service_.group_, static_cast<watch::WatchSink&>(*this));
       if (wants_leader_) service_.watch_leader();
     }
+    if (!service_.context_.caught_up() && !service_.context_.auth_enabled()) {
+      end_unauthorized_ = std::make_unique<env::Timer>(call.executor(), [this] {
+        if (open()) finish(unavailable("gatehouse: authentication was enabled; watch again"));
+      });
+    }
   }
 
   ~WatchCall() override { service_.streams_.erase(place_); }
@@ -124,7 +129,14 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
  private:
   // watch::WatchSink
   bool can_send() const override { return call_.can_send(); }
-  void send(std::string_view response) override { call_.send(response); }
+  void send(std::string_view response) override {
+    // The watcher group is calling, so the stream cannot be destroyed here.
+    if (end_unauthorized_ && (end_unauthorized_->armed() || service_.context_.auth_enabled())) {
+      if (!end_unauthorized_->armed()) end_unauthorized_->arm(0);
+      return;
+    }
+    call_.send(response);
+  }
 
   // A client that does not read its answers gets no more requests served: they would pile up.
   void want_next() {
@@ -170,6 +182,7 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
   const std::list<WatchCall*>::iterator place_;
   std::optional<watch::WatchStream> stream_;  // until the call has ended
   bool reading_paused_ = false;
+  std::unique_ptr<env::Timer> end_unauthorized_;  // see WatchContext::caught_up
 };
 
 WatchService::WatchService(watch::WatchGroup& group, WatchContext context)

@@ -32,6 +32,10 @@ struct WatchContext {
       may_watch;
   std::function<bool()> has_leader;  // null: always
   uint64_t election_timeout_ms = 1000;
+  // A member that has not caught up since its start may wrongly believe that authentication is
+  // disabled. A stream that began then ends with Unavailable once authentication is enabled.
+  std::function<bool()> caught_up = [] { return true; };
+  std::function<bool()> auth_enabled = [] { return false; };
 };
 
 // One per event loop. Thread: the loop's.

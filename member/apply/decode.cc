@@ -16,17 +16,24 @@ bool parse_strictly(const Request& request, google::protobuf::Message& message) 
 // Release ea38c88, which had no users, proposed these kinds without decoding them. What it then
 // rejected must stay rejected. Every other entry that a release proposed decodes strictly.
 bool may_be_unvalidated(const Request& request) {
-  return request.username.empty() &&
+  return request.dialect == Dialect::kInherited && request.username.empty() &&
          (request.kind == Kind::kCompaction || request.kind == Kind::kLeaseRevoke ||
           request.kind == Kind::kAlarm);
 }
 
 }  // namespace
 
+Dialect dialect_of_cluster(std::string_view version) {
+  return version.starts_with("3.6.") ? Dialect::kEtcd36 : Dialect::kEtcd37;
+}
+
 bool decode(const Request& request, google::protobuf::Message& message) {
   CHECK(request.kind != Kind::kTxn || message.GetArena() != nullptr);
-  return may_be_unvalidated(request) ? parse_strictly(request, message)
-                                     : canonical::decode_stored(request.body, message);
+  if (may_be_unvalidated(request)) return parse_strictly(request, message);
+  using canonical::WideTags;
+  return canonical::decode_stored(
+      request.body, message,
+      request.dialect == Dialect::kEtcd36 ? WideTags::kSkip : WideTags::kTruncate);
 }
 
 DecodedTxn::DecodedTxn(const Request& request)

@@ -11,6 +11,9 @@
 
 namespace gatehouse::apply {
 
+// For new entries at this cluster version, such as "3.6.0".
+Dialect dialect_of_cluster(std::string_view version);
+
 // False if the entry is to be rejected. Use DecodedTxn for a transaction.
 bool decode(const Request& request, google::protobuf::Message& message);
 

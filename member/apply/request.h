@@ -46,6 +46,13 @@ enum class Kind : uint16_t {
   kDowngradeVersionTest = 9900,
 };
 
+// Whose decoder an entry's result must match. They differ only on hand-made encodings.
+enum class Dialect : uint8_t {
+  kEtcd37,
+  kEtcd36,
+  kInherited,  // the releases up to 5d0c108, for entries that they may have applied
+};
+
 struct Request {
   Kind kind = Kind::kNone;
   uint64_t id = 0;             // by which the proposer knows it
@@ -54,6 +61,7 @@ struct Request {
   std::string_view body;       // the encoded request message of the kind
   uint64_t index = 0;          // of its entry, once it has one
   bool awaited = false;        // proposed by this process; otherwise its results are not read
+  Dialect dialect = Dialect::kEtcd37;
 };
 
 // Views into `payload`. Nothing for what is no InternalRaftRequest (a bare v2 request of etcd 3.5

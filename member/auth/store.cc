@@ -23,7 +23,7 @@ Status read_rows(const backend::Reader& rows, Bucket bucket,
   Status status;
   rows.scan(bucket, {}, {}, [&](std::string_view name, std::string_view value) {
     Row row;
-    if (!canonical::decode_stored(value, row)) {
+    if (!canonical::decode_stored(value, row, canonical::WideTags::kSkip)) {
       status = Status(StatusCode::kDataLoss, "the row of \"" + std::string(name) + "\" in bucket " +
                                                  std::string(backend::bucket_name(bucket)) +
                                                  " cannot be read");

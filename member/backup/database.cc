@@ -60,6 +60,9 @@ Status Database::apply(const Header& segment, const Record& record) {
   request->index = record.index;
   GATEHOUSE_RETURN_IF_ERROR(apply::check_supported(*request));
   if (segment.decodes_like_etcd == 0 && !apply::decodes_strictly(*request)) return {};
+  request->dialect = segment.decodes_like_etcd == 0
+                         ? apply::Dialect::kInherited
+                         : apply::dialect_of_cluster(cluster_.members()->version);
   applier_->apply(*request);
   if (++applied_ % kRequestsPerPublish == 0) store_->publish();
   uncommitted_bytes_ += record.request.size();

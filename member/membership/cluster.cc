@@ -85,6 +85,23 @@ std::shared_ptr<const Members> Cluster::members() const {
   return members_;
 }
 
+void Cluster::note_current(uint64_t id, bool current) {
+  const MutexLock lock(mutex_);
+  current_.erase(id);
+  if (current) current_.insert(id);
+}
+
+bool Cluster::is_current(uint64_t id) const {
+  const MutexLock lock(mutex_);
+  return id == local_id_ || current_.contains(id);
+}
+
+bool Cluster::all_current() const {
+  const auto all = members();
+  return std::all_of(all->by_id.begin(), all->by_id.end(),
+                     [this](const auto& entry) { return is_current(entry.first); });
+}
+
 void Cluster::publish(Members members) {
   const auto next = std::make_shared<const Members>(std::move(members));
   {

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -38,6 +39,12 @@ class Cluster {
 
   // The present state. Any thread; never null.
   std::shared_ptr<const Members> members() const;
+
+  // Which members ran neither etcd nor Gatehouse 0.1 when this process last connected to them. One
+  // that it has never reached is not current. Not replicated. Any thread.
+  void note_current(uint64_t id, bool current);
+  bool is_current(uint64_t id) const;
+  bool all_current() const;
 
   // --- Writer.
 
@@ -95,8 +102,9 @@ class Cluster {
   const size_t max_learners_;
   std::function<void(const std::string&, VersionFrom)> told_version_;
   std::function<void(const Members&)> told_members_;
-  mutable Mutex mutex_;  // over the pointer
+  mutable Mutex mutex_;
   std::shared_ptr<const Members> members_ GUARDED_BY(mutex_);
+  std::set<uint64_t> current_ GUARDED_BY(mutex_);
 };
 
 }  // namespace gatehouse::membership

@@ -117,6 +117,9 @@ class Peers final : public replica::PeerSender,
   void report_unreachable(raft::NodeId id) override;
   void report_snapshot(raft::NodeId id, bool arrived) override;
   void report_gone(raft::NodeId id) override;
+  void note_current(raft::NodeId id, bool current) override {
+    deps_.cluster.note_current(id, current);
+  }
   bool is_removed(raft::NodeId id) const override {
     return deps_.cluster.members()->removed.contains(id);
   }

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "member/apply/decode.h"
 #include "member/apply/reach.h"
 #include "member/apply/results.h"
 #include "member/apply/supported.h"
@@ -34,6 +35,7 @@ ApplyLoop::ApplyLoop(env::Executor& executor, env::BackgroundPool& background,
       handler_(handler),
       logger_(std::move(logger)),
       stall_ms_(options.stall_ms),
+      last_inherited_index_(options.last_inherited_index),
       times_(executor, options.warn_apply, options.metrics, logger_),
       index_(applied.index),
       term_(applied.term),
@@ -102,6 +104,11 @@ bool ApplyLoop::apply(const raft::Entry& entry) {
   } else if (auto request = apply::parse_request(entry.data.view())) {
     request->index = entry.index;
     request->awaited = ids_.lane_of(request->id).has_value();
+    if (entry.index <= last_inherited_index_) {
+      request->dialect = apply::Dialect::kInherited;
+    } else if (request->kind != apply::Kind::kPut) {  // which all dialects decode alike
+      request->dialect = apply::dialect_of_cluster(parts_.cluster.members()->version);
+    }
     const Status supported = apply::check_supported(*request);
     if (!supported.ok()) return give_up(entry, supported);
     const int64_t keys = apply::reach(parts_.store.read(), parts_.lessor, *request);

@@ -74,6 +74,7 @@ class ApplyLoop final : public CommitSink {
         std::chrono::milliseconds(100);  // --warning-apply-duration
     Metrics metrics;
     uint64_t stall_ms = 1000;  // a longer wait for the database is a stall
+    uint64_t last_inherited_index = 0;  // see inherited_log.h
   };
 
   // `applied`: what the backend has. Its term as well: a compaction that goes on may call for a
@@ -134,6 +135,7 @@ class ApplyLoop final : public CommitSink {
   ApplyHandler& handler_;
   const log::Logger logger_;
   const uint64_t stall_ms_;
+  const uint64_t last_inherited_index_;
   ApplyTimes times_;
 
   std::deque<Batch> batches_;

@@ -48,7 +48,10 @@ void MemberDuties::publish() {
       propose(apply::Kind::kClusterMemberAttrSet, message, [this](const apply::Outcome& outcome) {
         publishing_ = 0;
         published_ = outcome.status.ok();
-        if (published_) return host_.on_ready();
+        if (published_) {
+          options_.on_published();
+          return host_.on_ready();
+        }
         LOG_WARN(logger_, "failed to publish local member to cluster through raft",
                  {"error", outcome.status.message()});
         publish_timer_.arm(options_.election_timeout_ms);

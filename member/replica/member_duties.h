@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <set>
 #include <string>
 #include <vector>
@@ -30,6 +31,7 @@ class MemberDuties {
     std::vector<std::string> client_urls;
     uint64_t election_timeout_ms = 1000;
     bool checkpoint_leases = false;  // the LeaseCheckpoint feature
+    std::function<void()> on_published = [] {};  // before Host::on_ready()
   };
 
   MemberDuties(Lane& lane, const Options& options, lease::Lessor& lessor, alarm::AlarmStore& alarms,

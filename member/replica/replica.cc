@@ -99,7 +99,7 @@ void Replica::wire(env::FileSystem& files, Storage& storage, std::unique_ptr<raf
   apply_ = std::make_unique<ApplyLoop>(
       executor_, background_,
       ApplyLoop::Options{options_.warn_apply, options_.metrics,
-                         options_.tick_ms * options_.election_ticks},
+                         options_.tick_ms * options_.election_ticks, storage.last_inherited_index},
       parts, ports_.size(), ids_, progress_, state_.feed, applied, handler, logger_);
   apply_->set_conf_state(core->config().to_conf_state());
 
@@ -126,6 +126,7 @@ void Replica::wire(env::FileSystem& files, Storage& storage, std::unique_ptr<raf
 
   own_lane_ = make_lane(executor_, ports_.size() - 1);
   MemberDuties::Options duties = options_.duties;
+  duties.on_published = [this] { progress_.published = true; };
   duties.member_id = member_id_;
   duties.election_timeout_ms = options_.tick_ms * options_.election_ticks;
   duties_ = std::make_unique<MemberDuties>(*own_lane_, duties, state_.lessor, state_.alarms,

@@ -5,6 +5,7 @@
 
 #include "member/apply/supported.h"
 #include "member/membership/ids.h"
+#include "member/replica/inherited_log.h"
 #include "member/replica/lost_entries.h"
 #include "member/replica/snapshot_transfer.h"
 #include "member/schema/member_json.h"
@@ -249,6 +250,10 @@ class Opener {
                     storage_.wal_directory + ": the log ends at index " + std::to_string(last) +
                         ", but the database holds " + std::to_string(restored.applied));
     }
+    const Result<uint64_t> inherited =
+        last_inherited_index(files_, env::join_path(options_.data_directory, "member"), last);
+    GATEHOUSE_RETURN_IF_ERROR(inherited.status());
+    storage_.last_inherited_index = *inherited;
     // What is applied was committed, whatever was last written of it.
     restored.hard_state.commit =
         std::max({restored.hard_state.commit, restored.applied, start.index});

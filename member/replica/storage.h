@@ -52,6 +52,7 @@ struct Storage {
   std::vector<raft::Core::Peer> bootstrap;
   // The version the database was last written by; "" where it does not say.
   std::string storage_version;
+  uint64_t last_inherited_index = 0;  // see inherited_log.h
 };
 
 // Errors name the file: kDataLoss, kFailedPrecondition (in use, or

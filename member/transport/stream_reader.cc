@@ -72,6 +72,7 @@ void StreamReader::on_head(int status, const http::Headers& headers) {
     return;
   }
   state_ = State::kReading;
+  link_.shared().handler.note_current(link_.id(), headers.get("x-gatehouse-level").has_value());
   link_.reached(stream_name(kind_));
 }
 

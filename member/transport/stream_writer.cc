@@ -53,7 +53,8 @@ std::unique_ptr<http::StreamHandler> StreamWriter::attach(http::ServerStream& st
   auto attached = std::make_unique<Attached>(*this, stream);
   attached_ = attached.get();
   stream.send_head(200, {{"x-etcd-cluster-id", to_hex(link_.shared().self().cluster_id)},
-                         {"x-server-version", link_.shared().self().server_version}});
+                         {"x-server-version", link_.shared().self().server_version},
+                         {"x-gatehouse-level", "1"}});
   heartbeat_.arm(link_.shared().options.io_timeout_ms / kHeartbeatsPerTimeout);
   link_.reached(stream_name(kind_));
   return attached;

@@ -54,6 +54,8 @@ class Handler {
   // Its streams have ended and every one of its addresses refuses connections: its process does not
   // run. Once, until something of it gets through again.
   virtual void report_gone(raft::NodeId) {}
+  // A stream from this peer has opened. `current`: it runs neither etcd nor Gatehouse 0.1.
+  virtual void note_current(raft::NodeId /*id*/, bool /*current*/) {}
   // A member that was part of this cluster and is not any more.
   virtual bool is_removed(raft::NodeId id) const = 0;
   // A peer says that this member was removed: etcd stops the whole member then. May come more than

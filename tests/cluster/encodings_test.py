@@ -34,9 +34,9 @@ EVERYTHING = {"key": b"\0", "range_end": b"\0"}
 LOCAL_FIELDS = {"clusterId", "memberId", "raftTerm", "token"}
 # Unknown fields that etcd copies into the log: a group that contains a key, deep groups, a long tag and a long length.
 UNKNOWN_FIELDS = [bytes.fromhex(each) for each in ("7b0a017a7c", "7b" * 5000 + "7c" * 5000, "f8808080800001", "7a808080808000")]
-# Only for 3.6: deeper groups, a group with another end, field 0 in a group, 65 bits, and a field number above 32 bits.
+# Only for 3.6: deeper groups, a group with another end, field 0 in a group, 65 bits, and tags above 32 bits.
 UNKNOWN_FIELDS_36 = [bytes.fromhex(each) for each in ("7b" * 200_000 + "7c" * 200_000, "7b74", "7b00007c", "78ffffffffffffffffff02",
-                                                      "f8808080800101")]
+                                                      "f8808080800101", "888080801009", "8a80808010017a", "9280808010017a")]
 
 
 @functools.cache
@@ -288,6 +288,11 @@ class Encodings(Case):
         for client in self.direct:
             client.metadata = []
         self.assert_members_agree("AuthStatus")
+        for lease, unknown in enumerate(unknown_fields, 100):
+            accepted("LeaseGrant", message(f1=600, f2=lease))
+            accepted("Put", message(f1="a", f3=lease))
+            accepted("LeaseRevoke", message(f1=lease) + unknown)
+            self.assert_members_agree("Range", **EVERYTHING)
         self.group.assert_same()
         self.group[1].stop()
         self.group[1].start()

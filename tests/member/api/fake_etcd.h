@@ -217,11 +217,20 @@ class FakeEtcd {
     response.set_succeeded(compare.target() == pb::Compare::MOD
                                ? modified == compare.mod_revision()
                                : created == compare.create_revision());
+    if (compare.result() == pb::Compare::GREATER) {
+      response.set_succeeded(
+          std::all_of(keys.lower_bound(compare.key()), keys.lower_bound(compare.range_end()),
+                      [&](const auto& pair) {
+                        return pair.second.create_revision() > compare.create_revision();
+                      }));
+    }
     for (const pb::RequestOp& op : response.succeeded() ? request.success() : request.failure()) {
       pb::ResponseOp& answer = *response.add_responses();
       if (op.has_request_put()) {
         put(op.request_put().key(), op.request_put().value(), op.request_put().lease());
         answer.mutable_response_put();
+      } else if (op.has_request_txn()) {
+        transact(op.request_txn(), *answer.mutable_response_txn());
       } else if (op.has_request_delete_range()) {
         remove({op.request_delete_range().key()});
         answer.mutable_response_delete_range();

@@ -73,7 +73,8 @@ class ConcurrencyTest : public ::testing::Test {
   rpc::Server server_;
   testing::FakeEtcd etcd_{server_};
   rpc::LocalTarget inner_{server_, sim_, {.address = "inner"}};
-  LockService lock_{inner_};
+  bool mixed_cluster_ = false;
+  LockService lock_{inner_, [this] { return mixed_cluster_; }};
   ElectionService election_{inner_};
   rpc::LocalTarget target_{server_, sim_, {.address = "client"}};
 };
@@ -183,6 +184,20 @@ TEST_F(ConcurrencyTest, ALateCleanupSparesTheRetry) {
   };
   check([this](int64_t lease) { return lock(lease); });
   check([this](int64_t lease) { return campaign(lease, "v"); });
+}
+
+TEST_F(ConcurrencyTest, InAMixedClusterALateCleanupSparesTheFirstKey) {
+  mixed_cluster_ = true;
+  const auto holder = lock(1);
+  const auto retried_on_etcd = lock(2);
+  const auto abandoned = lock(3);
+  etcd_.txn_delay_ms = 1000;
+  retried_on_etcd->call.reset();
+  abandoned->call.reset();
+  sim_.run_until_idle();
+  etcd_.remove({"n/1"});
+  sim_.advance(2000);
+  EXPECT_EQ(etcd_.names(), Names({"n/2"}));
 }
 
 TEST_F(ConcurrencyTest, ACandidateWhoseKeyIsGoneDoesNotLead) {

@@ -57,6 +57,8 @@ struct WatchServiceTest : ::testing::Test {
       return may;
     };
     context.has_leader = [this] { return leader; };
+    context.caught_up = [this] { return caught_up; };
+    context.auth_enabled = [this] { return auth_enabled; };
     context.election_timeout_ms = 1000;
     service = std::make_unique<WatchService>(*rig.group, context);
     add_watch(server, *service);
@@ -65,11 +67,29 @@ struct WatchServiceTest : ::testing::Test {
 
   Rig rig;
   bool leader = true;
+  bool caught_up = true;
+  bool auth_enabled = false;
   Status may;
   std::vector<std::string> asked;
   rpc::Server server;
   std::unique_ptr<WatchService> service;
 };
+
+TEST_F(WatchServiceTest, AStreamFromBeforeCatchingUpEndsWhenAuthenticationIsEnabled) {
+  Call early;
+  Call late;
+  for (Call* call : {&early, &late}) {
+    caught_up = call == &late;
+    start(*call);
+    call->create("k");
+  }
+  auth_enabled = true;
+  rig.store.put("k", "secret");
+  rig.publish();
+  rig.sim.advance(1);
+  EXPECT_EQ(early.stream.sent.find("secret"), std::string::npos);
+  EXPECT_NE(late.stream.sent.find("secret"), std::string::npos) << "as in etcd";
+}
 
 TEST_F(WatchServiceTest, EventsFlowOnAfterHalfClose) {
   Call call;

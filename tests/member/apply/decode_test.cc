@@ -65,9 +65,24 @@ TEST(DecodeEntry, MalformedBodiesAreRejected) {
 TEST(DecodeEntry, WhatAReleaseProposedAndRejectedStaysRejected) {
   const std::string body = "\x08\x07" + std::string(101, '{') + std::string(101, '|');
   etcdserverpb::LeaseRevokeRequest revoke;
-  EXPECT_FALSE(decode({.kind = Kind::kLeaseRevoke, .body = body}, revoke));
-  ASSERT_TRUE(decode({.kind = Kind::kLeaseRevoke, .username = "app", .body = body}, revoke));
+  EXPECT_FALSE(
+      decode({.kind = Kind::kLeaseRevoke, .body = body, .dialect = Dialect::kInherited}, revoke));
+  ASSERT_TRUE(decode({.kind = Kind::kLeaseRevoke, .body = body}, revoke));
   EXPECT_EQ(revoke.id(), 7);
+}
+
+TEST(DecodeEntry, AWideTagIsUnknownOnlyBesideEtcd36) {
+  const auto lease = [](Dialect dialect) {
+    etcdserverpb::LeaseRevokeRequest revoke;
+    EXPECT_TRUE(decode({.kind = Kind::kLeaseRevoke,
+                        .body = "\x08\x07\x88\x80\x80\x80\x10\x09",
+                        .dialect = dialect},
+                       revoke));
+    return revoke.id();
+  };
+  EXPECT_EQ(lease(dialect_of_cluster("3.6.0")), 7);
+  EXPECT_EQ(lease(dialect_of_cluster("3.7.0")), 9);
+  EXPECT_EQ(lease(Dialect::kInherited), 9);
 }
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include "common/sim/file_system.h"
 #include "member/apply/request.h"
 #include "member/membership/ids.h"
+#include "member/replica/inherited_log.h"
 #include "member/schema/meta.h"
 
 namespace gatehouse::replica {
@@ -100,6 +101,14 @@ class StorageTest : public ::testing::Test {
 
   env::SimFileSystem disk_;
 };
+
+TEST_F(StorageTest, TheInheritedLogEndsWhereItDidAtTheFirstStart) {
+  ASSERT_TRUE(env::create_directories_durably(disk_, "old").ok());
+  EXPECT_EQ(*last_inherited_index(disk_, "old", 41), 41U);
+  EXPECT_EQ(*last_inherited_index(disk_, "old", 90), 41U);
+  ASSERT_TRUE(open().ok());
+  EXPECT_EQ(*last_inherited_index(disk_, "data/member", 90), 0U);
+}
 
 TEST_F(StorageTest, AFirstStartBeginsWithTheInitialMembers) {
   const Result<Storage> made = open();
