@@ -39,7 +39,7 @@ SANITIZER_OPTIONS = {
     "ASAN_OPTIONS": "detect_leaks=1:detect_stack_use_after_return=1:handle_abort=1",
     "LSAN_OPTIONS": "",
     "UBSAN_OPTIONS": "print_stacktrace=1",
-    "TSAN_OPTIONS": "second_deadlock_stack=1",
+    "TSAN_OPTIONS": f"second_deadlock_stack=1:suppressions='{cluster.ROOT}/tests/tsan/suppressions.txt'",
 }
 REPORT = re.compile(r"Sanitizer|runtime error:|CHECK failed")
 # Each must be positive in some process at some time.
