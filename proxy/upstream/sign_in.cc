@@ -28,12 +28,11 @@ void SignIn::ask() {
 }
 
 void SignIn::on_login(Result<std::string>& token, rpc::Executed executed) {
-  // A learner's refusal says nothing about the password, and must not pause logins.
-  if (!token.ok() && token.status().code() == StatusCode::kFailedPrecondition)
-    token = std::string();
   authentication_off_ = token.ok() && token->empty();
   if (!token.ok()) {
-    if (executed == rpc::Executed::kYes) {
+    // A learner's refusal says nothing about the password, and must not pause logins.
+    if (executed == rpc::Executed::kYes &&
+        token.status().code() != StatusCode::kFailedPrecondition) {
       paused_until_ms_ = upstream_.executor().now_ms() + kPauseMs;
     }
     LOG_WARN_LIMITED(upstream_.logger(), "the members do not let the proxy sign in",

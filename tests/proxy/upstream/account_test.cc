@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "etcd/errors.h"
 #include "proxy/upstream/sign_in.h"
 #include "tests/proxy/upstream/one_member.h"
 
@@ -27,6 +28,7 @@ class AccountTest : public ::testing::Test {
                etcdserverpb::AuthenticateResponse& response) {
           ++sign_ins_;
           if (while_signing_in_) while_signing_in_();
+          if (learner_) return etcd::errors::kNotForLearner.status();
           if (!auth_) {
             return Status(StatusCode::kFailedPrecondition,
                           "etcdserver: authentication is not enabled");
@@ -80,6 +82,7 @@ class AccountTest : public ::testing::Test {
   }
 
   bool auth_ = true;
+  bool learner_ = false;
   std::string password_ = "secret";
   std::set<std::string> tokens_;
   int sign_ins_ = 0;
@@ -151,6 +154,30 @@ TEST_F(AccountTest, WithoutAuthenticationThereIsNoToken) {
   tokens_.clear();
   EXPECT_EQ(read(kOwn), "");
   EXPECT_EQ(account_.token(), "");
+}
+
+TEST_F(AccountTest, IsAcceptedWhenAuthenticationIsOff) {
+  auth_ = false;
+  account_.set_token("stale");
+  EXPECT_EQ(read(kOwn), "");
+  EXPECT_EQ(account_.token(), "");
+  EXPECT_TRUE(member_.upstream->check_account());
+}
+
+TEST_F(AccountTest, ALearnersRefusalNeitherAcceptsTheAccountNorPausesLogins) {
+  learner_ = true;
+  EXPECT_EQ(read(kOwn), "etcdserver: user name is empty");
+  EXPECT_FALSE(member_.upstream->check_account());
+  learner_ = false;
+  EXPECT_EQ(read(kOwn), "");
+  EXPECT_TRUE(member_.upstream->check_account());
+}
+
+TEST_F(AccountTest, ALearnersRefusalKeepsTheTokenOfAnotherLoop) {
+  learner_ = true;
+  while_signing_in_ = [this] { account_.set_token("of another loop"); };
+  read(kOwn);
+  EXPECT_EQ(account_.token(), "of another loop");
 }
 
 TEST_F(AccountTest, ACallMayBeGivenUpWhileItWaits) {
