@@ -3,9 +3,9 @@
 #include <sys/utsname.h>
 
 #include <algorithm>
-#include <cctype>
 
 #include "build_version.h"
+#include "common/base/ascii.h"
 
 namespace gatehouse {
 
@@ -24,13 +24,10 @@ std::string_view compiler() {
 std::string system_and_machine() {
   utsname names{};
   if (uname(&names) != 0) return "unknown/unknown";
-  std::string system = names.sysname;
-  std::transform(system.begin(), system.end(), system.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
   std::string machine = names.machine;
   if (machine == "x86_64") machine = "amd64";
   if (machine == "aarch64") machine = "arm64";
-  return system + "/" + machine;
+  return ascii::lower(names.sysname) + "/" + machine;
 }
 
 }  // namespace gatehouse

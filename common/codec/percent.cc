@@ -2,18 +2,12 @@
 
 #include <cstdint>
 
+#include "common/base/ascii.h"
+
 namespace gatehouse::codec {
 namespace {
 
 constexpr bool stands_for_itself(char c) { return c >= 0x20 && c <= 0x7E && c != '%'; }
-
-// -1 when the character is no hex digit.
-constexpr int hex_value(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  return -1;
-}
 
 }  // namespace
 
@@ -39,10 +33,8 @@ std::string percent_decode_message(std::string_view encoded) {
   message.reserve(encoded.size());
   for (size_t i = 0; i < encoded.size(); ++i) {
     if (encoded[i] == '%' && encoded.size() - i > 2) {
-      const int high = hex_value(encoded[i + 1]);
-      const int low = hex_value(encoded[i + 2]);
-      if (high >= 0 && low >= 0) {
-        message += static_cast<char>(high << 4 | low);
+      if (const auto byte = ascii::parse_integer<uint8_t>(encoded.substr(i + 1, 2), 16)) {
+        message += static_cast<char>(*byte);
         i += 2;
         continue;
       }

@@ -11,6 +11,7 @@
 #include <sstream>
 #include <system_error>
 
+#include "common/base/ascii.h"
 #include "common/base/plain_text.h"
 #include "common/base/saved_text.h"
 #include "common/config/option_value.h"
@@ -20,13 +21,6 @@
 namespace gatehouse::config {
 
 namespace {
-
-std::string small_letters(std::string text) {
-  for (char& each : text) {
-    if (each >= 'A' && each <= 'Z') each = static_cast<char>(each - 'A' + 'a');
-  }
-  return text;
-}
 
 constexpr std::string_view kNoBreakSpace = "\xc2\xa0";
 
@@ -122,7 +116,7 @@ class Reader {
         continue;
       }
       // etcd's reader does not mind the case of keys; ours are in small letters.
-      const std::string key = prefix + small_letters(pair.first.Scalar());
+      const std::string key = prefix + ascii::lower(pair.first.Scalar());
       if (seen.insert(key).second) {
         read_entry(pair.first, pair.second, key);
       } else {

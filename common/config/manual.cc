@@ -1,16 +1,11 @@
-#include <cctype>
 
+#include "common/base/ascii.h"
 #include "common/base/roff.h"
 #include "common/config/help.h"
 #include "common/config/option_value.h"
 
 namespace gatehouse::config {
 namespace {
-
-std::string upper(std::string text) {
-  for (char& c : text) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  return text;
-}
 
 void append_section(std::string& out, std::string_view title) {
   out.append(".SH ").append(title).append("\n");
@@ -27,7 +22,7 @@ void append_option(std::string& out, std::string_view dashes, const Option& opti
 }  // namespace
 
 std::string manual_text(const Schema& schema, const Manual& manual) {
-  std::string out = ".TH " + roff_text(upper(manual.name)) +
+  std::string out = ".TH " + roff_text(ascii::upper(manual.name)) +
                     " 8 \"\" Gatehouse \"System Administration\"\n";
   append_section(out, "NAME");
   out += roff_text(manual.name) + " \\- " + roff_text(manual.summary) + "\n";
@@ -45,7 +40,7 @@ std::string manual_text(const Schema& schema, const Manual& manual) {
     }
   }
   if (!schema.items.key.empty()) {
-    append_section(out, upper(schema.items.key));
+    append_section(out, ascii::upper(schema.items.key));
     out += roff_text(before_items(schema)) + "\n";
     for (const Option& option : schema.items.options) append_option(out, "", option);
     out += ".PP\n" + roff_text(after_items(schema)) + "\n";

@@ -1,9 +1,9 @@
 #include "common/config/option_value.h"
 
 #include <algorithm>
-#include <cctype>
 #include <limits>
 
+#include "common/base/ascii.h"
 #include "common/base/check.h"
 #include "common/base/duration.h"
 #include "common/config/values.h"
@@ -16,12 +16,6 @@ template <typename T>
 Status take(const Result<T>& result, Value* value) {
   if (result.ok()) *value = *result;
   return result.status();
-}
-
-bool same_word(std::string_view a, std::string_view b) {
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(), [](unsigned char x, unsigned char y) {
-    return std::tolower(x) == std::tolower(y);
-  });
 }
 
 Status parse_by_type(const Option& option, std::string_view text, Value* value) {
@@ -51,11 +45,11 @@ Status parse_by_type(const Option& option, std::string_view text, Value* value) 
       return Status();
     case Type::kEnum: {
       for (const auto& [word, choice] : option.synonyms) {
-        if (same_word(word, text)) text = choice;
+        if (ascii::equals_ignoring_case(word, text)) text = choice;
       }
-      const auto chosen =
-          std::find_if(option.choices.begin(), option.choices.end(),
-                       [&](const std::string& each) { return same_word(each, text); });
+      const auto chosen = std::find_if(
+          option.choices.begin(), option.choices.end(),
+          [&](const std::string& each) { return ascii::equals_ignoring_case(each, text); });
       if (chosen != option.choices.end()) {
         *value = *chosen;
         return Status();
@@ -125,7 +119,7 @@ std::string environment_name(const Schema& schema, const Option& option) {
   if (!option.environment.empty()) return option.environment;
   std::string name = schema.env_prefix;
   for (const char c : option.name) {
-    name += c == '-' ? '_' : static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+    name += c == '-' ? '_' : ascii::upper(c);
   }
   return name;
 }

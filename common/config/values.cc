@@ -4,6 +4,7 @@
 #include <limits>
 #include <optional>
 
+#include "common/base/ascii.h"
 #include "common/base/trim.h"
 
 namespace gatehouse::config {
@@ -110,12 +111,7 @@ Result<uint64_t> scaled(std::string_view text, uint64_t unit) {
 }  // namespace
 
 Result<bool> parse_bool(std::string_view text) {
-  for (const std::string_view yes : {"1", "t", "T", "TRUE", "true", "True"}) {
-    if (text == yes) return true;
-  }
-  for (const std::string_view no : {"0", "f", "F", "FALSE", "false", "False"}) {
-    if (text == no) return false;
-  }
+  if (const std::optional<bool> value = ascii::parse_bool(text)) return *value;
   return parse_error();
 }
 

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <charconv>
 #include <cstddef>
 #include <cstdlib>
 #include <cstring>
@@ -18,6 +17,8 @@
 #ifdef __SANITIZE_ADDRESS__
 #include <sanitizer/lsan_interface.h>
 #endif
+
+#include "common/base/ascii.h"
 
 namespace gatehouse::env {
 
@@ -56,11 +57,7 @@ Status notify_supervisor(std::string_view state) {
 std::optional<uint64_t> supervisor_number(const char* variable) {
   const char* text = std::getenv(variable);
   if (text == nullptr) return std::nullopt;
-  const char* const end = text + std::strlen(text);
-  uint64_t value = 0;
-  const auto [parsed, error] = std::from_chars(text, end, value);
-  if (error != std::errc() || parsed != end) return std::nullopt;
-  return value;
+  return ascii::parse_integer<uint64_t>(text);
 }
 
 void end_by_signal(int signal) {

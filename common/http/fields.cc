@@ -18,14 +18,6 @@ constexpr std::array<bool, 256> kTokenCharacters = [] {
 
 }  // namespace
 
-bool equals_ignoring_case(std::string_view text, std::string_view lower) {
-  if (text.size() != lower.size()) return false;
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (lower_case(text[i]) != lower[i]) return false;
-  }
-  return true;
-}
-
 bool is_token(std::string_view text) {
   for (const char c : text) {
     if (!kTokenCharacters[static_cast<uint8_t>(c)]) return false;

@@ -5,13 +5,6 @@
 
 namespace gatehouse::http {
 
-inline char lower_case(char c) {
-  return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c;
-}
-
-// `lower` is in lower case.
-bool equals_ignoring_case(std::string_view text, std::string_view lower);
-
 // A field name or a method (RFC 9110 section 5.6.2).
 bool is_token(std::string_view text);
 

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/base/limit.h"
 #include "common/http/fields.h"
 
@@ -205,7 +206,7 @@ int Http1Parser::on_field_complete() {
     fail(400, "malformed header field name");
     return HPE_USER;
   }
-  for (char& c : name_) c = lower_case(c);
+  for (char& c : name_) c = ascii::lower(c);
   const size_t end = value_.find_last_not_of(" \t");
   value_.resize(end == std::string::npos ? 0 : end + 1);
   headers.add(name_, value_);
@@ -258,7 +259,7 @@ int Http1Parser::check_transfer_encoding() {
     }
     if (field.name != "transfer-encoding") continue;
     ++fields;
-    known = known && equals_ignoring_case(field.value, "chunked");
+    known = known && ascii::equals_ignoring_case(field.value, "chunked");
   }
   if (kind_ == Kind::kResponse && !known) return kGoOn;  // llhttp reads it until the end
   if (fields != 1 || minor_version_ == 0) {

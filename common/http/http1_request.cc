@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "common/base/ascii.h"
 #include "common/base/trim.h"
-#include "common/http/fields.h"
 
 namespace gatehouse::http {
 
@@ -14,7 +14,7 @@ void take_target(std::string_view target, RequestHead& head) {
   head.path = target;
   for (const std::string_view scheme :
        {std::string_view("http://"), std::string_view("https://")}) {
-    if (!equals_ignoring_case(target.substr(0, scheme.size()), scheme)) continue;
+    if (!ascii::equals_ignoring_case(target.substr(0, scheme.size()), scheme)) continue;
     const std::string_view rest = target.substr(scheme.size());
     const size_t end = std::min(rest.find_first_of("/?"), rest.size());
     head.authority = rest.substr(0, end);
@@ -27,7 +27,7 @@ void take_target(std::string_view target, RequestHead& head) {
 bool names_option(std::string_view list, std::string_view option) {
   while (!list.empty()) {
     const size_t comma = std::min(list.find(','), list.size());
-    if (equals_ignoring_case(trim(list.substr(0, comma), " \t"), option)) return true;
+    if (ascii::equals_ignoring_case(trim(list.substr(0, comma), " \t"), option)) return true;
     list.remove_prefix(std::min(comma + 1, list.size()));
   }
   return false;
@@ -56,7 +56,7 @@ Http1Parser::Error take_request_head(const Http1Parser& parser, bool tls, Reques
     } else if (field.name == "connection") {
       wishes.upgrade = wishes.upgrade || names_option(field.value, "upgrade");
     } else if (field.name == "expect" && http_1_1) {
-      if (!equals_ignoring_case(field.value, "100-continue")) {
+      if (!ascii::equals_ignoring_case(field.value, "100-continue")) {
         return {417, "only 100-continue can be expected"};
       }
       wishes.continuation = parser.expects_body();

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <span>
 
+#include "common/base/ascii.h"
 #include "common/http/fields.h"
 
 namespace gatehouse::http {
@@ -68,7 +69,7 @@ void Http1Writer::start(std::string_view start_line, const Headers& headers, Tra
       length_given_ = read.ec == std::errc() && read.ptr == end && traits.length;
       if (length_given_) append_field(head_, field.name, field.value);
     } else if (is_connection_specific(field.name) && !traits.tunnel) {
-      if (field.name == "connection" && equals_ignoring_case(field.value, "close")) {
+      if (field.name == "connection" && ascii::equals_ignoring_case(field.value, "close")) {
         asked_to_close_ = true;
       }
     } else {

@@ -4,6 +4,7 @@
 
 #include <charconv>
 
+#include "common/base/ascii.h"
 #include "common/http/fields.h"
 
 namespace gatehouse::http {
@@ -53,7 +54,9 @@ const char* RequestRules::check_field(std::string_view name, std::string_view va
   if (!passes(nghttp2_check_header_name, name)) return "a field name that is none";
   if (!passes(nghttp2_check_header_value_rfc9113, value)) return "a field value that is none";
   if (is_connection_specific(name)) return "a field about an HTTP/1 connection";
-  if (name == "te" && !equals_ignoring_case(value, "trailers")) return "te other than trailers";
+  if (name == "te" && !ascii::equals_ignoring_case(value, "trailers")) {
+    return "te other than trailers";
+  }
   if (in_trailers_) return nullptr;
   if (name == "host") return once(kHost, passes(nghttp2_check_authority, value));
   if (name == "content-length") {

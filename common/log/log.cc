@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 
+#include "common/base/ascii.h"
 #include "common/log/core.h"
 #include "common/log/line.h"
 #include "common/log/nonblocking.h"
@@ -35,9 +35,7 @@ spdlog::level::level_enum spdlog_level(Level level) {
 std::string_view level_name(Level level) { return kLevelNames[static_cast<size_t>(level)]; }
 
 Result<Level> parse_level(std::string_view name) {
-  std::string lower(name);
-  std::transform(lower.begin(), lower.end(), lower.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+  const std::string lower = ascii::lower(name);
   for (size_t i = 0; i < static_cast<size_t>(Level::kOff); ++i) {
     if (lower == kLevelNames[i]) return static_cast<Level>(i);
   }

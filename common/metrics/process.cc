@@ -3,7 +3,6 @@
 #include <prometheus/metric_family.h>
 #include <unistd.h>
 
-#include <charconv>
 #include <filesystem>
 #include <fstream>
 #include <limits>
@@ -11,6 +10,8 @@
 #include <sstream>
 #include <string_view>
 #include <system_error>
+
+#include "common/base/ascii.h"
 
 namespace gatehouse::metrics {
 
@@ -39,12 +40,7 @@ std::vector<std::string_view> words(std::string_view line) {
   }
 }
 
-std::optional<double> number(std::string_view word) {
-  uint64_t value = 0;
-  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), value);
-  if (error != std::errc() || end != word.data() + word.size()) return std::nullopt;
-  return static_cast<double>(value);
-}
+std::optional<double> number(std::string_view word) { return ascii::parse_integer<uint64_t>(word); }
 
 void add(Families& families, const char* name, const char* help, prometheus::MetricType type,
          std::optional<double> value) {

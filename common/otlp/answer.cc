@@ -1,9 +1,9 @@
 #include "common/otlp/answer.h"
 
 #include <algorithm>
-#include <charconv>
 #include <ctime>
 
+#include "common/base/ascii.h"
 #include "common/codec/proto_fields.h"
 
 namespace gatehouse::otlp {
@@ -78,10 +78,7 @@ Verdict again(std::optional<uint64_t> wait_ms, std::string why) {
 
 // RFC 9110 section 10.2.3: seconds, or a date.
 std::optional<uint64_t> retry_after_ms(const std::string& text, int64_t unix_seconds) {
-  int64_t seconds = 0;
-  const char* const end = text.data() + text.size();
-  const auto read = std::from_chars(text.data(), end, seconds);
-  if (!text.empty() && read.ec == std::errc() && read.ptr == end) return in_ms(seconds, 0);
+  if (const auto seconds = ascii::parse_integer<int64_t>(text)) return in_ms(*seconds, 0);
   std::tm date{};
   if (strptime(text.c_str(), "%a, %d %b %Y %H:%M:%S GMT", &date) == nullptr) return std::nullopt;
   return in_ms(std::max<int64_t>(timegm(&date) - unix_seconds, 0), 0);

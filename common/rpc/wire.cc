@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "common/base/ascii.h"
 #include "common/base/trim.h"
 #include "common/codec/base64.h"
 #include "common/codec/percent.h"
@@ -42,10 +43,8 @@ Status add_binary(Metadata& metadata, const http::Headers::Field& field) {
 std::optional<std::string_view> grpc_content_subtype(std::string_view content_type) {
   constexpr std::string_view kBase = "application/grpc";
   if (content_type == kBase) return std::string_view();  // what nearly all send
-  if (content_type.size() < kBase.size()) return std::nullopt;
-  for (size_t i = 0; i < kBase.size(); ++i) {
-    const char c = content_type[i];
-    if ((c >= 'A' && c <= 'Z' ? c + ('a' - 'A') : c) != kBase[i]) return std::nullopt;
+  if (!ascii::equals_ignoring_case(content_type.substr(0, kBase.size()), kBase)) {
+    return std::nullopt;
   }
   content_type.remove_prefix(kBase.size());
   if (content_type.empty() || content_type.front() == ';') return std::string_view();

@@ -6,6 +6,8 @@
 #include <array>
 #include <cstring>
 
+#include "common/base/ascii.h"
+
 namespace gatehouse::tls {
 namespace {
 
@@ -21,13 +23,6 @@ std::string ip_text(std::string_view bytes) {
   return text.data();
 }
 
-char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c; }
-
-bool equal_without_case(std::string_view a, std::string_view b) {
-  return a.size() == b.size() && std::equal(a.begin(), a.end(), b.begin(),
-                                            [](char x, char y) { return lower(x) == lower(y); });
-}
-
 std::string_view without_final_dot(std::string_view name) {
   if (name.ends_with('.')) name.remove_suffix(1);
   return name;
@@ -39,9 +34,9 @@ bool matches_dns(std::string_view pattern, std::string_view host) {
   if (pattern.starts_with("*.") && pattern.size() > 2) {
     const size_t dot = host.find('.');
     return dot != std::string_view::npos && dot > 0 &&
-           equal_without_case(pattern.substr(1), host.substr(dot));
+           ascii::equals_ignoring_case(pattern.substr(1), host.substr(dot));
   }
-  return equal_without_case(pattern, host);
+  return ascii::equals_ignoring_case(pattern, host);
 }
 
 void append_all(std::string& text, const std::vector<std::string>& names, size_t& count) {
@@ -107,7 +102,7 @@ std::string mismatch_text(const PeerCertificate& certificate, std::string_view h
 std::string folded_name(std::string_view name) {
   std::string folded;
   for (const char c : name) {
-    if (c != ' ' && c != 0) folded += lower(c);
+    if (c != ' ' && c != 0) folded += ascii::lower(c);
   }
   return folded;
 }

@@ -8,6 +8,5 @@ namespace gatehouse::tls {
 inline const unsigned char* octets(std::string_view text) {
   return reinterpret_cast<const unsigned char*>(text.data());
 }
-inline unsigned char* writable_octets(char* text) { return reinterpret_cast<unsigned char*>(text); }
 
 }  // namespace gatehouse::tls

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <string_view>
 
+#include "common/base/ascii.h"
 #include "common/base/trim.h"
-#include "common/http/fields.h"
 
 namespace gatehouse::web {
 namespace {
@@ -38,7 +38,7 @@ bool is_own_origin(std::string_view origin, const http::RequestHead& head) {
 bool may_be_forged(const http::RequestHead& head) {
   if (head.method != "POST") return false;
   const std::string_view type = head.headers.get("content-type").value_or("");
-  if (http::equals_ignoring_case(trim(type.substr(0, type.find(';'))), "application/json")) {
+  if (ascii::equals_ignoring_case(trim(type.substr(0, type.find(';'))), "application/json")) {
     return false;
   }
   // Preferred, because a reverse proxy may have rewritten the host.

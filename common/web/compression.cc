@@ -6,11 +6,11 @@
 #include <string>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/base/check.h"
 #include "common/base/client_memory.h"
 #include "common/base/trim.h"
 #include "common/codec/gzip_encoder.h"
-#include "common/http/fields.h"
 #include "common/http/send_buffer.h"
 #include "common/web/parameters.h"
 
@@ -29,7 +29,8 @@ bool should_compress(int status, const http::Headers& headers) {
     return false;
   }
   if (!client_memory::has_room(client_memory::max_bytes() / 2)) return false;
-  const std::optional<int64_t> length = parse_int64(headers.get("content-length").value_or(""));
+  const std::optional<int64_t> length =
+      ascii::parse_integer<int64_t>(headers.get("content-length").value_or(""));
   return !length || *length >= kMinCompressedBytes;
 }
 
@@ -157,7 +158,7 @@ bool accepts_gzip(const http::RequestHead& head) {
     // A weight without such a digit is zero, which means "not acceptable".
     const bool accepted = semicolon == item.size() ||
                           item.find_first_of("123456789", semicolon) != std::string_view::npos;
-    if (http::equals_ignoring_case(coding, "gzip")) return accepted;
+    if (ascii::equals_ignoring_case(coding, "gzip")) return accepted;
     if (coding == "*") wildcard = accepted;
   }
   return wildcard;

@@ -1,8 +1,6 @@
 // Parsers for the values of query parameters and headers. Pure; any thread.
 #pragma once
 
-#include <cstdint>
-#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -10,9 +8,6 @@
 #include "common/http/headers.h"
 
 namespace gatehouse::web {
-
-// The whole text as a decimal integer.
-std::optional<int64_t> parse_int64(std::string_view text);
 
 // A boolean parameter: true for "", "1" and "true", false for "0" and "false", in any case.
 // Otherwise InvalidArgument, which names the parameter.

@@ -1,8 +1,8 @@
 #include "common/websocket/handshake.h"
 
+#include "common/base/ascii.h"
 #include "common/codec/base64.h"
 #include "common/codec/sha1.h"
-#include "common/http/fields.h"
 
 namespace gatehouse::websocket {
 
@@ -16,7 +16,7 @@ constexpr size_t kKeyBytes = 16;
 
 bool asks_for_upgrade(const http::RequestHead& request) {
   const auto upgrade = request.headers.get("upgrade");
-  return upgrade && http::equals_ignoring_case(*upgrade, "websocket");
+  return upgrade && ascii::equals_ignoring_case(*upgrade, "websocket");
 }
 
 Result<http::Headers> accept(const http::RequestHead& request) {

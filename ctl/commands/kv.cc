@@ -6,6 +6,7 @@
 #include <iterator>
 #include <thread>
 
+#include "common/base/ascii.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/client/methods.h"
 #include "ctl/commands/families.h"
@@ -20,11 +21,6 @@ constexpr const char* kOneOfBoth =
     "`--prefix` and `--from-key` cannot be set at the same time, choose one";
 constexpr const char* kOnlyOneWord =
     "too many arguments, only accept one argument when `--prefix` or `--from-key` is set";
-
-std::string upper(std::string text) {
-  for (char& c : text) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  return text;
-}
 
 // --prefix, --from-key or a second word. `end` stays empty for a single key.
 Exit range_of(const FlagValues& flags, const std::vector<std::string>& words, std::string& key,
@@ -43,8 +39,8 @@ Exit range_of(const FlagValues& flags, const std::vector<std::string>& words, st
 }
 
 Exit sort_of(const FlagValues& flags, pb::RangeRequest& request) {
-  const std::string order = upper(flags.text("order"));
-  const std::string target = upper(flags.text("sort-by"));
+  const std::string order = ascii::upper(flags.text("order"));
+  const std::string target = ascii::upper(flags.text("sort-by"));
   if (order == "ASCEND") {
     request.set_sort_order(pb::RangeRequest::ASCEND);
   } else if (order == "DESCEND") {

@@ -1,5 +1,6 @@
 #include "ctl/commands/role.h"
 
+#include "common/base/ascii.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/client/methods.h"
 #include "ctl/commands/families.h"
@@ -65,10 +66,8 @@ Exit permission_range(const Invocation& in, size_t key_word, std::string& key, s
 }
 
 Exit permission_type(const std::string& word, Permission& permission) {
-  std::string name = word;
-  for (char& c : name) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
   Permission::Type type;
-  if (!Permission::Type_Parse(name, &type)) {
+  if (!Permission::Type_Parse(ascii::upper(word), &type)) {
     return bad_arguments("invalid permission type: " + word);
   }
   permission.set_permtype(type);

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <set>
 
+#include "common/base/ascii.h"
 #include "common/base/duration.h"
 #include "common/web/answer.h"
 #include "common/web/parameters.h"
@@ -33,7 +34,8 @@ Status parse_tags(const http::Headers& headers, const std::string& name,
       return invalid_argument(name + ": expected * or an ETag with its quotes, such as \"42\"");
     }
     if (weak && name == "if-match") continue;  // which requires the strong comparison
-    const int64_t revision = web::parse_int64(item.substr(1, item.size() - 2)).value_or(0);
+    const int64_t revision =
+        ascii::parse_integer<int64_t>(item.substr(1, item.size() - 2)).value_or(0);
     if (revision > 0 && entity_tag(revision) == item) tags->revisions.push_back(revision);
   }
   return Status();
@@ -41,7 +43,7 @@ Status parse_tags(const http::Headers& headers, const std::string& name,
 
 // Returns 0 if the text is neither a number nor a duration.
 int64_t parse_ttl_seconds(const std::string& text) {
-  if (const std::optional<int64_t> seconds = web::parse_int64(text)) return *seconds;
+  if (const std::optional<int64_t> seconds = ascii::parse_integer<int64_t>(text)) return *seconds;
   const Result<std::chrono::nanoseconds> duration = parse_duration(text);
   return duration.ok() ? std::chrono::ceil<std::chrono::seconds>(*duration).count() : 0;
 }
@@ -55,7 +57,7 @@ Status parse_key_parameter(const std::string& name, const std::string& value, Ke
   if (name == "key") {
     request.key = value;
   } else if (get && name == "revision") {
-    request.revision = web::parse_int64(value).value_or(-1);
+    request.revision = ascii::parse_integer<int64_t>(value).value_or(-1);
     if (request.revision < 0) return expected("a revision number");
   } else if (get && name == "serializable") {
     const Result<bool> flag = web::parse_flag(name, value);
@@ -65,7 +67,7 @@ Status parse_key_parameter(const std::string& name, const std::string& value, Ke
     request.ttl_s = parse_ttl_seconds(value);
     if (request.ttl_s <= 0) return expected("a positive number of seconds or a duration like 5m");
   } else if (put && name == "lease") {
-    request.lease = web::parse_int64(value).value_or(0);
+    request.lease = ascii::parse_integer<int64_t>(value).value_or(0);
     if (request.lease == 0) return expected("a lease ID in decimal");
   } else {
     return invalid_argument("unknown parameter \"" + name +

@@ -5,12 +5,12 @@
 #include <set>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/base/prefix.h"
 #include "common/codec/base64.h"
 #include "common/codec/json_writer.h"
 #include "common/codec/proto_fields.h"
 #include "common/codec/rapidjson.h"
-#include "common/http/fields.h"
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
 #include "common/web/parameters.h"
@@ -31,7 +31,7 @@ using google::protobuf::FieldDescriptor;
 std::string normalized_name(std::string_view name) {
   std::string result;
   for (const char c : name) {
-    if (c != '_' && c != '-') result += http::lower_case(c);
+    if (c != '_' && c != '-') result += ascii::lower(c);
   }
   return result;
 }

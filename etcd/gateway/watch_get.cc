@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/base/buffers.h"
 #include "common/base/duration.h"
 #include "common/base/prefix.h"
@@ -59,7 +60,7 @@ Result<Asked> read_query(std::string_view query) {
       if (!on.ok()) return on.status();
       *flag->second = *on;
     } else if (name == "start_revision") {
-      const std::optional<int64_t> revision = web::parse_int64(value);
+      const std::optional<int64_t> revision = ascii::parse_integer<int64_t>(value);
       if (!revision) return invalid_argument("start_revision=" + value + ": not a number");
       asked.start_revision = *revision;
     } else if (name == "timeout") {
@@ -107,7 +108,7 @@ int64_t number_after(std::string_view line, std::string_view name) {
   const size_t at = line.find(name);
   if (at == std::string_view::npos) return 0;
   const std::string_view digits = line.substr(at + name.size());
-  return web::parse_int64(digits.substr(0, digits.find('"'))).value_or(0);
+  return ascii::parse_integer<int64_t>(digits.substr(0, digits.find('"'))).value_or(0);
 }
 
 bool is_result(std::string_view line) { return line.starts_with("{\"result\""); }
@@ -296,7 +297,7 @@ std::unique_ptr<http::StreamHandler> start_watch_get(
   Result<Asked> asked = read_query(web::query_of(head));
   const std::string last_id(head.headers.get("last-event-id").value_or(""));
   if (asked.ok() && !last_id.empty()) {
-    const std::optional<int64_t> revision = web::parse_int64(last_id);
+    const std::optional<int64_t> revision = ascii::parse_integer<int64_t>(last_id);
     if (!revision || *revision < 0) {
       asked = invalid_argument("Last-Event-ID: " + last_id + ": not a revision");
     } else {

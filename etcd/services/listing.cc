@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <optional>
 
+#include "common/base/ascii.h"
 #include "common/base/saved_text.h"
 #include "common/base/trim.h"
 #include "common/codec/json_writer.h"
-#include "common/http/fields.h"
 #include "etcd/transcode/json_cursor.h"
 
 namespace gatehouse::etcd {
@@ -14,11 +14,7 @@ namespace {
 
 constexpr char kStatusSuffix[] = "-status";
 
-std::string canonical_name(std::string_view text) {
-  std::string name(trim(text, "."));
-  std::transform(name.begin(), name.end(), name.begin(), http::lower_case);
-  return name;
-}
+std::string canonical_name(std::string_view text) { return ascii::lower(trim(text, ".")); }
 
 bool contains(const std::vector<std::string>& list, const std::string& element) {
   return std::find(list.begin(), list.end(), element) != list.end();

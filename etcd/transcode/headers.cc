@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "common/base/ascii.h"
 #include "common/codec/base64.h"
 
 namespace gatehouse::transcode {
@@ -52,13 +53,6 @@ bool contains(const auto& names, std::string_view name) {
   return std::find(std::begin(names), std::end(names), name) != std::end(names);
 }
 
-char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
-std::string lower_case(std::string_view text) {
-  std::string out(text);
-  std::transform(out.begin(), out.end(), out.begin(), lower);
-  return out;
-}
-
 // gRPC's PROTOCOL-HTTP2: Custom-Metadata names and ASCII-Value.
 bool is_metadata_name(std::string_view name) {
   const auto allowed = [](char c) {
@@ -78,7 +72,7 @@ bool is_reserved(std::string_view name) {
 std::string_view bearer_token(std::string_view authorization) {
   constexpr std::string_view kScheme = "bearer ";
   if (authorization.size() < kScheme.size() ||
-      lower_case(authorization.substr(0, kScheme.size())) != kScheme) {
+      ascii::lower(authorization.substr(0, kScheme.size())) != kScheme) {
     return {};
   }
   authorization.remove_prefix(kScheme.size());
@@ -143,7 +137,7 @@ Result<CallHeaders> call_headers(const Headers& http, std::string_view peer_ip) 
   bool has_token = false;
 
   for (const auto& [http_name, value] : http) {
-    std::string name = lower_case(http_name);
+    std::string name = ascii::lower(http_name);
     if (name == "x-forwarded-for") {
       forwarded_for = joined(std::move(forwarded_for), value);
       continue;
@@ -202,7 +196,7 @@ Result<CallHeaders> call_headers(const Headers& http, std::string_view peer_ip) 
 Headers response_headers(const Headers& metadata) {
   Headers http = {{"grpc-metadata-content-type", "application/grpc"}};
   for (const auto& [name, value] : metadata) {
-    const std::string key = lower_case(name);
+    const std::string key = ascii::lower(name);
     if (!is_metadata_name(key) || is_reserved(key)) continue;
     std::string header = "grpc-metadata-" + key;
     if (key.ends_with(kBinarySuffix)) {

@@ -3,6 +3,7 @@
 #include <array>
 #include <cstdint>
 
+#include "common/base/ascii.h"
 #include "common/base/limit.h"
 #include "common/base/utf8.h"
 #include "etcd/transcode/limits.h"
@@ -23,22 +24,8 @@ constexpr std::array<bool, 256> kPlain = [] {
 // The value of the four hex digits at the front of `text`, or -1.
 int hex4(std::string_view text) {
   if (text.size() < 4) return -1;
-  int value = 0;
-  for (size_t i = 0; i < 4; ++i) {
-    const char c = text[i];
-    int digit;
-    if (is_digit(c)) {
-      digit = c - '0';
-    } else if (c >= 'a' && c <= 'f') {
-      digit = c - 'a' + 10;
-    } else if (c >= 'A' && c <= 'F') {
-      digit = c - 'A' + 10;
-    } else {
-      return -1;
-    }
-    value = value << 4 | digit;
-  }
-  return value;
+  const auto unit = ascii::parse_integer<uint16_t>(text.substr(0, 4), 16);
+  return unit ? *unit : -1;
 }
 
 bool is_high_surrogate(int unit) { return unit >= 0xD800 && unit < 0xDC00; }

@@ -1,20 +1,14 @@
 #include "etcd/v2keys/request.h"
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <utility>
+
+#include "common/base/ascii.h"
 
 namespace gatehouse::v2keys {
 
 namespace {
-
-int hex_digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
 
 // Names and values; of several of one name the first.
 class Form {
@@ -63,24 +57,6 @@ class Form {
   std::optional<Error> error_;
 };
 
-std::optional<uint64_t> number(std::string_view text) {
-  uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (text.empty() || error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
-
-// As Go's strconv.ParseBool.
-std::optional<bool> boolean(std::string_view text) {
-  for (const std::string_view word : {"1", "t", "T", "true", "TRUE", "True"}) {
-    if (text == word) return true;
-  }
-  for (const std::string_view word : {"0", "f", "F", "false", "FALSE", "False"}) {
-    if (text == word) return false;
-  }
-  return std::nullopt;
-}
-
 Error invalid(ErrorCode code, std::string_view name) {
   return {code, "invalid value for \"" + std::string(name) + '"'};
 }
@@ -120,7 +96,7 @@ class Reader {
   void read_number(std::string_view name, uint64_t& into) {
     const std::string* text = form_.find(name);
     if (text == nullptr) return;
-    const std::optional<uint64_t> value = number(*text);
+    const std::optional<uint64_t> value = ascii::parse_integer<uint64_t>(*text);
     if (!value) return fail(invalid(ErrorCode::kIndexNotANumber, name));
     into = *value;
   }
@@ -128,7 +104,7 @@ class Reader {
   void read_flag(std::string_view name, bool& into) {
     const std::string* text = form_.find(name);
     if (text == nullptr) return;
-    const std::optional<bool> value = boolean(*text);
+    const std::optional<bool> value = ascii::parse_bool(*text);
     if (!value) return fail(invalid(ErrorCode::kInvalidField, name));
     into = *value;
   }
@@ -145,14 +121,14 @@ class Reader {
   void read_ttl() {
     const std::string text = form_.text("ttl");
     if (text.empty()) return;
-    request_.ttl_s = number(text);
+    request_.ttl_s = ascii::parse_integer<uint64_t>(text);
     if (!request_.ttl_s) fail(invalid(ErrorCode::kTtlNotANumber, "ttl"));
   }
 
   void read_previous_exists() {
     const std::string* text = form_.find("prevExist");
     if (text == nullptr) return;
-    request_.previous_exists = boolean(*text);
+    request_.previous_exists = ascii::parse_bool(*text);
     if (!request_.previous_exists) {
       fail({ErrorCode::kInvalidField, "invalid value for prevExist"});
     }
@@ -161,7 +137,7 @@ class Reader {
   void read_refresh() {
     const std::string* text = form_.find("refresh");
     if (text == nullptr) return;
-    const std::optional<bool> refresh = boolean(*text);
+    const std::optional<bool> refresh = ascii::parse_bool(*text);
     if (!refresh) return fail({ErrorCode::kInvalidField, "invalid value for refresh"});
     request_.refresh = *refresh;
     if (!*refresh) return;
@@ -188,13 +164,12 @@ std::variant<std::string, Error> unescape(std::string_view text, bool plus_is_sp
     } else if (text[i] != '%') {
       plain += text[i];
     } else {
-      const int high = i + 1 < text.size() ? hex_digit(text[i + 1]) : -1;
-      const int low = i + 2 < text.size() ? hex_digit(text[i + 2]) : -1;
-      if (high < 0 || low < 0) {
+      const auto byte = ascii::parse_integer<uint8_t>(text.substr(i + 1, 2), 16);
+      if (!byte || i + 2 >= text.size()) {
         return Error{ErrorCode::kInvalidForm,
                      "invalid URL escape \"" + std::string(text.substr(i, 3)) + '"'};
       }
-      plain += static_cast<char>(high << 4 | low);
+      plain += static_cast<char>(*byte);
       i += 2;
     }
   }

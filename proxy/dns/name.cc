@@ -1,18 +1,13 @@
 #include "proxy/dns/name.h"
 
-#include <charconv>
 #include <cstdint>
 #include <utility>
 
+#include "common/base/ascii.h"
+
 namespace gatehouse::dns {
 
-std::string fold(std::string_view text) {
-  std::string folded(text);
-  for (char& c : folded) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return folded;
-}
+std::string fold(std::string_view text) { return ascii::lower(text); }
 
 // The length of a label is below any letter: the whole may be folded at once.
 std::string Name::folded() const { return fold(wire_); }
@@ -97,11 +92,9 @@ std::string Name::reversed_address() const {
   for (size_t left = v4 || v6 ? all.size() - 2 : 0; left > 0;) {
     std::string digits(all[--left]);
     if (v6) digits += all[--left];
-    uint8_t byte = 0;
-    const char* const end = digits.data() + digits.size();
-    const auto [at, error] = std::from_chars(digits.data(), end, byte, v4 ? 10 : 16);
-    if (error != std::errc() || at != end) return "";
-    address += static_cast<char>(byte);
+    const auto byte = ascii::parse_integer<uint8_t>(digits, v4 ? 10 : 16);
+    if (!byte) return "";
+    address += static_cast<char>(*byte);
   }
   return address;
 }

@@ -3,9 +3,9 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 
-#include <charconv>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/base/saved_text.h"
 #include "etcd/transcode/json_cursor.h"
 
@@ -41,13 +41,11 @@ class Field {
         cursor_.peek() == '"' ? cursor_.read_string(quoted) : cursor_.read_number(digits);
     if (!read) return false;
     if (digits.empty()) digits = quoted.raw;
-    uint64_t value = 0;
-    const char* const end = digits.data() + digits.size();
-    const auto [at, error] = std::from_chars(digits.data(), end, value);
-    if (error != std::errc() || at != end || value > max) {
+    const auto value = ascii::parse_integer<uint64_t>(digits);
+    if (!value || *value > max) {
       return cursor_.fail(name_ + " is no number from 0 to " + std::to_string(max));
     }
-    if (value != 0) to = static_cast<T>(value);
+    if (*value != 0) to = static_cast<T>(*value);
     return true;
   }
 

@@ -1,10 +1,10 @@
 #include "proxy/local_services/check_options.h"
 
 #include <algorithm>
-#include <charconv>
 #include <initializer_list>
 #include <string_view>
 
+#include "common/base/ascii.h"
 #include "common/base/trim.h"
 #include "common/http/fields.h"
 #include "proxy/dns/name.h"
@@ -27,10 +27,8 @@ Status check_request_path(const config::Value& value) {
 
 // 0 if it is not an HTTP status.
 int parse_http_status(std::string_view text) {
-  int status = 0;
-  const char* const end = text.data() + text.size();
-  const bool whole = std::from_chars(text.data(), end, status).ptr == end;
-  return whole && status >= 200 && status <= 599 ? status : 0;
+  const int status = ascii::parse_integer<int>(text).value_or(0);
+  return status >= 200 && status <= 599 ? status : 0;
 }
 
 class CheckReader {

@@ -1,9 +1,9 @@
 #include "proxy/local_services/template_declaration.h"
 
-#include <charconv>
 #include <filesystem>
 #include <optional>
 
+#include "common/base/ascii.h"
 #include "proxy/dns/name.h"
 #include "proxy/local_services/fields.h"
 
@@ -11,11 +11,9 @@ namespace gatehouse::local_services {
 namespace {
 
 std::optional<uint32_t> parse_mode(const std::string& text) {
-  uint32_t mode = 0;
-  const char* const end = text.data() + text.size();
-  const auto [at, error] = std::from_chars(text.data(), end, mode, 8);
+  const auto mode = ascii::parse_integer<uint32_t>(text, 8);
   // The proxy reads the file to see whether it has the text already.
-  if (error != std::errc() || at != end || mode > 0777 || (mode & 0400) == 0) return std::nullopt;
+  if (!mode || *mode > 0777 || (*mode & 0400) == 0) return std::nullopt;
   return mode;
 }
 

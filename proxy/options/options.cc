@@ -3,11 +3,11 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cctype>
 #include <climits>
 #include <iterator>
 #include <map>
 
+#include "common/base/ascii.h"
 #include "common/base/version.h"
 #include "common/config/mistakes.h"
 #include "common/env/resource_limits.h"
@@ -577,9 +577,7 @@ local_services::Sources service_sources(const Options& options) {
 
 std::string canonical_host(std::string_view host) {
   if (host.ends_with('.')) host.remove_suffix(1);
-  std::string canonical(host);
-  for (char& c : canonical) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return canonical;
+  return ascii::lower(host);
 }
 
 }  // namespace gatehouse::proxy

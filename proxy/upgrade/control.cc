@@ -3,7 +3,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include <charconv>
 #include <cstdio>
 #include <fstream>
 #include <optional>
@@ -11,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "proxy/upgrade/channel.h"
 
 namespace gatehouse::upgrade {
@@ -45,9 +45,8 @@ std::optional<ucred> peer_credentials(int connection) {
 }
 
 std::optional<pid_t> parse_pid(std::string_view text) {
-  pid_t pid = 0;
-  const char* const end = text.data() + text.size();
-  if (std::from_chars(text.data(), end, pid).ptr != end || pid <= 0) return std::nullopt;
+  const auto pid = ascii::parse_integer<pid_t>(text);
+  if (!pid || *pid <= 0) return std::nullopt;
   return pid;
 }
 

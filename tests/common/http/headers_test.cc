@@ -32,9 +32,6 @@ TEST(Headers, Tokens) {
   for (const char* bad : {"", "a b", "a:", "a\n", "\"", "a/b", "\xc3\xa4"}) {
     EXPECT_FALSE(is_token(bad)) << bad;
   }
-  EXPECT_TRUE(equals_ignoring_case("Chunked", "chunked"));
-  EXPECT_FALSE(equals_ignoring_case("chunke", "chunked"));
-  EXPECT_FALSE(equals_ignoring_case("[", "{")) << "only letters have a case";
 }
 
 TEST(ErrorCode, NamesAndStatuses) {
