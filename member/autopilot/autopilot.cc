@@ -348,9 +348,11 @@ void Autopilot::dispatch(const Action& action, Done done) {
   using enum Action::Kind;
   replica::Replica& replica = deps_.replica;
   switch (action.kind) {
-    case kRemove:
-      return replica.change_membership(membership::remove_change(0, action.member),
-                                       std::move(done));
+    case kRemove: {
+      raftpb::ConfChange change = membership::remove_change(0, action.member);
+      change.set_context("replaced");
+      return replica.change_membership(change, std::move(done));
+    }
     case kPromote:
       return replica.change_membership(membership::promote_change(0, action.member),
                                        std::move(done));
