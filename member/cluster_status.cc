@@ -25,11 +25,11 @@ void ClusterStatus::ask(const std::string& token, admin::State::StatusesDone don
   (*question)->done = std::move(done);
   rpc::CallOptions options;
   if (!token.empty()) options.metadata.emplace_back("authorization", token);
-  (*question)->call =
-      rpc::call_unary(own_, "/etcdserverpb.Maintenance/Status", options, "",
-                      [this, question](const rpc::CallResult& result, std::string_view response) {
-                        on_own(question, result, response);
-                      });
+  (*question)->call = rpc::call_unary(
+      own_, "/etcdserverpb.Maintenance/Status", options, etcd::kStatusRequestWithHistory,
+      [this, question](const rpc::CallResult& result, std::string_view response) {
+        on_own(question, result, response);
+      });
 }
 
 void ClusterStatus::on_own(Questions::iterator question, const rpc::CallResult& result,
@@ -39,7 +39,7 @@ void ClusterStatus::on_own(Questions::iterator question, const rpc::CallResult& 
     questions_.erase(question);
     return ended->done(result.status);
   }
-  (*question)->members.push_back({"", json(response)});
+  (*question)->members.push_back({"", json(response), etcd::history_of_status(response)});
   ask_peers_(lifetime_.guard_on(executor_, [this, question](const std::vector<PeerStatus>& peers) {
     on_peers(question, peers);
   }));
@@ -51,6 +51,7 @@ void ClusterStatus::on_peers(Questions::iterator question, const std::vector<Pee
   for (const PeerStatus& peer : peers) {
     ended->members.push_back({schema::id_text(peer.member),
                               peer.response.ok() ? json(*peer.response) : peer.response.status()});
+    if (peer.response.ok()) ended->members.back().history = etcd::history_of_status(*peer.response);
   }
   ended->done(std::move(ended->members));
 }

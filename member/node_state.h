@@ -34,8 +34,11 @@ struct NodeState {
   const gateway::Metrics gateway_metrics{registry, "gatehouse_rest"};
   const std::shared_ptr<usage::MemberUsage> usage = std::make_shared<usage::MemberUsage>();
 
-  StateMachine state{
-      options, disk.files, {metrics, lease_metrics, mvcc_metrics, watch_metrics}, logger};
+  StateMachine state{options,
+                     disk.files,
+                     environment.entropy(),
+                     {metrics, lease_metrics, mvcc_metrics, watch_metrics},
+                     logger};
   TlsContexts tls{};
   // NOLINTNEXTLINE(readability-redundant-member-init): the aggregate's initializer omits it.
   env::BackgroundThreads background{};

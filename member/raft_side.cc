@@ -51,6 +51,10 @@ Status RaftSide::open_replica(size_t lanes) {
                          quota_bytes(options_)};
   peers_ = std::make_unique<Peers>(loop(), options_, deps, node_.tls.dialing.get(), node_.registry,
                                    node_.cluster_metrics, logger_);
+  history_.emplace(loop(),
+                   HistoryAgreement::Deps{options_, *state_.cluster, *state_.store, *peers_, *this,
+                                          node_.disk.files, replication_},
+                   state_.storage.restored, logger_);
   replica::ReplicaOptions options = replica_options(options_);
   options.metrics = node_.replica_metrics;
   auto made = replica::Replica::create(loop(), node_.disk.files, options, state_.storage,
@@ -70,6 +74,7 @@ Status RaftSide::open_replica(size_t lanes) {
 void RaftSide::start() {
   CHECK(replica_ != nullptr);
   thread_->run_on(0, [this] {
+    history_->start(*replica_);
     if (backup_) start_backup();
     if (options_.autopilot) start_autopilot();
     replica_->start();
@@ -140,6 +145,7 @@ void RaftSide::stop() {
       replica_pages_.reset();
       corruption_check_.reset();
       autopilot_.reset();
+      history_->stop();
       peers_->set_replica(nullptr);
       if (replica_) replica_->stop();
       peers_->stop([&] { stopped.set_value(); });
@@ -149,6 +155,7 @@ void RaftSide::stop() {
   node_.background.wait();
   replication_.wait();  // a snapshot that is being put in place is, before the state machine goes
   log_writer_.reset();  // writes what waits
+  if (history_) history_->flush();
 }
 
 void RaftSide::close() {
@@ -156,6 +163,7 @@ void RaftSide::close() {
   operations_.reset();
   if (!thread_) return;
   thread_->run_on(0, [&] {
+    history_.reset();
     peers_.reset();
     replica_.reset();
   });

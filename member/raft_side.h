@@ -17,6 +17,7 @@
 #include "member/node_state.h"
 #include "member/operations.h"
 #include "member/peers/corruption_check.h"
+#include "member/peers/history_agreement.h"
 
 namespace gatehouse::member {
 
@@ -61,16 +62,22 @@ class RaftSide final : private replica::Host, private CorruptionCheck::Host {
   void check_for_corruption();
 
   // replica::Host
-  void on_ready() override { owner_.on_accepted(); }
+  void on_ready() override {
+    history_->on_published();
+    owner_.on_accepted();
+  }
+  std::string announcement() override { return history_->announcement(); }
   void on_fatal(const Status& why) override { owner_.fail(why); }
   std::string lowest_version() override { return peers_->versions().lowest(); }
   void on_leases_expired(size_t count) override { node_.metrics.leases_expired.add(count); }
   void on_members_changed() override { peers_->follow_members(); }
   void on_leader_changed() override;
   void on_entry_applied(const raft::Entry& entry) override {
+    history_->on_entry_applied(entry);
     if (backup_) backup_->on_entry_applied(entry);
   }
   void on_restoring(bool under_way) override {
+    history_->on_snapshot();
     node_.cluster_metrics.snapshot_applying.set(under_way);
     if (!under_way && autopilot_) autopilot_->on_snapshot_installed();
   }
@@ -101,6 +108,7 @@ class RaftSide final : private replica::Host, private CorruptionCheck::Host {
   env::BackgroundThreads replication_{"replication", env::BackgroundThreads::kMaxThreads,
                                       env::BackgroundThreads::Priority::kNormal};
   std::unique_ptr<Peers> peers_;
+  std::optional<HistoryAgreement> history_;
   std::unique_ptr<replica::Replica> replica_;
   std::atomic<replica::Replica*> replica_seen_{nullptr};  // for threads that outlive a start
   std::unique_ptr<wal::LogWriter> log_writer_;

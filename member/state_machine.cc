@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "member/bootstrap/initial_members.h"
+#include "member/bootstrap/open_history.h"
 #include "member/membership/ids.h"
 #include "member/membership/release.h"
 #include "member/options/version.h"
@@ -32,6 +33,10 @@ uint64_t steady_ms() {
   return static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(
                                    std::chrono::steady_clock::now().time_since_epoch())
                                    .count());
+}
+
+membership::HistoryFile history_file(env::FileSystem& files, const Options& options) {
+  return {files, env::join_path(options.data_dir, "member")};
 }
 
 }  // namespace
@@ -117,6 +122,8 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
   membership::align_storage_version(storage.backend->writer(), *cluster->members());
   replica::set_configuration(storage, *cluster->members());
   if (options_.force_new_cluster && !storage.first_start) {
+    // After a crash from here on, the data does not pass for its former history.
+    GATEHOUSE_RETURN_IF_ERROR(history_file(files_, options_).unseal());
     GATEHOUSE_RETURN_IF_ERROR(replica::force_new_cluster(storage, *cluster->members(), logger_));
   }
 
@@ -153,6 +160,7 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
   Result<std::unique_ptr<mvcc::Store>> made = mvcc::Store::open(*storage.backend, rules);
   if (!made.ok()) return made.status();
   store = std::move(*made);
+  GATEHOUSE_RETURN_IF_ERROR(load_history());
   if (options_.gates.initial_corrupt_check) {
     GATEHOUSE_RETURN_IF_ERROR(CorruptionCheck::at_start(
         storage.identity.node_id, [this](int64_t revision) { return store->hash_kv(revision); },
@@ -162,6 +170,22 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
         logger_, options_.autopilot ? cluster->members()->by_id.size() / 2 + 1 : 1));
   }
   feed = std::make_unique<watch::WatchFeed>(store->view()->revision(), &observers_.watches);
+  return Status();
+}
+
+Status StateMachine::load_history() {
+  const raft::Restored& log = storage.restored;
+  HistoryFacts facts;
+  // The first leader has term 2.
+  facts.blank = log.snapshot == nullptr && (log.entries.empty() || log.entries.back().term <= 1);
+  facts.forced = options_.force_new_cluster && !storage.first_start;
+  facts.last_index = (log.snapshot ? log.snapshot->index : 0) + log.entries.size();
+  facts.revision = store->view()->revision();
+  facts.token = membership::hash_token(options_.initial_cluster_token);
+  facts.unix_ms = static_cast<uint64_t>(unix_seconds() * 1000);
+  const auto record = open_history(history_file(files_, options_), facts, entropy_, logger_);
+  GATEHOUSE_RETURN_IF_ERROR(record.status());
+  cluster->set_history_record(*record);
   return Status();
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "common/base/status.h"
+#include "common/env/entropy.h"
 #include "common/env/file_system.h"
 #include "common/log/log.h"
 #include "common/tls/reloading_context.h"
@@ -41,9 +42,13 @@ class StateMachine {
   };
 
   // All that is referred to outlives it.
-  StateMachine(const Options& options, env::FileSystem& files, const Observers& observers,
-               log::Logger logger)
-      : options_(options), files_(files), observers_(observers), logger_(std::move(logger)) {}
+  StateMachine(const Options& options, env::FileSystem& files, env::Entropy& entropy,
+               const Observers& observers, log::Logger logger)
+      : options_(options),
+        files_(files),
+        entropy_(entropy),
+        observers_(observers),
+        logger_(std::move(logger)) {}
 
   // Reads the data directory, or makes it: then other members may be asked, with the TLS of
   // `dialing`, before anything is written. `wake_writer`: mvcc::StoreOptions. Errors name the file,
@@ -71,9 +76,11 @@ class StateMachine {
   void observe(replica::StorageOptions& with);
   void log_version(const std::string& version, bool from_store);
   Status open_web_tokens();
+  Status load_history();
 
   const Options& options_;
   env::FileSystem& files_;
+  env::Entropy& entropy_;
   const Observers observers_;
   const log::Logger logger_;
   std::string logged_version_;

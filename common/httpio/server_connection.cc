@@ -109,6 +109,7 @@ void ServerConnection::on_broken(const Status& why) {
 // ---- serving
 
 void ServerConnection::begin_session(net::Protocol protocol) {
+  if (protocol == net::Protocol::kHttp2 && options_.refuse_http2) return destroy();
   state_ = State::kServing;
   state_deadline_ms_ = kNever;
   if (protocol == net::Protocol::kHttp2) {

@@ -63,6 +63,8 @@ struct ServerConnectionOptions {
   uint64_t drain_idle_ms = 0;
   // If set, the connections are subject to SlowClients and to the maximum of client memory.
   StallTimeout stall_timeout;
+  // Closes HTTP/2 connections before the first frame.
+  bool refuse_http2 = false;
 };
 
 class ServerWorker;

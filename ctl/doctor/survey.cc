@@ -4,11 +4,13 @@
 #include <set>
 #include <thread>
 
+#include "common/base/check.h"
 #include "common/net/address.h"
 #include "ctl/cli/go_text.h"
 #include "ctl/client/http_get.h"
 #include "ctl/client/methods.h"
 #include "ctl/doctor/in_parallel.h"
+#include "etcd/history.h"
 #include "etcd/transcode/json_cursor.h"
 #include "etcd/transcode/transcoder.h"
 #include "etcd/ui/members.h"
@@ -46,7 +48,10 @@ EndpointProbe probe_endpoint(ClientOptions options, const std::string& endpoint)
   options.endpoints = {endpoint};
   options.dial_timeout = std::max(options.dial_timeout, options.command_timeout);  // for the login
   Result<std::unique_ptr<Client>> client = Client::connect(std::move(options));
-  probe.error = client.ok() ? (*client)->call(rpc::kStatus, {}, &probe.status) : client.status();
+  etcdserverpb::StatusRequest request;
+  CHECK(request.ParseFromString(std::string(etcd::kStatusRequestWithHistory)));
+  probe.error =
+      client.ok() ? (*client)->call(rpc::kStatus, request, &probe.status) : client.status();
   if (probe.error.ok()) probe.client = *std::move(client);
   metrics.get();
   return probe;

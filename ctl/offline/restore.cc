@@ -2,8 +2,10 @@
 // that the cluster's members were added, one entry each, at term 1; a snapshot of that comes next.
 #include "ctl/offline/restore.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <optional>
+#include <span>
 
 #include "common/env/disk_file_system.h"
 #include "ctl/cli/invocation.h"
@@ -12,6 +14,7 @@
 #include "ctl/offline/database_file.h"
 #include "member/backend/backend.h"
 #include "member/membership/conf_change.h"
+#include "member/membership/history_file.h"
 #include "member/membership/ids.h"
 #include "member/membership/initial_cluster.h"
 #include "member/membership/peer_urls.h"
@@ -164,12 +167,40 @@ void clear(backend::Backend& database, Bucket bucket) {
   for (const std::string& key : keys) database.writer().remove(bucket, key);
 }
 
+// The members choose the ID when they first run, so that all hosts agree and no two restores do.
+Status write_history(env::FileSystem& files, const Plan& plan, const backend::Reader& rows) {
+  int64_t revision = std::max<int64_t>(plan.changes.revision, 1);
+  const auto note = [&revision](std::string_view key, std::string_view) {
+    if (const auto row = schema::parse_revision_key(key))
+      revision = std::max(revision, row->revision.main);
+    return true;
+  };
+  if (plan.changes.revision == 0) {
+    rows.scan(Bucket::kKey, {}, {}, note);
+    std::string_view compacted;
+    if (rows.get(Bucket::kMeta, schema::kScheduledCompaction, compacted)) note(compacted, {});
+  }
+  membership::HistoryRecord record;
+  record.history = plan.changes.parent.child(etcd::History::Origin::kRestored, revision);
+  record.start_index = plan.last_index();
+  return membership::HistoryFile(files, plan.unfinished()).write(record);
+}
+
+Result<etcd::History> read_snapshot_history(env::FileSystem& files, const std::string& path) {
+  const auto file = files.open(path, env::OpenMode::kRead);
+  GATEHOUSE_RETURN_IF_ERROR(file.status());
+  std::string head(membership::kSnapshotHeadBytes, '\0');
+  GATEHOUSE_RETURN_IF_ERROR((*file)->read_at(0, std::as_writable_bytes(std::span(head))).status());
+  return membership::history_of_snapshot(head);
+}
+
 // The backup's cluster is forgotten, the new one's members are who there is. Its confState stays,
 // as etcdutl leaves it: a member starts from the snapshot's.
 Status rewrite_database(env::FileSystem& files, const Plan& plan) {
   auto opened = backend::Backend::open(files, plan.new_snap() + "/db", {});
   GATEHOUSE_RETURN_IF_ERROR(opened.status());
   backend::Backend& database = **opened;
+  GATEHOUSE_RETURN_IF_ERROR(write_history(files, plan, *database.read()));
   backend::Writer& writer = database.writer();
   clear(database, Bucket::kMembers);
   clear(database, Bucket::kMembersRemoved);
@@ -224,6 +255,9 @@ Status put_in_place(env::FileSystem& files, const Plan& plan) {
   GATEHOUSE_RETURN_IF_ERROR(files.sync_directory(plan.new_snap()));
   GATEHOUSE_RETURN_IF_ERROR(files.create_directories(plan.member()));
   GATEHOUSE_RETURN_IF_ERROR(files.rename(plan.new_snap(), plan.member() + "/snap"));
+  constexpr std::string_view kHistory = membership::HistoryFile::kName;
+  GATEHOUSE_RETURN_IF_ERROR(files.rename(env::join_path(plan.unfinished(), kHistory),
+                                         env::join_path(plan.member(), kHistory)));
   if (!plan.wal_apart) GATEHOUSE_RETURN_IF_ERROR(files.rename(plan.new_wal(), plan.wal_directory));
   GATEHOUSE_RETURN_IF_ERROR(files.sync_directory(plan.member()));
   GATEHOUSE_RETURN_IF_ERROR(files.remove_tree(plan.unfinished()));
@@ -288,6 +322,9 @@ Exit run_snapshot_restore(Invocation& in) {
     env::DiskFileSystem files;
     CTL_RETURN_IF_ERROR(
         copy_database(files, in.words[0], path, !in.flags.boolean("skip-hash-check")));
+    const Result<etcd::History> parent = read_snapshot_history(files, path);
+    CTL_RETURN_IF_ERROR(parent.status());
+    changes.parent = *parent;
     return Exit();
   });
 }

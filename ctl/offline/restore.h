@@ -6,6 +6,7 @@
 #include <string>
 
 #include "ctl/cli/exit.h"
+#include "etcd/history.h"
 
 namespace gatehouse::ctl {
 
@@ -17,6 +18,7 @@ struct RestoreChanges {
   int64_t revision = 0;          // to add it to; 0: that of the last row
   uint64_t cluster_id_mask = 0;  // XORed into the cluster id
   bool clear_alarms = false;
+  etcd::History parent;  // of the restored data
 };
 
 // Writes the database to `path`. It need not sync the file.

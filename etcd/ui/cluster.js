@@ -52,6 +52,7 @@ function take(status) {
 async function askAll() {
   const all = await get("/ui/members");
   showAutopilot(all.autopilot);
+  showHistories(all.members);
   for (const {status, who, error, id, url} of all.members) {
     if (url) memberUrls.set(id, url);
     if (status?.header) take(status);
@@ -118,6 +119,18 @@ async function askMembers() {
   show("alarms", alarms.length ? alarms.map((each) => `${each.alarm} (${nameOf(each.memberID)})`).join(", ") : "none",
        alarms.length ? "bad" : "good");
   showMembers();
+}
+
+function showHistories(all) {
+  const groups = new Map();  // by history ID
+  for (const {status, history} of all.filter((each) => each.history)) {
+    if (!groups.has(history.id)) groups.set(history.id, {description: history.description, names: []});
+    groups.get(history.id).names.push(nameOf(status.header.member_id));
+  }
+  const lines = [...groups.values()].map(({description, names}) => `History${groups.size > 1 ? ` of ${names.join(", ")}` : ""}: ${description}.`);
+  const conflict = groups.size - Number(groups.has("unknown")) > 1;
+  if (conflict) lines.push("These members refuse each other. The log of one without a leader lists the choices.");
+  show("histories", lines.join(" "), conflict ? "bad" : "");
 }
 
 function showAutopilot(autopilot) {

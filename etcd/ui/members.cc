@@ -1,5 +1,7 @@
 #include "etcd/ui/members.h"
 
+#include <chrono>
+
 #include "common/codec/json_writer.h"
 #include "etcd/transcode/envelope.h"
 
@@ -10,8 +12,17 @@ std::string& MemberStatuses::next() {
   return items_;
 }
 
-void MemberStatuses::add(std::string_view status) {
-  next().append("{\"status\":").append(status).append("}");
+void MemberStatuses::add(std::string_view status, const std::optional<etcd::History>& history) {
+  codec::JsonWriter json;
+  json.begin_object().key("status").raw(status);
+  if (history) {
+    const auto now_ms =
+        std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+    json.key("history").begin_object().field("id", etcd::history_id_text(history->id));
+    json.field("description", etcd::describe_history(*history, static_cast<uint64_t>(now_ms)));
+    json.end_object();
+  }
+  next() += json.end_object().take();
 }
 
 void MemberStatuses::add_failure(std::string_view who, std::string_view why) {

@@ -38,7 +38,7 @@ class Statuses final : public http::StreamHandler {
     all.set_autopilot(state_.autopilot_json());
     for (const MemberStatus& member : *members) {
       if (member.json.ok()) {
-        all.add(*member.json);
+        all.add(*member.json, member.history);
       } else {
         all.add_failure(member.id, member.json.status().message());
       }

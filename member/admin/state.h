@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "common/base/result.h"
 #include "common/base/status.h"
 #include "common/base/unique_function.h"
+#include "etcd/history.h"
 
 namespace gatehouse::admin {
 
@@ -26,6 +28,8 @@ struct Versions {
 struct MemberStatus {
   std::string id;            // in hexadecimal; may be empty where there is a status, which has it
   Result<std::string> json;  // a StatusResponse, or why there is none
+  // NOLINTNEXTLINE(readability-redundant-member-init): initializers of the aggregate omit it.
+  std::optional<etcd::History> history = {};
 };
 
 class State {

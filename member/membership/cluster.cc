@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "etcd/errors.h"
+#include "member/membership/history_record.h"
 #include "member/membership/version.h"
 #include "member/schema/meta.h"
 
@@ -78,7 +79,8 @@ Cluster::Cluster(uint64_t local_id, uint64_t cluster_id, size_t max_learners)
     : local_id_(local_id),
       cluster_id_(cluster_id),
       max_learners_(max_learners),
-      members_(std::make_shared<const Members>()) {}
+      members_(std::make_shared<const Members>()),
+      history_(std::make_shared<const HistoryRecord>()) {}
 
 std::shared_ptr<const Members> Cluster::members() const {
   const MutexLock lock(mutex_);
@@ -100,6 +102,23 @@ bool Cluster::all_current() const {
   const auto all = members();
   return std::all_of(all->by_id.begin(), all->by_id.end(),
                      [this](const auto& entry) { return is_current(entry.first); });
+}
+
+etcd::History Cluster::history() const { return history_record()->history; }
+
+std::shared_ptr<const HistoryRecord> Cluster::history_record() const {
+  const MutexLock lock(mutex_);
+  return history_;
+}
+
+void Cluster::set_history_record(const HistoryRecord& record) {
+  auto next = std::make_shared<const HistoryRecord>(record);
+  const MutexLock lock(mutex_);
+  history_.swap(next);
+}
+
+std::string Cluster::history_claim(uint64_t recipient) const {
+  return claim_text(make_claim(*history_record(), local_id_, recipient));
 }
 
 void Cluster::publish(Members members) {

@@ -20,6 +20,7 @@
 
 #include "common/base/mutex.h"
 #include "common/base/result.h"
+#include "etcd/history.h"
 #include "member/backend/backend.h"
 #include "member/membership/conf_change.h"
 #include "member/membership/members.h"
@@ -28,6 +29,8 @@
 namespace gatehouse::membership {
 
 inline constexpr size_t kDefaultMaxLearners = 1;
+
+struct HistoryRecord;
 
 class Cluster {
  public:
@@ -45,6 +48,13 @@ class Cluster {
   void note_current(uint64_t id, bool current);
   bool is_current(uint64_t id) const;
   bool all_current() const;
+
+  // Unknown until the members have agreed on it; its ID never changes after that. Any thread.
+  etcd::History history() const;
+  std::shared_ptr<const HistoryRecord> history_record() const;  // never null
+  void set_history_record(const HistoryRecord& record);
+  // The text of the HistoryClaim for a request or stream to that member.
+  std::string history_claim(uint64_t recipient) const;
 
   // --- Writer.
 
@@ -104,6 +114,7 @@ class Cluster {
   std::function<void(const Members&)> told_members_;
   mutable Mutex mutex_;
   std::shared_ptr<const Members> members_ GUARDED_BY(mutex_);
+  std::shared_ptr<const HistoryRecord> history_ GUARDED_BY(mutex_);
   std::set<uint64_t> current_ GUARDED_BY(mutex_);
 };
 

@@ -68,7 +68,7 @@ void LeaderCalls::attempt(Call& call) {
   transport::FetchOptions options;
   // A leader that hangs is soon not the leader any more.
   options.timeout_ms = std::min(call.deadline_ms - now, kAttemptMs);
-  call.question.to = {cluster_.id(), leader};
+  call.question.to = {cluster_.id(), leader, cluster_.history_claim(leader)};
   ++attempts_;
   call.fetch = transport::fetch(executor_, dialer_, member->peer_urls, call.question, options,
                                 [this, &call](Result<transport::Fetched> fetched) {

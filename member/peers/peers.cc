@@ -234,6 +234,29 @@ std::string Peers::version_json() {
          (storage.empty() ? "unknown" : storage) + "\"}";
 }
 
+bool Peers::refuses_history(std::string_view claim) {
+  const std::optional<membership::HistoryClaim> theirs = membership::parse_claim(claim);
+  if (!theirs) return false;
+  const membership::HistoryClaim own = membership::make_claim(
+      *deps_.cluster.history_record(), deps_.cluster.local_id(), theirs->sender);
+  // etcd may have forced a new cluster on this data. Its former peers would exit if they heard that
+  // they were removed.
+  const bool doubtful_removal = own.id == 0 && theirs->id != 0 && is_removed(theirs->sender);
+  const bool refused = doubtful_removal || membership::in_conflict(own, *theirs);
+  refused_history_ = refused_history_ || refused;
+  return refused;
+}
+
+membership::HistoryReport Peers::history_report() const {
+  const std::string all(1, '\0');
+  const auto view = deps_.store.view();
+  return {*deps_.cluster.history_record(), deps_.cluster.local_id(),
+          replica_ != nullptr ? replica_->progress().applied.load() : 0, view->revision(),
+          view->count(all, all, 0)};
+}
+
+Answer Peers::history() { return protobuf(membership::encode_report(history_report())); }
+
 std::string Peers::status() {
   if (replica_ == nullptr) return {};
   const replica::Progress& progress = replica_->progress();
@@ -242,9 +265,10 @@ std::string Peers::status() {
   response.mutable_header()->set_member_id(deps_.cluster.local_id());
   response.mutable_header()->set_revision(deps_.store.view()->revision());
   response.mutable_header()->set_raft_term(progress.term);
-  return response.SerializeAsString() +
-         replica::status_fields({progress, deps_.backend, deps_.cluster, deps_.alarms,
-                                 deps_.quota_bytes, kEtcdVersion, loop_.now_ms()});
+  std::string bytes = response.SerializeAsString();
+  etcd::append_status_history(bytes, deps_.cluster.history());
+  return bytes + replica::status_fields({progress, deps_.backend, deps_.cluster, deps_.alarms,
+                                         deps_.quota_bytes, kEtcdVersion, loop_.now_ms()});
 }
 
 void Peers::promote(std::string member_id, std::string, Reply reply) {

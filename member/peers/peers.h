@@ -7,6 +7,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "common/env/background_pool.h"
@@ -20,6 +21,7 @@
 #include "etcd/transcode/transcoder.h"
 #include "member/lease/lessor.h"
 #include "member/membership/cluster.h"
+#include "member/membership/history_record.h"
 #include "member/mvcc/store.h"
 #include "member/options/options.h"
 #include "member/peers/certificate_names.h"
@@ -95,6 +97,11 @@ class Peers final : public replica::PeerSender,
     traffic_ ? traffic_->collect(request, std::move(done)) : done({});
   }
 
+  membership::HistoryReport history_report() const;
+  void on_history_changed() { transport_->recheck_histories(); }
+  // Whether a peer was refused for its history since the last call.
+  bool take_history_refusal() { return std::exchange(refused_history_, false); }
+
   net::Dialer& dialer() { return dialer_; }
   std::string members_json() override;
 
@@ -120,6 +127,10 @@ class Peers final : public replica::PeerSender,
   void note_current(raft::NodeId id, bool current) override {
     deps_.cluster.note_current(id, current);
   }
+  std::string history_claim(raft::NodeId to) const override {
+    return deps_.cluster.history_claim(to);
+  }
+  bool refuses_history(std::string_view claim) override;
   bool is_removed(raft::NodeId id) const override {
     return deps_.cluster.members()->removed.contains(id);
   }
@@ -133,6 +144,7 @@ class Peers final : public replica::PeerSender,
   void autopilot(const std::string& request, Reply reply) override;
   std::string version_json() override;
   std::string status() override;
+  Answer history() override;
   void promote(std::string member_id, std::string token, Reply reply) override;
   void hash_kv(std::string request_json, Reply reply) override;
   void traffic(const std::string& request, Reply reply) override {
@@ -169,6 +181,7 @@ class Peers final : public replica::PeerSender,
   std::optional<usage::ClusterTraffic> traffic_;
   std::unique_ptr<PeerHashes> hashes_;
   std::unique_ptr<PeerStatuses> statuses_;
+  bool refused_history_ = false;
   const bool autopilot_enabled_;
   AutopilotHandler autopilot_;
 };

@@ -43,9 +43,11 @@ void PeerStatuses::ask(Done done) {
                             .body = "{}"},
                            kSoon};
   };
+  std::vector<FanOut::Target> targets = transport::other_members(cluster_);
+  // The page also shows members of another history.
+  for (FanOut::Target& target : targets) target.addressee.history_claim.clear();
   fan_out_.ask(
-      transport::other_members(cluster_), {.path = "/members/status", .answers = {kNotFound}},
-      kSoon,
+      std::move(targets), {.path = "/members/status", .answers = {kNotFound}}, kSoon,
       [this, done = std::move(done)](const std::vector<FanOut::Answer>& answers) {
         std::vector<PeerStatus> statuses;
         statuses.reserve(answers.size());

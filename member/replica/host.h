@@ -28,6 +28,8 @@ class Host {
   virtual void on_entry_applied(const raft::Entry& /*entry*/) {}
   // A snapshot from the leader is being put in place, or is not any more.
   virtual void on_restoring(bool /*under_way*/) {}
+  // Encoded fields to append to the request by which this member publishes itself.
+  virtual std::string announcement() { return {}; }
   // Random bits.
   virtual uint64_t entropy() = 0;
   // The wall clock, of which the ids of requests are made.

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/base/check.h"
 #include "common/base/utf8.h"
 #include "member/membership/release.h"
 #include "member/schema/member_json.h"
@@ -44,6 +45,7 @@ void MemberDuties::publish() {
   for (const std::string& url : options_.client_urls) {
     message.mutable_member_attributes()->add_client_urls(replace_invalid_utf8(url));
   }
+  CHECK(message.MergeFromString(host_.announcement()));  // kept as unknown fields
   publishing_ =
       propose(apply::Kind::kClusterMemberAttrSet, message, [this](const apply::Outcome& outcome) {
         publishing_ = 0;

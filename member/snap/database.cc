@@ -84,6 +84,7 @@ Status DatabaseReceiver::finish(uint64_t index) {
 Result<std::vector<std::string>> remove_unfinished(env::FileSystem& files,
                                                    const std::string& directory) {
   return remove_those(files, directory, [](std::string_view name) {
+    if (name.starts_with("tmp-history-")) return false;  // see membership::HistoryFile
     return name.starts_with("tmp") || name.starts_with("db.tmp");
   });
 }

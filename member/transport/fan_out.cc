@@ -65,7 +65,8 @@ std::vector<FanOut::Target> other_members(const membership::Cluster& cluster) {
   std::vector<FanOut::Target> targets;
   const auto members = cluster.members();
   for (const auto& [id, member] : members->by_id) {
-    if (id != cluster.local_id()) targets.push_back({member.peer_urls, {cluster.id(), id}});
+    if (id == cluster.local_id()) continue;
+    targets.push_back({member.peer_urls, {cluster.id(), id, cluster.history_claim(id)}});
   }
   return targets;
 }

@@ -49,6 +49,7 @@ class Asking final : private Exchange::User {
     const Addressee& to = question_.to;
     if (to.cluster_id != 0) head.headers.add("x-etcd-cluster-id", to_hex(to.cluster_id));
     if (to.member_id != 0) head.headers.add("x-raft-to", to_hex(to.member_id));
+    if (!to.history_claim.empty()) head.headers.add(kHistoryHeader, to.history_claim);
     if (!question_.authorization.empty())
       head.headers.add("authorization", question_.authorization);
     exchange_.start(fetched_.url, std::move(head), question_.body);

@@ -21,6 +21,8 @@ namespace gatehouse::transport {
 struct Addressee {
   uint64_t cluster_id = 0;
   uint64_t member_id = 0;
+  // NOLINTNEXTLINE(readability-redundant-member-init): initializers of the aggregate omit it.
+  std::string history_claim = {};  // the sender's, which a member of another history refuses
 };
 
 struct Question {

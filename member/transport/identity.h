@@ -13,6 +13,9 @@
 
 namespace gatehouse::transport {
 
+// Carries Handler::history_claim().
+inline constexpr std::string_view kHistoryHeader = "x-gatehouse-history";
+
 struct Identity {
   raft::NodeId id = raft::kNoNode;
   uint64_t cluster_id = 0;

@@ -79,6 +79,7 @@ http::RequestHead Link::request(std::string_view method, std::string path) const
   head.method = method;
   head.path = std::move(path);
   head.headers = shared_.request_headers;
+  shared_.add_history_claim(head.headers, id());
   return head;
 }
 

@@ -51,6 +51,7 @@ class PeerPort final : public http::RequestHandler {
     if (path == "/leases" || path == "/leases/internal") return lease(stream, path);
     if (path == "/downgrade/enabled") return downgrade(stream);
     if (path == "/version") return version(stream);
+    if (path == kHistoryPath) return history(stream);
     if (path == kAutopilotPath) return autopilot(stream);
     return refused(stream, 404, "404 page not found", "");
   }
@@ -78,7 +79,7 @@ class PeerPort final : public http::RequestHandler {
   Handler incompatible(http::ServerStream& stream) {
     const http::Headers& headers = stream.request().headers;
     const char* why = incompatibility(headers, shared_.self());
-    if (why == nullptr) return nullptr;
+    if (why == nullptr) return other_history(stream);
     LOG_WARN_LIMITED(shared_.logger, "refused a request of a peer", {"reason", why},
                      {"remote-addr", stream.peer().address},
                      {"remote-peer-id", headers.get("x-server-from").value_or("")},
@@ -98,7 +99,19 @@ class PeerPort final : public http::RequestHandler {
     if (!to.empty() && to != to_hex(shared_.self().id)) {
       return refused(stream, 412, "to field mismatch");
     }
-    return nullptr;
+    return other_history(stream);
+  }
+
+  Handler other_history(http::ServerStream& stream) {
+    const std::string_view claim = stream.request().headers.get(kHistoryHeader).value_or("");
+    if (!shared_.handler.refuses_history(claim)) return nullptr;
+    return refused(stream, 412, "history mismatch");
+  }
+
+  Handler history(http::ServerStream& stream) {
+    if (Handler done = wrong_method(stream, "GET")) return done;
+    answer(stream, hooks_.history(), cluster_id_);
+    return nothing_more();
   }
 
   void remember_sender(http::ServerStream& stream) {

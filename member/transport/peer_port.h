@@ -22,6 +22,7 @@
 namespace gatehouse::transport {
 
 inline constexpr std::string_view kAutopilotPath = "/autopilot";
+inline constexpr std::string_view kHistoryPath = "/history";
 
 class PeerPortHooks {
  public:
@@ -41,6 +42,8 @@ class PeerPortHooks {
   virtual std::string members_json() = 0;  // the array
   virtual std::string version_json() = 0;  // the object
   virtual std::string status() { return {}; }  // an etcdserverpb.StatusResponse
+  // An encoded membership::HistoryReport.
+  virtual Answer history() { return {.status = 404}; }
   // Protobuf in and out: a TopRequest; this member's Traffic.
   virtual void traffic(const std::string& /*request*/, Reply reply) { reply({.status = 404}); }
   // The text after /members/promote/, a decimal id, as it came, and the Authorization field.

@@ -33,10 +33,12 @@ struct Shared {
   std::map<raft::NodeId, std::unique_ptr<Remote>> remotes;
   size_t snapshots_sending = 0;
   size_t snapshots_receiving = 0;
+  uint64_t history_epoch = 0;  // counts Transport::recheck_histories()
   bool stopped = false;
 
   const Identity& self() const { return options.self; }
   Peer* peer(raft::NodeId id) const;
+  void add_history_claim(http::Headers& headers, raft::NodeId to) const;
   void add_remote(raft::NodeId id, std::vector<std::string> urls);
 
   enum class Verdict : uint8_t { kTaken, kSenderRemoved, kNotForUs, kMalformed, kStopping };

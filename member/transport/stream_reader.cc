@@ -71,9 +71,19 @@ void StreamReader::on_head(int status, const http::Headers& headers) {
     lost(unavailable("the peer's version has no such stream"));
     return;
   }
+  history_claim_ = headers.get(kHistoryHeader).value_or("");
+  if (!check_history()) return;
   state_ = State::kReading;
   link_.shared().handler.note_current(link_.id(), headers.get("x-gatehouse-level").has_value());
   link_.reached(stream_name(kind_));
+}
+
+bool StreamReader::check_history() {
+  history_epoch_ = link_.shared().history_epoch;
+  if (!link_.shared().handler.refuses_history(history_claim_)) return true;
+  exchange_.stop();
+  lost(unavailable("the peer's data is from another history"));
+  return false;
 }
 
 void StreamReader::on_body(std::string_view bytes) {
@@ -84,6 +94,7 @@ void StreamReader::on_body(std::string_view bytes) {
     return;
   }
   if (state_ != State::kReading) return;
+  if (history_epoch_ != link_.shared().history_epoch && !check_history()) return;
   link_.metrics().received_bytes.add(bytes.size());
   const Status status =
       std::visit([&](auto& decoder) { return decoder.feed(bytes, *this); }, decoder_);

@@ -38,6 +38,8 @@ class StreamReader final : private Exchange::User, private MessageSink {
   bool on_frame(raft::Message message) override;
 
   void open();
+  // Closes the stream and returns false if the peer's history is refused.
+  bool check_history();
   void lost(const Status& why);
 
   Link& link_;
@@ -50,6 +52,9 @@ class StreamReader final : private Exchange::User, private MessageSink {
   uint64_t attempt_ms_ = 0;   // when it began
   int refused_with_ = 0;      // kRefused: the status,
   std::string refusal_text_;  // and the start of the body
+
+  std::string history_claim_;   // kReading: the peer's
+  uint64_t history_epoch_ = 0;  // at which it was checked
 };
 
 }  // namespace gatehouse::transport

@@ -52,9 +52,11 @@ std::unique_ptr<http::StreamHandler> StreamWriter::attach(http::ServerStream& st
   drained_ms_ = link_.shared().executor.now_ms();
   auto attached = std::make_unique<Attached>(*this, stream);
   attached_ = attached.get();
-  stream.send_head(200, {{"x-etcd-cluster-id", to_hex(link_.shared().self().cluster_id)},
-                         {"x-server-version", link_.shared().self().server_version},
-                         {"x-gatehouse-level", "1"}});
+  http::Headers headers{{"x-etcd-cluster-id", to_hex(link_.shared().self().cluster_id)},
+                        {"x-server-version", link_.shared().self().server_version},
+                        {"x-gatehouse-level", "1"}};
+  link_.shared().add_history_claim(headers, link_.id());
+  stream.send_head(200, headers);
   heartbeat_.arm(link_.shared().options.io_timeout_ms / kHeartbeatsPerTimeout);
   link_.reached(stream_name(kind_));
   return attached;

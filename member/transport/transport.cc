@@ -29,6 +29,11 @@ Peer* Shared::peer(raft::NodeId id) const {
   return found == peers.end() ? nullptr : found->second.get();
 }
 
+void Shared::add_history_claim(http::Headers& headers, raft::NodeId to) const {
+  const std::string claim = handler.history_claim(to);
+  if (!claim.empty()) headers.add(kHistoryHeader, claim);
+}
+
 void Shared::add_remote(raft::NodeId id, std::vector<std::string> urls) {
   if (stopped || id == self().id || peers.count(id) != 0 || remotes.count(id) != 0) return;
   if (handler.is_removed(id)) return;
@@ -153,6 +158,8 @@ void Transport::update_peer(raft::NodeId id, std::vector<std::string> urls) {
   LOG_INFO(shared_->logger, "updated peer", {"peer-id", to_hex(id)}, {"peer-urls", urls});
   peer->link().set_urls(std::move(urls));
 }
+
+void Transport::recheck_histories() { ++shared_->history_epoch; }
 
 bool Transport::has_peer(raft::NodeId id) const { return shared_->peer(id) != nullptr; }
 

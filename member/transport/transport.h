@@ -56,6 +56,10 @@ class Handler {
   virtual void report_gone(raft::NodeId) {}
   // A stream from this peer has opened. `current`: it runs neither etcd nor Gatehouse 0.1.
   virtual void note_current(raft::NodeId /*id*/, bool /*current*/) {}
+  // What this member tells that peer about the history of its data; "" for nothing.
+  virtual std::string history_claim(raft::NodeId /*to*/) const { return {}; }
+  // Whether to refuse all traffic of a peer with this claim, which is "" if it makes none.
+  virtual bool refuses_history(std::string_view /*claim*/) { return false; }
   // A member that was part of this cluster and is not any more.
   virtual bool is_removed(raft::NodeId id) const = 0;
   // A peer says that this member was removed: etcd stops the whole member then. May come more than
@@ -119,6 +123,9 @@ class Transport {
   // Drops what waits for it. Unknown ids: nothing happens.
   void remove_peer(raft::NodeId id);
   void update_peer(raft::NodeId id, std::vector<std::string> urls);
+
+  // Open streams ask Handler::refuses_history() again before their next message.
+  void recheck_histories();
 
   bool has_peer(raft::NodeId id) const;
   // What is on its way to a peer, and how.

@@ -147,10 +147,10 @@ class Membership(Case):
         last.argv.remove("--force-new-cluster")
         last.start()
         self.ctl(last, "put", "alone", "1")
-        # The others' data is of no use any more, but they may be replaced.
+        # The others' data is from the former history: they wait, and may be replaced.
         members[1].spawn()
-        self.assertEqual(members[1].process.wait(support.CALL_TIMEOUT_S), 0)
-        self.assertIn("permanently removed", members[1].log())
+        support.wait_for(lambda: "data is from another history" in members[1].log(), "the conflict to be reported")
+        members[1].kill()
         self.refused(last, "member not found", "member", "remove", others[0])
         members.add("m3", through=last).start()
         members.assert_same()

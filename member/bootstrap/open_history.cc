@@ -1,0 +1,72 @@
+#include "member/bootstrap/open_history.h"
+
+#include <optional>
+
+namespace gatehouse::member {
+namespace {
+
+using membership::HistoryRecord;
+
+HistoryRecord current_record(HistoryRecord record, uint64_t seal, const HistoryFacts& facts) {
+  using Origin = etcd::History::Origin;
+  // A member that joined may have received only the entries that founders begin with.
+  if (facts.blank && !(record.blank && record.directory == seal)) {
+    record = {};
+    record.blank = true;
+    if (facts.last_index > 0) record.history.origin = Origin::kFounded;
+  }
+  if (seal != 0 && seal != record.directory) {
+    if (record.directory != 0) record = {};  // it was left behind by other data
+    record.directory = seal;
+  }
+  const bool just_restored = record.directory == 0 && record.start_index == facts.last_index;
+  if (facts.forced) {
+    record.history = record.history.child(Origin::kForced, facts.revision);
+    record.start_index = facts.last_index;
+    record.blank = false;
+  } else if (seal == 0 && !facts.blank && !just_restored) {
+    // Another program has run on the data, and may have forced a new cluster. If it has not, the
+    // peers will confirm the former history.
+    if (record.history.known())
+      record.history = record.history.child(Origin::kAdopted, facts.revision);
+    record.history.origin = Origin::kAdopted;
+    record.blank = false;
+  }
+  if (facts.token != 0) record.token = facts.token;
+  return record;
+}
+
+}  // namespace
+
+Result<HistoryRecord> open_history(const membership::HistoryFile& file, const HistoryFacts& facts,
+                                   env::Entropy& entropy, const log::Logger& logger) {
+  Result<std::optional<HistoryRecord>> stored = file.read();
+  if (stored.status().code() == StatusCode::kDataLoss) {
+    LOG_WARN(logger, "the history is unknown until the other members confirm it",
+             {"error", stored.status().message()});
+    stored = std::optional<HistoryRecord>();
+  }
+  GATEHOUSE_RETURN_IF_ERROR(stored.status());
+  const Result<uint64_t> seal = file.read_seal();
+  GATEHOUSE_RETURN_IF_ERROR(seal.status());
+
+  const HistoryRecord before = stored->value_or(HistoryRecord());
+  HistoryRecord record = current_record(before, *seal, facts);
+  if (record.directory == 0) record.directory = entropy.next() | 1;
+  if (facts.forced) {
+    record.history.id = entropy.next() | 1;
+    record.history.start_unix_ms = facts.unix_ms;
+  }
+  // A crash between the two steps must neither seal an outdated record, nor make a fresh restore
+  // look as if another program had run on it.
+  const bool seal_first = before.history == record.history;
+  Status status;
+  if (*seal == 0 && seal_first) status = file.seal(record.directory);
+  if (status.ok() && record != before) status = file.write(record);
+  if (status.ok() && *seal == 0 && !seal_first) status = file.seal(record.directory);
+  if (status.code() != StatusCode::kResourceExhausted) GATEHOUSE_RETURN_IF_ERROR(status);
+  if (!status.ok()) LOG_WARN(logger, "failed to save the history", {"error", status.message()});
+  return record;
+}
+
+}  // namespace gatehouse::member

@@ -1,0 +1,29 @@
+// Decides at startup what a data directory's history record says about its data.
+#pragma once
+
+#include <cstdint>
+
+#include "common/base/result.h"
+#include "common/env/entropy.h"
+#include "common/log/log.h"
+#include "member/membership/history_file.h"
+
+namespace gatehouse::member {
+
+// Of the opened storage.
+struct HistoryFacts {
+  bool blank = false;   // no leader has ever written to the log
+  bool forced = false;  // by this start, which has removed the seal before
+  uint64_t last_index = 0;
+  int64_t revision = 0;
+  uint64_t token = 0;  // membership::hash_token()
+  uint64_t unix_ms = 0;
+};
+
+// Returns the record, written and sealed. A full disk is only logged, so that the member can still
+// start. Blocks.
+Result<membership::HistoryRecord> open_history(const membership::HistoryFile& file,
+                                               const HistoryFacts& facts, env::Entropy& entropy,
+                                               const log::Logger& logger);
+
+}  // namespace gatehouse::member
