@@ -37,7 +37,7 @@ TEST(Crc32c, ChainedInAnyCutAndByBothWays) {
   RandomBytes random;
   SCOPED_TRACE(random.note());
   for (int i = 0; i < 500; ++i) {
-    const std::string bytes = random.bytes(300);
+    const std::string bytes = random.bytes(i % 2 == 0 ? 300 : 9000);
     const uint32_t start = static_cast<uint32_t>(random.number());
     const size_t cut = random.number() % (bytes.size() + 1);
     const std::string_view all = bytes;
