@@ -16,7 +16,7 @@ gatehouse_library(ctl
           commands/table_key_value.cc commands/table_utility.cc commands/txn.cc commands/txn_language.cc commands/user.cc
           commands/utility.cc commands/watch.cc commands/watch_language.cc offline/check_data.cc offline/data_directory.cc
           offline/database_file.cc offline/import_v2.cc offline/migrate.cc offline/migrate_check.cc
-          offline/migrate_directory.cc offline/restore.cc offline/snapshot_file.cc offline/v2_tree.cc
+          offline/migrate_directory.cc offline/restore.cc offline/salvage.cc offline/snapshot_file.cc offline/v2_tree.cc
           commands/diagnostics.cc commands/usage.cc doctor/certificates.cc doctor/consistency.cc doctor/diagnosis.cc
           doctor/doctor.cc doctor/metrics_page.cc doctor/survey.cc
   DEPS common_base common_tls etcd_usage_report proto_etcd

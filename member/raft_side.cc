@@ -79,6 +79,7 @@ void RaftSide::start() {
     if (options_.autopilot) start_autopilot();
     replica_->start();
     check_for_corruption();
+    monitor_integrity();
     replica_pages_ = std::make_unique<ReplicaPages>(node_.pages, loop(), *replica_, *peers_);
   });
 }
@@ -109,6 +110,15 @@ void RaftSide::check_for_corruption() {
   }
   corruption_check_ = std::make_unique<CorruptionCheck>(
       loop(), node_.background, options, static_cast<CorruptionCheck::Host&>(*this), logger_);
+}
+
+void RaftSide::monitor_integrity() {
+  integrity_.emplace(
+      loop(),
+      integrity::Monitor::Deps{*replica_, state_.parts(), *peers_, node_.background, node_.registry,
+                               options_.autopilot, replica_options(options_).max_backlog_bytes / 2,
+                               [this](const Status& why) { owner_.fail(why); }},
+      logger_);
 }
 
 void RaftSide::wake_writer() {
@@ -144,6 +154,7 @@ void RaftSide::stop() {
     loop().post([&] {
       replica_pages_.reset();
       corruption_check_.reset();
+      integrity_.reset();
       autopilot_.reset();
       history_->stop();
       peers_->set_replica(nullptr);

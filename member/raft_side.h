@@ -14,6 +14,7 @@
 #include "common/loop/loop_threads.h"
 #include "member/autopilot/autopilot.h"
 #include "member/backup/service.h"
+#include "member/integrity/monitor.h"
 #include "member/node_state.h"
 #include "member/operations.h"
 #include "member/peers/corruption_check.h"
@@ -60,6 +61,7 @@ class RaftSide final : private replica::Host, private CorruptionCheck::Host {
   void start_backup();
   void start_autopilot();
   void check_for_corruption();
+  void monitor_integrity();
 
   // replica::Host
   void on_ready() override {
@@ -115,6 +117,7 @@ class RaftSide final : private replica::Host, private CorruptionCheck::Host {
   std::unique_ptr<backup::Service> backup_;  // null without --backup-to
   std::unique_ptr<Operations> operations_;
   std::unique_ptr<CorruptionCheck> corruption_check_;
+  std::optional<integrity::Monitor> integrity_;
   std::optional<autopilot::Autopilot> autopilot_;
   std::unique_ptr<ReplicaPages> replica_pages_;
 };

@@ -34,6 +34,10 @@ api::WatchContext watch_context(const WorkerOptions& options, const replica::Pro
   context.caught_up = [&progress] { return progress.published.load(); };
   context.auth_enabled = [&callers] { return callers.users().enabled(); };
   context.has_leader = [&progress] { return progress.leader != 0; };
+  context.refusal = [&progress] {
+    return progress.damage.refuses_clients ? progress.damage.error() : Status();
+  };
+  context.only_voter = [&progress] { return progress.leads_alone.load(); };
   context.election_timeout_ms = options.election_timeout_ms;
   return context;
 }

@@ -45,6 +45,7 @@ void ResponseWriter::write() {
     std::string part = std::exchange(response_.head, {});
     part.reserve(kPartBytes);
     response_.source->read(kPartBytes - kSlackBytes, part);
+    if (const Status status = response_.source->status(); !status.ok()) return end(status);
     if (part.empty() || part.size() > remaining_) {
       return end(internal_error("gatehouse: the response changed while it was being sent"));
     }

@@ -27,6 +27,8 @@ class ResponseSource {
   virtual size_t size() const = 0;
   // Appends the next bytes, until `out` holds about `fill` or all have been read.
   virtual void read(size_t fill, std::string& out) = 0;
+  // After an error, the bytes of the last read() must not be sent.
+  virtual Status status() const { return {}; }
 };
 
 // Takes over a response for BufferSource. A very large one returns its pages to the system as soon

@@ -37,10 +37,11 @@ Exit run_downgrade_validate(Invocation& in);
 Exit run_downgrade_enable(Invocation& in);
 Exit run_downgrade_cancel(Invocation& in);
 
-// snapshot.cc, snapshot_file.cc, restore.cc
+// snapshot.cc, snapshot_file.cc, restore.cc, salvage.cc
 Exit run_snapshot_save(Invocation& in);
 Exit run_snapshot_status(Invocation& in);
 Exit run_snapshot_restore(Invocation& in);
+Exit run_snapshot_salvage(Invocation& in);
 Exit run_hashkv(Invocation& in);
 Exit run_defrag_directory(Invocation& in);
 

@@ -121,6 +121,11 @@ class Diagnosis {
         continue;
       }
       versions.insert(member.status->version());
+      for (const std::string& error : member.status->errors()) {
+        const size_t remedy = error.rfind("; ");
+        if (!error.starts_with("database damaged") || remedy == std::string::npos) continue;
+        problem("members", member.name + ": " + error.substr(0, remedy), error.substr(remedy + 2));
+      }
       if (!member.client) indirect += (indirect.empty() ? "" : ", ") + member.name;
       if (member.status->leader() == 0) {
         problem("members", member.name + " has no leader",

@@ -29,8 +29,9 @@ Result<KeyCursor::ReadPage> open_backup_keys(const Invocation& in, const std::st
         page.set_more(std::ssize(items) > request.limit());
         if (page.more()) items.pop_back();
         for (const mvcc::Item& item : items) {
-          const std::string_view record = view->record(item.modified);
-          if (!page.add_kvs()->ParseFromArray(record.data(), static_cast<int>(record.size()))) {
+          const Result<std::string_view> record = view->record(item);
+          GATEHOUSE_RETURN_IF_ERROR(record.status());
+          if (!page.add_kvs()->ParseFromArray(record->data(), static_cast<int>(record->size()))) {
             return backup::data_loss("the backup contains an invalid key-value pair");
           }
         }

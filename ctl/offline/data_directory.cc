@@ -7,8 +7,8 @@
 
 namespace gatehouse::ctl {
 
-Exit find_data(const Invocation& in, env::FileSystem& files, DataPaths& paths) {
-  if (in.words.size() != 1) return bad_arguments("one data directory is needed");
+Exit find_data(const Invocation& in, env::FileSystem& files, DataPaths& paths, size_t arguments) {
+  if (in.words.size() != arguments) return bad_arguments("one data directory is needed");
   const std::string member = env::join_path(in.words[0], "member");
   const std::string& log = in.flags.text("wal-dir");
   paths.snap = env::join_path(member, "snap");

@@ -18,8 +18,9 @@ struct DataPaths {
   std::string database;
 };
 
-// Of the directory that is the command's one argument, with its --wal-dir. Fails where no log is.
-Exit find_data(const Invocation& in, env::FileSystem& files, DataPaths& paths);
+// Of the directory that is the command's first argument, with its --wal-dir. Fails where no log is.
+Exit find_data(const Invocation& in, env::FileSystem& files, DataPaths& paths,
+               size_t arguments = 1);
 
 // "revision 12, 5 keys". Reads all rows; DataLoss names one that is broken.
 Result<std::string> describe_rows(const backend::Reader& rows);

@@ -2,7 +2,8 @@
 # one that has "gatehouse-proxy".
 global:
   scrape_interval: 15s
-rule_files: [recording.rules.yml, etcd.rules.yml, proxy.rules.yml, tls.rules.yml, backup.rules.yml, autopilot.rules.yml]
+rule_files: [recording.rules.yml, etcd.rules.yml, proxy.rules.yml, tls.rules.yml, backup.rules.yml, autopilot.rules.yml,
+             integrity.rules.yml]
 scrape_configs:
   - job_name: etcd  # one job for each cluster: etcd-orders, etcd-kube, …
     static_configs:

@@ -93,4 +93,11 @@ struct Context {
   log::Logger logger;
 };
 
+// Damage is DataLoss on the only voter. Elsewhere it is Unavailable, so that clients and proxies
+// try another member.
+inline Status client_error(const Context& context, const Status& error) {
+  const bool retry = backend::is_damage(error) && !context.lane.progress().leads_alone;
+  return retry ? unavailable(error.message()) : error;
+}
+
 }  // namespace gatehouse::api

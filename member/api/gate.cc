@@ -18,6 +18,12 @@ bool is_stream(const rpc::ServerCall& call) {
   return call.method().kind != rpc::MethodKind::kUnary;
 }
 
+// What an operator needs to diagnose and replace a damaged member.
+bool is_administrative(const rpc::Method& method) {
+  return method.service == "etcdserverpb.Maintenance" || method.service == "etcdserverpb.Cluster" ||
+         method.name == "Authenticate";
+}
+
 class Refused final : public rpc::ServerHandler {
  public:
   void on_message(std::string_view) override {}
@@ -197,6 +203,9 @@ uint64_t Gate::patience_ms(const rpc::ServerCall& call) const {
 }
 
 Status Gate::refusal(const rpc::ServerCall& call, OnLearner on_learner) {
+  if (progress_.damage.refuses_clients && !is_administrative(call.method())) {
+    return progress_.damage.error();
+  }
   if (progress_.is_learner && on_learner == OnLearner::kRefused)
     return etcd::errors::kNotForLearner.status();
   if (!lacks_leader(call)) return Status();
@@ -208,6 +217,7 @@ Status Gate::refusal(const rpc::ServerCall& call, OnLearner on_learner) {
 
 std::unique_ptr<rpc::ServerHandler> Gate::pass(rpc::ServerCall& call,
                                                const rpc::Server::HandlerFactory& factory) {
+  if (progress_.damage.refuses_clients) return pass_now(call, factory);
   const auto later = [&](std::optional<uint64_t> patience_ms) {
     return std::make_unique<WhenCaughtUp>(
         call, lane_, patience_ms, [this, &call, &factory] { return pass_now(call, factory); });

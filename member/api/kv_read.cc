@@ -76,16 +76,19 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
     found.bytes = found.cursor->measure();
     found.count = found.cursor->count();
     found.items = found.cursor->rows();
-    if (found.bytes > rpc::max_built_bytes()) return;
+    found.status = found.cursor->status();
+    if (!found.status.ok() || found.bytes > rpc::max_built_bytes()) return;
     found.bytes += found.response.size();
     found.response.reserve(found.bytes);
-    std::exchange(found.cursor, nullptr)->read(SIZE_MAX, found.response);
+    found.cursor->read(SIZE_MAX, found.response);
+    found.status = std::exchange(found.cursor, nullptr)->status();
   }
 
   static void collect(const std::shared_ptr<const mvcc::View>& view, const etcd::RangeQuery& query,
                       Found& found) {
     mvcc::RangeOutcome outcome;
     found.status = mvcc::range(*view, query, outcome);
+    if (!found.status.ok()) return;
     found.bytes = mvcc::range_fields_size(outcome);
     found.count = outcome.count;
     found.items = outcome.items.size();
@@ -143,6 +146,7 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
   }
 
   void on_read(const PointReads::Outcome& outcome) override {
+    if (!outcome.intact) return on_turn();
     // Streaming keeps less of a large value in the queue, but costs REST its Content-Length.
     if (outcome.record.size() > rpc::kPartBytes && client_memory::over_budget()) {
       return on_turn();
@@ -276,9 +280,9 @@ class RangeStream final : public rpc::ServerHandler {
     const auto sorted = std::make_shared<std::optional<mvcc::RangeCursor>>();
     const auto work = [sorted, view, request = request_] {
       etcd::RangeQuery query;
-      mvcc::RangeOutcome outcome;
-      CHECK(etcd::parse_range_request(request, query) && mvcc::range(*view, query, outcome).ok());
-      sorted->emplace(view, query, std::move(outcome));
+      CHECK(etcd::parse_range_request(request, query));
+      const int64_t revision = query.revision > 0 ? query.revision : view->revision();
+      *sorted = mvcc::RangeCursor::after(view, query, mvcc::end_of(revision));
     };
     auto then = lifetime_.guard([this, sorted, memory = memory_] {
       cursor_ = std::move(*sorted);
@@ -298,6 +302,7 @@ class RangeStream final : public rpc::ServerHandler {
     while (call_.can_send()) {
       std::string rows;
       cursor_->read_rows(piece_, kPieceBytes, rows);
+      if (!cursor_->status().ok()) return finish(client_error(context_, cursor_->status()));
       if (!query_.count_only) context_.store.count_ranges(1);
       if (cursor_->done()) {
         cursor_->append_totals(rows);

@@ -58,6 +58,7 @@ class KvResponse::Planner {
         mvcc::RangeCursor::after(pending_.view, read.query(), read.last));
     cursor->write_as(read.field);
     response_.size_ += cursor->measure();
+    GATEHOUSE_RETURN_IF_ERROR(cursor->status());
     response_.rows_.push_back(cursor->rows());
     response_.orders_.set(response_.orders_.bytes() + cursor->held_bytes());
     response_.segments_.push_back({{}, std::move(cursor)});
@@ -99,6 +100,7 @@ void KvResponse::read(size_t fill, std::string& out) {
     if (offset_ < segment.bytes.size()) break;
     if (segment.cursor != nullptr) {
       segment.cursor->read(fill, out);
+      status_ = segment.cursor->status();
       if (!segment.cursor->done()) break;
     }
     segments_.pop_front();

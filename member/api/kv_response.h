@@ -34,6 +34,7 @@ class KvResponse final : public rpc::ResponseSource {
 
   size_t size() const override { return size_; }
   void read(size_t fill, std::string& out) override;
+  Status status() const override { return status_; }
 
   // The number of keys that each pending read returns.
   const std::vector<size_t>& rows() const { return rows_; }
@@ -55,6 +56,7 @@ class KvResponse final : public rpc::ResponseSource {
   std::vector<size_t> rows_;
   size_t offset_ = 0;  // in the first segment's bytes
   size_t size_ = 0;
+  Status status_;
   size_t read_bytes_ = 0;
   client_memory::Hold orders_;  // of sorted rows
   client_memory::OptionalHold copy_;

@@ -48,10 +48,10 @@ class Put final : public Unary {
     if (!apply::parse_put(request(), put)) return fail(etcd::errors::kUndecodable.status());
     Status status = check_quota(context(), apply::put_cost(put));
     if (status.ok()) status = validate(put);
+    if (status.ok()) status = precheck_damage(context(), put);
     if (!status.ok()) return fail(status);
-    propose_write(
-        apply::Kind::kPut,
-        put.ignore_value ? apply::find_record(*context().views.get(), put.key).size() : 0);
+    propose_write(apply::Kind::kPut,
+                  put.ignore_value ? apply::record_size(*context().views.get(), put.key) : 0);
   }
   void on_outcome(apply::Outcome outcome) override {
     if (!outcome.status.ok()) return fail(outcome.status);
@@ -139,6 +139,9 @@ class Txn final : public Unary {
   // Memory for sorting is reserved first, so a refused write has no effect. A caller without
   // permission takes no place in the queue; applying refuses the request.
   void propose_within_budget() {
+    if (const Status damage = precheck_damage(context(), txn_); !damage.ok() && authorize().ok()) {
+      return fail(damage);
+    }
     const auto submit = [this] {
       // Applying takes about as long for a compared key as for this many written bytes.
       constexpr size_t kBytesPerComparedKey = 16;

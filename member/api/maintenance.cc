@@ -71,7 +71,7 @@ class Defragment final : public Unary {
 };
 
 // Over the whole database but for what differs between members that agree.
-uint32_t hash_of(const backend::Backend& backend) {
+Result<uint32_t> hash_of(const backend::Backend& backend) {
   static constexpr backend::Bucket kByName[] = {
       backend::Bucket::kAlarm,     backend::Bucket::kAuth,    backend::Bucket::kAuthRoles,
       backend::Bucket::kAuthUsers, backend::Bucket::kCluster, backend::Bucket::kKey,
@@ -91,6 +91,7 @@ uint32_t hash_of(const backend::Backend& backend) {
       return true;
     });
   }
+  GATEHOUSE_RETURN_IF_ERROR(reader->damage());
   return crc;
 }
 
@@ -100,7 +101,7 @@ class Hash final : public Unary {
 
  private:
   void run() override {
-    const auto result = std::make_shared<uint32_t>();
+    const auto result = std::make_shared<Result<uint32_t>>(0U);
     run_in_background(
         [&backend = context().backend, duration = context().hash_duration, result] {
           const auto start = std::chrono::steady_clock::now();
@@ -108,8 +109,9 @@ class Hash final : public Unary {
           duration.observe(std::chrono::steady_clock::now() - start);
         },
         [this, result] {
+          if (!result->ok()) return fail(result->status());
           etcdserverpb::HashResponse response;
-          response.set_hash(*result);
+          response.set_hash(**result);
           answer(context().views.get()->revision(), response.SerializeAsString());
         });
   }

@@ -52,14 +52,15 @@ void PointReads::look_up(size_t first, size_t count) {
   const std::shared_ptr<const mvcc::View> view = views_.get();
   std::array<std::string_view, mvcc::View::kKeysAtOnce> records;
   const uint64_t began_us = executor_.now_us();
-  view->newest_records(std::span(keys_).subspan(first, count), std::span(records).first(count));
+  const bool intact =
+      view->newest_records(std::span(keys_).subspan(first, count), std::span(records).first(count));
   const uint64_t ended_us = executor_.now_us();
   for (size_t i = 0; i < count; ++i) {
     Read* const read = std::exchange(reads_[first + i], nullptr);
     if (read == nullptr) continue;
     read->owner_ = nullptr;
     scratch_.clear();
-    read->on_read({view->revision(), records[i], began_us, ended_us, scratch_});
+    read->on_read({view->revision(), records[i], began_us, ended_us, scratch_, intact});
   }
 }
 

@@ -23,6 +23,7 @@ class PointReads final : private env::TurnEndHook {
     uint64_t began_us;        // the lookup that it was part of
     uint64_t ended_us;
     std::string& scratch;  // for the response; empty
+    bool intact = true;    // false: this or another key of the lookup is damaged; ignore `record`
   };
 
   class Read {

@@ -37,7 +37,14 @@ struct SnapshotStream::Transfer {
       remaining = copy->size_bytes();
     }
     while (remaining > 0 && messages.size() < kBatchPieces) {
-      if (unread.empty()) unread = copy->next_piece();
+      if (unread.empty()) {
+        const Result<std::string_view> piece = copy->next_piece();
+        if (!piece.ok()) {
+          result = piece.status();
+          return;
+        }
+        unread = *piece;
+      }
       const std::string_view blob = unread.substr(0, kPieceBytes);
       unread.remove_prefix(blob.size());
       remaining -= blob.size();

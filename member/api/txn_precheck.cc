@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "member/apply/permissions.h"
+#include "member/apply/put.h"
 #include "member/apply/txn.h"
 #include "member/membership/release.h"
 
@@ -19,7 +20,42 @@ bool any_top_level_read(const etcdserverpb::TxnRequest& txn, const Predicate& pr
          std::any_of(txn.failure().begin(), txn.failure().end(), holds);
 }
 
+bool may_read_records(const etcdserverpb::TxnRequest& txn) {
+  using etcdserverpb::Compare;
+  const auto compares = [](const Compare& compare) {
+    return compare.target() == Compare::VALUE || compare.target() == Compare::LEASE;
+  };
+  const auto keeps = [](const etcdserverpb::RequestOp& op) {
+    return op.has_request_txn() || op.request_put().ignore_value() ||
+           op.request_put().ignore_lease();
+  };
+  return std::any_of(txn.compare().begin(), txn.compare().end(), compares) ||
+         std::any_of(txn.success().begin(), txn.success().end(), keeps) ||
+         std::any_of(txn.failure().begin(), txn.failure().end(), keeps);
+}
+
+bool may_be_last_copy(const Context& context) {
+  return context.lane.progress().leads_alone || !context.backend.damage().ok();
+}
+
+bool any_lease_exists(int64_t /*lease*/) { return true; }
+
+Status only_damage(const Status& status) { return backend::is_damage(status) ? status : Status(); }
+
 }  // namespace
+
+Status precheck_damage(Context& context, const apply::PutView& put) {
+  if (!(put.ignore_value || put.ignore_lease) || !may_be_last_copy(context)) return {};
+  return only_damage(apply::check_put(*context.views.get(), put, any_lease_exists));
+}
+
+Status precheck_damage(Context& context, const etcdserverpb::TxnRequest& txn) {
+  if (!may_read_records(txn) || !may_be_last_copy(context)) return {};
+  const mvcc::View& view = *context.views.get();
+  apply::TxnRun run(txn);
+  run.decide(view);
+  return only_damage(run.check(view, any_lease_exists));
+}
 
 Status precheck_txn(Context& context, const rpc::ServerCall& call,
                     const etcdserverpb::TxnRequest& txn) {

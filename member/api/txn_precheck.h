@@ -9,6 +9,7 @@
 
 #include "common/base/status.h"
 #include "member/api/context.h"
+#include "member/apply/kv_request.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::api {
@@ -18,5 +19,10 @@ namespace gatehouse::api {
 // a read index. A compaction or write between this check and the entry can still make it fail.
 Status precheck_txn(Context& context, const rpc::ServerCall& call,
                     const etcdserverpb::TxnRequest& txn);
+
+// Fails if the effect of a write depends on a damaged record. Such an entry stops this member from
+// applying the log, so it is kept out of the log when no intact member may be left to apply it.
+Status precheck_damage(Context& context, const apply::PutView& put);
+Status precheck_damage(Context& context, const etcdserverpb::TxnRequest& txn);
 
 }  // namespace gatehouse::api

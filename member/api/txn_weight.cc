@@ -22,7 +22,7 @@ TxnWeight weight_of(const mvcc::ReadTxn& state, const etcdserverpb::RequestOp& o
   const etcdserverpb::PutRequest& put = op.request_put();
   const bool reads = op.has_request_range() || put.prev_kv() || op.request_delete_range().prev_kv();
   weight.operation_bytes += kDecodedOperationBytes + (reads ? kPendingReadBytes : 0);
-  if (put.ignore_value()) weight.rewritten_bytes = apply::find_record(state, put.key()).size();
+  if (put.ignore_value()) weight.rewritten_bytes = apply::record_size(state, put.key());
   return weight;
 }
 

@@ -98,7 +98,7 @@ void Unary::stream(int64_t revision, std::unique_ptr<KvResponse> fields) {
     whole.reserve(HeaderWriter::kMaxBytes + fields->size());
     context_.header.append(whole, revision);
     fields->read(SIZE_MAX, whole);
-    return respond(whole);
+    return fields->status().ok() ? respond(whole) : fail(fields->status());
   }
   memory_.reset();
   reading_ = std::make_unique<Reading>(*this);
@@ -106,8 +106,9 @@ void Unary::stream(int64_t revision, std::unique_ptr<KvResponse> fields) {
   rpc::ResponseWriter::Response response{{}, std::move(fields), nullptr};
   context_.header.append(response.head, revision);
   response_bytes_ = response.head.size() + response.source->size();
-  writer_ = std::make_unique<rpc::ResponseWriter>(call_, std::move(response),
-                                                  [this](const Status& status) { finish(status); });
+  writer_ = std::make_unique<rpc::ResponseWriter>(
+      call_, std::move(response),
+      [this](const Status& status) { finish(client_error(context_, status)); });
   writer_->write();
 }
 

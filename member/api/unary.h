@@ -61,7 +61,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   rpc::ServerCall& call() { return call_; }
   Context& context() { return context_; }
 
-  void fail(const Status& status) { finish(status); }
+  void fail(const Status& status) { finish(client_error(context_, status)); }
   // The header and the fields after it.
   void answer(int64_t revision, std::string_view fields) {
     respond(context_.header.response(revision, fields));

@@ -17,6 +17,8 @@ namespace {
 
 namespace pb = etcdserverpb;
 
+constexpr uint64_t kRefusalPollMs = 500;
+
 // As Go prints a gRPC status.
 std::string long_form(const Status& status) {
   return "rpc error: code = " + std::string(status_code_name(status.code())) +
@@ -56,6 +58,9 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
     } else {
       stream_.emplace(service_.group_, static_cast<watch::WatchSink&>(*this));
       if (wants_leader_) service_.watch_leader();
+      if (service_.context_.refusal && !service_.refusal_timer_.armed()) {
+        service_.refusal_timer_.arm(kRefusalPollMs);
+      }
     }
     if (!service_.context_.caught_up() && !service_.context_.auth_enabled()) {
       end_unauthorized_ = std::make_unique<env::Timer>(call.executor(), [this] {
@@ -129,7 +134,16 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
  private:
   // watch::WatchSink
   bool can_send() const override { return call_.can_send(); }
+  void on_damage() override {
+    if (end_damaged_ || service_.context_.only_voter()) return;
+    end_damaged_ = std::make_unique<env::Timer>(call_.executor(), [this] {
+      if (open())
+        finish(unavailable(std::string(backend::kDamagePrefix) + "watch at another member"));
+    });
+    end_damaged_->arm(0);
+  }
   void send(std::string_view response) override {
+    if (end_damaged_) return;
     // The watcher group is calling, so the stream cannot be destroyed here.
     if (end_unauthorized_ && (end_unauthorized_->armed() || service_.context_.auth_enabled())) {
       if (!end_unauthorized_->armed()) end_unauthorized_->arm(0);
@@ -183,6 +197,7 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
   std::optional<watch::WatchStream> stream_;  // until the call has ended
   bool reading_paused_ = false;
   std::unique_ptr<env::Timer> end_unauthorized_;  // see WatchContext::caught_up
+  std::unique_ptr<env::Timer> end_damaged_;
 };
 
 WatchService::WatchService(watch::WatchGroup& group, WatchContext context)
@@ -199,8 +214,19 @@ void WatchService::tell(debug::Part& part) const {
 void WatchService::shut_down() {
   stopped_ = true;
   leader_timer_.cancel();
+  refusal_timer_.cancel();
   for (WatchCall* call : streams_) {
     if (call->open()) call->finish(etcd::errors::kStopped.status());
+  }
+}
+
+void WatchService::poll_refusal() {
+  if (streams_.empty()) return;
+  refusal_timer_.arm(kRefusalPollMs);
+  const Status refusal = context_.refusal();
+  if (refusal.ok()) return;
+  for (WatchCall* call : streams_) {
+    if (call->open()) call->finish(refusal);
   }
 }
 

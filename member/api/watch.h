@@ -36,6 +36,11 @@ struct WatchContext {
   // disabled. A stream that began then ends with Unavailable once authentication is enabled.
   std::function<bool()> caught_up = [] { return true; };
   std::function<bool()> auth_enabled = [] { return false; };
+  // An error ends all streams within a second. Null: never.
+  std::function<Status()> refusal;
+  // If so, a watcher whose events are damaged is canceled. Otherwise its stream ends with
+  // Unavailable, and the client resumes at another member.
+  std::function<bool()> only_voter = [] { return true; };
 };
 
 // One per event loop. Thread: the loop's.
@@ -61,6 +66,7 @@ class WatchService {
 
   void watch_leader();
   void look_at_leader();
+  void poll_refusal();
 
   watch::WatchGroup& group_;
   const WatchContext context_;
@@ -70,6 +76,7 @@ class WatchService {
   // While a stream asked for a leader.
   env::Timer leader_timer_;
   int leaderless_ = 0;  // looks in a row that found no leader
+  env::Timer refusal_timer_{group_.executor(), [this] { poll_refusal(); }};  // while it has streams
 };
 
 // The server is one that serves calls of the service's loop only.

@@ -11,11 +11,11 @@
 
 namespace gatehouse::apply {
 
-// The key's current record, or empty if it has none. Valid until `state` changes.
-std::string_view find_record(const mvcc::ReadTxn& state, std::string_view key);
+// The size of the key's current record; 0 if it has none or it is damaged.
+size_t record_size(const mvcc::ReadTxn& state, std::string_view key);
 
 // What has to hold before anything is written: kInvalidArgument (an absent key cannot keep its
-// value or lease), kNotFound (no such lease).
+// value or lease), kNotFound (no such lease), backend::is_damage() (what is to be kept is damaged).
 Status check_put(const mvcc::ReadTxn& state, const PutView& put, const LeaseExists& exists);
 
 // check_put() held. Both append the response's fields after the header.

@@ -38,6 +38,8 @@ bool Results::append_if_small(const mvcc::ReadTxn& state, const etcd::RangeQuery
   if (keys > 1 && query.sort_target == static_cast<int32_t>(etcd::SortTarget::kValue)) return false;
   mvcc::RangeOutcome outcome;
   const Status status = mvcc::range(state, query, outcome);
+  // The request takes effect as on every other member; only its response fails, later.
+  if (backend::is_damage(status)) return false;
   CHECK_MSG(status.ok(), status.message());
   inline_bytes_ += mvcc::range_fields_size(outcome);
   if (inline_bytes_ > kMaxInlineBytes) return false;

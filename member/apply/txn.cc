@@ -38,9 +38,14 @@ bool holds(Compare::CompareResult wanted, std::strong_ordering order) {
 }
 
 // Of a key that is there, or of none: a default Item.
-bool compare_item(const mvcc::ReadTxn& state, const Compare& compare, const mvcc::Item& item) {
+bool compare_item(const mvcc::ReadTxn& state, const Compare& compare, const mvcc::Item& item,
+                  Status& damage) {
   const auto stored = [&] {
-    return item.version == 0 ? Stored() : parse_stored(state.record(item.modified));
+    if (item.version == 0) return Stored();
+    const Result<std::string_view> record = state.record(item);
+    if (record.ok()) return parse_stored(*record);
+    damage = record.status();
+    return Stored();
   };
   switch (compare.target()) {
     case Compare::VERSION:
@@ -59,15 +64,15 @@ bool compare_item(const mvcc::ReadTxn& state, const Compare& compare, const mvcc
   }
 }
 
-bool compare_holds(const mvcc::ReadTxn& state, const Compare& compare) {
+bool compare_holds(const mvcc::ReadTxn& state, const Compare& compare, Status& damage) {
   std::vector<mvcc::Item> items;
   state.items(compare.key(), compare.range_end(), 0, 0, items);
   if (items.empty()) {
     // What is not there has no value, whatever it is compared with, and zeros else.
-    return compare.target() != Compare::VALUE && compare_item(state, compare, mvcc::Item());
+    return compare.target() != Compare::VALUE && compare_item(state, compare, mvcc::Item(), damage);
   }
   for (const mvcc::Item& item : items) {
-    if (!compare_item(state, compare, item)) return false;
+    if (!compare_item(state, compare, item, damage)) return false;
   }
   return true;
 }
@@ -195,7 +200,7 @@ void TxnRun::decide(const mvcc::ReadTxn& state) {
   const auto enter = [&](const TxnRequest& txn) {
     const bool succeeded =
         std::all_of(txn.compare().begin(), txn.compare().end(),
-                    [&](const Compare& compare) { return compare_holds(state, compare); });
+                    [&](const Compare& compare) { return compare_holds(state, compare, damage_); });
     const Ops& ops = branch(txn, succeeded);
     for (int i = ops.size(); i-- > 0;) pending.push_back(&ops.Get(i));
     return succeeded;
@@ -215,6 +220,7 @@ void TxnRun::decide(const mvcc::ReadTxn& state) {
 }
 
 Status TxnRun::check(const mvcc::ReadTxn& state, const LeaseExists& exists) const {
+  GATEHOUSE_RETURN_IF_ERROR(damage_);
   for (const Step& step : steps_) {
     if (step.op == nullptr) continue;
     if (step.op->has_request_range()) {

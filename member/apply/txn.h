@@ -34,6 +34,7 @@ class TxnRun {
   explicit TxnRun(const etcdserverpb::TxnRequest& txn) : txn_(txn) {}
 
   void decide(const mvcc::ReadTxn& state);
+  // Also fails if decide() needed a damaged record.
   Status check(const mvcc::ReadTxn& state, const LeaseExists& exists) const;
   // Appends the TxnResponse's fields after the header. `read` and `write` are the same transaction.
   void execute(const mvcc::ReadTxn& read, mvcc::WriteTxn* write, Results& results,
@@ -50,6 +51,7 @@ class TxnRun {
   // The operations of the chosen branches in order. Flat, because the log may nest to any depth.
   std::vector<Step> steps_;
   bool succeeded_ = false;
+  Status damage_;
   uint64_t ranges_ = 0;
   const etcdserverpb::TxnRequest& txn_;
 };

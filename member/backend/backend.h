@@ -9,6 +9,9 @@
 // effects and its index) is durable together. After a crash the file is the state of the last
 // commit, whatever was under way (format.md).
 //
+// The mapped file can change under the process, so pages are verified against checksums in memory
+// whenever they are scanned, rewritten or copied (docs/integrity.md).
+//
 // Threads: one thread writes (the applier). Any thread reads, at any time, and never waits for the
 // writer or for a commit (nothing longer than the copy of a pointer is done under the one lock they
 // share); a commit runs on the backend's own thread, beside both.
@@ -43,6 +46,11 @@ enum class Bucket : uint8_t {
 };
 inline constexpr size_t kBucketCount = 10;
 std::string_view bucket_name(Bucket bucket);  // "meta", "lease", "key", …
+
+// The error for data that does not match its checksum: DataLoss, and this prefix.
+inline constexpr std::string_view kDamagePrefix = "database damaged: ";
+Status damage_error(std::string_view what);
+bool is_damage(const Status& status);
 
 struct CommitTimes {
   std::chrono::nanoseconds total{0};
@@ -88,16 +96,23 @@ class Reader {
  public:
   virtual ~Reader() = default;
 
-  // Bytes valid as long as the reader. False when there is none.
+  // Bytes valid as long as the reader. False when there is none, or after damage().
+  //
+  // Rows of Bucket::kKey are NOT verified, because checking their pages would cost several times
+  // the lookup. The caller keeps a checksum of each row, and reports a wrong or missing one.
   virtual bool get(Bucket bucket, std::string_view key, std::string_view& value) const = 0;
   // The same for at most Lookup::kBatch keys, faster than one by one.
   virtual void get_all(Bucket bucket, std::span<Lookup> lookups) const = 0;
 
   // Pairs with begin <= key < end ("" end: to the last) in order, until `visit` returns false.
-  // Views are valid as long as the reader.
+  // Views are valid during the visit. Returns false if it stopped before a damaged page.
   using Visit = std::function<bool(std::string_view key, std::string_view value)>;
-  virtual void scan(Bucket bucket, std::string_view begin, std::string_view end,
+  virtual bool scan(Bucket bucket, std::string_view begin, std::string_view end,
                     const Visit& visit) const = 0;
+
+  // The first damage that anyone found in this reader's file.
+  virtual Status damage() const = 0;
+  virtual void report_damage(const Status& error) const = 0;
 };
 
 // The single writer. Its changes are visible to readers made after end(). Keys are 1 to 32768 bytes
@@ -128,8 +143,9 @@ class Copy {
   // What is in it.
   virtual const Reader& rows() const = 0;
   virtual uint64_t size_bytes() const = 0;
-  // The next bytes of the file, 64 KiB to 1 MiB of them; valid until the next call. Empty: the end.
-  virtual std::string_view next_piece() = 0;
+  // The next bytes of the file, verified, at most 256 KiB; valid until the next call. Empty: the
+  // end.
+  virtual Result<std::string_view> next_piece() = 0;
   // Reports the time since the copy was made to Options::on_snapshot.
   virtual void count_as_snapshot() const = 0;
 };
@@ -160,8 +176,22 @@ class Backend {
   virtual Status commit() = 0;
 
   // The first failed write or sync; from then on nothing is committed any more and the member must
-  // stop. OK before.
+  // stop. OK before. A commit that needs a damaged page also ends commits (is_damage()), but
+  // leaves the file and all reads as they were.
   virtual Status health() const = 0;
+
+  // The first mismatch that a read, commit, copy or scrub found in the current file.
+  virtual Status damage() const = 0;
+  // Verifies about `bytes` of the pages in use, from `position` on. Returns the position to
+  // continue from, or 0 at the end of the file.
+  virtual Result<uint64_t> scrub(uint64_t position, uint64_t bytes) = 0;
+  // Verifies all pages now.
+  Status verify() { return scrub(0, UINT64_MAX).status(); }
+  // The data descends from a file without checksums, so it may have been damaged before it got
+  // them.
+  virtual bool adopted() const = 0;
+  // Ends adopted(), for data that is known to be right. Durable with the next commit.
+  virtual void confirm() = 0;
 
   virtual uint64_t size_bytes() const = 0;         // allocated, as of the last commit
   virtual uint64_t size_in_use_bytes() const = 0;  // without free pages

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/codec/crc32c.h"
 #include "member/backend/cursor.h"
 #include "member/backend/tree_update.h"
 
@@ -13,13 +14,6 @@ namespace {
 
 constexpr size_t kPieceBytes = 256 << 10;
 constexpr uint64_t kUnsyncedBytes = 2 << 20;
-
-std::string meta_page(PageId id, const Meta& meta) {
-  std::string page(meta.page_bytes, '\0');
-  write_header(page.data(), id, kMetaPage, 0, 0);
-  encode_meta(meta, page.data() + kHeaderBytes);
-  return page;
-}
 
 // Pages one after the other, from page 2 on.
 class Output {
@@ -50,12 +44,14 @@ class Output {
   }
 
   PageId next() const { return next_; }
+  Seal& seal() { return seal_; }
 
  private:
   env::File& file_;
   const size_t page_bytes_;
   const bool paced_;
   PageId next_ = 2;
+  Seal seal_;
   std::string pending_;
   uint64_t written_ = 2 * page_bytes_;
   uint64_t synced_ = 0;
@@ -67,7 +63,7 @@ class Loader {
   Loader(Output& output, size_t page_bytes) : output_(output), page_bytes_(page_bytes) {}
 
   Status add(std::string_view key, std::string_view value, uint32_t flags) {
-    return add(0, {key, value, flags, 0});
+    return add(0, key, value, flags, 0);
   }
 
   // The value of the bucket for its parent, when it is small enough to lie there; else its root.
@@ -102,36 +98,42 @@ class Loader {
 
  private:
   struct Element {
-    std::string_view key;
-    std::string_view value;
+    size_t key_bytes;
+    size_t value_bytes;
     uint32_t flags;
     PageId child;
   };
   struct Level {
     std::vector<Element> elements;
+    std::string data;  // their keys and values
     size_t bytes = kHeaderBytes;
   };
 
-  Status add(size_t depth, const Element& element) {
+  Status add(size_t depth, std::string_view key, std::string_view value, uint32_t flags,
+             PageId child) {
     if (depth == levels_.size()) levels_.emplace_back();
-    const size_t bytes = kElementBytes + element.key.size() + element.value.size();
+    const size_t bytes = kElementBytes + key.size() + value.size();
     const double threshold = static_cast<double>(page_bytes_) * kAppendFill;
     if (levels_[depth].elements.size() >= 2 &&
         static_cast<double>(levels_[depth].bytes + bytes) > threshold) {
       GATEHOUSE_RETURN_IF_ERROR(cut(depth));
     }
-    levels_[depth].elements.push_back(element);
+    levels_[depth].elements.push_back({key.size(), value.size(), flags, child});
+    levels_[depth].data.append(key).append(value);
     levels_[depth].bytes += bytes;
     return Status();
   }
 
   // Writes what the level has gathered and tells the level above.
   Status cut(size_t depth) {
-    const std::string_view first = levels_[depth].elements.front().key;
+    const std::string first =
+        levels_[depth].data.substr(0, levels_[depth].elements.front().key_bytes);
     const Result<PageId> page = write(depth);
     GATEHOUSE_RETURN_IF_ERROR(page.status());
-    levels_[depth] = Level();
-    return add(depth + 1, {first, {}, 0, *page});
+    levels_[depth].elements.clear();
+    levels_[depth].data.clear();
+    levels_[depth].bytes = kHeaderBytes;
+    return add(depth + 1, first, {}, 0, *page);
   }
 
   Result<PageId> write(size_t depth) {
@@ -141,6 +143,7 @@ class Loader {
     const Result<char*> to = output_.add(pages, id);
     GATEHOUSE_RETURN_IF_ERROR(to.status());
     write_page(id, depth, level, *to, pages);
+    output_.seal().toggle({id, codec::crc32c({*to, pages * page_bytes_})});
     return id;
   }
 
@@ -150,21 +153,21 @@ class Loader {
                  static_cast<uint32_t>(pages - 1));
     char* head = to + kHeaderBytes;
     char* data = head + size_t{kElementBytes} * count;
+    std::ranges::copy(level.data, data);
     for (const Element& element : level.elements) {
       const auto pos = static_cast<uint32_t>(data - head);
-      const auto key_bytes = static_cast<uint32_t>(element.key.size());
+      const auto key_bytes = static_cast<uint32_t>(element.key_bytes);
       if (depth == 0) {
         store<uint32_t>(head, element.flags);
         store<uint32_t>(head + 4, pos);
         store<uint32_t>(head + 8, key_bytes);
-        store<uint32_t>(head + 12, static_cast<uint32_t>(element.value.size()));
+        store<uint32_t>(head + 12, static_cast<uint32_t>(element.value_bytes));
       } else {
         store<uint32_t>(head, pos);
         store<uint32_t>(head + 4, key_bytes);
         store<uint64_t>(head + 8, element.child);
       }
-      data = std::copy(element.key.begin(), element.key.end(), data);
-      data = std::copy(element.value.begin(), element.value.end(), data);
+      data += element.key_bytes + element.value_bytes;
       head += kElementBytes;
     }
   }
@@ -179,54 +182,60 @@ class Loader {
 StateBytes::StateBytes(std::shared_ptr<const TreeState> state) : state_(std::move(state)) {
   Meta meta = state_->meta();
   total_ = meta.high_water * state_->image().page_bytes;
-  metas_ = meta_page(0, meta);
+  buffer_ = state_->checksums().seal.meta_page(0, meta);
   if (meta.txid > 0) --meta.txid;
-  metas_ += meta_page(1, meta);
+  buffer_ += state_->checksums().seal.meta_page(1, meta);
 }
 
-std::string_view StateBytes::next() {
-  if (at_ == 0) {
-    at_ = metas_.size();
-    return metas_;
+Result<std::string_view> StateBytes::next() {
+  GATEHOUSE_RETURN_IF_ERROR(state_->checksums().damage->get());
+  const Meta& meta = state_->meta();
+  if (returned_ > 0 && buffer_.size() - returned_ < kPieceBytes) {
+    buffer_.erase(0, std::exchange(returned_, 0));
+    while (next_ < meta.high_water && buffer_.size() < kPieceBytes) {
+      const size_t before = buffer_.size();
+      if (state_->checksums().starts[next_]) {
+        GATEHOUSE_RETURN_IF_ERROR(state_->append_run(next_, buffer_));
+      } else {
+        buffer_.append(meta.page_bytes, '\0');
+      }
+      next_ += (buffer_.size() - before) / meta.page_bytes;
+    }
   }
-  const char* const bytes = reinterpret_cast<const char*>(state_->image().mapping->data());
-  const std::string_view piece(bytes + at_, std::min<uint64_t>(kPieceBytes, total_ - at_));
-  at_ += piece.size();
+  const std::string_view piece = std::string_view(buffer_).substr(returned_, kPieceBytes);
+  returned_ += piece.size();
   return piece;
 }
 
 Status stream_state(std::shared_ptr<const TreeState> state,
                     const std::function<Status(uint64_t total, std::string_view piece)>& sink) {
   StateBytes bytes(std::move(state));
-  for (std::string_view piece = bytes.next(); !piece.empty(); piece = bytes.next()) {
-    GATEHOUSE_RETURN_IF_ERROR(sink(bytes.total(), piece));
+  for (;;) {
+    const Result<std::string_view> piece = bytes.next();
+    if (!piece.ok() || piece->empty()) return piece.status();
+    GATEHOUSE_RETURN_IF_ERROR(sink(bytes.total(), *piece));
   }
-  return Status();
 }
 
 Status copy_compactly(const TreeState& state, env::File& to, bool paced) {
   const size_t page_bytes = state.image().page_bytes;
   Output output(to, page_bytes, paced);
   Loader roots(output, page_bytes);
-  std::vector<std::string> values;  // of `roots`
-  BucketRoot all;
-  all.exists = true;
-  all.root = state.meta().root;
-  Cursor buckets(state, all);
-  for (buckets.seek({}); buckets.valid(); buckets.next()) values.emplace_back();
-  size_t i = 0;
-  for (buckets.seek({}); buckets.valid(); buckets.next(), ++i) {
+  output.seal().adopted = state.checksums().seal.adopted;
+  Cursor buckets(state, state.all_buckets());
+  for (buckets.seek({}); buckets.valid(); buckets.next()) {
     Loader loader(output, page_bytes);
     const BucketRoot bucket = decode_bucket(buckets.value());
     Cursor pairs(state, bucket);
     for (pairs.seek({}); pairs.valid(); pairs.next()) {
       GATEHOUSE_RETURN_IF_ERROR(loader.add(pairs.key(), pairs.value(), pairs.flags()));
     }
+    GATEHOUSE_RETURN_IF_ERROR(pairs.status());
     Result<std::string> value = loader.finish_bucket(bucket.sequence);
     GATEHOUSE_RETURN_IF_ERROR(value.status());
-    values[i] = std::move(*value);
-    GATEHOUSE_RETURN_IF_ERROR(roots.add(buckets.key(), values[i], kPairIsBucket));
+    GATEHOUSE_RETURN_IF_ERROR(roots.add(buckets.key(), *value, kPairIsBucket));
   }
+  GATEHOUSE_RETURN_IF_ERROR(buckets.status());
   const Result<PageId> root = roots.finish();
   GATEHOUSE_RETURN_IF_ERROR(root.status());
   GATEHOUSE_RETURN_IF_ERROR(output.flush());
@@ -241,7 +250,7 @@ Status copy_compactly(const TreeState& state, env::File& to, bool paced) {
     Meta one = meta;
     one.txid = meta.txid - back;
     const PageId id = one.txid % 2;
-    GATEHOUSE_RETURN_IF_ERROR(to.write_at(id * page_bytes, meta_page(id, one)));
+    GATEHOUSE_RETURN_IF_ERROR(to.write_at(id * page_bytes, output.seal().meta_page(id, one)));
   }
   return Status();
 }

@@ -15,20 +15,21 @@
 namespace gatehouse::backend {
 
 // bbolt's WriteTo: meta pages with the state's txid T and T-1, then pages 2 up to the high-water
-// mark as they lie in the file.
+// mark. Runs in use are verified after they are copied, and free pages are zeros.
 class StateBytes {
  public:
   explicit StateBytes(std::shared_ptr<const TreeState> state);
 
   uint64_t total() const { return total_; }
   // Valid until the next call, and as long as this lives. Empty: the end.
-  std::string_view next();
+  Result<std::string_view> next();
 
  private:
   const std::shared_ptr<const TreeState> state_;
   uint64_t total_;
-  uint64_t at_ = 0;
-  std::string metas_;
+  PageId next_ = 2;
+  std::string buffer_;
+  size_t returned_ = 0;  // bytes of buffer_
 };
 
 // All of it to a sink. `total`: the bytes in all.

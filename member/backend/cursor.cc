@@ -4,27 +4,31 @@
 
 namespace gatehouse::backend {
 
-Cursor::Cursor(const TreeState& state, const BucketRoot& bucket) {
-  if (!bucket.exists) return;
-  state_ = &state;
-  root_ = state.root_of(bucket);
-}
+Cursor::Cursor(const TreeState& state, const BucketRoot& bucket) : state_(state), bucket_(bucket) {}
 
-void Cursor::descend(PageView page, std::string_view key) {
-  while (!page.is_leaf()) {
+bool Cursor::descend(PageId id, std::string_view key) {
+  for (;;) {
+    copies_[depth_].clear();
+    status_ = state_.append_run(id, copies_[depth_]);
+    if (!status_.ok()) return false;
+    const PageView page(copies_[depth_].data());
+    if (page.is_leaf()) {
+      leaf_ = page;
+      return true;
+    }
     CHECK(depth_ < kMaxDepth);
     const uint32_t index = page.child_index(key);
     branches_[depth_++] = {page, index};
-    page = state_->image().page(page.child(index));
+    id = page.child(index);
   }
-  leaf_ = page;
 }
 
 void Cursor::seek(std::string_view key) {
   valid_ = false;
-  if (state_ == nullptr) return;
+  if (!bucket_.exists) return;
   depth_ = 0;
-  descend(root_, key);
+  leaf_ = bucket_.inline_leaf;
+  if (bucket_.root != 0 && !descend(bucket_.root, key)) return;
   index_ = leaf_.lower_bound(key);
   valid_ = true;
   if (index_ == leaf_.count()) next_leaf();
@@ -38,11 +42,10 @@ void Cursor::next_leaf() {
   while (depth_ > 0) {
     Level& level = branches_[depth_ - 1];
     if (++level.index < level.page.count()) {
-      descend(state_->image().page(level.page.child(level.index)), {});
+      if (!descend(level.page.child(level.index), {})) break;
       index_ = 0;
-      leaf_.prefetch_pairs();
       if (level.index + 1 < level.page.count()) {
-        prefetch(state_->image().page(level.page.child(level.index + 1)).base());
+        prefetch(state_.image().page(level.page.child(level.index + 1)).base());
       }
       return;
     }

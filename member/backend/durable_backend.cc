@@ -202,6 +202,7 @@ void DurableBackend::run() {
 Status DurableBackend::commit_sealed(const WriteBuffer& sealed) {
   const MutexLock store_lock(store_mutex_);
   const auto start = std::chrono::steady_clock::now();
+  if (confirmed_) store_->confirm();
   GATEHOUSE_RETURN_IF_ERROR(store_->commit(batch_of(sealed)));
   // Before the sizes have it: counted twice, it might refuse a write that fits.
   waiting_.fetch_sub(sealed.estimated_bytes(), std::memory_order_relaxed);
@@ -238,6 +239,28 @@ Status DurableBackend::commit() {
   return health_;
 }
 
+Result<uint64_t> DurableBackend::scrub(uint64_t position, uint64_t bytes) {
+  GATEHOUSE_RETURN_IF_ERROR(damage());
+  std::shared_ptr<const TreeState> state = view()->tree;
+  for (uint64_t verified = 0; position < state->meta().high_water; ++position) {
+    if (!state->checksums().starts[position]) continue;
+    if (verified >= bytes) return position;
+    const Result<size_t> size = state->verify_run(position);
+    GATEHOUSE_RETURN_IF_ERROR(size.status());
+    verified += *size;
+  }
+  state.reset();
+  // A commit in progress writes a new meta page anyway.
+  if (view()->sealed != nullptr) return uint64_t{0};
+  const MutexLock store_lock(store_mutex_);
+  Status restored = store_->restore_meta_page();
+  if (restored.ok()) return uint64_t{0};
+  const MutexLock lock(mutex_);
+  if (health_.ok()) health_ = restored;
+  done_.notify_all();
+  return restored;
+}
+
 // Copies.
 
 Status DurableBackend::snapshot(
@@ -262,7 +285,7 @@ class StateCopy final : public Copy {
 
   const Reader& rows() const override { return rows_; }
   uint64_t size_bytes() const override { return bytes_.total(); }
-  std::string_view next_piece() override { return bytes_.next(); }
+  Result<std::string_view> next_piece() override { return bytes_.next(); }
   void count_as_snapshot() const override {
     if (options_.on_snapshot) options_.on_snapshot(std::chrono::steady_clock::now() - made_);
   }
@@ -277,6 +300,7 @@ class StateCopy final : public Copy {
 }  // namespace
 
 Result<std::unique_ptr<Copy>> DurableBackend::copy() {
+  GATEHOUSE_RETURN_IF_ERROR(damage());
   GATEHOUSE_RETURN_IF_ERROR(commit());
   return std::unique_ptr<Copy>(std::make_unique<StateCopy>(view()->tree, readers_, options_));
 }
@@ -299,6 +323,7 @@ Status DurableBackend::take_over(const std::string& path) {
     CHECK_MSG(view_->sealed == nullptr && active_empty(), "written to while it was replaced");
   }
   GATEHOUSE_RETURN_IF_ERROR(swap_in(*store, path));
+  confirmed_ = false;
   own_reader_.reset();
   retire(std::move(*store));
   return {};
@@ -348,6 +373,7 @@ Status DurableBackend::defragment() {
 }
 
 Status DurableBackend::pack() {
+  GATEHOUSE_RETURN_IF_ERROR(damage());
   const MutexLock replacing(replace_mutex_);
   GATEHOUSE_RETURN_IF_ERROR(commit());
   const std::string temporary = path_ + ".tmp." + std::to_string(++copies_);

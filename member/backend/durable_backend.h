@@ -35,6 +35,10 @@ class DurableBackend final : public Backend, private Writer {
   std::unique_ptr<Reader> read() const override;
   Status commit() override;
   Status health() const override;
+  Status damage() const override { return view()->tree->checksums().damage->get(); }
+  Result<uint64_t> scrub(uint64_t position, uint64_t bytes) override;
+  bool adopted() const override { return !confirmed_ && view()->tree->checksums().seal.adopted; }
+  void confirm() override { confirmed_ = true; }
   uint64_t size_bytes() const override { return size_.load(); }
   uint64_t size_in_use_bytes() const override { return size_in_use_.load(); }
   uint64_t size_live_bytes() const override { return size_live_.load(); }
@@ -106,6 +110,7 @@ class DurableBackend final : public Backend, private Writer {
   std::atomic<uint64_t> size_live_{0};
   std::atomic<uint64_t> waiting_{0};  // estimate of what is published and not committed
   uint64_t copies_ GUARDED_BY(replace_mutex_) = 0;
+  std::atomic<bool> confirmed_{false};
   std::atomic<int> defragmenting_{0};
   std::atomic<bool> committing_much_{false};
 

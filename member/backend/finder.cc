@@ -11,6 +11,8 @@ namespace {
 // Where schema::RevisionKey has its numbers. For other keys the guess is merely worse.
 constexpr size_t kMainOffset = 0;
 constexpr size_t kSubOffset = 9;
+// More than validate() accepts. A damaged branch can form a cycle.
+constexpr size_t kMaxHeight = 40;
 
 uint64_t counter_at(size_t offset, std::string_view key) {
   if (key.size() < offset + sizeof(uint64_t)) return 0;
@@ -34,11 +36,14 @@ uint32_t Finder::Subtree::likely_index(std::string_view key) const {
   return static_cast<uint32_t>((wanted - first) * page.count() / (end - first));
 }
 
-Finder::Finder(const TreeState& state, const BucketRoot& bucket) {
-  if (!bucket.exists) return;
+Finder::Finder(const TreeState& state, Bucket bucket) {
+  const BucketRoot& tree = state.bucket(bucket);
+  if (!tree.exists) return;
   state_ = &state;
-  root_ = state.root_of(bucket);
-  for (leaf_.page = root_; !leaf_.page.is_leaf(); ++height_) {
+  const std::string_view value = state.bucket_values()[static_cast<size_t>(bucket)];
+  root_ =
+      tree.root != 0 ? state.untrusted_page(tree.root) : UntrustedPage(value.substr(kBucketBytes));
+  for (leaf_.page = root_; !leaf_.page.is_leaf() && height_ < kMaxHeight; ++height_) {
     parent_ = leaf_;
     descend(leaf_, {});
   }
@@ -46,8 +51,8 @@ Finder::Finder(const TreeState& state, const BucketRoot& bucket) {
 
 // One level, without touching the child.
 void Finder::descend(Subtree& subtree, std::string_view key) const {
-  const PageView branch = subtree.page;
-  const uint32_t last = branch.count() - 1;
+  const UntrustedPage branch = subtree.page;
+  const uint32_t last = std::max(branch.count(), 1U) - 1;
   uint32_t index = subtree.likely_index(key);
   if ((index > 0 && compare_keys(key, branch.separator(index)) < 0) ||
       (index < last && compare_keys(key, branch.separator(index + 1)) >= 0)) {
@@ -55,7 +60,7 @@ void Finder::descend(Subtree& subtree, std::string_view key) const {
   }
   if (index > 0) subtree.low = branch.separator(index);
   if (index < last) subtree.high = branch.separator(index + 1);
-  subtree.page = state_->image().page(branch.child(index));
+  subtree.page = state_->untrusted_page(branch.child(index));
 }
 
 const Finder::Subtree& Finder::locate(std::string_view key) {
@@ -72,10 +77,13 @@ const Finder::Subtree& Finder::locate(std::string_view key) {
 }
 
 // Tries the pair at `index` first, and leaves in it where the key belongs.
-bool Finder::search(PageView page, uint32_t& index, std::string_view key,
+bool Finder::search(UntrustedPage page, uint32_t& index, std::string_view key,
                     std::string_view& value) const {
   // The format does not promise that all leaves are equally deep.
-  while (!page.is_leaf()) page = state_->image().page(page.child(page.child_index(key)));
+  for (size_t depth = 0; !page.is_leaf(); ++depth) {
+    if (depth == kMaxHeight) return false;
+    page = state_->untrusted_page(page.child(page.child_index(key)));
+  }
   const auto is_there = [&] {
     return index < page.count() && compare_keys(page.key(index), key) == 0;
   };
@@ -109,7 +117,7 @@ void Finder::find_all(std::span<Lookup* const> lookups) {
     if (!follows(i)) prefetch(leaves[i].page.base());
   }
   for (size_t i = 0; i < lookups.size(); ++i) {
-    const PageView page = leaves[i].page;
+    const UntrustedPage page = leaves[i].page;
     indexes[i] = follows(i) ? indexes[i - 1] + 1 : leaves[i].likely_index(lookups[i]->key);
     if (page.is_leaf() && indexes[i] < page.count()) prefetch(page.key(indexes[i]).data());
   }

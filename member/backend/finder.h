@@ -2,6 +2,8 @@
 //
 // What a lookup costs is cache misses in its leaf. So the branches alone say which leaf it is and
 // about where in it the key lies, and find_all() has the misses of several keys under way at once.
+//
+// It verifies nothing. In a damaged tree it terminates safely, but its answer may be wrong.
 #pragma once
 
 #include <cstddef>
@@ -16,7 +18,7 @@ namespace gatehouse::backend {
 class Finder {
  public:
   Finder() = default;  // of nothing
-  Finder(const TreeState& state, const BucketRoot& bucket);
+  Finder(const TreeState& state, Bucket bucket);
 
   bool find(std::string_view key, std::string_view& value);
   // Fills in `found` and `value` of each. At most Lookup::kBatch.
@@ -25,7 +27,7 @@ class Finder {
  private:
   // The page below which all keys of [low, high) are. An empty bound is none.
   struct Subtree {
-    PageView page;
+    UntrustedPage page;
     std::string_view low;
     std::string_view high;
 
@@ -35,10 +37,11 @@ class Finder {
 
   void descend(Subtree& subtree, std::string_view key) const;
   const Subtree& locate(std::string_view key);
-  bool search(PageView page, uint32_t& index, std::string_view key, std::string_view& value) const;
+  bool search(UntrustedPage page, uint32_t& index, std::string_view key,
+              std::string_view& value) const;
 
   const TreeState* state_ = nullptr;
-  PageView root_;
+  UntrustedPage root_;
   size_t height_ = 0;  // branches above the first leaf
   Subtree parent_;     // of leaf_
   Subtree leaf_;       // of the last key

@@ -2,6 +2,9 @@
 
 #include <atomic>
 
+#include "common/base/check.h"
+#include "common/codec/crc32c.h"
+
 namespace gatehouse::backend {
 namespace {
 
@@ -21,22 +24,76 @@ BucketRoot decode_bucket(std::string_view value) {
   return bucket;
 }
 
-TreeState::TreeState(Image image, const Meta& meta, std::shared_ptr<LiveStates> live)
-    : image_(std::move(image)), meta_(meta), serial_(next_serial()), live_(std::move(live)) {
+Status damage_error(std::string_view what) {
+  return Status(StatusCode::kDataLoss, std::string(kDamagePrefix).append(what));
+}
+
+bool is_damage(const Status& status) {
+  return status.code() == StatusCode::kDataLoss &&
+         status.message().find(kDamagePrefix) != std::string::npos;
+}
+
+void Checksums::resize(PageId high_water) {
+  starts.resize(high_water);
+  if (high_water <= crcs->size()) return;
+  auto larger = std::make_shared<std::vector<uint32_t>>(high_water + high_water / 8);
+  std::ranges::copy(*crcs, larger->begin());
+  crcs = std::move(larger);
+}
+
+void Checksums::add(PageId first, std::string_view run) {
+  CHECK(!starts[first]);
+  starts[first] = true;
+  (*crcs)[first] = codec::crc32c(run);
+  seal.toggle({first, (*crcs)[first]});
+}
+
+void Checksums::remove(PageId first) {
+  CHECK(starts[first]);
+  starts[first] = false;
+  seal.toggle({first, (*crcs)[first]});
+}
+
+TreeState::TreeState(Image image, const Meta& meta, Checksums checksums, BucketValues buckets,
+                     std::shared_ptr<LiveStates> live)
+    : image_(std::move(image)),
+      meta_(meta),
+      bytes_(image_.pages(0, meta.high_water)),
+      checksums_(std::move(checksums)),
+      values_(std::move(buckets)),
+      serial_(next_serial()),
+      live_(std::move(live)) {
   live_->add(meta_.txid);
   for (size_t i = 0; i < kBucketCount; ++i) {
-    buckets_[i] = find_bucket(bucket_name(static_cast<Bucket>(i)));
+    if (!values_[i].empty()) buckets_[i] = decode_bucket(values_[i]);
   }
 }
 
 TreeState::~TreeState() { live_->remove(meta_.txid); }
 
-BucketRoot TreeState::find_bucket(std::string_view name) const {
-  PageView page = image_.page(meta_.root);
-  while (!page.is_leaf()) page = image_.page(page.child(page.child_index(name)));
-  const uint32_t i = page.lower_bound(name);
-  if (i == page.count() || page.key(i) != name) return {};
-  return decode_bucket(page.value(i));
+Status TreeState::check(PageId id, std::string_view run) const {
+  if (codec::crc32c(run) == (*checksums_.crcs)[id]) return {};
+  Status error =
+      damage_error("page " + std::to_string(id) + " at offset " +
+                   std::to_string(id * image_.page_bytes) + " does not match its checksum");
+  checksums_.damage->report(error);
+  return error;
+}
+
+Result<size_t> TreeState::verify_run(PageId id) const {
+  const std::string_view run = image_.run(id, meta_.high_water);
+  GATEHOUSE_RETURN_IF_ERROR(check(id, run));
+  return run.size();
+}
+
+Status TreeState::append_run(PageId id, std::string& out) const {
+  // A damaged header must not make it allocate gigabytes.
+  constexpr size_t kPlausibleBytes = size_t{8} << 20;
+  CHECK(id < meta_.high_water && checksums_.starts[id]);
+  const std::string_view run = image_.run(id, meta_.high_water);
+  if (run.size() > kPlausibleBytes) GATEHOUSE_RETURN_IF_ERROR(check(id, run));
+  out += run;
+  return check(id, std::string_view(out).substr(out.size() - run.size()));
 }
 
 }  // namespace gatehouse::backend

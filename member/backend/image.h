@@ -3,15 +3,19 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <memory>
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/base/mutex.h"
 #include "common/env/file_system.h"
 #include "member/backend/backend.h"
 #include "member/backend/page.h"
+#include "member/backend/seal.h"
+#include "member/backend/untrusted_page.h"
 
 namespace gatehouse::backend {
 
@@ -24,6 +28,47 @@ struct Image {
   PageView page(PageId id) const {
     return PageView(reinterpret_cast<const char*>(mapping->data()) + id * page_bytes);
   }
+  std::string_view pages(PageId first, uint64_t count) const {
+    return {page(first).base(), count * page_bytes};
+  }
+  // The run that the page's header describes; only that page if the run would pass `high_water`.
+  std::string_view run(PageId id, PageId high_water) const {
+    const uint64_t count = uint64_t{page(id).overflow()} + 1;
+    return pages(id, count <= high_water - id ? count : 1);
+  }
+};
+
+// The first damage found in a file. Any thread.
+class FirstDamage {
+ public:
+  void report(const Status& error) {
+    const MutexLock lock(mutex_);
+    if (!found_.exchange(true)) error_ = error;
+  }
+  Status get() const {
+    if (!found_) return {};
+    const MutexLock lock(mutex_);
+    return error_;
+  }
+
+ private:
+  std::atomic<bool> found_{false};
+  mutable Mutex mutex_;
+  Status error_ GUARDED_BY(mutex_);
+};
+
+// The runs that one commit uses, with their checksums.
+struct Checksums {
+  // Makes room for the pages below `high_water`.
+  void resize(PageId high_water);
+  void add(PageId first, std::string_view run);
+  void remove(PageId first);
+
+  std::vector<bool> starts;  // by page: a run starts here
+  // By first page. Shared with later commits, which write only the entries of free pages.
+  std::shared_ptr<std::vector<uint32_t>> crcs = std::make_shared<std::vector<uint32_t>>();
+  Seal seal;
+  std::shared_ptr<FirstDamage> damage = std::make_shared<FirstDamage>();
 };
 
 // Which states are still being read, so that their pages are not used again.
@@ -53,16 +98,19 @@ struct BucketRoot {
   bool exists = false;
   uint64_t sequence = 0;
   PageId root = 0;       // 0: inline
-  PageView inline_leaf;  // in its parent's page
+  PageView inline_leaf;  // in the decoded value
 };
 
 BucketRoot decode_bucket(std::string_view value);
 
+// The values of the member's buckets in the tree of buckets; empty for a missing one.
+using BucketValues = std::array<std::string, kBucketCount>;
+
 // One commit's tree; never changes. Its pages stay as they are for as long as it lives.
 class TreeState {
  public:
-  // Looks up the member's buckets.
-  TreeState(Image image, const Meta& meta, std::shared_ptr<LiveStates> live);
+  TreeState(Image image, const Meta& meta, Checksums checksums, BucketValues buckets,
+            std::shared_ptr<LiveStates> live);
   ~TreeState();
   TreeState(const TreeState&) = delete;
   TreeState& operator=(const TreeState&) = delete;
@@ -72,15 +120,31 @@ class TreeState {
   // Of no other state in the process, before or after; from 1.
   uint64_t serial() const { return serial_; }
   const BucketRoot& bucket(Bucket bucket) const { return buckets_[static_cast<size_t>(bucket)]; }
-  PageView root_of(const BucketRoot& bucket) const {
-    return bucket.root == 0 ? bucket.inline_leaf : image_.page(bucket.root);
+  const BucketValues& bucket_values() const { return values_; }
+  // The tree of all buckets, including those that are not the member's.
+  BucketRoot all_buckets() const { return {.exists = true, .root = meta_.root}; }
+  const Checksums& checksums() const { return checksums_; }
+
+  // Any `id` is safe; an invalid one yields the last page.
+  UntrustedPage untrusted_page(PageId id) const {
+    const size_t at = std::min(id, meta_.high_water - 1) * image_.page_bytes;
+    return UntrustedPage({bytes_.data() + at, bytes_.size() - at});
   }
-  // By name, for those that are not the member's, too.
-  BucketRoot find_bucket(std::string_view name) const;
+
+  // These take the first page of one of this state's runs, and record any damage that they find.
+  // Verifies the run in place and returns its size.
+  Result<size_t> verify_run(PageId id) const;
+  // Appends the run to `out` and verifies that copy, which cannot change afterwards.
+  Status append_run(PageId id, std::string& out) const;
 
  private:
+  Status check(PageId id, std::string_view run) const;
+
   const Image image_;
   const Meta meta_;
+  const std::string_view bytes_;  // up to the high-water mark
+  const Checksums checksums_;
+  const BucketValues values_;
   const uint64_t serial_;
   const std::shared_ptr<LiveStates> live_;
   std::array<BucketRoot, kBucketCount> buckets_;

@@ -1,7 +1,7 @@
 // Pages of the file as bytes: meta, header, elements (format.md). Nothing here allocates; views
 // point into what they were made of.
 //
-// The accessors trust the page: validate.h has looked at it before.
+// PageView trusts the page: it is for copies that match their checksum, and for validate.h.
 #pragma once
 
 #include <bit>
@@ -108,14 +108,6 @@ class PageView {
   std::string_view value(uint32_t i) const {
     const char* e = element(i);
     return {e + load<uint32_t>(e + 4) + load<uint32_t>(e + 8), load<uint32_t>(e + 12)};
-  }
-  // For a walk through all pairs: their misses of the cache then overlap. Reads the elements only.
-  // Inlined, or GCC takes the call for one without effect and drops it.
-  [[gnu::always_inline]] void prefetch_pairs() const {
-    for (uint32_t i = 0; i < count(); ++i) {
-      __builtin_prefetch(key(i).data());
-      __builtin_prefetch(key(i).data() + kCacheLineBytes);
-    }
   }
 
   // Of a branch.

@@ -1,10 +1,11 @@
 #include "member/backend/store.h"
 
 #include <algorithm>
-#include <chrono>
 #include <bit>
+#include <chrono>
 
 #include "common/base/check.h"
+#include "member/backend/cursor.h"
 #include "member/backend/validate.h"
 
 namespace gatehouse::backend {
@@ -13,6 +14,18 @@ namespace {
 constexpr uint64_t kGrowBytes = 16 << 20;  // beyond what is needed, so that few commits extend
 constexpr size_t kStepBytes = size_t{256} * 1024;
 constexpr size_t kMaxSteps = 16;  // each leaves the disk idle for a moment
+
+Result<BucketValues> read_buckets(const TreeState& state) {
+  BucketValues values;
+  Cursor cursor(state, state.all_buckets());
+  for (cursor.seek({}); cursor.valid(); cursor.next()) {
+    for (size_t i = 0; i < kBucketCount; ++i) {
+      if (cursor.key() == bucket_name(static_cast<Bucket>(i))) values[i] = cursor.value();
+    }
+  }
+  GATEHOUSE_RETURN_IF_ERROR(cursor.status());
+  return values;
+}
 
 }  // namespace
 
@@ -84,7 +97,7 @@ Result<std::unique_ptr<Store>> Store::open(std::unique_ptr<env::File> file,
 
   std::vector<bool> reached;
   Problems problems(image.file->path());
-  validate(image, *meta, Rules::kMember, reached, problems);
+  Checksums checksums = validate(image, *meta, Rules::kMember, reached, problems);
   GATEHOUSE_RETURN_IF_ERROR(problems.first());
 
   std::unique_ptr<Store> store(new Store(image, options));
@@ -100,7 +113,10 @@ Result<std::unique_ptr<Store>> Store::open(std::unique_ptr<env::File> file,
     while (id < meta->high_water && !reached[id]) ++id;
     store->freelist_.add(first, id - first);
   }
-  store->state_ = std::make_shared<TreeState>(std::move(image), *meta, store->live_);
+  Result<BucketValues> buckets = read_buckets(TreeState(image, *meta, checksums, {}, store->live_));
+  GATEHOUSE_RETURN_IF_ERROR(buckets.status());
+  store->state_ = std::make_shared<TreeState>(std::move(image), *meta, std::move(checksums),
+                                              *std::move(buckets), store->live_);
   return store;
 }
 
@@ -111,7 +127,8 @@ Status Store::make_buckets() {
   return Status();
 }
 
-void Store::update_trees(const Batch& batch, TreeUpdate& update, Meta& meta) {
+BucketValues Store::update_trees(const Batch& batch, TreeUpdate& update, Meta& meta) {
+  BucketValues values = state_->bucket_values();
   std::vector<Change> roots;
   for (size_t i = 0; i < kBucketCount; ++i) {
     const auto bucket = static_cast<Bucket>(i);
@@ -119,18 +136,17 @@ void Store::update_trees(const Batch& batch, TreeUpdate& update, Meta& meta) {
     if (batch[i].empty() && root.exists) continue;
     const double fill = bucket == Bucket::kKey ? kAppendFill : kFill;
     const std::string_view value = update.update_bucket(root, batch[i], fill);
+    values[i] = value;
     roots.push_back({bucket_name(bucket), value, false, kPairIsBucket});
   }
   std::sort(roots.begin(), roots.end(),
             [](const Change& a, const Change& b) { return a.key < b.key; });
   meta.root = update.update_root(meta.root, roots);
+  return values;
 }
 
 // The pages of the freelist run, or nothing when it is not persisted.
 std::string Store::update_freelist(TreeUpdate& update, Meta& meta) {
-  if (meta.freelist != kNoFreelist) {
-    update.free_run(meta.freelist, uint64_t{image_.page(meta.freelist).overflow()} + 1);
-  }
   for (const auto& [first, pages] : update.freed()) freelist_.add_pending(meta.txid, first, pages);
   meta.freelist = kNoFreelist;
   if (!options_.persist_freelist) return {};
@@ -146,11 +162,19 @@ Status Store::commit(const Batch& batch) {
   freelist_.release(live_->oldest(meta.txid));
   ++meta.txid;
   const auto start = std::chrono::steady_clock::now();
-  TreeUpdate update(image_, freelist_, meta.high_water);
-  update_trees(batch, update, meta);
-  std::string freelist = update_freelist(update, meta);
+  TreeUpdate update(*state_, freelist_, meta.high_water);
+  BucketValues buckets = update_trees(batch, update, meta);
+  if (meta.freelist != kNoFreelist) update.release(meta.freelist);
+  GATEHOUSE_RETURN_IF_ERROR(update.status());
+  const std::string freelist = update_freelist(update, meta);
+  if (!freelist.empty()) update.dirty().push_back({meta.freelist, freelist});
+  Checksums checksums = state_->checksums();
+  checksums.resize(meta.high_water);
+  for (const auto& [first, pages] : update.freed()) checksums.remove(first);
+  for (const DirtyRun& run : update.dirty()) checksums.add(run.first, run.bytes);
+  if (confirmed_) checksums.seal.adopted = false;
   const auto spilled = std::chrono::steady_clock::now();
-  GATEHOUSE_RETURN_IF_ERROR(write(update, std::move(freelist), meta));
+  GATEHOUSE_RETURN_IF_ERROR(write(update, meta, checksums.seal));
   times_.spill = spilled - start;
   times_.write = std::chrono::steady_clock::now() - spilled;
 
@@ -160,7 +184,8 @@ Status Store::commit(const Batch& batch) {
     GATEHOUSE_RETURN_IF_ERROR(mapping.status());
     image_.mapping = std::move(*mapping);
   }
-  state_ = std::make_shared<TreeState>(image_, meta, live_);
+  state_ =
+      std::make_shared<TreeState>(image_, meta, std::move(checksums), std::move(buckets), live_);
   return Status();
 }
 
@@ -172,20 +197,25 @@ Status Store::grow(PageId high_water) {
   return Status();
 }
 
-Status Store::write(TreeUpdate& update, std::string freelist, const Meta& meta) {
+Status Store::write(TreeUpdate& update, const Meta& meta, const Seal& seal) {
   GATEHOUSE_RETURN_IF_ERROR(grow(meta.high_water));
   std::vector<DirtyRun>& runs = update.dirty();
-  if (!freelist.empty()) runs.push_back({meta.freelist, freelist});
   std::sort(runs.begin(), runs.end(),
             [](const DirtyRun& a, const DirtyRun& b) { return a.first < b.first; });
   GATEHOUSE_RETURN_IF_ERROR(write_runs(runs));
   GATEHOUSE_RETURN_IF_ERROR(sync());
 
-  std::string page(image_.page_bytes, '\0');
   const PageId id = meta.txid % 2;
-  write_header(page.data(), id, kMetaPage, 0, 0);
-  encode_meta(meta, page.data() + kHeaderBytes);
-  GATEHOUSE_RETURN_IF_ERROR(image_.file->write_at(id * image_.page_bytes, page));
+  meta_page_ = seal.meta_page(id, meta);
+  GATEHOUSE_RETURN_IF_ERROR(image_.file->write_at(id * image_.page_bytes, meta_page_));
+  return sync();
+}
+
+Status Store::restore_meta_page() {
+  if (meta_page_.empty()) return {};
+  const PageId id = PageView(meta_page_.data()).id();
+  if (image_.pages(id, 1) == meta_page_) return {};
+  GATEHOUSE_RETURN_IF_ERROR(image_.file->write_at(id * image_.page_bytes, meta_page_));
   return sync();
 }
 

@@ -41,6 +41,12 @@ class Store {
   // Makes the member's buckets that are not there. One commit, or none.
   Status make_buckets();
 
+  // The next commit clears Seal::adopted.
+  void confirm() { confirmed_ = true; }
+  // Rewrites the meta page of the last commit if it has changed. Nothing reads it until the next
+  // start, which would fall back to the commit before.
+  Status restore_meta_page();
+
   // Of the last commit: without its total.
   const CommitTimes& last_times() const { return times_; }
 
@@ -50,9 +56,9 @@ class Store {
  private:
   Store(Image image, const StoreOptions& options) : image_(std::move(image)), options_(options) {}
 
-  void update_trees(const Batch& batch, TreeUpdate& update, Meta& meta);
+  BucketValues update_trees(const Batch& batch, TreeUpdate& update, Meta& meta);
   std::string update_freelist(TreeUpdate& update, Meta& meta);
-  Status write(TreeUpdate& update, std::string freelist, const Meta& meta);
+  Status write(TreeUpdate& update, const Meta& meta, const Seal& seal);
   Status grow(PageId high_water);
   Status write_runs(std::span<const DirtyRun> runs);
   Status sync();
@@ -62,6 +68,8 @@ class Store {
   Freelist freelist_;
   uint64_t file_bytes_ = 0;
   CommitTimes times_;
+  bool confirmed_ = false;
+  std::string meta_page_;  // as last written; empty before the first commit
   std::shared_ptr<LiveStates> live_ = std::make_shared<LiveStates>();
   std::shared_ptr<const TreeState> state_;
 };

@@ -44,11 +44,19 @@ std::unique_ptr<TreeUpdate::Draft> TreeUpdate::read(const PageView& page) const 
   return draft;
 }
 
-std::unique_ptr<TreeUpdate::Draft> TreeUpdate::take(PageId id) {
-  const PageView page = image_.page(id);
-  free_run(id, uint64_t{page.overflow()} + 1);
-  return read(page);
+PageView TreeUpdate::release(PageId id) {
+  std::string& copy = released_.emplace_back();
+  if (status_.ok()) status_ = state_.append_run(id, copy);
+  if (status_.ok()) {
+    freed_.emplace_back(id, copy.size() / image_.page_bytes);
+  } else {
+    copy.assign(kHeaderBytes + kElementBytes, '\0');
+    write_header(copy.data(), id, kLeafPage, 1, 0);
+  }
+  return PageView(copy.data());
 }
+
+std::unique_ptr<TreeUpdate::Draft> TreeUpdate::take(PageId id) { return read(release(id)); }
 
 std::unique_ptr<TreeUpdate::Draft> TreeUpdate::apply(const PageView& page,
                                                      std::span<const Change> changes) {
@@ -68,9 +76,7 @@ std::unique_ptr<TreeUpdate::Draft> TreeUpdate::apply(const PageView& page,
       count = static_cast<size_t>(end - changes.begin());
     }
     if (count == 0) continue;
-    const PageView child = image_.page(slots[i].page);
-    free_run(slots[i].page, uint64_t{child.overflow()} + 1);
-    slots[i].draft = apply(child, changes.first(count));
+    slots[i].draft = apply(release(slots[i].page), changes.first(count));
     changes = changes.subspan(count);
   }
   if (fill_ == kAppendFill) join_thinned_leaves(*branch);
@@ -271,9 +277,7 @@ std::string_view TreeUpdate::update_bucket(const BucketRoot& bucket,
   } else if (bucket.root == 0) {
     root = updated_root(bucket.inline_leaf, changes);
   } else {
-    const PageView page = image_.page(bucket.root);
-    free_run(bucket.root, uint64_t{page.overflow()} + 1);
-    root = updated_root(page, changes);
+    root = updated_root(release(bucket.root), changes);
   }
 
   const auto is_bucket = [](const Pair& pair) { return pair.flags != 0; };
@@ -295,9 +299,7 @@ std::string_view TreeUpdate::update_bucket(const BucketRoot& bucket,
 
 PageId TreeUpdate::update_root(PageId root, std::span<const Change> changes) {
   fill_ = kFill;
-  const PageView page = image_.page(root);
-  free_run(root, uint64_t{page.overflow()} + 1);
-  return write_root(updated_root(page, changes));
+  return write_root(updated_root(release(root), changes));
 }
 
 }  // namespace gatehouse::backend

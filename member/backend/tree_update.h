@@ -11,8 +11,10 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -41,9 +43,9 @@ struct DirtyRun {
 
 class TreeUpdate {
  public:
-  // `high_water` rises when no free run fits. The image must stay until the dirty runs are written.
-  TreeUpdate(const Image& image, Freelist& freelist, PageId& high_water)
-      : image_(image), freelist_(freelist), high_water_(high_water) {}
+  // `high_water` rises when no free run fits. The state must stay until the dirty runs are written.
+  TreeUpdate(const TreeState& state, Freelist& freelist, PageId& high_water)
+      : state_(state), image_(state.image()), freelist_(freelist), high_water_(high_water) {}
 
   // Changes sorted by key, each key once. Their bytes must stay until the dirty runs are written.
   // Returns the value of the bucket for its parent: header, and the leaf when it is inline.
@@ -55,7 +57,10 @@ class TreeUpdate {
   std::vector<DirtyRun>& dirty() { return dirty_; }
   const std::vector<std::pair<PageId, uint64_t>>& freed() const { return freed_; }
   PageId allocate(uint64_t pages);
-  void free_run(PageId first, uint64_t pages) { freed_.emplace_back(first, pages); }
+  // Frees the run and returns a verified copy of it. For a damaged run it sets status() and returns
+  // a stand-in, and the update must be discarded.
+  PageView release(PageId id);
+  const Status& status() const { return status_; }
 
  private:
   struct Draft;
@@ -100,11 +105,14 @@ class TreeUpdate {
   PageId write_root(std::unique_ptr<Draft> root);
   static void serialize(const Draft& draft, size_t begin, size_t end, char* to);
 
+  const TreeState& state_;
   const Image& image_;
   Freelist& freelist_;
   PageId& high_water_;
   double fill_ = kFill;
   Arena arena_;
+  std::deque<std::string> released_;
+  Status status_;
   std::vector<DirtyRun> dirty_;
   std::vector<std::pair<PageId, uint64_t>> freed_;
 };

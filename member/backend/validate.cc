@@ -22,7 +22,11 @@ class Walk {
  public:
   Walk(const Image& image, const Meta& meta, Rules rules, std::vector<bool>& reached,
        Problems& problems)
-      : image_(image), meta_(meta), rules_(rules), reached_(reached), problems_(problems) {}
+      : image_(image), meta_(meta), rules_(rules), reached_(reached), problems_(problems) {
+    checksums_.resize(meta.high_water);
+  }
+
+  Checksums& checksums() { return checksums_; }
 
   // Keys are in [low, high); no high: up to the end.
   struct Bounds {
@@ -66,6 +70,7 @@ class Walk {
       }
       reached_[p] = true;
     }
+    checksums_.add(id, image_.run(id, meta_.high_water));
     return true;
   }
 
@@ -79,7 +84,6 @@ class Walk {
     if (kHeaderBytes + uint64_t{kElementBytes} * count > bytes) {
       return wrong(id, std::to_string(count) + " elements do not fit");
     }
-    page.prefetch_pairs();
     for (uint32_t i = 0; i < count; ++i) {
       const char* e = page.element(i);
       const uint64_t room = bytes - static_cast<uint64_t>(e - page.base());
@@ -167,6 +171,7 @@ class Walk {
   const Rules rules_;
   std::vector<bool>& reached_;
   Problems& problems_;
+  Checksums checksums_;
 };
 
 void validate_freelist(const Image& image, const Meta& meta, std::vector<bool>& reached,
@@ -199,6 +204,20 @@ void validate_freelist(const Image& image, const Meta& meta, std::vector<bool>& 
   if (rules == Rules::kMember) return;
   for (PageId id = 2; id < meta.high_water; ++id) {
     if (!listed[id] && !reached[id]) walk.wrong(id, "neither in use nor free");
+  }
+}
+
+void validate_seal(const Image& image, const Meta& meta, Seal& computed, Problems& problems) {
+  const std::optional<Seal> stored = Seal::find(image.pages(0, 2), meta);
+  // A file without buckets has nothing that could be damaged.
+  computed.adopted = stored ? stored->adopted : image.page(meta.root).count() > 0;
+  if (!stored || stored->same_runs(computed)) return;
+  const auto runs = stored->difference(computed, meta.high_water);
+  if (!runs) return problems.add("the pages do not match their checksums");
+  PageId last = 0;
+  for (const RunChecksum& run : *runs) {
+    if (run.first != last) problems.add(run.first, meta.page_bytes, "does not match its checksum");
+    last = run.first;
   }
 }
 
@@ -260,8 +279,8 @@ Result<Meta> read_meta(const env::File& file) {
   return *best;
 }
 
-void validate(const Image& image, const Meta& meta, Rules rules, std::vector<bool>& reached,
-              Problems& problems) {
+Checksums validate(const Image& image, const Meta& meta, Rules rules, std::vector<bool>& reached,
+                   Problems& problems) {
   reached.assign(meta.high_water, false);
   reached[0] = reached[1] = true;
   Walk walk(image, meta, rules, reached, problems);
@@ -269,6 +288,8 @@ void validate(const Image& image, const Meta& meta, Rules rules, std::vector<boo
   if (meta.freelist != kNoFreelist && !problems.full()) {
     validate_freelist(image, meta, reached, rules, walk);
   }
+  if (problems.empty()) validate_seal(image, meta, walk.checksums().seal, problems);
+  return std::move(walk.checksums());
 }
 
 }  // namespace gatehouse::backend

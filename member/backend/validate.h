@@ -46,9 +46,10 @@ enum class Rules : uint8_t {
 
 // Walks all buckets and the freelist. `reached` gets one flag for each page below the high-water
 // mark: used by the tree, by the meta pages or by the freelist run. The image's mapping covers the
-// file, whose size read_meta() has checked.
-void validate(const Image& image, const Meta& meta, Rules rules, std::vector<bool>& reached,
-              Problems& problems);
+// file, whose size read_meta() has checked. Returns the checksums of the runs, which must match the
+// seal if the file has one.
+Checksums validate(const Image& image, const Meta& meta, Rules rules, std::vector<bool>& reached,
+                   Problems& problems);
 
 // Everything that is wrong with the file at `path`, at most `limit` lines; empty: nothing. A Status
 // when it cannot be read at all. Takes no lock: nobody may be writing.

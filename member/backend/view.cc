@@ -69,7 +69,7 @@ thread_local LastRead t_last_read;
 Finder& finder_of(const TreeState& tree, Bucket bucket) {
   LastRead& last = t_last_read;
   if (last.serial != tree.serial() || last.bucket != bucket) {
-    last = {tree.serial(), bucket, Finder(tree, tree.bucket(bucket))};
+    last = {tree.serial(), bucket, Finder(tree, bucket)};
   }
   return last.finder;
 }
@@ -94,10 +94,20 @@ Known ViewReader::get_buffered(Bucket bucket, std::string_view key, std::string_
 bool ViewReader::get(Bucket bucket, std::string_view key, std::string_view& value) const {
   const Known known = get_buffered(bucket, key, value);
   if (known != Known::kNothing) return known == Known::kValue;
-  return finder_of(*view_->tree, bucket).find(key, value);
+  const TreeState& tree = *view_->tree;
+  if (bucket != Bucket::kKey) {
+    Cursor path(tree, tree.bucket(bucket));
+    path.seek(key);
+    if (!path.valid()) return false;
+  }
+  return finder_of(tree, bucket).find(key, value);
 }
 
 void ViewReader::get_all(Bucket bucket, std::span<Lookup> lookups) const {
+  if (bucket != Bucket::kKey) {
+    for (Lookup& lookup : lookups) lookup.found = get(bucket, lookup.key, lookup.value);
+    return;
+  }
   std::array<Lookup*, Lookup::kBatch> in_tree{};
   size_t count = 0;
   for (Lookup& lookup : lookups) {
@@ -108,7 +118,7 @@ void ViewReader::get_all(Bucket bucket, std::span<Lookup> lookups) const {
   finder_of(*view_->tree, bucket).find_all({in_tree.data(), count});
 }
 
-void ViewReader::scan(Bucket bucket, std::string_view begin, std::string_view end,
+bool ViewReader::scan(Bucket bucket, std::string_view begin, std::string_view end,
                       const Reader::Visit& visit) const {
   // Of newer to older. The tree has at most one version of each key, a buffer, too.
   BufferCursor active(*view_->active, bucket, active_);
@@ -119,6 +129,7 @@ void ViewReader::scan(Bucket bucket, std::string_view begin, std::string_view en
   tree.seek(begin);
 
   while (active.valid() || sealed.valid()) {
+    if (!tree.status().ok()) return false;
     // The lowest key, and of those who have it the newest.
     std::string_view key;
     bool found = false;
@@ -130,22 +141,23 @@ void ViewReader::scan(Bucket bucket, std::string_view begin, std::string_view en
     offer(active.valid(), active);
     offer(sealed.valid(), sealed);
     if (tree.valid() && compare_keys(tree.key(), key) < 0) {
-      if (!before(tree.key(), end) || !visit(tree.key(), tree.value())) return;
+      if (!before(tree.key(), end) || !visit(tree.key(), tree.value())) return true;
       tree.next();
       continue;
     }
-    if (!before(key, end)) return;
+    if (!before(key, end)) return true;
     const bool in_active = active.valid() && active.key() == key;
     const bool in_sealed = sealed.valid() && sealed.key() == key;
     const BufferCursor& newest = in_active ? active : sealed;
-    if (!newest.removed() && !visit(key, newest.value())) return;
+    if (!newest.removed() && !visit(key, newest.value())) return true;
     if (tree.valid() && tree.key() == key) tree.next();
     if (in_active) active.next();
     if (in_sealed) sealed.next();
   }
   for (; tree.valid() && before(tree.key(), end); tree.next()) {
-    if (!visit(tree.key(), tree.value())) return;
+    if (!visit(tree.key(), tree.value())) return true;
   }
+  return tree.status().ok();
 }
 
 CountedReader::CountedReader(std::shared_ptr<const View> view,

@@ -27,8 +27,9 @@ class ViewReader {
 
   bool get(Bucket bucket, std::string_view key, std::string_view& value) const;
   void get_all(Bucket bucket, std::span<Lookup> lookups) const;
-  void scan(Bucket bucket, std::string_view begin, std::string_view end,
+  bool scan(Bucket bucket, std::string_view begin, std::string_view end,
             const Reader::Visit& visit) const;
+  FirstDamage& damage() const { return *view_->tree->checksums().damage; }
 
  private:
   Known get_buffered(Bucket bucket, std::string_view key, std::string_view& value) const;
@@ -49,10 +50,12 @@ class CountedReader final : public Reader {
   void get_all(Bucket bucket, std::span<Lookup> lookups) const override {
     reader_.get_all(bucket, lookups);
   }
-  void scan(Bucket bucket, std::string_view begin, std::string_view end,
+  bool scan(Bucket bucket, std::string_view begin, std::string_view end,
             const Visit& visit) const override {
-    reader_.scan(bucket, begin, end, visit);
+    return reader_.scan(bucket, begin, end, visit);
   }
+  Status damage() const override { return reader_.damage().get(); }
+  void report_damage(const Status& error) const override { reader_.damage().report(error); }
 
  private:
   const ViewReader reader_;

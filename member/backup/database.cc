@@ -63,7 +63,8 @@ Status Database::apply(const Header& segment, const Record& record) {
   request->dialect = segment.decodes_like_etcd == 0
                          ? apply::Dialect::kInherited
                          : apply::dialect_of_cluster(cluster_.members()->version);
-  applier_->apply(*request);
+  const apply::Outcome outcome = applier_->apply(*request);
+  if (backend::is_damage(outcome.status)) return outcome.status;
   if (++applied_ % kRequestsPerPublish == 0) store_->publish();
   uncommitted_bytes_ += record.request.size();
   return uncommitted_bytes_ >= 2 * kChunkBytes ? commit() : Status();

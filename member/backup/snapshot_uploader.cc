@@ -128,9 +128,10 @@ Status SnapshotUploader::upload_parts(backend::Copy& copy, Header header, uint64
     }
     body.clear();
     while (body.size() < kChunkBytes && header.bytes + body.size() < copy.size_bytes()) {
-      const std::string_view piece = copy.next_piece();
-      CHECK(!piece.empty());
-      body += piece;
+      const Result<std::string_view> piece = copy.next_piece();
+      GATEHOUSE_RETURN_IF_ERROR(piece.status());
+      CHECK(!piece->empty());
+      body += *piece;
     }
     const uint64_t now_ms = deps_.source.now_ms();
     if (distance_ms(now_ms, header.written_ms) >= kClaimMs / 4 || parts == 1) {

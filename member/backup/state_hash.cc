@@ -8,11 +8,11 @@ namespace gatehouse::backup {
 uint64_t hash_changes(const mvcc::View& view, int64_t after, int64_t last) {
   if (view.compacted() > after || view.revision() < last || after > last) return 0;
   uint32_t hash = 0;
-  view.history(after + 1, last, [&](const mvcc::View::Row& row) {
+  const bool intact = view.history(after + 1, last, [&](const mvcc::View::Row& row) {
     hash = codec::crc32c(row.record, hash);
     return true;
   });
-  return uint64_t{1} << 32 | hash;
+  return intact ? uint64_t{1} << 32 | hash : 0;
 }
 
 uint32_t hash_state(const mvcc::View& view, const backend::Reader& rows) {
@@ -25,7 +25,10 @@ uint32_t hash_state(const mvcc::View& view, const backend::Reader& rows) {
     items.clear();
     view.items(from, zero, 0, kPageKeys, items);
     if (items.empty()) break;
-    for (const mvcc::Item& item : items) hash = codec::crc32c(view.record(item.modified), hash);
+    for (const mvcc::Item& item : items) {
+      const Result<std::string_view> record = view.record(item);
+      hash = codec::crc32c(record.ok() ? *record : record.status().message(), hash);
+    }
   }
   for (const Bucket bucket : {Bucket::kLease, Bucket::kAuthUsers, Bucket::kAuthRoles}) {
     rows.scan(bucket, {}, {}, [&](std::string_view key, std::string_view value) {

@@ -141,6 +141,10 @@ bool Compactor::run_job(Job& job) {
   Scan scan(*this, job);
   while (true) {
     Batch batch = scan.step(*view_());
+    if (const Status damage = backend_.damage(); !damage.ok()) {
+      LOG_WARN(options_.logger, "stopped compacting", {"error", damage.message()});
+      return false;
+    }
     const bool last = batch.last;
     const bool removes = !batch.rows.empty();
     if (options_.metrics != nullptr) options_.metrics->compacted_rows.add(batch.rows.size());

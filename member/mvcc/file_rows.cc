@@ -32,6 +32,7 @@ Result<HashResult> hash_rows(const backend::Reader& reader, int64_t revision) {
     }
     return true;
   });
+  GATEHOUSE_RETURN_IF_ERROR(reader.damage());
   return HashResult{hash.value(), compacted, at};
 }
 
@@ -44,6 +45,7 @@ Result<RowSummary> summarize_rows(const backend::Reader& reader) {
     if (const auto row = schema::parse_revision_key(key)) summary.revision = row->revision.main;
     return true;
   });
+  GATEHOUSE_RETURN_IF_ERROR(reader.damage());
   return summary;
 }
 

@@ -15,10 +15,10 @@ constexpr int64_t kHashedRowsPerView = 50'000;
 }  // namespace
 
 // Nothing when a compaction took rows away in between.
-std::optional<HashResult> MvccStore::try_hash(int64_t revision, bool in_steps) const {
+Result<std::optional<HashResult>> MvccStore::try_hash(int64_t revision, bool in_steps) const {
   std::shared_ptr<const StoreView> view = store_view();
   const int64_t compacted = view->compacted();
-  if (!view->check_revision(revision).ok()) return std::nullopt;
+  if (!view->check_revision(revision).ok()) return std::optional<HashResult>();
   RowHash hash(revision, compacted, false);
   const schema::RevisionKey end(Revision{revision + 1, 0});
   std::string next;
@@ -40,9 +40,11 @@ std::optional<HashResult> MvccStore::try_hash(int64_t revision, bool in_steps) c
           }
           return true;
         });
-    if (!more) return HashResult{hash.value(), compacted, revision};
+    GATEHOUSE_RETURN_IF_ERROR(view->rows().damage());
+    if (!more) return std::optional(HashResult{hash.value(), compacted, revision});
     view = store_view();
-    if (view->compacted() != compacted || view->revision() < revision) return std::nullopt;
+    if (view->compacted() != compacted || view->revision() < revision)
+      return std::optional<HashResult>();
   }
 }
 
@@ -54,13 +56,14 @@ Result<HashResult> MvccStore::hash_kv(int64_t revision) const {
   for (bool in_steps = true;; in_steps = false) {
     const std::shared_ptr<const View> now = view();
     GATEHOUSE_RETURN_IF_ERROR(now->check_revision(revision));
-    const std::optional<HashResult> result =
+    const Result<std::optional<HashResult>> result =
         try_hash(revision <= 0 ? now->revision() : revision, in_steps);
-    if (!result) continue;
+    GATEHOUSE_RETURN_IF_ERROR(result.status());
+    if (!*result) continue;
     if (options_.metrics != nullptr) {
       options_.metrics->hash_duration.observe(std::chrono::steady_clock::now() - start);
     }
-    return *result;
+    return **result;
   }
 }
 

@@ -266,7 +266,8 @@ void Index::compact_key(std::string_view key, int64_t revision) {
   if (!gone) stay.push_back(kept);
   const KeyVersion* copy = nullptr;
   for (auto v = stay.rbegin(); v != stay.rend(); ++v) {
-    copy = KeyVersion::make(key, (*v)->modified(), (*v)->created(), (*v)->version(), copy);
+    copy = KeyVersion::make(key, (*v)->modified(), (*v)->created(), (*v)->version(), copy,
+                            (*v)->checksum());
   }
   for (const KeyVersion* v = newest; v != nullptr; v = v->older()) retire(v);
   if (copy != nullptr) {
@@ -337,7 +338,8 @@ void Index::build(std::vector<const KeyVersion*> versions) {
     const std::string_view key = newest->key();
     for (++i; i < versions.size() && versions[i]->key() == key; ++i) {
       const KeyVersion* v = versions[i];
-      newest = KeyVersion::make(key, v->modified(), v->created(), v->version(), newest);
+      newest =
+          KeyVersion::make(key, v->modified(), v->created(), v->version(), newest, v->checksum());
       std::free(const_cast<KeyVersion*>(v));
     }
     if (leaf == nullptr || leaf->count == kFill) {

@@ -3,7 +3,7 @@
 //
 //   fields | links to older versions (not in the oldest) | the key's bytes
 //
-// Most keys have one version only, which has no links: 36 bytes beside the key.
+// Most keys have one version only, which has no links: 40 bytes beside the key.
 #pragma once
 
 #include <algorithm>
@@ -26,9 +26,9 @@ class KeyVersion {
  public:
   // Version 0: a deletion. `older` is of the same key and below `modified`, or null.
   static const KeyVersion* make(std::string_view key, Revision modified, int64_t created,
-                                int64_t version, const KeyVersion* older) {
+                                int64_t version, const KeyVersion* older, uint32_t checksum = 0) {
     CHECK(key.size() <= UINT32_MAX && modified.sub >= 0 && modified.sub <= UINT32_MAX);
-    const size_t head = older != nullptr ? kHeadBytes + sizeof(Links) : kFieldBytes;
+    const size_t head = older != nullptr ? kFieldBytes + sizeof(Links) : kFieldBytes;
     void* memory = std::malloc(std::max(head + key.size(), sizeof(KeyVersion)));
     CHECK_MSG(memory != nullptr, "out of memory");
     auto* made = static_cast<KeyVersion*>(memory);
@@ -38,6 +38,7 @@ class KeyVersion {
     made->sub_ = static_cast<uint32_t>(modified.sub);
     made->key_bytes_ = static_cast<uint32_t>(key.size());
     made->depth_ = 0;
+    made->checksum_ = checksum;
     if (older != nullptr) made->link(older);
     if (!key.empty()) {
       std::memcpy(const_cast<char*>(made->key_begin()), key.data(), key.size());
@@ -50,6 +51,9 @@ class KeyVersion {
   int64_t main() const { return main_; }
   int64_t created() const { return created_; }
   int64_t version() const { return version_; }
+  uint32_t checksum() const { return checksum_; }  // CRC-32C of a put's record
+  // Only before the version is published. Its record depends on the other fields.
+  void set_checksum(uint32_t checksum) const { checksum_ = checksum; }
   bool deleted() const { return version_ == 0; }
   const KeyVersion* older() const { return depth_ == 0 ? nullptr : links()->older; }
 
@@ -74,17 +78,16 @@ class KeyVersion {
     const KeyVersion* older;
     const KeyVersion* jump;
   };
-  static constexpr size_t kFieldBytes = 36;
-  static constexpr size_t kHeadBytes = 40;  // with what aligns the links
+  static constexpr size_t kFieldBytes = 40;
 
   KeyVersion() = default;
 
   const Links* links() const {
-    return reinterpret_cast<const Links*>(reinterpret_cast<const char*>(this) + kHeadBytes);
+    return reinterpret_cast<const Links*>(reinterpret_cast<const char*>(this) + kFieldBytes);
   }
   const char* key_begin() const {
     return reinterpret_cast<const char*>(this) +
-           (depth_ == 0 ? kFieldBytes : kHeadBytes + sizeof(Links));
+           (depth_ == 0 ? kFieldBytes : kFieldBytes + sizeof(Links));
   }
 
   // Whether the next two jumps from that depth are equally long. They are the last terms of the
@@ -110,6 +113,7 @@ class KeyVersion {
   uint32_t sub_;
   uint32_t key_bytes_;
   uint32_t depth_;  // how many older ones there are
+  mutable uint32_t checksum_;
 };
 
 }  // namespace gatehouse::mvcc

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/codec/crc32c.h"
 #include "etcd/key_value.h"
 #include "member/mvcc/reading.h"
 #include "member/schema/meta.h"
@@ -59,7 +60,8 @@ class Rows {
       if (pair.version < 1) return "version out of bounds";
       if (pair.lease != 0) leased_.emplace_back(at, pair.lease);
     }
-    versions_.push_back(KeyVersion::make(pair.key, at, pair.created, pair.version, nullptr));
+    versions_.push_back(
+        KeyVersion::make(pair.key, at, pair.created, pair.version, nullptr, codec::crc32c(record)));
     last_ = at;
     return {};
   }
@@ -106,6 +108,7 @@ Result<Loaded> load(const backend::Reader& reader) {
     if (!why.empty()) status = bad_row("key", key, why);
     return why.empty();
   });
+  GATEHOUSE_RETURN_IF_ERROR(reader.damage());
   GATEHOUSE_RETURN_IF_ERROR(status);
   loaded.finished = *finished;
   loaded.scheduled = *scheduled;

@@ -29,7 +29,7 @@ void sort_items(std::vector<Item>& items, bool descending, const Of& of) {
   });
 }
 
-void sort_by_value(const ReadTxn& txn, bool descending, RangeOutcome& outcome) {
+Status sort_by_value(const ReadTxn& txn, bool descending, RangeOutcome& outcome) {
   struct Valued {
     std::string_view value;
     std::string_view record;
@@ -38,8 +38,9 @@ void sort_by_value(const ReadTxn& txn, bool descending, RangeOutcome& outcome) {
   std::vector<Valued> valued;
   valued.reserve(outcome.items.size());
   for (const Item& item : outcome.items) {
-    const std::string_view record = txn.record(item.modified);
-    valued.push_back({value_of(record), record, item});
+    const Result<std::string_view> record = txn.record(item);
+    GATEHOUSE_RETURN_IF_ERROR(record.status());
+    valued.push_back({value_of(*record), *record, item});
   }
   std::stable_sort(valued.begin(), valued.end(), [&](const Valued& a, const Valued& b) {
     return descending ? b.value < a.value : a.value < b.value;
@@ -48,11 +49,12 @@ void sort_by_value(const ReadTxn& txn, bool descending, RangeOutcome& outcome) {
     outcome.items[i] = valued[i].item;
     outcome.records.push_back(valued[i].record);
   }
+  return {};
 }
 
 // The keys of the range, filtered, in the order asked for. A target without an order means
 // ascending by it, but, as in etcd, of the first `limit` + 1 keys only.
-void fetch_all(const ReadTxn& txn, const RangeQuery& query, RangeOutcome& outcome) {
+Status fetch_all(const ReadTxn& txn, const RangeQuery& query, RangeOutcome& outcome) {
   std::vector<Item>& items = outcome.items;
   const bool cut = query.sort_order == static_cast<int32_t>(SortOrder::kNone) && query.limit > 0 &&
                    query.limit < INT64_MAX && !query.filtered();
@@ -76,13 +78,14 @@ void fetch_all(const ReadTxn& txn, const RangeQuery& query, RangeOutcome& outcom
       sort_items(items, descending, [](const Item& i) { return i.modified.main; });
       break;
     case SortTarget::kValue:
-      sort_by_value(txn, descending, outcome);
+      GATEHOUSE_RETURN_IF_ERROR(sort_by_value(txn, descending, outcome));
       break;
   }
   outcome.more = query.limit > 0 && outcome.items.size() > static_cast<size_t>(query.limit);
-  if (!outcome.more) return;
+  if (!outcome.more) return {};
   items.resize(static_cast<size_t>(query.limit));
   if (!outcome.records.empty()) outcome.records.resize(items.size());
+  return {};
 }
 
 // In the order of keys and without filters: what the limit leaves is all that is looked at.
@@ -132,11 +135,10 @@ Status range(const ReadTxn& txn, const RangeQuery& query, RangeOutcome& outcome)
   if (query.by_key() && !query.filtered()) {
     fetch_first(txn, query, outcome);
   } else {
-    fetch_all(txn, query, outcome);
+    GATEHOUSE_RETURN_IF_ERROR(fetch_all(txn, query, outcome));
   }
   if (query.keys_only || outcome.records.size() == outcome.items.size()) return Status();
-  txn.records(outcome.items, outcome.records);
-  return Status();
+  return txn.records(outcome.items, outcome.records);
 }
 
 int64_t reach(const ReadTxn& txn, const RangeQuery& query) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/codec/crc32c.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
 #include "etcd/key_value.h"
@@ -29,7 +30,7 @@ class ViewAfter final : public ReadTxn {
              std::vector<Item>& out) const override {
     view_.items_after(key, end, last_, limit, out);
   }
-  std::string_view record(Revision put) const override { return view_.record(put); }
+  Result<std::string_view> record(const Item& put) const override { return view_.record(put); }
 
  private:
   const View& view_;
@@ -42,9 +43,10 @@ RangeCursor RangeCursor::after(std::shared_ptr<const View> view, const etcd::Ran
                                Revision last) {
   if (can_scan(query) || query.count_only) return {std::move(view), query, last};
   RangeOutcome outcome;
-  CHECK(range(ViewAfter(*view, last), query, outcome).ok());
+  const Status status = range(ViewAfter(*view, last), query, outcome);
   RangeCursor cursor(std::move(view), query, std::move(outcome));
   cursor.last_ = last;
+  cursor.status_ = status;
   // A transaction can have thousands of cursors, so they start without a batch.
   cursor.batch_ = RangeOutcome{.keys_only = query.keys_only};
   return cursor;
@@ -77,23 +79,28 @@ RangeCursor::RangeCursor(std::shared_ptr<const View> view, const etcd::RangeQuer
       rows_(outcome.items.size()),
       with_records_(!outcome.records.empty()) {
   order_.reserve(rows_);
-  for (const Item& item : outcome.items) order_.push_back(item.modified);
+  for (const Item& item : outcome.items) {
+    order_.push_back({item.modified.main, static_cast<uint32_t>(item.modified.sub), item.checksum});
+  }
   batch_.keys_only = outcome.keys_only;
   if (outcome.items.capacity() <= size_t{kKeptKeys}) batch_ = std::move(outcome);
 }
 
-size_t RangeCursor::measure() const {
+size_t RangeCursor::measure() {
   std::string totals;
   append_totals(totals);
   size_t bytes = totals.size();
-  for (RangeCursor pass = *this; pass.load(); pass.advance()) {
+  RangeCursor pass = *this;
+  for (; pass.load(); pass.advance()) {
     bytes += range_item_size(pass.batch_, pass.at_);
   }
+  status_ = pass.status_;
   return bytes;
 }
 
 bool RangeCursor::load() {
   constexpr size_t kBatchRows = 256;
+  if (!status_.ok()) return false;
   if (at_ < batch_.items.size()) return true;
   if (done()) return false;
   const size_t rows = std::min(kBatchRows, rows_ - rows_read_);
@@ -102,24 +109,30 @@ bool RangeCursor::load() {
   batch_.records.clear();
   if (!order_.empty()) {
     load_in_order(rows);
-    return true;
+    return status_.ok();
   }
   view_->items_after(next_key_, range_end_, last_, static_cast<int64_t>(rows), batch_.items);
   CHECK_MSG(batch_.items.size() == rows, "keys are missing from a revision that is not compacted");
   next_key_.assign(batch_.items.back().key).push_back('\0');
-  if (with_records_) view_->records(batch_.items, batch_.records);
-  return true;
+  if (with_records_) status_ = view_->unverified_records(batch_.items, batch_.records);
+  return status_.ok();
 }
 
 void RangeCursor::load_in_order(size_t rows) {
   batch_.items.resize(rows);
-  for (size_t i = 0; i < rows; ++i) batch_.items[i].modified = order_[rows_read_ + i];
-  view_->records(batch_.items, batch_.records);
-  if (!batch_.keys_only) return;
+  for (size_t i = 0; i < rows; ++i) {
+    const Row& row = order_[rows_read_ + i];
+    batch_.items[i].modified = {row.main, row.sub};
+    batch_.items[i].checksum = row.checksum;
+  }
+  status_ = batch_.keys_only ? view_->records(batch_.items, batch_.records)
+                             : view_->unverified_records(batch_.items, batch_.records);
+  if (!batch_.keys_only || !status_.ok()) return;
   for (size_t i = 0; i < rows; ++i) {
     etcd::KeyValue pair;
     CHECK(etcd::parse_key_value(batch_.records[i], pair));
-    batch_.items[i] = {pair.key, batch_.items[i].modified, pair.created, pair.version};
+    batch_.items[i] = {pair.key, batch_.items[i].modified, pair.created, pair.version,
+                       batch_.items[i].checksum};
   }
   if (!with_records_) batch_.records.clear();
 }
@@ -127,6 +140,13 @@ void RangeCursor::load_in_order(size_t rows) {
 void RangeCursor::advance() {
   ++at_;
   ++rows_read_;
+}
+
+bool RangeCursor::verify(uint32_t copied) {
+  if (copied == batch_.items[at_].checksum) return true;
+  status_ = view_->record(batch_.items[at_]).status();
+  if (status_.ok()) status_ = backend::damage_error("a value changed while it was being read");
+  return false;
 }
 
 void RangeCursor::read(size_t fill, std::string& out) {
@@ -137,7 +157,12 @@ void RangeCursor::read(size_t fill, std::string& out) {
     const std::vector<std::string_view>& records = batch_.records;
     // The lookup has fetched only the beginning of a record.
     if (at_ + kAhead < records.size()) __builtin_prefetch(records[at_ + kAhead].end());
-    if (etcd::append_record_part(records[at_], record_offset_, fill, out, field)) advance();
+    // After a refresh, a damaged record can be shorter than what was already read.
+    const size_t before = record_offset_ = std::min(record_offset_, records[at_].size());
+    const bool whole = etcd::append_record_part(records[at_], record_offset_, fill, out, field);
+    const size_t copied = (whole ? records[at_].size() : record_offset_) - before;
+    record_crc_ = codec::crc32c(std::string_view(out).substr(out.size() - copied), record_crc_);
+    if (whole && verify(std::exchange(record_crc_, 0))) advance();
   }
   if (done() && !std::exchange(totals_read_, true)) append_totals(out);
 }
@@ -145,8 +170,11 @@ void RangeCursor::read(size_t fill, std::string& out) {
 void RangeCursor::read_rows(size_t max_rows, size_t fill, std::string& out) {
   for (; max_rows > 0 && out.size() < fill && load(); --max_rows) {
     append_range_item(batch_, at_, out);
+    if (!batch_.records.empty() && !verify(codec::crc32c(batch_.records[at_]))) return;
     advance();
   }
+  // These keys point into the file, so they are looked up and verified again by the next call.
+  if (batch_.keys_only && !order_.empty()) batch_.items.clear();
 }
 
 void RangeCursor::append_totals(std::string& out) const {

@@ -4,6 +4,9 @@
 // A view keeps all index nodes and database pages that later writes replace, so the cursor does not
 // stay on one. refresh() moves it to the newest view, where it continues at the same revision.
 //
+// Records are verified as they are copied out, however long ago they were looked up. After damage,
+// status() is an error, nothing more is read, and the output of the last call must be discarded.
+//
 // Thread: one at a time.
 #pragma once
 
@@ -43,14 +46,15 @@ class RangeCursor {
   // Makes read() write the records as this field, without totals. Not with keys_only.
   void write_as(uint32_t field) { field_ = field; }
 
+  const Status& status() const { return status_; }
   int64_t count() const { return count_; }
   size_t rows() const { return rows_; }
   bool done() const { return rows_read_ == rows_; }
   // The memory that grows with the result.
-  size_t held_bytes() const { return order_.size() * sizeof(Revision); }
+  size_t held_bytes() const { return order_.size() * sizeof(Row); }
 
   // The total that read() will append. Takes a pass over the keys; call it before read().
-  size_t measure() const;
+  size_t measure();
   // Appends the next bytes of what append_range_fields() would write, until `out` holds about
   // `fill`. May stop within a value.
   void read(size_t fill, std::string& out);
@@ -64,12 +68,20 @@ class RangeCursor {
   bool refresh(std::shared_ptr<const View> newest);
 
  private:
+  struct Row {
+    int64_t main;
+    uint32_t sub;
+    uint32_t checksum;
+  };
+
   RangeCursor(std::shared_ptr<const View> view, const etcd::RangeQuery& query, Revision last);
 
   // Makes batch_.items[at_] the next row. False at the end.
   bool load();
   void load_in_order(size_t rows);
   void advance();
+  // Compares the checksum of the current row with that of the bytes that were copied.
+  bool verify(uint32_t copied);
 
   std::shared_ptr<const View> view_;
   Revision last_;
@@ -80,12 +92,14 @@ class RangeCursor {
 
   std::string next_key_;  // of a scan: where the next batch starts
   std::string range_end_;
-  std::vector<Revision> order_;  // of an outcome: all its rows
+  std::vector<Row> order_;  // of an outcome: all its rows
   bool with_records_;
 
   RangeOutcome batch_;
   size_t at_ = 0;
   size_t record_offset_ = 0;  // bytes of the current row's record that have been read
+  uint32_t record_crc_ = 0;   // of those bytes
+  Status status_;
   size_t rows_read_ = 0;
   bool totals_read_ = false;
 };

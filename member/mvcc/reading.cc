@@ -13,10 +13,6 @@ const KeyVersion* living_at(const KeyVersion* newest, Revision moment) {
   return version != nullptr && !version->deleted() ? version : nullptr;
 }
 
-Item item_of(const KeyVersion& version) {
-  return {version.key(), version.modified(), version.created(), version.version()};
-}
-
 }  // namespace
 
 int64_t count_keys(const Tree& tree, const KeyRange& range, Revision moment) {

@@ -18,6 +18,11 @@ inline Revision moment_of(int64_t at, int64_t revision) {
   return at <= 0 || at >= revision ? kNow : end_of(at);
 }
 
+inline Item item_of(const KeyVersion& version) {
+  return {version.key(), version.modified(), version.created(), version.version(),
+          version.checksum()};
+}
+
 int64_t count_keys(const Tree& tree, const KeyRange& range, Revision moment);
 void list_keys(const Tree& tree, const KeyRange& range, Revision moment, int64_t limit,
                std::vector<Item>& out);

@@ -5,6 +5,7 @@
 #include <optional>
 #include <span>
 
+#include "common/codec/crc32c.h"
 #include "etcd/errors.h"
 #include "member/mvcc/metrics.h"
 #include "member/mvcc/store_impl.h"
@@ -21,94 +22,134 @@ Status ReadTxn::check_revision(int64_t at) const {
   return Status();
 }
 
-void ReadTxn::records(const std::vector<Item>& items, std::vector<std::string_view>& out) const {
+Status ReadTxn::records(const std::vector<Item>& items, std::vector<std::string_view>& out) const {
   out.reserve(out.size() + items.size());
-  for (const Item& item : items) out.push_back(record(item.modified));
+  for (const Item& item : items) {
+    const Result<std::string_view> found = record(item);
+    GATEHOUSE_RETURN_IF_ERROR(found.status());
+    out.push_back(*found);
+  }
+  return {};
 }
 
 namespace {
 
 static_assert(View::kKeysAtOnce <= Tree::kKeysAtOnce);
 
+// Without the key: the text also reaches callers who may not read it.
+Status report_damaged(const backend::Reader& rows, Revision put) {
+  Status error = backend::damage_error("the value written at revision " + std::to_string(put.main) +
+                                       " does not match its checksum");
+  rows.report_damage(error);
+  return error;
+}
+
 // The rows of up to kKeysAtOnce puts, looked up together.
 class RowBatch {
  public:
   // `record` is set by the next fetch().
-  void add(Revision put, std::string_view& record) {
+  void add(Revision put, uint32_t checksum, std::string_view& record) {
+    checksums_[count_] = checksum;
     lookups_[count_].key = keys_[count_].emplace(put);
     records_[count_++] = &record;
   }
   bool full() const { return count_ == View::kKeysAtOnce; }
 
-  void fetch(const backend::Reader& rows) {
-    rows.get_all(Bucket::kKey, std::span(lookups_).first(count_));
-    for (size_t i = 0; i < count_; ++i) {
-      CHECK_MSG(lookups_[i].found, "a revision of the index has no row");
-      *records_[i] = lookups_[i].value;
+  Status fetch(const backend::Reader& rows, bool verify) {
+    constexpr size_t kPrefetchedBytes = 512;
+    const size_t count = std::exchange(count_, 0);
+    rows.get_all(Bucket::kKey, std::span(lookups_).first(count));
+    // The lookup has fetched only the beginning of each record.
+    for (size_t i = 0; verify && i < count; ++i) {
+      const std::string_view start = lookups_[i].value.substr(0, kPrefetchedBytes);
+      if (start.empty()) continue;
+      prefetch_lines(start.data(), start.size());
+      __builtin_prefetch(&start.back());
     }
-    count_ = 0;
+    for (size_t i = 0; i < count; ++i) {
+      const backend::Lookup& row = lookups_[i];
+      if (!row.found || (verify && codec::crc32c(row.value) != checksums_[i])) {
+        return report_damaged(rows, schema::parse_revision_key(row.key)->revision);
+      }
+      *records_[i] = row.value;
+    }
+    return {};
   }
 
  private:
   std::array<std::optional<RevisionKey>, View::kKeysAtOnce> keys_;
   std::array<backend::Lookup, View::kKeysAtOnce> lookups_;
   std::array<std::string_view*, View::kKeysAtOnce> records_{};
+  std::array<uint32_t, View::kKeysAtOnce> checksums_{};
   size_t count_ = 0;
 };
 
 }  // namespace
 
-void StoreView::records(const std::vector<Item>& items, std::vector<std::string_view>& out) const {
+Result<std::string_view> StoreView::record(const Item& put) const {
+  std::string_view record;
+  if (!rows_->get(Bucket::kKey, RevisionKey(put.modified), record) ||
+      codec::crc32c(record) != put.checksum) {
+    return report_damaged(*rows_, put.modified);
+  }
+  return record;
+}
+
+Status StoreView::fetch(const std::vector<Item>& items, bool verify,
+                        std::vector<std::string_view>& out) const {
   if (items.size() <= 1) return ReadTxn::records(items, out);
   size_t next = out.size();
   out.resize(next + items.size());
   RowBatch batch;
   for (const Item& item : items) {
-    batch.add(item.modified, out[next++]);
-    if (batch.full() || next == out.size()) batch.fetch(*rows_);
+    batch.add(item.modified, item.checksum, out[next++]);
+    if (batch.full() || next == out.size()) GATEHOUSE_RETURN_IF_ERROR(batch.fetch(*rows_, verify));
   }
+  return {};
 }
 
-void StoreView::newest_records(std::span<const std::string_view> keys,
+bool StoreView::newest_records(std::span<const std::string_view> keys,
                                std::span<std::string_view> records) const {
   CHECK(keys.size() <= kKeysAtOnce && records.size() == keys.size());
   // One key has no other whose cache misses it could overlap with.
   if (keys.size() == 1) {
     const KeyVersion* version = tree().find(keys[0]);
-    records[0] = version != nullptr && !version->deleted() ? record(version->modified()) : "";
-    return;
+    records[0] = {};
+    if (version == nullptr || version->deleted()) return true;
+    const Result<std::string_view> found = record(item_of(*version));
+    if (found.ok()) records[0] = *found;
+    return found.ok();
   }
   std::array<const KeyVersion*, kKeysAtOnce> newest{};
   tree().find_all(keys, std::span(newest).first(keys.size()));
   RowBatch batch;
   for (size_t i = 0; i < keys.size(); ++i) {
     records[i] = {};
-    if (newest[i] != nullptr && !newest[i]->deleted()) batch.add(newest[i]->modified(), records[i]);
+    if (newest[i] == nullptr || newest[i]->deleted()) continue;
+    batch.add(newest[i]->modified(), newest[i]->checksum(), records[i]);
   }
-  batch.fetch(*rows_);
-  // The lookup has fetched only the beginning.
-  for (const std::string_view record : records) {
-    if (!record.empty()) __builtin_prefetch(&record.back());
-  }
+  return batch.fetch(*rows_, /*verify=*/true).ok();
 }
 
-void StoreView::history(int64_t first, int64_t last,
+bool StoreView::history(int64_t first, int64_t last,
                         const std::function<bool(const Row&)>& visit) const {
   last = std::min(last, revision_);
-  if (first > last) return;
+  if (first > last) return true;
   const RevisionKey begin(Revision{std::max<int64_t>(first, 0), 0});
   const RevisionKey end(Revision{last + 1, 0});
-  rows_->scan(Bucket::kKey, begin, end, [&](std::string_view key, std::string_view record) {
+  return rows_->scan(Bucket::kKey, begin, end, [&](std::string_view key, std::string_view record) {
     const std::optional<schema::ParsedRevisionKey> row = schema::parse_revision_key(key);
     // Rows were looked at when the store was opened.
     return !row || visit({row->revision, row->tombstone, record});
   });
 }
 
-std::string_view MvccStore::Current::record(Revision put) const {
+Result<std::string_view> MvccStore::Current::record(const Item& put) const {
   std::string_view record;
-  CHECK_MSG(store_.backend_->writer().get(Bucket::kKey, RevisionKey(put), record),
-            "a revision of the index has no row");
+  if (!store_.backend_->writer().get(Bucket::kKey, RevisionKey(put.modified), record) ||
+      codec::crc32c(record) != put.checksum) {
+    return report_damaged(*store_.backend_->read(), put.modified);
+  }
   return record;
 }
 

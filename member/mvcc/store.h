@@ -43,6 +43,7 @@ struct Item {
   Revision modified;
   int64_t created = 0;  // main revision of the first put since the key was last absent
   int64_t version = 0;  // puts since then
+  uint32_t checksum = 0;  // CRC-32C of its record
 };
 
 // Reading at one moment. `end` as in etcd's requests: "" is the single key, "\0" (one zero byte)
@@ -64,9 +65,10 @@ class ReadTxn {
   virtual void items(std::string_view key, std::string_view end, int64_t at, int64_t limit,
                      std::vector<Item>& out) const = 0;
   // The encoded mvccpb.KeyValue of a put that items() has told of; valid as long as keys are.
-  virtual std::string_view record(Revision put) const = 0;
+  // Fails (backend::is_damage) if the stored record does not match the checksum.
+  virtual Result<std::string_view> record(const Item& put) const = 0;
   // Appends those of many.
-  virtual void records(const std::vector<Item>& items, std::vector<std::string_view>& out) const;
+  virtual Status records(const std::vector<Item>& items, std::vector<std::string_view>& out) const;
 
  protected:
   ~ReadTxn() = default;
@@ -87,19 +89,27 @@ class View : public ReadTxn {
   virtual uint64_t replaced_bytes() const = 0;
 
   // Of each key its record as of revision(), empty where there is no such key. At most kKeysAtOnce,
-  // faster than one by one.
+  // faster than one by one. False if one is damaged; none of the records may be used then.
   static constexpr size_t kKeysAtOnce = backend::Lookup::kBatch;
-  virtual void newest_records(std::span<const std::string_view> keys,
+  virtual bool newest_records(std::span<const std::string_view> keys,
                               std::span<std::string_view> records) const = 0;
+
+  // Like records(), for a caller that compares the checksums itself, as it copies the records.
+  virtual Status unverified_records(const std::vector<Item>& items,
+                                    std::vector<std::string_view>& out) const {
+    return records(items, out);
+  }
 
   // Rows with first <= revision <= last in order, deletions too, until `visit` returns false. What
   // a watcher that is behind catches up from. Rows that compaction has removed are not there.
+  // Records are valid during the visit. Returns false if it stopped before a damaged page, which
+  // may be within a revision.
   struct Row {
     Revision revision;
     bool tombstone;
     std::string_view record;  // of a tombstone: only the key is set
   };
-  virtual void history(int64_t first, int64_t last,
+  virtual bool history(int64_t first, int64_t last,
                        const std::function<bool(const Row&)>& visit) const = 0;
 };
 

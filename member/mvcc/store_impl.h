@@ -53,7 +53,7 @@ class MvccStore final : public Store {
                std::vector<Item>& out) const override {
       list_keys(store_.index_->tree(), {key, end}, moment_of(at, revision()), limit, out);
     }
-    std::string_view record(Revision put) const override;
+    Result<std::string_view> record(const Item& put) const override;
 
    private:
     const MvccStore& store_;
@@ -69,7 +69,7 @@ class MvccStore final : public Store {
     compactor_mutex_.assume_sole_writer();
     return compactor_.get();
   }
-  std::optional<HashResult> try_hash(int64_t revision, bool in_steps) const;
+  Result<std::optional<HashResult>> try_hash(int64_t revision, bool in_steps) const;
 
   const StoreOptions options_;
 

@@ -37,22 +37,28 @@ class StoreView final : public View {
     list_keys(tree(), {key, end}, last < end_of(revision_) ? last : kNow, limit, out);
   }
   uint64_t replaced_bytes() const override { return replaced_bytes_; }
-  std::string_view record(Revision put) const override {
-    std::string_view record;
-    CHECK_MSG(rows_->get(backend::Bucket::kKey, schema::RevisionKey(put), record),
-              "a revision of the index has no row");
-    return record;
+  Result<std::string_view> record(const Item& put) const override;
+  Status records(const std::vector<Item>& items,
+                 std::vector<std::string_view>& out) const override {
+    return fetch(items, /*verify=*/true, out);
   }
-  void records(const std::vector<Item>& items, std::vector<std::string_view>& out) const override;
-  void newest_records(std::span<const std::string_view> keys,
+  // With known damage, a response should fail before it begins.
+  Status unverified_records(const std::vector<Item>& items,
+                            std::vector<std::string_view>& out) const override {
+    return fetch(items, /*verify=*/!rows_->damage().ok(), out);
+  }
+  bool newest_records(std::span<const std::string_view> keys,
                       std::span<std::string_view> records) const override;
-  void history(int64_t first, int64_t last,
+  bool history(int64_t first, int64_t last,
                const std::function<bool(const Row&)>& visit) const override;
 
   Tree tree() const { return index_.tree(); }
   const backend::Reader& rows() const { return *rows_; }
 
  private:
+  Status fetch(const std::vector<Item>& items, bool verify,
+               std::vector<std::string_view>& out) const;
+
   const IndexSnapshot index_;
   const int64_t revision_;
   const int64_t compacted_;

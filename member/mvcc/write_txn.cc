@@ -1,5 +1,6 @@
 #include "member/mvcc/write_txn.h"
 
+#include "common/codec/crc32c.h"
 #include "common/codec/varint.h"
 #include "etcd/key_value.h"
 #include "member/mvcc/metrics.h"
@@ -23,6 +24,7 @@ void MvccStore::Txn::put(std::string_view key, std::string_view value, int64_t l
   std::string record;
   record.reserve(etcd::key_value_size(pair));
   etcd::append_key_value(record, pair);
+  version.set_checksum(codec::crc32c(record));
   store_.backend_->writer().append(Bucket::kKey, RevisionKey(at), record);
 
   KeyLeases* leases = store_.options_.leases;

@@ -21,7 +21,9 @@ class MvccStore::Txn final : public WriteTxn {
              std::vector<Item>& out) const override {
     list_keys(store_.index_->tree(), {key, end}, moment_of(at, revision()), limit, out);
   }
-  std::string_view record(Revision put) const override { return store_.current_.record(put); }
+  Result<std::string_view> record(const Item& put) const override {
+    return store_.current_.record(put);
+  }
 
   int64_t next_revision() const override { return store_.revision_ + 1; }
   bool changed() const override { return changes_ > 0; }

@@ -114,8 +114,8 @@ class Peers final : public replica::PeerSender,
   PeerVersions& versions() { return *versions_; }
   PeerHashes& hashes() { return *hashes_; }
   // PeerStatuses::ask(); where there is no replica, nobody answers.
-  void ask_statuses(PeerStatuses::Done done) {
-    statuses_ != nullptr ? statuses_->ask(std::move(done)) : done({});
+  void ask_statuses(PeerStatuses::Done done, bool any_id = false) {
+    statuses_ != nullptr ? statuses_->ask(std::move(done), any_id) : done({});
   }
 
  private:

@@ -26,7 +26,9 @@ void SnapshotPort::open(raft::Message message,
         out.database = transport::read_on_thread(
             executor,
             [copy = std::move(work->taken->database)]() -> transport::SnapshotSource::Piece {
-              return std::string(copy->next_piece());
+              const Result<std::string_view> piece = copy->next_piece();
+              GATEHOUSE_RETURN_IF_ERROR(piece.status());
+              return std::string(*piece);
             });
         work->ready(std::move(out));
       });

@@ -29,7 +29,9 @@ PeerStatuses::PeerStatuses(env::Executor& executor, net::Dialer& dialer,
                            const membership::Cluster& cluster)
     : cluster_(cluster), fan_out_(executor, dialer) {}
 
-void PeerStatuses::ask(Done done) {
+void PeerStatuses::ask(Done done, bool any_id) {
+  std::vector<FanOut::Target> targets = transport::other_members(cluster_);
+  for (FanOut::Target& target : targets) target.addressee.any_member = any_id;
   const auto ask_client_urls =
       [members = cluster_.members()](
           const FanOut::Target& target,
@@ -43,7 +45,6 @@ void PeerStatuses::ask(Done done) {
                             .body = "{}"},
                            kSoon};
   };
-  std::vector<FanOut::Target> targets = transport::other_members(cluster_);
   // The page also shows members of another history.
   for (FanOut::Target& target : targets) target.addressee.history_claim.clear();
   fan_out_.ask(

@@ -31,9 +31,9 @@ class PeerStatuses {
   PeerStatuses(env::Executor& executor, net::Dialer& dialer, const membership::Cluster& cluster);
 
   // Of all other members, in the order of their ids; `done` from a later turn, after about two
-  // seconds at most.
+  // seconds at most. With `any_id`, a member that has replaced another at its URL answers for it.
   using Done = std::function<void(std::vector<PeerStatus>)>;
-  void ask(Done done);
+  void ask(Done done, bool any_id = false);
 
  private:
   const membership::Cluster& cluster_;

@@ -116,7 +116,9 @@ bool ApplyLoop::apply(const raft::Entry& entry) {
       apply_in_background(entry, *request);
       return false;
     }
-    settle(*request, applier_->apply(*request));
+    apply::Outcome outcome = applier_->apply(*request);
+    if (backend::is_damage(outcome.status)) return halt(*request, outcome.status);
+    settle(*request, std::move(outcome));
     if (keys > 0) end_slice_if_due();
   } else if (!apply_v2(entry)) {
     return give_up(entry, apply::unknown_request());
@@ -138,6 +140,17 @@ bool ApplyLoop::give_up(const raft::Entry& entry, const Status& why) {
   return false;
 }
 
+bool ApplyLoop::halt(const apply::Request& request, const Status& damage) {
+  LOG_ERROR(logger_, "stopped applying the log", {"index", request.index},
+            {"error", damage.message()});
+  progress_.damage.stuck = true;
+  waiting_ = true;
+  // Other members apply it, so for the client its outcome is unknown.
+  settle(request, unavailable(damage.message()));
+  finish_batch();
+  return false;
+}
+
 void ApplyLoop::reached(const raft::Entry& entry) {
   index_ = entry.index;
   term_ = entry.term;
@@ -147,6 +160,7 @@ void ApplyLoop::reached(const raft::Entry& entry) {
 void ApplyLoop::apply_in_background(const raft::Entry& entry, const apply::Request& request) {
   finish_batch();  // what was applied before it need not wait
   times_.begin();
+  const raft::LogPosition before{index_, term_};
   reached(entry);
   waiting_ = away_ = true;
   struct Work {
@@ -159,11 +173,17 @@ void ApplyLoop::apply_in_background(const raft::Entry& entry, const apply::Reque
       executor_,
       [this, request, work] {
         work->outcome = applier_->apply(request);
-        work->changes = publish();
+        if (!backend::is_damage(work->outcome.status)) work->changes = publish();
       },
-      lifetime_.guard([this, request, work] {
+      lifetime_.guard([this, request, work, before] {
         if (stopped_) return;
         waiting_ = away_ = false;
+        if (backend::is_damage(work->outcome.status)) {
+          index_ = before.index;
+          term_ = before.term;
+          halt(request, work->outcome.status);
+          return;
+        }
         settle(request, std::move(work->outcome));
         Batch& batch = batches_.front();
         handler_.on_entry_applied(batch.entries[batch.next++]);

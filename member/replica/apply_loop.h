@@ -73,7 +73,7 @@ class ApplyLoop final : public CommitSink {
     std::chrono::nanoseconds warn_apply =
         std::chrono::milliseconds(100);  // --warning-apply-duration
     Metrics metrics;
-    uint64_t stall_ms = 1000;  // a longer wait for the database is a stall
+    uint64_t stall_ms = 1000;           // a longer wait for the database is a stall
     uint64_t last_inherited_index = 0;  // see inherited_log.h
   };
 
@@ -115,6 +115,8 @@ class ApplyLoop final : public CommitSink {
   bool apply(const raft::Entry& entry);
   // Applies nothing from this entry on.
   bool give_up(const raft::Entry& entry, const Status& why);
+  // The same, for a request whose effect depends on a damaged record. It has changed nothing.
+  bool halt(const apply::Request& request, const Status& damage);
   void apply_in_background(const raft::Entry& entry, const apply::Request& request);
   void settle(const apply::Request& request, apply::Outcome outcome);
   void reached(const raft::Entry& entry);

@@ -63,6 +63,10 @@ uint64_t Lane::propose(apply::Request request, Done done) {
     refuse_later(id, progress_.files_deleted_error());
     return id;
   }
+  if (progress_.damage.stuck.load(std::memory_order_relaxed) && !stores_nothing(request)) {
+    refuse_later(id, progress_.damage.error());
+    return id;
+  }
   const uint64_t applied = progress_.applied.load(std::memory_order_relaxed);
   if (progress_.committed.load(std::memory_order_relaxed) > applied + kMaxApplyBacklog) {
     refuse_later(id, too_many_requests());
@@ -107,7 +111,7 @@ void Lane::cancel_read(uint64_t read) {
 }
 
 void Lane::probe(ReadDone done) {
-  const auto health = [this] { return progress_.disk_health(executor_.now_ms()); };
+  const auto health = [this] { return progress_.health(executor_.now_ms()); };
   read_index(interruptible(
       [health] {
         const Status disk = health();

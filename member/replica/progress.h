@@ -9,6 +9,17 @@
 
 namespace gatehouse::replica {
 
+// The consequences of a damaged database; see member/integrity/monitor.h.
+struct Damage {
+  Status error() const { return unavailable(found ? message : "database damaged: see the log"); }
+
+  std::string message;  // with the remedy; constant once `found` is set
+  std::atomic<bool> found{false};
+  std::atomic<bool> refuses_clients{false};
+  // Applying or committing needed damaged data and has stopped. Never reset.
+  std::atomic<bool> stuck{false};
+};
+
 // Each value on its own is right; two read one after the other may be of different moments.
 struct Progress {
   std::atomic<uint64_t> committed{0};
@@ -33,6 +44,7 @@ struct Progress {
   std::atomic<uint64_t> database_stalls_at_ms{kNever};
   // The log or the database was deleted under the running member. Never reset.
   std::atomic<bool> files_deleted{false};
+  Damage damage;
   // For messages; set before other threads look.
   std::string log_directory;
   std::string database_directory;
@@ -53,6 +65,10 @@ struct Progress {
       return unavailable("disk stalled: waiting for the database in " + database_directory);
     }
     return Status();
+  }
+
+  Status health(uint64_t now_ms) const {
+    return damage.found ? damage.error() : disk_health(now_ms);
   }
 
   // All that was committed here before this call has been applied. False says nothing. A leader

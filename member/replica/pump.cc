@@ -145,7 +145,7 @@ void Pump::step(raft::Message message) {
     return handler_.on_log_truncated(message.commit);
   }
   if (message.type == raft::MessageType::kTimeoutNow &&
-      (declines_leadership_ || !progress_.disk_health(executor_.now_ms()).ok())) {
+      (declines_leadership_ || !progress_.health(executor_.now_ms()).ok())) {
     return;
   }
   note_transfer(message);

@@ -344,7 +344,11 @@ void Replica::on_tick() {
   if (options_.monitor_files) check_files();
   disk_monitor_.tick(*pump_, executor_.now_ms());
   const Status health = state_.backend.health();
-  if (!health.ok() && !std::exchange(failed_, true)) host_.on_fatal(health);
+  if (backend::is_damage(health)) {
+    progress_.damage.stuck = true;
+  } else if (!health.ok() && !std::exchange(failed_, true)) {
+    host_.on_fatal(health);
+  }
   if (!conf_changes_.empty()) expire_conf_changes();
 }
 

@@ -91,6 +91,7 @@ class Replica final : private ApplyHandler,
   void wake_writer();
 
   const Progress& progress() const { return progress_; }
+  Damage& damage() { return progress_.damage; }
   RequestIds& ids() { return ids_; }
   Pump& pump() { return *pump_; }
   // On the pump's thread, as all that follows.
@@ -160,7 +161,9 @@ class Replica final : private ApplyHandler,
 
   // SnapshotHandler
   void on_snapshot(std::shared_ptr<const raft::Snapshot> snapshot, uint64_t compact_to) override;
-  void on_snapshot_failed(const Status& why) override { host_.on_fatal(why); }
+  void on_snapshot_failed(const Status& why) override {
+    if (!backend::is_damage(why)) host_.on_fatal(why);
+  }
 
   // AutoCompactor::Host
   int64_t revision() override { return state_.store.view()->revision(); }

@@ -38,6 +38,7 @@ Result<OutgoingSnapshot> take_snapshot(backend::Backend& backend) {
   GATEHOUSE_RETURN_IF_ERROR(cluster.restore(rows));
   const auto members = cluster.members();
   const AppliedPosition position = applied_position(rows);
+  GATEHOUSE_RETURN_IF_ERROR(rows.damage());
   if (position.index == 0 || position.term == 0) {
     return Status(StatusCode::kFailedPrecondition, "nothing to take a snapshot of yet");
   }
@@ -94,6 +95,7 @@ Status install_snapshot(env::FileSystem& files, const std::string& snap_director
   GATEHOUSE_RETURN_IF_ERROR(state.store.restore(state.backend));
   GATEHOUSE_RETURN_IF_ERROR(state.alarms.restore(*rows));
   GATEHOUSE_RETURN_IF_ERROR(state.cluster.restore(*rows));
+  GATEHOUSE_RETURN_IF_ERROR(rows->damage());
   membership::align_storage_version(state.backend.writer(), *state.cluster.members());
   return snap::remove_databases_before(files, snap_directory, snapshot.index).status();
 }

@@ -67,7 +67,12 @@ Result<std::unique_ptr<backend::Backend>> open_backend(env::FileSystem& files,
   backend_options.on_wait = [&logger, path] {
     LOG_INFO(logger, "db file is flocked by another process, or taking too long", {"path", path});
   };
-  return backend::Backend::open(files, path, backend_options);
+  auto opened = backend::Backend::open(files, path, backend_options);
+  if (opened.status().code() != StatusCode::kDataLoss) return opened;
+  return Status(StatusCode::kDataLoss,
+                opened.status().message() +
+                    "; replace this member or, if no other has the data, restore a backup or run "
+                    "`gatehousectl snapshot salvage`");
 }
 
 class Opener {

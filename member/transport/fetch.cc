@@ -48,7 +48,7 @@ class Asking final : private Exchange::User {
     if (!question_.content_type.empty()) head.headers.add("content-type", question_.content_type);
     const Addressee& to = question_.to;
     if (to.cluster_id != 0) head.headers.add("x-etcd-cluster-id", to_hex(to.cluster_id));
-    if (to.member_id != 0) head.headers.add("x-raft-to", to_hex(to.member_id));
+    if (to.member_id != 0 && !to.any_member) head.headers.add("x-raft-to", to_hex(to.member_id));
     if (!to.history_claim.empty()) head.headers.add(kHistoryHeader, to.history_claim);
     if (!question_.authorization.empty())
       head.headers.add("authorization", question_.authorization);

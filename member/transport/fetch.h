@@ -23,6 +23,7 @@ struct Addressee {
   uint64_t member_id = 0;
   // NOLINTNEXTLINE(readability-redundant-member-init): initializers of the aggregate omit it.
   std::string history_claim = {};  // the sender's, which a member of another history refuses
+  bool any_member = false;         // the peer need not have `member_id`
 };
 
 struct Question {

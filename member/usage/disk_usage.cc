@@ -88,16 +88,17 @@ class DiskScan {
       }
       size_t rows = 0;
       int64_t previous = 0;
-      view_->history(std::exchange(next, revision_ + 1), revision_,
-                     [&](const mvcc::View::Row& row) {
-                       if (++rows > kRowsPerView && row.revision.main != previous) {
-                         next = row.revision.main;
-                         return false;
-                       }
-                       previous = row.revision.main;
-                       count(row);
-                       return true;
-                     });
+      const bool intact = view_->history(
+          std::exchange(next, revision_ + 1), revision_, [&](const mvcc::View::Row& row) {
+            if (++rows > kRowsPerView && row.revision.main != previous) {
+              next = row.revision.main;
+              return false;
+            }
+            previous = row.revision.main;
+            count(row);
+            return true;
+          });
+      if (!intact) return backend::damage_error("the history cannot be read");
     }
     return Status();
   }

@@ -48,7 +48,7 @@ void WatchGroup::catch_up(int64_t from, Index cohort) {
   int64_t revision = 0;
   size_t scanned = 0;
   if (from <= to) {
-    view->history(from, to, [&](const mvcc::View::Row& row) {
+    const bool intact = view->history(from, to, [&](const mvcc::View::Row& row) {
       if (row.revision.main != revision) {
         if (pass_.bytes() >= kPassBytes || scanned >= kScanBytes) {
           done = row.revision.main - 1;
@@ -60,6 +60,17 @@ void WatchGroup::catch_up(int64_t from, Index cohort) {
       pass_.add(*cohort, row);
       return true;
     });
+    if (!intact) {
+      // Watchers that start later may not need the damaged page, and get their own attempt.
+      pass_.discard();
+      for (Watcher* watcher : cohort->all<Watcher>()) {
+        if (watcher->next <= from) {
+          watcher->stream->cancel_damaged(*watcher);
+        } else {
+          done = std::min(done, watcher->next - 1);
+        }
+      }
+    }
     pass_.deliver(*cohort, view->revision(), [&view] { return view; });
   }
   const int64_t next = std::max(from, done + 1);

@@ -108,16 +108,23 @@ size_t WatchPass::deliver(etcd::WatchIndex& index, int64_t header_revision, View
   }
   for (Watcher* watcher : std::exchange(overwhelmed_, {}))
     watcher->stream->cancel_oversized(*watcher);
+  for (Watcher* watcher : std::exchange(damaged_, {})) watcher->stream->cancel_damaged(*watcher);
   if (options_.metrics != nullptr) options_.metrics->events.add(sent_events_ - sent_before);
   const size_t parked = stalled_.size();
   stalled_.clear();
   touched_.clear();
-  events_.clear();
-  records_.clear();
-  bytes_ = 0;
+  discard();
   view_.reset();
   view_source_ = nullptr;
   return parked;
+}
+
+void WatchPass::discard() {
+  for (etcd::Interest* interest : touched_) interest->events.clear();
+  touched_.clear();
+  events_.clear();
+  records_.clear();
+  bytes_ = 0;
 }
 
 bool WatchPass::send_slice(const etcd::Interest& interest, const etcd::Interest::Shaped& shaped,
@@ -135,6 +142,9 @@ bool WatchPass::send_slice(const etcd::Interest& interest, const etcd::Interest:
     if (watcher->left_out) continue;
     if (watcher->next > slice.last_revision) {
       wanted = true;
+    } else if (slice.damaged) {
+      watcher->left_out = true;
+      damaged_.push_back(watcher);
     } else if (oversized) {
       watcher->left_out = true;
       watcher->next = slice.last_revision;
@@ -165,7 +175,7 @@ WatchPass::Slice WatchPass::slice_from(const etcd::Interest& interest,
     WatchEvent& event = events_[interest.events[slice.end]];
     if (slice.bytes >= kResponseBytes && event.revision != slice.last_revision) break;
     if (shape.drops(event.deleted)) continue;
-    if (shape.prev_kv && !event.previous_known) look_up_previous(event);
+    if (shape.prev_kv && !event.previous_known && !look_up_previous(event)) slice.damaged = true;
     if (slice.bytes == 0) slice.first_revision = event.revision;
     slice.last_revision = event.revision;
     slice.bytes +=
@@ -187,15 +197,19 @@ void WatchPass::encode(const etcd::Interest& interest, const etcd::WatchShape& s
   }
 }
 
-void WatchPass::look_up_previous(WatchEvent& event) {
+bool WatchPass::look_up_previous(WatchEvent& event) {
   event.previous_known = true;
   const int64_t at = event.revision - 1;
-  if (event.creation || at <= 0) return;
+  if (event.creation || at <= 0) return true;
   if (view_ == nullptr) view_ = view_source_();
-  if (at < view_->compacted()) return;
+  if (at < view_->compacted()) return true;
   items_.clear();
   view_->items(event.key, "", at, 1, items_);
-  if (!items_.empty()) event.previous = view_->record(items_.front().modified);
+  if (items_.empty()) return true;
+  const Result<std::string_view> record = view_->record(items_.front());
+  if (record.ok()) event.previous = *record;
+  event.previous_known = record.ok();
+  return record.ok();
 }
 
 void WatchPass::send(Watcher& watcher) {

@@ -33,7 +33,7 @@ class WatchPass {
   // The row may go after the call.
   void add(etcd::WatchIndex& index, const mvcc::View::Row& row);
 
-  size_t bytes() const { return bytes_; }  // of records that someone wants
+  size_t bytes() const { return bytes_; }                // of records that someone wants
   uint64_t sent_events() const { return sent_events_; }  // by this pass, ever, per watcher
 
   // Sends what was added to the watchers of that index and forgets it. `view` gives previous pairs
@@ -41,6 +41,8 @@ class WatchPass {
   using ViewSource = UniqueFunction<std::shared_ptr<const mvcc::View>()>;
   // Returns the number of watchers that it has parked.
   size_t deliver(etcd::WatchIndex& index, int64_t header_revision, ViewSource view);
+  // Forgets what was added.
+  void discard();
 
  private:
   // Notes the event with all ranges that have the key; false when there is none.
@@ -52,13 +54,14 @@ class WatchPass {
     size_t bytes = 0;  // at most; 0: the shape drops all its events
     int64_t first_revision = 0;
     int64_t last_revision = 0;
+    bool damaged = false;  // a previous value
   };
   Slice slice_from(const etcd::Interest& interest, const etcd::WatchShape& shape, size_t begin);
   void encode(const etcd::Interest& interest, const etcd::WatchShape& shape, const Slice& slice);
   // Returns false once no watcher wants more of this pass.
   bool send_slice(const etcd::Interest& interest, const etcd::Interest::Shaped& shaped,
                   const Slice& slice, const etcd::ResponseHeader& header);
-  void look_up_previous(WatchEvent& event);
+  bool look_up_previous(WatchEvent& event);  // false if it is damaged
   void send(Watcher& watcher);
 
   const WatchGroupOptions& options_;
@@ -71,6 +74,7 @@ class WatchPass {
   etcd::EventFrames frames_;
   std::vector<Watcher*> stalled_;
   std::vector<Watcher*> overwhelmed_;  // by a revision that is too large to send
+  std::vector<Watcher*> damaged_;
   std::vector<mvcc::Item> items_;
   ViewSource view_source_;
   std::shared_ptr<const mvcc::View> view_;

@@ -110,6 +110,15 @@ void WatchStream::cancel_oversized(Watcher& watcher) {
       {.watch_id = id, .canceled = true, .compact_revision = revision + 1, .reason = reason});
 }
 
+void WatchStream::cancel_damaged(Watcher& watcher) {
+  const int64_t id = watcher.id;
+  drop(watcher);
+  sink_.on_damage();
+  const std::string reason =
+      std::string(backend::kDamagePrefix) + "the next events of this watch cannot be read";
+  send_control({.watch_id = id, .canceled = true, .reason = reason});
+}
+
 void WatchStream::drop(Watcher& watcher) {
   if (watcher.index == nullptr) parked_.erase(watcher);
   group_.remove(watcher);

@@ -28,6 +28,10 @@ class WatchSink {
   virtual bool can_send() const = 0;
   // One encoded etcdserverpb.WatchResponse. Must not call back into the stream or its group.
   virtual void send(std::string_view response) = 0;
+  // Called before a watcher is canceled because its events are damaged. If another member can
+  // serve it, the sink should drop all further frames and end the stream. The rule of send()
+  // applies.
+  virtual void on_damage() {}
 
  protected:
   ~WatchSink() = default;
@@ -84,6 +88,8 @@ class WatchStream {
   void cancel_compacted(Watcher& watcher, int64_t compacted);
   // Destroys the watcher, for which the events of revision `next` do not fit in memory.
   void cancel_oversized(Watcher& watcher);
+  // Destroys the watcher, whose next events cannot be read.
+  void cancel_damaged(Watcher& watcher);
   // Resumes its parked watchers after a moment, although the sink will not ask for it.
   void resume_soon();
   void on_progress_due();

@@ -17,7 +17,9 @@ std::optional<MemberStatus> read_member_status(std::string_view response) {
   status.applied_index = message.raftappliedindex();
   status.learner = message.islearner();
   for (std::string line : message.errors()) {
-    if (line.starts_with("disk stalled")) status.disk_stalled = true;
+    if (line.starts_with("disk stalled") || line.starts_with("database damaged")) {
+      status.disk_stalled = true;
+    }
     // Alarms are in protobuf's text format, whose spacing differs between etcd releases.
     std::erase(line, ' ');
     if (line.ends_with("alarm:NOSPACE")) status.alarms.no_space = true;

@@ -154,7 +154,7 @@ uint64_t Checks::state_of(const Process& process) {
   view->items(kAllKeys, kAllKeys, 0, 0, items);
   for (const mvcc::Item& item : items) {
     hash = fingerprint(hash, item.key);
-    hash = fingerprint(hash, view->record(item.modified));
+    hash = fingerprint(hash, *view->record(item));
   }
   const auto members = process.cluster().members();
   for (const auto& [id, member] : members->by_id) {

@@ -192,8 +192,7 @@ void Clients::read(Machine& machine, const Asked& question) {
     std::vector<mvcc::Item> items;
     view->items(key_text(question->key), "", 0, 0, items);
     etcd::KeyValue pair;
-    const bool there =
-        !items.empty() && etcd::parse_key_value(view->record(items[0].modified), pair);
+    const bool there = !items.empty() && etcd::parse_key_value(*view->record(items[0]), pair);
     answer(question, there ? value_of(pair.value) : kAbsent, view->revision());
   });
   machine.touch();

@@ -184,7 +184,7 @@ void Process::send_snapshot(raft::Message message) {
   message.snapshot = taken->snapshot;
   std::string database;
   for (;;) {
-    const std::string_view piece = taken->database->next_piece();
+    const std::string_view piece = *taken->database->next_piece();
     if (piece.empty()) break;
     database += piece;
   }

@@ -11,6 +11,7 @@
 #include "common/sim/file_system.h"
 #include "member/backend/backend.h"
 #include "member/backend/page.h"
+#include "member/backend/salvage.h"
 #include "member/backend/validate.h"
 
 namespace gatehouse::backend {
@@ -40,6 +41,7 @@ void run(std::string bytes) {
   options.initial_map_bytes = 1 << 20;
   options.lock_timeout = std::chrono::milliseconds(1);
   static_cast<void>(check_file(disk, "db"));  // whatever it says, it returns
+  static_cast<void>(salvage(disk, "db"));
   Result<std::unique_ptr<Backend>> backend = Backend::open(disk, "db", options);
   if (!backend.ok()) {
     CHECK(backend.status().message().starts_with("db: "));

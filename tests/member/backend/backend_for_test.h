@@ -57,6 +57,14 @@ inline Contents contents_of(const Reader& reader) {
   return contents;
 }
 
+// Makes a file look as if etcd had written it.
+inline void erase_seals(std::string& file) {
+  constexpr size_t kUsed = kHeaderBytes + kMetaBytes;
+  for (const size_t page : {size_t{0}, kDefaultPageBytes}) {
+    file.replace(page + kUsed, kDefaultPageBytes - kUsed, kDefaultPageBytes - kUsed, '\0');
+  }
+}
+
 // Everything that is wrong with the file, one line each; "" when nothing is.
 inline std::string check_text(env::FileSystem& files, const std::string& path = "db") {
   const Result<std::vector<std::string>> found = check_file(files, path);

@@ -536,6 +536,7 @@ TEST(Backend, BucketsOfOthersAreKept) {
   for (size_t at = bytes.find(name); at != std::string::npos; at = bytes.find(name, at)) {
     bytes[at + name.size() - 1] = 'z';
   }
+  erase_seals(bytes);
   ASSERT_TRUE(disk.replace_contents("db", bytes).ok());
 
   backend = open_backend(disk);
@@ -556,7 +557,10 @@ TEST(Backend, BucketsOfOthersAreKept) {
   Result<std::unique_ptr<Store>> store = Store::open(std::move(*file), {.initial_map_bytes = 0});
   ASSERT_TRUE(store.ok()) << store.status().to_string();
   const auto state = (*store)->state();
-  Cursor rows(*state, state->find_bucket("authRolez"));
+  Cursor buckets(*state, state->all_buckets());
+  buckets.seek("authRolez");
+  ASSERT_TRUE(buckets.valid() && buckets.key() == "authRolez");
+  Cursor rows(*state, decode_bucket(buckets.value()));
   int count = 0;
   for (rows.seek({}); rows.valid(); rows.next()) ++count;
   EXPECT_EQ(count, 300);
@@ -570,8 +574,8 @@ TEST(Backend, ACopyIsOfOneMoment) {
   Result<std::unique_ptr<Copy>> copy = backend->copy();
   ASSERT_TRUE(copy.ok());
   std::string bytes;
-  for (std::string_view piece = (*copy)->next_piece(); !piece.empty();
-       piece = (*copy)->next_piece()) {
+  for (std::string_view piece = *(*copy)->next_piece(); !piece.empty();
+       piece = *(*copy)->next_piece()) {
     bytes += piece;
     backend->writer().put(Bucket::kMeta, "who", "now");
     backend->writer().end();

@@ -126,7 +126,7 @@ TEST_F(DamageTest, APageReachedTwiceOrACycleIsFound) {
   FAIL() << "no branch page in use";
 }
 
-TEST_F(DamageTest, AnyFlippedBitIsFoundOrHarmsOnlyValues) {
+TEST_F(DamageTest, AnyFlippedBitIsFoundOrHarmless) {
   const uint64_t seed = std::random_device{}();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
@@ -138,12 +138,55 @@ TEST_F(DamageTest, AnyFlippedBitIsFoundOrHarmsOnlyValues) {
                                         : random() % meta_.high_water * 4096 + random() % 200;
     bytes[at] = static_cast<char>(bytes[at] ^ (1 << (random() % 8)));
     const Status status = open_of(bytes);
-    if (status.ok()) continue;
+    if (status.ok()) {
+      // A damaged meta page yields the commit before.
+      EXPECT_TRUE(read_ == contents_ || at / 4096 == meta_.txid % 2) << "offset " << at;
+      continue;
+    }
     ++refused;
     EXPECT_EQ(status.code(), StatusCode::kDataLoss) << status.to_string();
     EXPECT_TRUE(status.message().starts_with("db: ")) << status.message();
   }
   EXPECT_GT(refused, 100u);
+}
+
+TEST_F(DamageTest, TheSealLocatesAChangedValue) {
+  size_t located = 0;
+  for (size_t at = 0; (at = bytes_.find(std::string(100, 'c'), at)) != std::string::npos;
+       at += 100) {
+    std::string bytes = bytes_;
+    bytes[at + 50] = 'x';
+    EXPECT_EQ(open_of(bytes).message(), "db: page " + std::to_string(at / 4096) + " at offset " +
+                                            std::to_string(at / 4096 * 4096) +
+                                            ": does not match its checksum");
+    ++located;
+  }
+  EXPECT_EQ(located, 100U);
+}
+
+TEST_F(DamageTest, ATornMetaPageIsNoAlarm) {
+  const size_t newer = meta_.txid % 2 * 4096;
+  for (size_t cut = 80; cut < 4096; cut += cut < 128 ? 1 : 128) {
+    std::string bytes = bytes_;
+    bytes.replace(newer + cut, 4096 - cut, bytes_, 4096 - newer + cut, 4096 - cut);
+    ASSERT_TRUE(open_of(bytes).ok()) << cut;
+    EXPECT_EQ(read_, contents_);
+  }
+}
+
+TEST_F(DamageTest, AFileWithoutASealStaysAdoptedUntilItIsConfirmed) {
+  EXPECT_FALSE(open_backend(disk_)->adopted());
+  erase_seals(bytes_);
+  ASSERT_TRUE(open_of(bytes_).ok());
+  for (const bool confirm : {false, true}) {
+    const auto backend = open_backend(disk_);
+    EXPECT_TRUE(backend->adopted());
+    if (confirm) backend->confirm();
+    backend->writer().put(Bucket::kMeta, "a", "b");
+    backend->writer().end();
+    ASSERT_TRUE(backend->defragment().ok());
+  }
+  EXPECT_FALSE(open_backend(disk_)->adopted());
 }
 
 TEST_F(DamageTest, CheckListsEverythingThatIsWrong) {

@@ -43,7 +43,7 @@ TEST(StoreReaders, SeeWholeMomentsWhileWritesAndCompactionsGoOn) {
       ASSERT_EQ(item.modified.main, items[0].modified.main);
       ASSERT_LE(item.modified.main, at);
       etcd::KeyValue pair;
-      ASSERT_TRUE(parse_key_value(view.record(item.modified), pair));
+      ASSERT_TRUE(parse_key_value(*view.record(item), pair));
       ASSERT_EQ(pair.key, item.key);
       ASSERT_EQ(pair.value, std::to_string(item.modified.main));
     }

@@ -131,6 +131,74 @@ TEST_F(ApplyLoopTest, NonCanonicalEntriesKeepTheirMeaning) {
   EXPECT_EQ(present, "mn");
 }
 
+class DamagedApplyTest : public ApplyLoopTest {
+ protected:
+  DamagedApplyTest() {
+    start();
+    std::vector<raft::Entry> entries{put("k", "precious")};
+    for (int i = 0; i < 300; ++i) entries.push_back(put("k" + std::to_string(i), "v"));
+    loop_->on_committed(nullptr, std::move(entries));
+    EXPECT_TRUE(state_.backend->commit().ok());
+    const size_t at = state_.disk.contents("db")->find("precious");
+    EXPECT_TRUE((*state_.disk.open("db", env::OpenMode::kReadWrite))->write_at(at, "X").ok());
+    put_.set_key("k");
+    put_.set_value("new");
+  }
+
+  // Returns how many of the transaction and a put after it took effect.
+  uint64_t apply_both() {
+    const uint64_t index = last_index_;
+    const int64_t revision = state_.store->view()->revision();
+    const std::string body = txn_.SerializeAsString();
+    loop_->on_committed(
+        nullptr,
+        {entry(apply::make_payload({.kind = apply::Kind::kTxn, .id = ids_.next(0), .body = body})),
+         put("later", "v")});
+    if (background_work_) {
+      background_work_();
+      then_();
+    }
+    EXPECT_EQ(static_cast<uint64_t>(state_.store->view()->revision() - revision),
+              stored().index - index);
+    EXPECT_EQ(progress_.damage.stuck, stored().index == index);
+    EXPECT_FALSE(state_.backend->damage().ok());
+    return stored().index - index;
+  }
+
+  void compare_values(const char* end) {
+    etcdserverpb::Compare& compare = *txn_.add_compare();
+    compare.set_key("k");
+    compare.set_range_end(end);
+    compare.set_target(etcdserverpb::Compare::VALUE);
+  }
+
+  etcdserverpb::TxnRequest txn_;
+  etcdserverpb::PutRequest& put_ = *txn_.add_success()->mutable_request_put();
+};
+
+TEST_F(DamagedApplyTest, StopsBeforeACompare) {
+  compare_values("");
+  EXPECT_EQ(apply_both(), 0U);
+  EXPECT_EQ(answers_.back().outcome.status.code(), StatusCode::kUnavailable);
+}
+
+TEST_F(DamagedApplyTest, StopsBeforeACompareInTheBackground) {
+  compare_values("l");
+  EXPECT_EQ(apply_both(), 0U);
+  EXPECT_TRUE(background_work_);
+}
+
+TEST_F(DamagedApplyTest, StopsBeforeKeepingTheValue) {
+  put_.set_ignore_value(true);
+  EXPECT_EQ(apply_both(), 0U);
+}
+
+TEST_F(DamagedApplyTest, AppliesAWriteThatOnlyReturnsTheValue) {
+  put_.set_prev_kv(true);
+  EXPECT_EQ(apply_both(), 2U);
+  EXPECT_NE(answers_[answers_.size() - 2].outcome.pending, nullptr);
+}
+
 TEST_F(ApplyLoopTest, ABatchIsOneChangeAndIsAnsweredWhenItCanBeRead) {
   start();
   loop_->on_committed(nullptr, {entry(raft::Payload()), put("a", "1"), put("b", "2", ids_.next(1))});

@@ -69,7 +69,7 @@ struct Machine {
     std::vector<mvcc::Item> items;
     const auto view = store->view();
     view->items(key, {}, 0, 0, items);
-    return items.empty() ? "" : std::string(view->record(items[0].modified));
+    return items.empty() ? "" : std::string(*view->record(items[0]));
   }
   apply::State parts() { return {*storage.backend, *store, lessor, alarms, cluster, users}; }
 
@@ -114,7 +114,7 @@ class SnapshotTransferTest : public ::testing::Test {
     auto incoming = IncomingSnapshot::begin(files, directory, entropy_, said ? said : out.snapshot);
     GATEHOUSE_RETURN_IF_ERROR(incoming.status());
     for (;;) {
-      const std::string piece(out.database->next_piece());
+      const std::string piece(*out.database->next_piece());
       const Status taken = (*incoming)->take(piece);
       if (!taken.ok() || piece.empty()) return taken;
     }
@@ -138,7 +138,7 @@ TEST_F(SnapshotTransferTest, IsOfOneMomentWhateverIsWrittenMeanwhile) {
   OutgoingSnapshot out = take();
   std::string bytes;
   for (;;) {
-    const std::string piece(out.database->next_piece());
+    const std::string piece(*out.database->next_piece());
     if (piece.empty()) break;
     bytes += piece;
     source_.put("who", numbered("later ", bytes.size()));
@@ -177,7 +177,7 @@ TEST_F(SnapshotTransferTest, RefusesWhatIsNoDatabaseOfItsIndex) {
   // Half of one.
   OutgoingSnapshot half = take();
   incoming = IncomingSnapshot::begin(disk, directory, entropy_, half.snapshot);
-  ASSERT_TRUE((*incoming)->take(half.database->next_piece()).ok());
+  ASSERT_TRUE((*incoming)->take(*half.database->next_piece()).ok());
   EXPECT_EQ((*incoming)->take("").code(), StatusCode::kDataLoss);
   incoming->reset();
 

@@ -64,9 +64,9 @@ class FakeView final : public View {
     const LogEntry* entry = log_->at(key, at);
     if (entry != nullptr) out.push_back({entry->key, entry->revision, entry->created, 1});
   }
-  std::string_view record(Revision put) const override {
+  Result<std::string_view> record(const Item& put) const override {
     for (const auto& entry : log_->entries) {
-      if (entry->revision == put) return entry->record;
+      if (entry->revision == put.modified) return std::string_view(entry->record);
     }
     CHECK(false);
   }
@@ -76,11 +76,11 @@ class FakeView final : public View {
     CHECK(false);
   }
   uint64_t replaced_bytes() const override { return 0; }
-  void newest_records(std::span<const std::string_view> /*keys*/,
+  bool newest_records(std::span<const std::string_view> /*keys*/,
                       std::span<std::string_view> /*records*/) const override {
     CHECK_MSG(false, "watches do not ask for it");
   }
-  void history(int64_t first, int64_t last,
+  bool history(int64_t first, int64_t last,
                const std::function<bool(const Row&)>& visit) const override {
     CHECK(last <= revision_ && first >= compacted_);
     auto it = std::lower_bound(
@@ -88,8 +88,9 @@ class FakeView final : public View {
         [](const std::unique_ptr<LogEntry>& e, int64_t r) { return e->revision.main < r; });
     for (; it != log_->entries.end() && (*it)->revision.main <= last; ++it) {
       const std::string copy = (*it)->record;  // valid during the visit only
-      if (!visit({(*it)->revision, (*it)->deleted, copy})) return;
+      if (!visit({(*it)->revision, (*it)->deleted, copy})) break;
     }
+    return true;
   }
 
  private:

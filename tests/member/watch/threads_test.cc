@@ -25,24 +25,25 @@ class EndlessView final : public View {
   int64_t count(std::string_view, std::string_view, int64_t) const override { return 1; }
   void items(std::string_view, std::string_view, int64_t, int64_t,
              std::vector<Item>&) const override {}
-  std::string_view record(Revision) const override { return {}; }
+  Result<std::string_view> record(const Item&) const override { return std::string_view(); }
   int64_t count_after(std::string_view, std::string_view, Revision) const override { CHECK(false); }
   void items_after(std::string_view, std::string_view, Revision, int64_t,
                    std::vector<Item>&) const override {
     CHECK(false);
   }
   uint64_t replaced_bytes() const override { return 0; }
-  void newest_records(std::span<const std::string_view> /*keys*/,
+  bool newest_records(std::span<const std::string_view> /*keys*/,
                       std::span<std::string_view> /*records*/) const override {
     CHECK_MSG(false, "watches do not ask for it");
   }
-  void history(int64_t first, int64_t last,
+  bool history(int64_t first, int64_t last,
                const std::function<bool(const Row&)>& visit) const override {
     CHECK(last <= revision_);
     for (int64_t r = first; r <= last; ++r) {
       const std::string record = record_of(r);
-      if (!visit({{r, 0}, false, record})) return;
+      if (!visit({{r, 0}, false, record})) break;
     }
+    return true;
   }
 
  private:

@@ -214,7 +214,7 @@ void Deployment::compare_members() {
 void Deployment::check_backup(bool recovered) {
   if (!options_.backup || (damaged_ && !recovered)) return;
   if (std::exchange(damaged_, false)) {
-    // The damaged member may have uploaded its database: see the known fault "damaged backup".
+    // A member that diverged with valid checksums may have uploaded its database.
     backup_trusted_from_ms_ = kernel_.unix_ms();
     require("a backup snapshot after the repair", [&] {
       return std::ranges::any_of(catalog_of(world_.bucket.objects()), [&](const auto& each) {
@@ -275,7 +275,6 @@ std::string Deployment::damage(MemberHost& member, const std::string& key) {
   kernel_.note("a byte changes", member.host());
   kernel_.count("fault/byte changed");
   change_stored_value(member.disk(), value);
-  damaged_ = ever_damaged_ = true;
   return value;
 }
 

@@ -67,53 +67,6 @@ void directory_corrected_in_turn(Deployment& deployment) {
   forbid(deployment, "the real data was set aside", [&] { return has_set_data_aside(member); });
 }
 
-void damaged_snapshot(Deployment& deployment) {
-  World& world = deployment.world();
-  world.promised_from_ms = kNever;
-  MemberHost& leader = *std::ranges::find_if(
-      world.members, [](const MemberHost& member) { return member.progress().is_leader.load(); });
-  MemberHost& lagging = follower(world);
-  deployment.damage(leader, "unread");
-  deployment.kill(lagging);
-  deployment.write_directly(80);
-  deployment.start(lagging);
-  forbid(deployment, "the damage spread to another member",
-         [&] { return lagging.running() && !world.history().matches(*lagging.store().view()); });
-}
-
-void damaged_compare(Deployment& deployment) {
-  World& world = deployment.world();
-  deployment.dismiss_clients();
-  MemberHost& member = follower(world);
-  deployment.delete_if_equal("compared", deployment.damage(member, "compared"));
-  deployment.require("the diverged member to be noticed",
-                     [&] { return !member.running() || member.has_alarm(); });
-}
-
-void damaged_read(Deployment& deployment) {
-  World& world = deployment.world();
-  world.promised_from_ms = kNever;
-  MemberHost& member = follower(world);
-  deployment.damage(member, std::string(kAreas[0]) + kAccess[0] + "9");
-  ProxyHost& proxy = world.proxies.front();
-  proxy.stop(/*crash=*/true);
-  for (const MemberHost& other : world.members) {
-    if (&other != &member) world.kernel.sockets().partition(proxy.host(), other.host());
-  }
-  proxy.start();
-  deployment.wait(15'000);
-}
-
-void damaged_backup(Deployment& deployment) {
-  for (MemberHost& member : deployment.world().members) {
-    if (member.metric("gatehouse_backup_writer") == 0) continue;
-    deployment.damage(member, "unread");
-    break;
-  }
-  deployment.wait(10'000);
-  check_backup_restores(deployment.world(), 0);
-}
-
 void full_follower(Deployment& deployment) {
   MemberHost& member = follower(deployment.world());
   member.set_capacity(autopilot::DiskSpace{MemberHost::kDiskBytes}.reserve_bytes());
@@ -217,10 +170,6 @@ constexpr Deployment::Options kLongRetention{.backup = true, .backup_retention_s
 constexpr KnownFault kKnownFaults[] = {
     {"reused address", "was recruited", reused_address, kAutopilot},
     {"directory corrected in turn", "was set aside", directory_corrected_in_turn, kAutopilot},
-    {"damaged snapshot", "damage spread", damaged_snapshot, {.autopilot = true, .short_log = true}},
-    {"damaged compare", "to be noticed", damaged_compare, {.hash_checks = true}},
-    {"damaged read", "is not in the cluster's history", damaged_read, {}},
-    {"damaged backup", "does not restore", damaged_backup, {.backup = true}},
     {"full follower", "no write succeeded", full_follower, kAutopilot},
     {"late volume with autopilot", "it was removed", late_volume_with_autopilot, kAutopilot},
     {"wrong directory rolled out", "every member", wrong_directory_rolled_out, kAutopilot},

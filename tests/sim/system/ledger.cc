@@ -60,17 +60,51 @@ bool Epoch::matches(const mvcc::View& view) const {
          std::ranges::equal(uncompacted(own), uncompacted(*this), same);
 }
 
+namespace {
+
+// The changes of one revision, from the index, which reaches the intact rows of a damaged page.
+// Deletions take the free positions in key order.
+std::vector<Change> changes_in_index(const mvcc::View& view, int64_t revision, uint64_t now_ms) {
+  const std::string zero(1, '\0');
+  std::vector<Change> changes;
+  std::vector<mvcc::Item> items;
+  view.items(zero, zero, revision - 1, 0, items);
+  for (const mvcc::Item& item : items) {
+    if (view.count(item.key, {}, revision) == 0)
+      changes.push_back({revision, std::string(item.key), "", now_ms});
+  }
+  items.clear();
+  view.items(zero, zero, revision, 0, items);
+  std::erase_if(items, [&](const mvcc::Item& item) { return item.modified.main != revision; });
+  std::ranges::sort(items, {}, &mvcc::Item::modified);
+  for (const mvcc::Item& item : items) {
+    changes.insert(changes.begin() + item.modified.sub,
+                   {revision, std::string(item.key), std::string(*view.record(item)), now_ms});
+  }
+  return changes;
+}
+
+}  // namespace
+
 void Ledger::extend(const mvcc::View& view, uint64_t now_ms) {
   Epoch& newest = epochs_.back();
   if (view.revision() <= newest.revision()) return;
-  view.history(newest.revision() + 1, view.revision(), [&](const mvcc::View::Row& row) {
-    etcd::KeyValue pair;
-    const bool parsed = etcd::parse_key_value(row.record, pair);
-    CHECK(parsed);
-    newest.changes.push_back({row.revision.main, std::string(pair.key),
-                              std::string(row.tombstone ? "" : row.record), now_ms});
-    return true;
-  });
+  const size_t known = newest.changes.size();
+  const bool intact =
+      view.history(newest.revision() + 1, view.revision(), [&](const mvcc::View::Row& row) {
+        etcd::KeyValue pair;
+        const bool parsed = etcd::parse_key_value(row.record, pair);
+        CHECK(parsed);
+        newest.changes.push_back({row.revision.main, std::string(pair.key),
+                                  std::string(row.tombstone ? "" : row.record), now_ms});
+        return true;
+      });
+  if (intact) return;
+  newest.changes.resize(known);
+  for (int64_t revision = newest.revision() + 1; revision <= view.revision(); ++revision) {
+    for (Change& change : changes_in_index(view, revision, now_ms))
+      newest.changes.push_back(std::move(change));
+  }
 }
 
 void Ledger::restore(int64_t revision) {

@@ -15,6 +15,22 @@ void replace_member(Deployment& deployment, MemberHost& member, uint64_t id) {
   deployment.start(member, /*join=*/true);
 }
 
+// A member that satisfies the predicate, or any.
+template <typename Predicate>
+MemberHost& member_that(Deployment& deployment, const Predicate& predicate) {
+  const auto found = std::ranges::find_if(deployment.world().members, predicate);
+  return found != deployment.world().members.end() ? *found : deployment.any_member();
+}
+
+void replace_damaged(Deployment& deployment, MemberHost& member) {
+  deployment.require("the damaged member to step aside", [&] {
+    return member.progress().damage.refuses_clients && !member.progress().is_leader;
+  });
+  deployment.write_directly(3);
+  if (deployment.world().kernel.failure()) return;
+  replace_member(deployment, member, member.id());
+}
+
 }  // namespace
 
 void rolling_restart(Deployment& deployment) {
@@ -85,16 +101,54 @@ void exceeded_quota(Deployment& deployment) {
 }
 
 void changed_byte(Deployment& deployment) {
-  World& world = deployment.world();
   MemberHost& member = deployment.victim();
-  const uint64_t id = member.id();
-  world.promised_from_ms = kNever;
   deployment.damage(member, "unread");
-  deployment.require("the hash check to raise CORRUPT", [&] { return member.has_alarm(); });
-  deployment.kill(member);
-  deployment.remove(id);
-  deployment.disarm_alarms();
-  replace_member(deployment, member, id);
+  replace_damaged(deployment, member);
+}
+
+void damaged_read(Deployment& deployment) {
+  World& world = deployment.world();
+  world.promised_from_ms = kNever;
+  MemberHost& member = deployment.victim();
+  deployment.damage(member, std::string(kAreas[0]) + kAccess[0] + "9");
+  ProxyHost& proxy = world.proxies.front();
+  proxy.stop(/*crash=*/true);
+  for (const MemberHost& other : world.members) {
+    if (&other != &member) world.kernel.sockets().partition(proxy.host(), other.host());
+  }
+  proxy.start();
+  deployment.wait(3000);
+  replace_damaged(deployment, member);
+}
+
+void damaged_compare(Deployment& deployment) {
+  MemberHost& member = deployment.victim();
+  deployment.delete_if_equal("compared", deployment.damage(member, "compared"));
+  replace_damaged(deployment, member);
+}
+
+void damaged_snapshot(Deployment& deployment) {
+  deployment.world().promised_from_ms = kNever;
+  MemberHost& leader = member_that(
+      deployment, [](const MemberHost& each) { return each.progress().is_leader.load(); });
+  MemberHost& lagging =
+      member_that(deployment, [&](const MemberHost& each) { return &each != &leader; });
+  deployment.kill(lagging);
+  deployment.write_directly(80);
+  deployment.damage(leader, "unread");
+  deployment.start(lagging);
+  deployment.require("the follower to catch up", [&] { return lagging.ready(); });
+  replace_damaged(deployment, leader);
+}
+
+void damaged_backup(Deployment& deployment) {
+  MemberHost& writer = member_that(deployment, [](const MemberHost& each) {
+    return each.metric("gatehouse_backup_writer") != 0;
+  });
+  deployment.damage(writer, "unread");
+  deployment.wait(5000);
+  deployment.check_backup(/*recovered=*/false);
+  replace_damaged(deployment, writer);
 }
 
 }  // namespace gatehouse::system_sim

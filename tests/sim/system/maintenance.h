@@ -15,8 +15,12 @@ void deleted_directory(Deployment& deployment);
 void watch_on_joining_member(Deployment& deployment);
 // Writes exceed the quota. The operator deletes, compacts, defragments and disarms NOSPACE.
 void exceeded_quota(Deployment& deployment);
-// A byte of one database changes. The hash check must raise CORRUPT; the operator replaces the
-// member.
-void changed_byte(Deployment& deployment);
+// In these, a byte of one database changes. The member must notice it and give up leadership, no
+// alarm may be raised, and the operator replaces it. Meanwhile:
+void changed_byte(Deployment& deployment);      // nobody reads the value
+void damaged_read(Deployment& deployment);      // a proxy reaches only this member
+void damaged_compare(Deployment& deployment);   // a transaction compares the value
+void damaged_snapshot(Deployment& deployment);  // it leads, and a follower falls behind the log
+void damaged_backup(Deployment& deployment);    // it writes the backup
 
 }  // namespace gatehouse::system_sim

@@ -77,9 +77,18 @@ void Repairs::corruption() {
   deployment_.damage(member, "unread");
   if (kernel_.failure()) return;
   world_.promised_from_ms = kNever;
-  if (!deployment_.options().hash_checks) deployment_.raise_corrupt(deployment_.any_member().id());
-  // A member that falls behind a short log can copy the damage: the known fault "damaged snapshot".
-  if (kernel_.one_in(3) && !deployment_.options().short_log) storm_();
+  if (!kernel_.one_in(3)) return;
+  // A snapshot from the leader may overwrite the damage before the member notices it.
+  if (deployment_.options().short_log)
+    expected_[member.host()] = {member.id(), Expectation::kEither};
+  storm_();
+  deployment_.repair();
+  const auto scrubs = [&] {
+    return member.running() ? member.metric("gatehouse_database_scrubs_total") : 0;
+  };
+  // Passes that were completed before the damage prove nothing.
+  deployment_.require("an intact database",
+                      [&, before = scrubs()] { return scrubs() > 0 && scrubs() != before; });
 }
 
 // Volumes are detached, and later return.
@@ -162,6 +171,7 @@ void Repairs::await_repair() {
   deployment_.repair();
   const auto repaired = [&](const MemberHost& member) {
     if (!member.running() || !member.ready() || member.has_alarm()) return false;
+    if (member.progress().damage.found) return false;
     const Expectation& expected = expected_[member.host()];
     return member.members()->voters() == world_.members.size() &&
            member.members()->learners() == 0 &&

@@ -270,6 +270,12 @@ constexpr Incident kIncidents[] = {
      &Deployment::Options::quota},
     {"changed byte", &Incidents::attended<changed_byte>, kMemberFaultBounds,
      &Deployment::Options::hash_checks},
+    {"damaged read", &Incidents::attended<damaged_read>},
+    {"damaged compare", &Incidents::attended<damaged_compare>},
+    {"damaged snapshot", &Incidents::attended<damaged_snapshot>, kMemberFaultBounds,
+     &Deployment::Options::short_log},
+    {"damaged backup", &Incidents::attended<damaged_backup>, kMemberFaultBounds,
+     &Deployment::Options::backup},
 };
 constexpr Incident kAutopilotIncidents[] = {
     {"autopilot: data loss", &Incidents::unattended<&Repairs::data_loss>},

@@ -1,0 +1,11 @@
+# Alerts on the checksums of members' databases.
+groups:
+  - name: gatehouse-integrity
+    rules:
+      - alert: GatehouseDatabaseDamaged
+        expr: gatehouse_database_damaged == 1
+        labels: {severity: critical}
+        annotations:
+          summary: A member's database does not match its checksums.
+          description: "The database of {{ $labels.instance }} is damaged."
+          action: Check its disk and memory, and follow the advice of `gatehousectl doctor`. Do not restart a member that has the only copy.

@@ -1,0 +1,50 @@
+// Seal: the checksums of all runs of one commit, folded into the unused part of its meta page
+// (format.md). It is an invertible Bloom lookup table (Goodrich and Mitzenmacher, 2011): a commit
+// updates it in time proportional to its own size, and the difference of two seals lists the runs
+// in which they differ.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "member/backend/page.h"
+
+namespace gatehouse::backend {
+
+struct RunChecksum {
+  PageId first = 0;
+  uint32_t crc = 0;  // CRC-32C of all its pages
+};
+
+class Seal {
+ public:
+  // Adds the run, or removes it if it is included.
+  void toggle(RunChecksum run);
+  bool same_runs(const Seal& other) const { return digest_ == other.digest_; }
+  // The runs that only one of the two includes. Nothing if there are more than about 300, or if a
+  // table was torn.
+  std::optional<std::vector<RunChecksum>> difference(const Seal& other, PageId high_water) const;
+
+  // A whole meta page. Pages below 4 KiB have no room for the seal.
+  std::string meta_page(PageId id, const Meta& meta) const;
+  // `meta_pages` is the first two pages of a file. Nothing if `meta` has no valid seal there.
+  static std::optional<Seal> find(std::string_view meta_pages, const Meta& meta);
+
+  // The data descends from a file without a seal.
+  bool adopted = false;
+
+ private:
+  static constexpr size_t kTables = 4;
+  static constexpr size_t kTableCells = 120;
+
+  static size_t cell_of(uint64_t item, size_t table);
+
+  uint64_t digest_ = 0;
+  std::array<uint64_t, kTables * kTableCells> cells_{};
+};
+
+}  // namespace gatehouse::backend

@@ -1,0 +1,212 @@
+#!/usr/bin/python3
+"""Members whose database changes under them.
+
+GATEHOUSE_DAMAGE_SAMPLE=N also makes N seeded changes to clusters of Gatehouse and of etcd 3.7, and prints the outcomes."""
+
+import collections
+import os
+import random
+import subprocess
+import unittest
+
+import grpc
+from autopilot_support import AutopilotCase, await_log, call, put
+
+import support
+from support import b64, cluster, wait_for
+
+import etcd_grpc
+
+PAGE = 4096
+DATA = {f"k{n:03}": f"value-{n:03}-" * 20 for n in range(120)}
+SAMPLE = int(os.environ.get("GATEHOUSE_DAMAGE_SAMPLE", "0"))
+
+
+def tool(*words: object) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([support.MEMBER_BINARY().with_name("gatehousectl"), *map(str, words)], text=True, check=False,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=60)
+
+
+def database(member: cluster.Member) -> bytes:
+    with open(member.data_dir / "member/snap/db", "rb") as file:
+        return file.read(1 << 20)
+
+
+def overwrite(member: cluster.Member, offset: int, data: bytes) -> None:
+    with open(member.data_dir / "member/snap/db", "r+b") as file:
+        os.pwrite(file.fileno(), data, offset)
+
+
+def damage(member: cluster.Member, key: str) -> None:
+    while (offset := database(member).find(DATA[key].encode())) >= 0:
+        overwrite(member, offset, b"X")
+
+
+def get(member: cluster.Member, key: str) -> str | int:
+    """The value in base64, or the status code."""
+    answer = call(member, "/v3/kv/range", {"key": b64(key), "serializable": True})
+    return answer.get("code") or answer.get("kvs", [{"value": ""}])[0]["value"]
+
+
+def delete_if_intact(member: cluster.Member, key: str) -> dict[str, object]:
+    return call(member, "/v3/kv/txn", {"compare": [{"key": b64(key), "target": "VALUE", "value": b64(DATA[key])}],
+                                       "success": [{"request_delete_range": {"key": b64(key)}}]})
+
+
+def write(member: cluster.Member, key: str, value: str = "v") -> None:
+    wait_for(lambda: put(member, key, value) is None, f"a write at {member.name}")
+
+
+def fill(members: support.Members) -> support.Members:
+    for key, value in DATA.items():
+        write(members[0], key, value)
+    # Reads use the file once a write follows a finished commit.
+    for mark in ("first mark", "second mark", "third mark"):
+        write(members[0], "mark", mark)
+        wait_for(lambda mark=mark: all(mark.encode() in database(each) for each in members.all), "a commit")
+    return members
+
+
+class Integrity(AutopilotCase):
+    def watch(self, member: cluster.Member, key: str, **options: int) -> etcd_grpc.Watch:
+        client = etcd_grpc.Client(member.endpoint)
+        self.addCleanup(client.close)
+        watch = client.watch()
+        watch.create(key, **options)
+        return watch
+
+    def await_report(self, member: cluster.Member) -> None:
+        for path in ("/readyz", "/health"):
+            wait_for(lambda path=path: b"database damaged" in cluster.http_get(member.health_port, path)[1], path)
+        self.assertEqual(self.metric(member, "gatehouse_database_damaged"), 1)
+
+    def salvage(self, member: cluster.Member) -> str:
+        """Restarts the member on what is left of its data, and returns the report."""
+        saved = member.directory / "saved.db"
+        report = tool("snapshot", "salvage", member.data_dir, saved).stdout
+        member.data_dir.rename(member.directory / "damaged")
+        restored = tool("snapshot", "restore", saved, f"--data-dir={member.data_dir}", "--bump-revision=1000", "--mark-compacted")
+        self.assertEqual(restored.returncode, 0, report + restored.stdout)
+        member.start()
+        return report
+
+    def test_a_single_member_fails_the_affected_requests_and_the_rest_is_saved(self) -> None:
+        members = self.members(1, *support.SHORT_LOG)
+        member = members[0]
+        write(member, "k050", "an older value")
+        fill(members)
+        damage(member, "k050")
+        self.assertEqual(delete_if_intact(member, "k050").get("code"), 15)
+        self.await_report(member)
+        await_log(member, '"keys":["k050"]')
+        self.assertEqual({key: get(member, key) for key in DATA}, {key: b64(value) for key, value in DATA.items()} | {"k050": 15})
+        self.assertTrue(self.watch(member, "k050", start=3).receive().canceled)
+        for words in (["defrag"], ["snapshot", "save", member.directory / "no.db"], ["endpoint", "hashkv"], ["doctor"]):
+            self.assertIn("database damaged", tool(f"--endpoints={member.endpoint}", *words).stdout)
+        self.assertIsNone(put(member, "after"))
+        member.kill()
+        self.assertRaisesRegex(cluster.StartError, "does not match its checksum.*salvage", member.start)
+        self.assertIn("checksum", tool("snapshot", "status", member.data_dir / "member/snap/db").stdout)
+        report = self.salvage(member)
+        lost = {key for key in DATA if f'"{key}"' in report}
+        self.assertTrue("k050" in lost and len(lost) < 20, report)
+        self.assertEqual([get(member, key) for key in DATA], ["" if key in lost else b64(DATA[key]) for key in DATA])
+        self.assertEqual(get(member, "after"), b64("v"))
+
+    def test_a_previous_value_is_withheld_and_a_complete_log_loses_nothing(self) -> None:
+        member = fill(self.members(1))[0]
+        watch = self.watch(member, "k050", prev_kv=True)
+        damage(member, "k050")
+        damage(member, "k010")
+        self.assertEqual(call(member, "/v3/kv/put", {"key": b64("k050"), "value": b64(DATA["k050"]), "prev_kv": True})["code"], 15)
+        self.assertTrue(watch.receive().canceled)
+        member.kill()
+        self.assertNotIn("lost", self.salvage(member))
+        self.assertEqual([get(member, key) for key in DATA], [b64(value) for value in DATA.values()])
+
+    def test_a_leader_steps_aside_and_votes_until_it_can_be_replaced(self) -> None:
+        members = fill(self.cluster())
+        leader, (intact, absent) = members.leader(), members.followers()
+        former = self.await_member(leader)
+        watch = self.watch(leader, "idle")
+        absent.kill()
+        damage(leader, "k050")
+        self.assertTrue(delete_if_intact(intact, "k050").get("succeeded"))
+        self.await_report(leader)
+        wait_for(lambda: members.leader() is intact, "the intact member to lead")
+        self.assertEqual(get(leader, "k001"), 14)
+        self.assertIsNone(watch.receive())
+        self.assertEqual(watch.stream.error.code(), grpc.StatusCode.UNAVAILABLE)
+        write(intact, "needs both votes")
+        self.assertEqual(self.ctl(intact, "alarm", "list").strip(), "")
+        absent.start()
+        self.await_member(leader, former)
+        members.assert_same()
+
+    def test_the_scrub_finds_two_damaged_members_which_rejoin_in_turn(self) -> None:
+        members = fill(self.cluster())
+        before = [self.await_member(member) for member in members.all]
+        damage(members[0], "k010")
+        damage(members[1], "k050")
+        self.await_member(members[0], before[0])
+        self.await_member(members[1], before[1])
+        self.assertEqual(self.await_member(members[2]), before[2])
+        members.assert_same()
+
+    def test_when_all_are_damaged_every_key_is_still_served(self) -> None:
+        members = fill(self.members(3))
+        keys = ("k010", "k050", "k090")
+        for member, key in zip(members.all, keys):
+            damage(member, key)
+            self.assertEqual(get(member, key), 14)
+            self.await_report(member)
+        for member, lost in zip(members.all, keys):
+            expected = [14 if key == lost else b64(DATA[key]) for key in keys]
+            wait_for(lambda member=member, expected=expected: [get(member, key) for key in keys] == expected, "intact keys")
+        write(members[0], "after")
+
+    def test_a_file_that_etcd_wrote_in_between_is_adopted(self) -> None:
+        member = fill(self.members(1))[0]
+        self.assertEqual(self.metric(member, "gatehouse_database_adopted"), 0)
+        for program in (cluster.oracle_go_bin() / "etcd", member.argv[0], member.argv[0]):
+            member.stop()
+            member.argv[0] = str(program)
+            member.start()
+            write(member, "program", str(program))
+        self.assertEqual(self.metric(member, "gatehouse_database_adopted"), 1)
+        self.assertEqual(get(member, "k050"), b64(DATA["k050"]))
+
+    def outcome(self, program: object, seed: int) -> str:
+        choices = random.Random(seed)
+        members = fill(support.Members(self, [program] * 3, ["--unsafe-no-fsync"]))
+        victim = members.leader() if seed % 2 else members.followers()[0]
+        if stopped := seed % 4 >= 2:
+            victim.kill()
+        file = database(victim)
+        page, other = choices.sample([at for at in range(0, len(file), PAGE) if any(file[at:at + PAGE])], 2)
+        at = page + choices.randrange(PAGE)
+        changes = [(at, bytes([file[at] ^ 1 << choices.randrange(8)])), (page, bytes(PAGE)), (page, file[other:other + PAGE])]
+        overwrite(victim, *changes[seed % 3])
+        try:
+            if stopped:
+                victim.start()
+            answers = [answer for key in DATA if (answer := get(victim, key)) != b64(DATA[key])]
+            if any(isinstance(answer, str) for answer in answers):
+                return "wrong answer"
+            return "crashed" if not victim.alive() else "refused reads" if answers else "right answers"
+        except cluster.StartError:
+            return "did not start"
+        finally:
+            for member in members.all:
+                member.kill()
+
+    @unittest.skipUnless(SAMPLE, "needs GATEHOUSE_DAMAGE_SAMPLE")
+    def test_sample(self) -> None:
+        ours, etcd = ([self.outcome(program, seed) for seed in range(SAMPLE)]
+                      for program in (support.MEMBER_BINARY(), cluster.oracle_go_bin() / "etcd"))
+        print(f"\nGatehouse: {dict(collections.Counter(ours))}\netcd: {dict(collections.Counter(etcd))}")
+        self.assertEqual([seed for seed, outcome in enumerate(ours) if outcome in ("wrong answer", "crashed")], [])
+
+
+if __name__ == "__main__":
+    support.main()

@@ -1,0 +1,1 @@
+gatehouse_test(test_member_integrity SOURCES policy_test.cc DEPS member_integrity)
