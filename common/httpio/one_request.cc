@@ -43,24 +43,40 @@ class OneRequest::Exchange final : public ClientConnection::Listener,
     if (stream_ != nullptr) std::exchange(stream_, nullptr)->cancel();
   }
 
+  bool reusable() const { return !done_ && connection_.can_open(); }
+
+  void reuse(Content content, uint64_t timeout_ms, Done done) {
+    CHECK(reusable());
+    content_ = std::move(content);
+    done_ = std::move(done);
+    response_ = {};
+    deadline_.arm(timeout_ms);
+    send();
+  }
+
  private:
+  void send() {
+    const Content content = std::move(content_);
+    http::RequestHead head;
+    head.method = content.method;
+    head.path = content.path;
+    head.scheme = connection_.peer().tls ? "https" : "http";
+    head.authority = authority_of(connection_.address());
+    if (const auto host = content.headers.get("host")) head.authority = *host;
+    head.headers = content.headers;
+    if (!content.body.empty()) {
+      head.headers.add("content-length", std::to_string(content.body.size()));
+    }
+    stream_ = connection_.open(head, /*end=*/content.body.empty(), *this);
+    if (stream_ == nullptr || content.body.empty()) return;
+    stream_->send_body(content.body);
+    stream_->send_end();
+  }
+
   void on_connection_state(ClientConnection& connection, ClientConnection::State state) override {
     if (!done_) return;
     if (state == ClientConnection::State::kReady) {
-      http::RequestHead head;
-      head.method = content_.method;
-      head.path = content_.path;
-      head.scheme = connection.peer().tls ? "https" : "http";
-      head.authority = authority_of(connection.address());
-      if (const auto host = content_.headers.get("host")) head.authority = *host;
-      head.headers = content_.headers;
-      if (!content_.body.empty()) {
-        head.headers.add("content-length", std::to_string(content_.body.size()));
-      }
-      stream_ = connection.open(head, /*end=*/content_.body.empty(), *this);
-      if (stream_ == nullptr || content_.body.empty()) return;
-      stream_->send_body(content_.body);
-      stream_->send_end();
+      send();
     } else if (state == ClientConnection::State::kClosed) {
       if (connection.why_closed().ok()) return fail("connection closed");
       finish(connection.why_closed());
@@ -100,7 +116,7 @@ class OneRequest::Exchange final : public ClientConnection::Listener,
     done(std::move(result));
   }
 
-  const Content content_;
+  Content content_;  // until it is sent
   Done done_;
   Response response_;
   env::Timer deadline_;
@@ -117,6 +133,12 @@ OneRequest::OneRequest(env::Executor& executor, net::Dialer& dialer, const std::
 OneRequest::~OneRequest() {
   exchange_->give_up();
   executor_.destroy_later(std::move(exchange_));
+}
+
+bool OneRequest::reusable() const { return exchange_->reusable(); }
+
+void OneRequest::reuse(Content content, uint64_t timeout_ms, Done done) {
+  exchange_->reuse(std::move(content), timeout_ms, std::move(done));
 }
 
 }  // namespace gatehouse::httpio

@@ -46,6 +46,12 @@ class OneRequest {
   OneRequest(const OneRequest&) = delete;
   OneRequest& operator=(const OneRequest&) = delete;
 
+  // Whether `done` has been called and the server keeps the connection open.
+  bool reusable() const;
+  // Sends another request on the connection. Requires reusable(). The server may be closing the
+  // connection at this moment, so the caller must be prepared to retry.
+  void reuse(Content content, uint64_t timeout_ms, Done done);
+
  private:
   class Exchange;
   env::Executor& executor_;

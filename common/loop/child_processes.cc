@@ -37,14 +37,18 @@ std::vector<char*> environment_of_children() {
   return variables;
 }
 
-Result<pid_t> spawn(std::vector<std::string> words, int output) {
+Result<pid_t> spawn(std::vector<std::string> words, int output, bool discard_errors) {
   std::vector<char*> argv(words.size() + 1);
   std::transform(words.begin(), words.end(), argv.begin(), [](auto& word) { return word.data(); });
 
   posix_spawn_file_actions_t files;
   posix_spawn_file_actions_init(&files);
   posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
-  posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO);
+  if (discard_errors) {
+    posix_spawn_file_actions_addopen(&files, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
+  } else {
+    posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO);
+  }
   posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
   posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
 
@@ -73,9 +77,10 @@ Result<pid_t> spawn(std::vector<std::string> words, int output) {
 class ChildProcesses::Child final : public env::RunningCommand {
  public:
   Child(ChildProcesses& parent, const std::vector<std::string>& words, uint64_t timeout_ms,
-        Done done)
+        std::string* captured, Done done)
       : parent_(parent),
         program_(words.front()),
+        captured_(captured),
         done_(std::move(done)),
         timer_(parent.loop_, [this] { finish(failure_); }),
         exit_poll_(parent.loop_, [this] { on_exit(); }) {
@@ -95,7 +100,7 @@ class ChildProcesses::Child final : public env::RunningCommand {
     if (::pipe2(ends, O_CLOEXEC) != 0) return uv_status("pipe", -errno);
     pipe_.reset(ends[0]);
     const UniqueFd childs_end(ends[1]);
-    const Result<pid_t> pid = spawn(words, childs_end.get());
+    const Result<pid_t> pid = spawn(words, childs_end.get(), captured_ != nullptr);
     if (!pid.ok()) return pid.status();
     pid_ = *pid;
     pidfd_.reset(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
@@ -118,8 +123,19 @@ class ChildProcesses::Child final : public env::RunningCommand {
     const ssize_t got = ::read(pipe_.get(), piece, sizeof(piece));
     if (got == 0) output_watcher_.reset();
     if (got <= 0) return;
+    if (captured_ != nullptr) return capture({piece, static_cast<size_t>(got)});
     output_.append(piece, static_cast<size_t>(got));
     output_.erase(0, output_.size() - std::min(output_.size(), kKeptOutputBytes));
+  }
+
+  bool overflowed() const { return captured_ != nullptr && captured_->size() > kMaxCapturedBytes; }
+
+  void capture(std::string_view piece) {
+    captured_->append(piece);
+    if (!overflowed()) return;
+    failure_ = "printed more than " + std::to_string(kMaxCapturedBytes) + " bytes";
+    output_watcher_.reset();
+    timer_.arm(0);
   }
 
   void on_exit() {
@@ -129,6 +145,7 @@ class ChildProcesses::Child final : public env::RunningCommand {
     pid_ = 0;
     if (ended < 0) return finish(uv_status("waitpid", -errno).message());
     read_output();
+    if (overflowed()) return finish(failure_);
     output_watcher_.reset();
     parent_.keep_draining(std::move(pipe_));
     if (WIFSIGNALED(state)) return finish("ended by signal " + std::to_string(WTERMSIG(state)));
@@ -159,6 +176,7 @@ class ChildProcesses::Child final : public env::RunningCommand {
 
   ChildProcesses& parent_;
   const std::string program_;
+  std::string* const captured_;  // null unless started by capture()
   Done done_;
   pid_t pid_ = 0;  // 0: none, or reaped
   UniqueFd pipe_;
@@ -177,7 +195,14 @@ ChildProcesses::ChildProcesses(EventLoop& loop)
 std::unique_ptr<env::RunningCommand> ChildProcesses::run(const std::vector<std::string>& words,
                                                          uint64_t timeout_ms, Done done) {
   CHECK(!words.empty());
-  return std::make_unique<Child>(*this, words, timeout_ms, std::move(done));
+  return std::make_unique<Child>(*this, words, timeout_ms, nullptr, std::move(done));
+}
+
+std::unique_ptr<env::RunningCommand> ChildProcesses::capture(const std::vector<std::string>& words,
+                                                             uint64_t timeout_ms,
+                                                             std::string& output, Done done) {
+  CHECK(!words.empty());
+  return std::make_unique<Child>(*this, words, timeout_ms, &output, std::move(done));
 }
 
 void ChildProcesses::keep_draining(UniqueFd pipe) {

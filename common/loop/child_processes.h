@@ -27,11 +27,17 @@ class ChildProcesses final : public env::CommandRunner {
   // Output pipes that daemons have inherited from commands. They are drained, because closing one
   // kills its daemon at the next write. Beyond this number the oldest is closed.
   static constexpr size_t kMaxInheritedPipes = 32;
+  // capture() kills a command that prints more.
+  static constexpr size_t kMaxCapturedBytes = size_t{32} * 1024;
 
   explicit ChildProcesses(EventLoop& loop);
 
   std::unique_ptr<env::RunningCommand> run(const std::vector<std::string>& words,
                                            uint64_t timeout_ms, Done done) override;
+  // Like run(), but appends the standard output to `output`, which outlives the command. Errors
+  // quote neither it nor the standard error, because both may contain secrets.
+  std::unique_ptr<env::RunningCommand> capture(const std::vector<std::string>& words,
+                                               uint64_t timeout_ms, std::string& output, Done done);
 
  private:
   class Child;

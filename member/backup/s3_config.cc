@@ -2,17 +2,14 @@
 
 #include <algorithm>
 #include <cctype>
-#include <sstream>
 
-#include "common/base/saved_text.h"
+#include "common/base/ascii.h"
 #include "common/base/trim.h"
-#include "common/env/whole_file.h"
 #include "common/net/address.h"
+#include "member/backup/s3_profile.h"
 
 namespace gatehouse::backup {
 namespace {
-
-constexpr size_t kMaxCredentialsFileBytes = size_t{1} << 20;
 
 bool is_simple_name(std::string_view name) {
   return !name.empty() && std::all_of(name.begin(), name.end(), [](unsigned char c) {
@@ -20,8 +17,9 @@ bool is_simple_name(std::string_view name) {
   });
 }
 
-bool is_header_safe(std::string_view text) {
-  return std::all_of(text.begin(), text.end(), [](unsigned char c) { return std::isgraph(c); });
+bool is_dns_label(std::string_view name) {
+  return !name.empty() && name.size() < 64 &&
+         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == std::string_view::npos;
 }
 
 // The first value that is not blank. Mounted secrets often end with a newline.
@@ -32,57 +30,54 @@ std::string first_set(std::initializer_list<std::string_view> values) {
   return {};
 }
 
-Result<S3Credentials> validated(S3Credentials credentials) {
-  if (credentials.access_key.empty() || credentials.secret_key.empty()) {
-    return invalid_argument("both an access key id and a secret access key are required");
-  }
-  if (!is_header_safe(credentials.access_key + credentials.session_token)) {
-    return invalid_argument("the access key id or session token contains an invalid character");
-  }
-  return credentials;
+S3Endpoint amazon_endpoint(const std::string& service, const std::string& region) {
+  const std::string host =
+      service + "." + region + ".amazonaws.com" + (region.starts_with("cn-") ? ".cn" : "");
+  return {"https://" + host + ":443", host, ""};
 }
 
-Status set_credentials(const Environment& environment, S3Config& config) {
-  const S3Credentials given{first_set({environment("AWS_ACCESS_KEY_ID")}),
-                            first_set({environment("AWS_SECRET_ACCESS_KEY")}),
-                            first_set({environment("AWS_SESSION_TOKEN")})};
-  if (!given.access_key.empty() || !given.secret_key.empty()) {
-    config.credentials = [given] { return validated(given); };
-  } else {
-    const std::string path = first_set(
-        {environment("AWS_SHARED_CREDENTIALS_FILE"), environment("HOME") + "/.aws/credentials"});
-    const std::string profile = first_set({environment("AWS_PROFILE"), "default"});
-    config.credentials = [path, profile]() -> Result<S3Credentials> {
-      const Result<env::WholeFile> file = env::read_whole_file(path, kMaxCredentialsFileBytes);
-      // NotFound would be taken for a missing object.
-      if (!file.ok()) return invalid_argument(file.status().message());
-      Result<S3Credentials> parsed = parse_credentials_file(file->bytes, profile);
-      if (!parsed.ok()) return parsed.status().with_context(path + ", profile " + profile);
-      return parsed;
-    };
+Result<S3Endpoint> parse_s3_endpoint(std::string_view url, const std::string& name) {
+  url = trim(url, "/");
+  const std::string origin = ascii::lower(url.substr(0, url.find('/', url.find("//") + 2)));
+  const bool tls = origin.starts_with("https://");
+  const std::string scheme = tls ? "https://" : "http://";
+  const std::string default_port = tls ? ":443" : ":80";
+  Result<net::Address> address = net::parse_address(origin);
+  if (!address.ok()) address = net::parse_address(origin + default_port);
+  if (!origin.starts_with(scheme) || url.find_first_of("@?#") != std::string_view::npos ||
+      !is_header_safe(url) || !address.ok() || address->host.empty()) {
+    return invalid_argument(name + " must be http://host[:port] or https://host[:port]");
   }
-  return config.credentials().status().with_context(
-      "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_SHARED_CREDENTIALS_FILE");
+  std::string host = address->to_string();
+  if (host.ends_with(default_port)) host.resize(host.size() - default_port.size());
+  return S3Endpoint{scheme + address->to_string(), host, std::string(url.substr(origin.size()))};
 }
 
-Status set_endpoint(const std::string& endpoint, S3Config& config) {
-  if (endpoint.empty()) {
-    // Amazon's wildcard certificate does not cover a bucket name with dots.
-    config.path_style = config.bucket.find('.') != std::string::npos;
-    config.authority = (config.path_style ? "" : config.bucket + ".") + "s3." + config.region +
-                       ".amazonaws.com" + (config.region.starts_with("cn-") ? ".cn" : "") + ":443";
-    return {};
-  }
-  const std::string url(trim(endpoint, "/"));
-  config.tls = url.starts_with("https://");
-  Result<net::Address> address = net::parse_address(url);
-  if (!address.ok()) address = net::parse_address(url + (config.tls ? ":443" : ":80"));
-  if ((!config.tls && !url.starts_with("http://")) || url.find('@') != std::string::npos ||
-      !address.ok() || address->host.empty()) {
-    return invalid_argument("the S3 endpoint must be http://host[:port] or https://host[:port]");
-  }
-  config.authority = address->to_string();
-  return {};
+CredentialSettings read_credential_settings(const Environment& environment) {
+  const auto get = [&](const char* name, std::string_view otherwise = "") {
+    return first_set({environment(name), otherwise});
+  };
+  const std::string home = environment("HOME");
+  // systemd and Kubernetes do not expand "~" in variables, but the AWS tools do.
+  const auto path = [&](const char* name, std::string_view otherwise) {
+    const std::string value = get(name, otherwise);
+    return value.starts_with("~/") ? home + value.substr(1) : value;
+  };
+  return {
+      .keys = {get("AWS_ACCESS_KEY_ID"), get("AWS_SECRET_ACCESS_KEY"), get("AWS_SESSION_TOKEN")},
+      .web_identity = {get("AWS_WEB_IDENTITY_TOKEN_FILE"), get("AWS_ROLE_ARN"),
+                       get("AWS_ROLE_SESSION_NAME")},
+      .credentials_file = path("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials"),
+      .config_file = path("AWS_CONFIG_FILE", "~/.aws/config"),
+      .profile = get("AWS_PROFILE", "default"),
+      .sts_url = get("AWS_ENDPOINT_URL_STS", environment("AWS_ENDPOINT_URL"))};
+}
+
+// An unreadable file is reported only if the credentials depend on it.
+std::string region_of_profile(const CredentialSettings& settings) {
+  Result<AwsProfile> profile =
+      read_aws_profile(settings.config_file, config_section(settings.profile));
+  return profile.ok() && is_simple_name((*profile)["region"]) ? (*profile)["region"] : "";
 }
 
 Status set_encryption(const TargetOptions& options, S3Config& config) {
@@ -111,35 +106,47 @@ Result<S3Config> make_s3_config(const TargetOptions& options, const Environment&
   }
   config.prefix = trim(path.substr(config.bucket.size()), "/");
   if (!config.prefix.empty()) config.prefix += '/';
-  config.region =
-      first_set({environment("AWS_REGION"), environment("AWS_DEFAULT_REGION"), "us-east-1"});
+  config.credentials = read_credential_settings(environment);
+  config.region = first_set({environment("AWS_REGION"), environment("AWS_DEFAULT_REGION"),
+                             region_of_profile(config.credentials), "us-east-1"});
   if (!is_simple_name(config.region)) return invalid_argument("AWS_REGION is not a region name");
   config.ca_file = environment("AWS_CA_BUNDLE");
   const std::string endpoint = first_set(
       {options.s3_endpoint, environment("AWS_ENDPOINT_URL_S3"), environment("AWS_ENDPOINT_URL")});
-  GATEHOUSE_RETURN_IF_ERROR(set_endpoint(endpoint, config));
+  if (!endpoint.empty()) {
+    const Result<S3Endpoint> parsed = parse_s3_endpoint(endpoint, "the S3 endpoint");
+    GATEHOUSE_RETURN_IF_ERROR(parsed.status());
+    config.custom_endpoint = *parsed;
+  }
   GATEHOUSE_RETURN_IF_ERROR(set_encryption(options, config));
-  GATEHOUSE_RETURN_IF_ERROR(set_credentials(environment, config));
   return config;
 }
 
-Result<S3Credentials> parse_credentials_file(std::string_view bytes, const std::string& profile) {
-  S3Credentials credentials;
-  std::istringstream lines(utf8_of_saved_text(bytes));
-  bool selected = false;
-  for (std::string text; std::getline(lines, text);) {
-    const std::string_view line = trim(text);
-    if (line.starts_with('[')) selected = trim(line.substr(1, line.find(']') - 1)) == profile;
-    const size_t equals = line.find('=');
-    if (!selected || equals == std::string_view::npos) continue;
-    std::string name(trim(line.substr(0, equals)));
-    for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    const std::string_view value = trim(line.substr(equals + 1));
-    if (name == "aws_access_key_id") credentials.access_key = value;
-    if (name == "aws_secret_access_key") credentials.secret_key = value;
-    if (name == "aws_session_token") credentials.session_token = value;
-  }
-  return validated(std::move(credentials));
+S3Endpoint S3Config::bucket_endpoint(const std::string& bucket_region) const {
+  // Amazon's wildcard certificate covers only one label.
+  if (!custom_endpoint && is_dns_label(bucket))
+    return amazon_endpoint(bucket + ".s3", bucket_region);
+  S3Endpoint endpoint = custom_endpoint.value_or(amazon_endpoint("s3", bucket_region));
+  endpoint.path += "/" + bucket;
+  return endpoint;
+}
+
+bool S3Config::accepts_region(std::string_view other) const {
+  if (custom_endpoint) return is_simple_name(other);
+  return is_dns_label(other) && other.starts_with("cn-") == region.starts_with("cn-");
+}
+
+Result<S3Endpoint> S3Config::sts_endpoint() const {
+  if (!credentials.sts_url.empty())
+    return parse_s3_endpoint(credentials.sts_url, "AWS_ENDPOINT_URL_STS");
+  // A token for another provider must not be sent to Amazon.
+  if (custom_endpoint)
+    return invalid_argument("set AWS_ENDPOINT_URL_STS, because the S3 endpoint is set");
+  return amazon_endpoint("sts", region);
+}
+
+bool is_header_safe(std::string_view text) {
+  return std::all_of(text.begin(), text.end(), [](unsigned char c) { return std::isgraph(c); });
 }
 
 }  // namespace gatehouse::backup

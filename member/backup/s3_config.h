@@ -1,8 +1,9 @@
-// Where an S3 bucket is and how to authenticate, from flags and the AWS_* variables. Credentials
-// come from the environment or a file; no metadata service is contacted.
+// Where an S3 bucket is and how to authenticate, from flags and the AWS_* variables.
 #pragma once
 
+#include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -17,20 +18,50 @@ struct S3Credentials {
   std::string access_key;
   std::string secret_key;
   std::string session_token;
+  uint64_t expires_ms = UINT64_MAX;
+
+  friend bool operator==(const S3Credentials&, const S3Credentials&) = default;
+};
+
+struct WebIdentity {
+  std::string token_file;
+  std::string role_arn;
+  std::string session_name;
+
+  friend bool operator==(const WebIdentity&, const WebIdentity&) = default;
+};
+
+// The variables that concern credentials. They are checked when a request needs them.
+struct CredentialSettings {
+  S3Credentials keys;
+  WebIdentity web_identity;
+  std::string credentials_file;
+  std::string config_file;
+  std::string profile;
+  std::string sts_url;
+};
+
+struct S3Endpoint {
+  std::string address;  // scheme://host:port
+  std::string host;     // for the Host header: without a default port, which front ends remove
+  std::string path;     // empty, or starts with "/"
 };
 
 struct S3Config {
   std::string bucket;
   std::string prefix;  // empty, or ends with "/"
   std::string region;
-  bool tls = true;
-  std::string authority;   // host:port
-  bool path_style = true;  // otherwise the host name contains the bucket
+  std::optional<S3Endpoint> custom_endpoint;  // none: Amazon S3
   std::string ca_file;
   std::string sse;
   std::string kms_key_id;
-  // Reads a credentials file at every call, so that it can be rotated.
-  std::function<Result<S3Credentials>()> credentials;
+  CredentialSettings credentials;
+
+  // Its host or its path contains the bucket.
+  S3Endpoint bucket_endpoint(const std::string& bucket_region) const;
+  // Whether a region that a response names may be passed to bucket_endpoint().
+  bool accepts_region(std::string_view other) const;
+  Result<S3Endpoint> sts_endpoint() const;
 };
 
 // Returns "" for a variable that is not set.
@@ -39,7 +70,6 @@ using Environment = std::function<std::string(const char* name)>;
 // options.location starts with kS3Scheme.
 Result<S3Config> make_s3_config(const TargetOptions& options, const Environment& environment);
 
-// One profile of a file in the format of ~/.aws/credentials.
-Result<S3Credentials> parse_credentials_file(std::string_view bytes, const std::string& profile);
+bool is_header_safe(std::string_view text);
 
 }  // namespace gatehouse::backup

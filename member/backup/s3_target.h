@@ -2,11 +2,15 @@
 #pragma once
 
 #include "member/backup/s3_config.h"
+#include "member/backup/s3_transport.h"
 #include "member/backup/target.h"
 
 namespace gatehouse::backup {
 
-// Starts one thread for the connections. Fails if the CA certificates cannot be loaded.
-Result<std::unique_ptr<Target>> open_s3_target(S3Config config, int attempts);
+// Starts one thread for the connections. Missing credentials or CA certificates fail each call
+// until they appear. See S3Client for `attempts`.
+std::unique_ptr<Target> open_s3_target(S3Config config, int attempts);
+std::unique_ptr<Target> open_s3_target(S3Config config, int attempts,
+                                       std::unique_ptr<S3Transport> transport);
 
 }  // namespace gatehouse::backup

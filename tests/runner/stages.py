@@ -54,7 +54,7 @@ STAGES = {
                   preset="tsan", jobs_per_core=1),
     "fuzz": Stage("every fuzz target, briefly", (r"fuzz/.*",),
                   preset="fuzz", packages=("fuzz",), targets=("fuzz-targets",), jobs_per_core=1),
-    "s3": Stage("backup and restore with a real S3 server", (r"e2e/backup_s3",)),
+    "s3": Stage("backup and restore with SeaweedFS and MinIO", (r"e2e/backup_s3",), packages=("s3",)),
     "browser": Stage("the web page in Chromium", (r"ui/.*",), packages=("browser",)),
     "bare": Stage("the quickstart on freshly installed Debian 12 and 13", (r"packages/quickstart-.*",), packages=("chroot",)),
     "arm64": Stage("the arm64 archive, cross-compiled and run under qemu-user", (r"packages/arm64",), packages=("arm64",)),
@@ -73,6 +73,7 @@ PREREQUISITES = {
     "tests/oracle/build_go": r"etcd-3\.7|ETCD_37|oracle_go_bin\(\)|compatibility/end_to_end",
     "tests/oracle/build_go 3.6": r"etcd-3\.6|ETCD_36",
     "tests/oracle/seaweedfs": r"oracle/seaweedfs",
+    "tests/oracle/minio": r"oracle/minio",
     "tests/clients/build_go": r"clients/(build_go|go_test)",
     **{f"tests/clients/install_driver {language}": r"clients/(scenarios|endurance)_test"
        for language in ("go", "python", "node", "java")},

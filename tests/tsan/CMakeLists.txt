@@ -16,7 +16,7 @@ function(with_threads cases)
 endfunction()
 
 with_threads("*" test_common_env test_common_httpio_server test_common_log test_common_metrics test_common_net
-             rpc_threads_test test_etcd_usage test_member_backup test_member_lease test_member_membership)
+             rpc_threads_test test_etcd_usage test_member_backup test_member_backup_s3 test_member_lease test_member_membership)
 # The other cases of these run long on one thread.
 with_threads("*Thread*:*Readers.*" test_common_loop test_common_tls test_member_backend test_member_mvcc
              test_member_transport test_member_wal test_member_watch)

@@ -45,6 +45,24 @@ TEST_F(ChildProcessesTest, SayHowTheyEnded) {
   EXPECT_EQ(run({"/nowhere"}), "/nowhere: no such file or directory");
 }
 
+TEST_F(ChildProcessesTest, CaptureOnlyStandardOutputWithinLimits) {
+  const auto capture = [this](const std::string& script, uint64_t timeout_ms = 60'000) {
+    std::string output;
+    const auto command =
+        children_.capture({"sh", "-c", script}, timeout_ms, output, [&](const Status& status) {
+          if (!status.ok()) output = status.message();
+          loop_.stop();
+        });
+    loop_.run();
+    return output;
+  };
+  EXPECT_EQ(capture("echo out; echo error >&2"), "out\n");
+  EXPECT_EQ(capture("echo secret; echo secret >&2; exit 2"), "sh: exit code 2");
+  EXPECT_EQ(capture("yes"), "sh: printed more than 32768 bytes");
+  EXPECT_EQ(capture("head -c 32769 /dev/zero"), "sh: printed more than 32768 bytes");
+  EXPECT_EQ(capture("echo secret; sleep 100", 50), "sh: killed after 50 ms");
+}
+
 // Makes a system call fail as on a kernel without it, for this thread and its children.
 bool remove_system_call(uint32_t number) {
   std::array<sock_filter, 4> rules{{

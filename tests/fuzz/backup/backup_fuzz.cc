@@ -5,6 +5,7 @@
 #include "common/codec/crc32c.h"
 #include "common/codec/fixed.h"
 #include "member/backup/format.h"
+#include "member/backup/s3_profile.h"
 #include "member/backup/s3_protocol.h"
 
 namespace gatehouse::backup {
@@ -28,8 +29,11 @@ void run(std::string_view bytes) {
   if (const auto name = SnapshotName::parse(bytes)) CHECK(name->path("g").ends_with(bytes));
   static_cast<void>(SnapshotName::parse_part(bytes));
   static_cast<void>(parse_s3_page(bytes, "p/"));
-  CHECK(!parse_s3_error({.status = 404, .body = std::string(bytes)}).ok());
-  static_cast<void>(parse_credentials_file(bytes, "default"));
+  CHECK(!parse_s3_error({.status = 404, .body = std::string(bytes)}, "t").status.ok());
+  static_cast<void>(parse_sts_response(bytes));
+  static_cast<void>(parse_aws_profile(bytes, "default"));
+  static_cast<void>(split_credential_process(bytes));
+  static_cast<void>(parse_process_output(bytes));
 }
 
 }  // namespace

@@ -1,52 +1,56 @@
-// Configuration and messages only; nothing here opens a connection.
 #include "member/backup/s3_protocol.h"
-#include "tests/member/backup/support.h"
+#include "tests/member/backup/s3_support.h"
 
 namespace gatehouse::backup {
 namespace {
 
-Result<S3Config> configure(const TargetOptions& options,
-                           std::map<std::string, std::string> variables = {}) {
-  variables.insert({{"AWS_ACCESS_KEY_ID", "id\n"}, {"AWS_SECRET_ACCESS_KEY", "secret"}});
-  return make_s3_config(options, [&](const char* name) { return variables[name]; });
+using testing::HasSubstr;
+
+std::string describe_bucket(const TargetOptions& options, const S3Variables& variables = {}) {
+  const S3Config config = *configure_s3(options, variables);
+  const S3Endpoint endpoint = config.bucket_endpoint(config.region);
+  return endpoint.address + " " + endpoint.host + endpoint.path;
 }
 
 TEST(S3Config, ChoosesTheEndpoint) {
-  EXPECT_EQ(configure({"s3://b/p"}, {{"AWS_REGION", "eu-west-1"}})->authority,
-            "b.s3.eu-west-1.amazonaws.com:443");
-  EXPECT_EQ(configure({"s3://a.b"})->authority, "s3.us-east-1.amazonaws.com:443");
-  EXPECT_EQ(configure({"s3://b"}, {{"AWS_ENDPOINT_URL", "http://[::1]/"}})->authority, "[::1]:80");
-  EXPECT_EQ(configure({"s3://b", "https://x:9"}, {{"AWS_ENDPOINT_URL", "http://y"}})->authority,
-            "x:9");
+  EXPECT_EQ(describe_bucket({"s3://b/p"}, {{"AWS_REGION", "eu-west-1"}}),
+            "https://b.s3.eu-west-1.amazonaws.com:443 b.s3.eu-west-1.amazonaws.com");
+  EXPECT_THAT(describe_bucket({"s3://a.b"}), HasSubstr(" s3.us-east-1.amazonaws.com/a.b"));
+  EXPECT_EQ(describe_bucket({"s3://b"}, {{"AWS_ENDPOINT_URL", "http://[::1]/"}}),
+            "http://[::1]:80 [::1]/b");
+  EXPECT_EQ(describe_bucket({"s3://b", "https://x:80"}, {{"AWS_ENDPOINT_URL", "http://y"}}),
+            "https://x:80 x:80/b");
+  EXPECT_EQ(describe_bucket({"s3://b", "HTTPS://X:443/v1/S3/"}), "https://x:443 x/v1/S3/b");
+  EXPECT_EQ(configure_s3({"s3://b"}, {{"AWS_REGION", "cn-north-1"}})->sts_endpoint()->host,
+            "sts.cn-north-1.amazonaws.com.cn");
+  EXPECT_FALSE(configure_s3({"s3://b", "https://x"})->sts_endpoint().ok());
 }
 
 TEST(S3Config, RefusesMistakes) {
-  for (const char* endpoint : {"x:9000", "ftp://x", "https://x/path", "https://id:secret@x"}) {
-    EXPECT_FALSE(configure({"s3://b", endpoint}).ok()) << endpoint;
+  for (const char* endpoint : {"x:9000", "ftp://x", "https://x/?a", "https://id:secret@x", "/"}) {
+    EXPECT_FALSE(configure_s3({"s3://b", endpoint}).ok()) << endpoint;
   }
-  EXPECT_FALSE(configure({"s3:///prefix"}).ok());
-  EXPECT_FALSE(configure({"s3://b", "", "aes"}).ok());
-  EXPECT_FALSE(configure({"s3://b", "", "AES256", "key"}).ok());
-  EXPECT_FALSE(configure({"s3://b"}, {{"AWS_SECRET_ACCESS_KEY", ""}}).ok());
-  EXPECT_FALSE(configure({"s3://b"}, {{"AWS_SESSION_TOKEN", "a\r\nb"}}).ok());
+  EXPECT_FALSE(configure_s3({"s3:///prefix"}).ok());
+  EXPECT_FALSE(configure_s3({"s3://b", "", "aes"}).ok());
+  EXPECT_FALSE(configure_s3({"s3://b", "", "AES256", "key"}).ok());
 }
 
-TEST(S3Config, ReadsAProfileWithBomAndCrlf) {
-  const std::string file =
-      "\xEF\xBB\xBF[etcd]\r\nAWS_ACCESS_KEY_ID = id\r\naws_secret_access_key=a=b\r\n"
-      "# aws_access_key_id = old\r\n[default]\r\naws_access_key_id = other";
-  EXPECT_EQ(parse_credentials_file(file, "etcd")->access_key, "id");
-  EXPECT_EQ(parse_credentials_file(file, "etcd")->secret_key, "a=b");
-  EXPECT_FALSE(parse_credentials_file(file, "default").ok());
+TEST(S3Config, ARegionFromAResponseCannotNameAnotherDomain) {
+  const S3Config config = *configure_s3({"s3://b"});
+  EXPECT_TRUE(config.accepts_region("ap-south-1"));
+  for (const char* region : {"", "x.example/", "x.example", "x:1#", "cn-north-1"}) {
+    EXPECT_FALSE(config.accepts_region(region)) << region;
+  }
 }
 
 TEST(S3Protocol, EncodesPathsAndSignsTheSessionToken) {
-  const auto request = sign({"GET", "a b/c+d", {{"token", "x/y="}}}, *configure({"s3://b"}),
-                            {"id", "secret", "session"}, kTestStartMs);
+  const auto request = sign({"GET", "a b/c+d", {{"token", "x/y="}}}, {"", "b.x", ""}, "us-east-1",
+                            {"id", "secret", "session"}, ScriptedS3Transport::kStartMs);
   EXPECT_EQ(request.path, "/a%20b/c%2Bd?token=x%2Fy%3D");
+  EXPECT_EQ(request.headers.get("host"), "b.x");
   EXPECT_THAT(std::string(*request.headers.get("authorization")),
-              testing::HasSubstr("id/20231114/us-east-1/s3/aws4_request, SignedHeaders=host;"
-                                 "x-amz-content-sha256;x-amz-date;x-amz-security-token, "));
+              HasSubstr("id/20231114/us-east-1/s3/aws4_request, SignedHeaders=host;"
+                        "x-amz-content-sha256;x-amz-date;x-amz-security-token, "));
 }
 
 TEST(S3Protocol, OtherResponsesAreNeverTakenForAnEmptyBackup) {
@@ -54,8 +58,99 @@ TEST(S3Protocol, OtherResponsesAreNeverTakenForAnEmptyBackup) {
        {"", "<html/>", "<ListBucketResult>",
         "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>"}) {
     EXPECT_FALSE(parse_s3_page(body, "").ok()) << body;
-    EXPECT_FALSE(is_damage(parse_s3_error({.status = 404, .body = body})));
+    EXPECT_FALSE(is_damage(parse_s3_error({.status = 404, .body = body}).status));
   }
+}
+
+class S3TargetTest : public testing::Test {
+ protected:
+  S3TargetTest() {
+    auto transport = std::make_unique<ScriptedS3Transport>();
+    server_ = transport.get();
+    target_ =
+        open_s3_target(*configure_s3({"s3://b/p", "http://127.0.0.1:1"}), 1, std::move(transport));
+  }
+
+  static httpio::Response page(const std::string& key, const std::string& next = "") {
+    std::string xml = key.empty() ? "" : "<Contents><Key>" + key + "</Key></Contents>";
+    if (!next.empty())
+      xml += "<IsTruncated>true</IsTruncated><NextContinuationToken>" + next +
+             "</NextContinuationToken>";
+    return {.status = 200, .body = "<ListBucketResult>" + xml + "</ListBucketResult>"};
+  }
+
+  ScriptedS3Transport* server_;
+  std::unique_ptr<Target> target_;
+};
+
+TEST_F(S3TargetTest, RetriesTransientFailuresQuickly) {
+  server_->responses = {s3_failure(500, "InternalError"), unavailable("reset"),
+                        s3_failure(400, "BadDigest"), s3_failure(200, "InternalError")};
+  EXPECT_TRUE(target_->put("k", "abc").ok());
+  EXPECT_EQ(server_->requests.size(), 5U);
+  EXPECT_EQ(server_->requests.back().body, "abc");
+  EXPECT_EQ(server_->last_header("content-md5"), "kAFQmDzST7DWlj99KOF/cg==");
+  EXPECT_LT(server_->elapsed_ms, 500U);
+}
+
+TEST_F(S3TargetTest, SlowsDownAndGivesUp) {
+  server_->responses.assign(20, s3_failure(503, "SlowDown"));
+  EXPECT_EQ(target_->put("k", "v"), unavailable("PUT s3://b/p/k: HTTP 503: SlowDown"));
+  EXPECT_EQ(server_->requests.size(), 4U);
+  EXPECT_EQ(server_->elapsed_ms, 3500U);
+}
+
+TEST_F(S3TargetTest, DoesNotRepeatRefusalsOrTheLastTimeout) {
+  server_->responses = {s3_failure(403, "AccessDenied"), s3_failure(403, "InvalidAccessKeyId")};
+  EXPECT_EQ(target_->remove("k").code(), StatusCode::kPermissionDenied);
+  EXPECT_FALSE(target_->remove("k").ok());
+  server_->hangs = true;
+  EXPECT_FALSE(target_->remove("k").ok());
+  EXPECT_EQ(server_->requests.size(), 3U);
+}
+
+TEST_F(S3TargetTest, RemembersTheRegionAndTheServersTime) {
+  httpio::Response skewed = s3_failure(403, "RequestTimeTooSkewed");
+  skewed.headers.add("date", "Tue, 14 Nov 2023 10:00:00 GMT");
+  server_->responses = {
+      s3_failure(400, "AuthorizationHeaderMalformed", "<Region>eu-west-1</Region>"), skewed};
+  EXPECT_TRUE(target_->put("k", "v").ok());
+  EXPECT_TRUE(target_->put("k", "v").ok());
+  EXPECT_EQ(server_->requests.size(), 4U);
+  EXPECT_THAT(server_->last_header("authorization"), HasSubstr("/eu-west-1/"));
+  EXPECT_EQ(server_->last_header("x-amz-date"), "20231114T100000Z");
+}
+
+TEST_F(S3TargetTest, RedirectsAreBoundedAndNeverLeaveTheEndpoint) {
+  for (const char* region : {"a", "b", "a", "b"}) {
+    server_->responses.emplace_back(httpio::Response{
+        .status = 307,
+        .headers = {{"location", "http://127.0.0.1:2/"}, {"x-amz-bucket-region", region}}});
+  }
+  EXPECT_THAT(target_->put("k", "v").message(), HasSubstr("not followed"));
+  EXPECT_EQ(server_->addresses, std::vector<std::string>(3, "http://127.0.0.1:1"));
+}
+
+TEST_F(S3TargetTest, ADeniedKeyIsMissingOnlyIfAListingSaysSo) {
+  const httpio::Response denied = s3_failure(403, "AccessDenied");
+  server_->responses = {denied, page("p/g/header"), denied, page("", "1"), page("p/g/head"), denied,
+                        denied};
+  EXPECT_EQ(target_->get("g/head", 0).status().code(), StatusCode::kNotFound);
+  EXPECT_EQ(target_->get("g/head", 0).status().code(), StatusCode::kPermissionDenied);
+  EXPECT_THAT(target_->get("g/head", 0).status().message(), HasSubstr("s3:ListBucket"));
+}
+
+TEST_F(S3TargetTest, ListsAcrossEmptyPagesButNotInCircles) {
+  server_->responses = {page("p/a", "1"), page("", "2"), s3_failure(500, ""), page("p/b")};
+  EXPECT_EQ(target_->list("")->size(), 2U);
+  server_->responses = {page("p/a", "1"), page("p/b", "2"), page("p/a", "1")};
+  EXPECT_THAT(target_->list("").status().message(), HasSubstr("repeats"));
+}
+
+TEST_F(S3TargetTest, ContinuesAShortRange) {
+  server_->responses = {httpio::Response{206, "", {{"content-range", "bytes 0-1/3"}}, "ab"},
+                        httpio::Response{206, "", {{"content-range", "bytes 2-2/3"}}, "c"}};
+  EXPECT_EQ(*target_->get("k", 0), "abc");
 }
 
 }  // namespace
