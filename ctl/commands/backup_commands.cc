@@ -3,13 +3,6 @@
 namespace gatehouse::ctl {
 namespace {
 
-constexpr Flag kS3EndpointFlag{"s3-endpoint", FlagKind::kString, "",
-                               "URL of the S3 server (default: AWS_ENDPOINT_URL, or Amazon S3)"};
-constexpr Flag kGenerationFlag{"generation", FlagKind::kString, "",
-                               "use only this generation of the backup, as shown by backup list"};
-constexpr Flag kWorkDirFlag{"work-dir", FlagKind::kString, "",
-                            "directory for temporary databases (default: TMPDIR, or /var/tmp)"};
-
 std::vector<Flag> backup_restore_flags(const Command& snapshot) {
   std::vector<Flag> flags;
   for (const Command& command : snapshot.commands) {
@@ -63,31 +56,6 @@ Command backup_commands(const Command& snapshot) {
            .run = run_backup_verify,
            .word_count = 1},
       }};
-}
-
-Command rollback_command() {
-  return {.name = "rollback",
-          .arguments = "<key> --to-revision <revision> [options]",
-          .summary = "Reverts keys to an earlier revision",
-          .details =
-              "Reverts keys in a running cluster: restores deleted and modified keys, and "
-              "deletes keys that were created since. Prints the changes, and applies them only "
-              "with --yes.\n\nKeys that another client changes meanwhile are skipped. An "
-              "interrupted rollback can be run again.",
-          .flags = {{"to-revision", FlagKind::kInt, "", "revision to revert to", 0, true},
-                    {"prefix", FlagKind::kBool, "", "revert all keys with this prefix"},
-                    {"yes", FlagKind::kBool, "", "apply the changes"},
-                    {"if-unchanged-since", FlagKind::kInt, "",
-                     "skip keys that changed after this revision (default: the current one)"},
-                    {"detach-expired-leases", FlagKind::kBool, "",
-                     "restore keys whose lease no longer exists as permanent keys"},
-                    {"from", FlagKind::kString, "",
-                     "read the old keys from this backup, a directory or s3://bucket/prefix"},
-                    kGenerationFlag,
-                    kS3EndpointFlag,
-                    kWorkDirFlag},
-          .run = run_rollback,
-          .word_count = 1};
 }
 
 }  // namespace gatehouse::ctl
