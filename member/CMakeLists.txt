@@ -25,7 +25,7 @@ add_subdirectory(autopilot)
 
 gatehouse_library(member_run
   SOURCES client_side.cc cluster_status.cc debug_pages.cc listeners.cc metrics.cc node.cc operations.cc process.cc raft_side.cc
-          settings.cc state_machine.cc worker.cc
+          settings.cc state_machine.cc waiting_ports.cc worker.cc
   DEPS common_base common_debug common_env etcd_gateway common_httpio common_log common_loop common_metrics common_net common_otlp common_rpc
        common_rpc_metrics common_rpc_services common_tls etcd_transcode etcd_v2keys common_web member_admin member_api
        member_api_concurrency member_api_watch member_autopilot member_backup member_bootstrap member_integrity member_options

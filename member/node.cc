@@ -9,6 +9,7 @@
 #include "member/options/version.h"
 #include "member/schema/meta.h"
 #include "member/settings.h"
+#include "member/waiting_ports.h"
 
 namespace gatehouse::member {
 namespace {
@@ -65,7 +66,9 @@ Status Node::start(const autopilot::Setback& previous) {
 }
 
 Status Node::open_state(const autopilot::Setback& previous) {
-  const auto run_joiner = [this](loop::EventLoop& loop, const std::function<void()>& cancel) {
+  const auto run_joiner = [this](loop::EventLoop& loop, const std::function<void()>& cancel,
+                                 const std::string& reason) {
+    const WaitingPorts ports(loop, options_, environment_, reason, logger_);
     environment_.run_joiner(loop, cancel);
   };
   const auto admitted =
@@ -137,7 +140,10 @@ void Node::fail(const Status& why) {
 
 void Node::shut_down_for(const Status& why) {
   if (draining_) return;
-  setback_ = {why, state_.storage.identity.node_id};
+  setback_ = {why, state_.storage.identity.node_id, {}};
+  for (const auto& peer : transport::other_members(*state_.cluster)) {
+    setback_.peer_urls.insert(setback_.peer_urls.end(), peer.urls.begin(), peer.urls.end());
+  }
   if (why.code() == StatusCode::kAborted) {
     // As etcd, which ends without an error then: nobody is to start it again.
     LOG_WARN(logger_, "server error", {"error", why.message()});

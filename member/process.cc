@@ -65,6 +65,10 @@ Ended Process::run() {
   client_memory::configure(
       client_memory::bounds_for(env::available_memory_bytes(), options_.response_memory_bytes));
   warn_of_readers(options_.data_dir);
+  // When its last watcher goes, a signal gets its default action back, which here is to terminate.
+  // This one covers the time between the joiner's and the nodes'. Its loop never runs.
+  loop::EventLoop idle;
+  const loop::SignalWatcher ignored(idle, {SIGUSR1}, [](int) {});
   const Status status = run_nodes(options_, *this, logger_);
   return {status, signal_};
 }
@@ -92,7 +96,8 @@ void Process::add_process_metrics(metrics::Registry& registry) {
 }
 
 void Process::run_joiner(loop::EventLoop& loop, const std::function<void()>& cancel) {
-  const loop::SignalWatcher signals(loop, {SIGTERM, SIGINT}, [&](int signal) {
+  const loop::SignalWatcher signals(loop, {SIGTERM, SIGINT, SIGUSR1}, [&](int signal) {
+    if (signal == SIGUSR1) return log::toggle_debug(logger_, options_.log.level);
     signal_ = signal;
     cancel();
   });

@@ -1,6 +1,6 @@
 # --autopilot and --join: the policies, and the code that gathers their input and executes their decisions.
 gatehouse_library(member_autopilot_policy
-  SOURCES directory.cc join_policy.cc policy.cc
+  SOURCES directory.cc join_identity.cc join_policy.cc policy.cc
   DEPS common_base common_env member_membership proto_internal
   PRIVATE_DEPS common_codec member_json member_wal)
 gatehouse_library(member_autopilot

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "member/autopilot/join_identity.h"
 #include "member/autopilot/policy.h"
 
 namespace gatehouse::autopilot {
@@ -9,13 +10,6 @@ namespace gatehouse::autopilot {
 namespace {
 
 using Step = JoinStep::Kind;
-
-const membership::Member* own_entry(const JoinState& state, const PeerView& peer) {
-  for (const membership::Member& member : peer.members) {
-    if (has_any_url(member, state.own_urls)) return &member;
-  }
-  return nullptr;
-}
 
 // A member publishes its client URLs when it first runs.
 bool is_unused(const JoinState& state, const membership::Member& entry) {
@@ -58,7 +52,8 @@ JoinStep with_majority(const JoinState& state, const PeerView& source) {
     if (entry->id == state.removed) return {Step::kGiveUp, "this member was removed"};
     return {is_unused(state, *entry) ? Step::kAdopt : Step::kReplace, "", &source, entry};
   }
-  if (state.replaces != 0 || (state.may_join && !state.damaged && state.removed == 0)) {
+  if (state.replaces != 0 || was_replaced(state) ||
+      (state.may_join && !state.damaged && state.removed == 0)) {
     return {Step::kApply, "", &source};
   }
   return {Step::kGiveUp, "cluster " + schema::id_text(source.cluster_id) +
@@ -113,23 +108,58 @@ JoinStep without_cluster(const JoinState& state) {
   return {Step::kWait, "no member with data answers. Start one, or restore a backup" + missing};
 }
 
-}  // namespace
+// A member exits only on a peer's word that an operator has removed it.
+JoinStep removed_without_majority(const JoinState& state) {
+  const bool gone = std::ranges::any_of(state.peers, [&](const PeerView& peer) {
+    return !peer.members.empty() && (!peer.managed || own_entry(state, peer) == nullptr);
+  });
+  if (gone && state.listened && !was_replaced(state))
+    return {Step::kGiveUp, "this member was removed"};
+  return {Step::kWait,
+          "this member's ID was removed, and no majority answers to say whether it should rejoin. "
+          "Start the other members, or stop this one"};
+}
 
-JoinStep next_step(const JoinState& state) {
+JoinStep choose_step(const JoinState& state) {
   const PeerView* best = nullptr;
   for (const PeerView& peer : state.peers) {
     if (peer.kind != PeerView::Kind::kMember) continue;
+    if (is_foreign_cluster(state, peer.cluster_id)) {
+      return {Step::kWait, peer.url + " belongs to cluster " + schema::id_text(peer.cluster_id) +
+                               ", which has another token. Check --initial-cluster-token, "
+                               "--initial-cluster and --join"};
+    }
     if (best != nullptr && best->cluster_id != peer.cluster_id) {
       return {Step::kWait, best->url + " and " + peer.url +
                                " belong to different clusters. Check --initial-cluster and --join"};
     }
+    if (best != nullptr && best->confirmed && peer.confirmed && best->history && peer.history &&
+        membership::in_conflict(*best->history, *peer.history)) {
+      return {Step::kWait,
+              best->url + " and " + peer.url +
+                  " have different histories. Stop the cluster that has the wrong data"};
+    }
     if (best == nullptr || peer.confirmed) best = &peer;
   }
   if (best != nullptr && best->confirmed) return with_majority(state, *best);
-  if (state.removed != 0 && state.replaces == 0) {
-    return {state.listened ? Step::kGiveUp : Step::kWait, "this member was removed"};
-  }
+  if (state.removed != 0 && state.replaces == 0) return removed_without_majority(state);
   return best != nullptr ? without_majority(state) : without_cluster(state);
+}
+
+}  // namespace
+
+void drop_strangers(JoinState& state) {
+  const JoinState all = state;
+  std::erase_if(state.peers, [&all](const PeerView& peer) {
+    return peer.learned_from != 0 &&
+           is_foreign_cluster(all, peer.cluster_id != 0 ? peer.cluster_id : peer.learned_from);
+  });
+}
+
+JoinStep next_step(const JoinState& state) {
+  JoinStep step = choose_step(state);
+  if (step.source != nullptr && !may_replace_data(state, *step.source)) step.kind = Step::kKeepData;
+  return step;
 }
 
 }  // namespace gatehouse::autopilot

@@ -6,9 +6,11 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "member/membership/history_record.h"
 #include "member/membership/members.h"
 
 namespace gatehouse::autopilot {
@@ -31,6 +33,9 @@ struct PeerView {
   bool managed = false;                     // it runs the autopilot
   bool empty_log = false;                   // it has joined, but no leader has reached it yet
   bool confirmed = false;                   // a majority has confirmed `members`
+  std::optional<membership::HistoryReport> history;
+
+  uint64_t learned_from = 0;  // the ID of the cluster that revealed the URL; 0: the flags name it
 };
 
 struct JoinState {
@@ -42,16 +47,25 @@ struct JoinState {
   uint64_t replaces = 0;  // it has already asked to replace this ID
   bool listened = false;  // long enough for running members to have dialed it
   std::vector<PeerView> peers;
+
+  // What the flags say.
+  std::string name;
+  std::string token;
+  uint64_t initial_cluster_id = 0;
+  // What the data directory has.
+  membership::HistoryReport data;
+  bool intact = false;  // it is only out of date
 };
 
 struct JoinStep {
   enum class Kind : uint8_t {
     kWait,
     kGiveUp,
-    kFound,    // start the cluster of --initial-cluster
-    kReplace,  // ask the cluster to replace `member`
-    kApply,    // ask the cluster to add a member
-    kAdopt,    // start as `member`
+    kFound,     // start the cluster of --initial-cluster
+    kReplace,   // ask the cluster to replace `member`
+    kApply,     // ask the cluster to add a member
+    kAdopt,     // start as `member`
+    kKeepData,  // wait, because the data may not be replaced by that of `source`
   };
   Kind kind = Kind::kWait;
   std::string reason;  // kWait, kGiveUp: what is wrong and what to do
@@ -59,6 +73,9 @@ struct JoinStep {
   const PeerView* source = nullptr;
   const membership::Member* member = nullptr;
 };
+
+// Removes the peers that only a foreign cluster has revealed, so that it cannot block a founding.
+void drop_strangers(JoinState& state);
 
 JoinStep next_step(const JoinState& state);
 

@@ -5,7 +5,10 @@
 
 #include "member/autopilot/policy.h"
 #include "member/bootstrap/srv.h"
+#include "member/membership/history_file.h"
+#include "member/membership/ids.h"
 #include "member/membership/initial_cluster.h"
+#include "member/mvcc/file_rows.h"
 #include "member/peers/peers.h"
 #include "member/replica/lost_entries.h"
 #include "member/snap/snap.h"
@@ -60,7 +63,9 @@ class Joiner::Port final : public http::RequestHandler {
           });
     }
     if (const auto sender = transport::sender_of(stream.request().headers)) {
-      joiner_.learn(sender->urls, /*required=*/true);
+      const auto cluster =
+          transport::parse_hex(stream.request().headers.get("x-etcd-cluster-id").value_or(""));
+      if (cluster.value_or(0) != 0) joiner_.learn(sender->urls, /*required=*/true, *cluster);
     }
     transport::refuse(stream, 503, "this member is waiting to join the cluster", "");
     return transport::nothing_more();
@@ -83,6 +88,7 @@ Joiner::Joiner(loop::EventLoop& loop, Deps deps, Setback setback, log::Logger lo
       connection_log_(logger_, "peer") {
   Status status = inspect_directory();
   if (status.ok()) status = read_flags();
+  learn(setback_.peer_urls, /*required=*/false);
   if (status.ok()) status = listen();
   status.ok() ? timer_.arm(0) : finish(status);
 }
@@ -99,17 +105,24 @@ Status Joiner::inspect_directory() {
     state_.replaces = candidate_.replaces();
   } else if (setback_.status.code() == StatusCode::kAborted) {
     state_.removed = setback_.member_id;
+    state_.intact = true;
     candidate_.set_reason("its data belongs to the removed member " +
                           schema::id_text(state_.removed));
   } else if (!setback_.status.ok()) {
     state_.damaged = true;
     const std::string& message = setback_.status.message();
+    state_.intact = message.find(replica::kLostEntriesAdvice) != std::string::npos;
     candidate_.set_reason(message.substr(0, message.find(replica::kLostEntriesAdvice)));
   } else {
     state_.damaged = *database;
     candidate_.set_reason(*database ? "its write-ahead log is missing"
                                     : "its data directory is empty");
   }
+  state_.data.member_id = setback_.member_id;
+  const auto history =
+      membership::HistoryFile(deps_.disk.files, env::join_path(deps_.options.data_dir, "member"))
+          .read();
+  if (history.ok() && history->has_value() && !response().blank()) state_.data.record = **history;
   candidate_.set_name(deps_.options.name);
   candidate_.mutable_peer_urls()->Assign(state_.own_urls.begin(), state_.own_urls.end());
   LOG_INFO(logger_, "autopilot is looking for the cluster", {"reason", candidate_.reason()},
@@ -119,6 +132,8 @@ Status Joiner::inspect_directory() {
 
 Status Joiner::read_flags() {
   const member::Options& options = deps_.options;
+  state_.name = options.name;
+  state_.token = options.initial_cluster_token;
   state_.may_join = !options.join.empty();
   learn(member::url_texts(options.join), /*required=*/false);
   const bool blank = response().blank();
@@ -132,8 +147,11 @@ Status Joiner::read_flags() {
   if (state_.founder) {
     GATEHOUSE_RETURN_IF_ERROR(membership::check_new_cluster(*initial, options.name, state_.own_urls,
                                                             member::resolve_url));
-    founders_ = membership::initial_members(*initial, options.initial_cluster_token);
   }
+  founders_ = membership::initial_members(*initial, options.initial_cluster_token);
+  std::vector<uint64_t> ids(founders_.size());
+  std::ranges::transform(founders_, ids.begin(), &membership::Member::id);
+  state_.initial_cluster_id = membership::cluster_id(std::move(ids));
   // The cluster may know this member by another spelling of its address.
   if (own != initial->end()) {
     state_.own_urls.insert(state_.own_urls.end(), own->second.begin(), own->second.end());
@@ -158,10 +176,11 @@ Status Joiner::listen() {
   return Status();
 }
 
-void Joiner::learn(const std::vector<std::string>& urls, bool required) {
+void Joiner::learn(const std::vector<std::string>& urls, bool required, uint64_t from_cluster) {
   for (const std::string& url : urls) {
     if (urls_.size() < kMaxPeerUrls && std::ranges::count(state_.own_urls, url) == 0) {
-      urls_[url] |= required;
+      const PeerView first{.url = url, .required = required, .learned_from = from_cluster};
+      urls_.try_emplace(url, first).first->second.required |= required;
     }
   }
 }
@@ -190,19 +209,59 @@ void Joiner::poll() {
   if (applying_) *request.mutable_candidate_urls() = candidate_.peer_urls();
   std::vector<Poll::Target> targets;
   targets.reserve(urls_.size());
-  for (const auto& [url, required] : urls_) targets.push_back({{url}});
+  // A foreign cluster refuses a request with this ID, and so never hears of the candidate.
+  for (const auto& [url, peer] : urls_) targets.push_back({{url}, {applying_ ? applying_to_ : 0}});
   poll_->start(std::move(targets), request, [this](const std::vector<Poll::Answer>& answers) {
     state_.peers.clear();
     for (const Poll::Answer& answer : answers) state_.peers.push_back(interpret(answer));
     if (urls_.size() > answers.size()) return timer_.arm(0);  // hear the new peers first
-    take(next_step(state_));
+    std::vector<Poll::Target> members;
+    for (const PeerView& peer : state_.peers) {
+      if (peer.kind == PeerView::Kind::kMember) members.push_back({{peer.url}});
+    }
+    member::ask_histories(*fan_out_, std::move(members), dial_timeout_ms(deps_.options),
+                          [this](const std::vector<member::PeerHistory>& histories) {
+                            add_histories(histories);
+                            drop_strangers(state_);
+                            take(next_step(state_));
+                          });
   });
 }
 
+void Joiner::add_histories(const std::vector<member::PeerHistory>& histories) {
+  auto next = histories.begin();
+  for (PeerView& peer : state_.peers) {
+    if (peer.kind != PeerView::Kind::kMember) continue;
+    const member::PeerHistory& answer = *next++;
+    peer.history = answer.report;
+    if (answer.status.ok()) continue;
+    peer = urls_.at(peer.url);
+    peer.required = true;
+    peer.note = answer.status.message();
+  }
+}
+
+std::string Joiner::explain_kept_data(const PeerView& source) {
+  const auto count_keys = [this](const backend::Reader& rows) {
+    const Result<mvcc::RowSummary> summary = mvcc::summarize_rows(rows);
+    if (!summary.ok()) return summary.status();
+    state_.data.revision = summary->revision;
+    state_.data.keys = static_cast<int64_t>(summary->living_keys);
+    return Status();
+  };
+  if (!std::exchange(counted_keys_, true)) {
+    // A damaged database is described without these numbers.
+    static_cast<void>(backend::Backend::inspect(
+        deps_.disk.files, env::join_path(deps_.options.data_dir, "member/snap/db"), count_keys));
+  }
+  return candidate_.reason() +
+         ", but its data may be from another history, so nothing is changed. " +
+         member::explain_conflict(deps_.options, state_.data, source.url,
+                                  source.history.value_or(membership::HistoryReport()));
+}
+
 PeerView Joiner::interpret(const Poll::Answer& answer) {
-  PeerView peer;
-  peer.url = answer.target.urls.front();
-  peer.required = urls_.at(peer.url);
+  PeerView peer = urls_.at(answer.target.urls.front());
   if (!answer.status.ok()) {
     peer.note = answer.status.message();
   } else if (answer.cluster_id == 0) {
@@ -217,7 +276,9 @@ PeerView Joiner::interpret(const Poll::Answer& answer) {
       peer.members = std::move(*members);
       peer.confirmed = answer.response.confirmed();
     }
-    for (const membership::Member& each : peer.members) learn(each.peer_urls, /*required=*/true);
+    for (const membership::Member& each : peer.members) {
+      learn(each.peer_urls, /*required=*/true, peer.cluster_id);
+    }
   }
   return peer;
 }
@@ -225,7 +286,11 @@ PeerView Joiner::interpret(const Poll::Answer& answer) {
 void Joiner::take(const JoinStep& step) {
   switch (step.kind) {
     case JoinStep::Kind::kWait:
+      applying_ = false;
       return wait(step.reason);
+    case JoinStep::Kind::kKeepData:
+      applying_ = false;
+      return wait(explain_kept_data(*step.source));
     case JoinStep::Kind::kGiveUp:
       if (state_.removed != 0) return finish(setback_.status);
       return finish(Status(StatusCode::kFailedPrecondition,
@@ -239,10 +304,12 @@ void Joiner::take(const JoinStep& step) {
       if (const Status status = ask_to_replace(*step.member); !status.ok()) return finish(status);
       break;
     case JoinStep::Kind::kApply:
-      if (state_.replaces == 0) candidate_.set_reason("it was started with --join");
+      if (state_.replaces == 0 && state_.removed == 0)
+        candidate_.set_reason("it was started with --join");
       break;
   }
   applying_ = true;
+  applying_to_ = step.source->cluster_id;
   if (!step.source->note.empty()) return wait(step.source->note);
   wait(
       "the cluster has not admitted this member yet. If this lasts, check that the other members "
@@ -288,6 +355,7 @@ Result<member::InitialMembers> Joiner::adopt(const JoinStep& step) {
 }
 
 void Joiner::wait(const std::string& reason) {
+  reason_ = reason;
   if (state_.listened && loop_.now_ms() >= next_log_ms_) {
     next_log_ms_ = loop_.now_ms() + kLogIntervalMs;
     LOG_WARN(logger_, "autopilot is waiting to join the cluster", {"reason", reason});
@@ -299,6 +367,7 @@ void Joiner::finish(Result<member::InitialMembers> result) {
   if (!done_) return;
   timer_.cancel();
   poll_.reset();
+  fan_out_.reset();
   auto report = [done = std::exchange(done_, nullptr), result = std::move(result)]() mutable {
     done(std::move(result));
   };

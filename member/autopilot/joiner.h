@@ -24,6 +24,7 @@
 #include "member/autopilot/poll.h"
 #include "member/bootstrap/initial_members.h"
 #include "member/peers/certificate_names.h"
+#include "member/peers/history_reports.h"
 
 namespace gatehouse::autopilot {
 
@@ -31,6 +32,8 @@ namespace gatehouse::autopilot {
 struct Setback {
   Status status;  // kDataLoss: its data is unusable; kAborted: it was removed
   uint64_t member_id = 0;
+  // Of the members that it knew, which the flags may not name.
+  std::vector<std::string> peer_urls;
 
   bool calls_for_rejoin(const member::Options& options) const {
     return options.autopilot && !options.force_new_cluster &&
@@ -62,17 +65,22 @@ class Joiner {
   // `done` gets kCanceled, unless the result is already decided.
   void cancel() { finish(Status(StatusCode::kCanceled, "interrupted")); }
 
+  // What the joiner is waiting for.
+  const std::string& reason() const { return reason_; }
+
  private:
   class Port;
 
   Status inspect_directory();
   Status read_flags();
   Status listen();
-  void learn(const std::vector<std::string>& urls, bool required);
+  void learn(const std::vector<std::string>& urls, bool required, uint64_t from_cluster = 0);
   autopilotpb::Response response() const;
 
   void poll();
   PeerView interpret(const Poll::Answer& answer);
+  void add_histories(const std::vector<member::PeerHistory>& histories);
+  std::string explain_kept_data(const PeerView& source);
   void take(const JoinStep& step);
   Status ask_to_replace(const membership::Member& former);
   Result<member::InitialMembers> adopt(const JoinStep& step);
@@ -87,15 +95,19 @@ class Joiner {
   const DataDirectory directory_;
   net::TcpDialer dialer_;
   std::optional<Poll> poll_;
+  std::optional<transport::FanOut> fan_out_{std::in_place, loop_, dialer_};
   member::CertificateNames certificate_names_;
   httpio::ConnectionLog connection_log_;
   std::optional<httpio::HttpServer> server_;
 
   JoinState state_;
   std::vector<membership::Member> founders_;
-  std::map<std::string, bool> urls_;  // of peers, with PeerView::required
+  std::map<std::string, PeerView> urls_;  // of peers, with what is known before they answer
   autopilotpb::Candidate candidate_;
-  bool applying_ = false;  // candidate_ is offered to the cluster
+  bool applying_ = false;     // candidate_ is offered to the cluster
+  uint64_t applying_to_ = 0;  // its ID
+  bool counted_keys_ = false;
+  std::string reason_ = "looking for the cluster";
   std::optional<uint64_t> began_ms_;
   uint64_t next_log_ms_ = 0;
   env::Timer timer_{loop_, [this] { poll(); }};

@@ -26,10 +26,13 @@ Result<std::optional<member::InitialMembers>> prepare_start(
                     initial = std::move(result);
                     loop.stop();
                   });
-    run(loop, [&] {
-      canceled = true;
-      joiner.cancel();
-    });
+    run(
+        loop,
+        [&] {
+          canceled = true;
+          joiner.cancel();
+        },
+        joiner.reason());
     background.wait();
   }
   if (canceled) return Status(StatusCode::kCanceled, "interrupted");

@@ -8,8 +8,9 @@
 
 namespace gatehouse::autopilot {
 
-// Runs the loop until it is stopped, and may call `cancel` on it.
-using RunJoiner = std::function<void(loop::EventLoop& loop, const std::function<void()>& cancel)>;
+// Runs the loop until it is stopped, and may call `cancel` on it. `reason` is Joiner::reason().
+using RunJoiner = std::function<void(loop::EventLoop& loop, const std::function<void()>& cancel,
+                                     const std::string& reason)>;
 
 // Runs a Joiner if one is needed, and returns the members to make a first start with. Returns
 // nothing if the member should start as usual. Blocks for as long as the cluster has no majority.

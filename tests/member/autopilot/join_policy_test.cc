@@ -85,6 +85,45 @@ TEST_F(JoinPolicyTest, ARemovedMemberReturnsOnlyEmptyAndWithJoin) {
   EXPECT_EQ(next(), Step::kGiveUp);
 }
 
+TEST_F(JoinPolicyTest, AReplacedMemberReturnsIfItsHistoryIsConfirmed) {
+  state_.removed = 1;
+  state_.intact = true;
+  EXPECT_EQ(next(), Step::kWait);
+  run(b_, true);
+  b_.confirmed = true;
+  b_.members.erase(b_.members.begin());
+  state_.initial_cluster_id = b_.cluster_id;
+  b_.history.emplace().record.history.id = 7;
+  EXPECT_EQ(next(), Step::kGiveUp);
+  b_.history->record.replaced = {1};
+  EXPECT_EQ(next(), Step::kKeepData);
+  state_.data.record.history.id = 7;
+  EXPECT_EQ(next(), Step::kApply);
+}
+
+TEST_F(JoinPolicyTest, KeepsEvenDamagedDataOfAnotherHistory) {
+  state_.damaged = true;
+  run(b_, true);
+  b_.confirmed = true;
+  state_.initial_cluster_id = b_.cluster_id;
+  b_.history.emplace().record.history.id = 7;
+  EXPECT_EQ(next(), Step::kReplace);
+  state_.data.record.history.id = 8;
+  EXPECT_EQ(next(), Step::kKeepData);
+}
+
+TEST_F(JoinPolicyTest, IgnoresAClusterThatKnowsTheAddressByAnotherName) {
+  run(b_, true);
+  b_.confirmed = true;
+  b_.learned_from = c_.learned_from = b_.cluster_id;
+  b_.members[0].name = state_.name = "m1";
+  drop_strangers(state_);
+  EXPECT_EQ(next(), Step::kReplace);
+  state_.name = "other";
+  drop_strangers(state_);
+  EXPECT_EQ(next(), Step::kFound);
+}
+
 TEST_F(JoinPolicyTest, DoesNotChooseBetweenClusters) {
   run(b_, true);
   run(c_, true);
