@@ -6,6 +6,6 @@ gatehouse_library(proxy_mirror
 # Kept true by the members.
 gatehouse_library(proxy_feed
   SOURCES disk_copy.cc feed.cc history_check.cc keeper.cc listing.cc mirror.cc reader.cc revision_check.cc
-          revision_question.cc verifier.cc watch_group.cc
+          revision_question.cc sources.cc verifier.cc watch_group.cc
   DEPS common_debug common_env common_metrics proxy_mirror proxy_upstream
-  PRIVATE_DEPS common_codec)
+  PRIVATE_DEPS common_codec common_rpc proto_etcd)

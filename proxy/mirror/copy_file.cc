@@ -25,7 +25,7 @@ constexpr size_t kFrameBytes = 1024 * 1024;
 constexpr uint32_t kPair = 1;
 
 // Of the first frame (format.md).
-enum Head : uint32_t { kPrefix = 1, kClusterId, kMemberId, kRaftTerm, kVersion, kKeys };
+enum Head : uint32_t { kPrefix = 1, kClusterId, kMemberId, kRaftTerm, kVersion, kKeys, kHistoryId };
 
 constexpr std::string_view kSuffix = ".mirror";
 constexpr std::string_view kMaking = ".tmp";
@@ -46,6 +46,7 @@ std::string encode_head(const Copy& copy) {
   codec::append_uint64_field(head, kRaftTerm, copy.raft_term);
   codec::append_int64_field(head, kVersion, copy.version);
   codec::append_uint64_field(head, kKeys, copy.tree.size());
+  codec::append_uint64_field(head, kHistoryId, copy.history_id);
   return head;
 }
 
@@ -176,6 +177,7 @@ class Loader {
       if (fields.number() == kMemberId) copy.member_id = fields.uint64();
       if (fields.number() == kRaftTerm) copy.raft_term = fields.uint64();
       if (fields.number() == kVersion) copy.version = fields.int64();
+      if (fields.number() == kHistoryId) copy.history_id = fields.uint64();
       if (fields.number() == kKeys) keys = fields.uint64();
     }
     return fields.ok() ? Status() : damaged("no message");

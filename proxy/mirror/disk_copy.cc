@@ -196,7 +196,8 @@ Copy DiskCopy::current() const {
           .version = mirror_.version(),
           .tree = view->tree,
           .revision = view->revision,
-          .time_ms = directory_.now_ms() - age_ms};
+          .time_ms = directory_.now_ms() - age_ms,
+          .history_id = feed_.history_id()};
 }
 
 }  // namespace gatehouse::mirror

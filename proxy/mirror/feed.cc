@@ -7,6 +7,7 @@
 
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
+#include "etcd/history.h"
 #include "proxy/upstream/account.h"
 
 namespace gatehouse::mirror {
@@ -89,6 +90,7 @@ void Feed::list() {
   phase_ = Phase::kListing;
   metrics_.reloads.add();
   listing_doubts_ = mirror_.doubts();
+  listed_sources_ = {};
   ask_version();
   Listing::Owner& owner = *this;
   listing_.emplace(mirror_.range(), upstream_, owner);
@@ -98,20 +100,35 @@ void Feed::ask_version() {
   rpc::CallOptions options;
   options.deadline_ms = executor_.now_ms() + kCallTimeoutMs;
   upstream::Target target(upstream_, kRead);
-  version_call_ =
-      rpc::call_unary(target, kStatusPath, options, "",
-                      [this](const rpc::CallResult& result, std::string_view response) {
-                        if (!result.status.ok()) return;
-                        codec::ProtoFields fields(response);
-                        while (fields.next()) {
-                          if (fields.number() != etcd::fields::StatusResponse::kVersion) continue;
-                          mirror_.set_version(version_number(fields.bytes()));
-                        }
-                      });
+  version_call_ = rpc::call_unary(target, kStatusPath, options, etcd::kStatusRequestWithHistory,
+                                  [this](const rpc::CallResult& result, std::string_view response) {
+                                    if (result.status.ok()) on_status(response);
+                                  });
+}
+
+void Feed::on_status(std::string_view response) {
+  bool has_leader = false;
+  codec::ProtoFields fields(response);
+  while (fields.next()) {
+    if (fields.number() == etcd::fields::StatusResponse::kLeader) has_leader = fields.boolean();
+    if (fields.number() != etcd::fields::StatusResponse::kVersion) continue;
+    mirror_.set_version(version_number(fields.bytes()));
+  }
+  const etcd::History history = etcd::history_of_status(response).value_or(etcd::History());
+  if (has_leader && !whole_) history_id_ = history.id;
+  if (!copy_) return;
+  // Without a leader, an unrelated member may be the one with the wrong data.
+  const etcd::History::Ancestor* left = history.find_ancestor(copy_->history_id);
+  if (left != nullptr
+          ? history.origin != etcd::History::Origin::kAdopted && left->revision < copy_->revision
+          : has_leader && etcd::histories_differ(history.id, copy_->history_id)) {
+    drop_copy("the mirror on disk is of another history: not used");
+  }
 }
 
 bool Feed::on_page(std::string_view header, size_t bytes, size_t to_come) {
   learn(etcd::parse_header(header));
+  listed_sources_.add_member(mirror_.member_id());
   // The cluster has authentication: the copy must not be served if this listing fails.
   if (signed_in(upstream_)) copy_.reset();
   // There is a member to ask.
@@ -128,7 +145,7 @@ void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
   mirror_.store.reset(std::move(keys), revision, new_history);
   Verifier::Owner& owner = *this;
   verifier_ = std::make_unique<Verifier>(mirror_, upstream_, metrics_, owner, mirror_.cluster_id(),
-                                         listing_->connection());
+                                         listing_->connection(), listed_sources_);
   mirror_.set_verified(listing_doubts_);
   verifier_->verify();
   end_check();
@@ -158,6 +175,7 @@ void Feed::on_list_failed(const Status& why) {
 void Feed::restore(Copy copy, uint64_t age_ms) {
   if (whole_ || mirror_.state() == State::kDenied) return;
   copy_ = std::move(copy);
+  if (mirror_.version() != 0) ask_version();  // a member answered before the copy was read
   copy_fresh_ms_ = static_cast<int64_t>(executor_.now_ms() - age_ms);
   if (mirror_.cluster_id() != 0) drop_copy_unless_of(mirror_.cluster_id());
   if (phase_ == Phase::kPausing) return answer_from_disk();
@@ -179,8 +197,11 @@ void Feed::answer_from_disk() {
 
 void Feed::drop_copy_unless_of(uint64_t cluster_id) {
   if (!copy_ || copy_->cluster_id == cluster_id) return;
-  LOG_WARN(upstream_.logger(), "the mirror on disk is of another cluster: not used",
-           {"prefix", mirror_.prefix()});
+  drop_copy("the mirror on disk is of another cluster: not used");
+}
+
+void Feed::drop_copy(std::string_view why) {
+  LOG_WARN(upstream_.logger(), why, {"prefix", mirror_.prefix()});
   if (mirror_.state() == State::kFromDisk) mirror_.set_state(State::kLoading);
   copy_.reset();
 }
@@ -220,7 +241,12 @@ void Feed::pause(Phase then, std::string_view why) {
   if (then == Phase::kListing) answer_from_disk();
 }
 
-void Feed::go_on() { next_phase_ == Phase::kListing ? list() : watch(); }
+void Feed::go_on() {
+  if (next_phase_ == Phase::kListing) return list();
+  if (verifier_->sources().history_id() == 0) return watch();
+  phase_ = Phase::kResuming;
+  verifier_->check_sources();
+}
 
 // ---- the history
 
@@ -238,6 +264,9 @@ void Feed::on_unproven() {
 }
 
 void Feed::on_verified() {
+  const uint64_t id = verifier_->sources().history_id();
+  if (id != 0 && std::exchange(history_id_, id) != id) mirror_.count_changes(1);  // for the disk
+  if (phase_ == Phase::kResuming) return watch();
   if (phase_ != Phase::kComparing) return;
   ask_version();
   end_check();
@@ -387,6 +416,7 @@ bool Feed::take_response(std::string_view response) {
     reload(replaced);
     return false;
   }
+  if (events) verifier_->sources().add_member(header.member_id);
   learn(header);
   if (canceled) {
     end_watch();

@@ -65,9 +65,11 @@ class Feed final : private rpc::ClientHandler,
   void restore(Copy copy, uint64_t age_ms);
   // How often the mirror was found to be wrong; so is any copy that was made before.
   uint64_t histories_lost() const { return histories_lost_; }
+  // Of the mirror's contents; 0: unknown.
+  uint64_t history_id() const { return history_id_; }
 
  private:
-  enum class Phase : uint8_t { kListing, kWatching, kPausing, kComparing };
+  enum class Phase : uint8_t { kListing, kWatching, kPausing, kResuming, kComparing };
 
   struct Event {
     int64_t revision;
@@ -106,6 +108,7 @@ class Feed final : private rpc::ClientHandler,
 
   void learn(const etcd::ResponseHeader& header);
   void ask_version();
+  void on_status(std::string_view response);
   void check();
   void ask_revision(bool named);  // for this range alone
   // RevisionCheck::Listener
@@ -120,6 +123,7 @@ class Feed final : private rpc::ClientHandler,
   bool too_large(size_t bytes);
   void answer_from_disk();
   void drop_copy_unless_of(uint64_t cluster_id);
+  void drop_copy(std::string_view why);
   // Serving, guarded or denied, as the last answers say.
   void open_or_deny();
   void tell_denial(const Status& why);
@@ -138,10 +142,12 @@ class Feed final : private rpc::ClientHandler,
   env::Timer pause_timer_;
 
   std::optional<Listing> listing_;
+  Sources listed_sources_;
   uint64_t listing_doubts_ = 0;  // Mirror::doubts() when the listing began
   bool whole_ = false;  // the store has a whole list, of this cluster
   std::unique_ptr<Verifier> verifier_;  // from a list until the next one is due
   uint64_t histories_lost_ = 0;
+  uint64_t history_id_ = 0;
 
   // From disk, until there is a whole list.
   std::optional<Copy> copy_;

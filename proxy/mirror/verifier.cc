@@ -1,6 +1,7 @@
 #include "proxy/mirror/verifier.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "proxy/mirror/revision_question.h"
 
@@ -25,18 +26,22 @@ uint64_t reload_delay_ms(env::Entropy& entropy, size_t bytes) {
 }
 
 Verifier::Verifier(Mirror& mirror, upstream::Upstream& upstream, const Metrics& metrics,
-                   Owner& owner, uint64_t cluster_id, uint64_t connection)
+                   Owner& owner, uint64_t cluster_id, uint64_t connection, Sources sources)
     : mirror_(mirror),
       upstream_(upstream),
       metrics_(metrics),
       owner_(owner),
       cluster_id_(cluster_id),
       connection_(connection),
+      sources_(std::move(sources)),
       retry_timer_(upstream.executor(), [this] { verify(); }),
-      compare_timer_(upstream.executor(), [this] { compare(); }) {}
+      compare_timer_(upstream.executor(), [this] { compare(); }),
+      source_timer_(upstream.executor(), [this] { check_sources(); }) {
+  source_timer_.arm(0);
+}
 
 void Verifier::verify() {
-  if (mirror_.verified() || check_ || listing_ || compare_timer_.armed()) return;
+  if (mirror_.verified() || check_ || continuous_ || listing_ || compare_timer_.armed()) return;
   begin_proof();
   check_.emplace(upstream_, std::string(mirror_.range().key), position(), connection_,
                  [this](HistoryCheck::Outcome outcome) { on_checked(outcome); });
@@ -49,23 +54,62 @@ void Verifier::begin_proof() {
 
 void Verifier::on_checked(HistoryCheck::Outcome outcome) {
   check_.reset();
-  if (outcome == HistoryCheck::Outcome::kContinuous) return succeed();
+  if (outcome == HistoryCheck::Outcome::kContinuous && !must_compare_) {
+    continuous_ = true;
+    return check_sources();
+  }
   if (outcome == HistoryCheck::Outcome::kUnreachable) return retry_timer_.arm(kRetryMs);
-  const uint64_t delay_ms = reload_delay_ms(upstream_.entropy(), mirror_.store.bytes());
-  if (outcome == HistoryCheck::Outcome::kReplaced) return owner_.on_unverifiable(true, delay_ms);
-  compare_timer_.arm(delay_ms);
+  if (outcome != HistoryCheck::Outcome::kReplaced) return schedule_comparison();
+  owner_.on_unverifiable(true, reload_delay_ms(upstream_.entropy(), mirror_.store.bytes()));
+}
+
+void Verifier::check_sources() {
+  source_timer_.cancel();
+  if (must_compare_) return;
+  upstream::Target target(upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = true});
+  rpc::CallOptions options;
+  options.deadline_ms = upstream_.executor().now_ms() + HistoryCheck::kTimeoutMs;
+  source_call_ = rpc::call_unary(target, Sources::kPath, options, Sources::request(),
+                                 [this](const rpc::CallResult& result, std::string_view response) {
+                                   on_sources(result.status, response);
+                                 });
+}
+
+void Verifier::on_sources(const Status& status, std::string_view response) {
+  if (status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded) {
+    return source_timer_.arm(kRetryMs);
+  }
+  // If the call is refused, the other checks have to do.
+  if (status.ok() && !sources_.confirm(response)) {
+    LOG_INFO(upstream_.logger(), "a source of the mirror was replaced; comparing its contents",
+             {"prefix", mirror_.prefix()});
+    mirror_.doubt();
+    return schedule_comparison();
+  }
+  source_timer_.arm(kSourceCheckMs);
+  std::exchange(continuous_, false) ? succeed() : owner_.on_verified();
+}
+
+void Verifier::schedule_comparison() {
+  must_compare_ = true;
+  continuous_ = false;
+  check_.reset();
+  source_call_.reset();
+  compare_timer_.arm(reload_delay_ms(upstream_.entropy(), mirror_.store.bytes()));
   mirror_.note_quorum(upstream_.executor().now_ms());
   owner_.on_unproven();
 }
 
 void Verifier::compare() {
   metrics_.comparisons.add();
+  compared_sources_ = {};
   begin_proof();
   Listing::Owner& owner = *this;
   listing_.emplace(mirror_.range(), upstream_, owner, mirror_.store.revision());
 }
 
 bool Verifier::on_page(std::string_view header, size_t bytes, size_t /*to_come*/) {
+  compared_sources_.add_member(etcd::parse_header(header).member_id);
   // Pairs take less room in responses than in the store, so this bounds the memory of a comparison.
   const bool larger = bytes > mirror_.store.bytes() + Listing::kPageBytes;
   if (!larger && etcd::parse_header(header).cluster_id == cluster_id_) return true;
@@ -81,6 +125,9 @@ void Verifier::on_listed(Tree keys, int64_t revision, uint64_t /*asked_ms*/) {
   }
   // Only this revision is proven. The window of earlier ones may be of another history.
   mirror_.store.reset(std::move(keys), revision);
+  sources_ = compared_sources_;
+  must_compare_ = false;
+  source_timer_.arm(0);
   succeed();
 }
 

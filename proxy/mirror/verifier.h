@@ -5,11 +5,15 @@
 // listed at the mirror's revision and compared with the mirror, pair by pair. That costs as much as
 // a reload, so it waits for a random delay, but watchers carry on if nothing differs.
 //
+// The same comparison follows if the Sources are not confirmed. They are checked in every proof,
+// before a watch resumes, and periodically.
+//
 // Thread: the upstream's loop.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string_view>
 
@@ -18,6 +22,7 @@
 #include "proxy/mirror/listing.h"
 #include "proxy/mirror/metrics.h"
 #include "proxy/mirror/mirror.h"
+#include "proxy/mirror/sources.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::mirror {
@@ -29,6 +34,7 @@ uint64_t reload_delay_ms(env::Entropy& entropy, size_t bytes);
 class Verifier final : private Listing::Owner {
  public:
   static constexpr uint64_t kRetryMs = 500;
+  static constexpr uint64_t kSourceCheckMs = 10'000;
 
   class Owner {
    public:
@@ -46,10 +52,13 @@ class Verifier final : private Listing::Owner {
   // For a mirror that has just been listed from the cluster `cluster_id`, over connections up to
   // `connection`. All outlive it. The owner may destroy it in on_unverifiable().
   Verifier(Mirror& mirror, upstream::Upstream& upstream, const Metrics& metrics, Owner& owner,
-           uint64_t cluster_id, uint64_t connection);
+           uint64_t cluster_id, uint64_t connection, Sources sources = {});
 
   // Starts a proof if one is needed and none is running.
   void verify();
+  // Ends in Owner::on_verified(), or in a comparison.
+  void check_sources();
+  Sources& sources() { return sources_; }
 
   // Connections up to this one lead to the mirror's history (CallKind::max_connection).
   uint64_t connection() const { return connection_; }
@@ -58,6 +67,8 @@ class Verifier final : private Listing::Owner {
  private:
   void begin_proof();
   void on_checked(HistoryCheck::Outcome outcome);
+  void on_sources(const Status& status, std::string_view response);
+  void schedule_comparison();
   void compare();
   void succeed();
   // Listing::Owner
@@ -71,6 +82,11 @@ class Verifier final : private Listing::Owner {
   Owner& owner_;
   const uint64_t cluster_id_;
   uint64_t connection_;
+  Sources sources_;
+  Sources compared_sources_;
+  bool must_compare_ = false;  // until a comparison has succeeded
+  bool continuous_ = false;    // the running proof lacks only the check of the sources
+  std::unique_ptr<rpc::ClientCall> source_call_;
 
   // What the running proof covers.
   uint64_t proof_doubts_ = 0;
@@ -79,6 +95,7 @@ class Verifier final : private Listing::Owner {
   std::optional<Listing> listing_;
   env::Timer retry_timer_;
   env::Timer compare_timer_;
+  env::Timer source_timer_;
 };
 
 }  // namespace gatehouse::mirror

@@ -23,7 +23,8 @@ Copy copy_of(int keys, int64_t revision, size_t value_bytes = 10) {
             .cluster_id = 0xfedc'ba98'7654'3210,
             .member_id = 7,
             .raft_term = 3,
-            .version = 3'007'001};
+            .version = 3'007'001,
+            .history_id = 9};
   for (int i = 0; i < keys; ++i) {
     mvccpb::KeyValue pair;
     pair.set_key("/a/" + std::to_string(i));
@@ -42,7 +43,7 @@ std::string text(const Copy& copy) {
   std::string all = copy.prefix + " " + std::to_string(copy.cluster_id) + " " +
                     std::to_string(copy.member_id) + " " + std::to_string(copy.raft_term) + " " +
                     std::to_string(copy.version) + " " + std::to_string(copy.revision) + " " +
-                    std::to_string(copy.time_ms);
+                    std::to_string(copy.time_ms) + " " + std::to_string(copy.history_id);
   copy.tree.visit({std::string_view("\0", 1), std::string_view("\0", 1)}, [&](const Entry& entry) {
     all.append(entry.record());
     return true;

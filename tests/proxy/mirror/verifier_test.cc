@@ -6,6 +6,7 @@
 #include <memory>
 #include <vector>
 
+#include "etcd/history.h"
 #include "tests/proxy/services/fake_member.h"
 #include "tests/proxy/services/small_proxy.h"
 #include "tests/proxy/services/watch_client.h"
@@ -20,11 +21,36 @@ using services::testing::WatchClient;
 struct Reconnection : ::testing::Test {
   Reconnection() {
     member.add_to(rig.host(kMember).server);
+    rpc::add_unary<etcdserverpb::MemberListRequest, etcdserverpb::MemberListResponse>(
+        rig.hosts.at(kMember)->server, "etcdserverpb.Cluster", "MemberList",
+        [this](rpc::ServerCall&, const etcdserverpb::MemberListRequest&,
+               etcdserverpb::MemberListResponse& response) {
+          std::string bytes;
+          etcd::append_status_history(bytes, history);
+          EXPECT_TRUE(response.ParseFromString(bytes));
+          response.mutable_header()->set_member_id(listed_id);
+          response.add_members()->set_id(listed_id);
+          return Status();
+        });
     member.put("/k", "first");
     proxy = std::make_unique<SmallProxy>(rig, MirrorsOptions{.prefixes = {"/"}});
     rig.sim.advance(1000);
   }
 
+  // No connection is lost, and the revision stays.
+  void expect_reload_after(const std::function<void()>& change) {
+    member.revision = 1;
+    member.put("/k", "right");
+    rig.sim.advance(2 * Verifier::kSourceCheckMs);
+    EXPECT_EQ(proxy->read("/k", "", /*serializable=*/false).response.kvs(0).value(), "first");
+    change();
+    rig.sim.advance(2 * Verifier::kSourceCheckMs);
+    EXPECT_EQ(proxy->read("/k", "", /*serializable=*/false).response.kvs(0).value(), "right");
+    EXPECT_EQ(proxy->metrics.histories_lost.value(), 1U);
+  }
+
+  etcd::History history{.id = 7};
+  uint64_t listed_id = 1;
   services::testing::FakeMember member;
   rpc::testing::Rig rig;
   std::unique_ptr<SmallProxy> proxy;
@@ -67,6 +93,14 @@ TEST_F(Reconnection, FindsAnotherHistoryAtTheSameRevision) {
     ASSERT_EQ(answer.response.kvs(0).value(), "restored");
   }
   EXPECT_GT(client.responses().back().compact_revision(), 0);
+}
+
+TEST_F(Reconnection, ReloadsWhenItsSourceIsReplaced) {
+  expect_reload_after([this] { listed_id = 2; });
+}
+
+TEST_F(Reconnection, ReloadsWhenTheHistoryIdChanges) {
+  expect_reload_after([this] { history.id = 8; });
 }
 
 TEST_F(Reconnection, SpreadsTheListsOfManyProxies) {
