@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <cmath>
+#include <map>
 #include <set>
+
+#include "etcd/history.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -43,6 +46,7 @@ class Diagnosis {
     if (!members_.empty()) {
       check_quorum();
       check_members();
+      check_histories(now_unix_s);
       check_lag();
       check_disks();
       check_quota();
@@ -143,6 +147,36 @@ class Diagnosis {
       note("members", "versions range from " + *versions.begin() + " to " + *versions.rbegin(),
            "finish the upgrade");
     }
+  }
+
+  void check_histories(double now_unix_s) {
+    std::map<std::string, std::string> holders;  // by description
+    std::set<uint64_t> ids;
+    bool cut_off = false;
+    for (const SurveyedMember& member : members_) {
+      if (!member.status) continue;
+      const auto history = etcd::history_of_status(member.status->SerializeAsString());
+      if (!history) continue;
+      std::string& names =
+          holders[etcd::describe_history(*history, static_cast<uint64_t>(now_unix_s * 1000))];
+      names += (names.empty() ? "" : ", ") + member.name + " (revision " +
+               std::to_string(member.status->header().revision()) + ")";
+      ids.insert(history->id);
+      cut_off = cut_off || (!history->known() && member.status->leader() == 0);
+    }
+    if (holders.empty()) return;
+    const bool unknown = ids.erase(0) > 0;
+    if (!unknown && ids.size() == 1) return otherwise_ok("history", holders.begin()->first);
+    std::string text;
+    for (const auto& [description, names] : holders) {
+      text.append(text.empty() ? "" : " | ").append(names).append(": ").append(description);
+    }
+    if (ids.size() > 1 || (cut_off && holders.size() > 1)) {
+      return problem("history", "differs: " + text,
+                     "decide which data to keep before you replace any member. The log of a member "
+                     "without a leader has the command for each choice");
+    }
+    note("history", text, "it is identified as soon as all members are running");
   }
 
   void check_lag() {

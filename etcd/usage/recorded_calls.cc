@@ -151,10 +151,14 @@ void Recorder::attach_to(rpc::Server& server, canonical::Purpose purpose) {
   using Factory = rpc::Server::HandlerFactory;
   server.wrap([this, purpose](const rpc::Method& method, Factory factory) -> Factory {
     if (method.service.starts_with("grpc.")) return factory;
-    return [this, purpose, &info = method_info(method.path()),
+    // These never enter the log, and an unknown field asks for the history (etcd/history.h).
+    const bool extended = method.path() == "/etcdserverpb.Maintenance/Status" ||
+                          method.path() == "/etcdserverpb.Cluster/MemberList";
+    const canonical::Purpose use = extended ? canonical::Purpose::kForward : purpose;
+    return [this, use, &info = method_info(method.path()),
             schema = canonical::request_schema(method.path()),
             inner = std::move(factory)](rpc::ServerCall& call) {
-      return std::make_unique<RecordedServerCall>(*this, info, call, inner, schema, purpose);
+      return std::make_unique<RecordedServerCall>(*this, info, call, inner, schema, use);
     };
   });
 }

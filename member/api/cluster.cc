@@ -52,13 +52,17 @@ class MemberList final : public Unary {
   void run() override {
     etcdserverpb::MemberListRequest message;
     if (!parse_or_fail(message)) return;
+    with_history_ = request().ends_with(etcd::kStatusRequestWithHistory);
     message.linearizable() ? read_index() : on_readable();
   }
   void on_readable() override {
     std::string fields;
     append_members(context().cluster, etcd::fields::MemberListResponse::kMembers, fields);
+    if (with_history_) etcd::append_status_history(fields, context().cluster.history());
     answer(0, fields);  // no revision: members have none
   }
+
+  bool with_history_ = false;
 };
 
 // A change is checked here, agreed on, and answered when it was applied on this member.

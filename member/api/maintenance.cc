@@ -41,9 +41,12 @@ class GetStatus final : public Unary {
 
  private:
   void run() override {
-    const std::string fields = replica::status_fields(
+    std::string fields = replica::status_fields(
         {context().lane.progress(), context().backend, context().cluster, context().alarms,
          context().limits.quota_bytes, context().version, context().lane.executor().now_ms()});
+    if (request() == etcd::kStatusRequestWithHistory) {
+      etcd::append_status_history(fields, context().cluster.history());
+    }
     answer(context().views.get()->revision(), fields);
   }
 };

@@ -6,6 +6,7 @@
 #include "common/codec/proto_fields.h"
 #include "common/codec/sha256.h"
 #include "etcd/fields.h"
+#include "member/membership/history_file.h"
 
 namespace gatehouse::api {
 
@@ -45,7 +46,13 @@ struct SnapshotStream::Transfer {
         }
         unread = *piece;
       }
-      const std::string_view blob = unread.substr(0, kPieceBytes);
+      std::string_view blob = unread.substr(0, kPieceBytes);
+      std::string head;
+      if (remaining == copy->size_bytes()) {
+        head = blob;
+        membership::stamp_snapshot(head, history);
+        blob = head;
+      }
       unread.remove_prefix(blob.size());
       remaining -= blob.size();
       sha.update(blob);
@@ -60,6 +67,7 @@ struct SnapshotStream::Transfer {
   }
 
   std::string version;
+  etcd::History history;
   std::unique_ptr<backend::Copy> copy;
   std::string_view unread;  // of the copy's last piece
   uint64_t remaining = 0;
@@ -73,6 +81,7 @@ void SnapshotStream::on_half_close() {
   if (!allowed.ok()) return call_.finish(allowed);
   transfer_ = std::make_shared<Transfer>();
   transfer_->version = context_.cluster.members()->version;
+  transfer_->history = context_.cluster.history();
   pin_ = PinLimit::of_pages(context_);
   pin_timer_.arm(PinLimit::kCheckMs);
   read_batch();

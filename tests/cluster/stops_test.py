@@ -191,7 +191,8 @@ class Stops(Case):
         stop(victim)
         wait_for(victim.healthy, "the victim to be healthy")
         self.ctl(victim, "defrag")
-        left = [path.name for path in (victim.data_dir / "member/snap").iterdir() if "tmp" in path.name]
+        left = [path.name for path in (victim.data_dir / "member/snap").iterdir()
+                if "tmp" in path.name and not path.name.startswith("tmp-history-")]
         self.assertEqual(left, [])
         self.as_if_nothing_had_been()
 

@@ -395,6 +395,7 @@ class Ui(unittest.TestCase):
         port = port_of(self.enterContext(cluster.EtcdCluster(1, kind=PROGRAMS["member"], flags=flags)).members[0])
         page = self.open(port)
         page.wait_for_part("#backup", " s ago")
+        page.wait_for_part("#histories", ", founded ")
         page.wait("!document.querySelector('#autopilot').hidden")
         action = {"unix_ms": 1, "action": "remove", "member": "m9", "reason": HOSTILE, "error": ""}
         page.page.route("**/ui/members", lambda route: route.fulfill(json={"members": [], "autopilot": {"actions": [action]}}))

@@ -1,0 +1,95 @@
+#!/usr/bin/env python3
+"""Histories in clusters and files that are shared with etcd and with the previous release."""
+
+import pathlib
+import subprocess
+
+from autopilot_support import await_log, call, put
+from history_support import WAITING, HistoryCase, keys
+
+import support
+from support import cluster, wait_for
+
+
+def previous_member() -> pathlib.Path:
+    done = subprocess.run([cluster.ROOT / "tests/compatibility/previous_release", "programs"],
+                          stdout=subprocess.PIPE, text=True, check=False)
+    if done.returncode == cluster.SKIPPED:
+        raise cluster.NotHere("the previous release cannot be built")
+    done.check_returncode()
+    return pathlib.Path(done.stdout.strip()) / "gatehouse-member"
+
+
+def switch(member: cluster.Member, program: pathlib.Path) -> None:
+    member.stop()
+    member.argv[0] = str(program)
+    member.start()
+
+
+class MixedHistories(HistoryCase):
+    def upgrade_roll_back_and_force(self, other: pathlib.Path) -> None:
+        ours = support.MEMBER_BINARY()
+        members = self.start(support.Members(self, [other] * 3, support.SHORT_LOG, start=False))
+        first, second, third = members.all
+        switch(first, ours)
+        adopted = self.agreed(members)
+
+        # The only member that knows the ID is down, so the next one must not choose another.
+        first.stop()
+        switch(second, ours)
+        members.make_leader(third)
+        support.put_many(third, 250)
+        self.assertEqual(self.history(second)["id"], "unknown")
+        first.start()
+        await_log(first, "applied snapshot")
+        self.assertEqual(self.agreed(members), adopted)
+        members.assert_same()
+        wait_for(lambda: len({call(each, "/v3/maintenance/hash", {})["hash"] for each in members.all}) == 1, "equal databases")
+
+        for member, program in (first, other), (first, ours), (third, ours):
+            switch(member, program)
+        self.assertEqual(self.agreed(members), adopted)
+
+        second.kill()
+        third.kill()
+        first.argv.append("--force-new-cluster")
+        switch(first, other)
+        first.argv.pop()
+        switch(first, ours)
+        self.assertNotEqual(self.agreed(members), adopted)
+        self.assertIn(f"from {adopted}", self.history(first)["description"])
+
+    def test_etcd(self) -> None:
+        self.upgrade_roll_back_and_force(support.stock_37())
+
+    def test_previous_release(self) -> None:
+        self.upgrade_roll_back_and_force(previous_member())
+
+    def test_restored_by_other_tools(self) -> None:
+        members = self.start(self.plain())
+        seen = {self.agreed(members)}
+        self.save(members)
+        for program in cluster.oracle_go_bin() / "etcdutl", previous_member().with_name("gatehousectl"):
+            self.restore_in_turn(members, program)
+            seen.add(self.agreed(members))
+        self.assertEqual(len(seen), 3)
+
+    def test_upgrade_with_the_wrong_directory(self) -> None:
+        members = self.start(support.Members(self, [previous_member()] * 3, ["--autopilot"], start=False))
+        for member in members.all:
+            member.argv[0] = str(support.MEMBER_BINARY())
+        self.found_by_accident(members)
+        accident = self.agreed(members)
+        self.attach(members[0])
+        members[0].spawn()
+        await_log(members[0], WAITING)
+        wait_for(lambda: put(members[1], "still") is None, "the majority to write")
+        for member in members.all[1:]:
+            self.attach(member)
+            member.start()
+        self.assertNotEqual(self.agreed(members), accident)
+        self.assertEqual([keys(member) for member in members.all], [["canary"]] * 3)
+
+
+if __name__ == "__main__":
+    support.main()

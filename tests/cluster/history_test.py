@@ -1,0 +1,135 @@
+#!/usr/bin/env python3
+"""Members agree on the identity of their history, and data of another history is left alone."""
+
+import pathlib
+import re
+import signal
+import subprocess
+
+from autopilot_support import await_log, call, put, wipe
+from history_support import WAITING, HistoryCase, keys, tool
+
+import support
+from support import b64, cluster, wait_for
+
+
+class Histories(HistoryCase):
+    def correct_directories_in_turn(self, members: support.Members) -> None:
+        real = self.agreed(self.start(members))
+        self.found_by_accident(members)
+        accident = self.agreed(members)
+        first, second, third = members.all
+        self.attach(first)
+        first.spawn()
+        await_log(first, WAITING)
+        self.assertRegex(first.log(), rf"{real}, founded \d+ seconds? ago \(revision 2, 1 keys\).*{accident}.*revision 31, 30 keys")
+        wait_for(lambda: put(second, "still") is None, "the majority to write")
+        self.assertEqual(keys(first), ["canary"])
+        self.assertRegex(tool("--endpoints", members.endpoints, "doctor", code=1), rf"history +differs.*{real}")
+        self.attach(second)
+        second.spawn()
+        self.await_member(first)
+        await_log(third, WAITING)
+        self.attach(third)
+        third.spawn()
+        self.await_member(third)
+        self.assertEqual(self.agreed(members), real)
+        self.assertEqual([keys(member) for member in members.all], [["canary"]] * 3)
+        self.assertEqual(list(members.directory.glob("*/set-aside-*")), [])
+
+    def test_directories_corrected_in_turn(self) -> None:
+        self.correct_directories_in_turn(self.plain("--corrupt-check-time=200ms", "--pre-vote=false"))
+
+    def test_directories_corrected_in_turn_with_autopilot(self) -> None:
+        self.correct_directories_in_turn(self.prepare())
+
+    def test_the_same_snapshot_restored_twice_member_by_member(self) -> None:
+        members = self.cluster()
+        seen = [self.agreed(members)]
+        self.save(members)
+        for _ in range(2):
+            self.restore_in_turn(members)
+            seen.append(self.agreed(members))
+            self.assertRegex(tool("--endpoints", members.endpoints, "doctor"), rf"{seen[-1]}, restored .* from {seen[0]} at revision 2")
+        self.assertEqual(len(set(seen)), 3)
+
+    def test_a_saved_mirror_is_dropped_after_a_restore_even_without_a_quorum(self) -> None:
+        members = self.start(self.plain())
+        self.save(members)
+        self.ctl(members[0], "put", "undone", "v")
+        saved = members.directory / "mirrors"
+        proxy = cluster.Proxy([members[0].endpoint], pathlib.Path(support.MEMBER_BINARY()).with_name("gatehouse-proxy"),
+                              members.directory, ["--mirror=*", f"--mirror-dir={saved}"])
+        self.keep(proxy.start())
+        wait_for(lambda: list(saved.glob("*.mirror")), "the copy")
+        proxy.stop()
+        self.restore_in_turn(members)
+        for member in members.all[1:]:
+            member.kill()
+        proxy.spawn()
+        await_log(proxy, "the mirror on disk is of another history")
+        answer = call(proxy, "/v3/kv/range", {"key": b64("undone"), "serializable": True})
+        self.assertEqual(list(answer), ["header"])
+
+    def test_a_forced_member_does_not_stop_the_others_and_the_printed_command_works(self) -> None:
+        members = self.cluster()
+        former, forced = self.agreed(members), members[0]
+        forced.kill()
+        forced.argv.append("--force-new-cluster")
+        forced.start()
+        self.assertRegex(self.history(forced)["description"], rf"forced .* from {former} at revision 2")
+        await_log(members[1], "another history")
+        wait_for(lambda: put(members[1], "still") is None, "the majority to write")
+        members[2].kill()
+        await_log(members[1], WAITING)
+        members[1].stop()
+        command, flag = re.findall(r"run `(.*?)` and start it with (--join=[^\"]+)", members[1].log())[0]
+        subprocess.run(["sh", "-c", command], check=True)
+        members[1].argv.append(flag)
+        members[1].spawn()
+        self.await_member(members[1])
+        self.assertNotEqual(self.agreed(members), former)
+
+    def test_a_stranger_at_a_members_address_waits_and_answers_probes(self) -> None:
+        members = self.cluster()
+        stranger, before = members[0], self.listed(members[1])
+        wipe(stranger)
+        alone = [*stranger.argv, "--name=a", "--initial-cluster-token=other", f"--initial-cluster=a={stranger.peer_url}"]
+        stranger.argv = [*alone, f"--join={members[1].peer_url}"]
+        stranger.spawn()
+        await_log(stranger, "another token")
+        stranger.process.send_signal(signal.SIGUSR1)
+        await_log(stranger, "changed the level")
+        client_port = int(stranger.endpoint.rpartition(":")[2])
+        wait_for(lambda: cluster.http_get(client_port, "/livez"), "the client port")
+        for port in stranger.health_port, client_port:
+            self.assertEqual(cluster.http_get(port, "/livez"), (200, b"ok\n"))
+            for path in "/readyz", "/health":
+                status, body = cluster.http_get(port, path)
+                self.assertEqual(status, 503)
+                self.assertIn(b"another token", body)
+        self.assertEqual(self.metric(stranger, "etcd_server_has_leader"), 0)
+        for _ in range(5):
+            self.ctl(members.endpoints, "put", "clients", "choose another member")
+        stranger.stop()
+        stranger.argv = alone
+        stranger.start()
+        self.assertEqual(keys(stranger), [])
+        self.assertEqual(self.listed(members[1]), before)
+
+    def test_a_member_returns_to_its_volume_after_its_id_was_replaced(self) -> None:
+        members = self.cluster()
+        late, other = members.followers()
+        former = self.await_member(late)
+        self.detach(late)
+        late.spawn()
+        await_log(late, "replacing this member")
+        wait_for(lambda: "removed member" in other.log(), "the removal")
+        self.attach(late)
+        late.spawn()
+        self.await_member(late, former)
+        self.agreed(members)
+
+
+if __name__ == "__main__":
+    support.main()

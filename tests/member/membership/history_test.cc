@@ -1,0 +1,81 @@
+#include <gtest/gtest.h>
+
+#include "common/sim/file_system.h"
+#include "member/bootstrap/open_history.h"
+
+namespace gatehouse::membership {
+namespace {
+
+using HistoryOrigin = etcd::History::Origin;
+
+class HistoryTest : public testing::Test {
+ protected:
+  HistoryTest() { EXPECT_TRUE(disk_.create_directories("member/snap").ok()); }
+
+  HistoryRecord open(const member::HistoryFacts& facts = {.last_index = 9, .revision = 5}) {
+    return member::open_history(file_, facts, entropy_, {}).value();
+  }
+  HistoryRecord found() {
+    HistoryRecord record = open({.blank = true, .last_index = 3});
+    record.history.id = 7;
+    record.blank = false;
+    EXPECT_TRUE(file_.write(record).ok());
+    return record;
+  }
+  // As the members 1 and 2.
+  static bool conflict(const HistoryRecord& a, const HistoryRecord& b) {
+    return in_conflict(*parse_claim(claim_text(make_claim(a, 1, 2))), make_claim(b, 2, 1));
+  }
+
+  env::SimFileSystem disk_;
+  const HistoryFile file_{disk_, "member"};
+  env::SystemEntropy entropy_;
+};
+
+TEST_F(HistoryTest, SurvivesARestartButNotAnotherProgram) {
+  const HistoryRecord founded = found();
+  EXPECT_EQ(open(), founded);
+  ASSERT_TRUE(file_.unseal().ok());
+  EXPECT_EQ(open().history, founded.history.child(HistoryOrigin::kAdopted, 5));
+  EXPECT_FALSE(conflict(open(), founded));
+}
+
+TEST_F(HistoryTest, ADamagedRecordIsUnknownAndKeepsItsDirectory) {
+  const HistoryRecord founded = found();
+  const std::string intact = disk_.contents("member/history").value();
+  for (size_t at = 0; at < intact.size(); ++at) {
+    std::string damaged = intact;
+    damaged[at] = static_cast<char>(damaged[at] ^ 1);
+    ASSERT_TRUE(disk_.replace_contents("member/history", damaged).ok());
+    EXPECT_EQ(open(), HistoryRecord{.directory = founded.directory}) << at;
+  }
+}
+
+TEST_F(HistoryTest, ARestoredMemberJoinsOnlyItsOwnRestore) {
+  const HistoryRecord parent = found();
+  const HistoryRecord restored{parent.history.child(HistoryOrigin::kRestored, 5), 11};
+  EXPECT_TRUE(conflict(restored, parent));
+  EXPECT_TRUE(conflict(restored, {parent.history.child(HistoryOrigin::kRestored, 6)}));
+  EXPECT_TRUE(conflict(restored, open({.blank = true, .last_index = 3})));
+  HistoryRecord running = restored;
+  running.history.id = 8;
+  EXPECT_FALSE(conflict(restored, running));
+  running.directories[1] = 13;
+  EXPECT_TRUE(conflict(restored, running));
+}
+
+TEST_F(HistoryTest, TheLongestHistoryFitsASnapshotUntilItChanges) {
+  etcd::History history;
+  for (int i = 0; i < 100; ++i) {
+    history = history.child(HistoryOrigin::kForced, -1);
+    history.id = history.start_unix_ms = UINT64_MAX;
+  }
+  std::string head(kSnapshotHeadBytes, 'x');
+  stamp_snapshot(head, history);
+  EXPECT_EQ(history_of_snapshot(head), history);
+  head[64] = 'y';  // the transaction ID
+  EXPECT_FALSE(history_of_snapshot(head).known());
+}
+
+}  // namespace
+}  // namespace gatehouse::membership
