@@ -3,7 +3,7 @@
 //
 //   fields | links to older versions (not in the oldest) | the key's bytes
 //
-// Most keys have one version only, which has no links: 40 bytes beside the key.
+// Most keys have one version only, which has no links: 36 bytes beside the key.
 #pragma once
 
 #include <algorithm>
@@ -27,8 +27,8 @@ class KeyVersion {
   // Version 0: a deletion. `older` is of the same key and below `modified`, or null.
   static const KeyVersion* make(std::string_view key, Revision modified, int64_t created,
                                 int64_t version, const KeyVersion* older, uint32_t checksum = 0) {
-    CHECK(key.size() <= UINT32_MAX && modified.sub >= 0 && modified.sub <= UINT32_MAX);
-    const size_t head = older != nullptr ? kFieldBytes + sizeof(Links) : kFieldBytes;
+    CHECK(key.size() <= INT32_MAX && modified.sub >= 0 && modified.sub <= UINT32_MAX);
+    const size_t head = older != nullptr ? kHeadBytes + sizeof(Links) : kFieldBytes;
     void* memory = std::malloc(std::max(head + key.size(), sizeof(KeyVersion)));
     CHECK_MSG(memory != nullptr, "out of memory");
     auto* made = static_cast<KeyVersion*>(memory);
@@ -37,7 +37,7 @@ class KeyVersion {
     made->version_ = version;
     made->sub_ = static_cast<uint32_t>(modified.sub);
     made->key_bytes_ = static_cast<uint32_t>(key.size());
-    made->depth_ = 0;
+    made->linked_ = older != nullptr;
     made->checksum_ = checksum;
     if (older != nullptr) made->link(older);
     if (!key.empty()) {
@@ -55,7 +55,7 @@ class KeyVersion {
   // Only before the version is published. Its record depends on the other fields.
   void set_checksum(uint32_t checksum) const { checksum_ = checksum; }
   bool deleted() const { return version_ == 0; }
-  const KeyVersion* older() const { return depth_ == 0 ? nullptr : links()->older; }
+  const KeyVersion* older() const { return !linked_ ? nullptr : links()->older; }
 
   // Its fields and a key of usual length.
   [[gnu::always_inline]] void prefetch() const { prefetch_lines(this, 2 * kCacheLineBytes); }
@@ -64,7 +64,7 @@ class KeyVersion {
   const KeyVersion* at(int64_t at) const {
     const KeyVersion* version = this;
     while (version->main_ > at) {
-      if (version->depth_ == 0) return nullptr;
+      if (!version->linked_) return nullptr;
       const KeyVersion* jump = version->links()->jump;
       version = jump->main_ > at ? jump : version->links()->older;
     }
@@ -78,16 +78,17 @@ class KeyVersion {
     const KeyVersion* older;
     const KeyVersion* jump;
   };
-  static constexpr size_t kFieldBytes = 40;
+  static constexpr size_t kFieldBytes = 36;  // without depth_
+  static constexpr size_t kHeadBytes = 40;
 
   KeyVersion() = default;
 
   const Links* links() const {
-    return reinterpret_cast<const Links*>(reinterpret_cast<const char*>(this) + kFieldBytes);
+    return reinterpret_cast<const Links*>(reinterpret_cast<const char*>(this) + kHeadBytes);
   }
   const char* key_begin() const {
     return reinterpret_cast<const char*>(this) +
-           (depth_ == 0 ? kFieldBytes : kFieldBytes + sizeof(Links));
+           (!linked_ ? kFieldBytes : kHeadBytes + sizeof(Links));
   }
 
   // Whether the next two jumps from that depth are equally long. They are the last terms of the
@@ -102,18 +103,19 @@ class KeyVersion {
   }
 
   void link(const KeyVersion* older) {
-    depth_ = older->depth_ + 1;
+    depth_ = older->linked_ ? older->depth_ + 1 : 1;
     *const_cast<Links*>(links()) = {
-        older, jumps_alike(older->depth_) ? older->links()->jump->links()->jump : older};
+        older, jumps_alike(depth_ - 1) ? older->links()->jump->links()->jump : older};
   }
 
   int64_t main_;
   int64_t created_;
   int64_t version_;
   uint32_t sub_;
-  uint32_t key_bytes_;
-  uint32_t depth_;  // how many older ones there are
+  uint32_t key_bytes_ : 31;
+  uint32_t linked_ : 1;
   mutable uint32_t checksum_;
+  uint32_t depth_;  // how many older ones there are; only if linked_, else the key starts here
 };
 
 }  // namespace gatehouse::mvcc

@@ -46,7 +46,7 @@ class Rows {
     if (at == last_) return "both a put and a deletion";
     etcd::KeyValue pair;
     if (!etcd::parse_key_value(record, pair)) return "not a mvccpb.KeyValue";
-    if (pair.key.size() > UINT32_MAX) return "key too large";
+    if (pair.key.size() > INT32_MAX) return "key too large";
     if (row->tombstone) {
       pair.created = pair.version = 0;
     } else if (record.empty()) {
