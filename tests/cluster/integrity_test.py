@@ -124,6 +124,19 @@ class Integrity(AutopilotCase):
         self.assertNotIn("lost", self.salvage(member))
         self.assertEqual([get(member, key) for key in DATA], [b64(value) for value in DATA.values()])
 
+    def test_a_streamed_list_fails_instead_of_ending_early(self) -> None:
+        members = self.members(1)
+        client = etcd_grpc.Client(members[0].endpoint)
+        self.addCleanup(client.close)
+        fill(members)
+        for batch in range(24):
+            puts = [{"request_put": {"key": b64(f"a{batch}/{n}"), "value": b64("v" * 1000)}} for n in range(100)]
+            self.assertTrue(call(members[0], "/v3/kv/txn", {"success": puts})["succeeded"])
+        damage(members[0], "k050")
+        self.assertRaises(grpc.RpcError, client.range, "a", "l")
+        self.assertRaisesRegex(grpc.RpcError, "database damaged", client.range, "a", "l")
+        self.assertEqual(len(client.range("a", "k050").kvs), 2450)
+
     def test_a_leader_steps_aside_and_votes_until_it_can_be_replaced(self) -> None:
         members = fill(self.cluster())
         leader, (intact, absent) = members.leader(), members.followers()
