@@ -217,6 +217,9 @@ constexpr Rpc kRpcs[] = {
 };
 
 constexpr Rpc kExtensionRpcs[] = {
+    {.path = "/gatehousepb.Autopilot/Status", .permission = Permission::kUser, .repeatable = true},
+    {.path = "/gatehousepb.Autopilot/Pause", .permission = Permission::kRoot, .repeatable = true},
+    {.path = "/gatehousepb.Autopilot/Resume", .permission = Permission::kRoot, .repeatable = true},
     {.path = "/gatehousepb.Usage/Top",
      .permission = Permission::kRoot,
      .repeatable = true,

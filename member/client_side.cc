@@ -53,6 +53,7 @@ ClientSide::ClientSide(NodeState& node, RaftSide& raft, loop::EventLoop& main_lo
                            });
                          }});
   shared_->autopilot_json = [this] { return node_.journal.json(); };
+  shared_->autopilot_command = std::bind_front(&RaftSide::run_autopilot_command, &raft);
   workers_.resize(loops);
   for (size_t i = 0; i < loops; ++i) {
     loops_.run_on(i,

@@ -6,6 +6,7 @@
 
 #include "common/base/check.h"
 #include "member/settings.h"
+#include "proto/rpc.pb.h"
 
 namespace gatehouse::member {
 
@@ -140,6 +141,49 @@ void RaftSide::read_revisions(Read then) {
   replica_->read_index([this, then = std::move(then)](const Status& status) {
     const auto view = state_.store->view();
     then(status, view->revision(), view->compacted());
+  });
+}
+
+void RaftSide::verify(const std::set<uint64_t>& peers, std::function<void(const Status&)> then) {
+  peers_->hashes().verify(peers, [this, then = std::move(then)] {
+    const auto result = std::make_shared<Status>();
+    node_.background.run(
+        loop(), [this, result] { *result = state_.storage.backend->verify(); },
+        [then, result] { then(*result); });
+  });
+}
+
+void RaftSide::on_agreement(const std::set<uint64_t>& peers) {
+  const auto members = state_.cluster->members();
+  for (const auto& [id, member] : members->by_id) {
+    if (id == state_.cluster->local_id() || peers.contains(id)) continue;
+    if (!member.is_learner || !state_.alarms.list(alarm::kCorrupt, id).empty()) return;
+  }
+  state_.storage.backend->confirm();
+  peers_->hashes().confirm(peers);
+  if (autopilot_) return;  // it clears alarms itself, unless it is paused
+  for (const alarm::Alarm& each : state_.alarms.list(alarm::kCorrupt)) {
+    LOG_INFO(logger_, "all members have the same hash: clearing the CORRUPT alarm",
+             {"member-id", schema::id_text(each.member)});
+    etcdserverpb::AlarmRequest message;
+    message.set_action(etcdserverpb::AlarmRequest::DEACTIVATE);
+    message.set_alarm(etcdserverpb::CORRUPT);
+    message.set_memberid(each.member);
+    const std::string body = message.SerializeAsString();
+    apply::Request request;
+    request.kind = apply::Kind::kAlarm;
+    request.body = body;
+    replica_->own_lane().propose(request, [](const apply::Outcome&) {});  // the next check retries
+  }
+}
+
+void RaftSide::run_autopilot_command(autopilot::Command command, autopilot::Commands::Done done) {
+  loop().post([this, command, done = std::move(done)] {
+    if (autopilot_) return autopilot_->commands().run(command, done);
+    if (options_.autopilot) return done(unavailable("the member is starting or stopping"));
+    done(Status(
+        StatusCode::kFailedPrecondition,
+        options_.name + " runs without --autopilot; use the endpoint of a member that has it"));
   });
 }
 

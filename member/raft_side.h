@@ -49,6 +49,8 @@ class RaftSide final : private replica::Host, private CorruptionCheck::Host {
 
   // Any thread, at any time.
   void wake_writer();
+  // Any thread, between open() and close(). `done` runs on the Raft loop.
+  void run_autopilot_command(autopilot::Command command, autopilot::Commands::Done done);
 
   // Between a successful open() and close().
   loop::EventLoop& loop() { return (*thread_)[0]; }
@@ -91,6 +93,12 @@ class RaftSide final : private replica::Host, private CorruptionCheck::Host {
     return state_.store->hash_kv(revision);
   }
   std::vector<mvcc::HashResult> compactions() override { return state_.store->compaction_hashes(); }
+  bool hash_is_stable(int64_t revision) override {
+    return member::hash_is_stable(*state_.store->view(), revision);
+  }
+  uint64_t commit_index() override { return replica_->progress().committed; }
+  void verify(const std::set<uint64_t>& peers, std::function<void(const Status&)> then) override;
+  void on_agreement(const std::set<uint64_t>& peers) override;
   void read_revisions(Read then) override;
   void ask_peers(int64_t revision, PeerHashes::Done done) override {
     peers_->hashes().ask(revision, std::move(done));

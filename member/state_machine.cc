@@ -161,7 +161,7 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
   if (!made.ok()) return made.status();
   store = std::move(*made);
   GATEHOUSE_RETURN_IF_ERROR(load_history());
-  if (options_.gates.initial_corrupt_check) {
+  if (options_.gates.initial_corrupt_check && hash_is_stable(*store->view(), 0)) {
     GATEHOUSE_RETURN_IF_ERROR(CorruptionCheck::at_start(
         storage.identity.node_id, [this](int64_t revision) { return store->hash_kv(revision); },
         [this, dialing](int64_t revision) {

@@ -121,6 +121,7 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
   lock_.add_to(services_);
   election_.add_to(services_);
   usage::add_member_service(services_, context_, *options_.usage);
+  autopilot::add_service(services_, context_, shared.autopilot_command);
   api::add_gated(services_, gate_, server_);
   rpc::add_reflection(server_);
   lasting_.watch_over(server_, etcd::is_lasting_method);

@@ -35,6 +35,7 @@
 #include "member/api/lock.h"
 #include "member/api/request_metrics.h"
 #include "member/api/watch.h"
+#include "member/autopilot/service.h"
 #include "member/cluster_status.h"
 #include "member/metrics.h"
 #include "member/replica/replica.h"
@@ -65,6 +66,7 @@ struct Shared {
   std::string version;
   ClusterStatus::AskPeers ask_peers;
   std::function<std::string()> autopilot_json = [] { return std::string(); };
+  autopilot::RunCommand autopilot_command = nullptr;
 };
 
 struct WorkerOptions {

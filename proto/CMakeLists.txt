@@ -58,7 +58,7 @@ if(GATEHOUSE_TESTS)
 endif()
 
 set(internal)
-foreach(name raft raft_internal membership lease record snap etcdserver usage autopilot)
+foreach(name raft raft_internal membership lease record snap etcdserver usage autopilot autopilot_service)
   set(base ${generated_root}/proto/${name})
   add_custom_command(
     OUTPUT ${base}.pb.cc ${base}.pb.h
@@ -69,9 +69,10 @@ foreach(name raft raft_internal membership lease record snap etcdserver usage au
   list(APPEND internal ${base}.pb.cc)
 endforeach()
 
-# proto_usage: Gatehouse's own service, #include "proto/usage.pb.h".
-list(REMOVE_ITEM internal ${generated_root}/proto/usage.pb.cc)
-add_library(proto_usage STATIC ${generated_root}/proto/usage.pb.cc)
+# proto_usage: Gatehouse's own services, #include "proto/usage.pb.h" and "proto/autopilot_service.pb.h".
+set(extensions ${generated_root}/proto/usage.pb.cc ${generated_root}/proto/autopilot_service.pb.cc)
+list(REMOVE_ITEM internal ${extensions})
+add_library(proto_usage STATIC ${extensions})
 target_link_libraries(proto_usage PUBLIC proto_etcd)
 
 generated_unit(${CMAKE_CURRENT_BINARY_DIR}/internal.cc ${internal})

@@ -1,5 +1,6 @@
 #include "ctl/commands/command_table.h"
 
+#include "ctl/commands/autopilot.h"
 #include "ctl/commands/diagnostics.h"
 
 namespace gatehouse::ctl {
@@ -60,6 +61,7 @@ const Command& command_table() {
     root.shared_flags = global_flags();
     append(root.commands, key_value_commands(), Heading::kKeyValue);
     append(root.commands, maintenance_commands(), Heading::kMaintenance);
+    append(root.commands, {autopilot_command()}, Heading::kMaintenance);
     append(root.commands, diagnostic_commands(), Heading::kMaintenance);
     append(root.commands, concurrency_commands(), Heading::kConcurrency);
     append(root.commands, authentication_commands(), Heading::kAuthentication);

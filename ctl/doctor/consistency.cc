@@ -8,6 +8,21 @@
 #include "ctl/doctor/in_parallel.h"
 
 namespace gatehouse::ctl {
+namespace {
+
+// The hash of such a store includes the rows that a compaction has yet to remove.
+bool has_no_keys(Client& client, int64_t revision) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(std::string(1, 0));
+  request.set_range_end(request.key());
+  request.set_revision(revision);
+  request.set_count_only(true);
+  request.set_serializable(true);
+  etcdserverpb::RangeResponse response;
+  return client.call(rpc::kRange, request, &response).ok() && response.count() == 0;
+}
+
+}  // namespace
 
 Finding compare_hashes(const std::vector<HashSource>& members, const std::string& about,
                        const std::string& scope) {
@@ -41,6 +56,12 @@ Finding compare_hashes(const std::vector<HashSource>& members, const std::string
     return {Verdict::kNote, about, "a compaction is under way" + at, "look again when it is over"};
   }
   if (names_by_hash.size() == 1) return {Verdict::kOk, about, "the same on " + scope + at};
+  if (*compactions.begin() > 0 && std::ranges::all_of(members, [&](const HashSource& member) {
+        return has_no_keys(*member.client, request.revision());
+      })) {
+    return {Verdict::kNote, about, "differs" + at + ", but no member has any key",
+            "look again when the compaction is over"};
+  }
   std::string groups;
   for (const auto& [hash, names] : names_by_hash) groups += (groups.empty() ? "" : " | ") + names;
   return {Verdict::kProblem, about, "differs" + at + ": " + groups,

@@ -10,3 +10,19 @@ groups:
           summary: The autopilot cannot complete a repair.
           description: "The cluster {{ $labels.job }} needs an operator."
           action: Follow the advice on a member's /ui page, or in its last "autopilot cannot act" log line.
+      - alert: GatehouseAutopilotReplacementsStopped
+        expr: max without (instance) (gatehouse_autopilot_replacements_stopped) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Too many members have lost their data.
+          description: "The autopilot of {{ $labels.job }} replaces no more members."
+          action: Check --data-dir and the volumes of all members, then run `gatehousectl autopilot resume`.
+      - alert: GatehouseAutopilotPaused
+        expr: max without (instance) (gatehouse_autopilot_paused) == 1
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: The autopilot has been paused for six hours.
+          description: "The cluster {{ $labels.job }} does not repair itself."
+          action: Run `gatehousectl autopilot resume` when the maintenance is over.

@@ -5,6 +5,7 @@
 
 #include "common/base/check.h"
 #include "member/membership/conf_change.h"
+#include "member/membership/history_record.h"
 #include "member/membership/peer_urls.h"
 #include "proto/rpc.pb.h"
 
@@ -46,8 +47,19 @@ Autopilot::Autopilot(env::Executor& executor, Deps deps, log::Logger logger)
       replay_index_(deps_.replica.progress().committed),
       poll_(executor, deps_.peers.dialer(),
             1'000 + static_cast<uint64_t>(deps_.options.election_timeout.count())),
+      quick_poll_(
+          executor, deps_.peers.dialer(),
+          std::max<uint64_t>(1'000, static_cast<uint64_t>(deps_.options.election_timeout.count()))),
       disk_guard_(executor, deps_.urgent, deps_.disk, deps_.options, deps_.state.backend,
-                  [this] { on_disk_sample(); }),
+                  [this] { standby_.on_disk_sample(); }),
+      control_(executor, deps_.urgent, deps_.disk.files, deps_.options.data_dir, logger_),
+      commands_(executor, quick_survey(), control_),
+      standby_(executor,
+               {deps_.replica, deps_.state.cluster, deps_.state.backend, disk_guard_,
+                quick_survey(), [this](bool refuse) { refuse_writes(refuse); }},
+               logger_),
+      vote_guard_(executor, deps_.replica, quick_survey(),
+                  static_cast<uint64_t>(deps_.options.election_timeout.count())),
       rejoin_timer_(executor, [this] {
         deps_.host.on_fatal(Status(StatusCode::kDataLoss, rejoin_reason_));
       }) {
@@ -87,11 +99,15 @@ void Autopilot::serve(const std::string& body, transport::PeerPortHooks::Reply r
   autopilotpb::Request request;
   if (!request.ParseFromString(body)) return reply({.status = 400, .body = "malformed request\n"});
   obey(request);
-  const auto respond = [this, list = request.list_members(),
+  const auto respond = [this, list = request.list_members(), knows_pause = request.has_control(),
                         reply =
                             std::make_shared<decltype(reply)>(std::move(reply))](bool confirmed) {
     autopilotpb::Response response;
     *response.mutable_report() = report();
+    // A coordinator that runs Gatehouse 0.1 does nothing while a member defragments.
+    if (!knows_pause && (control_.current().paused() || control_.current().limit_reached())) {
+      response.mutable_report()->set_defragmenting(true);
+    }
     response.set_blank(deps_.replica.pump().core().log().last_index() == 0);
     if (list && deps_.replica.progress().applied >= replay_index_ &&
         deps_.state.cluster.members()->find(self()) != nullptr) {
@@ -109,7 +125,8 @@ autopilotpb::MemberReport Autopilot::report() const {
   const uint64_t now_ms = executor_.now_ms();
   autopilotpb::MemberReport out;
   out.set_id(self());
-  out.set_working(progress.leader != 0 && progress.disk_health(now_ms).ok() &&
+  out.set_working(progress.leader != 0 &&
+                  (progress.damage.stuck || progress.disk_health(now_ms).ok()) &&
                   rejoin_reason_.empty());
   out.set_applied_index(progress.applied);
   // The quota also counts uncommitted writes. Pending pages would become free with the next commit,
@@ -125,6 +142,12 @@ autopilotpb::MemberReport Autopilot::report() const {
   out.set_since_defragment_ms(defragmented_ms_ ? now_ms - *defragmented_ms_ : UINT64_MAX);
   out.set_defragment_failed(defragment_failed_);
   out.set_unverified_copy(unverified_copy_);
+  *out.mutable_control() = control_.durable();
+  out.set_verified(!backend.adopted());
+  out.set_stuck(progress.damage.stuck);
+  out.set_standby(progress.standby);
+  out.set_last_index(deps_.replica.pump().core().log().last_index());
+  out.set_last_term(deps_.replica.pump().core().log().last_term());
   deps_.journal.fill(out);
   return out;
 }
@@ -135,8 +158,12 @@ void Autopilot::obey(const autopilotpb::Request& request) {
   if (urls.ok() && (candidates_.size() < kMaxCandidates || candidates_.contains(*urls))) {
     candidates_[*urls] = executor_.now_ms() + kCandidateLifetimeMs;
   }
+  // A survey also goes to the URLs of candidates, where a member of another cluster may answer.
+  if (request.cluster_id() == deps_.state.cluster.id()) control_.merge(request.control());
   if (request.defragment()) defragment();
-  if (!request.rejoin_reason().empty() && deps_.state.alarms.any(alarm::kCorrupt)) {
+  // No vote overrules valid checksums, whichever release the coordinator runs.
+  if (!request.rejoin_reason().empty() && deps_.state.alarms.any(alarm::kCorrupt) &&
+      deps_.state.backend.adopted()) {
     rejoin_reason_ = request.rejoin_reason();
     rejoin_timer_.arm(kRejoinDelayMs);
   }
@@ -180,6 +207,7 @@ void Autopilot::on_snapshot_installed() {
 
 void Autopilot::tick() {
   if (!deps_.state.alarms.any(alarm::kCorrupt)) unverified_copy_ = false;
+  deps_.journal.show(control_.current(), deps_.host.unix_ms(), deps_.replica.progress().standby);
   const uint64_t now_ms = executor_.now_ms();
   std::erase_if(candidates_, [&](const auto& each) { return each.second <= now_ms; });
   uint64_t interval_ms = repair_pending() || !previous_ ? kRepairIntervalMs : kIdleIntervalMs;
@@ -191,14 +219,44 @@ void Autopilot::tick() {
 
   std::vector<Poll::Target> targets = transport::other_members(deps_.state.cluster);
   for (const auto& [urls, expiry_ms] : candidates_) targets.push_back({urls});
-  poll_.start(std::move(targets), {}, [this](std::vector<Poll::Answer> answers) {
+  ask(poll_, std::move(targets), [this](std::vector<Poll::Answer> answers) {
     confirm_majority(
         [this, answers = std::move(answers)](bool confirmed) { on_survey(answers, confirmed); });
   });
 }
 
+void Autopilot::ask(Poll& poll, std::vector<Poll::Target> targets, Poll::Done done) {
+  autopilotpb::Request request;
+  *request.mutable_control() = control_.current();
+  request.set_cluster_id(deps_.state.cluster.id());
+  poll.start(std::move(targets), request,
+             [this, done = std::move(done)](std::vector<Poll::Answer> answers) mutable {
+               for (const Poll::Answer& answer : answers) {
+                 if (answer.target.addressee.member_id != 0)
+                   control_.merge(answer.response.report().control());
+               }
+               done(std::move(answers));
+             });
+}
+
+Survey Autopilot::quick_survey() {
+  return [this](const std::set<uint64_t>& skipped, std::function<void(const ClusterState&)> done) {
+    std::vector<Poll::Target> targets = transport::other_members(deps_.state.cluster);
+    std::erase_if(targets,
+                  [&](const auto& each) { return skipped.contains(each.addressee.member_id); });
+    ask(quick_poll_, std::move(targets),
+        [this, done = std::move(done)](const std::vector<Poll::Answer>& answers) {
+          done(assemble(answers));
+        });
+  };
+}
+
 ClusterState Autopilot::assemble(const std::vector<Poll::Answer>& answers) const {
   ClusterState state;
+  state.self = self();
+  state.unix_ms = deps_.host.unix_ms();
+  state.control = control_.current();
+  state.catchup_entries = deps_.options.snapshot_catchup_entries;
   const auto members = deps_.state.cluster.members();
   for (const auto& [id, member] : members->by_id) {
     MemberState& each = state.members.emplace_back();
@@ -238,6 +296,9 @@ void Autopilot::on_survey(const std::vector<Poll::Answer>& answers, bool confirm
   }
   state_ = assemble(answers);
   const std::optional<Position> settled = std::exchange(previous_, std::nullopt);
+  if (deps_.replica.progress().left_raft()) {
+    return end_survey(deps_.replica.progress().left_raft_error().message());
+  }
   if (!confirmed) {
     // A member that is still receiving its data cannot judge the cluster.
     const auto members = deps_.state.cluster.members();
@@ -273,7 +334,13 @@ void Autopilot::compare_hashes(const Position& settled) {
         each.hash = StoreHash{peer.newest, peer.hash.compact_revision, peer.hash.hash};
       }
     }
+    if (!member::hash_is_stable(*deps_.state.store.view(), 0)) {
+      for (MemberState& each : state_.members) {
+        if (each.hash) each.hash->hash = 0;
+      }
+    }
     state_.hashed = true;
+    state_.control = control_.current();
     const Action action = decide(state_);
     // While an operator is needed, hash at most a quarter of the time.
     if (action.kind == Action::Kind::kWait) {
@@ -290,6 +357,14 @@ void Autopilot::conclude(const Action& action) {
   if (action.kind == Action::Kind::kNone || action.kind == Action::Kind::kWait) {
     return end_survey(action.reason);
   }
+  if (action.kind == Action::Kind::kCountReplacement) {
+    control_.merge(with_replacement(control_.current(), action.member, describe(action).member(),
+                                    state_.unix_ms));
+    // Sent now, it is stored by the next survey.
+    ask(poll_, transport::other_members(deps_.state.cluster),
+        [](const std::vector<Poll::Answer>&) {});
+    return end_survey("");
+  }
   execute(action, [this, name = std::string(action_name(action.kind))](const Status& status) {
     end_survey(status.ok() ? "" : name + " failed: " + status.message());
   });
@@ -305,10 +380,9 @@ void Autopilot::end_survey(const std::string& waiting) {
 
 // --- Actions
 
-// A disk fills too fast to wait for the coordinator.
-void Autopilot::on_disk_sample() {
-  deps_.disk_low = disk_guard_.low();
-  if (!disk_guard_.low() || raising_ || deps_.replica.progress().leader == 0 ||
+void Autopilot::refuse_writes(bool refuse) {
+  deps_.disk_low = refuse;
+  if (!refuse || raising_ || deps_.replica.progress().leader == 0 ||
       !deps_.state.alarms.list(alarm::kNoSpace, self()).empty()) {
     return;
   }
@@ -348,9 +422,15 @@ void Autopilot::dispatch(const Action& action, Done done) {
   using enum Action::Kind;
   replica::Replica& replica = deps_.replica;
   switch (action.kind) {
+    case kStopReplacing: {
+      Control stopped = control_.current();
+      stopped.set_limit_reached(true);
+      control_.merge(stopped);
+      return done(Status());
+    }
     case kRemove: {
       raftpb::ConfChange change = membership::remove_change(0, action.member);
-      change.set_context("replaced");
+      change.set_context(std::string(membership::kReplacedContext));
       return replica.change_membership(change, std::move(done));
     }
     case kPromote:
@@ -396,6 +476,7 @@ void Autopilot::dispatch(const Action& action, Done done) {
     case kNone:
     case kWait:
     case kCompareHashes:
+    case kCountReplacement:
       CHECK_MSG(false, "not an executable action");
   }
 }
@@ -408,8 +489,9 @@ void Autopilot::command(uint64_t id, const autopilotpb::Request& request, Done d
   const auto members = deps_.state.cluster.members();
   const membership::Member* member = members->find(id);
   if (member == nullptr) return done(not_found("the member was removed"));
-  poll_.start({Poll::Target{member->peer_urls, {deps_.state.cluster.id(), id}}}, request,
-              [done = std::move(done)](const std::vector<Poll::Answer>& answers) {
+  poll_.start({Poll::Target{member->peer_urls,
+                            {deps_.state.cluster.id(), id, deps_.state.cluster.history_claim(id)}}},
+              request, [done = std::move(done)](const std::vector<Poll::Answer>& answers) {
                 done(answers.front().status);
               });
 }

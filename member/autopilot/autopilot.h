@@ -19,10 +19,13 @@
 #include <vector>
 
 #include "common/env/lifetime.h"
+#include "member/autopilot/commands.h"
 #include "member/autopilot/disk_guard.h"
 #include "member/autopilot/journal.h"
 #include "member/autopilot/policy.h"
 #include "member/autopilot/poll.h"
+#include "member/autopilot/standby.h"
+#include "member/autopilot/vote_guard.h"
 #include "member/peers/peers.h"
 #include "member/replica/replica.h"
 
@@ -50,6 +53,8 @@ class Autopilot {
   // The database was replaced by the leader's.
   void on_snapshot_installed();
 
+  Commands& commands() { return commands_; }
+
  private:
   using Done = std::function<void(const Status&)>;
   struct Position {
@@ -71,6 +76,8 @@ class Autopilot {
 
   // The survey.
   void tick();
+  void ask(Poll& poll, std::vector<Poll::Target> targets, Poll::Done done);
+  Survey quick_survey();
   bool repair_pending() const;
   void on_survey(const std::vector<Poll::Answer>& answers, bool confirmed);
   ClusterState assemble(const std::vector<Poll::Answer>& answers) const;
@@ -79,7 +86,7 @@ class Autopilot {
   void end_survey(const std::string& waiting);
 
   // Actions.
-  void on_disk_sample();
+  void refuse_writes(bool refuse);
   void execute(const Action& action, Done done);
   void dispatch(const Action& action, Done done);
   void command(uint64_t id, const autopilotpb::Request& request, Done done);
@@ -90,7 +97,12 @@ class Autopilot {
   const log::Logger logger_;
   const uint64_t replay_index_;  // its member list is out of date until this is applied
   Poll poll_;
+  Poll quick_poll_;
   DiskGuard disk_guard_;
+  ControlStore control_;
+  Commands commands_;
+  Standby standby_;
+  VoteGuard vote_guard_;
 
   std::map<std::vector<std::string>, uint64_t> candidates_;  // peer URLs, and when they expire
   ClusterState state_;                                       // of the current survey

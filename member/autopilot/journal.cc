@@ -16,13 +16,22 @@ Journal::Journal(metrics::Registry& registry, bool enabled, log::Logger logger)
                                        "Autopilot actions that this member has executed.",
                                        {"action", "result"})),
       blocked_(registry.gauge("gatehouse_autopilot_blocked",
-                              "1 if a repair needs an operator. The log gives the reason.")) {
+                              "1 if a repair needs an operator. The log gives the reason.")),
+      paused_(registry.gauge("gatehouse_autopilot_paused",
+                             "1 while an operator has paused the autopilot.")),
+      limit_reached_(
+          registry.gauge("gatehouse_autopilot_replacements_stopped",
+                         "1 after too many replacements, until the autopilot is resumed.")),
+      replacements_(registry.gauge("gatehouse_autopilot_recent_replacements",
+                                   "Replacements in the last 24 hours and since the last resume.")),
+      standby_(registry.gauge("gatehouse_autopilot_standby",
+                              "1 while this member is on standby because its disk is low.")) {
   registry.gauge("gatehouse_autopilot_enabled", "1 if this member runs with --autopilot.")
       .set(enabled);
   // A series that begins at 1 is invisible to increase().
   using enum Action::Kind;
   for (const Action::Kind kind : {kReplace, kRemove, kAddLearner, kPromote, kCompact, kDefragment,
-                                  kRaiseNoSpace, kClearNoSpace, kClearCorrupt}) {
+                                  kRaiseNoSpace, kClearNoSpace, kClearCorrupt, kStopReplacing}) {
     for (const char* result : {"ok", "error"}) actions_.with({action_name(kind), result});
   }
 }
@@ -43,6 +52,13 @@ void Journal::set_waiting(const std::string& reason) {
   if (std::exchange(waiting_, reason) == reason) return;
   blocked_.set(!reason.empty());
   if (!reason.empty()) LOG_WARN(logger_, "autopilot cannot act", {"reason", reason});
+}
+
+void Journal::show(const Control& control, uint64_t unix_ms, bool standby) {
+  paused_.set(control.paused());
+  limit_reached_.set(control.limit_reached());
+  replacements_.set(static_cast<int>(recent_replacements(control, unix_ms).size()));
+  standby_.set(standby);
 }
 
 void Journal::insert(const autopilotpb::Event& event) {

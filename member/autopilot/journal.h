@@ -26,6 +26,9 @@ class Journal {
   // Empty: nothing is blocked. Changes are logged.
   void set_waiting(const std::string& reason);
 
+  // For the metrics.
+  void show(const autopilotpb::Control& control, uint64_t unix_ms, bool standby);
+
   void merge(const autopilotpb::MemberReport& report);
   void fill(autopilotpb::MemberReport& report) const;
   // The "autopilot" object of /ui/members; empty if the autopilot is disabled.
@@ -38,6 +41,10 @@ class Journal {
   const log::Logger logger_;
   const metrics::Family<metrics::Counter> actions_;
   const metrics::Gauge blocked_;
+  const metrics::Gauge paused_;
+  const metrics::Gauge limit_reached_;
+  const metrics::Gauge replacements_;
+  const metrics::Gauge standby_;
   mutable Mutex mutex_;
   std::vector<autopilotpb::Event> events_ GUARDED_BY(mutex_);  // newest first
   std::string waiting_ GUARDED_BY(mutex_);

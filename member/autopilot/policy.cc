@@ -25,6 +25,8 @@ constexpr uint64_t kDefragmentPauseIfFullMs = 5'000;
 constexpr uint64_t kDefragmentRetryMs = 60'000;
 // What a defragmentation leaves free for deletes while other writes are refused.
 constexpr uint64_t kEmergencyReserveBytes = 32 * kMiB;
+// The log may need another segment while a member catches up.
+constexpr uint64_t kCatchUpMarginBytes = 80 * kMiB;
 
 Action blocked(std::string reason) { return {Kind::kWait, 0, std::move(reason)}; }
 
@@ -34,7 +36,8 @@ bool reaches(uint64_t part, uint64_t percent, uint64_t whole) {
 
 bool healthy(const ClusterState& state, const MemberState& each) {
   if (!each.report) return each.unmanaged && each.connected;
-  return each.report->working() && each.report->applied_index() >= state.settled_index;
+  return each.report->working() && !each.report->stuck() &&
+         each.report->applied_index() >= state.settled_index;
 }
 
 template <typename Predicate>
@@ -61,22 +64,45 @@ const MemberState* find_member(const ClusterState& state, uint64_t id) {
 
 // --- Membership
 
-// Silence is never a reason for removal: the process at the member's own URL must ask for it.
-Action remove_replaced(const ClusterState& state) {
-  for (const autopilotpb::Candidate& candidate : state.candidates) {
-    const MemberState* former = find_member(state, candidate.replaces());
-    if (former != nullptr && !former->report && !former->unmanaged &&
-        has_any_url(former->member, urls_of(candidate))) {
-      return {Kind::kRemove, former->member.id, candidate.reason()};
-    }
+// A member that cannot store the memory must not block repairs in a mixed cluster.
+bool is_remembered(const ClusterState& state) {
+  return majority_stores(state, state.control) ||
+         count_voters(state, [&](const MemberState& each) {
+           return each.report && each.report->has_control() &&
+                  !includes(each.report->control(), state.control);
+         }) == 0;
+}
+
+// A replacement is counted before it begins, so that no crash can hide it from the limit.
+Action within_limit(const ClusterState& state, const MemberState& former, Action replacement) {
+  const uint64_t id = former.member.id;
+  const std::string name = display_name(former.member);
+  if (has_replacement(state.control, id)) {
+    if (is_remembered(state)) return replacement;
+    return blocked("the replacement of " + name + " cannot be recorded. Check the members' disks");
   }
-  return {};
+  if (may_replace(state.control, name, voters(state), state.unix_ms)) {
+    return {Kind::kCountReplacement, id, replacement.reason};
+  }
+  std::string reason =
+      name + " is not replaced (" + replacement.reason +
+      ") because there were too many replacements within 24 hours. Check --data-dir "
+      "and the volumes of all members, then run `gatehousectl autopilot resume`";
+  if (state.control.limit_reached()) return blocked(std::move(reason));
+  return {Kind::kStopReplacing, id, std::move(reason)};
+}
+
+// Silence is never a reason for removal: the process at the member's own URL must ask for it.
+bool asks_to_replace(const autopilotpb::Candidate& candidate, const MemberState& former) {
+  return candidate.replaces() == former.member.id && !former.report && !former.unmanaged &&
+         has_any_url(former.member, urls_of(candidate));
 }
 
 Action promote_learner(const ClusterState& state) {
   for (const MemberState& each : state.members) {
     if (each.member.is_learner && is_promotable(each.member.id) && each.member.started() &&
-        each.report && each.connected && healthy(state, each)) {
+        each.report && each.connected && healthy(state, each) &&
+        (!each.report->has_control() || includes(each.report->control(), state.control))) {
       return {Kind::kPromote, each.member.id, "it has caught up with the leader"};
     }
   }
@@ -105,6 +131,26 @@ Action admit(const ClusterState& state, size_t index) {
   return {Kind::kAddLearner, 0, candidate.reason(), index};
 }
 
+Action remove_replaced(const ClusterState& state) {
+  Action waiting;
+  for (size_t i = 0; i < state.candidates.size(); ++i) {
+    const autopilotpb::Candidate& candidate = state.candidates[i];
+    const MemberState* former = find_member(state, candidate.replaces());
+    if (former == nullptr || !asks_to_replace(candidate, *former)) continue;
+    // The old ID stays until its successor can be admitted: its data may yet come back.
+    ClusterState without = state;
+    without.members.erase(without.members.begin() + (former - state.members.data()));
+    Action action = admit(without, i);
+    if (action.kind == Kind::kAddLearner) {
+      action = within_limit(state, *former, {Kind::kRemove, former->member.id, candidate.reason()});
+    }
+    if (action.kind == Kind::kNone) continue;
+    if (action.kind != Kind::kWait) return action;
+    waiting = std::move(action);
+  }
+  return waiting;
+}
+
 Action add_learner(const ClusterState& state) {
   Action waiting;
   for (size_t i = 0; i < state.candidates.size(); ++i) {
@@ -117,7 +163,18 @@ Action add_learner(const ClusterState& state) {
 
 // --- Corruption
 
-// The alarm does not identify the culprit: a corrupt leader blames all of its followers.
+// It was removed, or has given up its data.
+bool is_gone(const ClusterState& state, uint64_t id) {
+  const MemberState* member = find_member(state, id);
+  return member == nullptr || std::ranges::any_of(state.candidates, [&](const auto& candidate) {
+           return asks_to_replace(candidate, *member);
+         });
+}
+
+bool is_verified(const MemberState& each) { return each.report && each.report->verified(); }
+
+// The alarm does not identify the culprit: a corrupt leader blames all of its followers. A member
+// whose checksums fail has no hash, and leaves by itself.
 Action resolve_corruption(const ClusterState& state) {
   if (!state.hashed) return {Kind::kCompareHashes, 0, ""};
   const auto comparable = [&](const MemberState& each) {
@@ -135,31 +192,50 @@ Action resolve_corruption(const ClusterState& state) {
         "still differ, restore the cluster from a backup");
   }
   const size_t votes = votes_for(*winner);
-  // A corrupt leader must not outvote an intact member with copies of its own database.
-  const size_t copies = count_voters(state, [&](const MemberState& each) {
-    return comparable(each) && each.hash == winner->hash && each.report &&
-           each.report->unverified_copy();
-  });
+  const auto agrees = [&](const MemberState& each) {
+    return comparable(each) && each.hash == winner->hash;
+  };
+  // Any number of databases without checksums may be copies of one that was damaged.
+  const bool witnessed = count_voters(state, [&](const MemberState& each) {
+                           return agrees(each) && is_verified(each);
+                         }) > 0;
+  for (const MemberState& each : state.members) {
+    if (!comparable(each) || agrees(each) || !is_verified(each)) continue;
+    return blocked(display_name(each.member) +
+                   " differs from the majority although its checksums are valid, so nobody is "
+                   "replaced. Save a snapshot of each member, compare their keys, and replace the "
+                   "wrong members or restore a backup");
+  }
   const std::string tally =
       std::to_string(votes) + " of " + std::to_string(voters(state)) + " voters";
   for (const MemberState& each : state.members) {
     if (!comparable(each) || each.hash == winner->hash) continue;
-    if (votes - copies <= voters(state) / 2) {
+    if (!witnessed) {
       return blocked(display_name(each.member) +
-                     " differs from a majority that includes a fresh copy of a leader's database, "
+                     " differs from a majority whose data is not covered by checksums, "
                      "so either side may be corrupt. Compare their keys and replace the wrong "
                      "members, or restore a backup");
     }
     if (each.report) {
-      return {Kind::kReplace, each.member.id, "its hash differs from that of " + tally};
+      return within_limit(
+          state, each, {Kind::kReplace, each.member.id, "its hash differs from that of " + tally});
     }
     return blocked(display_name(each.member) + " is corrupt and does not run --autopilot. " +
                    "Replace it with `gatehousectl member remove` and `member add`");
   }
+  const bool all_compared = count_voters(state, [&](const MemberState& each) {
+                              return !agrees(each) && !is_gone(state, each.member.id);
+                            }) == 0;
+  // If every member that is left was blamed, the culprit may be their absent accuser.
+  const bool vouched =
+      count_voters(state, [&](const MemberState& each) {
+        return agrees(each) && std::ranges::count(state.corrupt, each.member.id) == 0;
+      }) > 0;
   for (const uint64_t id : state.corrupt) {
-    const MemberState* blamed = find_member(state, id);
-    const bool removed = id != 0 && blamed == nullptr;
-    if (removed || (votes == voters(state) && (blamed == nullptr || comparable(*blamed)))) {
+    const bool cleared = id == 0 ? all_compared
+                                 : is_gone(state, id) || (agrees(*find_member(state, id)) &&
+                                                          (all_compared || vouched));
+    if (cleared) {
       return {Kind::kClearCorrupt, id, tally + " have the same hash, and no member differs"};
     }
   }
@@ -174,8 +250,17 @@ uint64_t unused_bytes(const MemberReport& report) {
   return report.database_bytes() - std::min(report.database_bytes(), report.in_use_bytes());
 }
 
-bool is_full(const MemberReport& report) {
-  return report.disk_low() || reaches(report.database_bytes(), kRoomPercent, report.quota_bytes());
+bool majority_has_room(const ClusterState& state) {
+  return count_voters(state, has_room) > voters(state) / 2;
+}
+
+bool stops_writes(const ClusterState& state, const MemberState& each) {
+  if (!each.report) return false;
+  const MemberReport& report = *each.report;
+  // Gatehouse 0.1, which reports no memory, has no standby either.
+  const bool spared = report.has_control() && (each.member.is_learner || majority_has_room(state));
+  if (report.disk_low() || report.standby()) return !spared;
+  return reaches(report.database_bytes(), kRoomPercent, report.quota_bytes());
 }
 
 bool defragment_pays(const MemberReport& report, bool nospace) {
@@ -208,10 +293,14 @@ Action compact_expired(const ClusterState& state) {
 
 Action defragment_next(const ClusterState& state) {
   const bool nospace = !state.nospace.empty();
-  if (!nospace && healthy_voters(state) < voters(state)) return {};
+  const bool all_healthy = healthy_voters(state) == voters(state);
   Action action;
   for (const MemberState& each : state.members) {
-    if (!each.report || !healthy(state, each) || !defragment_pays(*each.report, nospace)) continue;
+    if (!each.report || !(healthy(state, each) || each.report->standby())) continue;
+    const bool urgent = nospace || each.report->disk_low();
+    if (!(urgent || all_healthy) || each.report->defragmenting() ||
+        !defragment_pays(*each.report, urgent))
+      continue;
     action = {Kind::kDefragment, each.member.id,
               std::to_string(unused_bytes(*each.report)) + " of " +
                   std::to_string(each.report->database_bytes()) + " bytes are unused"};
@@ -223,9 +312,9 @@ Action defragment_next(const ClusterState& state) {
 Action resolve_nospace(const ClusterState& state) {
   if (state.nospace.empty()) return {};
   for (const MemberState& each : state.members) {
-    if (!each.report || !is_full(*each.report)) continue;
+    if (!stops_writes(state, each)) continue;
     return blocked("writes are refused because " + display_name(each.member) +
-                   (each.report->disk_low()
+                   (each.report->disk_low() || each.report->standby()
                         ? " is low on disk space. Free space there"
                         : " has reached its quota. Raise --quota-backend-bytes") +
                    ", or delete keys and run `gatehousectl compact`");
@@ -243,10 +332,21 @@ Action resolve_nospace(const ClusterState& state) {
   return waiting;
 }
 
-}  // namespace
+Action report_standby(const ClusterState& state) {
+  for (const MemberState& each : state.members) {
+    if (!each.report || !each.report->standby()) continue;
+    return blocked(display_name(each.member) +
+                   " is low on disk space and on standby. Free space there, "
+                   "enough for its reserve and a second copy of the database");
+  }
+  return {};
+}
 
-Action decide(const ClusterState& state) {
-  if (state.leader == 0 || healthy_voters(state) <= voters(state) / 2) {
+Action next_repair(const ClusterState& state) {
+  const size_t voting = count_voters(state, [&](const MemberState& each) {
+    return healthy(state, each) || (each.report && each.report->working() && each.report->stuck());
+  });
+  if (state.leader == 0 || voting <= voters(state) / 2) {
     return blocked(
         "there is no healthy majority. Start the members that are down. If a majority has lost its "
         "data, restart a member that has the data once with --force-new-cluster, or restore a "
@@ -255,19 +355,84 @@ Action decide(const ClusterState& state) {
   for (const MemberState& each : state.members) {
     if (each.report && each.report->defragmenting() && each.report->working()) return {};
   }
-  if (Action action = remove_replaced(state); action.kind != Kind::kNone) return action;
+  Action waiting = remove_replaced(state);
+  if (waiting.kind != Kind::kNone && waiting.kind != Kind::kWait) return waiting;
   // No member is added meanwhile: it could receive the corrupt copy.
   if (!state.corrupt.empty()) return resolve_corruption(state);
 
-  Action waiting;
-  for (const auto rule :
-       {promote_learner, add_learner, compact_expired, defragment_next, resolve_nospace}) {
+  for (const auto rule : {report_standby, promote_learner, add_learner, compact_expired,
+                          defragment_next, resolve_nospace}) {
     Action action = rule(state);
     if (action.kind == Kind::kNone) continue;
     if (action.kind != Kind::kWait) return action;
     waiting = std::move(action);
   }
   return waiting;
+}
+
+}  // namespace
+
+Action decide(const ClusterState& state) {
+  Action action = next_repair(state);
+  if (!state.control.paused() || action.kind == Kind::kNone || action.kind == Kind::kWait ||
+      action.kind == Kind::kCompareHashes) {
+    return action;
+  }
+  // Routine maintenance is no reason for an alert.
+  if (action.kind == Kind::kDefragment && state.nospace.empty()) return report_standby(state);
+  const MemberState* member = find_member(state, action.member);
+  return blocked("the autopilot is paused, and a repair is due (" +
+                 (member != nullptr ? display_name(member->member) + ": " : "") + action.reason +
+                 "). Run `gatehousectl autopilot resume`");
+}
+
+bool majority_stores(const ClusterState& state, const Control& control) {
+  return count_voters(state, [&](const MemberState& each) {
+           return each.report && each.report->has_control() &&
+                  includes(each.report->control(), control);
+         }) > voters(state) / 2;
+}
+
+bool has_room(const MemberState& each) {
+  if (!each.report) return each.unmanaged && each.connected;
+  return each.report->working() && !each.report->disk_low();
+}
+
+SpaceRole space_role(const ClusterState& state) {
+  const MemberState* self = find_member(state, state.self);
+  if (self == nullptr || !self->report) return SpaceRole::kNormal;
+  const MemberReport& own = *self->report;
+  if (!own.disk_low() && !own.standby()) return SpaceRole::kNormal;
+  const MemberReport* newest = &own;
+  for (const MemberState& each : state.members) {
+    if (each.report && each.report->applied_index() > newest->applied_index())
+      newest = &*each.report;
+  }
+  // Catching up takes a second database, or else the missed writes in both the log and the
+  // database.
+  const uint64_t growth = std::max(newest->in_use_bytes(), own.in_use_bytes()) - own.in_use_bytes();
+  const bool needs_snapshot = newest->applied_index() > own.applied_index() + state.catchup_entries;
+  const bool can_catch_up =
+      !own.standby() ||
+      own.free_bytes() >=
+          (needs_snapshot ? newest->database_bytes() : 2 * growth) + kCatchUpMarginBytes;
+  if (!own.disk_low() && can_catch_up) return SpaceRole::kNormal;
+
+  if (!self->member.is_learner && !majority_has_room(state)) {
+    const size_t others = count_voters(state, [&](const MemberState& each) {
+      return &each != self && (has_room(each) || (each.report && each.report->working()));
+    });
+    // It needs the deletes that will end the shortage, and the others may need it for a quorum.
+    if (!can_catch_up && others > voters(state) / 2) return SpaceRole::kStandby;
+    return own.disk_low() ? SpaceRole::kRefuseWrites : SpaceRole::kNormal;
+  }
+  // The others have deleted so much that catching up and defragmenting will make room.
+  const uint64_t wanted = own.reserve_bytes() + own.reserve_bytes() / 8;
+  const bool will_shrink =
+      own.free_bytes() < wanted &&
+      own.free_bytes() + own.database_bytes() >= wanted + newest->in_use_bytes() &&
+      own.free_bytes() >= newest->in_use_bytes() + kCatchUpMarginBytes;
+  return will_shrink && can_catch_up ? SpaceRole::kNormal : SpaceRole::kStandby;
 }
 
 const MemberState* coordinator(const ClusterState& state) {
@@ -287,6 +452,10 @@ std::string_view action_name(Action::Kind kind) {
       return "wait";
     case Kind::kCompareHashes:
       return "compare-hashes";
+    case Kind::kCountReplacement:
+      return "count-replacement";
+    case Kind::kStopReplacing:
+      return "stop-replacing";
     case Kind::kReplace:
       return "replace";
     case Kind::kRemove:

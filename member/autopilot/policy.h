@@ -1,10 +1,10 @@
 // The autopilot's policy: a pure function from the state of the cluster to the next action.
 //
-// A repair is a sequence of such actions with no memory in between, so any member can continue it
-// after a crash or an election:
+// A repair is a sequence of such actions that each follow from the state, so any member can
+// continue it after a crash or an election:
 //
-//   lost data:    remove -> add-learner -> promote
-//   corruption:   replace -> remove -> clear-corrupt -> add-learner -> promote
+//   lost data:    count -> remove -> add-learner -> promote
+//   corruption:   count -> replace -> remove -> clear-corrupt -> add-learner -> promote
 //   NOSPACE:      compact -> defragment (each member) -> clear-nospace
 #pragma once
 
@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "member/autopilot/control.h"
 #include "member/membership/members.h"
 #include "proto/autopilot.pb.h"
 
@@ -38,12 +39,16 @@ struct MemberState {
 };
 
 struct ClusterState {
+  uint64_t self = 0;
+  uint64_t unix_ms = 0;
+  Control control;      // merged from all reports
   uint64_t leader = 0;  // 0 unless a majority has just confirmed it
   // The commit index of the previous survey. A member that has applied it has caught up.
   uint64_t settled_index = 0;
   std::vector<MemberState> members;  // by ID
   std::vector<autopilotpb::Candidate> candidates;
   size_t max_learners = 1;
+  uint64_t catchup_entries = 0;   // a member that lags by more may need a snapshot
   std::vector<uint64_t> nospace;  // the member IDs of the alarms
   std::vector<uint64_t> corrupt;
   // MemberState::hash was collected, and no key has changed since settled_index.
@@ -58,13 +63,15 @@ struct Action {
     kNone,
     kWait,  // a repair is needed but impossible; the reason says what to do
     kCompareHashes,
+    kCountReplacement,
+    kStopReplacing,
     kReplace,
     kRemove,
     kAddLearner,
     kPromote,
     kCompact,
     kDefragment,
-    kRaiseNoSpace,  // decided by each member's DiskGuard
+    kRaiseNoSpace,  // decided by each member's Standby
     kClearNoSpace,
     kClearCorrupt,
   };
@@ -78,6 +85,15 @@ struct Action {
 std::string_view action_name(Action::Kind kind);
 
 Action decide(const ClusterState& state);
+
+// Whether a majority of the voters has reported a stored memory that includes `control`.
+bool majority_stores(const ClusterState& state, const Control& control);
+
+// What ClusterState::self should do about its disk.
+enum class SpaceRole : uint8_t { kNormal, kStandby, kRefuseWrites };
+SpaceRole space_role(const ClusterState& state);
+// It is working and can take more writes, as far as is known.
+bool has_room(const MemberState& each);
 
 // The member that executes actions: the leader if it runs the autopilot, otherwise the healthy
 // voter with the lowest ID that does. Null if there is none.

@@ -33,10 +33,22 @@ Status check_twice(const CorruptionCheck::Hash& hash, mvcc::HashResult* first) {
 
 }  // namespace
 
-std::vector<Mismatch> compare_states(const mvcc::HashResult& own, int64_t newest, int64_t compacted,
+std::vector<Mismatch> compare_states(const OwnHash& leader, int64_t newest, int64_t compacted,
                                      const std::vector<PeerHash>& peers) {
+  const mvcc::HashResult& own = leader.hash;
   std::vector<Mismatch> found;
   for (const PeerHash& peer : peers) {
+    // A hash at a revision cannot show that a member has skipped a write; its applied index does.
+    // At a compacted revision a member reports the compaction before, which proves nothing.
+    const bool behind = peer.status.ok() ? std::max<int64_t>(peer.hash.compact_revision, 0) <
+                                                   own.compact_revision &&
+                                               own.compact_revision < own.revision
+                                         : peer.status.message().ends_with("is a future revision");
+    if (behind && peer.applied != 0 && peer.applied >= leader.index) {
+      found.push_back({peer.member, "it has applied entry " + std::to_string(peer.applied) +
+                                        " but is behind the leader, which has " + text(own)});
+      continue;
+    }
     if (!peer.status.ok()) continue;
     if (peer.newest > newest) {
       found.push_back({peer.member, "it is at revision " + std::to_string(peer.newest) +
@@ -45,7 +57,8 @@ std::vector<Mismatch> compare_states(const mvcc::HashResult& own, int64_t newest
       found.push_back({peer.member, "it is compacted at " +
                                         std::to_string(peer.hash.compact_revision) +
                                         ", the leader at " + std::to_string(compacted)});
-    } else if (peer.hash.compact_revision == own.compact_revision && peer.hash.hash != own.hash) {
+    } else if (peer.hash.compact_revision == own.compact_revision && leader.stable &&
+               peer.hash.hash != own.hash) {
       found.push_back({peer.member, "it has " + text(peer.hash) + "; the leader has " + text(own)});
     }
   }
@@ -145,40 +158,68 @@ void CorruptionCheck::begin() {
   timer_.arm(options_.interval_ms);
   if (under_way_ || !host_.is_leader()) return;
   under_way_ = true;
+  check_states(Round::kFirst);
+}
+
+void CorruptionCheck::check_states(Round round) {
   const auto status = std::make_shared<Status>();
   const auto own = std::make_shared<mvcc::HashResult>();
   const auto hash = [&host = host_](int64_t revision) { return host.hash_at(revision); };
   background_.run(
       executor_, [hash, status, own] { *status = check_twice(hash, own.get()); },
-      lifetime_.guard([this, status, own] {
-        if (status->ok()) return ask_about(*own);
-        under_way_ = false;
-        if (status->code() == StatusCode::kDataLoss) {
-          return tell({{options_.self, status->message()}});
+      lifetime_.guard([this, round, status, own] {
+        const OwnHash leader{*own, host_.commit_index(), host_.hash_is_stable(own->revision)};
+        if (status->ok()) {
+          return host_.ask_peers(
+              own->revision, lifetime_.guard([this, round, leader](std::vector<PeerHash> peers) {
+                judge(round, leader, std::move(peers));
+              }));
         }
+        if (status->code() == StatusCode::kDataLoss && leader.stable) {
+          return conclude_states(round, {{options_.self, status->message()}});
+        }
+        under_way_ = false;
         LOG_WARN(logger_, "the corruption check failed", {"error", status->message()});
       }));
 }
 
-void CorruptionCheck::ask_about(const mvcc::HashResult& own) {
-  host_.ask_peers(own.revision, lifetime_.guard([this, own](std::vector<PeerHash> peers) {
-    judge(own, std::move(peers));
-  }));
+void CorruptionCheck::judge(Round round, const OwnHash& own, std::vector<PeerHash> peers) {
+  host_.read_revisions(
+      lifetime_.guard([this, round, own, peers = std::move(peers)](
+                          const Status& status, int64_t newest, int64_t compacted) {
+        if (!status.ok()) {
+          under_way_ = false;
+          LOG_WARN(logger_, "the corruption check failed", {"error", status.message()});
+          return;
+        }
+        const std::vector<Mismatch> found = compare_states(own, newest, compacted, peers);
+        size_t answered = 0;
+        std::set<uint64_t> equal;
+        for (const PeerHash& peer : peers) {
+          if (!peer.status.ok()) continue;
+          ++answered;
+          if (peer.hash.hash == own.hash.hash) equal.insert(peer.member);
+        }
+        if (found.empty()) host_.on_agreement(equal);
+        LOG_INFO(logger_, "finished peer corruption check", {"number-of-peers-checked", answered});
+        conclude_states(round, found);
+      }));
 }
 
-void CorruptionCheck::judge(const mvcc::HashResult& own, std::vector<PeerHash> peers) {
-  host_.read_revisions(lifetime_.guard([this, own, peers = std::move(peers)](const Status& status,
-                                                                             int64_t newest,
-                                                                             int64_t compacted) {
+void CorruptionCheck::conclude_states(Round round, const std::vector<Mismatch>& found) {
+  if (found.empty() || round == Round::kVerified) {
     under_way_ = false;
-    if (!status.ok()) {
-      LOG_WARN(logger_, "the corruption check failed", {"error", status.message()});
-      return;
-    }
-    tell(compare_states(own, newest, compacted, peers));
-    const auto answered = std::count_if(peers.begin(), peers.end(),
-                                        [](const PeerHash& peer) { return peer.status.ok(); });
-    LOG_INFO(logger_, "finished peer corruption check", {"number-of-peers-checked", answered});
+    return tell(found);
+  }
+  std::set<uint64_t> suspects;
+  for (const Mismatch& mismatch : found) {
+    LOG_WARN(logger_, "hashes differ; verifying checksums",
+             {"member-id", schema::id_text(mismatch.member)}, {"error", mismatch.why});
+    suspects.insert(mismatch.member);
+  }
+  host_.verify(suspects, lifetime_.guard([this](const Status& intact) {
+    under_way_ = intact.ok();
+    if (intact.ok()) check_states(Round::kVerified);
   }));
 }
 
@@ -192,20 +233,33 @@ void CorruptionCheck::begin_compactions() {
     return hash.revision <= checked_compaction_;
   });
   compactions_under_way_ = true;
-  ask_about(std::move(own), 0);
+  check_compactions(Round::kFirst, host_.commit_index(), std::move(own), 0);
 }
 
-void CorruptionCheck::ask_about(std::vector<mvcc::HashResult> own, size_t next) {
+void CorruptionCheck::check_compactions(Round round, uint64_t index,
+                                        std::vector<mvcc::HashResult> own, size_t next) {
   if (next == own.size()) {
     compactions_under_way_ = false;
     LOG_INFO(logger_, "finished compaction hash check", {"number-of-hashes-checked", next});
     return;
   }
   const int64_t revision = own[next].revision;
-  host_.ask_peers(revision, lifetime_.guard([this, own = std::move(own),
+  host_.ask_peers(revision, lifetime_.guard([this, round, index, own = std::move(own),
                                              next](const std::vector<PeerHash>& peers) mutable {
     const auto found = compare_compactions(options_.self, own[next], peers);
-    if (!found) return ask_about(std::move(own), next + 1);
+    if (found && !found->empty() && round == Round::kFirst) {
+      std::set<uint64_t> all;
+      for (const PeerHash& peer : peers) all.insert(peer.member);
+      return host_.verify(all, lifetime_.guard([this, index, own, next](const Status& intact) {
+        compactions_under_way_ = intact.ok();
+        if (intact.ok()) check_compactions(Round::kVerified, index, own, next);
+      }));
+    }
+    // A member that has not applied the compaction answers with a hash of another kind.
+    const bool late = std::ranges::any_of(peers, [&](const PeerHash& peer) {
+      return peer.applied != 0 && peer.applied < index && peer.hash.hash != own[next].hash;
+    });
+    if (!found || late) return check_compactions(round, index, std::move(own), next + 1);
     checked_compaction_ = own[next].revision;
     tell(*found);
     compactions_under_way_ = false;

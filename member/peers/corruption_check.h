@@ -3,10 +3,13 @@
 //
 // A checksum covers what a state holds up to a revision (schema/format.md), so members at different
 // points can be compared, as long as they are compacted alike. A member that differs gets the alarm
-// CORRUPT, which stops all reads and writes of keys until an operator has looked. Three occasions:
+// CORRUPT, which stops all reads and writes of keys. Three occasions:
 // before this member serves; at an interval, the leader against everybody; and, cheaper, for the
 // checksums that compactions leave behind. Beside others a member is compared with itself: a state
 // that reads in two ways is corrupt, too.
+//
+// A mismatch raises no alarm at first. The members involved verify their checksums, which takes a
+// damaged one out of service, and the comparison is repeated among the rest.
 //
 // Thread: that of its executor.
 #pragma once
@@ -15,6 +18,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -34,9 +38,15 @@ struct Mismatch {
   std::string why;
 };
 
-// What the leader makes of the others' answers for `own.revision`. `newest` and `compacted` are of
+struct OwnHash {
+  mvcc::HashResult hash;
+  uint64_t index = 0;  // a member that has applied it has reached the hash's revisions
+  bool stable = true;  // hash_is_stable()
+};
+
+// What the leader makes of the others' answers for its revision. `newest` and `compacted` are of
 // the leader's store, read linearizably after they came: nobody can be ahead of that.
-std::vector<Mismatch> compare_states(const mvcc::HashResult& own, int64_t newest, int64_t compacted,
+std::vector<Mismatch> compare_states(const OwnHash& leader, int64_t newest, int64_t compacted,
                                      const std::vector<PeerHash>& peers);
 
 // The same for the checksum of one compaction, by majority. Nothing while not all others have one
@@ -58,6 +68,8 @@ class CorruptionCheck {
    public:
     // The checksum at a revision (0: the present one); on a background thread.
     virtual Result<mvcc::HashResult> hash_at(int64_t revision) = 0;
+    virtual bool hash_is_stable(int64_t revision) = 0;
+    virtual uint64_t commit_index() = 0;
     // Those of the last compactions, newest first.
     virtual std::vector<mvcc::HashResult> compactions() = 0;
     // Newest and compacted revision of the store, once it has all that is committed.
@@ -66,6 +78,11 @@ class CorruptionCheck {
     virtual void ask_peers(int64_t revision, PeerHashes::Done done) = 0;
     virtual bool is_leader() = 0;  // only a leader checks
     virtual void raise_corrupt(uint64_t member) = 0;
+    // This member and `peers` verify their checksums. `then` receives this member's result.
+    virtual void verify(const std::set<uint64_t>& peers,
+                        std::function<void(const Status&)> then) = 0;
+    // These peers have this member's hash, and none differs.
+    virtual void on_agreement(const std::set<uint64_t>& peers) = 0;
 
    protected:
     ~Host() = default;
@@ -84,12 +101,17 @@ class CorruptionCheck {
                          const log::Logger& logger, size_t outvoted_by = 1);
 
  private:
+  // Whether the members have just verified themselves because of a mismatch.
+  enum class Round : uint8_t { kFirst, kVerified };
+
   void begin();
-  void ask_about(const mvcc::HashResult& own);
-  void judge(const mvcc::HashResult& own, std::vector<PeerHash> peers);
+  void check_states(Round round);
+  void judge(Round round, const OwnHash& own, std::vector<PeerHash> peers);
+  void conclude_states(Round round, const std::vector<Mismatch>& found);
   void begin_compactions();
   // The newest that all have counts; older ones are asked for while that is not known.
-  void ask_about(std::vector<mvcc::HashResult> own, size_t next);
+  void check_compactions(Round round, uint64_t index, std::vector<mvcc::HashResult> own,
+                         size_t next);
   void tell(const std::vector<Mismatch>& mismatches);
 
   env::Executor& executor_;

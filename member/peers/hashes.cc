@@ -29,6 +29,12 @@ Result<PeerHash> hash_in(const transcode::Transcoder& transcoder,
 
 }  // namespace
 
+bool hash_is_stable(const mvcc::View& view, int64_t revision) {
+  constexpr std::string_view kEveryKey("\0", 1);
+  if (!view.check_revision(revision).ok()) return false;
+  return view.compacted() <= 0 || view.count(kEveryKey, kEveryKey, revision) > 0;
+}
+
 Result<PeerHash> parse_hash_answer(const transcode::Transcoder& transcoder, std::string_view json,
                                    int64_t asked) {
   const Result<std::string> bytes =
@@ -47,16 +53,48 @@ Result<PeerHash> parse_hash_answer(const transcode::Transcoder& transcoder, std:
 PeerHashes::PeerHashes(env::Executor& executor, net::Dialer& dialer, membership::Cluster& cluster)
     : cluster_(cluster),
       transcoder_(transport::FetchOptions().max_body_bytes),
-      fan_out_(executor, dialer) {}
+      fan_out_(executor, dialer),
+      statuses_(executor, dialer, cluster) {}
 
 void PeerHashes::ask(int64_t revision, Done done) {
+  statuses_.ask([this, revision, done = std::move(done)](const std::vector<PeerStatus>& statuses) {
+    std::map<uint64_t, uint64_t> applied;
+    for (const PeerStatus& each : statuses) {
+      etcdserverpb::StatusResponse status;
+      if (each.response.ok() && rpc::parse_message(*each.response, status).ok()) {
+        applied[each.member] = status.raftappliedindex();
+      }
+    }
+    ask_hashes(revision, std::move(applied), done);
+  });
+}
+
+void PeerHashes::verify(const std::set<uint64_t>& members, std::function<void()> done) {
+  post(transport::kVerifyPath, members, std::move(done));
+}
+
+void PeerHashes::confirm(const std::set<uint64_t>& members) {
+  post(transport::kConfirmPath, members, [] {});
+}
+
+void PeerHashes::post(std::string_view path, const std::set<uint64_t>& members,
+                      std::function<void()> done) {
+  std::vector<transport::FanOut::Target> targets = transport::other_members(cluster_);
+  std::erase_if(targets,
+                [&](const auto& each) { return !members.contains(each.addressee.member_id); });
+  fan_out_.ask(std::move(targets), {.path = std::string(path), .method = "POST"},
+               {.timeout_ms = kAnswerMs},
+               [done = std::move(done)](const std::vector<transport::FanOut::Answer>&) { done(); });
+}
+
+void PeerHashes::ask_hashes(int64_t revision, std::map<uint64_t, uint64_t> applied, Done done) {
   transport::Question question;
   question.path = "/members/hashkv";
   question.content_type = "application/json";
   question.body = "{\"revision\":" + std::to_string(revision) + "}";
   question.answers = {kBadRequest};
   fan_out_.ask(transport::other_members(cluster_), std::move(question), {.timeout_ms = kAnswerMs},
-               [this, revision,
+               [this, revision, applied = std::move(applied),
                 done = std::move(done)](const std::vector<transport::FanOut::Answer>& answers) {
                  std::vector<PeerHash> hashes;
                  for (const auto& answer : answers) {
@@ -64,6 +102,7 @@ void PeerHashes::ask(int64_t revision, Done done) {
                    PeerHash& peer = hashes.emplace_back(hash.ok() ? *hash : PeerHash());
                    peer.member = answer.target.addressee.member_id;
                    peer.status = hash.status();
+                   if (applied.contains(peer.member)) peer.applied = applied.at(peer.member);
                  }
                  done(std::move(hashes));
                });

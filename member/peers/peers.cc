@@ -308,10 +308,25 @@ void Peers::hash_kv(std::string request_json, Reply reply) {
       [&store = deps_.store, revision = message.revision(), result] {
         *result = store.hash_kv(revision);
       },
-      [&store = deps_.store, result, shared] {
+      [&store = deps_.store, &backend = deps_.backend, result, shared] {
+        if (const Status damage = backend.damage(); !damage.ok()) *result = damage;
         if (!result->ok()) return (*shared)(text(400, result->status().message() + "\n"));
         (*shared)(hash_answer(**result, store.view()->revision()));
       });
+}
+
+void Peers::verify(Reply reply) {
+  const auto result = std::make_shared<Status>();
+  deps_.background.run(
+      loop_, [&backend = deps_.backend, result] { *result = backend.verify(); },
+      [result, reply = std::make_shared<Reply>(std::move(reply))] {
+        (*reply)(text(result->ok() ? 200 : 500, result->message()));
+      });
+}
+
+void Peers::confirm(Reply reply) {
+  deps_.backend.confirm();
+  reply({});
 }
 
 void Peers::when_caught_up(Reply reply, UniqueFunction<void(Reply)> then) {

@@ -147,6 +147,8 @@ class Peers final : public replica::PeerSender,
   Answer history() override;
   void promote(std::string member_id, std::string token, Reply reply) override;
   void hash_kv(std::string request_json, Reply reply) override;
+  void verify(Reply reply) override;
+  void confirm(Reply reply) override;
   void traffic(const std::string& request, Reply reply) override {
     if (meter_ == nullptr) return reply({.status = 503});
     usage::answer_peer(*meter_, loop_, deps_.background, request, std::move(reply));

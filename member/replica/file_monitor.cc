@@ -19,6 +19,16 @@ bool is_deleted(env::FileSystem& files, const std::string& path) {
 
 }  // namespace
 
+bool lost_segment(const std::vector<wal::SegmentName>& before,
+                  const std::vector<wal::SegmentName>& now, uint64_t snapshot_index) {
+  if (now.empty() || (!before.empty() && now.back().sequence < before.back().sequence)) return true;
+  for (size_t i = now.size() - 1; now[i].first_index > snapshot_index; --i) {
+    if (i == 0) return !before.empty() && before.front().sequence < now.front().sequence;
+    if (now[i - 1].sequence + 1 != now[i].sequence) return true;
+  }
+  return false;
+}
+
 FileMonitor::FileMonitor(env::Executor& executor, env::BackgroundPool& background,
                          Progress& progress, log::Logger logger)
     : executor_(executor),
@@ -26,7 +36,10 @@ FileMonitor::FileMonitor(env::Executor& executor, env::BackgroundPool& backgroun
       progress_(progress),
       logger_(std::move(logger)) {}
 
-FileMonitor::Action FileMonitor::tick(env::FileSystem& files, int64_t revision) {
+FileMonitor::Action FileMonitor::tick(env::FileSystem& files, int64_t revision,
+                                      uint64_t snapshot_index) {
+  // The index is read after the listing, so it accounts for every segment that was purged.
+  if (listing_) judge(*std::exchange(listing_, std::nullopt), snapshot_index);
   if (settled_revision_) return revision > *settled_revision_ ? Action::kExit : Action::kNone;
   if (executor_.now_ms() < next_ms_) return Action::kNone;
   if (!progress_.files_deleted) {
@@ -41,19 +54,27 @@ FileMonitor::Action FileMonitor::tick(env::FileSystem& files, int64_t revision) 
 
 void FileMonitor::check(env::FileSystem& files) {
   next_ms_ = Progress::kNever;
-  const auto deleted = std::make_shared<bool>(false);
+  const auto listing = std::make_shared<Listing>();
   background_.run(
       executor_,
-      [&files, deleted, wal = progress_.log_directory,
+      [&files, listing, log = progress_.log_directory,
        database = env::join_path(progress_.database_directory, "db")] {
-        *deleted = is_deleted(files, wal) || is_deleted(files, database);
+        listing->deleted = is_deleted(files, log) || is_deleted(files, database);
+        if (auto names = wal::list_segments(files, log); names.ok())
+          listing->segments = *std::move(names);
       },
-      lifetime_.guard([this, deleted] {
-        next_ms_ = executor_.now_ms() + (*deleted ? kSettleAfterDeletionMs : kFileCheckIntervalMs);
-        if (!*deleted) return;
-        progress_.files_deleted = true;
-        LOG_ERROR(logger_, "refusing writes", {"error", progress_.files_deleted_error().message()});
-      }));
+      lifetime_.guard([this, listing] { listing_ = std::move(*listing); }));
+}
+
+void FileMonitor::judge(Listing listing, uint64_t snapshot_index) {
+  if (listing.segments) {
+    listing.deleted |= lost_segment(segments_, *listing.segments, snapshot_index);
+    segments_ = *std::move(listing.segments);
+  }
+  next_ms_ = executor_.now_ms() + (listing.deleted ? kSettleAfterDeletionMs : kFileCheckIntervalMs);
+  if (!listing.deleted) return;
+  progress_.files_deleted = true;
+  LOG_ERROR(logger_, "refusing writes", {"error", progress_.files_deleted_error().message()});
 }
 
 }  // namespace gatehouse::replica

@@ -1,5 +1,5 @@
-// FileMonitor: notices that the log or the database was deleted under the running member. Writes to
-// the open files would still succeed, and be lost when the process exits.
+// FileMonitor: notices that a log segment or the database was deleted under the running member.
+// Writes to the open files would still succeed, and be lost when the process exits.
 //
 // It sets Progress::files_deleted, after which the lanes refuse writes. The member keeps running,
 // because it may hold the only copy: the same command may have run on every host. If the revision
@@ -11,14 +11,20 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "common/env/background_pool.h"
 #include "common/env/file_system.h"
 #include "common/env/lifetime.h"
 #include "common/log/log.h"
 #include "member/replica/progress.h"
+#include "member/wal/segment.h"
 
 namespace gatehouse::replica {
+
+// Whether a segment that a start from `snapshot_index` needs has disappeared between two listings.
+bool lost_segment(const std::vector<wal::SegmentName>& before,
+                  const std::vector<wal::SegmentName>& now, uint64_t snapshot_index);
 
 class FileMonitor {
  public:
@@ -28,16 +34,24 @@ class FileMonitor {
               log::Logger logger);
 
   // `files` outlives the background work. `revision` is the store's.
-  Action tick(env::FileSystem& files, int64_t revision);
+  Action tick(env::FileSystem& files, int64_t revision, uint64_t snapshot_index);
 
  private:
+  struct Listing {
+    bool deleted = false;
+    std::optional<std::vector<wal::SegmentName>> segments;
+  };
+
   void check(env::FileSystem& files);
+  void judge(Listing listing, uint64_t snapshot_index);
 
   env::Executor& executor_;
   env::BackgroundPool& background_;
   Progress& progress_;
   const log::Logger logger_;
   uint64_t next_ms_ = 0;
+  std::optional<Listing> listing_;  // until the next tick
+  std::vector<wal::SegmentName> segments_;
   std::optional<int64_t> settled_revision_;  // once this member's own writes are applied
   env::Lifetime lifetime_;
 };

@@ -67,6 +67,10 @@ uint64_t Lane::propose(apply::Request request, Done done) {
     refuse_later(id, progress_.damage.error());
     return id;
   }
+  if (progress_.left_raft()) {
+    refuse_later(id, progress_.left_raft_error());
+    return id;
+  }
   const uint64_t applied = progress_.applied.load(std::memory_order_relaxed);
   if (progress_.committed.load(std::memory_order_relaxed) > applied + kMaxApplyBacklog) {
     refuse_later(id, too_many_requests());
@@ -97,6 +101,10 @@ bool Lane::readable_now() const {
 }
 
 uint64_t Lane::read_index(ReadDone done) {
+  if (progress_.left_raft()) {
+    done = interruptible([this] { return std::optional(progress_.left_raft_error()); },
+                         std::move(done));
+  }
   const uint64_t id = next_read_++;
   reads_.push_back({id, next_ticket_, executor_.now_ms() + options_.timeout_ms, std::move(done)});
   batch_.read_ticket = next_ticket_;

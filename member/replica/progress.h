@@ -45,6 +45,10 @@ struct Progress {
   // The log or the database was deleted under the running member. Never reset.
   std::atomic<bool> files_deleted{false};
   Damage damage;
+  // It takes no part in Raft because its disk is low; see Pump::set_standby().
+  std::atomic<bool> standby{false};
+  // It takes no part in Raft because the leader lacks entries that are committed here. Never reset.
+  std::atomic<bool> forked{false};
   // For messages; set before other threads look.
   std::string log_directory;
   std::string database_directory;
@@ -55,9 +59,20 @@ struct Progress {
                        database_directory + "; save a snapshot before stopping this member");
   }
 
+  bool left_raft() const { return standby || forked; }
+  Status left_raft_error() const {
+    return unavailable(
+        forked ? "disk stalled: " + log_directory +
+                     " has committed writes that the leader lacks; save a snapshot of this member "
+                     "before replacing it"
+               : "disk stalled: this member is on standby until there is more free space for " +
+                     database_directory + " and " + log_directory);
+  }
+
   // Unavailable, "disk stalled: ..." with the directory, while a disk is stalled.
   Status disk_health(uint64_t now_ms) const {
     if (files_deleted) return files_deleted_error();
+    if (left_raft()) return left_raft_error();
     if (now_ms >= log_stalls_at_ms) {
       return unavailable("disk stalled: waiting for the write-ahead log in " + log_directory);
     }

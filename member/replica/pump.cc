@@ -138,8 +138,49 @@ bool Pump::proves_truncation(const raft::Message& message) const {
   return core_->tracker().find(message.from) != nullptr || !core_->is_sole_voter();
 }
 
+// Raft assumes that committed entries agree. They need not if a majority has lost data.
+bool Pump::proves_fork(const raft::Message& message) const {
+  if (message.type != raft::MessageType::kAppend || message.term < core_->term() ||
+      core_->role() == raft::Role::kLeader || core_->tracker().find(message.from) == nullptr) {
+    return false;
+  }
+  const raft::Log& log = core_->log();
+  const auto contradicts = [&](uint64_t index, uint64_t term) {
+    return index <= log.committed() && term != 0 && log.term(index).value_or(term) != term;
+  };
+  return contradicts(message.index, message.log_term) ||
+         std::ranges::any_of(message.entries, [&](const raft::Entry& entry) {
+           return contradicts(entry.index, entry.term);
+         });
+}
+
+bool Pump::below_vote_floor(const raft::Message& message) const {
+  using enum raft::MessageType;
+  if (progress_.published) return false;
+  const std::pair floor(vote_floor_.term, vote_floor_.index);
+  if (message.type == kVote || message.type == kPreVote) {
+    return std::pair(message.log_term, message.index) < floor;
+  }
+  return (message.type == kVoteResponse || message.type == kPreVoteResponse) && !message.reject &&
+         std::pair(core_->log().last_term(), core_->log().last_index()) < floor;
+}
+
+void Pump::set_standby(bool standby) {
+  CHECK(!standby || core_->role() != raft::Role::kLeader);
+  progress_.standby = standby;
+}
+
 void Pump::step(raft::Message message) {
-  if (halted_) return;
+  if (halted_ || progress_.forked || below_vote_floor(message)) return;
+  // A snapshot is already on the disk, and installing it frees the old database.
+  if (progress_.standby && message.type != raft::MessageType::kSnapshot) return;
+  if (proves_fork(message)) {
+    progress_.forked = true;
+    LOG_ERROR(logger_,
+              "the cluster has lost writes that this member has; it no longer follows the leader",
+              {"error", progress_.left_raft_error().message()});
+    return;
+  }
   if (proves_truncation(message)) {
     halted_ = true;
     return handler_.on_log_truncated(message.commit);
@@ -167,7 +208,12 @@ void Pump::step(raft::Message message) {
 }
 
 void Pump::on_tick() {
-  core_->tick();
+  // A candidate can still win after it has left. Its ticks then make it step down.
+  if (progress_.left_raft() && core_->role() != raft::Role::kLeader) {
+    core_->forget_leader();
+  } else {
+    core_->tick();
+  }
   report_lost_when_due();
   reads_.ask_again(executor_.now_ms(), /*all=*/false);
   // A commit index that no write carried along: not needed, but a restart is quicker with it.

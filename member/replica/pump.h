@@ -105,6 +105,11 @@ class Pump final : private env::TurnEndHook {
   void transfer_leader(raft::NodeId to);
   // From here on a leader that asks this member to lead is not heard: it is about to end.
   void decline_leadership() { declines_leadership_ = true; }
+  // On standby a member behaves as if it were partitioned, so that its files stop growing. Not on
+  // the leader.
+  void set_standby(bool standby);
+  // Until Progress::published, this member helps to elect no candidate whose log ends before this.
+  void set_vote_floor(raft::LogPosition floor) { vote_floor_ = floor; }
   void campaign();
   void report_unreachable(raft::NodeId id);
   void report_snapshot(raft::NodeId id, bool arrived);
@@ -140,6 +145,8 @@ class Pump final : private env::TurnEndHook {
   void report_lost_when_due();
   void report_lost();
   bool proves_truncation(const raft::Message& message) const;
+  bool proves_fork(const raft::Message& message) const;
+  bool below_vote_floor(const raft::Message& message) const;
 
   env::Executor& executor_;
   const Options options_;
@@ -154,6 +161,7 @@ class Pump final : private env::TurnEndHook {
   env::Timer tick_timer_;
   uint64_t next_tick_ms_ = 0;
   bool declines_leadership_ = false;
+  raft::LogPosition vote_floor_;
   bool halted_ = false;  // see PumpHandler::on_log_truncated()
 
   std::vector<LaneBatch> held_;  // until takes_proposals()

@@ -47,6 +47,8 @@ class PeerPort final : public http::RequestHandler {
     if (path == "/members/traffic") return traffic(stream);  // ours, not etcd's
     if (path.starts_with(kPromotePrefix)) return promote(stream, path);
     if (path == "/members/hashkv") return hash_kv(stream);
+    if (path == kVerifyPath) return command(stream, &PeerPortHooks::verify);
+    if (path == kConfirmPath) return command(stream, &PeerPortHooks::confirm);
     if (path == "/members/status") return status(stream);  // ours, not etcd's
     if (path == "/leases" || path == "/leases/internal") return lease(stream, path);
     if (path == "/downgrade/enabled") return downgrade(stream);
@@ -251,6 +253,15 @@ class PeerPort final : public http::RequestHandler {
     return with_body(stream, kMaxSmallBodyBytes, 413, cluster_id_,
                      [this](std::string, PeerPortHooks::Reply reply) {
                        hooks_.downgrade_enabled(std::move(reply));
+                     });
+  }
+
+  Handler command(http::ServerStream& stream, void (PeerPortHooks::*hook)(PeerPortHooks::Reply)) {
+    if (Handler done = wrong_method(stream, "POST")) return done;
+    if (Handler done = not_for_us(stream)) return done;
+    return with_body(stream, kMaxSmallBodyBytes, 413, cluster_id_,
+                     [this, hook](const std::string&, PeerPortHooks::Reply reply) {
+                       (hooks_.*hook)(std::move(reply));
                      });
   }
 

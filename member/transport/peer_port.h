@@ -23,6 +23,8 @@ namespace gatehouse::transport {
 
 inline constexpr std::string_view kAutopilotPath = "/autopilot";
 inline constexpr std::string_view kHistoryPath = "/history";
+inline constexpr std::string_view kVerifyPath = "/members/verify";
+inline constexpr std::string_view kConfirmPath = "/members/confirm";
 
 class PeerPortHooks {
  public:
@@ -53,6 +55,9 @@ class PeerPortHooks {
   virtual void renew_lease(std::string request, Reply reply) = 0;
   virtual void lease_time_to_live(std::string request, Reply reply) = 0;
   virtual void downgrade_enabled(Reply reply) = 0;
+  // Backend::verify() and Backend::confirm().
+  virtual void verify(Reply reply) { reply({.status = 404}); }
+  virtual void confirm(Reply reply) { reply({.status = 404}); }
   // An autopilotpb.Request. The default is etcd's answer to an unknown path.
   virtual void autopilot(const std::string& /*request*/, Reply reply) {
     reply({.status = 404, .body = "404 page not found\n"});

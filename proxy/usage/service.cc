@@ -8,6 +8,7 @@
 #include "etcd/access/credentials.h"
 #include "etcd/usage/forwarded.h"
 #include "etcd/usage/report.h"
+#include "proto/autopilot_service.pb.h"
 
 namespace gatehouse::usage {
 namespace {
@@ -33,7 +34,9 @@ class ForwardedCall : public rpc::ServerHandler {
 
   void on_message(std::string_view message) final {
     Status status = rpc::parse_message(message, request_);
-    if (status.ok()) status = normalize(request_);
+    if constexpr (requires { normalize(request_); }) {
+      if (status.ok()) status = normalize(request_);
+    }
     if (!status.ok()) call_.finish(status);
   }
   void on_cancel(const Status&) final { onward_.reset(); }
@@ -124,6 +127,19 @@ class ProxyDiskUsage final : public ForwardedCall<gatehousepb::DiskUsageRequest>
   }
 };
 
+class ProxyAutopilot final : public ForwardedCall<gatehousepb::AutopilotRequest> {
+ public:
+  using ForwardedCall::ForwardedCall;
+
+  void on_half_close() override {
+    forward(call_.method().path(), request_.SerializeAsString(),
+            [this](const rpc::CallResult& result, std::string_view bytes) {
+              gatehousepb::AutopilotStatus response;
+              if (read_response(result, bytes, response)) respond(response);
+            });
+  }
+};
+
 }  // namespace
 
 Recorder::Options recorder_options(RouteUsage& shared, AuditLog* audit, std::string route) {
@@ -144,6 +160,11 @@ void add_proxy_service(rpc::Server& server, upstream::Upstream& members, const R
   server.add({kService, "DiskUsage"}, [parts](rpc::ServerCall& call) {
     return std::make_unique<ProxyDiskUsage>(call, parts);
   });
+  for (const char* name : {"Status", "Pause", "Resume"}) {
+    server.add({"gatehousepb.Autopilot", name}, [parts](rpc::ServerCall& call) {
+      return std::make_unique<ProxyAutopilot>(call, parts);
+    });
+  }
 }
 
 }  // namespace gatehouse::usage

@@ -1,6 +1,6 @@
-// A proxy's side of proto/usage.proto. It forwards both methods, so that a member decides whether
-// the caller is root, and adds its own traffic to Top. With a namespace, nothing outside it is
-// shown.
+// A proxy's side of proto/usage.proto and proto/autopilot_service.proto. It forwards all methods,
+// so that a member decides whether the caller is root, and adds its own traffic to Top. With a
+// namespace, nothing outside it is shown.
 #pragma once
 
 #include <string>

@@ -67,7 +67,7 @@ class Rejoin(AutopilotCase):
         members = self.cluster()
         victim, *others = members.all
         before = [self.await_member(member) for member in members.all]
-        corrupt(victim)
+        corrupt(victim, checksums=False)
         victim.argv.append("--corrupt-check-time=1s")
         victim.start()
         members.make_leader(victim)

@@ -38,9 +38,31 @@ class Space(AutopilotCase):
         self.ctl(member, "compact", call(member, "/v3/kv/range", {"key": b64("canary")})["header"]["revision"])
         wait_for(lambda: put(member, "key") is None, "a write")
 
+    def test_a_full_minority_goes_on_standby_and_returns(self):
+        members = self.prepare(*support.SHORT_LOG)
+        other, small = members[0], members[2]
+        self.mount(small, small.data_dir, 400)
+        former = self.await_member(self.start(members)[2])
+        filler = small.data_dir / ".filler"
+        for leader in (other, small):
+            members.make_leader(leader)
+            with filler.open("wb") as file:
+                os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(small.data_dir).free - 100 * MIB)
+            wait_for(lambda: self.metric(small, "gatehouse_autopilot_standby") == 1, "standby")
+            committed = members.status(small)["raftIndex"]
+            for i in range(250):
+                self.assertIsNone(put(other, f"key/{i}"))
+            self.assertEqual(members.status(small)["raftIndex"], committed)
+            self.assertIn("standby", put(small, "refused"))
+            self.assertIn("standby", call(small, "/v3/kv/range", {"key": b64("canary")})["message"])
+            self.assertEqual(support.cluster.http_get(small.health_port, "/readyz")[0], 503)
+            filler.unlink()
+            self.assertEqual(self.await_member(small), former)
+            members.assert_same()
+
     def test_a_full_filesystem_serves_reads_and_deletes(self):
-        members = self.prepare()
-        small = members[2]
+        members = self.prepare(count=2)
+        small = members[1]
         self.mount(small, small.data_dir, 400)
         self.start(members)
         ballast = small.data_dir / "member/.ballast"

@@ -34,12 +34,19 @@ def wipe(member):
     shutil.rmtree(member.data_dir)
 
 
-def corrupt(member):
-    """Changes a value in the database without making the file invalid."""
+def without_checksums(database: bytes) -> bytes:
+    """As etcd leaves a file: both meta pages end after 80 bytes."""
+    page = int.from_bytes(database[24:28], "little")
+    return database[:80].ljust(page, b"\0") + database[page:page + 80].ljust(page, b"\0") + database[2 * page:]
+
+
+def corrupt(member, checksums=True):
+    """Changes a value in the database. Without checksums, only a comparison with other members can show it."""
     member.stop()
     file = member.data_dir / "member/snap/db"
     assert CANARY.encode() in file.read_bytes()
-    file.write_bytes(file.read_bytes().replace(CANARY.encode(), CANARY.upper().encode()))
+    changed = file.read_bytes().replace(CANARY.encode(), CANARY.upper().encode())
+    file.write_bytes(changed if checksums else without_checksums(changed))
 
 
 def await_log(member, text):

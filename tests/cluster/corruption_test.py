@@ -1,8 +1,12 @@
 #!/usr/bin/env python3
-"""A member whose database file was changed behind its back: it is found, and named."""
+"""A member whose database file has no checksums and was changed behind its back: it is found, and named."""
+
+import shutil
+
+from autopilot_support import await_log, call, without_checksums
 
 import support
-from support import Case, etcdctl, wait_for
+from support import Case, b64, etcdctl, wait_for
 
 GOOD = b"what was written and acknowledged"
 EVIL = b"what some other program has done!"
@@ -19,7 +23,7 @@ class Corruption(Case):
         file = follower.data_dir / "member/snap/db"
         content = file.read_bytes()
         self.assertIn(GOOD, content)
-        file.write_bytes(content.replace(GOOD, EVIL))
+        file.write_bytes(without_checksums(content.replace(GOOD, EVIL)))
         follower.argv += flags
         follower.spawn()
         return follower, identity
@@ -43,6 +47,62 @@ class Corruption(Case):
         members = self.members(3, "--corrupt-check-time=1s")
         follower, identity = self.corrupted(members)
         self.alarm_of(members, identity)
+
+    def test_a_skipped_write_is_found_and_the_alarm_ends_with_its_cause(self):
+        members = self.members(3)
+        leader = members.leader()
+        follower, identity = self.corrupted(members)
+        delete = {"compare": [{"key": b64("k"), "target": "VALUE", "value": b64(GOOD.decode())}],
+                  "success": [{"request_delete_range": {"key": b64("k")}}]}
+        self.assertTrue(call(leader, "/v3/kv/txn", delete).get("succeeded"))
+        wait_for(follower.healthy, "the follower to be healthy")
+        leader.stop()
+        leader.argv.append("--corrupt-check-time=300ms")
+        leader.start()
+        members.make_leader(leader)
+        self.alarm_of(members, identity)
+        self.assertIn("but is behind the leader", leader.log())
+        follower.kill()
+        wait_for(lambda: etcdctl(leader, "member", "remove", identity)[0] == 0, "the removal")
+        wait_for(lambda: etcdctl(leader, "put", "k", "v")[0] == 0, "the alarm to be cleared")
+
+    def test_a_slow_compaction_of_deleted_keys_is_no_mismatch(self):
+        members = support.Members(self, [support.MEMBER_BINARY()] * 3, ["--corrupt-check-time=100ms"], start=False)
+        members[0].argv += ["--compaction-batch-limit=1", "--compaction-sleep-interval=20ms"]
+        members.start()
+        leader = members.leader()
+        support.put_many(leader, 50)
+        revision = members.status(leader)["header"]["revision"]
+        self.ctl(leader, "del", "k", "--prefix")
+        self.ctl(leader, "put", "last", "v")
+        self.ctl(leader, "del", "last")
+        self.ctl(leader, "compact", revision + 2)
+        await_log(members[0], "finished scheduled compaction")
+        self.assertIn("finished peer corruption check", leader.log())
+        self.assertNotIn("hashes differ", leader.log())
+
+    def test_a_member_with_writes_that_the_majority_lost_keeps_them(self):
+        members = self.members(3)
+        intact, (copied, lagging) = members.leader(), members.followers()
+        lagging.stop()
+        copied.pause()
+        shutil.copytree(copied.data_dir, members.directory / "copy", ignore=shutil.ignore_patterns("*.tmp"))
+        copied.resume()
+        wait_for(lambda: etcdctl(intact, "put", "k", "acknowledged")[0] == 0, "a write")
+        copied.kill()
+        intact.stop()
+        shutil.rmtree(copied.data_dir)
+        (members.directory / "copy").rename(copied.data_dir)
+        for _ in range(3):  # beyond the terms that the lost writes can have
+            for member in (copied, lagging):
+                member.kill()
+            copied.spawn()
+            lagging.start()
+        intact.spawn()
+        await_log(intact, "the cluster has lost writes")
+        self.assertIn("the leader lacks", call(intact, "/v3/kv/range", {"key": b64("k")})["message"])
+        self.ctl(intact, "snapshot", "save", members.directory / "saved.db")
+        self.assertIn(b"acknowledged", (members.directory / "saved.db").read_bytes())
 
     def test_a_compaction_shows_it(self):
         members = self.members(3, "--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=1s")

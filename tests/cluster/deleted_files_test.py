@@ -33,6 +33,14 @@ class DeletedFiles(Case):
         self.assertIn(REASON, self.ctl(member, "--user=root:pw", "endpoint", "status"))
         self.assert_saves(member, "--user=root:pw")
 
+    def test_one_deleted_log_segment_is_noticed(self):
+        member = self.members(1)[0]
+        self.ctl(member, "put", "k", "the only copy")
+        max((member.data_dir / "member/wal").glob("*.wal")).unlink()
+        wait_for(lambda: REASON in member.log(), "the member to notice", 15)
+        self.refused(member, REASON, "put", "k", "lost")
+        self.assert_saves(member)
+
     def test_members_keep_running_if_all_have_lost_their_files(self):
         members = self.members(3)
         self.ctl(members[0], "put", "k", "the only copy")

@@ -120,7 +120,10 @@ class Impaired:
             named = self.client(bad).put(key, "intact-value").member_id
         bad.stop()
         database = bad.data_dir / "member/snap/db"
-        database.write_bytes(database.read_bytes().replace(b"intact-value", b"broken-value"))
+        changed = bytearray(database.read_bytes().replace(b"intact-value", b"broken-value"))
+        page = int.from_bytes(changed[24:28], "little")
+        changed[80:page] = changed[page + 80:2 * page] = bytes(page - 80)  # no checksums, as etcd leaves a file
+        database.write_bytes(changed)
         bad.start()
         proxy = self.fed_by(bad)
         client = self.client(proxy)

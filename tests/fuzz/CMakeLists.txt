@@ -1,4 +1,5 @@
 add_subdirectory(access)
+add_subdirectory(autopilot)
 add_subdirectory(backend)
 add_subdirectory(backup)
 add_subdirectory(canonical)

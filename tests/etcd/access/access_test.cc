@@ -59,7 +59,7 @@ TEST(RpcRoutesDeathTest, HandlersAndRowsMustMatch) {
     server.add({std::string(service), std::string(name)}, [](rpc::ServerCall&) { return nullptr; });
   };
   for (const Rpc& row : all_rpcs()) add(row.service(), row.name());
-  EXPECT_DEATH(check_rpc_routes(server), "Usage/Top");
+  EXPECT_DEATH(check_rpc_routes(server), "Autopilot/Status");
   for (const Rpc& row : extension_rpcs()) add(row.service(), row.name());
   add("grpc.health.v1.Health", "Check");
   check_rpc_routes(server);

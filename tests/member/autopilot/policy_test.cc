@@ -22,6 +22,7 @@ class PolicyTest : public testing::Test {
     added.hash = StoreHash{7, 0, 1};
     autopilotpb::MemberReport& out = added.report.emplace();
     out.set_working(true);
+    out.mutable_control();
     out.set_applied_index(100);
     out.set_quota_bytes(1000 * kMiB);
     out.set_free_bytes(10'000 * kMiB);
@@ -47,6 +48,16 @@ class PolicyTest : public testing::Test {
     added.set_usable_bytes(2000 * kMiB);
     return added;
   }
+  void count_replacement(uint64_t id) {
+    state_.control = with_replacement(state_.control, id, "m" + std::to_string(id), 0);
+    for (MemberState& each : state_.members) {
+      if (each.report) *each.report->mutable_control() = state_.control;
+    }
+  }
+  void fill(size_t number, uint64_t free_mib = 100) {
+    m(number).report->set_disk_low(true);
+    m(number).report->set_free_bytes(free_mib * kMiB);
+  }
   // "remove m3"
   std::string next() const {
     const Action action = decide(state_);
@@ -69,7 +80,65 @@ TEST_F(PolicyTest, RemovesOnlyAtTheRequestOfTheProcessAtTheMembersUrl) {
   candidate("m1", 3);
   EXPECT_EQ(next(), "none");
   candidate("m3", 3);
+  EXPECT_EQ(next(), "count-replacement m3");
+  count_replacement(3);
   EXPECT_EQ(next(), "remove m3");
+  m(2).report->mutable_control()->Clear();
+  EXPECT_TRUE(advises("cannot be recorded"));
+  state_.candidates.back().set_usable_bytes(0);
+  EXPECT_TRUE(advises("no room"));
+}
+
+TEST_F(PolicyTest, TheLimitStopsOnlyReplacementsAndAPauseStopsEverything) {
+  count_replacement(1);
+  count_replacement(2);
+  stop(3);
+  candidate("m3", 3);
+  EXPECT_EQ(next(), "stop-replacing m3");
+  state_.control.set_limit_reached(true);
+  EXPECT_TRUE(advises("too many replacements"));
+  state_.nospace = {1};
+  EXPECT_EQ(next(), "clear-nospace m1");
+  state_.control.set_paused(true);
+  EXPECT_TRUE(advises("paused"));
+}
+
+TEST_F(PolicyTest, OnlyAMajorityWithoutRoomRefusesWrites) {
+  state_.self = 3;
+  EXPECT_EQ(space_role(state_), SpaceRole::kNormal);
+  fill(3);
+  EXPECT_EQ(space_role(state_), SpaceRole::kStandby);
+  fill(2);
+  EXPECT_EQ(space_role(state_), SpaceRole::kRefuseWrites);
+  stop(2);
+  EXPECT_EQ(space_role(state_), SpaceRole::kRefuseWrites);
+  m(3).member.is_learner = true;
+  EXPECT_EQ(space_role(state_), SpaceRole::kStandby);
+}
+
+TEST_F(PolicyTest, StandbyEndsWhenCatchingUpFits) {
+  state_.self = 3;
+  m(3).report->set_standby(true);
+  m(3).report->set_applied_index(1);
+  m(3).report->set_free_bytes(300 * kMiB);
+  resize(1, 500, 500);
+  EXPECT_EQ(space_role(state_), SpaceRole::kStandby);
+  EXPECT_TRUE(advises("m3 is low on disk space and on standby"));
+  resize(1, 10, 10);
+  EXPECT_EQ(space_role(state_), SpaceRole::kNormal);
+  fill(3);
+  EXPECT_EQ(space_role(state_), SpaceRole::kStandby);
+  resize(3, 500, 500);
+  EXPECT_EQ(space_role(state_), SpaceRole::kNormal) << "the others have deleted its keys";
+}
+
+TEST_F(PolicyTest, AnAbsentMemberKeepsCorruptOnlyIfItMayBeTheCause) {
+  state_.hashed = true;
+  stop(3);
+  state_.corrupt = {2};
+  EXPECT_EQ(next(), "clear-corrupt m2");
+  state_.corrupt = {1, 2};
+  EXPECT_TRUE(advises("every member has been compared"));
 }
 
 TEST_F(PolicyTest, NeedsAHealthyMajority) {
@@ -118,7 +187,6 @@ TEST_F(PolicyTest, SkipsACandidateWithoutRoom) {
 TEST_F(PolicyTest, ACopyOfTheLeaderDoesNotOutvoteAnotherMember) {
   state_.corrupt = {2};
   state_.hashed = true;
-  m(3).report->set_unverified_copy(true);
   EXPECT_EQ(next(), "clear-corrupt m2");
   m(2).hash->hash = 2;
   EXPECT_TRUE(advises("either side may be corrupt"));
@@ -130,6 +198,11 @@ TEST_F(PolicyTest, TheHashVoteDecidesWhoIsCorrupt) {
   EXPECT_EQ(next(), "compare-hashes");
   state_.hashed = true;
   m(1).hash->hash = 2;
+  m(1).report->set_verified(true);
+  m(2).report->set_verified(true);
+  EXPECT_TRUE(advises("nobody is replaced"));
+  m(1).report->set_verified(false);
+  count_replacement(1);
   EXPECT_EQ(next(), "replace m1");
   make_etcd(1);
   EXPECT_TRUE(advises("member remove"));
@@ -183,7 +256,10 @@ TEST_F(PolicyTest, ResolvesNoSpaceWithinTheRetention) {
   EXPECT_EQ(next(), "defragment m2");
   resize(2, 800, 800);
   m(3).report->set_disk_low(true);
-  EXPECT_TRUE(advises("m3 is low on disk"));
+  EXPECT_EQ(next(), "clear-nospace m1");
+  m(2).report->set_disk_low(true);
+  EXPECT_TRUE(advises("m2 is low on disk"));
+  m(2).report->set_disk_low(false);
   m(3).report->set_disk_low(false);
   EXPECT_EQ(next(), "clear-nospace m1");
   make_etcd(1);

@@ -37,13 +37,23 @@ std::vector<uint64_t> members(const std::vector<Mismatch>& mismatches) {
 
 TEST(CompareStates, OnlyWhatIsComparedAlikeCanDiffer) {
   const auto differ = [](const std::vector<PeerHash>& peers) {
-    return members(compare_states(hash(7, 3), 5, 3, peers));
+    return members(compare_states({hash(7, 3)}, 5, 3, peers));
   };
   EXPECT_THAT(differ({peer(2, hash(7, 3)), peer(3, hash(7, 3))}), IsEmpty());
   EXPECT_THAT(differ({peer(2, hash(8, 3)), peer(3, hash(7, 3))}), ElementsAre(2));
   EXPECT_THAT(differ({peer(2, hash(8, 2)), silent(3)}), IsEmpty()) << "it is compacted otherwise";
   EXPECT_THAT(differ({peer(2, hash(7, 3), 6)}), ElementsAre(2)) << "nobody is ahead of the leader";
   EXPECT_THAT(differ({peer(2, hash(7, 4))}), ElementsAre(2)) << "nor with compactions";
+}
+
+TEST(CompareStates, AMemberThatHasAppliedAsMuchMustNotBeBehind) {
+  for (PeerHash behind :
+       {PeerHash{2, etcd::errors::kFutureRevision.status(), {}}, peer(2, hash(8, 2))}) {
+    behind.applied = 39;
+    EXPECT_THAT(compare_states({hash(7, 3), 40}, 5, 3, {behind}), IsEmpty());
+    behind.applied = 40;
+    EXPECT_THAT(members(compare_states({hash(7, 3), 40}, 5, 3, {behind})), ElementsAre(2));
+  }
 }
 
 TEST(CompareCompactions, MostAreRight) {
@@ -92,6 +102,13 @@ class CorruptionCheckTest : public ::testing::Test,
     peers_asked_.push_back(revision);
     peers_done_ = std::move(done);
   }
+  bool hash_is_stable(int64_t) override { return true; }
+  uint64_t commit_index() override { return 40; }
+  void verify(const std::set<uint64_t>& peers, std::function<void(const Status&)> then) override {
+    verified_ = peers;
+    then(own_damage_);
+  }
+  void on_agreement(const std::set<uint64_t>&) override {}
   bool is_leader() override { return leader_; }
   void raise_corrupt(uint64_t member) override { raised_.push_back(member); }
   void run(env::Executor&, std::function<void()> work, std::function<void()> then) override {
@@ -119,6 +136,8 @@ class CorruptionCheckTest : public ::testing::Test,
   std::function<void()> then_;
   PeerHashes::Done peers_done_;
   bool leader_ = true;
+  std::set<uint64_t> verified_;
+  Status own_damage_;
   std::vector<uint64_t> raised_;
   std::unique_ptr<CorruptionCheck> check_;
 };
@@ -149,7 +168,8 @@ TEST_F(CorruptionCheckTest, AtStartTheStateIsReadTwiceAtOneRevision) {
 }
 
 TEST_F(CorruptionCheckTest, ALeaderChecksEveryIntervalAndOneAtATime) {
-  answers_ = {hash(7), hash(7), hash(7), hash(7), hash(7), hash(8)};
+  answers_ = {hash(7), hash(7), hash(7), hash(7), hash(7),
+              hash(7), hash(7), hash(8), hash(7), hash(8)};
   leader_ = false;
   start();
   executor_.advance(1000);
@@ -166,11 +186,32 @@ TEST_F(CorruptionCheckTest, ALeaderChecksEveryIntervalAndOneAtATime) {
   executor_.advance(1000);
   hashed();
   answered({peer(2, hash(7)), peer(3, hash(6))});
+  EXPECT_THAT(raised_, IsEmpty());
+  hashed();
+  answered({peer(2, hash(7)), peer(3, hash(6))});
   EXPECT_THAT(raised_, ElementsAre(3));
   executor_.advance(1000);
   hashed();
+  hashed();
   EXPECT_THAT(raised_, ElementsAre(3, kSelf)) << "its own state reads in two ways";
-  EXPECT_EQ(peers_asked_.size(), 2U);
+  EXPECT_EQ(peers_asked_.size(), 3U);
+}
+
+TEST_F(CorruptionCheckTest, AMemberThatFindsItsOwnDamageCausesNoAlarm) {
+  answers_.assign(6, hash(7));
+  start();
+  executor_.advance(1000);
+  hashed();
+  answered({peer(2, hash(7)), peer(3, hash(6))});
+  EXPECT_THAT(verified_, ElementsAre(3));
+  hashed();
+  answered({peer(2, hash(7)), silent(3)});
+  own_damage_ = Status(StatusCode::kDataLoss, "damaged");
+  executor_.advance(1000);
+  hashed();
+  answered({peer(2, hash(6)), peer(3, hash(6))});
+  EXPECT_FALSE(then_);
+  EXPECT_THAT(raised_, IsEmpty());
 }
 
 TEST_F(CorruptionCheckTest, TheNewestCompactionThatAllHaveCounts) {
@@ -187,9 +228,11 @@ TEST_F(CorruptionCheckTest, TheNewestCompactionThatAllHaveCounts) {
   executor_.advance(1000);
   EXPECT_THAT(peers_asked_, ElementsAre(30, 20, 30));
   answered({peer(2, hash(9, 20)), peer(3, hash(6, 20))});
+  EXPECT_THAT(verified_, ElementsAre(2, 3));
+  answered({peer(2, hash(9, 20)), peer(3, hash(6, 20))});
   EXPECT_THAT(raised_, ElementsAre(3));
   executor_.advance(1000);
-  EXPECT_EQ(peers_asked_.size(), 3U) << "all are known";
+  EXPECT_EQ(peers_asked_.size(), 4U) << "all are known";
 }
 
 TEST_F(CorruptionCheckTest, MayEndWhileOneIsUnderWay) {

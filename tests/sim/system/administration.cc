@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "proto/autopilot_service.pb.h"
 #include "proto/rpc.pb.h"
 #include "tests/sim/system/deployment.h"
 
@@ -153,6 +154,11 @@ void Deployment::reclaim_space(const std::string& prefix) {
     administer<etcdserverpb::DefragmentResponse>("/etcdserverpb.Maintenance/Defragment",
                                                  etcdserverpb::DefragmentRequest(), {}, &member);
   }
+}
+
+void Deployment::command_autopilot(const std::string& method) {
+  administer<gatehousepb::AutopilotStatus>("/gatehousepb.Autopilot/" + method,
+                                           gatehousepb::AutopilotRequest());
 }
 
 void Deployment::disarm_alarms() {

@@ -92,6 +92,13 @@ class Deployment {
   // Deletes the prefix, compacts, and defragments every member.
   void reclaim_space(const std::string& prefix);
   void disarm_alarms();
+  // "Pause" or "Resume".
+  void command_autopilot(const std::string& method);
+  // From now on CORRUPT is no failure. `diverged`: a member has wrong data with valid checksums.
+  void expect_corrupt(bool diverged) {
+    ever_damaged_ = true;
+    damaged_ = diverged;
+  }
   // Writes that bypass the proxies.
   void write_directly(uint64_t count);
 

@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "member/autopilot/disk_guard.h"
 #include "tests/sim/system/backup_checks.h"
 
 namespace gatehouse::system_sim {
@@ -67,13 +66,6 @@ void directory_corrected_in_turn(Deployment& deployment) {
   forbid(deployment, "the real data was set aside", [&] { return has_set_data_aside(member); });
 }
 
-void full_follower(Deployment& deployment) {
-  MemberHost& member = follower(deployment.world());
-  member.set_capacity(autopilot::DiskSpace{MemberHost::kDiskBytes}.reserve_bytes());
-  deployment.wait(20'000);
-  member.set_capacity(MemberHost::kDiskBytes);
-}
-
 void late_volume_with_autopilot(Deployment& deployment) {
   MemberHost& member = follower(deployment.world());
   const MemberHost& witness = follower(deployment.world(), 1);
@@ -85,20 +77,6 @@ void late_volume_with_autopilot(Deployment& deployment) {
   member.replace_disk(std::move(volume));
   deployment.repair();
   deployment.await_recovery();
-}
-
-void wrong_directory_rolled_out(Deployment& deployment) {
-  World& world = deployment.world();
-  world.promised_from_ms = kNever;
-  for (MemberHost& member : world.members) {
-    detach_volume(deployment, member);
-    deployment.start(member);
-    const auto votes = [&] {
-      return member.running() && member.ready() && member.members()->learners() == 0;
-    };
-    if (!deployment.wait_until(30'000, votes)) return;
-  }
-  world.kernel.fail_safety("every member was replaced");
 }
 
 // Whether every snapshot that is in the bucket now is still there when the function is called.
@@ -170,9 +148,7 @@ constexpr Deployment::Options kLongRetention{.backup = true, .backup_retention_s
 constexpr KnownFault kKnownFaults[] = {
     {"reused address", "was recruited", reused_address, kAutopilot},
     {"directory corrected in turn", "was set aside", directory_corrected_in_turn, kAutopilot},
-    {"full follower", "no write succeeded", full_follower, kAutopilot},
     {"late volume with autopilot", "it was removed", late_volume_with_autopilot, kAutopilot},
-    {"wrong directory rolled out", "every member", wrong_directory_rolled_out, kAutopilot},
     {"copied backup flag", "another cluster pruned", copied_backup_flag, kLongRetention},
     {"all volumes lost", "lost data was deleted", all_volumes_lost, {.backup = true}},
     {"stalled upload", "caused NOSPACE", stalled_upload, {.quota = true, .backup = true}},

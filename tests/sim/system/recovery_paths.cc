@@ -26,6 +26,8 @@ constexpr std::string_view kPaths[] = {
     "autopilot moved the former data aside",
     "autopilot is joining the cluster",
     "autopilot cannot act",
+    "autopilot put this member on standby",
+    "hashes differ; verifying checksums",
     "avoiding an impaired member",
     "calls and streams leave a member",
     "a mirror was read from disk",

@@ -140,10 +140,9 @@ void Repairs::low_disk() {
     deployment_.wait(100);
   }
   member.set_capacity(autopilot::DiskSpace{MemberHost::kDiskBytes}.reserve_bytes());
-  deployment_.require("NOSPACE", [&] { return member.has_alarm(); });
   deployment_.require("a defragmentation", [&] { return database.size_bytes() < kUnusedBytes; });
-  if (deployment_.wait_until(2000, [&] { return !member.has_alarm(); })) {
-    kernel_.fail_safety("NOSPACE was cleared while a disk was low");
+  if (deployment_.wait_until(2000, [&] { return member.has_alarm(); })) {
+    kernel_.fail_safety("one low disk raised NOSPACE");
   }
   member.set_capacity(MemberHost::kDiskBytes);
 }
@@ -189,6 +188,7 @@ void Repairs::await_repair() {
       kernel_.fail_safety("the former data of " + member.name() + " is gone");
     }
   }
+  deployment_.command_autopilot("Resume");  // the next incident has its own count of replacements
 }
 
 }  // namespace gatehouse::system_sim

@@ -24,6 +24,15 @@ class Repairs {
   void low_disk();
   void removal();
 
+  // Where the autopilot must hold back (restraint.cc).
+  void full_minority();
+  void full_majority();
+  void wrong_directory_rolled_out();
+  void paused();
+  void diverged_member();
+  void groundless_alarm();
+  void older_copy_votes();
+
   // Ends all faults. Requires a full set of voters without alarms, in which exactly the members
   // that lost data have new IDs.
   void await_repair();
@@ -36,6 +45,9 @@ class Repairs {
   };
 
   void destroy_data(MemberHost& member);
+  MemberHost& next_to(const MemberHost& member);
+  void restart_all();
+  void forbid(const std::string& what, const std::function<bool()>& condition);
 
   Deployment& deployment_;
   World& world_;

@@ -1,0 +1,75 @@
+#!/usr/bin/env python3
+"""gatehousectl autopilot, and the limit on replacements."""
+
+import json
+import pathlib
+import subprocess
+from typing import Any
+
+from autopilot_support import AutopilotCase, await_log, put, wipe
+
+import support
+from support import wait_for
+
+
+def autopilot(member: Any, *words: str) -> subprocess.CompletedProcess[str]:
+    tool = pathlib.Path(support.MEMBER_BINARY()).with_name("gatehousectl")
+    return subprocess.run([tool, f"--endpoints={member.endpoint}", "autopilot", *words], capture_output=True, text=True,
+                          check=False, timeout=30)
+
+
+class Control(AutopilotCase):
+    def command(self, member: Any, word: str) -> dict[str, Any]:
+        return json.loads(wait_for(lambda: autopilot(member, word, "-w", "json").stdout, f"autopilot {word}"))
+
+    def crash_all(self, members: support.Members, wiped: Any) -> None:
+        for member in members.all:
+            member.kill()
+        wipe(wiped)
+        for member in members.all:
+            member.spawn()
+
+    def test_a_pause_survives_a_crash_of_all_members(self) -> None:
+        members = self.cluster()
+        victim, _, absent = members.all
+        former = self.await_member(victim)
+        absent.stop()
+        self.assertTrue(self.command(victim, "pause")["paused"])
+        self.crash_all(members, wiped=victim)
+        await_log(absent, "the autopilot is paused, and a repair is due")
+        self.assertIn("Autopilot: paused\n", autopilot(absent, "status").stdout)
+        self.assertEqual(self.metric(absent, "gatehouse_autopilot_paused"), 1)
+        self.assertEqual(self.listed(absent)[victim.name]["ID"], former)
+        self.assertFalse(self.command(absent, "resume")["paused"])
+        self.await_member(victim, former)
+
+    def test_a_wrong_directory_does_not_replace_every_member(self) -> None:
+        members = self.cluster()
+        first, second, last = members.all
+        for member in (first, second):
+            former = self.await_member(member)
+            wipe(member)
+            member.spawn()
+            self.await_member(member, former)
+            self.assertIsNone(put(member, "makes the promotion durable"))
+        former = self.await_member(last)
+        self.crash_all(members, wiped=last)  # only members that were replaced remember
+        await_log(first, "too many replacements")
+        wait_for(lambda: self.metric(first, "gatehouse_autopilot_replacements_stopped") == 1, "the alert")
+        self.assertEqual([each["member"] for each in self.command(first, "status")["replacements"]], [second.name, first.name])
+        self.assertEqual(self.listed(first)[last.name]["ID"], former)
+        self.assertIsNone(put(first, "meanwhile"))
+        self.command(second, "resume")
+        self.await_member(last, former)
+
+    def test_a_pause_that_a_majority_cannot_store_fails(self) -> None:
+        members = self.cluster()
+        for member in members.all[1:]:
+            (member.data_dir / "member/.autopilot.tmp").mkdir()
+        failed = autopilot(members[0], "pause", "--command-timeout=20s")
+        self.assertEqual(failed.returncode, 1)
+        self.assertIn("has not stored the change", failed.stderr)
+
+
+if __name__ == "__main__":
+    support.main()
