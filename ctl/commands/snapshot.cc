@@ -1,11 +1,15 @@
 #include <fcntl.h>
+#include <poll.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
 
+#include "common/base/ascii.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/progress.h"
 #include "ctl/client/methods.h"
@@ -24,20 +28,54 @@ std::string error_text() {
   return text;
 }
 
-// A file that is whole and durable under its name, or not there: written as <name>.part.
-class PartFile {
+// The descriptor that a path such as /dev/stdout or /dev/fd/3 stands for.
+std::optional<int> descriptor_named_by(std::filesystem::path path) {
+  constexpr int kMaxLinks = 40;
+  std::error_code error;
+  for (int links = 0; links < kMaxLinks && !error; ++links) {
+    const std::filesystem::path directory = path.parent_path();
+    if (directory == "/proc/self/fd" ||
+        std::filesystem::equivalent(directory, "/proc/self/fd", error)) {
+      return ascii::parse_integer<int>(path.filename().string());
+    }
+    path = directory / std::filesystem::read_symlink(path, error);
+  }
+  return std::nullopt;
+}
+
+// A regular file is written as <name>.part and renamed when it is complete and durable. A pipe, a
+// device or an inherited descriptor is written directly.
+class SnapshotOutput {
  public:
-  explicit PartFile(std::string name) : name_(std::move(name)), part_(name_ + ".part") {}
-  ~PartFile() {
+  explicit SnapshotOutput(std::string name) : name_(std::move(name)), part_(name_) {}
+  ~SnapshotOutput() {
     if (fd_ < 0) return;
     close(fd_);
-    unlink(part_.c_str());
+    if (!direct()) unlink(part_.c_str());
   }
-  PartFile(const PartFile&) = delete;
-  PartFile& operator=(const PartFile&) = delete;
+  SnapshotOutput(const SnapshotOutput&) = delete;
+  SnapshotOutput& operator=(const SnapshotOutput&) = delete;
+
+  bool direct() const { return part_ == name_; }
 
   Exit open() {
-    fd_ = ::open(part_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    struct stat found {};
+    if (const std::optional<int> descriptor = descriptor_named_by(name_)) {
+      // This process's own descriptors have FD_CLOEXEC.
+      if (fcntl(*descriptor, F_GETFD) != 0) return interrupted(name_ + " is not open");
+      fd_ = fcntl(*descriptor, F_DUPFD_CLOEXEC, 0);
+    } else if (stat(name_.c_str(), &found) != 0 || S_ISREG(found.st_mode) ||
+               S_ISDIR(found.st_mode)) {
+      part_ += ".part";
+      fd_ = ::open(part_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    } else if (S_ISFIFO(found.st_mode) || S_ISCHR(found.st_mode)) {
+      const Waiting waiting("waiting for a reader of " + name_);
+      fd_ = ::open(name_.c_str(), O_WRONLY | O_NOCTTY | O_CLOEXEC);
+    } else {
+      return interrupted(name_ + " is a block device or a socket; name a file or a pipe");
+    }
+    if (fd_ >= 0 && isatty(fd_) != 0)
+      return interrupted(name_ + " is a terminal; redirect it to a file or a pipe");
     if (fd_ >= 0) return {};
     return interrupted("could not open " + part_ + " (open " + part_ + ": " + error_text() + ")");
   }
@@ -45,22 +83,28 @@ class PartFile {
     while (!bytes.empty()) {
       const ssize_t written = ::write(fd_, bytes.data(), bytes.size());
       if (written < 0 && errno == EINTR) continue;
+      if (written < 0 && errno == EAGAIN) {
+        pollfd writable{fd_, POLLOUT, 0};
+        poll(&writable, 1, -1);
+        continue;
+      }
       if (written < 0) return interrupted("write " + part_ + ": " + error_text());
       bytes.remove_prefix(static_cast<size_t>(written));
     }
     return {};
   }
   Exit finish() {
-    if (fsync(fd_) != 0) return interrupted("fsync " + part_ + ": " + error_text());
+    if (fsync(fd_) != 0 && !(direct() && errno == EINVAL))
+      return interrupted("fsync " + part_ + ": " + error_text());
     close(fd_);
     fd_ = -1;
-    if (rename(part_.c_str(), name_.c_str()) == 0) return {};
+    if (direct() || rename(part_.c_str(), name_.c_str()) == 0) return {};
     return interrupted("could not rename " + part_ + " to " + name_ + " (" + error_text() + ")");
   }
 
  private:
   const std::string name_;
-  const std::string part_;
+  std::string part_;  // the path that is written
   int fd_ = -1;
 };
 
@@ -76,7 +120,7 @@ Exit run_snapshot_save(Invocation& in) {
     return interrupted("snapshot must be requested to one selected node, not multiple [" + list +
                        "]");
   }
-  PartFile file(in.words[0]);
+  SnapshotOutput file(in.words[0]);
   CTL_RETURN_IF_FAILED(file.open());
   const Wait wait = in.flags.given("command-timeout") ? Wait::kCommandTimeout : Wait::kForever;
   const auto stream = in.client().open(rpc::kSnapshot, false, wait);
@@ -100,8 +144,13 @@ Exit run_snapshot_save(Invocation& in) {
     return interrupted("sha256 checksum not found [bytes: " + std::to_string(bytes) + "]");
   }
   CTL_RETURN_IF_FAILED(file.finish());
-  in.out.line("Snapshot saved at " + in.words[0]);
-  if (!version.empty()) in.out.line("Server version " + version);
+  std::string report = "Snapshot saved at " + in.words[0] + "\n";
+  if (!version.empty()) report += "Server version " + version + "\n";
+  if (file.direct()) {
+    std::fputs(report.c_str(), stderr);
+  } else {
+    in.out.write(report);
+  }
   return {};
 }
 

@@ -9,6 +9,7 @@
 #include "ctl/commands/families.h"
 #include "ctl/offline/data_directory.h"
 #include "ctl/offline/database_file.h"
+#include "ctl/offline/packed_snapshot.h"
 #include "member/backend/read_file.h"
 #include "member/schema/meta.h"
 #include "member/snap/snap.h"
@@ -187,8 +188,12 @@ Exit run_check_snapshot(Invocation& in) {
   const auto lock = files.open(in.words[0], env::OpenMode::kRead);
   CTL_RETURN_IF_ERROR(lock.status());
   CTL_RETURN_IF_ERROR(wait_for_lock(**lock, in.flags.duration("timeout")));
+  UnpackedSnapshot unpacked;
+  CTL_RETURN_IF_ERROR(unpacked.open(**lock));
   const Waiting waiting("reading " + in.words[0]);
-  return emit_findings(in.out, inspect_backup(files, in.words[0]));
+  std::vector<Finding> findings = inspect_backup(files, unpacked.path());
+  for (Finding& finding : findings) finding.text = unpacked.with_original_path(finding.text);
+  return emit_findings(in.out, findings);
 }
 
 }  // namespace gatehouse::ctl

@@ -6,6 +6,7 @@
 
 #include "common/codec/sha256.h"
 #include "ctl/cli/progress.h"
+#include "ctl/offline/packed_snapshot.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -71,16 +72,37 @@ Status read_saved(const SavedFile& saved, bool check, const std::string& title, 
                 "expected sha256 " + byte_list(wanted) + ", got " + byte_list(got));
 }
 
+Status missing_snapshot_hash() {
+  return {StatusCode::kFailedPrecondition, "snapshot missing hash but --skip-hash-check=false"};
+}
+
+// The hash is checked and removed afterwards, because only the size shows whether there is one.
+Status decompress_database(env::FileSystem& files, const env::File& from, const std::string& to,
+                           bool check_hash) {
+  const auto copy = files.open(to, env::OpenMode::kCreateExclusive);
+  GATEHOUSE_RETURN_IF_ERROR(copy.status());
+  GATEHOUSE_RETURN_IF_ERROR(decompress_snapshot(from, **copy));
+  const Result<SavedFile> saved = open_saved(files, to);
+  GATEHOUSE_RETURN_IF_ERROR(saved.status());
+  if (check_hash) {
+    if (!saved->hashed) return missing_snapshot_hash();
+    GATEHOUSE_RETURN_IF_ERROR(read_saved(*saved, true, "checking the hash",
+                                         [](uint64_t, std::string_view) { return Status(); }));
+  }
+  GATEHOUSE_RETURN_IF_ERROR((*copy)->truncate(saved->bytes));
+  return (*copy)->sync_data();
+}
+
 }  // namespace
 
 Status copy_database(env::FileSystem& files, const std::string& from, const std::string& to,
                      bool check_hash) {
   const Result<SavedFile> source = open_saved(files, from);
   GATEHOUSE_RETURN_IF_ERROR(source.status());
-  if (check_hash && !source->hashed) {
-    return Status(StatusCode::kFailedPrecondition,
-                  "snapshot missing hash but --skip-hash-check=false");
-  }
+  const Result<bool> compressed = is_compressed_snapshot(*source->file);
+  GATEHOUSE_RETURN_IF_ERROR(compressed.status());
+  if (*compressed) return decompress_database(files, *source->file, to, check_hash);
+  if (check_hash && !source->hashed) return missing_snapshot_hash();
   Result<std::unique_ptr<env::File>> copy = files.open(to, env::OpenMode::kCreateExclusive);
   GATEHOUSE_RETURN_IF_ERROR(copy.status());
   GATEHOUSE_RETURN_IF_ERROR(

@@ -10,7 +10,7 @@
 namespace gatehouse::ctl {
 
 // Copies the pages to a new file, durably. With `check_hash` the checksum must be there and right;
-// FailedPrecondition and DataLoss in etcdutl's words.
+// FailedPrecondition and DataLoss in etcdutl's words. `from` may be compressed.
 Status copy_database(env::FileSystem& files, const std::string& from, const std::string& to,
                      bool check_hash);
 

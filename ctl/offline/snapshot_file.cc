@@ -1,6 +1,7 @@
 #include <sys/stat.h>
 
 #include <chrono>
+#include <optional>
 
 #include "common/base/duration.h"
 #include "common/codec/crc32c.h"
@@ -10,6 +11,7 @@
 #include "ctl/cli/progress.h"
 #include "ctl/commands/families.h"
 #include "ctl/offline/database_file.h"
+#include "ctl/offline/packed_snapshot.h"
 #include "member/backend/read_file.h"
 #include "member/mvcc/file_rows.h"
 #include "member/schema/meta.h"
@@ -23,6 +25,7 @@ using backend::Bucket;
 struct QuietFile {
   std::unique_ptr<env::File> lock;
   backend::FileContents contents;
+  std::optional<Waiting> waiting;
 };
 
 Exit open_file(const Invocation& in, QuietFile& file) {
@@ -35,9 +38,12 @@ Exit open_file(const Invocation& in, QuietFile& file) {
   Result<std::unique_ptr<env::File>> opened = files.open(path, env::OpenMode::kRead);
   CTL_RETURN_IF_ERROR(opened.status());
   file.lock = std::move(*opened);
+  UnpackedSnapshot unpacked;
+  CTL_RETURN_IF_ERROR(unpacked.open(*file.lock));
+  file.waiting.emplace("reading " + path);
   CTL_RETURN_IF_ERROR(wait_for_lock(*file.lock, in.flags.duration("timeout")));
-  Result<backend::FileContents> read = backend::read_file(files, path);
-  CTL_RETURN_IF_ERROR(read.status());
+  Result<backend::FileContents> read = backend::read_file(files, unpacked.path());
+  if (!read.ok()) return {kExitError, unpacked.with_original_path(read.status().message())};
   file.contents = std::move(*read);
   return {};
 }
@@ -81,7 +87,6 @@ Exit run_snapshot_status(Invocation& in) {
   if (in.words.size() != 1) return bad_arguments("snapshot status requires exactly one argument");
   CTL_RETURN_IF_FAILED(in.prepare_output());
   QuietFile quiet;
-  const Waiting waiting("reading " + in.words[0]);
   CTL_RETURN_IF_FAILED(open_file(in, quiet));
   const backend::FileContents& file = quiet.contents;
   const Result<mvcc::RowSummary> rows = mvcc::summarize_rows(*file.reader);
@@ -113,7 +118,6 @@ Exit run_snapshot_status(Invocation& in) {
 Exit run_hashkv(Invocation& in) {
   CTL_RETURN_IF_FAILED(in.prepare_output());
   QuietFile quiet;
-  const Waiting waiting("reading " + in.words[0]);
   CTL_RETURN_IF_FAILED(open_file(in, quiet));
   const backend::FileContents& file = quiet.contents;
   const Result<mvcc::HashResult> result = mvcc::hash_rows(*file.reader, in.flags.integer("rev"));

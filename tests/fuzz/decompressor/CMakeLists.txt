@@ -1,0 +1,4 @@
+gatehouse_fuzz(fuzz_decompressor
+  SOURCES decompressor_fuzz.cc
+  DEPS common_decompressor
+  CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/corpus)
