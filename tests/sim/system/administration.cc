@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "member/membership/history_file.h"
 #include "proto/autopilot_service.pb.h"
 #include "proto/rpc.pb.h"
 #include "tests/sim/system/deployment.h"
@@ -51,6 +52,12 @@ void Deployment::restore(const std::string& backup, int64_t revision, bool new_t
   if (new_token) token_ += "+";
   for (MemberHost& member : world_.members) {
     member.replace_disk(restore_backup(backup, member.name(), initial_cluster_, token_));
+    if (kernel_.one_in(3)) continue;  // by etcdutl, which writes no record
+    membership::HistoryRecord record;
+    record.history = etcd::History().child(etcd::History::Origin::kRestored, revision);
+    record.start_index = world_.members.size();
+    const Status written = membership::HistoryFile(member.disk(), "/data/member").write(record);
+    CHECK(written.ok());
   }
   world_.ledger.restore(revision);
   world_.acknowledged = revision;

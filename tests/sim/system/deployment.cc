@@ -184,8 +184,25 @@ void Deployment::await_recovery() {
     return true;
   });
   if (!recovered) return kernel_.fail_progress(waiting_for + " did not recover");
+  check_history_ids();
   kernel_.note("recovered");
   world_.promised_from_ms = kernel_.now_ms();
+}
+
+void Deployment::check_history_ids() {
+  const auto knows = [](const MemberHost& each) {
+    return each.running() && each.history_id() != 0;
+  };
+  require("all members to know their history",
+          [&] { return std::ranges::all_of(world_.members, knows); });
+  if (kernel_.failure()) return;
+  for (const MemberHost& member : world_.members) {
+    history_ids_.emplace(world_.ledger.epoch(), member.history_id());
+    for (const auto& [epoch, id] : history_ids_) {
+      if ((epoch == world_.ledger.epoch()) == (id == member.history_id())) continue;
+      kernel_.fail_safety(member.name() + " has the wrong history ID");
+    }
+  }
 }
 
 void Deployment::compare_members() {
@@ -237,11 +254,12 @@ MemberHost& Deployment::victim() {
   return any_member();
 }
 
-void Deployment::start(MemberHost& member, bool join) {
+void Deployment::start(MemberHost& member, bool join, const Flags& extra) {
   if (member.alive() || kernel_.failure()) return;
   Flags flags = member_flags_;
   flags.insert(flags.begin(), "--initial-cluster-token=" + token_);
   if (join) flags.emplace_back("--initial-cluster-state=existing");
+  flags.insert(flags.end(), extra.begin(), extra.end());
   member.start(flags);
   require(member.name() + " to start",
           [&] { return member.running() || member.joining() || !member.alive(); });

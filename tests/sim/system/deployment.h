@@ -67,7 +67,7 @@ class Deployment {
   // Prefers the leader.
   MemberHost& victim();
   // Waits until the member serves, waits to join, or has exited.
-  void start(MemberHost& member, bool join = false);
+  void start(MemberHost& member, bool join = false, const Flags& extra = {});
   // They override earlier flags from each member's next start.
   void add_member_flags(const Flags& flags);
   void kill(MemberHost& member);
@@ -111,6 +111,7 @@ class Deployment {
   void add_proxy(HostId host, const Options& options);
   void add_watcher(Session& session, const std::string& prefix);
   void check_members();
+  void check_history_ids();
   // Calls random members, or `only`, until one succeeds or fails with `done_already`.
   template <typename Response, typename Request>
   void administer(std::string_view path, const Request& request, std::string_view done_already = {},
@@ -127,6 +128,7 @@ class Deployment {
   bool ever_damaged_ = false;
   bool damaged_ = false;  // since the backup was last checked
   uint64_t backup_trusted_from_ms_ = 0;
+  std::map<size_t, uint64_t> history_ids_;  // by epoch of the ledger
   const MemberHost* may_exit_ = nullptr;
   std::deque<Session> operator_sessions_;  // one for each member
   std::deque<Session> sessions_;

@@ -15,15 +15,6 @@ void forbid(Deployment& deployment, const std::string& what, const std::function
   if (deployment.wait_until(for_ms, condition)) deployment.world().kernel.fail_safety(what);
 }
 
-// The n-th member that does not lead.
-MemberHost& follower(World& world, size_t n = 0) {
-  return *std::ranges::find_if(world.members, [&n](const MemberHost& member) {
-    return !member.progress().is_leader && n-- == 0;
-  });
-}
-
-bool has_set_data_aside(MemberHost& member) { return *member.disk().exists("/data/set-aside-1"); }
-
 Disk detach_volume(Deployment& deployment, MemberHost& member) {
   deployment.kill(member);
   Disk volume = member.copy_disk();
@@ -44,39 +35,6 @@ std::vector<Disk> found_by_accident(Deployment& deployment) {
   deployment.repair();
   deployment.write_directly(revision + 50);
   return volumes;
-}
-
-void reused_address(Deployment& deployment) {
-  MemberHost& member = follower(deployment.world());
-  Disk volume = detach_volume(deployment, member);
-  member.start({"--autopilot", "--name=a", "--initial-cluster-token=other",
-                "--initial-cluster=a=" + url_of(member.host(), kPeerPort) +
-                    ",b=" + url_of(8, kPeerPort) + ",c=" + url_of(9, kPeerPort)});
-  forbid(deployment, "a member of another cluster was recruited", [&] { return member.running(); });
-  deployment.kill(member);
-  member.replace_disk(std::move(volume));
-}
-
-void directory_corrected_in_turn(Deployment& deployment) {
-  std::vector<Disk> volumes = found_by_accident(deployment);
-  MemberHost& member = follower(deployment.world());
-  deployment.kill(member);
-  member.replace_disk(std::move(volumes[member.host() - 1]));
-  deployment.start(member);
-  forbid(deployment, "the real data was set aside", [&] { return has_set_data_aside(member); });
-}
-
-void late_volume_with_autopilot(Deployment& deployment) {
-  MemberHost& member = follower(deployment.world());
-  const MemberHost& witness = follower(deployment.world(), 1);
-  const uint64_t id = member.id();
-  Disk volume = detach_volume(deployment, member);
-  deployment.start(member);
-  deployment.wait_until(15'000, [&] { return witness.members()->find(id) == nullptr; });
-  deployment.kill(member);
-  member.replace_disk(std::move(volume));
-  deployment.repair();
-  deployment.await_recovery();
 }
 
 // Whether every snapshot that is in the bucket now is still there when the function is called.
@@ -142,13 +100,9 @@ void clock_jump(Deployment& deployment) {
   deployment.wait(5000);
 }
 
-constexpr Deployment::Options kAutopilot{.autopilot = true};
 constexpr Deployment::Options kLongRetention{.backup = true, .backup_retention_s = 3600};
 
 constexpr KnownFault kKnownFaults[] = {
-    {"reused address", "was recruited", reused_address, kAutopilot},
-    {"directory corrected in turn", "was set aside", directory_corrected_in_turn, kAutopilot},
-    {"late volume with autopilot", "it was removed", late_volume_with_autopilot, kAutopilot},
     {"copied backup flag", "another cluster pruned", copied_backup_flag, kLongRetention},
     {"all volumes lost", "lost data was deleted", all_volumes_lost, {.backup = true}},
     {"stalled upload", "caused NOSPACE", stalled_upload, {.quota = true, .backup = true}},

@@ -190,6 +190,7 @@ std::shared_ptr<const membership::Members> MemberHost::members() const {
   return node().state().cluster->members();
 }
 std::vector<alarm::Alarm> MemberHost::alarms() const { return node().state().alarms.list(); }
+uint64_t MemberHost::history_id() const { return node().state().cluster->history().id; }
 bool MemberHost::ready() const { return running() && process_->ready_; }
 const replica::Progress& MemberHost::progress() const { return node().progress(); }
 const mvcc::Store& MemberHost::store() const { return *node().state().store; }

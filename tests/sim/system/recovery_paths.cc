@@ -28,6 +28,8 @@ constexpr std::string_view kPaths[] = {
     "autopilot cannot act",
     "autopilot put this member on standby",
     "hashes differ; verifying checksums",
+    "this member's data is from another history",
+    "a source of the mirror was replaced",
     "avoiding an impaired member",
     "calls and streams leave a member",
     "a mirror was read from disk",

@@ -9,6 +9,7 @@
 #include "tests/sim/system/deployment.h"
 #include "tests/sim/system/known_faults.h"
 #include "tests/sim/system/maintenance.h"
+#include "tests/sim/system/mistakes.h"
 #include "tests/sim/system/recovery_paths.h"
 #include "tests/sim/system/repairs.h"
 
@@ -93,7 +94,15 @@ class Incidents {
     const std::string backup = save_backup(source.backend());
     if (kernel_.one_in(4)) world_.proxies.front().change_service();
     pause(0, 3000);
+    restore_from(backup, revision);
+    if (!kernel_.one_in(6)) return;
+    kernel_.count("fault/same backup restored twice");
+    deployment_.repair();
+    deployment_.await_recovery();
+    if (!kernel_.failure()) restore_from(backup, revision);
+  }
 
+  void restore_from(const std::string& backup, int64_t revision) {
     world_.promised_from_ms = kNever;
     for (ProxyHost& proxy : world_.proxies) {
       if (kernel_.one_in(2)) take_away(proxy);
@@ -265,6 +274,7 @@ constexpr Incident kIncidents[] = {
     {"storm", &Incidents::storm},
     {"rolling restart", &Incidents::attended<rolling_restart>},
     {"late volume", &Incidents::attended<late_volume>},
+    {"directory corrected in turn", &Incidents::attended<directory_corrected_in_turn>},
     {"deleted directory", &Incidents::attended<deleted_directory>},
     {"exceeded quota", &Incidents::attended<exceeded_quota>, kMemberFaultBounds,
      &Deployment::Options::quota},
@@ -294,6 +304,10 @@ constexpr Incident kAutopilotIncidents[] = {
     {"autopilot: diverged member", &Incidents::unattended<&Repairs::diverged_member>,
      kMemberFaultBounds, &Deployment::Options::hash_checks},
     {"autopilot: removal", &Incidents::unattended<&Repairs::removal>},
+    {"autopilot: late volume", &Incidents::attended<late_volume_with_autopilot>},
+    {"autopilot: reused address", &Incidents::without_repair<&Incidents::attended<reused_address>>},
+    {"autopilot: directory corrected in turn",
+     &Incidents::without_repair<&Incidents::attended<directory_corrected_in_turn>>},
     {"autopilot: hung disk", &Incidents::without_repair<&Incidents::hung_disk>, kDiskFaultBounds},
     {"autopilot: lost member", &Incidents::without_repair<&Incidents::lost_member>},
     {"autopilot: storm", &Incidents::without_repair<&Incidents::storm>},

@@ -44,7 +44,8 @@ struct World {
   // The current epoch with everything that any member has applied.
   const Epoch& history() {
     for (const MemberHost& member : members) {
-      if (member.running()) ledger.extend(*member.store().view(), kernel.now_ms());
+      if (!member.running() || strangers.contains(member.host())) continue;
+      ledger.extend(*member.store().view(), kernel.now_ms());
     }
     return ledger.current();
   }
@@ -63,6 +64,7 @@ struct World {
   std::deque<MemberHost> members;
   std::deque<ProxyHost> proxies;
   Ledger ledger;
+  std::set<HostId> strangers;  // members whose data is not part of the ledger
 
   // Since then a healthy majority has existed that all proxies can reach; kNever: not now.
   uint64_t promised_from_ms = kNever;
