@@ -166,6 +166,16 @@ class Integrity(AutopilotCase):
         self.assertEqual(self.await_member(members[2]), before[2])
         members.assert_same()
 
+    def test_two_members_that_stopped_applying_rejoin_in_turn(self) -> None:
+        members = fill(self.cluster())
+        before = {member: self.await_member(member) for member in members.followers()}
+        for member in before:
+            damage(member, "k050")
+        self.assertTrue(delete_if_intact(members.leader(), "k050").get("succeeded"))
+        for member, former in before.items():
+            self.await_member(member, former)
+        members.assert_same()
+
     def test_when_all_are_damaged_every_key_is_still_served(self) -> None:
         members = fill(self.members(3))
         keys = ("k010", "k050", "k090")
