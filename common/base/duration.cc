@@ -10,12 +10,13 @@ namespace gatehouse {
 namespace {
 
 constexpr uint64_t kMaxMagnitude = uint64_t{1} << 63;  // of the most negative duration
+constexpr uint64_t kDayNs = 86'400'000'000'000;
 
 struct Unit {
   std::string_view name;
   uint64_t nanoseconds;
 };
-constexpr std::array<Unit, 8> kUnits = {{
+constexpr std::array<Unit, 10> kUnits = {{
     {"ns", 1},
     {"us", 1'000},
     {"\u00b5s", 1'000},  // micro sign
@@ -24,6 +25,8 @@ constexpr std::array<Unit, 8> kUnits = {{
     {"s", 1'000'000'000},
     {"m", 60'000'000'000},
     {"h", 3'600'000'000'000},
+    {"d", kDayNs},
+    {"w", 7 * kDayNs},
 }};
 
 // As Go's time package quotes what it could not read.
@@ -88,9 +91,7 @@ std::string decimal(uint64_t magnitude, uint64_t unit, int places) {
   return text;
 }
 
-}  // namespace
-
-Result<std::chrono::nanoseconds> parse_duration(std::string_view text) {
+Result<std::chrono::nanoseconds> parse_units(std::string_view text, bool days) {
   const auto invalid = [&] { return invalid_argument("time: invalid duration " + quoted(text)); };
   std::string_view rest = text;
   bool negative = false;
@@ -130,7 +131,7 @@ Result<std::chrono::nanoseconds> parse_duration(std::string_view text) {
     for (const Unit& candidate : kUnits) {
       if (candidate.name == unit_name) unit = candidate.nanoseconds;
     }
-    if (unit == 0) {
+    if (unit == 0 || (unit >= kDayNs && !days)) {
       return invalid_argument("time: unknown unit " + quoted(unit_name) + " in duration " +
                               quoted(text));
     }
@@ -144,6 +145,16 @@ Result<std::chrono::nanoseconds> parse_duration(std::string_view text) {
   if (negative) return std::chrono::nanoseconds(static_cast<int64_t>(~total + 1));
   if (total == kMaxMagnitude) return invalid();
   return std::chrono::nanoseconds(static_cast<int64_t>(total));
+}
+
+}  // namespace
+
+Result<std::chrono::nanoseconds> parse_duration(std::string_view text) {
+  return parse_units(text, /*days=*/false);
+}
+
+Result<std::chrono::nanoseconds> parse_duration_with_days(std::string_view text) {
+  return parse_units(text, /*days=*/true);
 }
 
 std::string format_duration(std::chrono::nanoseconds value) {

@@ -15,6 +15,8 @@ namespace gatehouse {
 // unit in duration "5"`, `time: unknown unit "d" in duration "1d"`) otherwise, and when the value
 // does not fit 64 bits of nanoseconds.
 Result<std::chrono::nanoseconds> parse_duration(std::string_view text);
+// Also accepts d, 24 hours, and w, 7 days.
+Result<std::chrono::nanoseconds> parse_duration_with_days(std::string_view text);
 
 // "0s", "1.5s", "100ms", "250µs", "2h0m0s", "-1m30s".
 std::string format_duration(std::chrono::nanoseconds value);

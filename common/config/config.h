@@ -76,6 +76,8 @@ struct Option {
   bool beside_file = false;
   // kString: Settings::effective() shows "***" in its place.
   bool secret = false;
+  // kDuration: also accepts days and weeks, which Go does not.
+  bool days = false;
   // An item of Schema::items may give it, too.
   bool in_items = false;
   // kList in a file: a single value is one element even if it has commas, and a mapping is a list

@@ -37,7 +37,7 @@ Status parse_by_type(const Option& option, std::string_view text, Value* value) 
       return take(number, value);
     }
     case Type::kDuration:
-      return take(parse_duration(text), value);
+      return take(option.days ? parse_duration_with_days(text) : parse_duration(text), value);
     case Type::kBytes:
       return take(parse_bytes(text), value);
     case Type::kList:
