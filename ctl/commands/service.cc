@@ -14,6 +14,7 @@
 #include "common/codec/json_writer.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/client/http_get.h"
+#include "ctl/client/methods.h"
 #include "ctl/commands/families.h"
 #include "etcd/services/listing.h"
 
@@ -236,11 +237,11 @@ Exit read_cluster_services(Invocation& in, const etcd::ServiceFilter& filter, St
   etcd::ServiceListing listing(
       in.flags.given("dns-prefix") ? in.flags.text("dns-prefix") : "/skydns", filter);
   const auto read = [&](const std::string& prefix) {
-    pb::RangeRequest request;
+    etcdserverpb::RangeRequest request;
     request.set_key(prefix);
     request.set_range_end(gatehouse::prefix_end(prefix));
     request.set_serializable(true);
-    pb::RangeResponse response;
+    etcdserverpb::RangeResponse response;
     Status status = in.client().call(rpc::kRange, request, &response);
     for (const auto& pair : response.kvs()) listing.add(pair.key(), pair.value());
     return status;
