@@ -10,6 +10,7 @@
 
 #include "common/base/status.h"
 #include "member/api/context.h"
+#include "member/backend/pinned_pages.h"
 
 namespace gatehouse::api {
 
@@ -35,7 +36,7 @@ class PinLimit {
 
   Context* context_;
   uint64_t max_bytes_;
-  uint64_t least_in_use_;
+  backend::PinnedPages pages_;
   uint64_t least_replaced_;
 };
 
