@@ -25,14 +25,16 @@ set(MEMBER_DIRECTORY %i)
 set(ENVIRONMENT_SUFFIX @%i)
 configure_file(gatehouse-member.service.in ${PACKAGE_DIR}/gatehouse-member@.service @ONLY)
 configure_file(gatehouse-proxy.service.in ${PACKAGE_DIR}/gatehouse-proxy.service @ONLY)
+configure_file(gatehouse-backup-verify.service.in ${PACKAGE_DIR}/gatehouse-backup-verify.service @ONLY)
 
 # The units name the programs by absolute path, and the prefix is not known until installation.
-foreach(unit member member@ proxy)
-  string(REPLACE @ "" component ${unit})
+foreach(unit member member@ backup-verify proxy)
+  string(REGEX REPLACE "member@|backup-verify" member component ${unit})
   install(FILES ${PACKAGE_DIR}/gatehouse-${unit}.service DESTINATION lib/systemd/system COMPONENT ${component})
   install(CODE "set(unit gatehouse-${unit}.service)" SCRIPT RelocateUnit.cmake COMPONENT ${component})
 endforeach()
 install(FILES gatehouse-proxy.socket DESTINATION lib/systemd/system COMPONENT proxy)
+install(FILES gatehouse-backup-verify.timer DESTINATION lib/systemd/system COMPONENT member)
 install(PROGRAMS gatehouse-setup DESTINATION bin COMPONENT tools)
 foreach(component member proxy)
   # Only the packages write to /etc. A plain `cmake --install` stays inside its prefix.

@@ -176,7 +176,7 @@ def check_units(debian):
     if shutil.which("systemd-analyze") is None:
         print("systemd-analyze is not there: the units are not verified")
         return
-    units = ("gatehouse-member.service", "gatehouse-member@1.service", "gatehouse-proxy.service")
+    units = ("gatehouse-member.service", "gatehouse-member@1.service", "gatehouse-proxy.service", "gatehouse-backup-verify.service")
     # There is no systemd in the chroot; what its units refer to is this machine's.
     own = debian.root / "usr/lib/systemd/system"
     lent = [shutil.copy(file, own) for kind in ("target", "slice", "mount")
