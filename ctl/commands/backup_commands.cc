@@ -29,7 +29,7 @@ std::vector<Flag> backup_restore_flags(const Command& snapshot) {
 Command backup_commands(const Command& snapshot) {
   return {
       .name = "backup",
-      .summary = "Lists, verifies and restores continuous backups",
+      .summary = "Lists, verifies, restores and prunes continuous backups",
       .details =
           "Reads the backup that members write with --backup-to. The source is a directory "
           "or s3://bucket/prefix. S3 credentials come from the AWS_* variables.",
@@ -39,6 +39,23 @@ Command backup_commands(const Command& snapshot) {
            .arguments = "<source>",
            .summary = "Lists the revisions and times that can be restored",
            .run = run_backup_list,
+           .word_count = 1},
+          {.name = "prune",
+           .arguments = "<source> [options]",
+           .summary = "Deletes expired objects, or a whole generation",
+           .details = "Applies the retention that the members recorded in the backup. Prints what "
+                      "would remain, and deletes only with --yes. The last state of a history is "
+                      "deleted only with --generation and --all.",
+           .flags = {{"yes", FlagKind::kBool, "", "delete the objects"},
+                     {"retention", FlagKind::kString, "",
+                      "keep this period, such as 7d, instead of the recorded one"},
+                     {"keep-daily", FlagKind::kUint, "",
+                      "keep daily snapshots for this many days instead of the recorded number"},
+                     {"keep-weekly", FlagKind::kUint, "",
+                      "keep weekly snapshots for this many weeks instead of the recorded number"},
+                     {"all", FlagKind::kBool, "",
+                      "delete everything in the generation given by --generation"}},
+           .run = run_backup_prune,
            .word_count = 1},
           {.name = "restore",
            .arguments = "<source> --data-dir <directory> [options]",

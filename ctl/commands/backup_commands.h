@@ -20,6 +20,7 @@ Command backup_commands(const Command& snapshot);
 Command rollback_command();
 
 Exit run_backup_list(Invocation& in);
+Exit run_backup_prune(Invocation& in);
 Exit run_backup_restore(Invocation& in);
 Exit run_backup_verify(Invocation& in);
 Exit run_rollback(Invocation& in);

@@ -268,18 +268,23 @@ class Diagnosis {
   }
 
   void check_backup() {
-    bool observed = false, restorable = false;
+    bool observed = false, restorable = false, shared = false;
     double age = INFINITY;
     for (const SurveyedMember& member : members_) {
       observed = observed || !member.metrics.empty();
       if (member.metrics.value("gatehouse_backup_enabled") != 1.0) continue;
       age = std::min(age, member.metrics.value("gatehouse_backup_age_seconds").value_or(age));
       restorable = restorable || member.metrics.value("gatehouse_backup_revision") > 0.0;
+      shared = shared || member.metrics.value("gatehouse_backup_other_writers") > 0.0;
     }
     if (!observed) return;
     if (std::isinf(age)) {
       return note("backup", "no continuous backup",
                   "set --backup-to on Gatehouse members, or schedule snapshot save");
+    }
+    if (shared) {
+      problem("backup", "another cluster writes to the same target",
+              "give each cluster its own --backup-to");
     }
     const std::string text = restorable ? "the last restorable point is " + time_text(age) + " old"
                                         : "nothing is restorable yet";

@@ -29,6 +29,15 @@ std::string generations_json(const std::vector<backup::Generation>& generations)
       write_backup_point(json.key("to"), window.last);
       json.end_object();
     }
+    json.end_array().key("archive").begin_array();
+    for (const auto& snapshot : generation.archive) write_backup_point(json, snapshot.point);
+    const etcd::History& history = generation.label.history;
+    json.end_array().field("history", etcd::history_id_text(history.id));
+    json.key("ancestors").begin_array();
+    for (const etcd::History::Ancestor& ancestor : history.ancestors) {
+      json.begin_object().field("history", etcd::history_id_text(ancestor.id));
+      json.field("revision", ancestor.revision).end_object();
+    }
     json.end_array().end_object();
   }
   return json.end_array().take();
@@ -37,12 +46,15 @@ std::string generations_json(const std::vector<backup::Generation>& generations)
 std::string generations_table(const std::vector<backup::Generation>& generations) {
   std::vector<std::vector<std::string>> rows;
   for (const backup::Generation& generation : generations) {
-    for (const backup::Window& window : generation.windows()) {
+    std::vector<backup::Window> windows = generation.windows();
+    for (const auto& each : generation.archive) windows.push_back({each.point, each.point});
+    for (const backup::Window& window : windows) {
       rows.push_back({generation.name, hex(generation.head.cluster_id),
-                      backup::describe(window.first), backup::describe(window.last)});
+                      backup::describe(window.first), backup::describe(window.last),
+                      etcd::history_id_text(generation.label.history.id)});
     }
   }
-  return draw_table({"generation", "cluster id", "from", "to"}, rows);
+  return draw_table({"generation", "cluster id", "from", "to", "history"}, rows);
 }
 
 void print_generation(Output& out, const backup::Generation& generation) {
@@ -52,7 +64,9 @@ void print_generation(Output& out, const backup::Generation& generation) {
            " (snapshots: " + std::to_string(generation.snapshots.size()) +
            ", log segments: " + std::to_string(generation.segments.size()) + ")");
   if (!generation.head_status.ok()) out.line("  problem:    " + generation.head_status.message());
-  if (generation.snapshots.empty()) out.line("  restorable: nothing; it has no complete snapshot");
+  if (generation.snapshots.empty() && generation.archive.empty()) {
+    out.line("  restorable: nothing; it has no complete snapshot");
+  }
   for (const backup::Window& window : generation.windows()) {
     out.line("  restorable: " + backup::describe(window.first) + " to " +
              backup::describe(window.last));
@@ -60,6 +74,10 @@ void print_generation(Output& out, const backup::Generation& generation) {
       out.line("  problem:    " + generation.missing_after(window.last).message());
     }
   }
+  for (const auto& each : generation.archive)
+    out.line("  archived:   " + backup::describe(each.point));
+  out.line("  history:    " +
+           etcd::describe_history(generation.label.history, backup::wall_clock_ms()));
 }
 
 Exit parse_restore_goal(const FlagValues& flags, backup::Goal& goal) {
@@ -136,7 +154,8 @@ Exit run_backup_restore(Invocation& in) {
     changes = {.bump = bump,
                .revision = point.revision,
                .cluster_id_mask = point.fingerprint + bump,
-               .clear_alarms = true};
+               .clear_alarms = true,
+               .parent = (*generation)->label.history};
     return Exit();
   };
   CTL_RETURN_IF_FAILED(restore_directory(in, write));

@@ -10,6 +10,7 @@
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/progress.h"
 #include "member/backup/clock.h"
+#include "member/backup/selection.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -33,25 +34,6 @@ Status with_backup_progress(const std::string& title, const std::string& unit, W
     printed = elapsed;
     std::fprintf(stderr, "%s\n", bar_text(title, done, total, unit, elapsed).c_str());
   });
-}
-
-bool contains_goal(const backup::Generation& generation, const backup::Goal& goal) {
-  return !generation.snapshots.empty() && goal.includes(generation.snapshots.front().point) &&
-         (goal.revision == INT64_MAX || goal.revision <= generation.end().revision);
-}
-
-std::string describe_windows(const std::vector<backup::Generation>& generations) {
-  std::string text;
-  for (const backup::Generation& generation : generations) {
-    if (generation.snapshots.empty()) {
-      text += "\n  " + generation.name + "/snapshots: the first snapshot is missing or unfinished";
-    }
-    for (const backup::Window& window : generation.windows()) {
-      text += "\n  " + generation.name + ": " + backup::describe(window.first) + " to " +
-              backup::describe(window.last);
-    }
-  }
-  return text;
 }
 
 }  // namespace
@@ -87,16 +69,9 @@ Status BackupReader::open(const Invocation& in, const std::string& location) {
 }
 
 Result<const backup::Generation*> BackupReader::select(const backup::Goal& goal) const {
-  const backup::Generation* chosen = nullptr;
-  for (const backup::Generation& generation : generations_) {
-    if (!contains_goal(generation, goal)) continue;
-    if (chosen == nullptr || generation.updated_ms() >= chosen->updated_ms()) chosen = &generation;
-  }
-  if (chosen == nullptr) {
-    return not_found("the backup does not contain the requested point; it has:" +
-                     describe_windows(generations_));
-  }
-  GATEHOUSE_RETURN_IF_ERROR(check_choice(*chosen, goal));
+  const auto selected = backup::select_generation(generations_, goal, warn);
+  GATEHOUSE_RETURN_IF_ERROR(selected.status());
+  const backup::Generation* chosen = *selected;
   if (!chosen->head_status.ok()) {
     warn(chosen->head_status.message() + "; cannot check that the end of the log is complete");
   }
@@ -107,32 +82,14 @@ Result<const backup::Generation*> BackupReader::select(const backup::Goal& goal)
   return chosen;
 }
 
-Status BackupReader::check_choice(const backup::Generation& chosen,
-                                  const backup::Goal& goal) const {
-  const auto refuse = [this](const std::string& reason) {
-    return invalid_argument(reason +
-                            "; choose one with --generation:" + describe_windows(generations_));
-  };
-  for (const backup::Generation& other : generations_) {
-    if (other.snapshots.empty() && other.updated_ms() > chosen.updated_ms()) {
-      warn("generation " + other.name + " is more recent, but has no complete snapshot");
+Status BackupReader::remove(const std::vector<std::string>& paths) {
+  return with_backup_progress("deleting", "objects", [&](const auto& progress) -> Status {
+    for (size_t i = 0; i < paths.size(); ++i) {
+      GATEHOUSE_RETURN_IF_ERROR(target_->remove(paths[i]));
+      progress(i + 1, paths.size());
     }
-    if (&other == &chosen || !contains_goal(other, goal)) continue;
-    if (other.updated_ms() > chosen.snapshots.front().point.time_ms) {
-      if (other.head.cluster_id != chosen.head.cluster_id) {
-        return refuse("different clusters wrote generations at the same time");
-      }
-      warn("generation " + other.name + " was written at the same time as " + chosen.name);
-    }
-    if (goal.revision != INT64_MAX) {
-      warn("the earlier generation " + other.name + " also has this revision; see --generation");
-    } else if (other.end().revision > chosen.end().revision) {
-      if (chosen.end().revision == 1) return refuse("the latest generation is an empty cluster");
-      warn("the earlier generation " + other.name + " ends at the higher " +
-           backup::describe(other.end()) + "; see --generation");
-    }
-  }
-  return {};
+    return {};
+  });
 }
 
 Result<backup::Replayer::Options> BackupReader::scratch(const Invocation& in) {
@@ -168,6 +125,9 @@ Result<BackupReader::Replay> BackupReader::replay(const backup::Generation& gene
                                                   const backup::Goal& goal,
                                                   backup::Replayer::Options options) {
   options.on_bypassed = [](const Status& damage) { warn(damage.message()); };
+  const backup::SnapshotName* archived = backup::find_archived(generation, goal);
+  if (archived != nullptr && !backup::log_contains(generation, goal))
+    return load(generation, *archived, options);
   Status damage;
   for (auto at = generation.snapshots.rbegin(); at != generation.snapshots.rend(); ++at) {
     if (!goal.includes(at->point)) continue;
@@ -190,6 +150,7 @@ Result<BackupReader::Replay> BackupReader::replay(const backup::Generation& gene
                              backup::describe(reached) + ": use --generation " + generation.name +
                              " --to-revision " + std::to_string(reached.revision));
   }
+  if (archived != nullptr) return load(generation, *archived, options);
   return backup::data_loss(damage.message() + "\nGeneration " + generation.name +
                            " has no earlier snapshot. Run \"backup verify\" to find the points "
                            "that can be restored.");

@@ -1,5 +1,5 @@
 // BackupReader: a continuous backup as the commands read it, with progress and warnings on stderr.
-// It never writes to the backup.
+// Only remove() changes the backup.
 #pragma once
 
 #include <memory>
@@ -39,11 +39,13 @@ class BackupReader {
   Result<Replay> replay(const backup::Generation& generation, const backup::Goal& goal,
                         backup::Replayer::Options options);
 
+  backup::Target& target() { return *target_; }
+  // Stops at the first error.
+  Status remove(const std::vector<std::string>& paths);
+
   static void warn(const std::string& message);
 
  private:
-  Status check_choice(const backup::Generation& chosen, const backup::Goal& goal) const;
-
   std::unique_ptr<backup::Target> target_;
   std::vector<backup::Generation> generations_;
   std::string scratch_directory_;

@@ -1,5 +1,6 @@
 // backup verify: replays each generation from its first snapshot, and compares the result with
 // every later snapshot.
+#include <algorithm>
 #include <optional>
 
 #include "ctl/cli/invocation.h"
@@ -24,6 +25,11 @@ class BackupVerifier {
     if (generation.snapshots.empty() && latest) {
       report(generation.name + "/snapshots: the first snapshot is missing or unfinished");
     }
+    for (const backup::SnapshotName& snapshot : generation.archive) {
+      GATEHOUSE_RETURN_IF_ERROR(verify_snapshot(generation, snapshot));
+      if (replay_) last_ = replay_->point();
+      replay_.reset();
+    }
     for (const backup::SnapshotName& snapshot : generation.snapshots) {
       GATEHOUSE_RETURN_IF_ERROR(verify_snapshot(generation, snapshot));
     }
@@ -47,7 +53,7 @@ class BackupVerifier {
     GATEHOUSE_RETURN_IF_ERROR(advance(generation, snapshot.point.index));
     Result<BackupReader::Replay> loaded = reader_.load(generation, snapshot, options_);
     if (backup::is_damage(loaded.status())) {
-      report(loaded.status().message());
+      if (!has_expired(generation, snapshot)) report(loaded.status().message());
       return {};
     }
     GATEHOUSE_RETURN_IF_ERROR(loaded.status());
@@ -58,6 +64,7 @@ class BackupVerifier {
             (replay_ ? " matches the replayed log" : ""));
     }
     replay_ = *std::move(loaded);
+    base_ = snapshot;
     return {};
   }
 
@@ -68,6 +75,7 @@ class BackupVerifier {
     last_ = replay_->point();
     if (!backup::is_damage(status)) return status;
     replay_.reset();
+    if (has_expired(generation, base_)) return {};
     // A new snapshot can be ahead of the log.
     if (status.code() != StatusCode::kNotFound || last_->index < generation.head.last.index ||
         !generation.head_status.ok()) {
@@ -75,6 +83,17 @@ class BackupVerifier {
              backup::describe(*last_));
     }
     return {};
+  }
+
+  // A running cluster prunes while this command reads. The last snapshot is never excused, so that
+  // success always means that something was verified.
+  bool has_expired(const backup::Generation& generation, const backup::SnapshotName& snapshot) {
+    if (!snapshot.archived && snapshot == generation.snapshots.back()) return false;
+    const auto listed =
+        backup::list_snapshots(reader_.target(), generation.name, snapshot.archived);
+    if (!listed.ok() || std::ranges::count(*listed, snapshot) > 0) return false;
+    print("  skip  snapshot at " + backup::describe(snapshot.point) + " has been pruned meanwhile");
+    return true;
   }
 
   void report(const std::string& problem) {
@@ -91,6 +110,7 @@ class BackupVerifier {
   backup::Replayer::Options options_;
   Output& out_;
   BackupReader::Replay replay_;
+  backup::SnapshotName base_;  // of the replay
   std::optional<backup::Point> last_;
   size_t problems_ = 0;
 };

@@ -18,3 +18,18 @@ groups:
           summary: A member keeps failing to write or prune the backup.
           description: "{{ $labels.instance }} had {{ $value | humanize }} failures in 15 minutes."
           action: Look for "backup failed" in this member's log. Without snapshots and pruning, the backup keeps growing.
+      - alert: GatehouseBackupDamaged
+        expr: time() - max by (job) (gatehouse_backup_damage_timestamp_seconds > 0) < 3600
+        labels: {severity: warning}
+        annotations:
+          summary: Objects of the backup were missing or damaged.
+          description: "{{ $labels.job }} found damage {{ $value | humanizeDuration }} ago. Earlier points may be lost."
+          action: Run gatehousectl backup verify. Check the mount, the bucket's lifecycle rules and who else may delete.
+      - alert: GatehouseBackupShared
+        expr: max by (job) (gatehouse_backup_other_writers) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Another cluster writes to the same backup target.
+          description: "The target of {{ $labels.job }} has {{ $value }} other writers."
+          action: Run gatehousectl backup list, and give each cluster its own --backup-to.

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "member/backup/format.h"
+#include "member/backup/metadata.h"
 #include "member/backup/target.h"
 
 namespace gatehouse::backup {
@@ -16,14 +17,21 @@ struct Window {
   Point last;
 };
 
-// The snapshots and the log of one history.
+struct Part {
+  SnapshotName owner;
+  std::string path;
+};
+
+// An unbroken stretch of one history: its snapshots and its log.
 struct Generation {
   std::string name;
   Header head = {};  // zero unless head_status is OK
   Status head_status;
   std::vector<SnapshotName> snapshots;  // ascending index
   std::vector<SegmentName> segments;    // ascending last index; they may overlap
-  std::vector<std::string> parts;       // file names
+  std::vector<SnapshotName> archive;    // ascending index
+  std::vector<Part> parts;
+  Label label;
   uint64_t bytes = 0;
 
   // The latest point that was written. Objects that lead to it may be missing.
@@ -36,11 +44,34 @@ struct Generation {
   std::vector<Window> windows() const;
   // NotFound, naming the segment that should follow `point`.
   Status missing_after(const Point& point) const;
+  // Where the log resumes if no segment continues it after `index`.
+  uint64_t end_of_gap(uint64_t index) const;
+  // The listed points after which the clock passed `time_ms`, or had yet to. There are several if
+  // it was set back.
+  std::vector<Point> points_at(uint64_t time_ms) const;
+
+  // Unknown histories are never the same.
+  bool same_history(const Generation& other) const {
+    return label.history.known() && label.history.id == other.label.history.id;
+  }
+  // Whether it ends before another generation of its history begins.
+  bool precedes(const Generation& other) const {
+    return same_history(other) && end().index <= other.label.start_index;
+  }
 };
+
+// `second` if it extends `first`, and otherwise `first`.
+const Header& effective_head(const Header& first, const Header& second);
+// Both are zero if the object is missing or damaged.
+Result<Header> read_second_head(Target& target, const std::string& generation);
+Result<Label> read_label(Target& target, const std::string& generation);
 
 // Sorted by name, which starts with the creation time.
 Result<std::vector<std::string>> list_generations(Target& target);
-Result<std::vector<SnapshotName>> list_snapshots(Target& target, const std::string& generation);
+Result<std::vector<SnapshotName>> list_snapshots(Target& target, const std::string& generation,
+                                                 bool archived = false);
+Result<std::vector<SegmentName>> list_segments(Target& target, const std::string& generation);
+Result<Generation> read_generation(Target& target, const std::string& name);
 Result<std::vector<Generation>> read_catalog(Target& target);
 
 }  // namespace gatehouse::backup

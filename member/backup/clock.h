@@ -8,7 +8,15 @@
 
 namespace gatehouse::backup {
 
+inline constexpr uint64_t kDayMs = 86'400'000;
+inline constexpr uint64_t kWeekMs = 7 * kDayMs;
+// A smaller step back in the log is taken for the difference between two members' clocks.
+inline constexpr uint64_t kClockSkewMs = 5'000;
+
 uint64_t wall_clock_ms();
+
+// Weeks start on Monday, in UTC. The epoch was a Thursday.
+inline uint64_t week_of(uint64_t time_ms) { return (time_ms + 3 * kDayMs) / kWeekMs; }
 
 // Symmetric, so that a clock that is set back makes work due early instead of suspending it.
 inline uint64_t distance_ms(uint64_t a, uint64_t b) { return a > b ? a - b : b - a; }

@@ -1,5 +1,6 @@
 #include "member/backup/directory_target.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -61,6 +62,43 @@ Status remove_with_empty_parents(const std::string& root, const std::string& pat
   return {};
 }
 
+// When a share is unmounted, its mount point remains as a directory of the local disk. A backup
+// there would look healthy and be lost with the host.
+class MountGuard {
+ public:
+  Status check(const std::string& root) {
+    const std::string current = mount_point(root);
+    if (current.empty()) return {};
+    const MutexLock lock(mutex_);
+    if (current != expected_ && expected_.starts_with(current)) {
+      return unavailable(root + ": " + expected_ + " is no longer mounted");
+    }
+    expected_ = current;
+    return {};
+  }
+
+ private:
+  // Of the nearest directory that exists; "" if unknown.
+  static std::string mount_point(const std::string& root) {
+    std::error_code error;
+    std::filesystem::path path =
+        std::filesystem::weakly_canonical(std::filesystem::absolute(root, error), error);
+    std::string top;
+    for (dev_t device = 0; !error; path = path.parent_path()) {
+      if (struct stat info{}; ::stat(path.c_str(), &info) == 0) {
+        if (!top.empty() && info.st_dev != device) break;
+        device = info.st_dev;
+        top = path;
+      }
+      if (!path.has_relative_path()) break;
+    }
+    return top;
+  }
+
+  Mutex mutex_;
+  std::string expected_ GUARDED_BY(mutex_);
+};
+
 class DirectoryTarget final : public Target {
  public:
   explicit DirectoryTarget(std::string root) : root_(std::move(root)) {}
@@ -109,8 +147,10 @@ class DirectoryTarget final : public Target {
     return waiter_.wait<T>(file, transfer_timeout_ms(bytes), [&](const auto& deliver) {
       ++*running_;
       try {
-        std::thread([operation = std::move(operation), file, deliver, running = running_] {
-          T result = operation(file);
+        std::thread([operation = std::move(operation), file, deliver, running = running_,
+                     root = root_, mount = mount_] {
+          const Status mounted = mount->check(root);
+          T result = mounted.ok() ? operation(file) : T(mounted);
           --*running;
           deliver(std::move(result));
         }).detach();
@@ -123,6 +163,7 @@ class DirectoryTarget final : public Target {
 
   const std::string root_;
   const std::shared_ptr<std::atomic<int>> running_ = std::make_shared<std::atomic<int>>(0);
+  const std::shared_ptr<MountGuard> mount_ = std::make_shared<MountGuard>();
   Waiter waiter_;
 };
 

@@ -25,6 +25,7 @@ constexpr size_t kChecksumBytes = 4;
 // Every put pays for compressing the log, so it uses a level without entropy coding.
 constexpr int kLogLevel = -1;
 constexpr int kSnapshotLevel = 1;
+constexpr size_t kSkippableHeaderBytes = 8;
 constexpr size_t kNameDigits = 12;
 
 // Defines the order of the fields on disk.
@@ -93,7 +94,8 @@ Point Record::point() const {
           codec::load_little_endian<uint64_t>(reinterpret_cast<const char*>(digest.data()))};
 }
 
-std::string encode_object(Kind kind, const Header& header, std::string_view body) {
+std::string encode_object(Kind kind, const Header& header, std::string_view body,
+                          std::string_view trailer) {
   std::string out(kMagic);
   codec::append_little_endian(out, kFormatVersion);
   codec::append_little_endian(out, static_cast<uint32_t>(kind));
@@ -109,11 +111,17 @@ std::string encode_object(Kind kind, const Header& header, std::string_view body
     CHECK_MSG(!ZSTD_isError(size), ZSTD_getErrorName(size));
     out.resize(kBodyOffset + size);
   }
+  if (!trailer.empty()) {
+    CHECK(!body.empty());
+    codec::append_little_endian(out, uint32_t{ZSTD_MAGIC_SKIPPABLE_START});
+    codec::append_little_endian(out, static_cast<uint32_t>(trailer.size()));
+    out += trailer;
+  }
   codec::append_little_endian(out, codec::crc32c(out));
   return out;
 }
 
-Result<Object> decode_object(Kind kind, std::string_view bytes) {
+Result<Object> decode_object(Kind kind, std::string_view bytes, bool with_body) {
   const auto word = [bytes](size_t at) { return codec::load_little_endian<uint32_t>(&bytes[at]); };
   if (bytes.size() < kBodyOffset + kChecksumBytes) return data_loss("truncated");
   if (!bytes.starts_with(kMagic)) return data_loss("not a backup object");
@@ -132,13 +140,17 @@ Result<Object> decode_object(Kind kind, std::string_view bytes) {
         codec::load_little_endian<uint64_t>(bytes.data()));
     bytes.remove_prefix(sizeof(uint64_t));
   });
-  if (bytes.empty()) return object;
+  if (bytes.empty() || !with_body) return object;
   // The library's two error values are also above the limit.
   const auto size = ZSTD_getFrameContentSize(bytes.data(), bytes.size());
   if (size > kMaxObjectBytes) return data_loss("invalid uncompressed size");
   object.body.resize(size);
   if (ZSTD_decompress(object.body.data(), size, bytes.data(), bytes.size()) != size) {
     return data_loss("invalid compressed data");
+  }
+  const size_t frame = ZSTD_findFrameCompressedSize(bytes.data(), bytes.size());
+  if (!ZSTD_isError(frame) && frame + kSkippableHeaderBytes < bytes.size()) {
+    object.trailer = bytes.substr(frame + kSkippableHeaderBytes);
   }
   return object;
 }
@@ -208,12 +220,13 @@ std::optional<SnapshotName> SnapshotName::parse_part(std::string_view file) {
 }
 
 std::string SnapshotName::path(const std::string& generation) const {
-  return generation + "/snapshots/" + point_name(point) + "-" + padded(writer) + ".snapshot";
+  return generation + (archived ? "/archive/" : "/snapshots/") + point_name(point) + "-" +
+         padded(writer) + ".snapshot";
 }
 
 std::string SnapshotName::part_path(const std::string& generation, uint64_t number) const {
-  return generation + "/parts/" + point_name(point) + "-" + padded(writer) + "-" + padded(number) +
-         ".part";
+  return generation + (archived ? "/archive/" : "/parts/") + point_name(point) + "-" +
+         padded(writer) + "-" + padded(number) + ".part";
 }
 
 std::string generation_name(uint64_t time_ms, uint64_t random) {

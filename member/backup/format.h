@@ -18,6 +18,8 @@ inline constexpr uint32_t kFormatVersion = 1;
 inline constexpr size_t kChunkBytes = size_t{8} << 20;
 // Bounds the memory that reading one object can take.
 inline constexpr size_t kMaxObjectBytes = size_t{1} << 30;
+// Some object stores limit the writes to one key to this rate.
+inline constexpr uint64_t kRewriteIntervalMs = 1'000;
 
 // The state of a cluster after one request.
 struct Point {
@@ -47,7 +49,15 @@ struct Record {
   friend bool operator==(const Record&, const Record&) = default;
 };
 
-enum class Kind : uint32_t { kHead = 1, kSegment = 2, kSnapshot = 3, kPart = 4, kClaim = 5 };
+enum class Kind : uint32_t {
+  kHead = 1,
+  kSegment = 2,
+  kSnapshot = 3,
+  kPart = 4,
+  kClaim = 5,
+  kLabel = 6,
+  kCheck = 7
+};
 
 struct Header {
   uint64_t cluster_id = 0;
@@ -56,7 +66,7 @@ struct Header {
   Point last = {};
   Point after = {};                // segment: the point that it continues
   uint64_t changes_hash = 0;       // segment: see hash_changes(); 0 if unknown
-  uint64_t bytes = 0;              // snapshot: size of the database; part: offset in it
+  uint64_t bytes = 0;              // snapshot: database size; part: offset; segment: sources merged
   uint64_t minimum_lease_ttl = 0;  // snapshot: needed to replay lease grants
   uint64_t decodes_like_etcd = 0;  // segment: 1, or 0 if its writer decoded strictly
 
@@ -66,13 +76,19 @@ struct Header {
 struct Object {
   Header header;
   std::string body;
+  std::string trailer = {};  // 5d0c108 skips it
 };
 
 inline Status data_loss(std::string message) { return {StatusCode::kDataLoss, std::move(message)}; }
+inline Status misplaced(const std::string& path) {
+  return data_loss(path + " is damaged: its contents do not match its name");
+}
 
-std::string encode_object(Kind kind, const Header& header, std::string_view body = {});
+// A trailer requires a body.
+std::string encode_object(Kind kind, const Header& header, std::string_view body = {},
+                          std::string_view trailer = {});
 // DataLoss if it is damaged; Unimplemented if it has a later format version.
-Result<Object> decode_object(Kind kind, std::string_view bytes);
+Result<Object> decode_object(Kind kind, std::string_view bytes, bool with_body = true);
 
 // The body of a segment.
 std::string encode_records(const Point& after, std::span<const Record> records);
@@ -83,6 +99,7 @@ Result<std::vector<Record>> decode_records(const Object& segment);
 struct SegmentName {
   uint64_t after_index = 0;
   Point last;
+  uint64_t bytes = 0;  // as listed
 
   static std::optional<SegmentName> parse(std::string_view file);
   std::string path(const std::string& generation) const;
@@ -91,6 +108,7 @@ struct SegmentName {
 struct SnapshotName {
   Point point;
   uint64_t writer = 0;
+  bool archived = false;  // a daily or weekly snapshot, which has no log
 
   static std::optional<SnapshotName> parse(std::string_view file);
   // The snapshot that a part belongs to.
@@ -104,6 +122,9 @@ struct SnapshotName {
 std::string generation_name(uint64_t time_ms, uint64_t random);
 bool is_generation_name(std::string_view name);
 inline std::string head_path(const std::string& generation) { return generation + "/head"; }
+inline std::string second_head_path(const std::string& generation) { return generation + "/head2"; }
+inline std::string label_path(const std::string& generation) { return generation + "/label"; }
+inline std::string check_path(const std::string& generation) { return generation + "/check"; }
 inline std::string claim_path(const std::string& generation) { return generation + "/claim"; }
 
 }  // namespace gatehouse::backup

@@ -10,8 +10,8 @@ namespace {
 
 using Match = LogBuffer::Match;
 
-constexpr uint64_t kWriterDelayMs = 500;
-constexpr uint64_t kStandbyDelayMs = 1'000;
+constexpr uint64_t kStandbyDelayMs = 500;
+constexpr uint64_t kLabelCheckMs = 600'000;
 // Members that would otherwise act at the same moment wait this long per rank.
 constexpr uint64_t kStaggerMs = 200;
 constexpr size_t kMaxStandbyRank = 2;
@@ -19,8 +19,8 @@ constexpr uint64_t kHeadPollMs = 1'000;
 // An idle cluster rewrites its head to show that the generation is active.
 constexpr uint64_t kIdleRefreshMs = 10'000;
 constexpr uint64_t kActiveMs = 3 * kIdleRefreshMs;
-// Long enough for any other member to advance the head.
-constexpr uint64_t kUndecidedWaitMs = 2'000;
+// With the log interval, long enough for any other member to advance the head.
+constexpr uint64_t kUndecidedWaitMs = 1'500;
 constexpr uint64_t kFirstMergeMs = 500;
 constexpr uint64_t kMaxMergeIntervalMs = 600'000;
 constexpr size_t kMergeCandidates = 3;
@@ -37,8 +37,11 @@ Status LogShipper::step() {
                                                                           : Status();
   }
   if (state_.generation.empty()) return member_.current ? join_or_start() : Status();
+  GATEHOUSE_RETURN_IF_ERROR(update_label());
+  if (state_.generation.empty()) return {};
   const bool due = is_write_due();
-  if (!due && distance_ms(now_ms_, polled_ms_) < kHeadPollMs && buffer_.bytes() < 4 * kChunkBytes) {
+  if (!due && distance_ms(now_ms_, polled_ms_) < std::max(kHeadPollMs, interval_ms_) &&
+      buffer_.bytes() < 4 * kChunkBytes) {
     return {};
   }
   if (due && member_.current && distance_ms(now_ms_, merged_ms_) >= merge_interval_ms_) {
@@ -53,7 +56,10 @@ Status LogShipper::flush() {
   while (!state_.generation.empty() && oldest_pending_ms()) {
     GATEHOUSE_RETURN_IF_ERROR(synchronize(/*flushing=*/true));
   }
-  return {};
+  // Releases that read only the first head can then continue the generation.
+  if (!state_.writer || first_head_.last.index >= state_.shipped.index) return {};
+  GATEHOUSE_RETURN_IF_ERROR(read_head());
+  return state_.writer ? write_head(head_path(state_.generation)) : Status();
 }
 
 Status LogShipper::join_or_start() {
@@ -69,7 +75,8 @@ Status LogShipper::join_or_start() {
   }
   if (!searching_since_ms_) searching_since_ms_ = now_ms_;
   const uint64_t wait_ms =
-      2 * kStaggerMs * member_.rank + (found->undecided && !member_.alone ? kUndecidedWaitMs : 0);
+      2 * kStaggerMs * member_.rank +
+      (found->undecided && !member_.alone ? interval_ms_ + kUndecidedWaitMs : 0);
   const std::optional<Record> last = buffer_.at(member_.applied_index);
   if (distance_ms(now_ms_, *searching_since_ms_) < wait_ms || !last) return {};
 
@@ -77,7 +84,12 @@ Status LogShipper::join_or_start() {
   const Header head = make_header(last->point());
   GATEHOUSE_RETURN_IF_ERROR(target_.put(head_path(generation), encode_object(Kind::kHead, head)));
   join(generation, head);
-  return {};
+  first_head_due_ms_ = source_.steady_ms() + kRewriteIntervalMs;
+  // A fork starts before the other generation ends, so that neither supersedes the other.
+  label_.start_index = std::min(head.last.index, found->fork_index.value_or(UINT64_MAX) - 1);
+  label_.start_ms = now_ms_;
+  label_.forked = found->fork_index.has_value();
+  return update_label();
 }
 
 // Members that start at the same moment can each create a generation. They converge on the one
@@ -105,16 +117,25 @@ Result<LogShipper::Search> LogShipper::search(std::span<const std::string> gener
     const Status status = object.status();
     if (is_damage(status) || status.code() == StatusCode::kUnimplemented) continue;
     GATEHOUSE_RETURN_IF_ERROR(status);
-    const Header& head = object->header;
-    if (head.cluster_id != member_.cluster_id) continue;
+    if (object->header.cluster_id != member_.cluster_id) continue;
+    const Result<Label> label = read_label(target_, generation);
+    GATEHOUSE_RETURN_IF_ERROR(label.status());
+    if (!may_continue(*label)) continue;
+    const Result<Header> second = read_second_head(target_, generation);
+    GATEHOUSE_RETURN_IF_ERROR(second.status());
+    const Header& head = effective_head(object->header, *second);
     const Result<Match> result = match(head.last);
     GATEHOUSE_RETURN_IF_ERROR(result.status());
+    if (*result == Match::kDifferent && label->history.known() &&
+        label->history.id == member_.history.id) {
+      found.fork_index = std::min(head.last.index, found.fork_index.value_or(UINT64_MAX));
+    }
     if (*result == Match::kSame && head.last.index > found.head.last.index) {
       found.generation = generation;
       found.head = head;
     }
-    found.undecided |=
-        *result == Match::kTooOld && distance_ms(now_ms_, head.written_ms) < kActiveMs;
+    found.undecided |= *result == Match::kTooOld &&
+                       distance_ms(now_ms_, head.written_ms) < kActiveMs + interval_ms_;
   }
   return found;
 }
@@ -136,6 +157,9 @@ void LogShipper::join(const std::string& generation, const Header& head) {
   state_ = {};
   state_.generation = generation;
   accept_head(head);
+  first_head_ = second_head_ = head;
+  label_ = {};
+  label_due_ms_ = 0;
   searching_since_ms_.reset();
   polled_ms_ = 0;
   merged_ms_ = now_ms_;
@@ -153,10 +177,9 @@ Status LogShipper::synchronize(bool flushing) {
   if (state_.generation.empty()) return {};
   if (flushing || is_write_due()) {
     GATEHOUSE_RETURN_IF_ERROR(write_segment());
-    const Header head = make_header(state_.shipped);
-    GATEHOUSE_RETURN_IF_ERROR(
-        target_.put(head_path(state_.generation), encode_object(Kind::kHead, head)));
-    accept_head(head);
+    if (const std::string path = writable_head(); !path.empty()) {
+      GATEHOUSE_RETURN_IF_ERROR(write_head(path));
+    }
     backlog_ = oldest_pending_ms().has_value();
   }
   polled_ms_ = now_ms_;
@@ -166,17 +189,73 @@ Status LogShipper::synchronize(bool flushing) {
   return {};
 }
 
+// A forced restart continues the log but not the history. An upgrade after a rollback gives the
+// same cluster a new ID.
+bool LogShipper::may_continue(const Label& label) const {
+  const etcd::History& own = member_.history;
+  if (own.find_ancestor(label.history.id) != nullptr)
+    return own.origin == etcd::History::Origin::kAdopted;
+  return !etcd::histories_differ(own.id, label.history.id);
+}
+
+Status LogShipper::update_label() {
+  const uint64_t steady_ms = source_.steady_ms();
+  if (!member_.history.known() || steady_ms < label_due_ms_) return {};
+  label_due_ms_ = steady_ms + kRewriteIntervalMs;
+  const Result<Label> stored = read_label(target_, state_.generation);
+  GATEHOUSE_RETURN_IF_ERROR(stored.status());
+  if (!may_continue(*stored)) {
+    leave("it belongs to history " + etcd::history_id_text(stored->history.id));
+    return {};
+  }
+  if (stored->history.known()) label_ = *stored;
+  if (stored->history.id != member_.history.id) {
+    if (!state_.writer) return {};
+    label_.history = member_.history;
+    GATEHOUSE_RETURN_IF_ERROR(target_.put(label_path(state_.generation), encode_label(label_)));
+  }
+  label_due_ms_ = steady_ms + kLabelCheckMs;
+  return {};
+}
+
+std::string LogShipper::writable_head() const {
+  const uint64_t steady_ms = source_.steady_ms();
+  if (steady_ms >= first_head_due_ms_) return head_path(state_.generation);
+  const bool extends = first_head_.writer == member_.member_id && steady_ms >= second_head_due_ms_;
+  return extends ? second_head_path(state_.generation) : "";
+}
+
+Status LogShipper::write_head(const std::string& path) {
+  const bool first = path == head_path(state_.generation);
+  Header head = make_header(state_.shipped);
+  if (!first) head.after = first_head_.last;
+  (first ? first_head_due_ms_ : second_head_due_ms_) = source_.steady_ms() + kRewriteIntervalMs;
+  GATEHOUSE_RETURN_IF_ERROR(target_.put(path, encode_object(Kind::kHead, head)));
+  (first ? first_head_ : second_head_) = head;
+  accept_head(head);
+  return {};
+}
+
 Status LogShipper::read_head() {
   const Result<Object> object = read_object(target_, Kind::kHead, head_path(state_.generation));
   if (object.status().code() == StatusCode::kNotFound) {
     leave(object.status().message());
-    return {};
+    return object.status();
   }
   if (!object.ok() && !is_damage(object.status())) return object.status();
   // A head that is damaged, or that a slower writer has set back, is written again.
-  const Header head = object.ok() ? object->header : Header();
+  const Header previous = std::exchange(first_head_, object.ok() ? object->header : Header());
+  // A member that takes over starts with the first head, so the writer need not read the second.
+  const bool undisturbed = state_.writer && first_head_ == previous;
+  if (!undisturbed && first_head_.last.index < member_.applied_index) {
+    const Result<Header> second = read_second_head(target_, state_.generation);
+    GATEHOUSE_RETURN_IF_ERROR(second.status());
+    second_head_ = *second;
+  }
+  const Header head = effective_head(first_head_, second_head_);
   const bool behind = head.last.index < state_.shipped.index;
-  const Result<Match> result = match(behind ? state_.shipped : head.last);
+  const bool forked = object.ok() && buffer_.match(head.last) == Match::kDifferent;
+  const Result<Match> result = match(behind && !forked ? state_.shipped : head.last);
   GATEHOUSE_RETURN_IF_ERROR(result.status());
   if (*result == Match::kTooOld) {
     leave("this member no longer has the entries that follow it");
@@ -209,6 +288,8 @@ Status LogShipper::write_segment() {
   std::string bytes = encode_object(Kind::kSegment, header, encode_records(header.after, records));
   GATEHOUSE_RETURN_IF_ERROR(target_.put(name.path(state_.generation), std::move(bytes)));
   state_.shipped = header.last;
+  // Under heavy load, several segments are written per head.
+  if (buffer_.bytes() >= kChunkBytes) buffer_.release_before(header.last.index);
   return {};
 }
 
@@ -223,15 +304,17 @@ std::optional<uint64_t> LogShipper::oldest_pending_ms() const {
 }
 
 bool LogShipper::is_write_due() const {
-  if (head_.last.index < state_.shipped.index) return true;
+  if (head_.last.index < state_.shipped.index && !writable_head().empty()) return true;
   const uint64_t delay_ms =
-      state_.writer ? kWriterDelayMs
-                    : kStandbyDelayMs + kStaggerMs * std::min(member_.rank, kMaxStandbyRank);
+      state_.writer
+          ? interval_ms_
+          : interval_ms_ + kStandbyDelayMs + kStaggerMs * std::min(member_.rank, kMaxStandbyRank);
   if (const std::optional<uint64_t> oldest_ms = oldest_pending_ms()) {
     return distance_ms(now_ms_, *oldest_ms) >= delay_ms ||
            (state_.writer && buffer_.bytes() >= kChunkBytes);
   }
-  return member_.current && distance_ms(now_ms_, head_.written_ms) >= kIdleRefreshMs + delay_ms;
+  return member_.current && !writable_head().empty() &&
+         distance_ms(now_ms_, head_.written_ms) >= kIdleRefreshMs + delay_ms;
 }
 
 }  // namespace gatehouse::backup

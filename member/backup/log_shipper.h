@@ -2,9 +2,9 @@
 //
 // Every member runs one, and they coordinate only through a generation's head, which names the last
 // request in the backup and the member that wrote it. That member, the writer, ships a request
-// after 0.5 s. The others ship it if it is still missing after 1 to 1.4 s, and so become the
-// writer. Raft leadership plays no part. Simultaneous writers produce overlapping segments, which
-// is harmless.
+// after the log interval. The others ship it if it is still missing 0.5 to 0.9 s later, and so
+// become the writer. Raft leadership plays no part. Simultaneous writers produce overlapping
+// segments, which is harmless. The head alternates between two objects, to limit writes per key.
 //
 // A member writes only to a generation whose head it finds in its own log, and otherwise starts a
 // new one. This keeps histories apart even if they have the same cluster id, terms and indexes.
@@ -18,6 +18,7 @@
 
 #include "common/log/log.h"
 #include "member/backup/log_buffer.h"
+#include "member/backup/metadata.h"
 #include "member/backup/source.h"
 #include "member/backup/target.h"
 
@@ -34,10 +35,16 @@ class LogShipper {
  public:
   static constexpr uint64_t kStepMs = 50;
 
-  LogShipper(Source& source, LogBuffer& buffer, Target& target, log::Logger logger)
-      : source_(source), buffer_(buffer), target_(target), logger_(std::move(logger)) {}
+  LogShipper(Source& source, LogBuffer& buffer, Target& target, log::Logger logger,
+             const Options& options = {})
+      : source_(source),
+        buffer_(buffer),
+        target_(target),
+        logger_(std::move(logger)),
+        interval_ms_(static_cast<uint64_t>(options.log_interval.count())) {}
 
-  // Does the work that is due. Call it every kStepMs; after an error it retries.
+  // Does the work that is due. Call it every kStepMs; after an error it retries. NotFound means
+  // that the generation has disappeared.
   Status step();
   // Whether the next step should follow without a pause.
   bool has_backlog() const { return backlog_; }
@@ -50,7 +57,8 @@ class LogShipper {
   struct Search {
     std::string generation;  // empty: none can be continued
     Header head;
-    bool undecided = false;  // an active generation may yet advance into the buffer
+    bool undecided = false;              // an active generation may yet advance into the buffer
+    std::optional<uint64_t> fork_index;  // the lowest head of this history with other entries
   };
 
   Status join_or_start();
@@ -61,7 +69,12 @@ class LogShipper {
   void leave(const std::string& reason);
 
   Status synchronize(bool flushing);
+  bool may_continue(const Label& label) const;
+  Status update_label();
   Status read_head();
+  // The head object that may be written now, or "".
+  std::string writable_head() const;
+  Status write_head(const std::string& path);
   void accept_head(const Header& head);
   Status write_segment();
   Header make_header(const Point& last) const;
@@ -72,11 +85,18 @@ class LogShipper {
   LogBuffer& buffer_;
   Target& target_;
   const log::Logger logger_;
+  const uint64_t interval_ms_;
 
   ShipperState state_;
   MemberState member_;   // at the start of this step
   uint64_t now_ms_ = 0;  // likewise
   Header head_;          // as last read or written
+  Header first_head_;    // the two objects that head_ derives from
+  Header second_head_;
+  uint64_t first_head_due_ms_ = 0;  // on the monotonic clock
+  uint64_t second_head_due_ms_ = 0;
+  Label label_;
+  uint64_t label_due_ms_ = 0;
   bool backlog_ = false;
   uint64_t polled_ms_ = 0;
   std::optional<uint64_t> searching_since_ms_;

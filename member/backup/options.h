@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <string>
 
 namespace gatehouse::backup {
@@ -17,6 +18,10 @@ struct Options {
   TargetOptions target;
   std::chrono::milliseconds snapshot_interval = std::chrono::hours(1);
   std::chrono::milliseconds retention = std::chrono::hours(24);
+  std::chrono::milliseconds log_interval{500};
+  uint64_t keep_daily = 0;
+  uint64_t keep_weekly = 0;
+  bool never_delete = false;
 };
 
 }  // namespace gatehouse::backup

@@ -2,29 +2,29 @@
 
 #include <algorithm>
 
+#include "member/backup/snapshot_reader.h"
 #include "member/backup/state_hash.h"
 
 namespace gatehouse::backup {
 namespace {
 
-// An hour of log is thousands of small objects, so the latency of S3 would dominate.
+// A log that is not merged yet consists of small objects, so the latency of S3 would dominate.
 constexpr size_t kPrefetchSegments = 8;
-
-Status misplaced(const std::string& path) {
-  return data_loss(path + " is damaged: its contents do not match its name");
-}
 
 }  // namespace
 
+Replayer::Replayer(Target& target, const Generation& generation, Options options)
+    : target_(target),
+      generation_(generation),
+      options_(std::move(options)),
+      log_(target, generation,
+           {.prefetch = kPrefetchSegments, .on_bypassed = options_.on_bypassed}) {}
+
 Status Replayer::load(const SnapshotName& snapshot, const Progress& progress) {
   const std::string path = snapshot.path(generation_.name);
-  const Result<Object> manifest = read_object(target_, Kind::kSnapshot, path);
+  const Result<Header> manifest = download(snapshot, progress);
   GATEHOUSE_RETURN_IF_ERROR(manifest.status());
-  const Header& header = manifest->header;
-  if (SnapshotName{header.last, header.writer}.path(generation_.name) != path) {
-    return misplaced(path);
-  }
-  GATEHOUSE_RETURN_IF_ERROR(download(snapshot, header, progress));
+  const Header& header = *manifest;
   auto database = Database::open(options_.path, static_cast<int64_t>(header.minimum_lease_ttl));
   GATEHOUSE_RETURN_IF_ERROR(database.status().with_context(path));
   if ((*database)->revision() != header.last.revision) return misplaced(path);
@@ -33,25 +33,18 @@ Status Replayer::load(const SnapshotName& snapshot, const Progress& progress) {
   return options_.temporary ? env::DiskFileSystem().remove_file(options_.path) : Status();
 }
 
-Status Replayer::download(const SnapshotName& snapshot, const Header& manifest,
-                          const Progress& progress) {
+Result<Header> Replayer::download(const SnapshotName& snapshot, const Progress& progress) {
   env::DiskFileSystem files;
   const auto file = files.open(options_.path, env::OpenMode::kCreate);
   if (!file.ok()) return unavailable(file.status().message());  // not a fault of the backup
   GATEHOUSE_RETURN_IF_ERROR((*file)->truncate(0));
-  for (uint64_t number = 0, offset = 0; offset < manifest.bytes; ++number) {
-    const std::string path = snapshot.part_path(generation_.name, number);
-    const Result<Object> part = read_object(target_, Kind::kPart, path);
-    GATEHOUSE_RETURN_IF_ERROR(part.status());
-    if (part->header.last != manifest.last || part->header.writer != manifest.writer ||
-        part->header.bytes != offset) {
-      return misplaced(path);
-    }
-    GATEHOUSE_RETURN_IF_ERROR((*file)->write_at(offset, part->body));
-    offset += part->body.size();
-    progress(offset, manifest.bytes);
-  }
-  return {};
+  const auto write = [&](const Header& manifest, const Object& part) {
+    progress(part.header.bytes + part.body.size(), manifest.bytes);
+    return (*file)->write_at(part.header.bytes, part.body);
+  };
+  const Result<Manifest> manifest = read_snapshot(target_, generation_.name, snapshot, write);
+  GATEHOUSE_RETURN_IF_ERROR(manifest.status());
+  return manifest->header;
 }
 
 Status Replayer::advance(const Goal& goal, const Progress& progress) {
@@ -62,7 +55,7 @@ Status Replayer::advance(const Goal& goal, const Progress& progress) {
                    [&](const SegmentName& segment) { return !goal.includes(segment.last); });
   const uint64_t estimate = beyond == generation_.segments.end() ? last : beyond->last.index;
   while (point_.index < last) {
-    const Result<Segment> segment = next_segment();
+    const Result<Segment> segment = log_.next(point_);
     GATEHOUSE_RETURN_IF_ERROR(segment.status());
     const Result<bool> reached = apply(*segment, goal);
     if (!reached.ok() || *reached) return reached.status();
@@ -71,53 +64,12 @@ Status Replayer::advance(const Goal& goal, const Progress& progress) {
   return {};
 }
 
-Result<Replayer::Segment> Replayer::next_segment() {
-  Status damage;
-  for (auto position = generation_.find_segment(point_.index); position;
-       position = generation_.find_segment(point_.index, *position + 1)) {
-    Result<Segment> segment = read_segment(*position);
-    if (segment.ok() && !damage.ok()) options_.on_bypassed(damage);
-    if (!is_damage(segment.status())) return segment;
-    damage = segment.status();
-  }
-  return damage.ok() ? generation_.missing_after(point_) : damage;
-}
-
-Result<Replayer::Segment> Replayer::read_segment(size_t position) {
-  const size_t end = std::min(position + kPrefetchSegments, generation_.segments.size());
-  std::erase_if(prefetched_,
-                [&](const auto& each) { return each.first < position || each.first >= end; });
-  for (size_t i = position; i < end; ++i) {
-    if (prefetched_.contains(i)) continue;
-    prefetched_[i] = std::async(read_object, std::ref(target_), Kind::kSegment,
-                                generation_.segments[i].path(generation_.name));
-  }
-  const Result<Object> object = prefetched_.extract(position).mapped().get();
-  GATEHOUSE_RETURN_IF_ERROR(object.status());
-  const Header& header = object->header;
-  const std::string path = generation_.segments[position].path(generation_.name);
-  if (SegmentName{header.after.index, header.last}.path(generation_.name) != path) {
-    return misplaced(path);
-  }
-  Result<std::vector<Record>> records = decode_records(*object);
-  GATEHOUSE_RETURN_IF_ERROR(records.status().with_context(path + " is damaged"));
-
-  const auto next = std::partition_point(records->begin(), records->end(), [&](const Record& each) {
-    return each.index <= point_.index;
-  });
-  const Point link = next == records->begin() ? header.after : std::prev(next)->point();
-  if (link.fingerprint != point_.fingerprint) {
-    return data_loss(path + " belongs to a different history");
-  }
-  records->erase(records->begin(), next);
-  return Segment{path, header, *std::move(records)};
-}
-
 Result<bool> Replayer::apply(const Segment& segment, const Goal& goal) {
   const auto mismatch = [&](const std::string& what) {
     return data_loss("replaying " + segment.path + " does not produce the " + what +
                      " that the member recorded");
   };
+  auto checkpoint = segment.checkpoints.begin();
   const Record* applied = nullptr;
   for (const Record& record : segment.records) {
     if (!goal.includes({record.index, record.revision, record.time_ms})) {
@@ -130,14 +82,16 @@ Result<bool> Replayer::apply(const Segment& segment, const Goal& goal) {
       return mismatch("revision");
     }
     applied = &record;
+    if (checkpoint == segment.checkpoints.end() || checkpoint->index != record.index) continue;
+    if (options_.check_results && checkpoint->changes_hash != 0 &&
+        checkpoint->changes_hash !=
+            hash_changes(*database_->view(), checkpoint->after_revision, record.revision)) {
+      return mismatch("hash");
+    }
+    point_ = record.point();
+    ++checkpoint;
   }
-  const Header& header = segment.header;
-  if (options_.check_results && header.changes_hash != 0 &&
-      header.changes_hash !=
-          hash_changes(*database_->view(), header.after.revision, header.last.revision)) {
-    return mismatch("hash");
-  }
-  point_ = header.last;
+  point_ = segment.header.last;
   return false;
 }
 

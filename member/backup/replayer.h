@@ -6,13 +6,12 @@
 #pragma once
 
 #include <functional>
-#include <future>
-#include <map>
 #include <memory>
 #include <string>
 
 #include "member/backup/catalog.h"
 #include "member/backup/database.h"
+#include "member/backup/log_reader.h"
 
 namespace gatehouse::backup {
 
@@ -39,8 +38,7 @@ class Replayer {
   using Progress = std::function<void(uint64_t done, uint64_t total)>;
 
   // The target and the generation outlive it.
-  Replayer(Target& target, const Generation& generation, Options options)
-      : target_(target), generation_(generation), options_(std::move(options)) {}
+  Replayer(Target& target, const Generation& generation, Options options);
 
   // Must succeed before the other calls. Progress is in bytes.
   Status load(const SnapshotName& snapshot, const Progress& progress);
@@ -52,15 +50,7 @@ class Replayer {
   Database& database() { return *database_; }
 
  private:
-  struct Segment {
-    std::string path;
-    Header header;
-    std::vector<Record> records;  // those after point_
-  };
-
-  Status download(const SnapshotName& snapshot, const Header& manifest, const Progress& progress);
-  Result<Segment> next_segment();
-  Result<Segment> read_segment(size_t position);
+  Result<Header> download(const SnapshotName& snapshot, const Progress& progress);
   // Returns whether the goal is reached.
   Result<bool> apply(const Segment& segment, const Goal& goal);
 
@@ -69,7 +59,7 @@ class Replayer {
   const Options options_;
   std::unique_ptr<Database> database_;
   Point point_;
-  std::map<size_t, std::future<Result<Object>>> prefetched_;  // by position in the generation
+  LogReader log_;
 };
 
 }  // namespace gatehouse::backup

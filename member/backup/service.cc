@@ -10,6 +10,8 @@
 #include "common/env/entropy.h"
 #include "member/backup/clock.h"
 #include "member/backup/log_shipper.h"
+#include "member/backup/maintainer.h"
+#include "member/backup/metrics.h"
 #include "member/backup/snapshot_uploader.h"
 #include "member/backup/state_hash.h"
 #include "member/backup/waiter.h"
@@ -24,33 +26,10 @@ constexpr uint64_t kUploaderStepMs = 100;
 constexpr uint64_t kWarningIntervalMs = 30'000;
 constexpr int kUploaderNice = 10;
 
-struct ServiceMetrics {
-  ServiceMetrics(metrics::Registry& registry, bool enabled)
-      : revision(registry.gauge("gatehouse_backup_revision",
-                                "Last revision that can be restored from the backup; 0 if none.")),
-        writer(registry.gauge("gatehouse_backup_writer",
-                              "Whether this member is the one that writes the backup.")),
-        snapshot_time(registry.gauge("gatehouse_backup_snapshot_timestamp_seconds",
-                                     "Unix time of the backup's latest snapshot; 0 if none.")),
-        failures(registry.counter("gatehouse_backup_failures_total",
-                                  "Failed attempts to read, write or prune the backup.")) {
-    registry.gauge("gatehouse_backup_enabled", "Whether --backup-to is set.").set(enabled ? 1 : 0);
-    registry.computed_gauge(
-        "gatehouse_backup_age_seconds",
-        "Age of the last restorable point, or the member's uptime if there is none; 0 without "
-        "--backup-to.",
-        [enabled, since_ms = restorable_ms] {
-          return enabled ? static_cast<double>(distance_ms(wall_clock_ms(), *since_ms)) / 1000 : 0;
-        });
-  }
-
-  metrics::Gauge revision;
-  metrics::Gauge writer;
-  metrics::Gauge snapshot_time;
-  metrics::Counter failures;
-  std::shared_ptr<std::atomic<uint64_t>> restorable_ms =
-      std::make_shared<std::atomic<uint64_t>>(wall_clock_ms());
-};
+void become_background_thread(const char* name) {
+  name_this_thread(name);
+  setpriority(PRIO_PROCESS, gettid(), getpriority(PRIO_PROCESS, 0) + kUploaderNice);
+}
 
 class ThreadedService final : public Service, private Source {
  public:
@@ -72,6 +51,7 @@ class ThreadedService final : public Service, private Source {
     }
     shipper_ = std::async(std::launch::async, [this] { run_shipper(); });
     uploader_ = std::async(std::launch::async, [this] { run_uploader(); });
+    maintainer_ = std::async(std::launch::async, [this] { run_maintainer(); });
   }
 
   void on_entry_applied(const raft::Entry& entry) override {
@@ -90,59 +70,105 @@ class ThreadedService final : public Service, private Source {
     target_->cancel();
     shipper_.get();
     uploader_.get();
+    maintainer_.get();
   }
 
  private:
   void run_shipper() {
     name_this_thread("backup-log");
-    LogShipper shipper(*this, buffer_, *target_, logger_);
+    LogShipper shipper(*this, buffer_, *target_, logger_, options_);
     uint64_t warned_ms = 0;
     for (uint64_t pause_ms = 0; waiter_.sleep(pause_ms);) {
       const Status status = shipper.step();
       report(status, warned_ms);
       pause_ms = !status.ok() ? kRetryPauseMs : shipper.has_backlog() ? 0 : LogShipper::kStepMs;
-      publish(shipper.state(), status.ok());
+      publish(shipper.state(), status);
     }
     warned_ms = 0;
     report(shipper.flush(), warned_ms);
   }
 
-  void publish(const ShipperState& state, bool ok) {
+  void publish(const ShipperState& state, const Status& status) {
     const MutexLock lock(mutex_);
     if (failing_ && state.shipped.index > state_.shipped.index) {
       LOG_INFO(logger_, "backup resumed", {"revision", state.shipped.revision});
       failing_ = false;
     }
-    failing_ |= !ok;
+    failing_ |= !status.ok();
     state_ = state;
     metrics_.writer.set(state.writer ? 1 : 0);
-    if (state.complete_ms > 0 && state.generation == restorable_generation_) {
-      *metrics_.restorable_ms = state.complete_ms;
-      metrics_.revision.set(static_cast<double>(state.shipped.revision));
+    if (status.code() == StatusCode::kNotFound) {
+      report_damage({}, now_ms());
+    } else if (state.complete_ms > 0 && state.generation == checked_generation_) {
+      // Segments since the last check count only while the chain that they extend is known to be
+      // intact.
+      if (verdict_.state == Verdict::State::kPassed &&
+          steady_ms() - verdict_ms_ < Maintainer::kVerdictLifetimeMs) {
+        report_restorable(state.shipped.revision, state.complete_ms);
+      } else {
+        report_restorable(verdict_.passed.revision, verdict_.passed.time_ms);
+      }
     }
   }
 
+  void report_restorable(int64_t revision, uint64_t time_ms) const {
+    *metrics_.restorable_ms = time_ms;
+    metrics_.revision.set(static_cast<double>(revision));
+  }
+
+  void report_damage(const Point& passed, uint64_t found_ms) const {
+    report_restorable(passed.revision, passed.time_ms);
+    metrics_.damage_time.set(static_cast<double>(found_ms) / 1000);
+  }
+
   void run_uploader() {
-    name_this_thread("backup-snapshot");
-    setpriority(PRIO_PROCESS, gettid(), getpriority(PRIO_PROCESS, 0) + kUploaderNice);
+    become_background_thread("backup-snapshot");
     SnapshotUploader uploader(options_,
-                              {*this, buffer_, *target_, deps_->state.backend, deps_->quota_bytes,
-                               static_cast<uint64_t>(deps_->minimum_lease_ttl)},
+                              {*this, buffer_, *target_, deps_->state.backend, ages_,
+                               deps_->quota_bytes, static_cast<uint64_t>(deps_->minimum_lease_ttl)},
                               logger_);
     uint64_t warned_ms = 0;
     while (waiter_.sleep(kUploaderStepMs)) {
       MutexLock lock(mutex_);
       const ShipperState state = state_;
-      // On a full target, no member can become the writer until one of them makes room.
-      const bool prunes = state.writer || failing_;
+      const Verdict verdict = checked_generation_ == state.generation ? verdict_ : Verdict();
       lock.unlock();
-      report(uploader.upload_if_due(state), warned_ms);
-      metrics_.snapshot_time.set(static_cast<double>(uploader.latest_snapshot_ms()) / 1000);
+      report(uploader.upload_if_due(state, verdict), warned_ms);
+      metrics_.snapshot_time.set(static_cast<double>(uploader.latest().time_ms) / 1000);
       lock.lock();
-      restorable_generation_ = uploader.restorable_generation();
-      lock.unlock();
-      if (prunes) report(uploader.prune_if_due(), warned_ms);
+      snapshot_generation_ = state.generation;
+      snapshot_index_ = uploader.latest().index;
     }
+  }
+
+  void run_maintainer() {
+    become_background_thread("backup-check");
+    Maintainer maintainer(options_, *this, *target_, ages_, logger_);
+    uint64_t warned_ms = 0;
+    while (waiter_.sleep(kUploaderStepMs)) {
+      MutexLock lock(mutex_);
+      const ShipperState state = state_;
+      const uint64_t snapshot = snapshot_generation_ == state.generation ? snapshot_index_ : 0;
+      // On a full target, no member can become the writer until one of them makes room.
+      const bool in_charge = state.writer || failing_;
+      lock.unlock();
+      report(maintainer.check_if_due(state, snapshot), warned_ms);
+      publish(maintainer);
+      report(maintainer.tidy_if_due(in_charge), warned_ms);
+    }
+  }
+
+  void publish(const Maintainer& maintainer) {
+    metrics_.other_writers.set(static_cast<double>(maintainer.other_writers()));
+    metrics_.verified_revision.set(static_cast<double>(maintainer.verdict().passed.revision));
+    // Until a new generation is checked, the metrics describe the end of the previous one.
+    if (maintainer.verdict() == Verdict()) return;
+    const MutexLock lock(mutex_);
+    checked_generation_ = maintainer.generation();
+    verdict_ = maintainer.verdict();
+    verdict_ms_ = maintainer.verdict_ms();
+    if (verdict_.state == Verdict::State::kDamaged)
+      report_damage(verdict_.passed, verdict_.time_ms);
   }
 
   void report(const Status& status, uint64_t& warned_ms) const {
@@ -171,10 +197,16 @@ class ThreadedService final : public Service, private Source {
             .corrupt = deps_->state.alarms.any(alarm::kCorrupt),
             .applied_index = progress.applied,
             .corrupt_index = corrupt_index_,
-            .member_ids = std::move(ids)};
+            .member_ids = std::move(ids),
+            .history = cluster.history()};
   }
 
   uint64_t now_ms() const override { return wall_clock_ms(); }
+  uint64_t steady_ms() const override {
+    return static_cast<uint64_t>(std::chrono::steady_clock::now().time_since_epoch() /
+                                 std::chrono::milliseconds(1));
+  }
+  void pause(uint64_t duration_ms) override { waiter_.sleep(duration_ms); }
   uint64_t random() override { return env::SystemEntropy().next(); }
 
   Status catch_up() override {
@@ -208,15 +240,21 @@ class ThreadedService final : public Service, private Source {
   std::optional<Deps> deps_;
   LogBuffer buffer_;
   std::atomic<uint64_t> corrupt_index_{0};
+  Ages ages_{[this] { return steady_ms(); }};
   Waiter waiter_;
 
   Mutex mutex_;
   ShipperState state_ GUARDED_BY(mutex_);
   bool failing_ GUARDED_BY(mutex_) = false;
-  std::string restorable_generation_ GUARDED_BY(mutex_);
+  std::string snapshot_generation_ GUARDED_BY(mutex_);
+  uint64_t snapshot_index_ GUARDED_BY(mutex_) = 0;
+  std::string checked_generation_ GUARDED_BY(mutex_);
+  Verdict verdict_ GUARDED_BY(mutex_);
+  uint64_t verdict_ms_ GUARDED_BY(mutex_) = 0;
 
   std::future<void> shipper_;
   std::future<void> uploader_;
+  std::future<void> maintainer_;
 };
 
 }  // namespace

@@ -2,6 +2,7 @@
 //
 //   Raft loop --applied entries--> LogBuffer --> LogShipper (thread) --------> Target
 //                                    Backend --> SnapshotUploader (thread) ----^
+//                                                Maintainer (thread) <---------^
 //
 // The Raft loop only appends to the buffer. Nothing that serves the cluster waits for the target.
 #pragma once

@@ -1,5 +1,5 @@
-// SnapshotUploader: adds snapshots to the LogShipper's generation and applies the retention. Only
-// the writer does this work; the other members just find out whether a snapshot exists.
+// SnapshotUploader: adds snapshots to the LogShipper's generation. Only the writer does this work;
+// the other members just find out which snapshots exist.
 //
 // One thread, separate from the shipper's so that a long upload does not hold up the log.
 #pragma once
@@ -8,6 +8,8 @@
 
 #include "common/log/log.h"
 #include "member/backend/backend.h"
+#include "member/backup/ages.h"
+#include "member/backup/chain_checker.h"
 #include "member/backup/log_shipper.h"
 #include "member/backup/options.h"
 
@@ -20,40 +22,42 @@ class SnapshotUploader {
     LogBuffer& buffer;
     Target& target;
     backend::Backend& backend;
+    Ages& ages;
     uint64_t quota_bytes = 0;  // 0: none
     uint64_t minimum_lease_ttl = 0;
   };
 
   SnapshotUploader(const Options& options, const Deps& deps, log::Logger logger);
 
-  // Both do the work that is due and otherwise return at once.
-  Status upload_if_due(const ShipperState& shipper);
-  // Also checks that the log after the latest snapshot is complete. If not, a snapshot is due.
-  Status prune_if_due();
+  // Does the work that is due and otherwise returns at once. `verdict` is on the same generation.
+  Status upload_if_due(const ShipperState& shipper, const Verdict& verdict);
 
-  // The generation that is known to have a usable snapshot, or "".
-  std::string restorable_generation() const { return restorable_ ? generation_ : ""; }
-  uint64_t latest_snapshot_ms() const { return latest_.time_ms; }
+  // Zero if the generation has no snapshot.
+  const Point& latest() const { return latest_; }
 
  private:
+  Status find_latest();
   bool is_latest_suspect() const;
+  Result<bool> is_archive_due(const ShipperState& shipper);
   Result<bool> is_claimed();
-  Status upload();
+  Status upload(bool archived);
   // Counts in `parts` every part that may exist, also after an error.
-  Status upload_parts(backend::Copy& copy, Header header, uint64_t& parts);
+  Status upload_parts(std::unique_ptr<backend::Copy> copy, const SnapshotName& name, Header header,
+                      uint64_t& parts);
 
   const Deps deps_;
   const uint64_t interval_ms_;
-  const uint64_t retention_ms_;
+  const Policy policy_;
+  const bool never_delete_;
   const log::Logger logger_;
 
   std::string generation_;
   uint64_t latest_writer_ = 0;
   Point latest_;
-  uint64_t unusable_index_ = 0;  // of a snapshot that is followed by a gap in the log
-  bool restorable_ = false;
+  Policy latest_policy_;
   uint64_t listed_ms_ = 0;
-  uint64_t pruned_ms_ = 0;
+  uint64_t repaired_ms_ = 0;  // on the monotonic clock
+  uint64_t repair_pause_ms_ = 0;
   uint64_t backoff_ms_ = 0;  // after a failed upload
 };
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/base/status.h"
+#include "etcd/history.h"
 
 namespace gatehouse::backup {
 
@@ -19,12 +20,16 @@ struct MemberState {
   uint64_t applied_index = 0;
   uint64_t corrupt_index = 0;  // the last entry after which the CORRUPT alarm was active
   std::vector<uint64_t> member_ids;
+  etcd::History history;
 };
 
 class Source {
  public:
   virtual MemberState member() const = 0;
-  virtual uint64_t now_ms() const = 0;  // wall clock
+  virtual uint64_t now_ms() const = 0;     // wall clock
+  virtual uint64_t steady_ms() const = 0;  // monotonic clock
+  // Returns early when the member stops.
+  virtual void pause(uint64_t duration_ms) = 0;
   virtual uint64_t random() = 0;
   // Waits until the member has applied everything that the cluster committed before the call.
   virtual Status catch_up() = 0;

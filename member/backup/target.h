@@ -40,6 +40,9 @@ Result<std::unique_ptr<Target>> open_target(const TargetOptions& options, int at
 
 // NotFound, "PATH is missing", or DataLoss, "PATH is damaged: ...", or the target's error.
 Result<Object> read_object(Target& target, Kind kind, const std::string& path);
+// The same for a result of Target::get().
+Result<Object> decode_fetched(Kind kind, const std::string& path, const Result<std::string>& bytes,
+                              bool with_body = true);
 
 // Whether the error is a fault of the backup itself, so that retrying cannot help.
 inline bool is_damage(const Status& status) {

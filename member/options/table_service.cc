@@ -195,6 +195,13 @@ OptionList logging() {
   return options;
 }
 
+// Above the maximum, a healthy backup would approach the age at which alerts call it stale.
+Status backup_log_interval_rule(const config::Value& value) {
+  const auto interval = std::get<std::chrono::nanoseconds>(value);
+  if (interval >= std::chrono::milliseconds(500) && interval <= std::chrono::seconds(30)) return {};
+  return invalid_argument("must be between 500ms and 30s");
+}
+
 OptionList backups() {
   const std::string group = "Backup";
   return {
@@ -206,13 +213,29 @@ OptionList backups() {
        .default_text = "1h",
        .group = group,
        .help = "interval between full snapshots in the backup",
-       .validate = above_zero_rule},
+       .validate = above_zero_rule,
+       .days = true},
       {.name = "backup-retention",
        .type = Type::kDuration,
        .default_text = "24h",
        .group = group,
-       .help = "how far back the backup can restore; older snapshots and log are deleted",
-       .validate = above_zero_rule},
+       .help = "how far back the backup can restore, such as 36h or 7d; older snapshots and log "
+               "are deleted",
+       .validate = above_zero_rule,
+       .days = true},
+      {"backup-keep-daily", Type::kUint32, "0", group,
+       "also keep one snapshot per day for this many days"},
+      {"backup-keep-weekly", Type::kUint32, "0", group,
+       "also keep one snapshot per week for this many weeks"},
+      {"backup-never-delete", Type::kBool, "false", group,
+       "delete nothing from the backup; leave that to gatehousectl backup prune"},
+      {.name = "backup-log-interval",
+       .type = Type::kDuration,
+       .default_text = "500ms",
+       .group = group,
+       .help = "how long writes are collected before they are sent to the backup, up to 30s; "
+               "longer means fewer requests and more writes at risk",
+       .validate = backup_log_interval_rule},
       {"backup-s3-endpoint", Type::kString, "", group,
        "URL of the S3 server; defaults to AWS_ENDPOINT_URL, or Amazon S3"},
       {"backup-s3-sse", Type::kString, "", group,

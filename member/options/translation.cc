@@ -345,7 +345,11 @@ void translate_storage(const OptionValues& values, Options* options, config::Mis
   options->backup = {{values.string("backup-to"), values.string("backup-s3-endpoint"),
                       values.string("backup-s3-sse"), values.string("backup-s3-kms-key-id")},
                      values.duration("backup-snapshot-interval"),
-                     values.duration("backup-retention")};
+                     values.duration("backup-retention"),
+                     values.duration("backup-log-interval"),
+                     values.uint32("backup-keep-daily"),
+                     values.uint32("backup-keep-weekly"),
+                     values.boolean("backup-never-delete")};
   options->snapshot_count = number_or(values.uint64("snapshot-count"), kDefaultSnapshotCount);
   options->snapshot_catchup_entries =
       number_or(values.uint64("snapshot-catchup-entries"), kDefaultSnapshotCatchupEntries);

@@ -9,6 +9,9 @@ add_executable(rpc_echo rpc_echo.cc)
 target_include_directories(rpc_echo PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(rpc_echo PRIVATE common_rpc common_httpio common_loop common_net gatehouse_warnings)
 
+add_executable(backup_restore backup_restore.cc)
+target_link_libraries(backup_restore PRIVATE common_codec member_backup member_schema gatehouse_warnings)
+
 add_subdirectory(gatehouse_bench)
 
 # The program as users run it, in builds without a sanitizer.

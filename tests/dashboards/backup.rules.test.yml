@@ -28,3 +28,18 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 38m
         exp_samples: [{labels: 'ALERTS{alertname="GatehouseBackupFailing",alertstate="firing",severity="warning",instance="a"}', value: 1}]
+
+  - name: damage alerts for an hour, and a second writer only if it stays
+    interval: 1m
+    input_series:
+      - {series: 'gatehouse_backup_damage_timestamp_seconds{job="a"}', values: 0 60+0x70}
+      - {series: 'gatehouse_backup_damage_timestamp_seconds{job="b"}', values: 0+0x70}
+      - {series: 'gatehouse_backup_other_writers{job="a"}', values: 1+0x5 0+0x65}
+      - {series: 'gatehouse_backup_other_writers{job="b"}', values: 1+0x70}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m
+        exp_samples: [{labels: 'ALERTS{alertname="GatehouseBackupDamaged",alertstate="firing",severity="warning",job="a"}', value: 1}]
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 65m
+        exp_samples: [{labels: 'ALERTS{alertname="GatehouseBackupShared",alertstate="firing",severity="warning",job="b"}', value: 1}]

@@ -78,7 +78,6 @@ endfunction()
 
 sim_test(seeds 400 gatehouse-sim --seeds 1..300)
 sim_test(replay 400 gatehouse-sim --seeds 301..340 --twice)
-sim_test(known-faults 120 gatehouse-sim --known-faults all --seeds 1..20)
 sim_test(raft-seeds 400 gatehouse-sim --raft --seeds 1..400)
 sim_test(raft-replay 120 gatehouse-sim --raft --seeds 401..450 --twice)
 

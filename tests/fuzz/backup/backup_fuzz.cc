@@ -5,6 +5,7 @@
 #include "common/codec/crc32c.h"
 #include "common/codec/fixed.h"
 #include "member/backup/format.h"
+#include "member/backup/metadata.h"
 #include "member/backup/s3_profile.h"
 #include "member/backup/s3_protocol.h"
 
@@ -24,6 +25,14 @@ void run(std::string_view bytes) {
   codec::append_little_endian(sealed, codec::crc32c(bytes));
   if (const auto object = decode_object(Kind::kSegment, sealed); object.ok()) fuzz_records(*object);
   fuzz_records({{}, std::string(bytes)});
+
+  if (const auto body = decode_manifest_body(bytes); body.ok()) {
+    CHECK(*decode_manifest_body(encode_manifest_body(*body)) == *body);
+  }
+  if (const auto checkpoints = decode_checkpoints(bytes); checkpoints.ok()) {
+    CHECK(*decode_checkpoints(encode_checkpoints(*checkpoints)) == *checkpoints);
+  }
+  static_cast<void>(decode_label({{}, std::string(bytes)}));
 
   if (const auto name = SegmentName::parse(bytes)) CHECK(name->path("g").ends_with(bytes));
   if (const auto name = SnapshotName::parse(bytes)) CHECK(name->path("g").ends_with(bytes));

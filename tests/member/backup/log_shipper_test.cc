@@ -139,11 +139,32 @@ TEST_F(LogShipperTest, ARaftSnapshotOnAnIdleMemberStartsAGeneration) {
 TEST_F(LogShipperTest, SurvivesAClockThatIsSetBackAndADamagedHead) {
   add_members(1);
   run(2'000);
-  now_ms_ -= 3'600'000;
+  members_[0].skew_ms -= 3'600'000;
   target_.objects[head_path(generation(0))] = "garbage";
   run(1'000);
   run(1'000, /*load=*/false);
   expect_one_complete_log();
+}
+
+TEST_F(LogShipperTest, ALongerIntervalMeansFewerRequests) {
+  add_members(2);
+  const Options options{.log_interval = std::chrono::seconds(30)};
+  std::deque<LogShipper> shippers;
+  for (FakeMember& member : members_)
+    shippers.emplace_back(member, member.buffer, target_, log::Logger(), options);
+  size_t requests = 0;
+  target_.before_put = target_.before_read = [&](const std::string&) {
+    ++requests;
+    return Status();
+  };
+  busy_ = {0, 1};
+  while (now_ms_ < kTestStartMs + 310'000) {
+    run(LogShipper::kStepMs);
+    for (LogShipper& shipper : shippers) ASSERT_TRUE(shipper.step().ok());
+    ASSERT_FALSE(shippers[1].state().writer);
+  }
+  EXPECT_LT(requests, 120U);
+  EXPECT_EQ(catalog()[0].segments.size(), 10U);
 }
 
 TEST_F(LogShipperTest, AnIsolatedMemberDoesNotReportARecentBackup) {

@@ -3,9 +3,11 @@
 
 #include <cstdlib>
 #include <filesystem>
+#include <thread>
 
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
+#include "member/backup/log_merger.h"
 #include "member/backup/snapshot_uploader.h"
 #include "member/schema/meta.h"
 #include "tests/member/backup/support.h"
@@ -28,7 +30,8 @@ class BackupRoundTripTest : public testing::Test {
     member_.apply("first");
     ASSERT_TRUE(member_.shipper.step().ok());
     uploader_.emplace(
-        Options(), SnapshotUploader::Deps{member_, member_.buffer, target_, *backend_, kQuotaBytes},
+        Options(),
+        SnapshotUploader::Deps{member_, member_.buffer, target_, *backend_, ages_, kQuotaBytes},
         log::Logger());
   }
 
@@ -42,7 +45,9 @@ class BackupRoundTripTest : public testing::Test {
     backend_->writer().end();
   }
 
-  Status upload() { return uploader_->upload_if_due(member_.shipper.state()); }
+  Status upload(const Verdict& verdict = {}) {
+    return uploader_->upload_if_due(member_.shipper.state(), verdict);
+  }
 
   Record put_record(uint64_t index, uint64_t term) {
     if (index == 1) return *member_.buffer.at(1);
@@ -82,13 +87,14 @@ class BackupRoundTripTest : public testing::Test {
   MemoryTarget target_;
   FakeMember member_{0, target_, now_ms_};
   std::unique_ptr<backend::Backend> backend_;
+  Ages ages_{[this] { return now_ms_; }};
   std::optional<SnapshotUploader> uploader_;
 };
 
 TEST_F(BackupRoundTripTest, OverlappingSegmentsApplyOnceAndReplaceDamagedOnes) {
   ASSERT_TRUE(upload().ok());
-  const std::string redundant = add_segment(1, 3);
-  add_segment(1, 5);
+  add_segment(1, 3);
+  const std::string redundant = add_segment(1, 5);
   add_segment(3, 8);
   EXPECT_EQ(replay(), "8 OK");
   target_.objects[redundant].pop_back();
@@ -130,16 +136,34 @@ TEST_F(BackupRoundTripTest, ComparesTheMembersHash) {
   EXPECT_EQ(replay(/*check_results=*/false), "6 OK");
 }
 
+TEST_F(BackupRoundTripTest, AMergedSegmentKeepsTheHashesOfItsSources) {
+  ASSERT_TRUE(upload().ok());
+  for (uint64_t i = 1; i < 12; ++i) add_segment(i, i + 1, 1, i == 3 ? uint64_t{1} << 32 : 0);
+  const Generation sources = read_catalog(target_)->at(0);
+  ASSERT_TRUE(LogMerger(target_, 6).merge(sources).ok());
+  for (size_t i = 0; i < 6; ++i) target_.objects.erase(sources.segments[i].path(sources.name));
+  EXPECT_THAT(replay(), testing::MatchesRegex("3 DataLoss: .* does not produce the hash.*"));
+  EXPECT_EQ(replay(/*check_results=*/false), "12 OK");
+}
+
+TEST_F(BackupRoundTripTest, FollowsTheBranchThatContinues) {
+  ASSERT_TRUE(upload().ok());
+  add_segment(1, 2, /*term=*/2);
+  add_segment(1, 4, /*term=*/2);
+  add_segment(1, 3);
+  add_segment(3, 6);
+  EXPECT_EQ(replay(), "6 OK");
+}
+
 TEST_F(BackupRoundTripTest, AGapInTheLogCausesANewSnapshot) {
   ASSERT_TRUE(upload().ok());
   add_segment(3, 4);
   EXPECT_THAT(replay(), HasSubstr("missing the segments with entries 2 to 3"));
-  ASSERT_TRUE(uploader_->prune_if_due().ok());
-  EXPECT_EQ(uploader_->restorable_generation(), "");
+  EXPECT_TRUE(is_damage(ChainChecker(target_).check(read_catalog(target_)->at(0))));
   while (member_.state.applied_index < 4) member_.apply("put");
   write_meta(schema::kConsistentIndex, schema::encode_number(4));
   now_ms_ += 1'000;
-  ASSERT_TRUE(upload().ok());
+  ASSERT_TRUE(upload({.state = Verdict::State::kDamaged, .snapshot_index = 1}).ok());
   EXPECT_EQ(read_catalog(target_)->at(0).windows().back().last.index, 4u);
 }
 
@@ -147,8 +171,15 @@ TEST_F(BackupRoundTripTest, ASlowUploadGivesUpBeforeTheDatabaseReachesItsQuota) 
   const std::string filler(kChunkBytes + kChunkBytes / 4, 'x');
   write_meta("filler", filler);
   target_.before_put = [&](const std::string&) {
+    EXPECT_GT(backend_->open_readers(), 0U);
     write_meta("filler", filler);
-    return backend_->commit();
+    Status committed = backend_->commit();
+    // The request stalls until the copy is dropped.
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(20);
+    while (backend_->open_readers() > 0 && std::chrono::steady_clock::now() < deadline)
+      std::this_thread::yield();
+    EXPECT_EQ(backend_->open_readers(), 0U);
+    return committed;
   };
   EXPECT_THAT(upload().message(), HasSubstr("quota"));
   EXPECT_THAT(read_catalog(target_)->at(0).parts, testing::IsEmpty());
@@ -158,7 +189,7 @@ TEST_F(BackupRoundTripTest, ASlowUploadGivesUpBeforeTheDatabaseReachesItsQuota) 
 TEST_F(BackupRoundTripTest, TakesNoSnapshotDuringACorruptAlarm) {
   member_.state.corrupt = true;
   EXPECT_THAT(upload().message(), HasSubstr("CORRUPT"));
-  EXPECT_EQ(uploader_->restorable_generation(), "");
+  EXPECT_EQ(uploader_->latest().index, 0U);
 }
 
 }  // namespace

@@ -1,45 +1,216 @@
+// Retention, merging and checking, as a member performs them.
 #include "member/backup/retention.h"
 
-#include "tests/member/backup/support.h"
+#include "member/backup/clock.h"
+#include "member/backup/selection.h"
+#include "tests/member/backup/model_cluster.h"
 
 namespace gatehouse::backup {
 namespace {
 
-constexpr uint64_t kHourMs = 3'600'000;
+class BackupUpkeepTest : public testing::Test {
+ protected:
+  void SetUp() override { restart({{.id = 1}}); }
 
-// One snapshot and one revision per hour.
-Generation hourly(const std::string& name, uint64_t first, uint64_t last, int64_t revision) {
-  Generation generation{name};
-  for (uint64_t hour = first; hour <= last; ++hour) {
-    generation.head.last = {hour, revision++, hour * kHourMs};
-    generation.snapshots.push_back({generation.head.last});
-    if (hour > first) generation.segments.push_back({hour - 1, generation.head.last});
+  void restart(const ModelDisk& disk) { member_.emplace(target_, now_ms_, disk, options_); }
+  void run(uint64_t duration_ms, uint64_t step_ms = 20 * kMinuteMs, bool load = true) {
+    for (const uint64_t end = now_ms_ + duration_ms; now_ms_ < end;) {
+      if (load) member_->source.apply(std::to_string(now_ms_));
+      now_ms_ += step_ms;
+      member_->step();
+    }
   }
-  return generation;
+  void idle_step() { run(kMinuteMs, kMinuteMs, /*load=*/false); }
+
+  std::vector<Generation> catalog() { return *read_catalog(target_); }
+  Generation own() { return *read_generation(target_, member_->state().generation); }
+  uint64_t hours_kept() { return (now_ms_ - own().windows().back().first.time_ms) / kHourMs; }
+  std::string select(const Goal& goal = {}) {
+    const std::vector<Generation> all = catalog();
+    const auto chosen = select_generation(all, goal, [](const std::string&) {});
+    return chosen.ok() ? (*chosen)->name : chosen.status().message();
+  }
+
+  uint64_t now_ms_ = kTestStartMs;
+  MemoryTarget target_;
+  Options options_{.retention = std::chrono::hours(4)};
+  std::optional<ModelMember> member_;
+};
+
+TEST_F(BackupUpkeepTest, KeepsTheSnapshotThatPrecedesTheWindowAcrossRestarts) {
+  run(10 * kHourMs);
+  EXPECT_EQ(hours_kept(), 4U);
+  for (int i = 0; i < 10; ++i) {
+    restart(member_->disk());
+    run(3 * kHourMs);
+    EXPECT_THAT(hours_kept(), testing::AllOf(testing::Ge(4U), testing::Le(7U)));
+  }
 }
 
-TEST(BackupRetention, KeepsTheSnapshotThatPrecedesTheWindow) {
-  const Generation g = hourly("g", 1, 4, 1);
-  EXPECT_THAT(expired_objects({g}, 4 * kHourMs, kHourMs * 3 / 2),
-              testing::ElementsAre(g.snapshots[0].path("g"), g.segments[0].path("g")));
+TEST_F(BackupUpkeepTest, RemovesAGenerationOnlyOnceItIsSuperseded) {
+  run(2 * kHourMs);
+  restart({{.id = 1}, /*index=*/100});
+  run(4 * kHourMs);
+  EXPECT_EQ(catalog().size(), 2U);
+  EXPECT_EQ(select(), own().name);
+  run(2 * kHourMs);
+  EXPECT_EQ(target_.list("")->size(), 1U);
 }
 
-TEST(BackupRetention, RemovesAGenerationOnlyOnceItIsSuperseded) {
-  const Generation old = hourly("old", 1, 1, 500);
-  const auto expired = [&](const Generation& next) {
-    return expired_objects({old, next}, 100 * kHourMs, 24 * kHourMs);
+TEST_F(BackupUpkeepTest, LeavesOtherHistoriesUnknownOnesAndTheOriginalOfACloneAlone) {
+  for (const auto& [first, second] : {std::pair(1U, 2U), {1U, 1U}, {1U, 0U}, {0U, 1U}, {0U, 0U}}) {
+    target_.objects.clear();
+    restart({{.id = first}});
+    run(3 * kHourMs);
+    const auto before = target_.objects;
+    restart({{.id = second, .origin = etcd::History::Origin::kFounded}});
+    run(8 * kHourMs);
+    restart({member_->disk().history, /*index=*/500});
+    run(8 * kHourMs);
+    EXPECT_TRUE(std::ranges::includes(target_.objects, before)) << first << second;
+    EXPECT_TRUE(second == 0 || select().find("choose one") != std::string::npos) << first << second;
+  }
+}
+
+TEST_F(BackupUpkeepTest, ACloneThatContinuesTheGenerationCannotShortenItsRetention) {
+  run(3 * kHourMs);
+  const std::set<uint64_t> points = restorable_points(target_);
+  options_.retention = options_.snapshot_interval = std::chrono::seconds(1);
+  restart(member_->disk());
+  run(kHourMs);
+  ASSERT_EQ(catalog().size(), 1U);
+  EXPECT_TRUE(std::ranges::includes(restorable_points(target_), points));
+  run(5 * kHourMs);
+  EXPECT_EQ(hours_kept(), 0U);
+}
+
+TEST_F(BackupUpkeepTest, AnExpiredTimeDoesNotRestoreTheAncestor) {
+  run(2 * kHourMs);
+  restart({{.id = 2, .origin = etcd::History::Origin::kRestored, .ancestors = {{1, 5}}}});
+  run(10 * kHourMs);
+  EXPECT_EQ(select(), own().name);
+  EXPECT_THAT(select({.time_ms = now_ms_ - 8 * kHourMs}),
+              testing::HasSubstr("does not reach back"));
+}
+
+TEST_F(BackupUpkeepTest, ClockJumpsExpireNothingAndAmbiguousTimesAreRefused) {
+  run(kHourMs);
+  const uint64_t before_ms = now_ms_ - 30 * kMinuteMs;
+  const std::set<uint64_t> points = restorable_points(target_);
+  member_->source.skew_ms = 400 * kDayMs;
+  run(kHourMs);
+  member_->source.skew_ms = 0;
+  run(kHourMs);
+  EXPECT_TRUE(std::ranges::includes(restorable_points(target_), points));
+  EXPECT_EQ(select({.time_ms = before_ms}), own().name);
+  EXPECT_THAT(select({.time_ms = now_ms_}), testing::HasSubstr("ambiguous"));
+  run(8 * kHourMs);
+  EXPECT_EQ(hours_kept(), 4U);
+}
+
+TEST_F(BackupUpkeepTest, RemovesAbandonedPartsButNotAnUploadInProgress) {
+  run(kHourMs);
+  const std::string part = SnapshotName{{1000, 2, 2}}.part_path(own().name, 0);
+  target_.objects[part] = "";
+  run(5 * kHourMs);
+  EXPECT_TRUE(target_.objects.contains(part));
+  run(2 * kHourMs);
+  EXPECT_FALSE(target_.objects.contains(part));
+}
+
+TEST_F(BackupUpkeepTest, ADamagedSnapshotDoesNotReplaceItsPredecessor) {
+  run(10 * kHourMs);
+  const Generation before = own();
+  target_.objects[before.snapshots[1].part_path(before.name, 0)][200] ^= 1;
+  run(kHourMs);
+  EXPECT_EQ(own().snapshots[0], before.snapshots[0]);
+  run(kHourMs);
+  EXPECT_EQ(own().snapshots[0], before.snapshots[2]);
+}
+
+TEST_F(BackupUpkeepTest, KeepsDailyAndWeeklySnapshots) {
+  options_.keep_daily = 3;
+  options_.keep_weekly = 2;
+  restart(member_->disk());
+  run(39 * kDayMs, 12 * kHourMs);  // until a Saturday
+  const Generation generation = own();
+  std::vector<uint64_t> days;
+  days.reserve(generation.archive.size());
+  for (const SnapshotName& each : generation.archive)
+    days.push_back((now_ms_ - each.point.time_ms) / kDayMs);
+  EXPECT_THAT(days, testing::ElementsAre(19, 12, 5, 3, 2, 1, 0));
+  EXPECT_EQ(generation.parts.size(), days.size() + generation.snapshots.size());
+  const int64_t revision = generation.archive[0].point.revision;
+  EXPECT_EQ(select({.revision = revision}), generation.name);
+  EXPECT_THAT(select({.revision = revision + 1}), testing::HasSubstr("does not contain"));
+}
+
+TEST_F(BackupUpkeepTest, MergesTheLogUnderARunningRestoreAndLimitsWritesPerKey) {
+  std::map<std::string, uint64_t> written_ms;
+  target_.before_put = [&](const std::string& path) {
+    EXPECT_GE(now_ms_ - std::exchange(written_ms[path], now_ms_), 1'000U) << path;
+    return Status();
   };
-  EXPECT_THAT(expired(hourly("new", 50, 50, 600)), testing::Contains("old/head"));
-  EXPECT_THAT(expired(hourly("recent", 99, 99, 600)), testing::IsEmpty());
-  EXPECT_THAT(expired(hourly("wiped", 50, 50, 1)), testing::IsEmpty());
+  run(2 * kMinuteMs, 250);
+  const Generation listed = own();
+  LogReader restore(target_, listed, {.prefetch = 4});
+  run(28 * kMinuteMs, 250);
+  EXPECT_LT(own().segments.size(), 1'400U);  // of 3,600
+  size_t requests = 0;
+  for (Point at = listed.snapshots[0].point; at.index < member_->state().shipped.index;
+       ++requests) {
+    const Result<Segment> segment = restore.next(at);
+    ASSERT_TRUE(segment.ok()) << segment.status().message();
+    ASSERT_EQ(segment->records.size(), segment->header.last.index - at.index);
+    at = segment->header.last;
+  }
+  EXPECT_LT(requests, 830U);
 }
 
-TEST(BackupRetention, RemovesAbandonedPartsButNotAnUploadInProgress) {
-  Generation g = hourly("g", 1, 1, 1);
-  const std::string part = SnapshotName{{2, 2, 2 * kHourMs}}.part_path("g", 0);
-  g.parts = {part.substr(part.rfind('/') + 1)};
-  EXPECT_THAT(expired_objects({g}, 3 * kHourMs, 1), testing::IsEmpty());
-  EXPECT_THAT(expired_objects({g}, 9 * kHourMs, 1), testing::ElementsAre(part));
+TEST_F(BackupUpkeepTest, KeepsTheSourcesOfADamagedMergedSegment) {
+  size_t damaged = 0;
+  target_.after_change = [&](const std::string& path) {
+    const auto object = read_object(target_, Kind::kSegment, path);
+    if (object.ok() && object->header.bytes > 0) target_.objects[path].resize(++damaged);
+    return Status();
+  };
+  run(30 * kMinuteMs, 1'000);
+  EXPECT_GT(damaged, 0U);
+  EXPECT_EQ(restorable_points(target_).size(), 1'800U);
+}
+
+TEST_F(BackupUpkeepTest, ReportsDamageAndRepairsItWhileIdle) {
+  for (const bool in_log : {false, true}) {
+    run(5 * kMinuteMs, kMinuteMs);
+    const Generation before = own();
+    target_.objects.erase(in_log ? before.segments.back().path(before.name)
+                                 : before.parts.back().path);
+    idle_step();
+    EXPECT_EQ(member_->verdict().state, Verdict::State::kDamaged);
+    EXPECT_EQ(member_->verdict().passed.index, in_log ? before.end().index - 1 : 0);
+    idle_step();
+    EXPECT_EQ(member_->verdict().state, Verdict::State::kPassed);
+    EXPECT_GE(member_->verdict().passed.index, before.end().index);
+  }
+  const Generation before = own();
+  target_.objects[before.parts.back().path][200] ^= 1;
+  run(65 * kMinuteMs, kMinuteMs, /*load=*/false);
+  EXPECT_EQ(own().snapshots.size(), before.snapshots.size() + 1);
+}
+
+TEST_F(BackupUpkeepTest, AnUnreadableBackupPassesOnNoMember) {
+  run(2 * kMinuteMs, kMinuteMs);
+  target_.before_read = [](const std::string& path) {
+    return path.ends_with(".log") ? unavailable("denied") : Status();
+  };
+  const Point passed = member_->verdict().passed;
+  run(2 * kMinuteMs, kMinuteMs);
+  ModelMember standby(target_, now_ms_, member_->disk(), options_, /*rank=*/1);
+  standby.step();
+  for (const Verdict& verdict : {member_->verdict(), standby.verdict()}) {
+    EXPECT_EQ(verdict.state, Verdict::State::kUnknown);
+    EXPECT_EQ(verdict.passed, passed);
+  }
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// A Target in memory, and members whose time and log a test controls.
+// Members whose time and log a test controls.
 #pragma once
 
 #include <gmock/gmock.h>
@@ -9,44 +9,11 @@
 
 #include "member/backup/catalog.h"
 #include "member/backup/log_shipper.h"
+#include "tests/member/backup/memory_target.h"
 
 namespace gatehouse::backup {
 
 inline constexpr uint64_t kTestStartMs = 1'700'000'000'000;
-
-// Concurrent reads are safe.
-class MemoryTarget final : public Target {
- public:
-  Status put(const std::string& path, std::string bytes) override {
-    if (before_put) GATEHOUSE_RETURN_IF_ERROR(before_put(path));
-    objects[path] = std::move(bytes);
-    return {};
-  }
-  Result<std::string> get(const std::string& path, size_t) override {
-    if (!objects.contains(path)) return not_found(path);
-    return objects.at(path);
-  }
-  Result<Listing> list(const std::string& directory) override {
-    const std::string prefix = directory.empty() ? "" : directory + "/";
-    Listing entries;
-    for (const auto& [path, bytes] : objects) {
-      if (!path.starts_with(prefix)) continue;
-      const size_t slash = path.find('/', prefix.size());
-      const std::string name = path.substr(prefix.size(), slash - prefix.size());
-      if (!entries.empty() && entries.back().name == name) continue;
-      entries.push_back({name, slash != std::string::npos, bytes.size()});
-    }
-    return entries;
-  }
-  Status remove(const std::string& path) override {
-    objects.erase(path);
-    return {};
-  }
-  void cancel() override {}
-
-  std::map<std::string, std::string> objects;
-  std::function<Status(const std::string& path)> before_put;
-};
 
 struct FakeMember final : Source {
   FakeMember(size_t rank, Target& target, const uint64_t& clock_ms,
@@ -59,21 +26,27 @@ struct FakeMember final : Source {
   void apply(std::string_view request) {
     const uint64_t index = ++state.applied_index;
     buffer.append({1, index, raft::EntryType::kNormal, raft::Payload(request)},
-                  static_cast<int64_t>(index), clock);
+                  static_cast<int64_t>(index), now_ms());
+    if (on_applied) on_applied(index);
   }
 
   MemberState member() const override { return state; }
-  uint64_t now_ms() const override { return clock; }
-  uint64_t random() override { return clock % 1000 * 10 + state.rank; }
+  uint64_t now_ms() const override { return clock + skew_ms; }
+  uint64_t steady_ms() const override { return clock; }
+  void pause(uint64_t) override {}
+  uint64_t random() override { return clock % 1000 * 10 + state.rank + salt; }
   Status catch_up() override { return {}; }
   Status commit_marker() override {
-    apply("marker");
+    apply("marker" + std::to_string(salt));
     return {};
   }
   uint64_t changes_hash(int64_t, int64_t) const override { return 0; }
 
   MemberState state;
   const uint64_t& clock;
+  uint64_t skew_ms = 0;  // of the wall clock, modulo 2^64
+  uint64_t salt = 0;
+  std::function<void(uint64_t index)> on_applied;
   LogBuffer buffer;
   LogShipper shipper;
 };

@@ -84,6 +84,7 @@ class Bucket::Connection final : public backup::Target {
 
  private:
   Status transfer(size_t bytes, bool part = false) {
+    if (bucket_.fault_ == Fault::kNoCredentials) return fail("no credentials");
     const auto cut_off = [this] { return canceled_ || kernel_.scheduler().killed(); };
     const Fault fault =
         part && bucket_.fault_ == Fault::kStalledParts ? Fault::kStalled : bucket_.fault_;

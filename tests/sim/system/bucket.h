@@ -18,9 +18,10 @@ class Bucket {
     kNone,
     kErrors,  // some requests fail, before or after they take effect
     kSlow,
-    kStalled,       // requests time out
-    kFull,          // only writes fail
-    kStalledParts,  // only uploads of snapshots time out
+    kStalled,        // requests time out
+    kFull,           // only writes fail
+    kStalledParts,   // only uploads of snapshots time out
+    kNoCredentials,  // every request fails at once
   };
 
   explicit Bucket(Kernel& kernel) : kernel_(kernel) {}

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "tests/sim/system/backup_incidents.h"
 #include "tests/sim/system/deployment.h"
 #include "tests/sim/system/known_faults.h"
 #include "tests/sim/system/maintenance.h"
@@ -334,11 +335,23 @@ sim::Life conclude(Deployment& deployment, const std::string& story) {
   return life;
 }
 
+sim::Life run_backup_incident(World& world, uint64_t number) {
+  const BackupIncident& incident = backup_incidents()[number % backup_incidents().size()];
+  Deployment deployment(world, incident.options);
+  deployment.await_recovery();
+  world.bounds = kMemberFaultBounds;
+  world.kernel.count(std::string("incident/") + incident.name);
+  if (!world.kernel.failure()) incident.run(deployment);
+  return conclude(deployment, incident.name);
+}
+
 }  // namespace
 
 sim::Life run_scenario(const sim::LifeOptions& options) {
   World world(options.seed, options.print);
   Kernel& kernel = world.kernel;
+  if (!options.autopilot && options.seed % 25 == 13)
+    return run_backup_incident(world, options.seed / 25);
 
   std::vector<Incident> plan;
   Deployment::Options setup{.with_users = kernel.one_in(6),

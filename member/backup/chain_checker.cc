@@ -1,0 +1,64 @@
+#include "member/backup/chain_checker.h"
+
+#include <algorithm>
+
+#include "member/backup/log_reader.h"
+#include "member/backup/snapshot_reader.h"
+
+namespace gatehouse::backup {
+
+std::string Verdict::encode() const {
+  return encode_object(Kind::kCheck, {.written_ms = time_ms,
+                                      .last = passed,
+                                      .after = {.index = snapshot_index},
+                                      .bytes = static_cast<uint64_t>(state)});
+}
+
+Verdict Verdict::decode(const Header& header) {
+  const bool known = header.bytes <= static_cast<uint64_t>(State::kDamaged);
+  return {known ? static_cast<State>(header.bytes) : State::kUnknown, header.last,
+          header.after.index, header.written_ms};
+}
+
+void ChainChecker::reset() {
+  snapshot_ = {};
+  passed_ = {};
+}
+
+Status ChainChecker::check(const Generation& generation) {
+  CHECK(!generation.snapshots.empty());
+  GATEHOUSE_RETURN_IF_ERROR(check_snapshot(generation));
+  return check_log(generation);
+}
+
+Status ChainChecker::check_snapshot(const Generation& generation) {
+  const SnapshotName& latest = generation.snapshots.back();
+  const auto listed =
+      static_cast<size_t>(std::ranges::count(generation.parts, latest, &Part::owner));
+  if (latest == snapshot_ && listed == parts_) return {};
+  reset();
+  const auto ignore = [](const Header&, const Object&) { return Status(); };
+  const Result<Manifest> manifest = read_snapshot(target_, generation.name, latest, ignore);
+  GATEHOUSE_RETURN_IF_ERROR(manifest.status());
+  snapshot_ = latest;
+  parts_ = listed;
+  start_ = passed_ = manifest->header.last;
+  return {};
+}
+
+Status ChainChecker::check_log(const Generation& generation) {
+  uint64_t listed = start_.index;
+  while (const auto next = generation.find_segment(listed))
+    listed = generation.segments[*next].last.index;
+  if (listed < std::min(passed_.index, generation.head.last.index)) passed_ = start_;
+
+  LogReader reader(target_, generation, {.records = false});
+  while (passed_.index < generation.head.last.index) {
+    const Result<Segment> segment = reader.next(passed_);
+    GATEHOUSE_RETURN_IF_ERROR(segment.status());
+    passed_ = segment->header.last;
+  }
+  return {};
+}
+
+}  // namespace gatehouse::backup

@@ -1,0 +1,145 @@
+#include "member/backup/selection.h"
+
+#include <algorithm>
+
+#include "member/backup/clock.h"
+
+namespace gatehouse::backup {
+namespace {
+
+bool descends(const Generation& child, const Generation& parent) {
+  return child.label.history.find_ancestor(parent.label.history.id) != nullptr;
+}
+
+bool is_more_recent(const Generation& a, const Generation& b) {
+  if (descends(a, b) || descends(b, a)) return descends(a, b);
+  if (a.same_history(b) && a.end().index != b.end().index) return a.end().index > b.end().index;
+  return a.updated_ms() >= b.updated_ms();
+}
+
+// A cluster that was founded empty cannot continue data whose history is unknown.
+bool are_unrelated(const Generation& a, const Generation& b) {
+  const etcd::History& first = a.label.history;
+  const etcd::History& second = b.label.history;
+  if (first.known() && second.known()) return first.id != second.id && !descends(a, b);
+  return first.known() && first.origin == etcd::History::Origin::kFounded;
+}
+
+uint64_t started_ms(const Generation& generation) {
+  if (generation.label.start_ms > 0 || generation.snapshots.empty())
+    return generation.label.start_ms;
+  return generation.snapshots.front().point.time_ms;
+}
+
+// Why `other` may be the one that is meant, or "".
+std::string find_doubt(const Generation& chosen, const Generation& other, const Goal& goal) {
+  if (goal.revision == INT64_MAX && chosen.end().revision == 1 && other.end().revision > 1) {
+    return "the latest generation is an empty cluster";
+  }
+  const bool different = other.head.cluster_id != chosen.head.cluster_id ||
+                         etcd::histories_differ(other.label.history.id, chosen.label.history.id);
+  if (different && other.updated_ms() > started_ms(chosen))
+    return "different clusters wrote generations at the same time";
+  if (are_unrelated(chosen, other)) return "the backup contains unrelated histories";
+  // Members that start at the same moment also write two generations, but only briefly.
+  constexpr uint64_t kBriefMs = 60'000;
+  const bool parallel = std::min(other.updated_ms(), chosen.updated_ms()) >
+                        std::max(started_ms(chosen), started_ms(other)) + kBriefMs;
+  if (chosen.same_history(other) && (chosen.label.forked || other.label.forked || parallel)) {
+    return "copies of one cluster wrote different generations";
+  }
+  return "";
+}
+
+Status check_time(const Generation& generation, const Goal& goal) {
+  if (goal.time_ms == UINT64_MAX) return {};
+  const std::vector<Point> points = generation.points_at(goal.time_ms);
+  if (points.size() <= 1) return {};
+  std::string text =
+      "the writer's clock was set back, so the time is ambiguous; use --to-revision. It is at or "
+      "shortly after:";
+  for (const Point& point : points) text += "\n  " + describe(point);
+  return invalid_argument(text);
+}
+
+}  // namespace
+
+bool log_contains(const Generation& generation, const Goal& goal) {
+  const auto included = [&](const SnapshotName& each) { return goal.includes(each.point); };
+  return std::ranges::any_of(generation.snapshots, included) &&
+         (goal.revision == INT64_MAX || goal.revision <= generation.end().revision);
+}
+
+const SnapshotName* find_archived(const Generation& generation, const Goal& goal) {
+  const SnapshotName* found = nullptr;
+  for (const SnapshotName& each : generation.archive) {
+    if (each.point.revision == goal.revision || each.point.time_ms == goal.time_ms) found = &each;
+  }
+  return found;
+}
+
+std::string describe_windows(const std::vector<Generation>& catalog) {
+  std::string text;
+  for (const Generation& generation : catalog) {
+    const std::string start = "\n  " + generation.name;
+    if (generation.snapshots.empty() && generation.archive.empty()) {
+      text += start + "/snapshots: the first snapshot is missing or unfinished";
+    }
+    for (const SnapshotName& each : generation.archive)
+      text += start + ": exactly " + describe(each.point);
+    for (const Window& window : generation.windows()) {
+      text += start + ": " + describe(window.first) + " to " + describe(window.last);
+    }
+    text += "\n    history " + etcd::describe_history(generation.label.history, wall_clock_ms());
+  }
+  return text;
+}
+
+Result<const Generation*> select_generation(const std::vector<Generation>& catalog,
+                                            const Goal& goal,
+                                            const std::function<void(const std::string&)>& warn) {
+  const auto contains = [&](const Generation& each) {
+    return log_contains(each, goal) || find_archived(each, goal) != nullptr;
+  };
+  const Generation* chosen = nullptr;
+  for (const Generation& each : catalog) {
+    if (contains(each) && (chosen == nullptr || is_more_recent(each, *chosen))) chosen = &each;
+  }
+  if (chosen == nullptr) {
+    return not_found("the backup does not contain the requested point; it has:" +
+                     describe_windows(catalog));
+  }
+  for (const Generation& other : catalog) {
+    if (&other == chosen) continue;
+    if (other.snapshots.empty() && other.updated_ms() > chosen->updated_ms()) {
+      warn("generation " + other.name + " is more recent, but has no complete snapshot");
+    }
+    std::string doubt;
+    if (contains(other)) {
+      doubt = find_doubt(*chosen, other, goal);
+    } else if (goal.time_ms != UINT64_MAX && !other.snapshots.empty() &&
+               (descends(other, *chosen) || chosen->precedes(other)) &&
+               started_ms(other) <= goal.time_ms && chosen->updated_ms() < goal.time_ms) {
+      // Ancestors outlive the retention, and their last state must not stand in for a later one.
+      doubt =
+          "generation " + other.name + " was in use at that time, but does not reach back to it";
+    }
+    if (!doubt.empty())
+      return invalid_argument(doubt +
+                              "; choose one with --generation:" + describe_windows(catalog));
+    if (!contains(other)) continue;
+    if (other.updated_ms() > started_ms(*chosen)) {
+      warn("generation " + other.name + " was written at the same time as " + chosen->name);
+    }
+    if (goal.revision != INT64_MAX) {
+      warn("the earlier generation " + other.name + " also has this revision; see --generation");
+    } else if (other.end().revision > chosen->end().revision) {
+      warn("the earlier generation " + other.name + " ends at the higher " + describe(other.end()) +
+           "; see --generation");
+    }
+  }
+  GATEHOUSE_RETURN_IF_ERROR(check_time(*chosen, goal));
+  return chosen;
+}
+
+}  // namespace gatehouse::backup

@@ -1,0 +1,117 @@
+#!/usr/bin/env python3
+"""Who may delete from a backup, and what members report when it cannot be restored."""
+
+import pathlib
+import shutil
+import tempfile
+
+import backup_support
+from backup_support import metric, put, values, wait_for_backup
+from s3_server import S3Server
+
+import support
+from support import wait_for
+
+SHORT = ("--backup-snapshot-interval=500ms", "--backup-retention=1ms")
+
+
+class Retention(backup_support.Case):
+    def files(self) -> set[pathlib.Path]:
+        return set(self.target.glob("2*/*/*"))
+
+    def test_a_second_cluster_is_reported_and_prunes_only_its_own_history(self) -> None:
+        production = self.member("--backup-retention=7d", "--backup-snapshot-interval=500ms")
+        wait_for_backup(production, put(production, "real"))
+        (original,), kept = self.generations(), self.files()
+        other = self.member(*SHORT)
+        (first, *_) = sorted(path for path in self.files() if original["generation"] not in str(path) and path.suffix == ".part")
+        wait_for(lambda: put(other, "test") and not first.exists() and metric(production, "other_writers"), "pruning and a report")
+        self.assertLessEqual(kept, self.files())
+        self.assertRegex(self.ctl(production, "doctor", code=1), "another cluster")
+        self.assertRegex(self.restore(other, code=1), rf"(?s)choose one with --generation.*history {original['history']}, founded")
+        self.assertIn("several clusters", self.tool("backup", "prune", self.target, "--retention=1s", "--yes", code=1))
+
+        self.restore(production, "--generation", original["generation"])
+        production.start()
+        wait_for_backup(production, 1)
+        self.assertEqual(values(production), {"real": "v"})
+        self.assertEqual([each["ancestors"] for each in self.generations() if each["ancestors"]],
+                         [[{"history": original["history"], "revision": 2}]])
+
+    def test_prune_previews_and_keeps_the_daily_snapshot(self) -> None:
+        member = self.member(*SHORT, "--backup-never-delete", "--backup-keep-daily=2")
+        wait_for(lambda: self.generations()[0]["archive"], "a daily snapshot")
+        first = self.files()
+        wait_for(lambda: put(member, "k") and len(self.generations()[0]["snapshots"]) > 3, "more snapshots")
+        member.stop()
+        before = self.files()
+        self.assertLess(first, before)
+        self.assertIn("add: --yes", self.tool("backup", "prune", self.target))
+        self.assertIn("Nothing has expired", self.tool("backup", "prune", self.target, "--retention=1w", "--yes"))
+        whole = ("--all", "--yes", "--generation", self.generations()[0]["generation"])
+        self.assertIn("last minute", self.tool("backup", "prune", self.target, *whole, code=1))
+        self.assertEqual(self.files(), before)
+
+        self.tool("backup", "prune", self.target, "--yes")
+        self.assertGreater(self.generations()[0]["restorable"][0]["from"]["revision"], 1)
+        self.assertIn("snapshot at revision 1 ", self.tool("backup", "verify", self.target))
+        self.assertEqual(values(self.restored("--to-revision=1")), {})
+        self.assertEqual(values(self.restored()), {"k": "v"})
+
+    def test_a_generation_is_deleted_only_by_name(self) -> None:
+        shutil.copytree(pathlib.Path(__file__).resolve().with_name("backup_format_1"), self.target)
+        self.assertIn("Nothing has expired", self.tool("backup", "prune", self.target, "--yes"))
+        self.tool("backup", "prune", self.target, "--all", "--yes", "--generation=", code=128)
+        self.tool("backup", "prune", self.target, "--all", "--yes", "--generation", self.generations()[0]["generation"])
+        self.assertEqual(list(self.target.iterdir()), [])
+
+
+class Health(backup_support.Case):
+    def test_a_deleted_part_is_reported_and_replaced(self) -> None:
+        member = self.member()
+        wait_for_backup(member, put(member, "k"))
+        member.stop()  # a restart makes the next check due
+        next(self.target.glob("*/parts/*")).unlink()
+        member.start()
+        wait_for(lambda: metric(member, "damage_timestamp_seconds"), "the damage to be noticed")
+        wait_for(lambda: metric(member, "verified_revision") == 2, "a new snapshot to pass")
+        self.assertEqual(values(self.restored()), {"k": "v"})
+
+    def test_nothing_is_written_below_an_empty_mount_point(self) -> None:
+        # The link moves from a mount to the file system that it is mounted on.
+        with tempfile.TemporaryDirectory(dir="/dev/shm") as share:
+            self.target.symlink_to(share)
+            member = self.member()
+            local = self.scratch()
+            if local.stat().st_dev != pathlib.Path("/").stat().st_dev:
+                member.kill()
+                self.skipTest("the scratch directory is not on the root file system")
+            link = self.target.with_name("link")
+            link.symlink_to(local)
+            link.replace(self.target)
+            revision = put(member, "k")
+            self.assert_logs(member, "is no longer mounted")
+            self.assertLess(metric(member, "revision"), revision)
+            self.assertEqual(list(local.iterdir()), [])
+            link.symlink_to(share)
+            link.replace(self.target)
+            wait_for_backup(member, revision)
+            member.stop()
+
+    def test_serves_until_the_credentials_appear(self) -> None:
+        server = S3Server()
+        self.addCleanup(server.stop)
+        file, keys = self.scratch() / "credentials", ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
+        self.target = "s3://backups"
+        self.environment = {**server.environment, **dict.fromkeys(keys, ""), "AWS_SHARED_CREDENTIALS_FILE": str(file)}
+        (member,) = self.members(1)
+        member.start()
+        revision = put(member, "k")
+        self.assertIn(str(file), self.assert_logs(member, "backup failed"))
+        self.assertGreater(metric(member, "failures_total"), 0)
+        file.write_text("[default]\n" + "".join(f"{key.lower()} = {server.environment[key]}\n" for key in keys))
+        wait_for_backup(member, revision)
+
+
+if __name__ == "__main__":
+    support.main()
