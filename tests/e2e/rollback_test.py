@@ -2,10 +2,16 @@
 """`gatehousectl rollback`."""
 
 import os
+import pathlib
+import select
+import socket
 import subprocess
+import threading
+import time
+import types
 
 import backup_support
-from backup_support import call, pairs, program, put, put_all, values, wait_for_backup
+from backup_support import call, pairs, port, program, put, put_all, values, wait_for_backup
 
 import support
 
@@ -82,6 +88,68 @@ class Rollback(backup_support.Case):
         self.assertEqual([pair.get("lease") for pair in pairs(member)], ["1"])
         self.rollback(member, old, "--yes", "--detach-expired-leases")
         self.assertEqual([pair.get("lease") for pair in pairs(member)], ["1", None])
+
+    def test_keys_on_live_leases(self):
+        member = self.member(backup=False)
+        call(member, "lease/grant", ID=1, TTL=600)
+        old = put(member, "app/released", lease=1)
+        self.ctl(member, "del", "app/released")
+        put(member, "app/held", lease=1)
+        put(member, "app/mistake")
+        self.assertIn("Warning: this changes 2 keys on live leases", self.rollback(member, old))
+        self.assertIn("Skipped 2 keys on live leases", self.rollback(member, old, "--yes", "--keep-leased"))
+        self.assertEqual(values(member), {"app/held": "v"})
+
+    def test_abandoned_run(self):
+        member = self.member("--max-request-bytes=4000000", backup=False)
+        old = put_all(member, {"app/a": "old", "app/b": "x" * (3 << 20)})
+        put_all(member, {"app/a": "bad", "app/b": "bad"})
+        self.assertIn("incomplete", self.rollback(member, old, "--yes", "--max-request-bytes=1000", code=1))
+        later = put(member, "app/later")
+        self.assertRegex(self.rollback(member, old), f"Resuming.*\\nTo start over.*--if-unchanged-since {later}")
+        (state,) = pathlib.Path(self.environment["XDG_STATE_HOME"]).glob("*/*")
+        os.utime(state, (time.time() - 3700,) * 2)
+        self.assertIn("Not resuming", self.rollback(member, old, "--yes"))
+        self.assertTrue(values(member) == {"app/a": "old", "app/b": "x" * (3 << 20)})
+        self.assertFalse(state.exists())
+
+    def test_interrupted_run_whose_revision_is_compacted(self):
+        member = self.member()
+        old = put(member, "app/a", "x" * 2000)
+        wait_for_backup(member, put(member, "app/a", "bad"))
+        self.rollback(member, old, "--yes", "--max-request-bytes=1000", code=1)
+        later = put(member, "app/later")
+        call(member, "kv/compaction", revision=later)
+        self.assertIn("cannot resume", self.rollback(member, old, "--from", self.target, "--yes", code=1))
+        suggested = self.rollback(member, old, "--from", self.target).partition("add: ")[2].split()
+        self.rollback(member, old, "--from", self.target, *suggested)
+        self.assertEqual(values(member), {"app/a": "x" * 2000})
+
+    def test_value_at_the_size_limit(self):
+        member = self.member("--max-request-bytes=1000", backup=False)
+        value = "x" * 1000
+        while support.rest(port(member), "/v3/kv/put", {"key": support.b64("app/k"), "value": support.b64(value)})[0] != 200:
+            value = value[:-1]
+        old = put(member, "app/k", "bad") - 1
+        self.assertIn("Changed 1 key.", self.rollback(member, old, "--yes"))
+        self.assertEqual(values(member), {"app/k": value})
+
+        def relay(listener):
+            """Writes the key just before the value is sent for the second time, now without a condition."""
+            with listener.accept()[0] as tool, socket.create_connection(("127.0.0.1", port(member))) as server:
+                sent = b""
+                while data := (source := select.select([tool, server], [], [])[0][0]).recv(1 << 16):
+                    if source is tool and (sent := sent + data).count(value.encode()) == 2:
+                        put(member, "app/k", "concurrent")
+                        sent = b""
+                    (server if source is tool else tool).sendall(data)
+
+        put(member, "app/k", "bad")
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            threading.Thread(target=relay, args=(listener,), daemon=True).start()
+            relayed = types.SimpleNamespace(endpoint=f"127.0.0.1:{listener.getsockname()[1]}")
+            self.assertIn('undo    "app/k"', self.rollback(relayed, old, "--yes", code=1))
+        self.assertEqual(values(member), {"app/k": "concurrent"})
 
     def test_from_a_backup_through_a_proxy_as_a_restricted_user(self):
         member = self.member()

@@ -1,0 +1,325 @@
+#include "ctl/commands/rollback_changes.h"
+
+#include <cstdio>
+#include <optional>
+#include <span>
+#include <unordered_map>
+
+#include "ctl/client/methods.h"
+#include "etcd/errors.h"
+
+namespace gatehouse::ctl {
+namespace {
+
+class Rollback {
+ public:
+  Rollback(Invocation& in, Client& client, const RollbackState& state)
+      : in_(in), client_(client), state_(state), applies_(in.flags.boolean("yes")) {}
+
+  Status run(KeyCursor old_keys, KeyCursor base_keys) {
+    while (true) {
+      const Result<const Pair*> next_old = old_keys.peek();
+      GATEHOUSE_RETURN_IF_ERROR(next_old.status());
+      const Result<const Pair*> next_base = base_keys.peek();
+      GATEHOUSE_RETURN_IF_ERROR(next_base.status());
+      const Pair* old = *next_old;
+      const Pair* base = *next_base;
+      if (old == nullptr && base == nullptr) return flush();
+      const int order = old == nullptr ? 1 : base == nullptr ? -1 : old->key().compare(base->key());
+      GATEHOUSE_RETURN_IF_ERROR(compare(order <= 0 ? old : nullptr, order >= 0 ? base : nullptr));
+      if (order <= 0) old_keys.next();
+      if (order >= 0) base_keys.next();
+    }
+  }
+
+  Exit summarize(const std::string& guard) {
+    if (expired_ > 0) {
+      in_.out.line("Skipped " + count(expired_) + " whose lease no longer exists. " +
+                   "--detach-expired-leases restores such keys without a lease.");
+    }
+    if (leased_ > 0 && in_.flags.boolean("keep-leased")) {
+      in_.out.line("Skipped " + count(leased_) + " on live leases.");
+    } else if (leased_ > 0 && !applies_) {
+      in_.out.flush();
+      std::fprintf(stderr,
+                   "Warning: this changes %s on live leases, such as locks or registrations. "
+                   "--keep-leased leaves such keys as they are.\n",
+                   count(leased_).c_str());
+    }
+    if (changed_ == 0 && conflicts_ == 0) {
+      in_.out.line("Nothing to change.");
+    } else if (applies_) {
+      in_.out.line("Changed " + count(changed_) + ".");
+    } else {
+      in_.out.line("Would change " + count(changed_) + ". To apply this, add: --yes " + guard);
+    }
+    if (conflicts_ == 0) return {};
+    return {kExitError, "skipped " + count(conflicts_) + " that another client changed"};
+  }
+
+  bool may_have_written() const { return may_have_written_; }
+
+ private:
+  using Pair = mvccpb::KeyValue;
+
+  // Within the servers' default limits. A batch that is refused is split.
+  static constexpr size_t kBatchKeys = 100;
+  static constexpr size_t kBatchBytes = size_t{256} << 10;
+  static constexpr size_t kShownValueBytes = 48;
+
+  struct Change {
+    std::string key;
+    std::optional<Pair> wanted;  // none: delete the key
+    int64_t mod_revision = 0;    // at the base revision; 0 if the key did not exist
+    std::string description;
+
+    bool is_satisfied_by(const Pair* pair) const {
+      if (!wanted || pair == nullptr) return !wanted && pair == nullptr;
+      return wanted->value() == pair->value() && wanted->lease() == pair->lease();
+    }
+  };
+
+  static std::string count(size_t keys) {
+    return std::to_string(keys) + (keys == 1 ? " key" : " keys");
+  }
+
+  std::string quote(std::string_view bytes) const {
+    return in_.out.hex ? hex_escapes(bytes) : go_quote(bytes);
+  }
+
+  std::string show(const Pair& pair) const {
+    const std::string_view value = pair.value();
+    std::string text = quote(value.substr(0, kShownValueBytes));
+    if (value.size() > kShownValueBytes) text += "... (" + humanize_bytes(value.size()) + ")";
+    if (pair.lease() != 0) text += " (lease " + hex16(static_cast<uint64_t>(pair.lease())) + ")";
+    return text;
+  }
+
+  // One of the two may be null.
+  Status compare(const Pair* old, const Pair* base) {
+    Change change;
+    change.key = (old != nullptr ? old : base)->key();
+    if (old != nullptr) change.wanted = *old;
+    if (base != nullptr) change.mod_revision = base->mod_revision();
+    if (change.is_satisfied_by(base)) return {};
+    if (old != nullptr && old->lease() != 0) {
+      const Result<bool> exists = lease_exists(old->lease());
+      GATEHOUSE_RETURN_IF_ERROR(exists.status());
+      if (!*exists && (!detach_or_skip(change) || change.is_satisfied_by(base))) return {};
+    }
+    // Recreating a released lock on its former holder's lease is as harmful as deleting a held one.
+    if ((base != nullptr && base->lease() != 0) || (change.wanted && change.wanted->lease() != 0)) {
+      ++leased_;
+      if (in_.flags.boolean("keep-leased")) {
+        in_.out.line("skip    " + quote(change.key) + ": on a live lease");
+        return {};
+      }
+    }
+    change.description = old == nullptr ? "delete  " : base == nullptr ? "create  " : "update  ";
+    change.description += quote(change.key) + ": ";
+    if (base != nullptr) change.description += show(*base) + (old != nullptr ? " -> " : "");
+    if (old != nullptr) change.description += show(*change.wanted);
+
+    const size_t bytes = 2 * change.key.size() + (old != nullptr ? old->value().size() : 0);
+    if (batch_.size() == kBatchKeys || batch_bytes_ + bytes > kBatchBytes) {
+      GATEHOUSE_RETURN_IF_ERROR(flush());
+    }
+    batch_bytes_ += bytes;
+    batch_.push_back(std::move(change));
+    return {};
+  }
+
+  Result<bool> lease_exists(int64_t id) {
+    if (!leases_.contains(id)) {
+      etcdserverpb::LeaseTimeToLiveRequest request;
+      request.set_id(id);
+      etcdserverpb::LeaseTimeToLiveResponse response;
+      GATEHOUSE_RETURN_IF_ERROR(client_.call(rpc::kLeaseTimeToLive, request, &response));
+      leases_[id] = response.ttl() >= 0;
+    }
+    return leases_[id];
+  }
+
+  // A lock or a registration that came back without its lease would never go away. Returns whether
+  // the change still applies.
+  bool detach_or_skip(Change& change) {
+    if (in_.flags.boolean("detach-expired-leases")) {
+      change.wanted->clear_lease();
+      return true;
+    }
+    ++expired_;
+    in_.out.line("skip    " + quote(change.key) + ": its lease no longer exists");
+    return false;
+  }
+
+  Status flush() {
+    if (!applies_) {
+      report(batch_);
+    } else if (!batch_.empty()) {
+      GATEHOUSE_RETURN_IF_ERROR(commit(batch_));
+    }
+    batch_.clear();
+    batch_bytes_ = 0;
+    return {};
+  }
+
+  void report(std::span<const Change> changes) {
+    changed_ += changes.size();
+    for (const Change& change : changes) in_.out.line(change.description);
+    in_.out.flush();
+  }
+
+  void report_conflict(const Change& change) {
+    ++conflicts_;
+    in_.out.line("skip    " + quote(change.key) + ": changed by another client");
+  }
+
+  static etcdserverpb::TxnRequest transaction(std::span<const Change> changes) {
+    etcdserverpb::TxnRequest txn;
+    for (const Change& change : changes) {
+      etcdserverpb::Compare& unchanged = *txn.add_compare();
+      unchanged.set_key(change.key);
+      unchanged.set_target(etcdserverpb::Compare::MOD);
+      unchanged.set_mod_revision(change.mod_revision);
+      if (change.wanted) {
+        etcdserverpb::PutRequest& put = *txn.add_success()->mutable_request_put();
+        put.set_key(change.key);
+        put.set_value(change.wanted->value());
+        put.set_lease(change.wanted->lease());
+      } else {
+        txn.add_success()->mutable_request_delete_range()->set_key(change.key);
+      }
+      txn.add_failure()->mutable_request_range()->set_key(change.key);
+    }
+    return txn;
+  }
+
+  template <typename Request, typename Response>
+  Status write(const Method<Request, Response>& method, const Request& request,
+               Response* response) {
+    state_.touch();
+    Status status = client_.call(method, request, response);
+    const bool refused = status.code() == StatusCode::kPermissionDenied ||
+                         status.code() == StatusCode::kInvalidArgument;
+    may_have_written_ = may_have_written_ || !refused;
+    return status;
+  }
+
+  Status commit(std::span<Change> changes) {
+    etcdserverpb::TxnResponse response;
+    const Status status = write(rpc::kTxn, transaction(changes), &response);
+    if (status.ok()) {
+      if (!response.succeeded()) return commit_unchanged(changes, response);
+      report(changes);
+      return {};
+    }
+    const bool expired = etcd::errors::kLeaseNotFound.matches(status);
+    if (changes.size() > 1 && (expired || etcd::errors::kTooManyOps.matches(status) ||
+                               etcd::errors::kRequestTooLarge.matches(status))) {
+      GATEHOUSE_RETURN_IF_ERROR(commit(changes.first(changes.size() / 2)));
+      return commit(changes.subspan(changes.size() / 2));
+    }
+    Change& first = changes.front();
+    if (first.wanted && etcd::errors::kRequestTooLarge.matches(status)) {
+      return commit_large(first).with_context("writing " + quote(first.key));
+    }
+    if (expired && first.wanted && first.wanted->lease() != 0) {
+      return detach_or_skip(first) ? commit(changes) : Status();
+    }
+    return status.with_context("writing " + count(changes.size()) + " from " + quote(first.key));
+  }
+
+  // Retries a failed transaction without the keys that made it fail.
+  Status commit_unchanged(std::span<Change> changes, const etcdserverpb::TxnResponse& response) {
+    if (response.responses_size() != std::ssize(changes)) {
+      return internal_error("the server's response does not match the transaction");
+    }
+    std::vector<Change> remaining;
+    int position = 0;
+    for (Change& change : changes) {
+      const auto& found = response.responses(position++).response_range().kvs();
+      const Pair* current = found.empty() ? nullptr : &found[0];
+      if ((current != nullptr ? current->mod_revision() : 0) == change.mod_revision) {
+        remaining.push_back(std::move(change));
+      } else if (!change.is_satisfied_by(current)) {
+        report_conflict(change);
+      }
+    }
+    if (remaining.size() == changes.size()) {
+      return internal_error("the transaction failed although no key has changed");
+    }
+    return remaining.empty() ? Status() : commit(remaining);
+  }
+
+  // The result's mod_revision is 0 if the key does not exist.
+  Result<Pair> read_key(const std::string& key, int64_t revision) {
+    etcdserverpb::RangeRequest request;
+    request.set_key(key);
+    request.set_revision(revision);
+    etcdserverpb::RangeResponse response;
+    GATEHOUSE_RETURN_IF_ERROR(client_.call(rpc::kRange, request, &response));
+    return response.kvs().empty() ? Pair() : response.kvs(0);
+  }
+
+  // A value at the size limit fits into a Put, but not into a transaction. The key is therefore
+  // checked before and after the Put, and a write that came in between is put back.
+  Status commit_large(const Change& change) {
+    const Result<Pair> current = read_key(change.key, 0);
+    GATEHOUSE_RETURN_IF_ERROR(current.status());
+    if (current->mod_revision() != change.mod_revision) {
+      if (!change.is_satisfied_by(&*current)) report_conflict(change);
+      return {};
+    }
+    etcdserverpb::PutResponse response;
+    Status status = write(rpc::kPut, transaction({&change, 1}).success(0).request_put(), &response);
+    if (etcd::errors::kRequestTooLarge.matches(status)) {
+      return {status.code(), status.message() + "; raise --max-request-bytes on the members"};
+    }
+    if (!status.ok()) return status;
+    report({&change, 1});
+    const int64_t revision = response.header().revision();
+    const Result<Pair> replaced = read_key(change.key, revision - 1);
+    if (replaced.ok() && replaced->mod_revision() == change.mod_revision) return {};
+    status = replaced.status();
+    if (status.ok()) {
+      ++conflicts_;
+      Change undo{change.key, std::nullopt, revision,
+                  "undo    " + quote(change.key) + ": changed by another client"};
+      if (replaced->mod_revision() != 0) undo.wanted = *replaced;
+      const size_t changed = changed_ - 1;
+      status = commit({&undo, 1});
+      changed_ = changed;
+    }
+    return status.with_context("another client's write may have been replaced; see revision " +
+                               std::to_string(revision - 1));
+  }
+
+  Invocation& in_;
+  Client& client_;
+  const RollbackState& state_;
+  const bool applies_;
+  std::unordered_map<int64_t, bool> leases_;
+  std::vector<Change> batch_;
+  size_t batch_bytes_ = 0;
+  bool may_have_written_ = false;
+  size_t changed_ = 0;
+  size_t conflicts_ = 0;
+  size_t expired_ = 0;
+  size_t leased_ = 0;
+};
+
+}  // namespace
+
+RollbackResult revert_keys(Invocation& in, Client& client, const RollbackState& state,
+                           KeyCursor old_keys, KeyCursor base_keys, const std::string& guard) {
+  Rollback rollback(in, client, state);
+  const Status status = rollback.run(std::move(old_keys), std::move(base_keys));
+  RollbackResult result{status.ok() ? rollback.summarize(guard) : failed(status), status.ok(),
+                        rollback.may_have_written()};
+  if (!result.finished && result.may_have_written) {
+    result.exit.message += "\nThe rollback is incomplete. To finish, run it again with " + guard;
+  }
+  return result;
+}
+
+}  // namespace gatehouse::ctl

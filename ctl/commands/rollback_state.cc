@@ -1,0 +1,59 @@
+#include "ctl/commands/rollback_state.h"
+
+#include <cstdlib>
+#include <fstream>
+
+#include "common/codec/crc32c.h"
+#include "ctl/cli/go_text.h"
+#include "etcd/history.h"
+
+namespace gatehouse::ctl {
+
+RollbackState::RollbackState(uint64_t cluster_id, uint64_t history_id,
+                             const etcdserverpb::RangeRequest& range, int64_t revision)
+    : history_id_(history_id) {
+  const char* state = std::getenv("XDG_STATE_HOME");
+  const char* home = std::getenv("HOME");
+  if (state != nullptr && *state != '\0') {
+    path_ = state;
+  } else if (home != nullptr && *home != '\0') {
+    path_ = std::string(home) + "/.local/state";
+  } else {
+    return;
+  }
+  path_ /= "gatehouse/rollback-" + hex16(cluster_id) + "-" + std::to_string(revision) + "-" +
+           std::to_string(codec::crc32c(range.SerializeAsString()));
+}
+
+int64_t RollbackState::read() const {
+  int64_t base = 0;
+  uint64_t history_id = 0;
+  std::ifstream(path_) >> base >> history_id;
+  return etcd::histories_differ(history_id, history_id_) ? 0 : base;
+}
+
+bool RollbackState::abandoned() const {
+  std::error_code error;
+  const auto written = std::filesystem::last_write_time(path_, error);
+  return !error && std::chrono::file_clock::now() - written > kAbandonedAfter;
+}
+
+bool RollbackState::write(int64_t base) const {
+  std::error_code ignored;
+  std::filesystem::create_directories(path_.parent_path(), ignored);
+  std::ofstream file(path_);
+  file << base << '\n' << history_id_ << '\n';
+  return file.flush().good();
+}
+
+void RollbackState::touch() const {
+  std::error_code ignored;
+  std::filesystem::last_write_time(path_, std::chrono::file_clock::now(), ignored);
+}
+
+void RollbackState::remove() const {
+  std::error_code ignored;
+  std::filesystem::remove(path_, ignored);
+}
+
+}  // namespace gatehouse::ctl
