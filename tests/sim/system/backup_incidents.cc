@@ -31,6 +31,7 @@ void start_empty_cluster(Deployment& deployment) {
 
 void require_metric(Deployment& deployment, const std::string& name) {
   deployment.require(name + " to rise", [&] {
+    deployment.wait(1000);  // a scrape is expensive
     return std::ranges::any_of(deployment.world().members, [&](const MemberHost& member) {
       return member.running() && member.metric(name) > 0;
     });
