@@ -114,8 +114,8 @@ void WatchStream::cancel_damaged(Watcher& watcher) {
   const int64_t id = watcher.id;
   drop(watcher);
   sink_.on_damage();
-  const std::string reason =
-      std::string(backend::kDamagePrefix) + "the next events of this watch cannot be read";
+  std::string reason(backend::kDamagePrefix);
+  reason += "the next events of this watch cannot be read";
   send_control({.watch_id = id, .canceled = true, .reason = reason});
 }
 

@@ -107,7 +107,7 @@ TEST_F(StorageTest, TheInheritedLogEndsWhereItDidAtTheFirstStart) {
   EXPECT_EQ(*last_inherited_index(disk_, "old", 41), 41U);
   EXPECT_EQ(*last_inherited_index(disk_, "old", 90), 41U);
   ASSERT_TRUE(open().ok());
-  EXPECT_EQ(*last_inherited_index(disk_, "data/member", 90), 0U);
+  EXPECT_EQ(*last_inherited_index(disk_, "data/member", 90), 1U);  // the founding entry
 }
 
 TEST_F(StorageTest, AFirstStartBeginsWithTheInitialMembers) {
