@@ -137,8 +137,7 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
   void on_damage() override {
     if (end_damaged_ || service_.context_.only_voter()) return;
     end_damaged_ = std::make_unique<env::Timer>(call_.executor(), [this] {
-      if (open())
-        finish(unavailable(std::string(backend::kDamagePrefix) + "watch at another member"));
+      if (open()) finish(unavailable(backend::damage_error("watch at another member").message()));
     });
     end_damaged_->arm(0);
   }

@@ -114,9 +114,8 @@ void WatchStream::cancel_damaged(Watcher& watcher) {
   const int64_t id = watcher.id;
   drop(watcher);
   sink_.on_damage();
-  std::string reason(backend::kDamagePrefix);
-  reason += "the next events of this watch cannot be read";
-  send_control({.watch_id = id, .canceled = true, .reason = reason});
+  const Status damage = backend::damage_error("the next events of this watch cannot be read");
+  send_control({.watch_id = id, .canceled = true, .reason = damage.message()});
 }
 
 void WatchStream::drop(Watcher& watcher) {
