@@ -7,6 +7,7 @@
 #include <set>
 
 #include "common/base/check.h"
+#include "common/base/redact.h"
 #include "common/config/file.h"
 #include "common/config/flags.h"
 #include "common/config/option_value.h"
@@ -180,7 +181,7 @@ class Loader {
       if (i == SIZE_MAX) {
         // Never an error: Kubernetes sets <SERVICE>_PORT and the like for a service of that name.
         if (name.starts_with(schema_.env_prefix)) {
-          warn("unrecognized environment variable " + std::string(variable));
+          warn("unrecognized environment variable " + redact_variable(variable));
         }
         continue;
       }
@@ -459,6 +460,7 @@ std::vector<std::pair<std::string, std::string>> Settings::effective(bool only_s
     if (only_set && entry.source == Source::kDefault) continue;
     std::string text = value_text(entry.type, entry.value);
     if (entry.secret && !text.empty()) text = "***";
+    text = redact_url_password(std::move(text));
     result.emplace_back(entry.name, std::move(text));
   }
   return result;

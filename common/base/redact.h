@@ -1,0 +1,30 @@
+// Masks credentials in settings that are about to be logged. The text need not be valid.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+namespace gatehouse {
+
+// "s3://key:secret@bucket" becomes "s3://key:***@bucket", with or without the scheme. A secret may
+// contain any character, so the mask extends to the last "@".
+inline std::string redact_url_password(std::string text) {
+  const size_t at = text.rfind('@');
+  if (at == std::string::npos) return text;
+  size_t colon = text.find_first_of(":/");
+  if (colon < at && text.compare(colon, 3, "://") == 0) colon = text.find_first_of(":/", colon + 3);
+  if (colon < at && colon + 1 < at && text[colon] == ':')
+    text.replace(colon + 1, at - colon - 1, "***");
+  return text;
+}
+
+// For "NAME=value".
+inline std::string redact_variable(std::string_view variable) {
+  const std::string name(variable.substr(0, variable.find('=')));
+  for (const char* word : {"SECRET", "PASSWORD", "SESSION_TOKEN"}) {
+    if (name.find(word) != std::string::npos) return name + "=***";
+  }
+  return redact_url_password(std::string(variable));
+}
+
+}  // namespace gatehouse
