@@ -1,5 +1,6 @@
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -50,8 +51,8 @@ class SnapshotOutput {
   explicit SnapshotOutput(std::string name) : name_(std::move(name)), part_(name_) {}
   ~SnapshotOutput() {
     if (fd_ < 0) return;
-    close(fd_);
     if (!direct()) unlink(part_.c_str());
+    close(fd_);
   }
   SnapshotOutput(const SnapshotOutput&) = delete;
   SnapshotOutput& operator=(const SnapshotOutput&) = delete;
@@ -67,7 +68,7 @@ class SnapshotOutput {
     } else if (stat(name_.c_str(), &found) != 0 || S_ISREG(found.st_mode) ||
                S_ISDIR(found.st_mode)) {
       part_ += ".part";
-      fd_ = ::open(part_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+      CTL_RETURN_IF_FAILED(open_part());
     } else if (S_ISFIFO(found.st_mode) || S_ISCHR(found.st_mode)) {
       const Waiting waiting("waiting for a reader of " + name_);
       fd_ = ::open(name_.c_str(), O_WRONLY | O_NOCTTY | O_CLOEXEC);
@@ -96,13 +97,35 @@ class SnapshotOutput {
   Exit finish() {
     if (fsync(fd_) != 0 && !(direct() && errno == EINVAL))
       return interrupted("fsync " + part_ + ": " + error_text());
+    Exit result;
+    if (!direct() && rename(part_.c_str(), name_.c_str()) != 0)
+      result =
+          interrupted("could not rename " + part_ + " to " + name_ + " (" + error_text() + ")");
     close(fd_);
     fd_ = -1;
-    if (direct() || rename(part_.c_str(), name_.c_str()) == 0) return {};
-    return interrupted("could not rename " + part_ + " to " + name_ + " (" + error_text() + ")");
+    return result;
   }
 
  private:
+  // The lock is held until the file is renamed or removed. Leaves fd_ negative if open() fails.
+  Exit open_part() {
+    fd_ = ::open(part_.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd_ < 0) return {};
+    const bool busy = flock(fd_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+    // The previous holder may have renamed the file since it was opened.
+    struct stat opened {};
+    struct stat named {};
+    if (busy || fstat(fd_, &opened) != 0 || stat(part_.c_str(), &named) != 0 ||
+        opened.st_ino != named.st_ino) {
+      close(fd_);
+      fd_ = -1;
+      return interrupted("another snapshot save is writing " + part_ +
+                         "; wait for it or choose another name");
+    }
+    if (opened.st_size == 0 || ftruncate(fd_, 0) == 0) return {};
+    return interrupted("truncate " + part_ + ": " + error_text());
+  }
+
   const std::string name_;
   std::string part_;  // the path that is written
   int fd_ = -1;
