@@ -69,7 +69,9 @@ Command backup_commands(const Command& snapshot) {
           {.name = "verify",
            .arguments = "<source>",
            .summary = "Replays a backup and compares its hashes",
-           .flags = {kWorkDirFlag},
+           .flags = {kWorkDirFlag,
+                     {"max-age", FlagKind::kString, "",
+                      "fail if the backup was last written longer ago than this, such as 1h"}},
            .run = run_backup_verify,
            .word_count = 1},
       }};

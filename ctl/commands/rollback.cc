@@ -1,5 +1,7 @@
 // rollback: chooses the old state and the base revision. The base revision is all that a second run
 // needs to finish an interrupted one.
+#include <cstdio>
+
 #include "ctl/client/methods.h"
 #include "ctl/commands/backup_commands.h"
 #include "ctl/commands/kv.h"
@@ -117,6 +119,12 @@ Exit roll_back_range(Invocation& in, Client& client, const etcdserverpb::RangeRe
   in.out.flush();
   const RollbackResult result = revert_keys(in, client, state, {old->read, range, old->revision},
                                             {read_base, range, *base}, guard);
+  in.out.flush();
+  // The command is about to fail, so it may be run again, and must then keep later writes.
+  if (applies && result.finished && std::ferror(stdout) != 0) {
+    std::fputs("The rollback is complete; only its output was lost.\n", stderr);
+    return result.exit;
+  }
   if (applies && (result.finished || (!resumes && !result.may_have_written))) state.remove();
   return result.exit;
 }

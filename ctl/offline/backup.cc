@@ -1,4 +1,6 @@
 // backup list and backup restore.
+#include <algorithm>
+
 #include "common/codec/json_writer.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/commands/backup_commands.h"
@@ -38,7 +40,7 @@ std::string generations_json(const std::vector<backup::Generation>& generations)
       json.begin_object().field("history", etcd::history_id_text(ancestor.id));
       json.field("revision", ancestor.revision).end_object();
     }
-    json.end_array().end_object();
+    json.end_array().field("writer", generation.writer).end_object();
   }
   return json.end_array().take();
 }
@@ -51,10 +53,10 @@ std::string generations_table(const std::vector<backup::Generation>& generations
     for (const backup::Window& window : windows) {
       rows.push_back({generation.name, hex(generation.head.cluster_id),
                       backup::describe(window.first), backup::describe(window.last),
-                      etcd::history_id_text(generation.label.history.id)});
+                      etcd::history_id_text(generation.label.history.id), generation.writer});
     }
   }
-  return draw_table({"generation", "cluster id", "from", "to", "history"}, rows);
+  return draw_table({"generation", "cluster id", "from", "to", "history", "writer"}, rows);
 }
 
 void print_generation(Output& out, const backup::Generation& generation) {
@@ -78,6 +80,7 @@ void print_generation(Output& out, const backup::Generation& generation) {
     out.line("  archived:   " + backup::describe(each.point));
   out.line("  history:    " +
            etcd::describe_history(generation.label.history, backup::wall_clock_ms()));
+  if (!generation.writer.empty()) out.line("  writer:     " + generation.writer);
 }
 
 Exit parse_restore_goal(const FlagValues& flags, backup::Goal& goal) {
@@ -97,8 +100,22 @@ Exit parse_restore_goal(const FlagValues& flags, backup::Goal& goal) {
 }
 
 // After a second restore, clients may have seen the revisions that the first one bumped to.
+// Whole steps give every member the same result even if the backup still grows.
+uint64_t bump_past_backup(const BackupReader& reader, int64_t revision, uint64_t step) {
+  int64_t highest = revision;
+  for (const backup::Generation& each : reader.catalog())
+    highest = std::max(highest, each.end().revision);
+  const uint64_t bump = ((static_cast<uint64_t>(highest - revision) + step / 2) / step + 1) * step;
+  if (bump != step) {
+    BackupReader::warn("the backup has already reached revision " + std::to_string(highest) +
+                       ", so --bump-revision is " + std::to_string(bump) +
+                       "; all members of a cluster need the same value");
+  }
+  return bump;
+}
+
 void warn_of_reused_revisions(const BackupReader& reader, uint64_t first_revision) {
-  for (const backup::Generation& generation : reader.generations()) {
+  for (const backup::Generation& generation : reader.catalog()) {
     if (static_cast<uint64_t>(generation.end().revision) < first_revision) continue;
     BackupReader::warn("generation " + generation.name + " has already reached " +
                        backup::describe(generation.end()) +
@@ -131,7 +148,7 @@ Exit run_backup_restore(Invocation& in) {
   CTL_RETURN_IF_FAILED(in.prepare_output());
   backup::Goal goal;
   CTL_RETURN_IF_FAILED(parse_restore_goal(in.flags, goal));
-  const uint64_t bump = in.flags.unsigned_integer("bump-revision");
+  uint64_t bump = in.flags.unsigned_integer("bump-revision");
   if (in.flags.given("mark-compacted") && in.flags.boolean("mark-compacted") != (bump > 0)) {
     return bad_arguments("--mark-compacted must be true if and only if --bump-revision is not 0");
   }
@@ -149,6 +166,7 @@ Exit run_backup_restore(Invocation& in) {
     CTL_RETURN_IF_ERROR(database.commit());
     point = (*replay)->point();
     point.revision = database.revision();
+    if (!in.flags.given("bump-revision")) bump = bump_past_backup(reader, point.revision, bump);
     // Raft would not notice that members start from different data. With the point in the cluster
     // id, they refuse each other instead. Alarms name members of the old cluster.
     changes = {.bump = bump,
@@ -162,9 +180,11 @@ Exit run_backup_restore(Invocation& in) {
 
   const uint64_t first_revision = static_cast<uint64_t>(point.revision) + bump;
   if (bump > 0) warn_of_reused_revisions(reader, first_revision);
-  const std::string limit = in.flags.given("to-time")
-                                ? " --to-time " + backup::format_time(goal.time_ms)
-                                : " --to-revision " + std::to_string(point.revision);
+  std::string limit = in.flags.given("to-time")
+                          ? " --to-time " + backup::format_time(goal.time_ms)
+                          : " --to-revision " + std::to_string(point.revision);
+  if (bump != in.flags.unsigned_integer("bump-revision"))
+    limit += " --bump-revision " + std::to_string(bump);
   in.out.line("Restored " + backup::describe(point) + ". The cluster starts at revision " +
               std::to_string(first_revision) + ".");
   in.out.line("Restore all other members to the same point: --generation " + (*generation)->name +

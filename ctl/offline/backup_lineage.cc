@@ -1,5 +1,7 @@
 #include "ctl/offline/backup_lineage.h"
 
+#include <algorithm>
+
 #include "ctl/cli/go_text.h"
 #include "ctl/cli/progress.h"
 #include "ctl/client/methods.h"
@@ -35,11 +37,12 @@ Status check_before_fork(const etcd::History& history, uint64_t ancestor_id,
 bool can_descend_from(const mvccpb::KeyValue& now, const mvccpb::KeyValue& then, int64_t revision) {
   if (now.key() != then.key() || now.create_revision() != then.create_revision()) return false;
   if (now.mod_revision() > revision) return now.version() > then.version();
-  return now.mod_revision() == then.mod_revision() && now.value() == then.value();
+  return now.mod_revision() == then.mod_revision() && now.version() == then.version() &&
+         now.value() == then.value();
 }
 
-Result<bool> compare_past_range(Client& client, const etcdserverpb::RangeRequest& range,
-                                const PastKeys& backup, size_t max_keys) {
+Result<Agreement> compare_past_range(Client& client, const etcdserverpb::RangeRequest& range,
+                                     const PastKeys& backup, size_t max_keys) {
   // Once the revision is compacted, the keys that have survived since then are the only evidence.
   bool compacted = false;
   const auto read = [&](etcdserverpb::RangeRequest request, etcdserverpb::RangeResponse& page) {
@@ -57,7 +60,7 @@ Result<bool> compare_past_range(Client& client, const etcdserverpb::RangeRequest
   };
   KeyCursor live_keys(read, range, backup.revision);
   KeyCursor saved_keys(backup.read, range, backup.revision);
-  bool confirmed = false;
+  int64_t shared = 0;
   for (size_t compared = 0; compared < max_keys;) {
     const Result<const mvccpb::KeyValue*> next_live = live_keys.peek();
     GATEHOUSE_RETURN_IF_ERROR(next_live.status());
@@ -75,13 +78,13 @@ Result<bool> compare_past_range(Client& client, const etcdserverpb::RangeRequest
     if (live->create_revision() <= backup.revision) {
       if (saved == nullptr || !can_descend_from(*live, *saved, backup.revision))
         return differs(*live);
-      confirmed = confirmed || live->mod_revision() <= backup.revision;
+      if (live->mod_revision() <= backup.revision) shared = std::max(shared, live->mod_revision());
       saved_keys.next();
     }
     live_keys.next();
     ++compared;
   }
-  return confirmed;
+  return Agreement{!compacted, shared};
 }
 
 }  // namespace
@@ -113,18 +116,18 @@ Result<Lineage> find_lineage(const RunningCluster& cluster, const BackupPoint& p
   return Lineage::kOtherClusterId;
 }
 
-Result<bool> compare_past_keys(Client& client, const etcdserverpb::RangeRequest& range,
-                               const PastKeys& backup) {
+Result<Agreement> compare_past_keys(Client& client, const etcdserverpb::RangeRequest& range,
+                                    const PastKeys& backup) {
   const Waiting waiting("comparing the backup with the cluster");
-  const Result<bool> inside = compare_past_range(client, range, backup, SIZE_MAX);
+  const Result<Agreement> inside = compare_past_range(client, range, backup, SIZE_MAX);
   GATEHOUSE_RETURN_IF_ERROR(inside.status());
   etcdserverpb::RangeRequest all;
   all.set_key(std::string(1, '\0'));
   all.set_range_end(all.key());
-  const Result<bool> sample = compare_past_range(client, all, backup, kLineageSampleKeys);
+  const Result<Agreement> sample = compare_past_range(client, all, backup, kLineageSampleKeys);
   if (sample.status().code() == StatusCode::kPermissionDenied) return *inside;
   GATEHOUSE_RETURN_IF_ERROR(sample.status());
-  return *inside || *sample;
+  return Agreement{inside->exact, std::max(inside->shared_revision, sample->shared_revision)};
 }
 
 Status foreign_backup(const std::string& reason) {

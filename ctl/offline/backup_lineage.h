@@ -34,11 +34,15 @@ enum class Lineage : uint8_t { kSameHistory, kAncestor, kSameClusterId, kOtherCl
 // Judges by identities alone. Errors are those of foreign_backup().
 Result<Lineage> find_lineage(const RunningCluster& cluster, const BackupPoint& point);
 
+struct Agreement {
+  bool exact = false;           // the cluster still has the backup's revision
+  int64_t shared_revision = 0;  // of the latest write that is identical in both; 0 if none
+};
+
 // Compares the backup with what the cluster still knows of its revision, for all keys in `range`
-// and a sample of the others. Returns whether any key is identical in both, or foreign_backup() if
-// one contradicts the backup.
-Result<bool> compare_past_keys(Client& client, const etcdserverpb::RangeRequest& range,
-                               const PastKeys& backup);
+// and a sample of the others. Returns foreign_backup() if one contradicts the backup.
+Result<Agreement> compare_past_keys(Client& client, const etcdserverpb::RangeRequest& range,
+                                    const PastKeys& backup);
 
 // A refusal that names the flag to override it.
 Status foreign_backup(const std::string& reason);

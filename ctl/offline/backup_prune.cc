@@ -30,7 +30,8 @@ Exit parse_prune_rules(const FlagValues& flags, Retention::Rules& rules) {
   return {};
 }
 
-Result<Retention::Paths> plan_retention(BackupReader& reader, const Retention::Rules& rules) {
+Result<Retention::Paths> plan_retention(BackupReader& reader, const Retention::Rules& rules,
+                                        Exit& outcome) {
   const Waiting waiting("reading the objects that remain");
   backup::Ages ages([] { return uint64_t{0}; });  // only what the members measured counts
   Retention retention(reader.target(), reader.generations(), ages, rules);
@@ -43,6 +44,12 @@ Result<Retention::Paths> plan_retention(BackupReader& reader, const Retention::R
     for (const std::string& path : *expired) {
       if (seen.insert(path).second) paths.push_back(path);
     }
+  }
+  if (!retention.damage().empty()) {
+    outcome = {
+        kExitError,
+        "expired objects are kept because their replacements are damaged; run \"backup verify\":"};
+    for (const std::string& damage : retention.damage()) outcome.message += "\n  " + damage;
   }
   return paths;
 }
@@ -96,22 +103,24 @@ Exit run_backup_prune(Invocation& in) {
     return {kExitError, "the backup may belong to several clusters; choose one with --generation:" +
                             backup::describe_windows(catalog)};
   }
+  Exit outcome;
   const Result<Retention::Paths> paths =
-      all ? plan_whole_generation(catalog.front()) : plan_retention(reader, rules);
+      all ? plan_whole_generation(catalog.front()) : plan_retention(reader, rules, outcome);
   CTL_RETURN_IF_ERROR(paths.status());
 
   const std::set<std::string> lookup(paths->begin(), paths->end());
   for (const backup::Generation& generation : catalog) print_prune_plan(in.out, generation, lookup);
   const std::string count = std::to_string(paths->size()) + " objects.";
+  if (paths->empty() && outcome.code != kExitOk) return outcome;
   if (paths->empty() || !in.flags.boolean("yes")) {
     in.out.line(paths->empty() ? "Nothing has expired."
                                : "Would delete " + count + " To apply this, add: --yes");
-    return {};
+    return outcome;
   }
   in.out.flush();
   CTL_RETURN_IF_ERROR(reader.remove(*paths));
   in.out.line("Deleted " + count);
-  return {};
+  return outcome;
 }
 
 }  // namespace gatehouse::ctl

@@ -59,6 +59,7 @@ Status BackupReader::open(const Invocation& in, const std::string& location) {
     return not_found("no backup found in " + go_quote(location) +
                      "; use the value of the members' --backup-to");
   }
+  catalog_ = *catalog;
   const std::string& wanted = in.flags.text("generation");
   for (backup::Generation& generation : *catalog) {
     if (wanted.empty() || generation.name == wanted) generations_.push_back(std::move(generation));
@@ -68,11 +69,26 @@ Status BackupReader::open(const Invocation& in, const std::string& location) {
                    " does not exist; the backup has:" + describe_windows(*catalog));
 }
 
+void BackupReader::update(const backup::Generation& generation) {
+  for (auto* list : {&generations_, &catalog_}) {
+    for (backup::Generation& each : *list) {
+      if (each.name == generation.name) each = generation;
+    }
+  }
+}
+
 Result<const backup::Generation*> BackupReader::select(const backup::Goal& goal) const {
   const auto selected = backup::select_generation(generations_, goal, warn);
   GATEHOUSE_RETURN_IF_ERROR(selected.status());
   const backup::Generation* chosen = *selected;
   if (!chosen->head_status.ok()) {
+    if (goal.revision == INT64_MAX && goal.time_ms > chosen->updated_ms()) {
+      return backup::data_loss(chosen->head_status.message() +
+                               ", so the end of the log may be lost too\nThe last point found is " +
+                               backup::describe(chosen->end()) + ": use --generation " +
+                               chosen->name + " --to-revision " +
+                               std::to_string(chosen->end().revision));
+    }
     warn(chosen->head_status.message() + "; cannot check that the end of the log is complete");
   }
   if (goal.time_ms != UINT64_MAX && goal.time_ms > chosen->updated_ms()) {

@@ -22,6 +22,10 @@ class BackupReader {
   // Uses --s3-endpoint and --generation. Fails if there is no backup at the location.
   Status open(const Invocation& in, const std::string& location);
   const std::vector<backup::Generation>& generations() const { return generations_; }
+  // All generations, regardless of --generation.
+  const std::vector<backup::Generation>& catalog() const { return catalog_; }
+  // Replaces the generation of that name with a later listing.
+  void update(const backup::Generation& generation);
 
   // The most recent generation that contains the goal. Fails if that is probably not the one that
   // the operator means.
@@ -48,6 +52,7 @@ class BackupReader {
  private:
   std::unique_ptr<backup::Target> target_;
   std::vector<backup::Generation> generations_;
+  std::vector<backup::Generation> catalog_;
   std::string scratch_directory_;
 };
 

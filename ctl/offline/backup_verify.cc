@@ -3,9 +3,12 @@
 #include <algorithm>
 #include <optional>
 
+#include "common/base/duration.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/commands/backup_commands.h"
 #include "ctl/offline/backup_reader.h"
+#include "member/backup/clock.h"
+#include "member/backup/snapshot_reader.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -25,6 +28,7 @@ class BackupVerifier {
     if (generation.snapshots.empty() && latest) {
       report(generation.name + "/snapshots: the first snapshot is missing or unfinished");
     }
+    GATEHOUSE_RETURN_IF_ERROR(verify_start(generation));
     for (const backup::SnapshotName& snapshot : generation.archive) {
       GATEHOUSE_RETURN_IF_ERROR(verify_snapshot(generation, snapshot));
       if (replay_) last_ = replay_->point();
@@ -45,9 +49,45 @@ class BackupVerifier {
     return {};
   }
 
+  void verify_age(std::chrono::nanoseconds limit) {
+    const auto age_ms = [now_ms = backup::wall_clock_ms()](const backup::Generation& each) {
+      return backup::distance_ms(now_ms, each.updated_ms());
+    };
+    const backup::Generation& latest = *std::ranges::min_element(reader_.generations(), {}, age_ms);
+    if (age_ms(latest) <= static_cast<uint64_t>(limit / std::chrono::milliseconds(1))) return;
+    report("the backup was last written at " + backup::format_time(latest.updated_ms()) +
+           ", which exceeds --max-age; check the members' --backup-to and their logs");
+  }
+
   size_t problems() const { return problems_; }
 
  private:
+  // A manifest names the previous snapshot. Pruning would have deleted that one's parts and log
+  // too.
+  Status verify_start(const backup::Generation& generation) {
+    if (generation.snapshots.empty()) return {};
+    const backup::SnapshotName& first = generation.snapshots.front();
+    const auto manifest = backup::read_manifest(reader_.target(), generation.name, first);
+    if (!manifest.ok()) return backup::is_damage(manifest.status()) ? Status() : manifest.status();
+    const backup::Point& previous = manifest->header.after;
+    if (previous.index == 0 || previous.index >= first.point.index ||
+        backup::distance_ms(backup::wall_clock_ms(), first.point.time_ms) >=
+            manifest->body.policy.retention_ms)
+      return {};
+    const auto next = generation.find_segment(previous.index);
+    const auto is_its_part = [&](const backup::Part& part) {
+      return !part.owner.archived && part.owner.point.index == previous.index;
+    };
+    if ((next && generation.segments[*next].last.index <= first.point.index) ||
+        std::ranges::any_of(generation.parts, is_its_part)) {
+      report(generation.name + "/snapshots is missing the snapshot at " +
+             backup::describe(previous) +
+             ", which has not expired; the first restorable point is " +
+             backup::describe(first.point));
+    }
+    return {};
+  }
+
   Status verify_snapshot(const backup::Generation& generation,
                          const backup::SnapshotName& snapshot) {
     GATEHOUSE_RETURN_IF_ERROR(advance(generation, snapshot.point.index));
@@ -120,6 +160,10 @@ class BackupVerifier {
 Exit run_backup_verify(Invocation& in) {
   CTL_RETURN_IF_FAILED(in.prepare_output());
   if (in.out.format != Format::kSimple) return unsupported(in.out.format);
+  const auto max_age = parse_duration_with_days(in.flags.text("max-age"));
+  if (in.flags.given("max-age") && (!max_age.ok() || max_age->count() <= 0)) {
+    return bad_arguments("--max-age must be a positive duration, such as 1h or 2d");
+  }
   BackupReader reader;
   CTL_RETURN_IF_ERROR(reader.open(in, in.words[0]));
   const Result<backup::Replayer::Options> options = reader.scratch(in);
@@ -129,6 +173,7 @@ Exit run_backup_verify(Invocation& in) {
     latest_ms = std::max(latest_ms, generation.updated_ms());
   }
   BackupVerifier verifier(reader, *options, in.out);
+  if (in.flags.given("max-age")) verifier.verify_age(*max_age);
   for (const backup::Generation& generation : reader.generations()) {
     CTL_RETURN_IF_ERROR(verifier.verify(generation, generation.updated_ms() == latest_ms));
   }

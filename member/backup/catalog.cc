@@ -25,7 +25,7 @@ Status add_snapshots(Target& target, Generation& generation, bool archived) {
     std::optional<SnapshotName> owner = SnapshotName::parse_part(entry.name);
     if (!owner) continue;
     owner->archived = archived;
-    generation.parts.push_back({*owner, directory + "/" + entry.name});
+    generation.parts.push_back({*owner, directory + "/" + entry.name, entry.bytes});
     generation.bytes += entry.bytes;
   }
   return {};
@@ -176,6 +176,8 @@ Result<Generation> read_generation(Target& target, const std::string& name) {
     const Result<Header> second = read_second_head(target, name);
     GATEHOUSE_RETURN_IF_ERROR(second.status());
     generation.head = effective_head(head->header, *second);
+    generation.writer = head->body;
+    std::erase_if(generation.writer, [](unsigned char each) { return each < ' '; });
   } else if (!is_damage(head.status())) {
     return head.status();
   }

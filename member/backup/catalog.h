@@ -20,6 +20,7 @@ struct Window {
 struct Part {
   SnapshotName owner;
   std::string path;
+  uint64_t bytes = 0;  // as listed
 };
 
 // An unbroken stretch of one history: its snapshots and its log.
@@ -33,6 +34,7 @@ struct Generation {
   std::vector<Part> parts;
   Label label;
   uint64_t bytes = 0;
+  std::string writer;  // name and client URLs of the member that wrote the head, if recorded
 
   // The latest point that was written. Objects that lead to it may be missing.
   Point end() const;

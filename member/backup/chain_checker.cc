@@ -33,15 +33,20 @@ Status ChainChecker::check(const Generation& generation) {
 
 Status ChainChecker::check_snapshot(const Generation& generation) {
   const SnapshotName& latest = generation.snapshots.back();
-  const auto listed =
-      static_cast<size_t>(std::ranges::count(generation.parts, latest, &Part::owner));
-  if (latest == snapshot_ && listed == parts_) return {};
+  Sizes listed;
+  for (const Part& part : generation.parts) {
+    if (part.owner == latest) listed[part.path] = part.bytes;
+  }
+  if (latest == snapshot_ && listed == parts_) {
+    Status status = read_manifest(target_, generation.name, latest).status();
+    if (!is_damage(status)) return status;
+  }
   reset();
   const auto ignore = [](const Header&, const Object&) { return Status(); };
   const Result<Manifest> manifest = read_snapshot(target_, generation.name, latest, ignore);
   GATEHOUSE_RETURN_IF_ERROR(manifest.status());
   snapshot_ = latest;
-  parts_ = listed;
+  parts_ = std::move(listed);
   start_ = passed_ = manifest->header.last;
   return {};
 }
@@ -51,6 +56,15 @@ Status ChainChecker::check_log(const Generation& generation) {
   while (const auto next = generation.find_segment(listed))
     listed = generation.segments[*next].last.index;
   if (listed < std::min(passed_.index, generation.head.last.index)) passed_ = start_;
+  Sizes sizes;
+  for (const SegmentName& segment : generation.segments) {
+    if (segment.last.index <= start_.index) continue;
+    const std::string path = segment.path(generation.name);
+    const auto known = segments_.find(path);
+    if (known != segments_.end() && known->second != segment.bytes) passed_ = start_;
+    sizes[path] = segment.bytes;
+  }
+  segments_ = std::move(sizes);
 
   LogReader reader(target_, generation, {.records = false});
   while (passed_.index < generation.head.last.index) {

@@ -1,10 +1,11 @@
 // ChainChecker: checks that the latest snapshot of a generation and the log after it can be read.
 //
-// Every check confirms that the objects are listed, and reads those that it has not read yet. It
-// verifies checksums and fingerprints, but replays nothing. One thread.
+// Every check confirms that the objects are listed with unchanged sizes, and reads those that it
+// has not read yet. It verifies checksums and fingerprints, but replays nothing. One thread.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 
 #include "member/backup/catalog.h"
@@ -42,7 +43,9 @@ class ChainChecker {
 
   Target& target_;
   SnapshotName snapshot_;
-  size_t parts_ = 0;
+  using Sizes = std::map<std::string, uint64_t>;  // by path
+  Sizes parts_;
+  Sizes segments_;
   Point start_;
   Point passed_;
 };

@@ -71,7 +71,9 @@ Status LogShipper::join_or_start() {
   polled_ms_ = now_ms_;
   if (!found->generation.empty()) {
     join(found->generation, found->head);
-    return {};
+    // An old copy of the volumes continues a generation that the original has left behind.
+    forked_ = found->fork_index.has_value();
+    return forked_ ? update_label() : Status();
   }
   if (!searching_since_ms_) searching_since_ms_ = now_ms_;
   const uint64_t wait_ms =
@@ -82,7 +84,8 @@ Status LogShipper::join_or_start() {
 
   const std::string generation = generation_name(now_ms_, source_.random());
   const Header head = make_header(last->point());
-  GATEHOUSE_RETURN_IF_ERROR(target_.put(head_path(generation), encode_object(Kind::kHead, head)));
+  GATEHOUSE_RETURN_IF_ERROR(
+      target_.put(head_path(generation), encode_object(Kind::kHead, head, member_.description)));
   join(generation, head);
   first_head_due_ms_ = source_.steady_ms() + kRewriteIntervalMs;
   // A fork starts before the other generation ends, so that neither supersedes the other.
@@ -159,6 +162,7 @@ void LogShipper::join(const std::string& generation, const Header& head) {
   accept_head(head);
   first_head_ = second_head_ = head;
   label_ = {};
+  forked_ = false;
   label_due_ms_ = 0;
   searching_since_ms_.reset();
   polled_ms_ = 0;
@@ -209,8 +213,9 @@ Status LogShipper::update_label() {
     return {};
   }
   if (stored->history.known()) label_ = *stored;
-  if (stored->history.id != member_.history.id) {
-    if (!state_.writer) return {};
+  if (stored->history.id != member_.history.id || (forked_ && !stored->forked)) {
+    if (!state_.writer && !forked_) return {};
+    label_.forked |= forked_;
     label_.history = member_.history;
     GATEHOUSE_RETURN_IF_ERROR(target_.put(label_path(state_.generation), encode_label(label_)));
   }
@@ -230,7 +235,8 @@ Status LogShipper::write_head(const std::string& path) {
   Header head = make_header(state_.shipped);
   if (!first) head.after = first_head_.last;
   (first ? first_head_due_ms_ : second_head_due_ms_) = source_.steady_ms() + kRewriteIntervalMs;
-  GATEHOUSE_RETURN_IF_ERROR(target_.put(path, encode_object(Kind::kHead, head)));
+  GATEHOUSE_RETURN_IF_ERROR(
+      target_.put(path, encode_object(Kind::kHead, head, member_.description)));
   (first ? first_head_ : second_head_) = head;
   accept_head(head);
   return {};
@@ -254,6 +260,8 @@ Status LogShipper::read_head() {
   }
   const Header head = effective_head(first_head_, second_head_);
   const bool behind = head.last.index < state_.shipped.index;
+  // This holds even if the member cannot catch up with the head.
+  if (!behind && head.writer != member_.member_id) state_.writer = false;
   const bool forked = object.ok() && buffer_.match(head.last) == Match::kDifferent;
   const Result<Match> result = match(behind && !forked ? state_.shipped : head.last);
   GATEHOUSE_RETURN_IF_ERROR(result.status());
@@ -303,15 +311,20 @@ std::optional<uint64_t> LogShipper::oldest_pending_ms() const {
   return next.front().time_ms;
 }
 
+// A damaged member goes last, so that one that can take snapshots becomes the writer.
+uint64_t LogShipper::write_delay_ms() const {
+  const bool yields = member_.damaged && !member_.alone;
+  if (state_.writer && !yields) return interval_ms_;
+  const size_t rank = yields ? kMaxStandbyRank + 1 : std::min(member_.rank, kMaxStandbyRank);
+  return interval_ms_ + kStandbyDelayMs + kStaggerMs * rank;
+}
+
 bool LogShipper::is_write_due() const {
   if (head_.last.index < state_.shipped.index && !writable_head().empty()) return true;
-  const uint64_t delay_ms =
-      state_.writer
-          ? interval_ms_
-          : interval_ms_ + kStandbyDelayMs + kStaggerMs * std::min(member_.rank, kMaxStandbyRank);
+  const uint64_t delay_ms = write_delay_ms();
   if (const std::optional<uint64_t> oldest_ms = oldest_pending_ms()) {
     return distance_ms(now_ms_, *oldest_ms) >= delay_ms ||
-           (state_.writer && buffer_.bytes() >= kChunkBytes);
+           (state_.writer && buffer_.bytes() >= (member_.damaged ? 8 : 1) * kChunkBytes);
   }
   return member_.current && !writable_head().empty() &&
          distance_ms(now_ms_, head_.written_ms) >= kIdleRefreshMs + delay_ms;

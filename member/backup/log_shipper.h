@@ -79,6 +79,7 @@ class LogShipper {
   Status write_segment();
   Header make_header(const Point& last) const;
   std::optional<uint64_t> oldest_pending_ms() const;
+  uint64_t write_delay_ms() const;
   bool is_write_due() const;
 
   Source& source_;
@@ -96,6 +97,7 @@ class LogShipper {
   uint64_t first_head_due_ms_ = 0;  // on the monotonic clock
   uint64_t second_head_due_ms_ = 0;
   Label label_;
+  bool forked_ = false;  // the label must say so
   uint64_t label_due_ms_ = 0;
   bool backlog_ = false;
   uint64_t polled_ms_ = 0;

@@ -15,6 +15,8 @@ constexpr uint64_t kRereadIntervalMs = 3'600'000;
 constexpr uint64_t kFirstVerdictWaitMs = 3'000;
 constexpr uint64_t kNextVerdictWaitMs = 300'000;
 constexpr uint64_t kTidyIntervalMs = 120'000;
+// Slightly more than the time between two heads of an idle cluster.
+constexpr uint64_t kWatchIntervalMs = 12'000;
 // Expiring a whole generation must not postpone the next check for hours.
 constexpr size_t kMaxRemovalsPerPass = 2'000;
 
@@ -63,6 +65,7 @@ Status Maintainer::check_if_due(const ShipperState& shipper, uint64_t snapshot_i
     verdict_ = stored_ = {};
     snapshot_index_ = 0;
     others_.clear();
+    next_watch_ms_ = 0;
   }
   if (snapshot_index_ == 0 && verdict_ == Verdict()) {
     verdict_ms_ = now_ms;
@@ -148,7 +151,9 @@ Status Maintainer::check_chain(Verdict& verdict) {
 
 Status Maintainer::tidy_if_due(bool in_charge) {
   const uint64_t now_ms = source_.steady_ms();
-  if (generation_.empty() || now_ms < next_tidy_ms_) return {};
+  if (generation_.empty()) return {};
+  GATEHOUSE_RETURN_IF_ERROR(watch_others_if_due().with_context("looking for other writers"));
+  if (now_ms < next_tidy_ms_) return {};
   next_tidy_ms_ =
       now_ms + std::min(static_cast<uint64_t>(options_.snapshot_interval.count()), kTidyIntervalMs);
   const Result<std::vector<Generation>> catalog = survey();
@@ -169,39 +174,65 @@ Result<std::vector<Generation>> Maintainer::survey() {
   for (const std::string& name : *names) {
     if (name == generation_) continue;
     const Result<Label> label = read_label(*target_, name);
-    const Status status = label.ok() ? watch_head(name, *label) : label.status();
+    const Status status = label.status();
     if (status.code() == StatusCode::kUnimplemented) continue;
     GATEHOUSE_RETURN_IF_ERROR(status);
     if (history != 0 && label->history.id == history) related.push_back(name);
   }
-  std::erase_if(others_,
-                [&](const auto& each) { return !std::ranges::binary_search(*names, each.first); });
-  other_writers_ = static_cast<size_t>(std::ranges::count_if(others_, [this](const auto& each) {
-    return each.second.live_until_ms > source_.steady_ms();
-  }));
 
   std::vector<Generation> catalog;
   for (const std::string& name : related) {
     Result<Generation> generation = read_generation(*target_, name);
+    if (name != generation_ && generation.status().code() == StatusCode::kUnimplemented) continue;
     GATEHOUSE_RETURN_IF_ERROR(generation.status());
     catalog.push_back(*std::move(generation));
   }
   return catalog;
 }
 
-Status Maintainer::watch_head(const std::string& generation, const Label& label) {
+Status Maintainer::watch_others_if_due() {
+  const uint64_t now_ms = source_.steady_ms();
+  if (now_ms < next_watch_ms_) return {};
+  next_watch_ms_ = now_ms + std::min(static_cast<uint64_t>(options_.snapshot_interval.count()),
+                                     kCheckIntervalMs);
+  const Result<std::vector<std::string>> names = list_generations(*target_);
+  GATEHOUSE_RETURN_IF_ERROR(names.status());
+  for (const std::string& name : *names) {
+    Status status = name == generation_ ? Status() : watch_head(name);
+    if (!status.ok() && status.code() != StatusCode::kUnimplemented) return status;
+  }
+  std::erase_if(others_,
+                [&](const auto& each) { return !std::ranges::binary_search(*names, each.first); });
+  other_writers_ = static_cast<size_t>(std::ranges::count_if(others_, [this](const auto& each) {
+    return each.second.live_until_ms > source_.steady_ms();
+  }));
+  return {};
+}
+
+Status Maintainer::watch_head(const std::string& generation) {
   const Result<Object> head = read_object(*target_, Kind::kHead, head_path(generation));
   if (is_damage(head.status())) return {};
   GATEHOUSE_RETURN_IF_ERROR(head.status());
-  OtherHead& known = others_.try_emplace(generation, OtherHead{head->header}).first->second;
-  if (known.head == head->header) return {};
   const uint64_t now_ms = source_.steady_ms();
+  OtherHead& known =
+      others_.try_emplace(generation, OtherHead{head->header, now_ms, now_ms}).first->second;
+  if (now_ms < known.found_ms + kInactiveMs)
+    next_watch_ms_ = std::min(next_watch_ms_, now_ms + kWatchIntervalMs);
+  const bool recent = std::exchange(known.read_ms, now_ms) < known.found_ms + kWatchIntervalMs;
+  if (std::exchange(known.head, head->header) == head->header) return {};
+  const Result<Label> label = read_label(*target_, generation);
+  GATEHOUSE_RETURN_IF_ERROR(label.status());
+  // Members of one cluster that start at the same moment briefly write two generations.
+  if (recent && !label->forked &&
+      !etcd::histories_differ(label->history.id, source_.member().history.id))
+    return {};
   if (known.live_until_ms == 0) {
     LOG_WARN(logger_,
              "another writer uses the backup target; give each cluster its own --backup-to",
-             {"generation", generation}, {"history", etcd::history_id_text(label.history.id)});
+             {"generation", generation}, {"history", etcd::history_id_text(label->history.id)},
+             {"writer", head->body});
   }
-  known = {head->header, now_ms + kInactiveMs};
+  known.live_until_ms = now_ms + kInactiveMs;
   return {};
 }
 

@@ -40,6 +40,8 @@ class Maintainer {
  private:
   struct OtherHead {
     Header head;
+    uint64_t found_ms = 0;
+    uint64_t read_ms = 0;
     uint64_t live_until_ms = 0;
   };
 
@@ -48,7 +50,8 @@ class Maintainer {
   Status check_chain(Verdict& verdict);
   // The generations of the same history, with the member's own first.
   Result<std::vector<Generation>> survey();
-  Status watch_head(const std::string& generation, const Label& label);
+  Status watch_others_if_due();
+  Status watch_head(const std::string& generation);
   Status prune(const std::vector<Generation>& catalog, bool in_charge);
 
   const Options options_;
@@ -71,6 +74,7 @@ class Maintainer {
   uint64_t next_store_ms_ = 0;
   uint64_t next_reread_ms_ = 0;
   uint64_t next_tidy_ms_ = 0;
+  uint64_t next_watch_ms_ = 0;
   uint64_t retry_ms_ = 0;
 };
 

@@ -32,7 +32,7 @@ void expire_before(const Generation& generation, uint64_t index, Retention::Path
   for (const SnapshotName& snapshot : generation.snapshots) {
     if (snapshot.point.index < index) paths.push_back(snapshot.path(generation.name));
   }
-  for (const auto& [owner, path] : generation.parts) {
+  for (const auto& [owner, path, bytes] : generation.parts) {
     if (owner.point.index < index && !owner.archived) paths.push_back(path);
   }
   for (const SegmentName& segment : generation.segments) {
@@ -109,6 +109,7 @@ Result<bool> Retention::is_intact(const Generation& generation, const SnapshotNa
   const auto ignore = [](const Header&, const Object&) { return Status(); };
   const Result<Manifest> manifest = read_snapshot(target_, generation.name, snapshot, ignore);
   if (!manifest.ok() && !is_damage(manifest.status())) return manifest.status();
+  if (!manifest.ok()) damage_.insert(manifest.status().message());
   return manifest.ok();
 }
 
@@ -154,6 +155,7 @@ Status Retention::expire_merged(const Generation& generation, uint64_t base, Pat
     if (covered.empty()) continue;
     const std::string path = cover.path(generation.name);
     const Result<Object> object = read_object(target_, Kind::kSegment, path);
+    if (object.status().code() == StatusCode::kDataLoss) damage_.insert(object.status().message());
     if (is_damage(object.status())) continue;
     GATEHOUSE_RETURN_IF_ERROR(object.status());
     const Header& header = object->header;

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -39,6 +40,8 @@ class Retention {
   // In an order in which deleting can be interrupted. `own` is an element of the catalog.
   Result<Paths> expired(const Generation& own);
   static Paths all_objects(const Generation& generation);
+  // The damage because of which expired() kept older objects.
+  const std::set<std::string>& damage() const { return damage_; }
 
  private:
   Result<Policy> policy_of(const Generation& generation, const SnapshotName& snapshot);
@@ -55,6 +58,7 @@ class Retention {
   const std::vector<Generation>& catalog_;
   Ages& ages_;
   const Rules rules_;
+  std::set<std::string> damage_;
   Policy current_;  // of the latest snapshot, so that a longer retention applies to earlier ones
 };
 

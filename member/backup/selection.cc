@@ -31,6 +31,61 @@ uint64_t started_ms(const Generation& generation) {
   return generation.snapshots.front().point.time_ms;
 }
 
+// Whether `earlier` was still written after `later` had started.
+bool outlasts_start(const Generation& earlier, const Generation& later) {
+  const uint64_t skew_ms = earlier.head.writer == later.head.writer ? 0 : kClockSkewMs;
+  return earlier.head.written_ms > started_ms(later) + skew_ms;
+}
+
+// For generations of one history, of which `chosen` reaches at least as far.
+bool are_branches(const Generation& chosen, const Generation& other) {
+  if (chosen.label.forked || other.label.forked) return true;
+  if (chosen.head_status.ok() && chosen.head.last.index == other.head.last.index)
+    return chosen.head.last.fingerprint != other.head.last.fingerprint;
+  if (chosen.name > other.name && outlasts_start(other, chosen)) return true;
+  // Members that start at the same moment also write two generations, but soon leave the later one.
+  constexpr uint64_t kBriefMs = 60'000;
+  return std::min(other.updated_ms(), chosen.updated_ms()) >
+         std::max(started_ms(chosen), started_ms(other)) + kBriefMs;
+}
+
+// Why `other`, which cannot restore the goal, shows that `chosen` ends too early, or "".
+std::string find_later_writes(const Generation& chosen, const Generation& other, const Goal& goal) {
+  if (goal.revision != INT64_MAX || goal.time_ms <= chosen.updated_ms()) return "";
+  const int64_t last = chosen.end().revision;
+  const std::string name = "generation " + other.name;
+  if (other.snapshots.empty()) {
+    const bool later = chosen.same_history(other) && !other.label.forked
+                           ? other.end().revision > last
+                           : is_more_recent(other, chosen) && other.end().revision != last &&
+                                 started_ms(other) <= goal.time_ms;
+    return later ? name + " is more recent, but has no complete snapshot" : "";
+  }
+  // Ancestors outlive the retention, and their last state must not stand in for a later one.
+  if ((descends(other, chosen) || chosen.precedes(other)) && started_ms(other) <= goal.time_ms)
+    return name + " was in use at that time, but does not reach back to it";
+  return "";
+}
+
+// The cluster may have been written to between two generations.
+Status check_gap(const std::vector<Generation>& catalog, const Generation& chosen,
+                 const Goal& goal) {
+  if (goal.time_ms == UINT64_MAX || goal.time_ms <= chosen.updated_ms()) return {};
+  int64_t resumed = INT64_MAX;
+  for (const Generation& other : catalog) {
+    if (other.snapshots.empty() || other.head.cluster_id != chosen.head.cluster_id ||
+        etcd::histories_differ(other.label.history.id, chosen.label.history.id))
+      continue;
+    const Point& first = other.snapshots.front().point;
+    if (first.index > chosen.end().index) resumed = std::min(resumed, first.revision);
+  }
+  if (resumed == INT64_MAX || resumed <= chosen.end().revision) return {};
+  return not_found(
+      "the backup does not cover --to-time, which is between two generations; choose a point with "
+      "--to-revision:" +
+      describe_windows(catalog));
+}
+
 // Why `other` may be the one that is meant, or "".
 std::string find_doubt(const Generation& chosen, const Generation& other, const Goal& goal) {
   if (goal.revision == INT64_MAX && chosen.end().revision == 1 && other.end().revision > 1) {
@@ -41,11 +96,7 @@ std::string find_doubt(const Generation& chosen, const Generation& other, const 
   if (different && other.updated_ms() > started_ms(chosen))
     return "different clusters wrote generations at the same time";
   if (are_unrelated(chosen, other)) return "the backup contains unrelated histories";
-  // Members that start at the same moment also write two generations, but only briefly.
-  constexpr uint64_t kBriefMs = 60'000;
-  const bool parallel = std::min(other.updated_ms(), chosen.updated_ms()) >
-                        std::max(started_ms(chosen), started_ms(other)) + kBriefMs;
-  if (chosen.same_history(other) && (chosen.label.forked || other.label.forked || parallel)) {
+  if (chosen.same_history(other) && are_branches(chosen, other)) {
     return "copies of one cluster wrote different generations";
   }
   return "";
@@ -63,6 +114,10 @@ Status check_time(const Generation& generation, const Goal& goal) {
 }
 
 }  // namespace
+
+bool succeeds(const Generation& later, const Generation& earlier) {
+  return earlier.precedes(later) && !outlasts_start(earlier, later);
+}
 
 bool log_contains(const Generation& generation, const Goal& goal) {
   const auto included = [&](const SnapshotName& each) { return goal.includes(each.point); };
@@ -91,6 +146,7 @@ std::string describe_windows(const std::vector<Generation>& catalog) {
       text += start + ": " + describe(window.first) + " to " + describe(window.last);
     }
     text += "\n    history " + etcd::describe_history(generation.label.history, wall_clock_ms());
+    if (!generation.writer.empty()) text += "\n    last written by " + generation.writer;
   }
   return text;
 }
@@ -111,22 +167,14 @@ Result<const Generation*> select_generation(const std::vector<Generation>& catal
   }
   for (const Generation& other : catalog) {
     if (&other == chosen) continue;
-    if (other.snapshots.empty() && other.updated_ms() > chosen->updated_ms()) {
-      warn("generation " + other.name + " is more recent, but has no complete snapshot");
-    }
-    std::string doubt;
-    if (contains(other)) {
-      doubt = find_doubt(*chosen, other, goal);
-    } else if (goal.time_ms != UINT64_MAX && !other.snapshots.empty() &&
-               (descends(other, *chosen) || chosen->precedes(other)) &&
-               started_ms(other) <= goal.time_ms && chosen->updated_ms() < goal.time_ms) {
-      // Ancestors outlive the retention, and their last state must not stand in for a later one.
-      doubt =
-          "generation " + other.name + " was in use at that time, but does not reach back to it";
-    }
+    const std::string doubt = contains(other) ? find_doubt(*chosen, other, goal)
+                                              : find_later_writes(*chosen, other, goal);
     if (!doubt.empty())
       return invalid_argument(doubt +
                               "; choose one with --generation:" + describe_windows(catalog));
+    if (other.snapshots.empty() && other.updated_ms() > chosen->updated_ms()) {
+      warn("generation " + other.name + " is more recent, but has no complete snapshot");
+    }
     if (!contains(other)) continue;
     if (other.updated_ms() > started_ms(*chosen)) {
       warn("generation " + other.name + " was written at the same time as " + chosen->name);
@@ -138,6 +186,7 @@ Result<const Generation*> select_generation(const std::vector<Generation>& catal
            "; see --generation");
     }
   }
+  GATEHOUSE_RETURN_IF_ERROR(check_gap(catalog, *chosen, goal));
   GATEHOUSE_RETURN_IF_ERROR(check_time(*chosen, goal));
   return chosen;
 }

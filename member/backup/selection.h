@@ -15,6 +15,8 @@ Result<const Generation*> select_generation(const std::vector<Generation>& catal
                                             const Goal& goal,
                                             const std::function<void(const std::string&)>& warn);
 
+// Whether `later` began after `earlier` of the same history had ended, in the log and in time.
+bool succeeds(const Generation& later, const Generation& earlier);
 // Whether the goal lies between the first snapshot and the end of the log.
 bool log_contains(const Generation& generation, const Goal& goal);
 // The daily or weekly snapshot with exactly the goal's revision or time, or null.

@@ -189,16 +189,23 @@ class ThreadedService final : public Service, private Source {
     std::vector<uint64_t> ids;
     ids.reserve(members->by_id.size());
     for (const auto& each : members->by_id) ids.push_back(each.first);
+    std::string description;
+    if (self != members->by_id.end() && self->first == cluster.local_id()) {
+      description = self->second.name;
+      for (const std::string& url : self->second.client_urls) description += " " + url;
+    }
     return {.cluster_id = cluster.id(),
             .member_id = cluster.local_id(),
             .rank = static_cast<size_t>(std::distance(members->by_id.begin(), self)),
             .alone = members->by_id.size() == 1,
             .current = progress.leader != 0 && !progress.lagging,
             .corrupt = deps_->state.alarms.any(alarm::kCorrupt),
+            .damaged = deps_->replica.damage().found,
             .applied_index = progress.applied,
             .corrupt_index = corrupt_index_,
             .member_ids = std::move(ids),
-            .history = cluster.history()};
+            .history = cluster.history(),
+            .description = std::move(description)};
   }
 
   uint64_t now_ms() const override { return wall_clock_ms(); }

@@ -150,6 +150,7 @@ Status SnapshotUploader::upload(bool archived) {
     return status;
   }
   const std::string path = name.path(generation_);
+  if (!archived) header.after = latest_;
   const std::string body = encode_manifest_body({policy_, deps_.ages.save()});
   GATEHOUSE_RETURN_IF_ERROR(deps_.target.put(path, encode_object(Kind::kSnapshot, header, body)));
   deps_.ages.observe(path);

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "common/base/status.h"
@@ -17,10 +18,12 @@ struct MemberState {
   bool alone = false;
   bool current = false;  // it has a leader and keeps up with it
   bool corrupt = false;  // the CORRUPT alarm is active
+  bool damaged = false;  // its database fails its checksums, so it cannot take snapshots
   uint64_t applied_index = 0;
   uint64_t corrupt_index = 0;  // the last entry after which the CORRUPT alarm was active
   std::vector<uint64_t> member_ids;
   etcd::History history;
+  std::string description;  // its name and client URLs, which tell copies of a volume apart
 };
 
 class Source {

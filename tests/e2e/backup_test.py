@@ -2,6 +2,7 @@
 """Continuous backup of a single member, and `gatehousectl backup`."""
 
 import datetime
+import fcntl
 import json
 import pathlib
 
@@ -99,6 +100,50 @@ class Backup(backup_support.Case):
         flip_bit(self.files("parts/*")[-1])
         self.assertIn(".part is damaged", self.tool("backup", "verify", self.target, code=1))
         self.assertEqual(values(self.restored()), {"k": "v"})
+
+    def test_reports_a_stale_backup_and_losses_at_either_end(self):
+        member = self.member("--backup-snapshot-interval=500ms")
+        wait_for(lambda: put(member, "k") and len(self.files("snapshots/*")) >= 3, "three snapshots")
+        member.stop()
+        self.tool("backup", "verify", self.target, "--max-age=1h")
+        self.assertIn("exceeds --max-age", self.tool("backup", "verify", self.target, "--max-age=1ms", code=1))
+        first = self.files("snapshots/*")[0]
+        aside = first.rename(self.scratch() / "manifest")
+        self.assertIn("missing the snapshot at revision 1 ", self.tool("backup", "verify", self.target, code=1))
+        aside.rename(first)
+        for part in self.files("parts/*")[1:]:
+            flip_bit(part)
+        self.assertIn(".part is damaged", self.tool("backup", "prune", self.target, "--retention=1ms", code=1))
+        self.files("head")[0].unlink()
+        self.assertIn("end of the log may be lost", self.restore(member, code=1))
+        self.restore(member, "--to-revision=2")
+
+    def test_a_second_restore_does_not_reuse_revisions(self):
+        member = self.member()
+        member.stop()
+        (original,) = self.generations()
+        self.restore(member)
+        member.start()
+        wait_for_backup(member, put(member, "k"))
+        self.assertIn(f"starts at revision {2 * BUMP + 1}.", self.restore(member, "--generation", original["generation"]))
+
+    def test_snapshot_save_leaves_the_file_of_another_save_alone(self):
+        member, path = self.member(backup=False), self.scratch() / "s.db"
+        part = path.with_name("s.db.part")
+        part.write_bytes(b"x" * 1_000_000)
+        with part.open() as held:
+            fcntl.flock(held, fcntl.LOCK_EX)
+            self.assertIn("another snapshot save", self.ctl(member, "snapshot", "save", path, code=5))
+        self.assertEqual(part.stat().st_size, 1_000_000)
+        self.ctl(member, "snapshot", "save", path)
+        self.tool("check", "snapshot", path)
+
+    def test_does_not_log_credentials(self):
+        for location in ("s3://key:hid/d@en@bucket", "key:hid/d@en@bucket"):
+            (member,) = self.members(1, f"--backup-to={location}", "--backup-s3-endpoint=http://key:hid/den@127.0.0.1:1", backup=False)
+            _, out, err = support.command("env", "ETCD_BACKUP_SECRET=hid/den", f"ETCD_BACKUP_TOO={location}", *member.argv)
+            self.assertIn("key:***@bucket", out + err)
+            self.assertNotIn("hid/", out + err)
 
     def test_s3_with_encryption_and_retention(self):
         server = S3Server()

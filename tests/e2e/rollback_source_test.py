@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """`gatehousectl rollback --from`: by time, and which backups it accepts."""
 
+import concurrent.futures
 import datetime
 import pathlib
 import shutil
@@ -59,6 +60,51 @@ class Sources(backup_support.Case):
         self.assertEqual(values(member), {"ours": "v"})
         self.rollback(member, "--to-revision=2", *theirs, "--allow-foreign-backup")
         self.assertEqual(values(member), {"theirs": "v"})
+
+    def test_a_recent_time_on_an_idle_cluster(self) -> None:
+        member = self.member()
+        wait_for_backup(member, put(member, "k", "old"))
+        moment = now()
+        self.assertIn("Nothing to change", self.rollback(member, "--to-time", moment))
+        put(member, "k", "bad")
+        self.rollback(member, "--to-time", moment)
+        self.assertEqual(values(member), {"k": "old"})
+
+    def test_a_copy_of_the_volumes_with_its_own_backup(self) -> None:
+        member, own = self.member(), self.target
+        put(member, "shared")
+        member.stop()
+        self.target = self.scratch() / "staging"
+        (copy,) = self.members(1)
+        shutil.copytree(member.data_dir, copy.data_dir)
+        backup_support.start(member, copy)
+        old = put(member, "k", "ours")
+        wait_for_backup(copy, put(copy, "k", "theirs"))
+        self.assertIn(copy.endpoint, self.generations()[0]["writer"])
+        call(member, "kv/compaction", revision=put(member, "k", "bad"))
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            refusal = pool.submit(self.rollback, member, "--to-revision", old, code=1)
+            wait_for(lambda: call(copy, "lease/grant", TTL=600) and refusal.done(), "the refusal")  # an idle backup takes longer
+        self.assertIn("a copy of this cluster's volumes", refusal.result())
+        wait_for_backup(copy, put(copy, "k", "later"))
+        self.assertIn("disagree", self.rollback(member, "--to-revision", old, code=1))
+        self.target = own
+        self.rollback(member, "--to-revision", old)
+        self.assertEqual(values(member), {"shared": "v", "k": "ours"})
+
+    def test_an_earlier_generation_is_confirmed_by_the_current_one(self) -> None:
+        member = self.member()
+        old = put(member, "k", "old")
+        for argv in ([word for word in member.argv if not word.startswith("--backup")], member.argv):
+            member.stop()
+            member.argv = argv
+            member.start()
+            revision = put(member, "k", "bad")
+        wait_for_backup(member, revision)
+        call(member, "kv/compaction", revision=revision)
+        self.assertEqual(len(self.generations()), 2)
+        self.rollback(member, "--to-revision", old)
+        self.assertEqual(values(member), {"k": "old"})
 
     def test_an_ancestor_counts_only_until_it_was_left(self) -> None:
         parent = self.member()

@@ -41,6 +41,19 @@ class Rollback(backup_support.Case):
         self.assertIn("future revision", self.rollback(member, 999, code=1))
         self.rollback(member, 0, code=128)
 
+    def test_resumes_after_its_output_was_lost(self):
+        member = self.member(backup=False)
+        old = put(member, "app/k", "old")
+        put(member, "app/k", "bad")
+        with open("/dev/full", "w") as full:
+            done = subprocess.run([program("gatehousectl"), "--endpoints", member.endpoint, "rollback", "app/", "--prefix",
+                                   f"--to-revision={old}", "--yes"], env=os.environ | self.environment, stdout=full,
+                                  stderr=subprocess.PIPE, text=True, timeout=60, check=False)
+        self.assertIn("rollback is complete", done.stderr)
+        put(member, "app/later")
+        self.assertIn("Resuming", self.rollback(member, old, "--yes"))
+        self.assertEqual(values(member), {"app/k": "old", "app/later": "v"})
+
     def test_keeps_concurrent_writes_and_resumes(self):
         member = self.member(backup=False)
         wanted = {f"app/{i:04}" + "x" * 200: "old" for i in range(1000)}

@@ -1,4 +1,4 @@
-# Replays the backup once a day. The Job fails if any part of it cannot be restored.
+# Replays the backup once a day. The Job fails if any part of it cannot be restored, or if it is no longer written.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -25,7 +25,7 @@ spec:
               image: gatehouse:0.1.0-nonroot
               envFrom:
                 - secretRef: {name: gatehouse-backup}
-              command: [gatehousectl, backup, verify, $(ETCD_BACKUP_TO), --work-dir=/scratch]
+              command: [gatehousectl, backup, verify, $(ETCD_BACKUP_TO), --work-dir=/scratch, --max-age=1h]
               securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true

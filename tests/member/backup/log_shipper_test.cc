@@ -75,6 +75,19 @@ TEST_F(LogShipperTest, TheBackupStaysRecentWhileWritersFail) {
   expect_one_complete_log();
 }
 
+TEST_F(LogShipperTest, ADamagedWriterYieldsButStillShipsIfNoOtherDoes) {
+  add_members(3);
+  run(3'000);
+  ASSERT_TRUE(members_[0].shipper.state().writer);
+  members_[0].state.damaged = true;
+  run(3'000);
+  EXPECT_FALSE(members_[0].shipper.state().writer);
+  busy_ = {1, 2};
+  run(3'000);
+  run(3'000, /*load=*/false);
+  expect_one_complete_log();
+}
+
 TEST_F(LogShipperTest, SlowAndFailingWritesOverlapButLeaveNoGap) {
   const unsigned seed = std::random_device()();
   SCOPED_TRACE("seed " + std::to_string(seed));

@@ -84,6 +84,56 @@ TEST_F(BackupUpkeepTest, ACloneThatContinuesTheGenerationCannotShortenItsRetenti
   EXPECT_EQ(hours_kept(), 0U);
 }
 
+TEST_F(BackupUpkeepTest, AnOldCopyThatContinuesAnEarlierGenerationIsABranch) {
+  run(3'000, 1'000);
+  const ModelDisk copy = member_->disk();
+  restart({copy.history, copy.index + 2});
+  run(6'000, 1'000);
+  ASSERT_EQ(select(), catalog().at(1).name);
+  restart(copy);
+  for (int i = 0; i < 4; ++i) {
+    run(4'000, 1'000);
+    EXPECT_THAT(select(), testing::HasSubstr("copies of one cluster"));
+  }
+}
+
+TEST_F(BackupUpkeepTest, ACopyThatIsAheadIsReportedByBothWithinAMinute) {
+  run(3'000, 1'000);
+  ModelMember copy(target_, now_ms_, {{.id = 1}, /*index=*/500}, options_);
+  for (int second = 0; second < 58; ++second) {
+    run(1'000, 1'000, /*load=*/false);
+    copy.step();
+  }
+  EXPECT_EQ(member_->maintainer.other_writers(), 1U);
+  EXPECT_EQ(copy.maintainer.other_writers(), 1U);
+  EXPECT_THAT(select(), testing::HasSubstr("copies of one cluster"));
+}
+
+TEST_F(BackupUpkeepTest, AnOlderStateDoesNotStandInForALostOne) {
+  run(kHourMs);
+  const uint64_t gap_ms = now_ms_ + 1;
+  restart({{.id = 1}, /*index=*/100});
+  run(kHourMs);
+  EXPECT_THAT(select({.time_ms = gap_ms}), testing::HasSubstr("between two generations"));
+  const Generation latest = own();
+  for (const SnapshotName& each : latest.snapshots) target_.objects.erase(each.path(latest.name));
+  EXPECT_THAT(select(), testing::HasSubstr("no complete snapshot"));
+}
+
+TEST_F(BackupUpkeepTest, TheNextCheckFindsATruncatedObject) {
+  for (size_t kind = 0; kind < 3; ++kind) {
+    run(5 * kMinuteMs, kMinuteMs);
+    ASSERT_EQ(member_->verdict().state, Verdict::State::kPassed);
+    const Generation before = own();
+    const std::vector<std::string> paths{before.parts.back().path,
+                                         before.snapshots.back().path(before.name),
+                                         before.segments.back().path(before.name)};
+    target_.objects[paths[kind]].pop_back();
+    idle_step();
+    EXPECT_EQ(member_->verdict().state, Verdict::State::kDamaged) << paths[kind];
+  }
+}
+
 TEST_F(BackupUpkeepTest, AnExpiredTimeDoesNotRestoreTheAncestor) {
   run(2 * kHourMs);
   restart({{.id = 2, .origin = etcd::History::Origin::kRestored, .ancestors = {{1, 5}}}});
