@@ -1,5 +1,6 @@
 #include "member/membership/history_record.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 
@@ -13,7 +14,16 @@ namespace {
 using Origin = etcd::History::Origin;
 
 struct RecordField {
-  enum : uint32_t { kHistory = 1, kDirectory, kBlank, kStartIndex, kToken, kPeer, kReplaced };
+  enum : uint32_t {
+    kHistory = 1,
+    kDirectory,
+    kBlank,
+    kStartIndex,
+    kToken,
+    kPeer,
+    kReplaced,
+    kUnstarted
+  };
 };
 struct ReportField {
   enum : uint32_t { kMemberId = 32, kAppliedIndex, kRevision, kKeys };
@@ -44,6 +54,12 @@ bool excludes(const HistoryClaim& unnamed, const HistoryClaim& other) {
     }
   }
   if (is_parent) return false;  // the member was rolled back, and is upgraded again
+  // Its data shows that it has served a cluster, but it has never run in the other's.
+  if (unnamed.origin == Origin::kAdopted && !unnamed.sender_unstarted &&
+      other.recipient_unstarted && other.id != 0 && !other.blank &&
+      other.origin != Origin::kAdopted) {
+    return true;
+  }
   return other.recipient_directory != 0 && other.recipient_directory != unnamed.directory;
 }
 
@@ -69,6 +85,8 @@ std::string encode_record(const HistoryRecord& record) {
   }
   for (const uint64_t id : record.replaced)
     codec::append_uint64_field(out, RecordField::kReplaced, id);
+  for (const uint64_t id : record.unstarted)
+    codec::append_uint64_field(out, RecordField::kUnstarted, id);
   return out;
 }
 
@@ -83,6 +101,7 @@ std::optional<HistoryRecord> decode_record(std::string_view bytes) {
       if (number == RecordField::kStartIndex) record.start_index = fields.uint64();
       if (number == RecordField::kToken) record.token = fields.uint64();
       if (number == RecordField::kReplaced) record.replaced.push_back(fields.uint64());
+      if (number == RecordField::kUnstarted) record.unstarted.push_back(fields.uint64());
     } else if (fields.is_bytes() && number == RecordField::kHistory) {
       if (!take_history(fields.bytes(), record.history)) return std::nullopt;
     } else if (fields.is_bytes() && number == RecordField::kPeer) {
@@ -134,7 +153,9 @@ HistoryClaim make_claim(const HistoryRecord& record, uint64_t sender, uint64_t r
           parent,
           record.blank,
           record.directory,
-          record.directory_of(recipient)};
+          record.directory_of(recipient),
+          std::ranges::count(record.unstarted, sender) != 0,
+          std::ranges::count(record.unstarted, recipient) != 0};
 }
 
 std::string claim_text(const HistoryClaim& claim) {
@@ -142,28 +163,32 @@ std::string claim_text(const HistoryClaim& claim) {
   for (const uint64_t number :
        {claim.sender, claim.id, static_cast<uint64_t>(claim.origin), claim.parent.id,
         static_cast<uint64_t>(claim.parent.revision), static_cast<uint64_t>(claim.blank),
-        claim.directory, claim.recipient_directory}) {
+        claim.directory, claim.recipient_directory, static_cast<uint64_t>(claim.sender_unstarted),
+        static_cast<uint64_t>(claim.recipient_unstarted)}) {
     text.append(text.empty() ? "" : ".").append(schema::id_text(number));
   }
   return text;
 }
 
 std::optional<HistoryClaim> parse_claim(std::string_view text) {
-  std::array<uint64_t, 8> numbers{};
+  std::array<uint64_t, 10> numbers{};
   for (uint64_t& number : numbers) {
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, 16);
     if (error != std::errc()) return std::nullopt;
     text.remove_prefix(static_cast<size_t>(end - text.data()));
     if (text.starts_with('.')) text.remove_prefix(1);
   }
-  const auto [sender, id, origin, parent, revision, blank, directory, recipient] = numbers;
+  const auto [sender, id, origin, parent, revision, blank, directory, recipient, sender_unstarted,
+              recipient_unstarted] = numbers;
   return HistoryClaim{sender,
                       id,
                       static_cast<Origin>(origin),
                       {parent, static_cast<int64_t>(revision)},
                       blank != 0,
                       directory,
-                      recipient};
+                      recipient,
+                      sender_unstarted != 0,
+                      recipient_unstarted != 0};
 }
 
 bool in_conflict(const HistoryClaim& a, const HistoryClaim& b) {

@@ -31,6 +31,8 @@ struct HistoryRecord {
   std::map<uint64_t, uint64_t> directories;
   // The latest IDs that were removed with kReplacedContext.
   std::vector<uint64_t> replaced;
+  // The initial members that have never published themselves in this data, with any release.
+  std::vector<uint64_t> unstarted;
 
   // 0 if the member has announced none.
   uint64_t directory_of(uint64_t member_id) const;
@@ -65,6 +67,8 @@ struct HistoryClaim {
   bool blank = false;
   uint64_t directory = 0;
   uint64_t recipient_directory = 0;
+  bool sender_unstarted = false;
+  bool recipient_unstarted = false;
 };
 
 HistoryClaim make_claim(const HistoryRecord& record, uint64_t sender, uint64_t recipient);

@@ -18,6 +18,16 @@ constexpr size_t kMaxReplacedIds = 64;
 // so that writes need not be parsed again.
 constexpr std::string_view kHeaderFirst = "\xa2\x06";
 
+// Members that are added later have no name until they start.
+std::vector<uint64_t> unstarted_members(const membership::Cluster& cluster) {
+  std::vector<uint64_t> ids;
+  const auto members = cluster.members();
+  for (const auto& [id, member] : members->by_id) {
+    if (!member.name.empty() && member.client_urls.empty()) ids.push_back(id);
+  }
+  return ids;
+}
+
 }  // namespace
 
 HistoryAgreement::HistoryAgreement(env::Executor& executor, const Deps& deps,
@@ -38,6 +48,7 @@ HistoryAgreement::HistoryAgreement(env::Executor& executor, const Deps& deps,
   for (const raft::Entry& entry : log.entries) {
     if (entry.index <= observed_at_start_) observe(entry);
   }
+  publish_record();
 }
 
 etcd::History HistoryAgreement::new_history() {
@@ -102,7 +113,8 @@ void HistoryAgreement::observe(const raft::Entry& entry) {
   } else if (bytes.starts_with(kHeaderFirst)) {
     const std::optional<apply::Request> request = apply::parse_request(bytes);
     if (!request || request->kind != apply::Kind::kClusterMemberAttrSet) return;
-    if (const auto found = membership::find_announcement(request->body)) observe(*found);
+    const auto found = membership::find_announcement(request->body);
+    found ? observe(*found) : publish_record();
   }
 }
 
@@ -143,6 +155,7 @@ void HistoryAgreement::accept(const etcd::History& history) {
 }
 
 void HistoryAgreement::publish_record() {
+  record_.unstarted = unstarted_members(deps_.cluster);
   deps_.cluster.set_history_record(record_);
   deps_.peers.on_history_changed();
   save();
@@ -167,15 +180,22 @@ void HistoryAgreement::save() {
 // --- The peers
 
 void HistoryAgreement::tick() {
+  if (record_.unstarted != unstarted_members(deps_.cluster)) publish_record();
   save();
   const bool seeking = published_ && !record_.history.known() && !announcing_;
   const bool suspicious = deps_.peers.take_history_refusal() || replica_->progress().leader == 0;
   pause_ms_ = std::min(2 * pause_ms_, kLongestHistoryPauseMs);
-  if (!seeking && (!suspicious || executor_.now_ms() < next_report_ms_))
+  auto targets = transport::other_members(deps_.cluster);
+  // A peer that has forced a new cluster dials nobody, so it only appears to be down.
+  if (!seeking && !suspicious) {
+    std::erase_if(targets, [this](const transport::FanOut::Target& target) {
+      return deps_.peers.active_since(target.addressee.member_id).has_value();
+    });
+  }
+  if (!seeking && (targets.empty() || executor_.now_ms() < next_report_ms_))
     return timer_.arm(pause_ms_);
   if (seeking && basis_ == 0) basis_ = replica_->progress().applied;
   asking_ = true;
-  const auto targets = transport::other_members(deps_.cluster);
   ask_histories(*fan_out_, targets, peer_dialer_options(deps_.options, nullptr).timeout_ms,
                 [this, targets, seeking](const std::vector<PeerHistory>& answers) {
                   asking_ = false;
