@@ -118,7 +118,8 @@ void RaftSide::monitor_integrity() {
       loop(),
       integrity::Monitor::Deps{*replica_, state_.parts(), *peers_, node_.background, node_.registry,
                                options_.autopilot, replica_options(options_).max_backlog_bytes / 2,
-                               [this](const Status& why) { owner_.fail(why); }},
+                               [this](const Status& why) { owner_.fail(why); },
+                               [this] { return autopilot_->rejoin_obstacle().empty(); }},
       logger_);
 }
 

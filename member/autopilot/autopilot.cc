@@ -58,8 +58,12 @@ Autopilot::Autopilot(env::Executor& executor, Deps deps, log::Logger logger)
                {deps_.replica, deps_.state.cluster, deps_.state.backend, disk_guard_,
                 quick_survey(), [this](bool refuse) { refuse_writes(refuse); }},
                logger_),
-      vote_guard_(executor, deps_.replica, quick_survey(),
-                  static_cast<uint64_t>(deps_.options.election_timeout.count())),
+      copies_(executor, deps_.background, deps_.disk, deps_.options.data_dir, logger_),
+      vote_guard_(executor,
+                  {deps_.replica, copies_, quick_survey(),
+                   static_cast<uint64_t>(deps_.options.election_timeout.count()),
+                   deps_.state.cluster.history().known()},
+                  logger_),
       rejoin_timer_(executor, [this] {
         deps_.host.on_fatal(Status(StatusCode::kDataLoss, rejoin_reason_));
       }) {
@@ -148,6 +152,8 @@ autopilotpb::MemberReport Autopilot::report() const {
   out.set_standby(progress.standby);
   out.set_last_index(deps_.replica.pump().core().log().last_index());
   out.set_last_term(deps_.replica.pump().core().log().last_term());
+  out.set_caught_up(progress.published);
+  copies_.fill(out);
   deps_.journal.fill(out);
   return out;
 }
@@ -295,11 +301,13 @@ void Autopilot::on_survey(const std::vector<Poll::Answer>& answers, bool confirm
     candidates_.erase(answer.target.urls);
   }
   state_ = assemble(answers);
+  copies_.observe(state_);
   const std::optional<Position> settled = std::exchange(previous_, std::nullopt);
   if (deps_.replica.progress().left_raft()) {
     return end_survey(deps_.replica.progress().left_raft_error().message());
   }
   if (!confirmed) {
+    if (!vote_guard_.obstacle().empty()) return end_survey(vote_guard_.obstacle());
     // A member that is still receiving its data cannot judge the cluster.
     const auto members = deps_.state.cluster.members();
     const membership::Member* own = members->find(self());
@@ -373,7 +381,8 @@ void Autopilot::conclude(const Action& action) {
 void Autopilot::end_survey(const std::string& waiting) {
   surveyed_ms_ = executor_.now_ms();
   if (waiting_.empty()) waiting_since_ms_ = surveyed_ms_;
-  waiting_ = waiting;
+  const std::string obstacle = deps_.replica.progress().damage.found ? rejoin_obstacle() : "";
+  waiting_ = obstacle.empty() ? waiting : obstacle;
   deps_.journal.set_waiting(surveyed_ms_ >= waiting_since_ms_ + kBlockedAfterMs ? waiting_ : "");
   timer_.arm(kRepairIntervalMs);
 }

@@ -53,6 +53,9 @@ class Autopilot {
   // The database was replaced by the leader's.
   void on_snapshot_installed();
 
+  // Why this member could not be replaced if it left now; or empty.
+  std::string rejoin_obstacle() const { return obstacle_to_rejoin(assemble({})); }
+
   Commands& commands() { return commands_; }
 
  private:
@@ -102,6 +105,7 @@ class Autopilot {
   ControlStore control_;
   Commands commands_;
   Standby standby_;
+  CopyDetector copies_;
   VoteGuard vote_guard_;
 
   std::map<std::vector<std::string>, uint64_t> candidates_;  // peer URLs, and when they expire

@@ -16,6 +16,7 @@
 #include "common/env/file_system.h"
 #include "common/env/lifetime.h"
 #include "common/metrics/metrics.h"
+#include "member/autopilot/file_identity.h"
 #include "member/backend/backend.h"
 #include "member/options/options.h"
 
@@ -38,6 +39,7 @@ struct Disk {
   env::FileSystem& files;
   std::function<DiskSpace(const std::string& path)> measure = measure_disk;
   uint64_t ballast_bytes = uint64_t{32} << 20;
+  std::function<Result<FileIdentity>(const std::string& path)> identify = identify_file;
 };
 
 // gatehouse_disk_free_bytes and gatehouse_disk_size_bytes.

@@ -80,7 +80,7 @@ JoinStep without_majority(const JoinState& state) {
   }
   return {Step::kWait,
           "the cluster has no majority, so nothing is changed. Start the members that are down. If "
-          "a majority has lost its data, restart a member that has the data once with "
+          "a majority has lost its data, restart the member with the highest revision once with "
           "--force-new-cluster, and the others with empty data directories and --join"};
 }
 
@@ -120,6 +120,20 @@ JoinStep removed_without_majority(const JoinState& state) {
           "Start the other members, or stop this one"};
 }
 
+bool histories_conflict(const PeerView& a, const PeerView& b) {
+  return a.history && b.history && membership::in_conflict(*a.history, *b.history);
+}
+
+JoinStep await_choice_of_history(const PeerView& a, const PeerView& b) {
+  const auto summary = [](const membership::HistoryReport& report) {
+    return etcd::history_id_text(report.record.history.id) + " (revision " +
+           std::to_string(report.revision) + ", " + std::to_string(report.keys) + " keys)";
+  };
+  return {Step::kWait, a.url + " and " + b.url +
+                           " have different histories: " + summary(*a.history) + " and " +
+                           summary(*b.history) + ". Stop the cluster that has the wrong data"};
+}
+
 JoinStep choose_step(const JoinState& state) {
   const PeerView* best = nullptr;
   for (const PeerView& peer : state.peers) {
@@ -133,15 +147,22 @@ JoinStep choose_step(const JoinState& state) {
       return {Step::kWait, best->url + " and " + peer.url +
                                " belong to different clusters. Check --initial-cluster and --join"};
     }
-    if (best != nullptr && best->confirmed && peer.confirmed && best->history && peer.history &&
-        membership::in_conflict(*best->history, *peer.history)) {
-      return {Step::kWait,
-              best->url + " and " + peer.url +
-                  " have different histories. Stop the cluster that has the wrong data"};
+    if (best != nullptr && best->confirmed && peer.confirmed && histories_conflict(*best, peer)) {
+      return await_choice_of_history(*best, peer);
     }
     if (best == nullptr || peer.confirmed) best = &peer;
   }
-  if (best != nullptr && best->confirmed) return with_majority(state, *best);
+  if (best != nullptr && best->confirmed) {
+    JoinStep step = with_majority(state, *best);
+    // The side that still lists this member may have the right data, even without a leader.
+    for (const PeerView& peer : state.peers) {
+      if (step.kind == Step::kGiveUp && histories_conflict(*best, peer) &&
+          own_entry(state, peer) != nullptr) {
+        return await_choice_of_history(*best, peer);
+      }
+    }
+    return step;
+  }
   if (state.removed != 0 && state.replaces == 0) return removed_without_majority(state);
   return best != nullptr ? without_majority(state) : without_cluster(state);
 }

@@ -27,6 +27,8 @@ constexpr uint64_t kDefragmentRetryMs = 60'000;
 constexpr uint64_t kEmergencyReserveBytes = 32 * kMiB;
 // The log may need another segment while a member catches up.
 constexpr uint64_t kCatchUpMarginBytes = 80 * kMiB;
+// A new log begins with two segments.
+constexpr uint64_t kNewLogBytes = 128 * kMiB;
 
 Action blocked(std::string reason) { return {Kind::kWait, 0, std::move(reason)}; }
 
@@ -239,6 +241,13 @@ Action resolve_corruption(const ClusterState& state) {
       return {Kind::kClearCorrupt, id, tally + " have the same hash, and no member differs"};
     }
   }
+  for (const MemberState& each : state.members) {
+    if (!each.report || each.report->working()) continue;
+    return blocked(
+        "CORRUPT stays raised because " + display_name(each.member) +
+        " is running but does not follow the leader. Its log has the reason. If it has writes that "
+        "the leader lacks, save a snapshot of it, then restart it with an empty data directory");
+  }
   return blocked(
       "CORRUPT stays raised until every member has been compared. Start or remove the members that "
       "are down");
@@ -349,7 +358,8 @@ Action next_repair(const ClusterState& state) {
   if (state.leader == 0 || voting <= voters(state) / 2) {
     return blocked(
         "there is no healthy majority. Start the members that are down. If a majority has lost its "
-        "data, restart a member that has the data once with --force-new-cluster, or restore a "
+        "data, restart the member with the highest revision once with --force-new-cluster, or "
+        "restore a "
         "backup");
   }
   for (const MemberState& each : state.members) {
@@ -384,6 +394,35 @@ Action decide(const ClusterState& state) {
   return blocked("the autopilot is paused, and a repair is due (" +
                  (member != nullptr ? display_name(member->member) + ": " : "") + action.reason +
                  "). Run `gatehousectl autopilot resume`");
+}
+
+std::string obstacle_to_rejoin(const ClusterState& state) {
+  const MemberState* self = find_member(state, state.self);
+  if (self == nullptr || !self->report || self->member.is_learner || voters(state) == 1) return "";
+  const MemberReport& own = *self->report;
+  const std::string name = display_name(self->member);
+  const std::string prefix = name + " is damaged and keeps its vote, because ";
+  if (state.control.paused()) {
+    return prefix + "the autopilot is paused. Run `gatehousectl autopilot resume`";
+  }
+  if (!has_replacement(state.control, state.self) &&
+      !may_replace(state.control, name, voters(state), state.unix_ms)) {
+    return prefix +
+           "there were too many replacements within 24 hours. Check the disks of all members, then "
+           "run `gatehousectl autopilot resume`";
+  }
+  // A stuck member applies nothing, so it would never see a learner's promotion.
+  const auto learners = std::ranges::count_if(state.members, [&](const MemberState& each) {
+    return each.member.is_learner && !(own.stuck() && is_promotable(each.member.id));
+  });
+  if (static_cast<size_t>(learners) >= state.max_learners) {
+    return prefix + "--max-learners is reached. Promote or remove a learner" +
+           (own.stuck() ? ", then restart " + name : "");
+  }
+  if (own.free_bytes() < own.database_bytes() + own.reserve_bytes() + kNewLogBytes) {
+    return prefix + "its disk has no room for a new copy of the database. Free space there";
+  }
+  return "";
 }
 
 bool majority_stores(const ClusterState& state, const Control& control) {

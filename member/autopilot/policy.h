@@ -86,6 +86,10 @@ std::string_view action_name(Action::Kind kind);
 
 Action decide(const ClusterState& state);
 
+// Why ClusterState::self, a voter with a damaged database, would get no successor if it gave up its
+// vote, with the remedy; or empty. Needs no report but its own.
+std::string obstacle_to_rejoin(const ClusterState& state);
+
 // Whether a majority of the voters has reported a stored memory that includes `control`.
 bool majority_stores(const ClusterState& state, const Control& control);
 

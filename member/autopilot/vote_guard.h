@@ -1,15 +1,19 @@
 // VoteGuard: keeps a member that was started on an older copy of its data from electing a leader
 // that lacks acknowledged writes.
 //
-// A member cannot tell that its directory is a copy, so after every start it distrusts its own log.
-// Until it has caught up, it supports only candidates, including itself, whose log is at least as
-// recent as that of every voter that it can reach.
+// Not every copy can be detected, so after every start a member distrusts its own log. Until it has
+// caught up, it supports only candidates, including itself, whose log is at least as recent as that
+// of every voter that it can reach. A known copy supports nobody unless those voters are enough to
+// hold every acknowledged write.
 //
 // Thread: the replica's.
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <string>
 
+#include "member/autopilot/copy_detector.h"
 #include "member/autopilot/survey.h"
 #include "member/replica/replica.h"
 
@@ -17,20 +21,38 @@ namespace gatehouse::autopilot {
 
 class VoteGuard {
  public:
+  // All references outlive the guard.
+  struct Deps {
+    replica::Replica& replica;
+    CopyDetector& copies;
+    Survey survey;
+    uint64_t election_timeout_ms = 0;
+    bool history_known = false;
+  };
+
   // Before the replica starts.
-  VoteGuard(env::Executor& executor, replica::Replica& replica, Survey survey,
-            uint64_t election_timeout_ms);
+  VoteGuard(env::Executor& executor, Deps deps, log::Logger logger);
+
+  // Why this member does not vote, with the remedy; or empty.
+  const std::string& obstacle() const { return obstacle_; }
 
  private:
   void tick();
   void on_survey(const ClusterState& state);
+  void update_copy(const ClusterState& state);
+  bool awaits_answer(const MemberState& peer);
+  void await_catch_up();
 
   env::Executor& executor_;
-  replica::Replica& replica_;
-  const Survey survey_;
-  const uint64_t election_timeout_ms_;
+  const Deps deps_;
+  const log::Logger logger_;
+  raft::LogPosition committed_at_start_;
+  bool accepted_ = false;  // by the operator
   uint64_t give_up_ms_ = UINT64_MAX;
+  std::map<uint64_t, uint64_t> answer_due_ms_;  // by member ID; 0 once it has answered
+  std::string obstacle_;
   env::Timer timer_{executor_, [this] { tick(); }};
+  env::Timer catch_up_timer_{executor_, [this] { await_catch_up(); }};
 };
 
 }  // namespace gatehouse::autopilot

@@ -141,7 +141,7 @@ void Monitor::on_statuses(const std::vector<member::PeerStatus>& statuses) {
   }
   damage_.refuses_clients = !is_only_voter() && !should_serve(situation);
   if (deps_.replica.progress().is_leader) return hand_over(situation);
-  if (deps_.autopilot && can_leave(situation)) {
+  if (deps_.autopilot && can_leave(situation) && deps_.replaceable()) {
     timer_.cancel();
     deps_.leave(
         Status(StatusCode::kDataLoss, damage_.message.substr(0, damage_.message.rfind(';'))));

@@ -32,6 +32,7 @@ class Monitor {
     bool autopilot;
     uint64_t max_unstored_bytes;               // of log that a stuck member keeps in memory
     std::function<void(const Status&)> leave;  // ends the node
+    std::function<bool()> replaceable;         // with the autopilot: a successor would be admitted
   };
 
   Monitor(env::Executor& executor, Deps deps, log::Logger logger);

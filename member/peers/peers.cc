@@ -213,7 +213,9 @@ void Peers::open_snapshot(raft::Message message,
 
 Result<std::unique_ptr<transport::SnapshotSink>> Peers::accept_snapshot(
     const raft::Message& message) {
-  return snapshots_.accept(message);
+  return snapshots_.accept(message, deps_.store.view()->revision(), [this] {
+    if (replica_ != nullptr && !replica_->progress().is_leader) replica_->pump().leave_as_forked();
+  });
 }
 
 std::string Peers::members_json() {

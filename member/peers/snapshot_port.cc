@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "member/replica/shared_rows.h"
 #include "member/replica/snapshot_transfer.h"
 
 namespace gatehouse::member {
@@ -35,7 +36,7 @@ void SnapshotPort::open(raft::Message message,
 }
 
 Result<std::unique_ptr<transport::SnapshotSink>> SnapshotPort::accept(
-    const raft::Message& message) {
+    const raft::Message& message, int64_t revision, std::function<void()> on_fork) {
   const uint64_t index = message.snapshot->index;
   std::erase_if(coming_, [](const auto& each) { return each.second.expired(); });
   if (coming_.contains(index)) {
@@ -44,6 +45,15 @@ Result<std::unique_ptr<transport::SnapshotSink>> SnapshotPort::accept(
   auto incoming =
       replica::IncomingSnapshot::begin(files_, directory_, entropy_, message.snapshot);
   if (!incoming.ok()) return incoming.status();
+  (*incoming)->set_check([this, revision,
+                          on_fork = std::move(on_fork)](const backend::Reader& rows) {
+    const int64_t differing = replica::find_differing_revision(*backend_.read(), revision, rows);
+    if (differing == 0) return Status();
+    executor_.post([on_fork] { on_fork(); });
+    return Status(
+        StatusCode::kFailedPrecondition,
+        "the snapshot would overwrite a different write at revision " + std::to_string(differing));
+  });
   auto token = std::make_shared<int>();
   coming_[index] = token;
   return transport::write_on_thread(

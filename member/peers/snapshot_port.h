@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -35,7 +36,11 @@ class SnapshotPort {
   void open(raft::Message message,
             UniqueFunction<void(Result<transport::OutgoingSnapshot>)> ready);
   // transport::Handler::accept_snapshot. kFailedPrecondition: one of the same index is coming.
-  Result<std::unique_ptr<transport::SnapshotSink>> accept(const raft::Message& message);
+  // A snapshot that contradicts the store, which is at `revision`, is refused, and `on_fork` is
+  // called.
+  Result<std::unique_ptr<transport::SnapshotSink>> accept(const raft::Message& message,
+                                                          int64_t revision,
+                                                          std::function<void()> on_fork);
 
  private:
   env::Executor& executor_;

@@ -86,6 +86,9 @@ class Core {
   // part of its timeout has passed. Wrong news does no harm: the next message of the leader mends
   // it.
   void leader_gone(NodeId id);
+  // Another member knows that this entry is committed. Takes effect only if that commits a
+  // membership change here, without which this member might never take part in an election.
+  void learn_commit(LogPosition committed);
   // Asks the leader, here or elsewhere, to hand over to this voter. Given up after one election
   // timeout; proposals are dropped in the meantime.
   void transfer_leader(NodeId to);

@@ -27,6 +27,17 @@ void Core::leader_gone(NodeId id) {
   trace("its leader " + std::to_string(id) + " is gone");
 }
 
+void Core::learn_commit(LogPosition committed) {
+  if (role_ == Role::kLeader || !log_.matches(committed.index, committed.term)) return;
+  for (uint64_t index = committed.index; index > log_.committed(); --index) {
+    if (log_.at(index).type == EntryType::kNormal) continue;
+    log_.commit_to(index);
+    // Its campaign has counted the wrong voters.
+    if (role_ != Role::kFollower) become_follower(term_, kNoNode);
+    return;
+  }
+}
+
 // A member that has not applied a committed change might count the wrong majority.
 bool Core::unapplied_conf_change() const {
   uint64_t index = std::max(log_.applied() + 1, log_.first_index());

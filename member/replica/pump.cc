@@ -11,6 +11,22 @@ namespace {
 // How long a proposal may take to reach the log by way of the previous leader: the longer of these.
 constexpr uint64_t kForwardingMs = 500;
 constexpr uint64_t kForwardingTicks = 5;
+// A leader without a quorum steps down within two election timeouts.
+constexpr uint64_t kTimeoutsToProveQuorum = 3;
+
+bool is_vote_request(const raft::Message& message) {
+  return message.type == raft::MessageType::kVote || message.type == raft::MessageType::kPreVote;
+}
+
+// Without a leader, only vote requests can spread the news that a membership change is committed.
+// etcd ignores both fields in these messages.
+void add_commit_to_vote_requests(const raft::Log& log, std::vector<raft::Message>& messages) {
+  for (raft::Message& message : messages) {
+    if (!is_vote_request(message)) continue;
+    message.commit = log.committed();
+    message.reject_hint = log.term(log.committed()).value_or(0);
+  }
+}
 
 }  // namespace
 
@@ -157,12 +173,34 @@ bool Pump::proves_fork(const raft::Message& message) const {
 bool Pump::below_vote_floor(const raft::Message& message) const {
   using enum raft::MessageType;
   if (progress_.published) return false;
-  const std::pair floor(vote_floor_.term, vote_floor_.index);
-  if (message.type == kVote || message.type == kPreVote) {
-    return std::pair(message.log_term, message.index) < floor;
-  }
+  const std::pair floor(vote_limits_.floor.term, vote_limits_.floor.index);
+  const bool unheard = std::ranges::count(vote_limits_.unheard, message.from) != 0;
+  if (is_vote_request(message))
+    return unheard || std::pair(message.log_term, message.index) < floor;
   return (message.type == kVoteResponse || message.type == kPreVoteResponse) && !message.reject &&
-         std::pair(core_->log().last_term(), core_->log().last_index()) < floor;
+         (unheard || std::pair(core_->log().last_term(), core_->log().last_index()) < floor);
+}
+
+bool Pump::may_be_deposed(const raft::Message& message) {
+  using enum raft::MessageType;
+  if (!vote_limits_.copy || progress_.published || message.term >= vote_limits_.floor.term ||
+      (message.type != kAppend && message.type != kHeartbeat)) {
+    return false;
+  }
+  if (message.term == core_->term() && message.from == core_->leader()) return false;
+  if (message.term > doubted_term_) {
+    doubted_term_ = message.term;
+    doubted_until_ms_ = executor_.now_ms() +
+                        kTimeoutsToProveQuorum * options_.tick_ms * core_->options().election_ticks;
+  }
+  return message.term < doubted_term_ || executor_.now_ms() < doubted_until_ms_;
+}
+
+void Pump::leave_as_forked() {
+  if (progress_.forked.exchange(true)) return;
+  LOG_ERROR(logger_,
+            "the cluster has lost writes that this member has; it no longer follows the leader",
+            {"error", progress_.left_raft_error().message()});
 }
 
 void Pump::set_standby(bool standby) {
@@ -171,20 +209,22 @@ void Pump::set_standby(bool standby) {
 }
 
 void Pump::step(raft::Message message) {
+  // Peers can connect before start(), when the vote limits are not set yet.
+  if (next_tick_ms_ == 0) return;
+  if (is_vote_request(message) && message.reject_hint != 0 && !halted_ && !progress_.left_raft() &&
+      core_->tracker().find(message.from) != nullptr) {
+    core_->learn_commit({.index = message.commit, .term = message.reject_hint});
+    turn();
+  }
   if (halted_ || progress_.forked || below_vote_floor(message)) return;
   // A snapshot is already on the disk, and installing it frees the old database.
   if (progress_.standby && message.type != raft::MessageType::kSnapshot) return;
-  if (proves_fork(message)) {
-    progress_.forked = true;
-    LOG_ERROR(logger_,
-              "the cluster has lost writes that this member has; it no longer follows the leader",
-              {"error", progress_.left_raft_error().message()});
-    return;
-  }
+  if (proves_fork(message)) return leave_as_forked();
   if (proves_truncation(message)) {
     halted_ = true;
     return handler_.on_log_truncated(message.commit);
   }
+  if (may_be_deposed(message)) return;
   if (message.type == raft::MessageType::kTimeoutNow &&
       (declines_leadership_ || !progress_.health(executor_.now_ms()).ok())) {
     return;
@@ -266,15 +306,37 @@ void Pump::handle(raft::Ready ready) {
   progress_.committed.store(core_->log().committed(), std::memory_order_release);
   progress_.leads_alone.store(core_->reads_need_no_quorum(), std::memory_order_release);
 
+  add_commit_to_vote_requests(core_->log(), ready.messages);
+  add_commit_to_vote_requests(core_->log(), ready.after_persist);
   if (!ready.messages.empty()) peers_.send(std::move(ready.messages));
   if (ready.snapshot) {
     CHECK(ready.committed.empty());
     progress_.is_learner = core_->is_learner();
   }
   if (ready.persist_sequence != 0) write(ready);
-  if (!ready.committed.empty()) commits_.on_committed(nullptr, std::move(ready.committed));
+  if (!ready.committed.empty()) deliver(std::move(ready.committed));
   for (const raft::ReadState& state : ready.read_states) {
     reads_.on_read_state(state, progress_.applied.load(std::memory_order_relaxed));
+  }
+}
+
+// A membership change takes effect only when its commit index is durable. Otherwise a power failure
+// would bring back the former voters, of which a majority may no longer exist.
+void Pump::deliver(std::vector<raft::Entry> committed) {
+  const bool changes_membership = std::ranges::any_of(committed, [this](const raft::Entry& entry) {
+    return entry.type != raft::EntryType::kNormal && entry.index > committed_at_start_;
+  });
+  if (changes_membership) {
+    undelivered_.push_back({last_batch_ + 1, std::move(committed)});
+    lazy_state_ = core_->hard_state();
+    wal::Batch batch;
+    batch.must_sync = true;
+    batch.owner_has_peers = core_->tracker().members().size() != 1;
+    write_aside(std::move(batch));
+  } else if (undelivered_.empty()) {
+    commits_.on_committed(nullptr, std::move(committed));
+  } else {
+    undelivered_.push_back({undelivered_.back().batch, std::move(committed)});
   }
 }
 
@@ -329,6 +391,11 @@ void Pump::on_durable(uint64_t batch) {
     writing_.pop_front();
   }
   publish_oldest_write();
+  while (!undelivered_.empty() && undelivered_.front().batch <= batch) {
+    std::vector<raft::Entry> entries = std::move(undelivered_.front().entries);
+    undelivered_.pop_front();
+    commits_.on_committed(nullptr, std::move(entries));
+  }
   if (durable_sequence_ == before) return;
   finish_writes();
   turn();

@@ -16,6 +16,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "common/env/executor.h"
@@ -60,6 +61,17 @@ class PumpHandler : public ReadHandler {
 
  protected:
   ~PumpHandler() = default;
+};
+
+// Restrictions on a member that may have lost entries. They end with Progress::published.
+struct VoteLimits {
+  // It helps to elect no candidate whose log ends before this.
+  raft::LogPosition floor;
+  // It may have forgotten a later term, so it follows a leader of a term before the floor's only
+  // once that leader has kept a quorum without it.
+  bool copy = false;
+  // It neither votes for these members nor counts their votes.
+  std::vector<raft::NodeId> unheard;
 };
 
 class Pump final : private env::TurnEndHook {
@@ -108,8 +120,9 @@ class Pump final : private env::TurnEndHook {
   // On standby a member behaves as if it were partitioned, so that its files stop growing. Not on
   // the leader.
   void set_standby(bool standby);
-  // Until Progress::published, this member helps to elect no candidate whose log ends before this.
-  void set_vote_floor(raft::LogPosition floor) { vote_floor_ = floor; }
+  void restrict_votes(VoteLimits limits) { vote_limits_ = std::move(limits); }
+  // Sets Progress::forked.
+  void leave_as_forked();
   void campaign();
   void report_unreachable(raft::NodeId id);
   void report_snapshot(raft::NodeId id, bool arrived);
@@ -135,6 +148,7 @@ class Pump final : private env::TurnEndHook {
   void campaign_if_alone();  // an election timeout is to let others lead: there is nobody
   void handle(raft::Ready ready);
   void write(raft::Ready& ready);
+  void deliver(std::vector<raft::Entry> committed);
   void append(wal::Batch batch);
   void finish_writes();
   void publish_oldest_write();
@@ -147,6 +161,7 @@ class Pump final : private env::TurnEndHook {
   bool proves_truncation(const raft::Message& message) const;
   bool proves_fork(const raft::Message& message) const;
   bool below_vote_floor(const raft::Message& message) const;
+  bool may_be_deposed(const raft::Message& message);
 
   env::Executor& executor_;
   const Options options_;
@@ -161,7 +176,9 @@ class Pump final : private env::TurnEndHook {
   env::Timer tick_timer_;
   uint64_t next_tick_ms_ = 0;
   bool declines_leadership_ = false;
-  raft::LogPosition vote_floor_;
+  VoteLimits vote_limits_;
+  uint64_t doubted_term_ = 0;  // see VoteLimits::copy
+  uint64_t doubted_until_ms_ = 0;
   bool halted_ = false;  // see PumpHandler::on_log_truncated()
 
   std::vector<LaneBatch> held_;  // until takes_proposals()
@@ -199,6 +216,13 @@ class Pump final : private env::TurnEndHook {
   uint64_t last_batch_ = 0;
   std::deque<Written> writing_;
   std::deque<Unsent> unsent_;
+  // Committed entries that wait until a batch with their commit index is durable.
+  struct Undelivered {
+    uint64_t batch;
+    std::vector<raft::Entry> entries;
+  };
+  std::deque<Undelivered> undelivered_;
+  const uint64_t committed_at_start_ = core_->log().committed();
 };
 
 }  // namespace gatehouse::replica

@@ -73,7 +73,8 @@ Status IncomingSnapshot::finish() {
   // A peer's bytes: once the log has a record of them there is no way back.
   GATEHOUSE_RETURN_IF_ERROR(
       backend::Backend::inspect(files_, receiver_->path(), [this](const backend::Reader& rows) {
-        return check_index(rows, *snapshot_);
+        const Status status = check_index(rows, *snapshot_);
+        return status.ok() && check_ ? check_(rows) : status;
       }));
   const auto checked = std::chrono::steady_clock::now();
   GATEHOUSE_RETURN_IF_ERROR(receiver_->finish(snapshot_->index));

@@ -15,6 +15,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -44,6 +45,10 @@ class IncomingSnapshot {
       env::FileSystem& files, std::string snap_directory, env::Entropy& entropy,
       std::shared_ptr<const raft::Snapshot> snapshot);
 
+  // An error of `check`, which sees the complete database, refuses the snapshot.
+  using Check = std::function<Status(const backend::Reader& rows)>;
+  void set_check(Check check) { check_ = std::move(check); }
+
   // The database in order; an empty piece is its end, after which OK means that all is durable.
   // kDataLoss: it is no database, or one of another index.
   Status take(std::string_view piece);
@@ -68,6 +73,7 @@ class IncomingSnapshot {
   std::unique_ptr<snap::DatabaseReceiver> receiver_;
   const std::chrono::steady_clock::time_point begun_ = std::chrono::steady_clock::now();
   Took took_;
+  Check check_;
 };
 
 // The index and term that a database says it has everything up to; zero where it does not say.

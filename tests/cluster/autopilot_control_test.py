@@ -2,11 +2,13 @@
 """gatehousectl autopilot, and the limit on replacements."""
 
 import json
+import os
 import pathlib
+import re
 import subprocess
 from typing import Any
 
-from autopilot_support import AutopilotCase, await_log, put, wipe
+from autopilot_support import CANARY, AutopilotCase, await_log, put, wipe
 
 import support
 from support import wait_for
@@ -43,6 +45,22 @@ class Control(AutopilotCase):
         self.assertFalse(self.command(absent, "resume")["paused"])
         self.await_member(victim, former)
 
+    def test_a_damaged_member_keeps_its_vote_during_a_pause(self) -> None:
+        victim, intact, absent = self.cluster().all
+        former = self.await_member(victim)
+        self.command(victim, "pause")
+        victim.stop()  # the value is then read from the file
+        victim.start()
+        with (victim.data_dir / "member/snap/db").open("r+b") as database:
+            for found in re.finditer(CANARY.encode(), database.read()):
+                os.pwrite(database.fileno(), b"X", found.start())
+        await_log(victim, "keeps its vote, because the autopilot is paused")
+        absent.stop()
+        wait_for(lambda: put(intact, "meanwhile") is None, "a write")
+        absent.start()
+        self.command(intact, "resume")
+        self.await_member(victim, former)
+
     def test_a_wrong_directory_does_not_replace_every_member(self) -> None:
         members = self.cluster()
         first, second, last = members.all
@@ -51,7 +69,6 @@ class Control(AutopilotCase):
             wipe(member)
             member.spawn()
             self.await_member(member, former)
-            self.assertIsNone(put(member, "makes the promotion durable"))
         former = self.await_member(last)
         self.crash_all(members, wiped=last)  # only members that were replaced remember
         await_log(first, "too many replacements")

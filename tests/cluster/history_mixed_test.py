@@ -4,8 +4,8 @@
 import pathlib
 import subprocess
 
-from autopilot_support import await_log, call, put
-from history_support import WAITING, HistoryCase, keys
+from autopilot_support import await_log, call, put, wipe
+from history_support import WAITING, HistoryCase, keys, tool
 
 import support
 from support import cluster, wait_for
@@ -89,6 +89,62 @@ class MixedHistories(HistoryCase):
             member.start()
         self.assertNotEqual(self.agreed(members), accident)
         self.assertEqual([keys(member) for member in members.all], [["canary"]] * 3)
+
+    def test_a_majority_is_upgraded_with_empty_directories(self) -> None:
+        members = self.start(support.Members(self, [previous_member()] * 3, support.SHORT_LOG, start=False))
+        *mistaken, intact = members.all
+        intact.stop()
+        for member in members.all:
+            member.argv[0] = str(support.MEMBER_BINARY())
+        for member in mistaken:
+            self.detach(member)
+        for member in mistaken:
+            member.spawn()
+        wait_for(lambda: put(mistaken[0], "accident") is None, "a write")
+        support.put_many(mistaken[0], 250)  # enough to send a snapshot
+        intact.spawn()
+        await_log(intact, WAITING)
+        self.assertEqual(keys(intact), ["canary"])
+        for member in mistaken:
+            self.attach(member)
+            member.start()
+        self.assertEqual([keys(member) for member in members.all], [["canary"]] * 3)
+
+    def test_one_member_is_upgraded_with_the_directory_of_a_former_cluster(self) -> None:
+        members = self.start(support.Members(self, [previous_member()] * 3, ["--autopilot", *support.SHORT_LOG], start=False))
+        mistaken, *others = members.all
+        for member in members.all * 2:  # later terms and a longer log win any election
+            members.make_leader(member)
+        support.put_many(mistaken, 250)
+        mistaken.stop()
+        self.detach(mistaken)
+        for member in others:
+            wipe(member)
+        self.start(members)
+        self.attach(mistaken)
+        for member in others:
+            switch(member, support.MEMBER_BINARY())
+        mistaken.argv[0] = str(support.MEMBER_BINARY())
+        mistaken.spawn()
+        await_log(mistaken, "has committed writes that the leader lacks")
+        wait_for(lambda: put(others[0], "still") is None, "the majority to write")
+        self.assertEqual(keys(others[0]), ["canary", "still"])
+        self.assertEqual(len(keys(mistaken)), 251)
+
+    def test_a_coordinator_of_the_previous_release_obeys_a_pause(self) -> None:
+        programs = [previous_member(), support.MEMBER_BINARY(), support.MEMBER_BINARY()]
+        members = self.start(support.Members(self, programs, ["--autopilot", "--election-timeout=2000"], start=False))
+        coordinator, current, _ = members.all
+        members.make_leader(coordinator)
+        tool("--endpoints", current.endpoint, "autopilot", "pause")
+        newcomer = self.newcomer(members, "new", coordinator)
+        newcomer.spawn()
+        await_log(newcomer, "autopilot is waiting to join the cluster")
+        self.assertEqual(len(self.listed(current)), 3)
+        self.assertNotIn("add-learner", coordinator.log())
+        tool("--endpoints", current.endpoint, "autopilot", "resume")
+        self.await_member(newcomer)
+        self.assertIn("add-learner", coordinator.log())
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 
 import pathlib
 import re
+import shutil
 import signal
 import subprocess
 
@@ -53,6 +54,38 @@ class Histories(HistoryCase):
             self.assertRegex(tool("--endpoints", members.endpoints, "doctor"), rf"{seen[-1]}, restored .* from {seen[0]} at revision 2")
         self.assertEqual(len(set(seen)), 3)
 
+    def test_a_restore_from_a_backup_records_its_parent(self) -> None:
+        members = self.prepare(count=1)
+        member, target = members[0], members.directory / "backup"
+        member.argv.append(f"--backup-to={target}")
+        parent = self.agreed(self.start(members))
+        wait_for(lambda: self.metric(member, "gatehouse_backup_revision") == 2, "the backup")
+        wipe(member)
+        tool("backup", "restore", target, f"--name={member.name}", f"--data-dir={member.data_dir}",
+             f"--initial-cluster={member.name}={member.peer_url}", f"--initial-advertise-peer-urls={member.peer_url}")
+        member.start()
+        self.assertNotEqual(self.agreed(members), parent)
+        self.assertRegex(self.history(member)["description"], rf"restored .* from {parent} at revision 2$")
+
+    def test_a_snapshot_does_not_overwrite_writes_that_the_majority_has_lost(self) -> None:
+        members = self.start(self.plain(*support.SHORT_LOG))
+        holder, *reverted = members.all
+        for member in reverted:
+            member.stop()
+            shutil.copytree(member.data_dir, member.data_dir.with_suffix(".volume"))
+            member.start()
+        wait_for(lambda: put(holder, "lost") is None, "a write")
+        holder.stop()
+        for member in reverted:
+            self.attach(member)
+        for member in reverted:
+            member.spawn()
+        self.await_member(reverted[0])
+        support.put_many(reverted[0], 250)
+        holder.spawn()
+        await_log(holder, "has committed writes that the leader lacks")
+        self.assertEqual(keys(holder), ["canary", "lost"])
+
     def test_a_saved_mirror_is_dropped_after_a_restore_even_without_a_quorum(self) -> None:
         members = self.start(self.plain())
         self.save(members)
@@ -80,8 +113,11 @@ class Histories(HistoryCase):
         self.assertRegex(self.history(forced)["description"], rf"forced .* from {former} at revision 2")
         await_log(members[1], "another history")
         wait_for(lambda: put(members[1], "still") is None, "the majority to write")
-        members[2].kill()
+        wipe(members[2])
         await_log(members[1], WAITING)
+        members[2].spawn()
+        await_log(members[2], f"{former} (revision")
+        members[2].kill()
         members[1].stop()
         command, flag = re.findall(r"run `(.*?)` and start it with (--join=[^\"]+)", members[1].log())[0]
         subprocess.run(["sh", "-c", command], check=True)

@@ -74,6 +74,23 @@ class PolicyTest : public testing::Test {
   ClusterState state_;
 };
 
+TEST_F(PolicyTest, ADamagedVoterLeavesOnlyForASuccessor) {
+  const auto stays = [this](std::string_view reason) {
+    return obstacle_to_rejoin(state_).find(reason) != std::string::npos;
+  };
+  state_.self = 3;
+  EXPECT_EQ(obstacle_to_rejoin(state_), "");
+  fill(3);
+  EXPECT_TRUE(stays("no room"));
+  add(4, /*learner=*/true);
+  EXPECT_TRUE(stays("--max-learners"));
+  count_replacement(1);
+  count_replacement(2);
+  EXPECT_TRUE(stays("too many replacements"));
+  state_.control.set_paused(true);
+  EXPECT_TRUE(stays("paused"));
+}
+
 TEST_F(PolicyTest, RemovesOnlyAtTheRequestOfTheProcessAtTheMembersUrl) {
   candidate("m2", 2);  // m2 itself still answers
   stop(3);

@@ -115,6 +115,31 @@ class PumpTest : public ::testing::Test,
     executor_.run_until_idle();
     finish_writes();
   }
+  // Entry 1 of term 2 is a membership change, and entry 2 a write. Neither is committed.
+  void store_membership_change() {
+    start({kSelf, kOther, kSuccessor});
+    raft::Message message;
+    message.type = raft::MessageType::kAppend;
+    message.from = kOther;
+    message.to = kSelf;
+    message.term = 2;
+    message.entries = {{2, 1, raft::EntryType::kConfChange, raft::Payload("change")},
+                       {2, 2, raft::EntryType::kNormal, raft::Payload("a")}};
+    pump_->step(std::move(message));
+    executor_.run_until_idle();
+    finish_writes();
+  }
+  void receive_commit(raft::MessageType type, raft::LogPosition committed) {
+    raft::Message message;
+    message.type = type;
+    message.from = kOther;
+    message.to = kSelf;
+    message.term = 2;
+    message.commit = committed.index;
+    message.reject_hint = committed.term;
+    pump_->step(std::move(message));
+    executor_.run_until_idle();
+  }
   void forward_proposal(uint64_t id) {
     start({kSelf, kOther, kSuccessor});
     receive(raft::MessageType::kHeartbeat, kOther, 2);
@@ -156,6 +181,43 @@ TEST_F(PumpTest, NothingIsAppliedBeforeItIsDurable) {
   finish_writes();
   EXPECT_EQ(order_, (Lines{"write 2 3 state 2", "apply 2 3"}));
   EXPECT_EQ(progress_.committed, 3U);
+}
+
+TEST_F(PumpTest, AMembershipChangeWaitsForADurableCommitIndex) {
+  store_membership_change();
+  receive_commit(raft::MessageType::kHeartbeat, {.index = 1});
+  EXPECT_EQ(order_.back(), "write state 2 aside");
+  receive_commit(raft::MessageType::kHeartbeat, {.index = 2});
+  order_.clear();
+  finish_writes();
+  EXPECT_EQ(order_, (Lines{"apply 1", "apply 2"}));
+}
+
+TEST_F(PumpTest, VoteRequestsSpreadTheCommitOfAMembershipChange) {
+  store_membership_change();
+  receive_commit(raft::MessageType::kPreVote, {.index = 1, .term = 1});  // another entry
+  receive_commit(raft::MessageType::kPreVote, {.index = 3, .term = 2});
+  EXPECT_EQ(progress_.committed, 0U);
+  receive_commit(raft::MessageType::kPreVote, {.index = 1, .term = 2});
+  finish_writes();
+  EXPECT_EQ(progress_.applied, 1U);
+
+  pump_->campaign();
+  executor_.run_until_idle();
+  finish_writes();
+  EXPECT_EQ(sent_.back().type, raft::MessageType::kVote);
+  EXPECT_EQ(sent_.back().commit, 1U);
+  EXPECT_EQ(sent_.back().reject_hint, 2U);
+}
+
+TEST_F(PumpTest, ACopyFollowsOnlyALeaderThatLastsWithoutIt) {
+  start({kSelf, kOther, kSuccessor});
+  pump_->restrict_votes({.floor = {UINT64_MAX, UINT64_MAX}, .copy = true});
+  receive(raft::MessageType::kHeartbeat, kOther, 20);
+  EXPECT_EQ(progress_.leader, 0U);
+  executor_.advance(3'000);
+  receive(raft::MessageType::kHeartbeat, kOther, 20);
+  EXPECT_EQ(progress_.leader, kOther);
 }
 
 TEST_F(PumpTest, WhatATurnBringsIsOneWrite) {

@@ -77,7 +77,10 @@ class MemberHost::Process final : private member::Environment {
       const uint64_t capacity = machine_.capacity_bytes_;
       return autopilot::DiskSpace{kDiskBytes, capacity - std::min(capacity, used)};
     };
-    return {*disk_, measure, /*ballast_bytes=*/512};
+    const auto identify = [birth_ns = machine_.birth_ns_](const std::string&) {
+      return Result<autopilot::FileIdentity>(autopilot::FileIdentity{.birth_ns = birth_ns});
+    };
+    return {*disk_, measure, /*ballast_bytes=*/512, identify};
   }
 
   env::Entropy& entropy() override { return machine_.kernel_.entropy(); }

@@ -52,6 +52,8 @@ class MemberHost {
   void set_sync_time(uint64_t ms);
   Disk copy_disk() const { return disk_->crash(0, /*survival=*/1); }
   void replace_disk(Disk disk);
+  // From now on all files are copies, as after `cp`. replace_disk() alone is a volume snapshot.
+  void recreate_files() { ++birth_ns_; }
   env::SimFileSystem& disk() { return *disk_; }
   // The autopilot sees this much free space, less the size of the database.
   static constexpr uint64_t kDiskBytes = uint64_t{16} << 30;
@@ -82,6 +84,7 @@ class MemberHost {
   std::shared_ptr<env::SimFileSystem> disk_ = empty_disk();
   std::shared_ptr<Process> process_;
   uint64_t sync_ms_ = 1;
+  uint64_t birth_ns_ = 1;
   uint64_t capacity_bytes_ = kDiskBytes;
 };
 

@@ -32,6 +32,8 @@ class Repairs {
   void diverged_member();
   void groundless_alarm();
   void older_copy_votes();
+  void older_copy_waits();
+  void moved_directories();
 
   // Ends all faults. Requires a full set of voters without alarms, in which exactly the members
   // that lost data have new IDs.

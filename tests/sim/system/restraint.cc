@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "member/autopilot/disk_guard.h"
 #include "tests/sim/system/repairs.h"
@@ -90,8 +91,6 @@ void Repairs::wrong_directory_rolled_out() {
     deployment_.start(*member);
     deployment_.require("a replacement",
                         [&] { return std::ranges::all_of(world_.members, is_voter); });
-    // Until a later entry is synced, a power failure can undo the promotion on the followers.
-    deployment_.write_directly(2);
     member = &next_to(*member);
   }
   deployment_.kill(*member);
@@ -168,6 +167,59 @@ void Repairs::older_copy_votes() {
   member.replace_disk(std::move(copy));
   expected_[member.host()].identity = Expectation::kEither;
   deployment_.start(next_to(*lagging));
+}
+
+// The same, but all members that have the write stay down.
+void Repairs::older_copy_waits() {
+  world_.promised_from_ms = kNever;
+  std::vector<MemberHost*> returning = {&deployment_.victim()};
+  while (returning.size() < world_.members.size() / 2) {
+    returning.push_back(&next_to(*returning.back()));
+  }
+  MemberHost& member = next_to(*returning.back());
+  // Only the peers can expose a snapshot of the volume, once they have surveyed the member again.
+  const bool snapshot = kernel_.one_in(2);
+  Disk copy;
+  if (snapshot) {
+    copy = member.copy_disk();
+    deployment_.write_directly(2);
+    deployment_.wait(8'000);
+  }
+  // A frozen leader returns without knowing that it was deposed.
+  const bool frozen = !snapshot && kernel_.one_in(2);
+  for (MemberHost* each : returning) {
+    frozen ? kernel_.freeze(each->host(), true) : deployment_.kill(*each);
+  }
+  if (!snapshot) copy = member.copy_disk();
+  deployment_.write_directly(5);
+  for (MemberHost& each : world_.members) {
+    if (std::ranges::count(returning, &each) == 0) deployment_.kill(each);
+  }
+  member.replace_disk(std::move(copy));
+  if (!snapshot) member.recreate_files();
+  expected_[member.host()].identity = Expectation::kEither;
+  deployment_.start(member);
+  deployment_.wait(kernel_.between(0, 2000));
+  for (MemberHost* each : returning) {
+    frozen ? kernel_.freeze(each->host(), false) : deployment_.start(*each);
+  }
+  if (kernel_.one_in(2)) {
+    deployment_.kill(member);
+    deployment_.start(member);
+  }
+  if (deployment_.wait_until(14'000, [&] { return member.ready(); })) {
+    kernel_.fail_safety("an older copy formed a majority without the last writes");
+  }
+}
+
+void Repairs::moved_directories() {
+  world_.promised_from_ms = kNever;
+  const bool all = kernel_.one_in(2);
+  for (MemberHost& member : world_.members) {
+    if (!all && kernel_.one_in(2)) continue;
+    deployment_.kill(member);
+    member.recreate_files();
+  }
 }
 
 }  // namespace gatehouse::system_sim

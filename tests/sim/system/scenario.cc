@@ -302,6 +302,8 @@ constexpr Incident kAutopilotIncidents[] = {
     {"autopilot: paused", &Incidents::unattended<&Repairs::paused>},
     {"autopilot: groundless alarm", &Incidents::unattended<&Repairs::groundless_alarm>},
     {"autopilot: older copy votes", &Incidents::unattended<&Repairs::older_copy_votes>},
+    {"autopilot: older copy waits", &Incidents::unattended<&Repairs::older_copy_waits>},
+    {"autopilot: moved directories", &Incidents::unattended<&Repairs::moved_directories>},
     {"autopilot: diverged member", &Incidents::unattended<&Repairs::diverged_member>,
      kMemberFaultBounds, &Deployment::Options::hash_checks},
     {"autopilot: removal", &Incidents::unattended<&Repairs::removal>},

@@ -1,0 +1,31 @@
+// What a survey says about the logs of the voters, for VoteGuard. Pure; any thread.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "member/autopilot/policy.h"
+
+namespace gatehouse::autopilot {
+
+struct Electorate {
+  // The most recent log among the voters that answered.
+  uint64_t newest_term = 0;
+  uint64_t newest_index = 0;
+  std::string newest_member;
+  bool has_majority = false;
+  // That log has every acknowledged write that any voter still has.
+  bool conclusive = false;
+  std::string silent_members;  // comma-separated
+};
+
+Electorate assess_voters(const ClusterState& state);
+
+// The member says so itself, or its log ends before an entry that another has seen it apply.
+bool runs_on_copy(const ClusterState& state, const MemberState& member);
+
+// A majority of the voters is intact and cannot have this entry, so it was not committed in their
+// history.
+bool majority_lacks(const ClusterState& state, uint64_t term, uint64_t index);
+
+}  // namespace gatehouse::autopilot
