@@ -2,8 +2,8 @@
 // figures are printed.
 #include <gtest/gtest.h>
 
-#include <chrono>
 #include <cstdio>
+#include <ctime>
 
 #include "member/lease/lessor.h"
 #include "tests/common/base/heap.h"
@@ -31,17 +31,17 @@ class NoRows final : public backend::Writer {
 
 class Stopwatch {
  public:
-  // Seconds since the last call, printed per lease.
+  // Seconds of CPU time since the last call, printed per lease.
   double lap(const char* what) {
-    const auto now = std::chrono::steady_clock::now();
-    const double seconds = std::chrono::duration<double>(now - last_).count();
-    last_ = std::chrono::steady_clock::now();
+    const std::clock_t now = std::clock();
+    const double seconds = static_cast<double>(now - last_) / CLOCKS_PER_SEC;
+    last_ = now;
     std::printf("%-28s %6.0f ns each\n", what, seconds * 1e9 / static_cast<double>(kLeases));
     return seconds;
   }
 
  private:
-  std::chrono::steady_clock::time_point last_ = std::chrono::steady_clock::now();
+  std::clock_t last_ = std::clock();
 };
 
 TEST(Scale, AMillionLeasesAreCheap) {
