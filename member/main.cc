@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "common/env/command_line.h"
+#include "common/env/mapping_fault.h"
 #include "common/env/service.h"
 #include "common/log/log.h"
 #include "common/log/nonblocking.h"
@@ -21,6 +22,7 @@ int main(int argc, char** argv) {
   const env::CommandLine command(argc, argv);
   if (member::is_proxy_command(command.words())) return member::exec_proxy(command.words());
   env::forbid_core_files();
+  env::report_mapping_faults();
   // It would write a raw line between ours for each string of a client that is not UTF-8.
   const google::protobuf::LogSilencer quiet_protobuf;
   const member::ParsedOptions parsed =

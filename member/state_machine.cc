@@ -5,8 +5,10 @@
 #include <string>
 #include <utility>
 
+#include "member/backend/history_mark.h"
 #include "member/bootstrap/initial_members.h"
 #include "member/bootstrap/open_history.h"
+#include "member/bootstrap/own_database.h"
 #include "member/membership/ids.h"
 #include "member/membership/release.h"
 #include "member/options/version.h"
@@ -115,6 +117,14 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
                                                   static_cast<size_t>(options_.max_learners));
   GATEHOUSE_RETURN_IF_ERROR(cluster->restore(*reader));
   GATEHOUSE_RETURN_IF_ERROR(replica::convert_membership(files_, storage, *cluster, logger_));
+  GATEHOUSE_RETURN_IF_ERROR(check_own_database(files_, env::join_path(options_.data_dir, "member"),
+                                               storage, *cluster->members(),
+                                               options_.force_new_cluster));
+  if (storage.backend->adopted()) {
+    LOG_INFO(logger_,
+             "the database was adopted without checksums; earlier damage cannot be detected",
+             {"path", env::join_path(storage.snap_directory, "db")});
+  }
   GATEHOUSE_RETURN_IF_ERROR(
       membership::check_not_newer("cluster", cluster->members()->version, kEtcdVersion));
   GATEHOUSE_RETURN_IF_ERROR(
@@ -186,6 +196,10 @@ Status StateMachine::load_history() {
   const auto record = open_history(history_file(files_, options_), facts, entropy_, logger_);
   GATEHOUSE_RETURN_IF_ERROR(record.status());
   cluster->set_history_record(*record);
+  // `cluster` is destroyed after `storage`.
+  backend::mark_commits(*storage.backend, [&own = *cluster] {
+    return backend::history_mark(own.history_record()->history.id);
+  });
   return Status();
 }
 

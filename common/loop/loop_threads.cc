@@ -16,6 +16,7 @@ LoopThreads::LoopThreads(const std::string& name, size_t count) {
   sigset_t all;
   sigset_t before;
   sigfillset(&all);
+  sigdelset(&all, SIGBUS);  // a blocked fault kills the process without running its handler
   pthread_sigmask(SIG_SETMASK, &all, &before);
   for (size_t i = 0; i < count; ++i) {
     constexpr size_t kKernelNameBytes = 15;

@@ -22,8 +22,8 @@ constexpr double kDiskHeadroomBytes = 256e6;  // for new WAL segments
 constexpr double kWorthDefragBytes = 100e6;
 constexpr double kMaxBackupAgeSeconds = 60;
 constexpr char kRestoreQuorum[] =
-    "start or reconnect the missing members. If they are lost, restore a backup or restart one "
-    "member with --force-new-cluster";
+    "start or reconnect the missing members. If they are lost, restore a backup or restart the "
+    "member that has the highest revision with --force-new-cluster";
 
 std::string rounded(double number) { return std::to_string(std::llround(number)); }
 

@@ -11,6 +11,7 @@
 #include "ctl/offline/database_file.h"
 #include "ctl/offline/packed_snapshot.h"
 #include "member/backend/read_file.h"
+#include "member/membership/database_history.h"
 #include "member/schema/meta.h"
 #include "member/snap/snap.h"
 #include "member/wal/log.h"
@@ -21,10 +22,10 @@ namespace {
 constexpr const char* kReplace =
     "take the member out (member remove), move the directory away, add it anew (member add) and "
     "start it with --initial-cluster-state=existing: it gets the others' data. A cluster of one: "
-    "snapshot restore, from the last backup";
+    "snapshot restore, from the last backup or from the result of snapshot salvage";
 constexpr const char* kOtherBackup =
-    "use another backup, or the database of a stopped member: snapshot restore --skip-hash-check "
-    "<data directory>/member/snap/db";
+    "use another backup, or make one from a stopped member: snapshot salvage <data directory> "
+    "<file>";
 
 // Reads all files as a start would, and changes none.
 class Inspection {
@@ -117,6 +118,8 @@ class Inspection {
   // The log must go on where the database ends.
   void look_at_both() {
     if (!start_ || !applied_ || !last_index_) return;
+    if (const auto own = membership::check_database_history(files_, paths_.member); !own.ok())
+      return add(Verdict::kProblem, "log, database", own.status().message(), kReplace);
     if (*applied_ < start_->index) {
       const Result<bool> received = files_.exists(snap::database_path(paths_.snap, start_->index));
       if (received.ok() && *received) {

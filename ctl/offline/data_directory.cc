@@ -7,13 +7,19 @@
 
 namespace gatehouse::ctl {
 
-Exit find_data(const Invocation& in, env::FileSystem& files, DataPaths& paths, size_t arguments) {
-  if (in.words.size() != arguments) return bad_arguments("one data directory is needed");
-  const std::string member = env::join_path(in.words[0], "member");
+DataPaths data_paths(const Invocation& in) {
+  DataPaths paths;
+  paths.member = env::join_path(in.words[0], "member");
   const std::string& log = in.flags.text("wal-dir");
-  paths.snap = env::join_path(member, "snap");
+  paths.snap = env::join_path(paths.member, "snap");
   paths.database = env::join_path(paths.snap, "db");
-  paths.wal = log.empty() ? env::join_path(member, "wal") : log;
+  paths.wal = log.empty() ? env::join_path(paths.member, "wal") : log;
+  return paths;
+}
+
+Exit find_data(const Invocation& in, env::FileSystem& files, DataPaths& paths) {
+  if (in.words.size() != 1) return bad_arguments("one data directory is needed");
+  paths = data_paths(in);
   const Result<bool> there = wal::exists(files, paths.wal);
   CTL_RETURN_IF_ERROR(there.status());
   if (*there) return {};

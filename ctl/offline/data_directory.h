@@ -13,14 +13,16 @@ namespace gatehouse::ctl {
 class Invocation;
 
 struct DataPaths {
+  std::string member;
   std::string snap;
   std::string wal;
   std::string database;
 };
 
-// Of the directory that is the command's first argument, with its --wal-dir. Fails where no log is.
-Exit find_data(const Invocation& in, env::FileSystem& files, DataPaths& paths,
-               size_t arguments = 1);
+// Of the directory that is the command's first argument, with its --wal-dir.
+DataPaths data_paths(const Invocation& in);
+// The same for a command with no other argument. Fails where no log is.
+Exit find_data(const Invocation& in, env::FileSystem& files, DataPaths& paths);
 
 // "revision 12, 5 keys". Reads all rows; DataLoss names one that is broken.
 Result<std::string> describe_rows(const backend::Reader& rows);

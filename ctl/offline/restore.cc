@@ -190,7 +190,10 @@ Result<etcd::History> read_snapshot_history(env::FileSystem& files, const std::s
   const auto file = files.open(path, env::OpenMode::kRead);
   GATEHOUSE_RETURN_IF_ERROR(file.status());
   std::string head(membership::kSnapshotHeadBytes, '\0');
-  GATEHOUSE_RETURN_IF_ERROR((*file)->read_at(0, std::as_writable_bytes(std::span(head))).status());
+  const Result<size_t> size = (*file)->read_at(0, std::as_writable_bytes(std::span(head)));
+  GATEHOUSE_RETURN_IF_ERROR(size.status());
+  // The backend would initialize an empty file.
+  if (*size == 0) return Status(StatusCode::kDataLoss, "the snapshot is empty");
   return membership::history_of_snapshot(head);
 }
 
@@ -273,6 +276,18 @@ void log_step(const Plan& plan, std::string_view message) {
                .text("snap-dir", plan.member() + "/snap"));
 }
 
+// As in etcdutl, only the file counts: every host must restore the same data from it, whether or
+// not a log is next to it. The log may also be in a --wal-dir, so the file's name decides.
+void warn_of_ignored_log(const std::string& source) {
+  std::error_code ignored;
+  if (!std::filesystem::canonical(source, ignored).string().ends_with("/snap/db")) return;
+  log_line("warn",
+           "the write-ahead log is not replayed, so the last acknowledged writes are missing "
+           "unless the member shut down cleanly; to include them, restore the result of "
+           "`gatehousectl snapshot salvage`",
+           JsonObject().text("path", source));
+}
+
 void log_members(const Plan& plan) {
   for (const Member& member : plan.members) {
     std::string urls;
@@ -323,7 +338,8 @@ Exit run_snapshot_restore(Invocation& in) {
     CTL_RETURN_IF_ERROR(
         copy_database(files, in.words[0], path, !in.flags.boolean("skip-hash-check")));
     const Result<etcd::History> parent = read_snapshot_history(files, path);
-    CTL_RETURN_IF_ERROR(parent.status());
+    if (!parent.ok()) CTL_RETURN_IF_ERROR(parent.status().with_context(in.words[0]));
+    warn_of_ignored_log(in.words[0]);
     changes.parent = *parent;
     return Exit();
   });

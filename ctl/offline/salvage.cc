@@ -15,11 +15,31 @@
 #include "ctl/offline/database_file.h"
 #include "etcd/key_value.h"
 #include "member/backup/database.h"
+#include "member/membership/database_history.h"
 #include "member/schema/meta.h"
-#include "member/wal/log.h"
+#include "member/snap/snap.h"
+#include "member/wal/salvage.h"
 
 namespace gatehouse::ctl {
 namespace {
+
+const std::vector<backend::Change>& intact_rows(const backend::Remains& remains,
+                                                backend::Bucket bucket) {
+  return remains.rows[static_cast<size_t>(bucket)];
+}
+
+uint64_t applied_index_of(const backend::Remains& remains) {
+  for (const backend::Change& row : intact_rows(remains, backend::Bucket::kMeta)) {
+    if (row.key == schema::kConsistentIndex) return schema::decode_number(row.value);
+  }
+  return 0;
+}
+
+int64_t last_intact_revision(const backend::Remains& remains) {
+  const auto& rows = intact_rows(remains, backend::Bucket::kKey);
+  const auto last = rows.empty() ? std::nullopt : schema::parse_revision_key(rows.back().key);
+  return last ? last->revision.main : 0;
+}
 
 class Salvage {
  public:
@@ -29,31 +49,95 @@ class Salvage {
 
   Result<std::vector<Finding>> run() {
     static_cast<void>(files_.remove_file(scratch_));  // of an interrupted run
-    auto starts = wal::valid_snapshots(files_, paths_.wal);
-    GATEHOUSE_RETURN_IF_ERROR(starts.status());
-    // A log without a snapshot contains the whole history.
-    if (!starts->empty() && starts->back().index > 0) GATEHOUSE_RETURN_IF_ERROR(copy_rows());
-    std::erase_if(*starts, [this](const auto& start) { return start.index > applied_; });
-    if (starts->empty()) {
-      return Status(StatusCode::kDataLoss,
-                    paths_.wal + ": does not continue from the database; restore a backup");
-    }
-    GATEHOUSE_RETURN_IF_ERROR(replay(starts->back()));
+    Result<wal::Remains> log = wal::salvage(files_, paths_.wal);
+    GATEHOUSE_RETURN_IF_ERROR(log.status());
+    log_ = *std::move(log);
+    GATEHOUSE_RETURN_IF_ERROR(rebuild(read_database()));
+    report_log();
     GATEHOUSE_RETURN_IF_ERROR(save());
     return std::move(findings_);
   }
 
  private:
-  Status copy_rows() {
+  Result<backend::Remains> read_database() {
+    GATEHOUSE_RETURN_IF_ERROR(membership::check_database_history(files_, paths_.member).status());
+    Result<backend::Remains> remains = backend::salvage(files_, paths_.database);
+    if (!remains.ok() || applied_index_of(*remains) < log_.snapshot_index) {
+      // The member may have stopped before it installed the leader's snapshot.
+      auto received =
+          backend::salvage(files_, snap::database_path(paths_.snap, log_.snapshot_index));
+      if (received.ok()) return received;
+    }
+    if (remains.ok() && applied_index_of(*remains) == 0)
+      return Status(StatusCode::kDataLoss, paths_.database + ": is empty");
+    return remains;
+  }
+
+  // Prefers a verified database, then a log of the whole history, then what is left of the
+  // database.
+  Status rebuild(const Result<backend::Remains>& database) {
+    if (!database.ok()) {
+      if (!log_.from_empty) {
+        return {StatusCode::kDataLoss, database.status().message() + "; and " + paths_.wal +
+                                           " does not contain the whole history. Restore a backup"};
+      }
+      findings_.push_back(
+          {Verdict::kNote, "database", "rebuilt from the log: " + database.status().message()});
+      return replay();
+    }
+    const uint64_t index = applied_index_of(*database);
+    const bool verified = database->sealed && database->gaps.empty();
+    if (!verified && log_.from_empty && log_.reach_from(0) >= index) {
+      GATEHOUSE_RETURN_IF_ERROR(replay());
+      if (revision_ >= last_intact_revision(*database)) {
+        findings_.push_back({Verdict::kNote, "database", "rebuilt from the log"});
+        return {};
+      }
+      // The database has rows that did not come from this log.
+      GATEHOUSE_RETURN_IF_ERROR(files_.remove_file(scratch_));
+    }
+    if (!database->sealed) {
+      findings_.push_back(
+          {Verdict::kNote, "database",
+           paths_.database + ": has no checksums, so its values were not verified"});
+    }
+    applied_ = index;
+    GATEHOUSE_RETURN_IF_ERROR(copy_rows(*database));
+    return replay();
+  }
+
+  void report_log() {
+    const std::string after = "writes after revision " + std::to_string(revision_);
+    const std::string place = log_.damage.empty() ? paths_.wal : log_.damage;
+    const char* const advice = "prefer another member or a backup if it has a later revision";
+    if (log_.last_index == 0) {
+      findings_.push_back({Verdict::kProblem, "log",
+                           paths_.wal + ": is missing or empty; " + after + " may be lost",
+                           "pass --wal-dir if the log is elsewhere"});
+    } else if (applied_ < log_.last_index) {
+      findings_.push_back({Verdict::kProblem, "log",
+                           place + ": entry " + std::to_string(applied_ + 1) + " of " +
+                               std::to_string(log_.last_index) + " is missing; " + after +
+                               " are lost",
+                           advice});
+    } else if (log_.damaged_end || applied_ > log_.last_index) {
+      findings_.push_back({Verdict::kProblem, "log",
+                           place + ": the end is damaged or incomplete; " + after + " may be lost",
+                           advice});
+    } else if (!log_.damage.empty()) {
+      findings_.push_back(
+          {Verdict::kNote, "log", place + ": damaged, but no needed entry is affected"});
+    }
+  }
+
+  Status copy_rows(const backend::Remains& remains) {
     constexpr size_t kCommitBytes = size_t{16} << 20;
-    const Result<backend::Remains> remains = backend::salvage(files_, paths_.database);
-    GATEHOUSE_RETURN_IF_ERROR(remains.status());
     const auto database = backend::Backend::open(files_, scratch_, {.no_sync = true});
     GATEHOUSE_RETURN_IF_ERROR(database.status());
     backend::Writer& writer = (*database)->writer();
     size_t bytes = 0;
     for (size_t i = 0; i < backend::kBucketCount; ++i) {
-      for (const backend::Change& row : remains->rows[i]) {
+      for (const backend::Change& row : remains.rows[i]) {
         writer.put(static_cast<backend::Bucket>(i), row.key, row.value);
         bytes += row.key.size() + row.value.size();
         if (bytes < kCommitBytes) continue;
@@ -62,9 +146,8 @@ class Salvage {
         GATEHOUSE_RETURN_IF_ERROR((*database)->commit());
       }
     }
-    for (const backend::Remains::Gap& gap : remains->gaps) fill(gap, writer);
+    for (const backend::Remains::Gap& gap : remains.gaps) fill(gap, writer);
     writer.end();
-    applied_ = meta_number(*(*database)->read(), schema::kConsistentIndex);
     return (*database)->commit();
   }
 
@@ -101,21 +184,19 @@ class Salvage {
   }
 
   // Includes entries above the recorded commit index, which lags behind the acknowledgments.
-  Status replay(const wal::SnapshotRecord& start) {
+  Status replay() {
     constexpr int64_t kDefaultMinimumLeaseTtl = 2;
-    const Result<wal::Contents> log = wal::read(files_, paths_.wal, start);
-    GATEHOUSE_RETURN_IF_ERROR(log.status());
     const auto database = backup::Database::open(scratch_, kDefaultMinimumLeaseTtl);
     GATEHOUSE_RETURN_IF_ERROR(database.status());
     backup::Header header;
     header.decodes_like_etcd = 1;
-    for (const raft::Entry& entry : log->entries) {
-      if (entry.index <= applied_ || entry.type != raft::EntryType::kNormal ||
-          entry.data.view().empty())
-        continue;
+    for (const uint64_t last = log_.reach_from(applied_); applied_ < last; ++applied_) {
+      const raft::Entry& entry = log_.entries.at(applied_ + 1);
+      if (entry.type != raft::EntryType::kNormal || entry.data.view().empty()) continue;
       GATEHOUSE_RETURN_IF_ERROR(
           (*database)->apply(header, {.index = entry.index, .request = entry.data}));
     }
+    revision_ = (*database)->revision();
     const auto view = (*database)->view();
     for (const std::string& key : lost_) {
       if (view->count(key, {}, 0) == 0)
@@ -148,7 +229,9 @@ class Salvage {
   const DataPaths& paths_;
   const std::string output_;
   const std::string scratch_;
-  uint64_t applied_ = 0;
+  wal::Remains log_;
+  uint64_t applied_ = 0;  // the last entry in the scratch database
+  int64_t revision_ = 0;
   std::set<std::string> lost_;
   std::vector<Finding> findings_;
 };
@@ -160,8 +243,7 @@ Exit run_snapshot_salvage(Invocation& in) {
     return bad_arguments("snapshot salvage requires a data directory and a file name");
   CTL_RETURN_IF_FAILED(in.prepare_output());
   env::DiskFileSystem files;
-  DataPaths paths;
-  CTL_RETURN_IF_FAILED(find_data(in, files, paths, /*arguments=*/2));
+  const DataPaths paths = data_paths(in);
   const auto lock = files.open(paths.database, env::OpenMode::kRead);
   if (lock.ok()) CTL_RETURN_IF_ERROR(wait_for_lock(**lock, in.flags.duration("timeout")));
   const Waiting waiting("salvaging " + in.words[0]);

@@ -259,6 +259,8 @@ class Compact final : public Unary {
   void run() override {
     etcdserverpb::CompactionRequest message;
     if (!parse_or_fail(message)) return;
+    // It would hide the history, which may be all that is left of a key, and free no space.
+    if (const Status damage = context().backend.damage(); !damage.ok()) return fail(damage);
     propose(apply::Kind::kCompaction, request());
   }
 };

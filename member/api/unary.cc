@@ -44,8 +44,17 @@ void Unary::propose_in_turn(const apply::Request& request) {
   });
 }
 
+Status Unary::for_client(const Status& status) const {
+  if (applied_revision_ == 0 || !backend::is_damage(status)) return client_error(context_, status);
+  // Never Unavailable, which invites the client to repeat the write.
+  return {StatusCode::kDataLoss, status.message() + "; the request was applied at revision " +
+                                     std::to_string(applied_revision_) +
+                                     ", but its response cannot be read"};
+}
+
 void Unary::answer_kv(apply::Outcome outcome, bool is_txn) {
   if (outcome.pending == nullptr) return answer(outcome.revision, outcome.fields);
+  if (proposed_) applied_revision_ = outcome.revision;
   const std::vector<apply::PendingRead>& reads = outcome.pending->reads;
   const bool quick =
       std::ssize(reads) <= kFewKeys &&
@@ -107,8 +116,7 @@ void Unary::stream(int64_t revision, std::unique_ptr<KvResponse> fields) {
   context_.header.append(response.head, revision);
   response_bytes_ = response.head.size() + response.source->size();
   writer_ = std::make_unique<rpc::ResponseWriter>(
-      call_, std::move(response),
-      [this](const Status& status) { finish(client_error(context_, status)); });
+      call_, std::move(response), [this](const Status& status) { finish(for_client(status)); });
   writer_->write();
 }
 

@@ -61,7 +61,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   rpc::ServerCall& call() { return call_; }
   Context& context() { return context_; }
 
-  void fail(const Status& status) { finish(client_error(context_, status)); }
+  void fail(const Status& status) { finish(for_client(status)); }
   // The header and the fields after it.
   void answer(int64_t revision, std::string_view fields) {
     respond(context_.header.response(revision, fields));
@@ -120,6 +120,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
     request.username = who.name;
     request.auth_revision = who.revision;
     request.body = body;
+    proposed_ = true;
     if (write_turn_ != nullptr) return propose_in_turn(request);
     proposal_ = context_.lane.propose(request, [this](apply::Outcome outcome) {
       proposal_ = 0;
@@ -183,6 +184,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   };
 
   void propose_in_turn(const apply::Request& request);
+  Status for_client(const Status& status) const;
   void check_pin();
   const std::string& remote() const final { return call_.peer().address; }
   void finish(const Status& status) {
@@ -208,6 +210,8 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   Context& context_;
   std::string request_;
   Access access_ = Access::kAdmin;
+  bool proposed_ = false;
+  int64_t applied_revision_ = 0;  // of a write whose response still has to be read
   Identity caller_;
   uint64_t proposal_ = 0;
   uint64_t read_ = 0;

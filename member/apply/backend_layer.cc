@@ -125,8 +125,10 @@ class BackendLayer final : public Applier {
     UniqueFunction<void()> done = [] {};
     if (message.physical() && parts_.complete_later) {
       outcome.deferred = true;
-      done = [&store = parts_.store, complete = parts_.complete_later, id = request.id] {
+      done = [&store = parts_.store, &backend = parts_.backend, complete = parts_.complete_later,
+              id = request.id] {
         Outcome later;
+        later.status = backend.damage();  // which ends a compaction early
         later.revision = store.view()->revision();
         complete(id, std::move(later));
       };

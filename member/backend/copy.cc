@@ -222,6 +222,7 @@ Status copy_compactly(const TreeState& state, env::File& to, bool paced) {
   Output output(to, page_bytes, paced);
   Loader roots(output, page_bytes);
   output.seal().adopted = state.checksums().seal.adopted;
+  output.seal().history_mark = state.checksums().seal.history_mark;
   Cursor buckets(state, state.all_buckets());
   for (buckets.seek({}); buckets.valid(); buckets.next()) {
     Loader loader(output, page_bytes);

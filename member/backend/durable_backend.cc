@@ -203,6 +203,7 @@ Status DurableBackend::commit_sealed(const WriteBuffer& sealed) {
   const MutexLock store_lock(store_mutex_);
   const auto start = std::chrono::steady_clock::now();
   if (confirmed_) store_->confirm();
+  if (history_mark_) store_->set_history_mark(history_mark_());
   GATEHOUSE_RETURN_IF_ERROR(store_->commit(batch_of(sealed)));
   // Before the sizes have it: counted twice, it might refuse a write that fits.
   waiting_.fetch_sub(sealed.estimated_bytes(), std::memory_order_relaxed);
@@ -259,6 +260,19 @@ Result<uint64_t> DurableBackend::scrub(uint64_t position, uint64_t bytes) {
   if (health_.ok()) health_ = restored;
   done_.notify_all();
   return restored;
+}
+
+Status DurableBackend::clear_history_mark() {
+  const MutexLock store_lock(store_mutex_);
+  Status status = store_->clear_history_mark();
+  const MutexLock lock(mutex_);
+  view_ = std::make_shared<View>(View{view_->active, view_->sealed, store_->state()});
+  return status;
+}
+
+void DurableBackend::mark_commits(std::function<uint32_t()> mark) {
+  const MutexLock store_lock(store_mutex_);
+  history_mark_ = std::move(mark);
 }
 
 // Copies.
@@ -318,6 +332,7 @@ Status DurableBackend::take_over(const std::string& path) {
   Result<std::unique_ptr<Store>> store = Store::open(std::move(*file), store_options(options_));
   GATEHOUSE_RETURN_IF_ERROR(store.status());
   GATEHOUSE_RETURN_IF_ERROR((*store)->make_buckets());
+  if (history_mark_) GATEHOUSE_RETURN_IF_ERROR((*store)->clear_history_mark(history_mark_()));
   {
     const MutexLock lock(mutex_);
     CHECK_MSG(view_->sealed == nullptr && active_empty(), "written to while it was replaced");

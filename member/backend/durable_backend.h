@@ -52,6 +52,10 @@ class DurableBackend final : public Backend, private Writer {
   bool defragmenting() const override { return defragmenting_ > 0; }
   bool uses_disk() const override { return committing_much_ || defragmenting(); }
 
+  // See history_mark.h.
+  Status clear_history_mark();
+  void mark_commits(std::function<uint32_t()> mark);
+
  private:
   void put(Bucket bucket, std::string_view key, std::string_view value) override;
   void append(Bucket bucket, std::string_view key, std::string_view value) override;
@@ -105,6 +109,7 @@ class DurableBackend final : public Backend, private Writer {
   RetiredFiles retired_;
   Mutex store_mutex_;  // taken before mutex_
   std::unique_ptr<Store> store_ GUARDED_BY(store_mutex_);
+  std::function<uint32_t()> history_mark_ GUARDED_BY(store_mutex_);
   std::atomic<uint64_t> size_{0};
   std::atomic<uint64_t> size_in_use_{0};
   std::atomic<uint64_t> size_live_{0};

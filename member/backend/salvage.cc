@@ -12,8 +12,8 @@ namespace {
 
 class Salvager {
  public:
-  Salvager(const Image& image, const Meta& meta)
-      : image_(image), meta_(meta), unread_(meta.high_water) {}
+  Salvager(const Image& image, const Meta& meta, PageId file_pages)
+      : image_(image), meta_(meta), end_(std::min(meta.high_water, file_pages)), unread_(end_) {}
 
   std::optional<Remains> run() {
     if (!find_intact_runs() || !take(meta_.root) || !page(meta_.root).is_leaf())
@@ -29,14 +29,14 @@ class Salvager {
  private:
   static constexpr int kMaxLevels = 32;
 
-  bool in_file(PageId id) const { return id >= 2 && id < meta_.high_water; }
-  UntrustedPage page(PageId id) const { return UntrustedPage(image_.run(id, meta_.high_water)); }
-  uint32_t crc_of(PageId id) const { return codec::crc32c(image_.run(id, meta_.high_water)); }
+  bool in_file(PageId id) const { return id >= 2 && id < end_; }
+  UntrustedPage page(PageId id) const { return UntrustedPage(image_.run(id, end_)); }
+  uint32_t crc_of(PageId id) const { return codec::crc32c(image_.run(id, end_)); }
 
   // Guesses the commit's runs by following every pointer, and lets the seal correct the guess.
   bool find_intact_runs() {
     const std::optional<Seal> stored = Seal::find(image_.pages(0, 2), meta_);
-    if (!stored) return false;
+    if (!stored) return find_unsealed_runs();
     Seal guessed;
     for (std::vector<PageId> queue{meta_.freelist, meta_.root}; !queue.empty();) {
       const PageId id = queue.back();
@@ -56,9 +56,18 @@ class Salvager {
     const auto wrong = stored->difference(guessed, meta_.high_water);
     if (!wrong) return false;
     for (const RunChecksum& run : *wrong) {
-      if (run.crc == crc_of(run.first)) unread_[run.first].flip();
+      if (in_file(run.first) && run.crc == crc_of(run.first)) unread_[run.first].flip();
     }
     return true;
+  }
+
+  bool find_unsealed_runs() {
+    if (end_ < meta_.high_water) return false;
+    std::vector<bool> reached;
+    Problems problems(image_.file->path());
+    unread_ = validate(image_, meta_, Rules::kMember, reached, problems).starts;
+    remains_.sealed = false;
+    return problems.empty();
   }
 
   bool take(PageId id) {
@@ -109,7 +118,7 @@ class Salvager {
 
   // Intact leaves below a damaged branch, if only one gap can contain them.
   void read_orphans() {
-    for (PageId id = 2; id < meta_.high_water; ++id) {
+    for (PageId id = 2; id < end_; ++id) {
       if (!unread_[id] || !page(id).is_leaf() || page(id).count() == 0) continue;
       const auto fits = [&](const Remains::Gap& gap) { return covers(gap, page(id).key(0)); };
       if (std::ranges::count_if(remains_.gaps, fits) != 1) continue;
@@ -121,6 +130,7 @@ class Salvager {
 
   const Image& image_;
   const Meta meta_;
+  const PageId end_;          // below the high-water mark if the file was truncated
   std::vector<bool> unread_;  // by page: an intact run of the commit that was not visited yet
   Remains remains_;
 };
@@ -130,24 +140,29 @@ class Salvager {
 Result<Remains> salvage(env::FileSystem& files, const std::string& path) {
   Result<std::unique_ptr<env::File>> file = files.open(path, env::OpenMode::kRead);
   GATEHOUSE_RETURN_IF_ERROR(file.status());
-  const Result<Meta> last = read_meta(**file);
+  const Result<Meta> last = read_newest_meta(**file);
   GATEHOUSE_RETURN_IF_ERROR(last.status());
-  Result<std::shared_ptr<env::Mapping>> mapping =
-      map_file(**file, last->high_water * last->page_bytes, 0);
+  const Result<uint64_t> size = (*file)->size();
+  GATEHOUSE_RETURN_IF_ERROR(size.status());
+  const PageId pages = *size / last->page_bytes;
+  if (pages < 2) return read_meta(**file).status();
+  Result<std::shared_ptr<env::Mapping>> mapping = map_file(**file, *size, 0);
   GATEHOUSE_RETURN_IF_ERROR(mapping.status());
   const Image image{std::move(*file), std::move(*mapping), last->page_bytes};
-  std::optional<Remains> remains = Salvager(image, *last).run();
+  std::optional<Remains> remains = Salvager(image, *last, pages).run();
   for (PageId id = 0; id < 2 && !remains; ++id) {
     std::string why;
     const std::optional<Meta> meta = decode_meta(image.page(id).base() + kHeaderBytes, why);
     if (meta && meta->txid < last->txid && meta->page_bytes == last->page_bytes &&
         meta->high_water <= last->high_water) {
-      remains = Salvager(image, *meta).run();
+      remains = Salvager(image, *meta, pages).run();
+      // Without a seal, nothing shows whether the older commit shares the damaged pages.
+      if (remains && !remains->sealed) remains.reset();
     }
   }
   if (remains) return *std::move(remains);
-  return Status(StatusCode::kDataLoss,
-                path + ": has no checksums, or too much damage to locate; restore a backup");
+  GATEHOUSE_RETURN_IF_ERROR(read_meta(*image.file).status());
+  return Status(StatusCode::kDataLoss, path + ": has no checksums, or too much damage to locate");
 }
 
 }  // namespace gatehouse::backend

@@ -23,10 +23,11 @@ struct Remains {
   Image image;  // which all views point into
   Batch rows;   // verified
   std::vector<Gap> gaps;
+  bool sealed = true;  // otherwise only the structure of the pages was verified
 };
 
 // Of the last commit, or of the one before if the list of buckets is damaged. DataLoss if the file
-// has no seal or too much damage to locate. Takes no lock: nobody may be writing.
+// has damage and no seal, or too much damage to locate. Takes no lock: nobody may be writing.
 Result<Remains> salvage(env::FileSystem& files, const std::string& path);
 
 }  // namespace gatehouse::backend

@@ -102,6 +102,7 @@ Result<std::unique_ptr<Store>> Store::open(std::unique_ptr<env::File> file,
 
   std::unique_ptr<Store> store(new Store(image, options));
   store->file_bytes_ = *size;
+  store->history_mark_ = checksums.seal.history_mark;
   // Found by the walk, whether or not the file has a list: the list of a file that was damaged or
   // written by others is not to be trusted with what may be overwritten.
   for (PageId id = 2; id < meta->high_water;) {
@@ -173,6 +174,7 @@ Status Store::commit(const Batch& batch) {
   for (const auto& [first, pages] : update.freed()) checksums.remove(first);
   for (const DirtyRun& run : update.dirty()) checksums.add(run.first, run.bytes);
   if (confirmed_) checksums.seal.adopted = false;
+  checksums.seal.history_mark = history_mark_;
   const auto spilled = std::chrono::steady_clock::now();
   GATEHOUSE_RETURN_IF_ERROR(write(update, meta, checksums.seal));
   times_.spill = spilled - start;
@@ -208,6 +210,28 @@ Status Store::write(TreeUpdate& update, const Meta& meta, const Seal& seal) {
   const PageId id = meta.txid % 2;
   meta_page_ = seal.meta_page(id, meta);
   GATEHOUSE_RETURN_IF_ERROR(image_.file->write_at(id * image_.page_bytes, meta_page_));
+  return sync();
+}
+
+Status Store::clear_history_mark(uint32_t keep) {
+  if (history_mark_ == 0 || history_mark_ == keep) return {};
+  history_mark_ = 0;
+  Checksums checksums = state_->checksums();
+  checksums.seal.history_mark = 0;
+  state_ = std::make_shared<TreeState>(image_, state_->meta(), std::move(checksums),
+                                       state_->bucket_values(), live_);
+  meta_page_.clear();
+  // Both pages, because a start may fall back to the older one. The metas do not change.
+  for (PageId id = 0; id < 2; ++id) {
+    std::string why;
+    const std::optional<Meta> meta = decode_meta(image_.page(id).base() + kHeaderBytes, why);
+    if (!meta) continue;
+    std::optional<Seal> seal = Seal::find(image_.pages(id, 1), *meta);
+    if (!seal || seal->history_mark == 0) continue;
+    seal->history_mark = 0;
+    GATEHOUSE_RETURN_IF_ERROR(
+        image_.file->write_at(id * image_.page_bytes, seal->meta_page(id, *meta)));
+  }
   return sync();
 }
 

@@ -43,6 +43,10 @@ class Store {
 
   // The next commit clears Seal::adopted.
   void confirm() { confirmed_ = true; }
+  // Later commits store this Seal::history_mark.
+  void set_history_mark(uint32_t mark) { history_mark_ = mark; }
+  // Removes the stored mark durably, unless it is `keep`. Needs no disk space.
+  Status clear_history_mark(uint32_t keep = 0);
   // Rewrites the meta page of the last commit if it has changed. Nothing reads it until the next
   // start, which would fall back to the commit before.
   Status restore_meta_page();
@@ -69,6 +73,7 @@ class Store {
   uint64_t file_bytes_ = 0;
   CommitTimes times_;
   bool confirmed_ = false;
+  uint32_t history_mark_ = 0;
   std::string meta_page_;  // as last written; empty before the first commit
   std::shared_ptr<LiveStates> live_ = std::make_shared<LiveStates>();
   std::shared_ptr<const TreeState> state_;

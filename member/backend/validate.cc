@@ -211,6 +211,7 @@ void validate_seal(const Image& image, const Meta& meta, Seal& computed, Problem
   const std::optional<Seal> stored = Seal::find(image.pages(0, 2), meta);
   // A file without buckets has nothing that could be damaged.
   computed.adopted = stored ? stored->adopted : image.page(meta.root).count() > 0;
+  computed.history_mark = stored ? stored->history_mark : 0;
   if (!stored || stored->same_runs(computed)) return;
   const auto runs = stored->difference(computed, meta.high_water);
   if (!runs) return problems.add("the pages do not match their checksums");
@@ -236,9 +237,7 @@ Status Problems::first() const {
   return found_.empty() ? Status() : Status(StatusCode::kDataLoss, found_.front());
 }
 
-Result<Meta> read_meta(const env::File& file) {
-  const Result<uint64_t> size = file.size();
-  GATEHOUSE_RETURN_IF_ERROR(size.status());
+Result<Meta> read_newest_meta(const env::File& file) {
   std::array<char, kHeaderBytes + kMetaBytes> bytes;
   std::string first_why;
   const auto read = [&](uint64_t offset, std::string& why) -> Result<std::optional<Meta>> {
@@ -269,6 +268,14 @@ Result<Meta> read_meta(const env::File& file) {
                                              ", and no second meta page: not a database of bbolt's "
                                              "format, or both meta pages are damaged");
   }
+  return *best;
+}
+
+Result<Meta> read_meta(const env::File& file) {
+  const Result<uint64_t> size = file.size();
+  GATEHOUSE_RETURN_IF_ERROR(size.status());
+  const Result<Meta> best = read_newest_meta(file);
+  GATEHOUSE_RETURN_IF_ERROR(best.status());
   if (best->high_water > *size / best->page_bytes) {
     return Status(StatusCode::kDataLoss, file.path() + ": " + std::to_string(*size) +
                                              " bytes, but " + std::to_string(best->high_water) +

@@ -35,6 +35,8 @@ class Problems {
 // Reads both meta pages; the valid one with the higher txid. DataLoss when there is none or the
 // file is shorter than it says. Sets `page_bytes` of the meta.
 Result<Meta> read_meta(const env::File& file);
+// The same for a file that may be too short.
+Result<Meta> read_newest_meta(const env::File& file);
 
 enum class Rules : uint8_t {
   // All that the format asks; a page that is neither in use nor in the persisted freelist is wrong.

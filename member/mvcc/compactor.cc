@@ -143,7 +143,7 @@ bool Compactor::run_job(Job& job) {
     Batch batch = scan.step(*view_());
     if (const Status damage = backend_.damage(); !damage.ok()) {
       LOG_WARN(options_.logger, "stopped compacting", {"error", damage.message()});
-      return false;
+      return true;  // those who wait for the job must learn of the damage
     }
     const bool last = batch.last;
     const bool removes = !batch.rows.empty();

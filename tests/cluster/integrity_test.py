@@ -107,6 +107,8 @@ class Integrity(AutopilotCase):
         member.kill()
         self.assertRaisesRegex(cluster.StartError, "does not match its checksum.*salvage", member.start)
         self.assertIn("checksum", tool("snapshot", "status", member.data_dir / "member/snap/db").stdout)
+        with open(next((member.data_dir / "member/wal").glob("*.wal")), "r+b") as log:  # or else it would supply the lost keys
+            os.pwrite(log.fileno(), bytes(512), PAGE)
         report = self.salvage(member)
         lost = {key for key in DATA if f'"{key}"' in report}
         self.assertTrue("k050" in lost and len(lost) < 20, report)
@@ -118,11 +120,27 @@ class Integrity(AutopilotCase):
         watch = self.watch(member, "k050", prev_kv=True)
         damage(member, "k050")
         damage(member, "k010")
-        self.assertEqual(call(member, "/v3/kv/put", {"key": b64("k050"), "value": b64(DATA["k050"]), "prev_kv": True})["code"], 15)
+        answer = call(member, "/v3/kv/put", {"key": b64("k050"), "value": b64(DATA["k050"]), "prev_kv": True})
+        self.assertEqual(answer["code"], 15)
+        self.assertIn("the request was applied at revision", answer["message"])
         self.assertTrue(watch.receive().canceled)
         member.kill()
         self.assertNotIn("lost", self.salvage(member))
         self.assertEqual([get(member, key) for key in DATA], [b64(value) for value in DATA.values()])
+
+    def test_a_compaction_that_meets_damage_fails(self) -> None:
+        member = fill(self.members(1))[0]
+        damage(member, "k050")
+        for revision in (100, 101):
+            self.assertEqual(call(member, "/v3/kv/compaction", {"revision": revision, "physical": True}).get("code"), 15)
+
+    def test_a_truncated_file_is_named(self) -> None:
+        member = fill(self.members(1))[0]
+        os.truncate(member.data_dir / "member/snap/db", 2 * PAGE)
+        tool(f"--endpoints={member.endpoint}", "--command-timeout=1s", "get", "k050")
+        wait_for(lambda: not member.alive(), "the member to exit")
+        self.assertIn("member/snap/db is damaged: it was truncated", member.log())
+        member.kill()
 
     def test_a_streamed_list_fails_instead_of_ending_early(self) -> None:
         members = self.members(1)

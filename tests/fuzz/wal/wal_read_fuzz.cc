@@ -12,6 +12,7 @@
 #include "common/sim/file_system.h"
 #include "member/wal/log.h"
 #include "member/wal/record.h"
+#include "member/wal/salvage.h"
 
 namespace gatehouse::wal {
 namespace {
@@ -63,6 +64,7 @@ void run(std::string_view input) {
   CHECK(disk.create_directories(kDirectory).ok());
   CHECK(disk.replace_contents(path, bytes).ok());
   static_cast<void>(valid_snapshots(disk, kDirectory));
+  CHECK(salvage(disk, kDirectory).ok());
   Options options;
   options.segment_bytes = 4096;
   options.prepare_ahead = false;

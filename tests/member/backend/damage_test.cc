@@ -4,6 +4,7 @@
 #include <random>
 #include <string>
 
+#include "member/backend/history_mark.h"
 #include "member/backend/page.h"
 #include "tests/member/backend/backend_for_test.h"
 
@@ -172,6 +173,54 @@ TEST_F(DamageTest, ATornMetaPageIsNoAlarm) {
     ASSERT_TRUE(open_of(bytes).ok()) << cut;
     EXPECT_EQ(read_, contents_);
   }
+}
+
+TEST_F(DamageTest, ADamagedSealStillTellsIntactPagesFromDamagedOnes) {
+  const size_t newer = meta_.txid % 2 * 4096;
+  for (size_t at = newer + 80; at < newer + 112; ++at) {
+    for (const std::string& change : {std::string(1, static_cast<char>(bytes_[at] ^ 1)),
+                                      std::string(8, '\0'), std::string(600, 'x')}) {
+      std::string bytes = bytes_;
+      bytes.replace(at, change.size(), change);
+      EXPECT_TRUE(open_of(bytes).ok()) << at;
+      bytes[bytes.find(std::string(100, 'c')) + 50] = 'X';
+      EXPECT_EQ(open_of(bytes).code(), StatusCode::kDataLoss) << at;
+    }
+  }
+}
+
+// As `bbolt surgery freelist abandon` does.
+TEST_F(DamageTest, AMetaThatWasEditedInPlaceIsAdopted) {
+  meta_.freelist = kNoFreelist;
+  encode_meta(meta_, page(meta_.txid % 2) + kHeaderBytes);
+  ASSERT_TRUE(open_of(bytes_).ok());
+  EXPECT_TRUE(open_backend(disk_)->adopted());
+}
+
+TEST_F(DamageTest, AWriteThatIsTornBetweenASealAndZerosIsNoDamage) {
+  const size_t newer = meta_.txid % 2 * 4096;
+  for (size_t cut = 80; cut <= 512; cut += 3) {
+    EXPECT_TRUE(
+        open_of(std::string(bytes_).replace(newer + cut, 4096 - cut, 4096 - cut, '\0')).ok())
+        << cut;
+  }
+  // etcd wrote only its first sector, over the seal of another commit.
+  bytes_[bytes_.find(std::string(100, 'c')) + 50] = 'X';
+  EXPECT_TRUE(open_of(bytes_.replace(newer + 80, 432, 432, '\0')).ok());
+}
+
+TEST_F(DamageTest, TheHistoryMarkSurvivesDefragmentationUntilItIsCleared) {
+  auto backend = open_backend(disk_);
+  mark_commits(*backend, [] { return 7U; });
+  backend->writer().put(Bucket::kMeta, "a", "b");
+  backend->writer().end();
+  ASSERT_TRUE(backend->defragment().ok());
+  EXPECT_EQ(*read_history_mark(disk_, "db"), 7U);
+  ASSERT_TRUE(clear_history_mark(*backend).ok());
+  ASSERT_TRUE(backend->verify().ok());
+  backend.reset();
+  EXPECT_EQ(*read_history_mark(disk_, "db"), 0U);
+  EXPECT_FALSE(open_backend(disk_)->adopted());
 }
 
 TEST_F(DamageTest, AFileWithoutASealStaysAdoptedUntilItIsConfirmed) {
