@@ -84,11 +84,22 @@ class Diagnosis {
 
   void check_quorum() {
     size_t voters = 0, healthy = 0, unknown = 0;
+    std::set<uint64_t> led_histories;
     for (const SurveyedMember& member : members_) {
       if (member.learner) continue;
       ++voters;
       if (member.status && member.status->leader() != 0) ++healthy;
       if (!member.status && member.error.empty()) ++unknown;
+      if (!member.status || member.status->leader() == 0) continue;
+      const auto history = etcd::history_of_status(member.status->SerializeAsString());
+      if (history && history->known()) led_histories.insert(history->id);
+    }
+    if (led_histories.size() > 1) {
+      return problem("quorum",
+                     "the voters are split into " + std::to_string(led_histories.size()) +
+                         " clusters, each with its own leader",
+                     "stop the members that have the wrong history, and check that none is "
+                     "configured with --force-new-cluster");
     }
     const size_t needed = voters / 2 + 1;
     std::string text =
