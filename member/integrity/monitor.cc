@@ -137,7 +137,11 @@ void Monitor::on_statuses(const std::vector<member::PeerStatus>& statuses) {
     if (status.islearner() || has_error(status, "disk stalled")) continue;
     // A stuck member does not learn the new ID of a peer that was replaced.
     const uint64_t id = status.has_header() ? status.header().member_id() : peer.member;
-    situation.others.push_back({id, has_error(status, backend::kDamagePrefix), status.leader()});
+    const bool needs_snapshot =
+        status.leader() != id &&
+        status.raftindex() + 1 < deps_.replica.pump().core().log().first_index();
+    situation.others.push_back(
+        {id, has_error(status, backend::kDamagePrefix), status.leader(), needs_snapshot});
   }
   damage_.refuses_clients = !is_only_voter() && !should_serve(situation);
   if (deps_.replica.progress().is_leader) return hand_over(situation);

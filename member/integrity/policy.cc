@@ -6,7 +6,9 @@ namespace gatehouse::integrity {
 
 bool should_serve(const Situation& situation) {
   return !situation.stuck && !situation.others.empty() &&
-         std::ranges::all_of(situation.others, &Voter::damaged);
+         std::ranges::all_of(situation.others, [](const Voter& voter) {
+           return voter.damaged || voter.needs_snapshot;
+         });
 }
 
 bool can_leave(const Situation& situation) {

@@ -13,7 +13,8 @@ namespace gatehouse::integrity {
 struct Voter {
   uint64_t id = 0;
   bool damaged = false;
-  uint64_t leader = 0;  // that it follows
+  uint64_t leader = 0;          // that it follows
+  bool needs_snapshot = false;  // which no damaged member can send
 };
 
 struct Situation {

@@ -206,6 +206,20 @@ class Integrity(AutopilotCase):
             wait_for(lambda member=member, expected=expected: [get(member, key) for key in keys] == expected, "intact keys")
         write(members[0], "after")
 
+    def test_damaged_members_serve_if_the_intact_one_cannot_catch_up(self) -> None:
+        members = fill(self.members(3, "--snapshot-count=20", "--snapshot-catchup-entries=5"))
+        members[2].stop()
+        for n in range(100):
+            write(members[0], f"missed{n}")
+        for member in members.all[:2]:
+            damage(member, "k050")
+            self.assertEqual(get(member, "k050"), 14)
+            self.await_report(member)
+        members[1].kill()
+        wait_for(lambda: get(members[0], "k010") == 14, "a member without peers to refuse clients")
+        members[2].spawn()
+        wait_for(lambda: get(members[0], "k010") == b64(DATA["k010"]), "an intact key")
+
     def test_a_file_that_etcd_wrote_in_between_is_adopted(self) -> None:
         member = fill(self.members(1))[0]
         self.assertEqual(self.metric(member, "gatehouse_database_adopted"), 0)
