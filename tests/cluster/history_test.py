@@ -107,12 +107,13 @@ class Histories(HistoryCase):
     def test_a_forced_member_does_not_stop_the_others_and_the_printed_command_works(self) -> None:
         members = self.cluster()
         former, forced = self.agreed(members), members[0]
-        forced.kill()
+        forced.stop()  # after a kill, its log may not record the last write as committed
         forced.argv.append("--force-new-cluster")
         forced.start()
         self.assertRegex(self.history(forced)["description"], rf"forced .* from {former} at revision 2")
         await_log(members[1], "another history")
         wait_for(lambda: put(members[1], "still") is None, "the majority to write")
+        self.assertIn("split into 2 clusters", tool("--endpoints", members[1].endpoint, "doctor", code=1))
         wipe(members[2])
         await_log(members[1], WAITING)
         members[2].spawn()
