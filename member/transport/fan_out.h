@@ -25,7 +25,7 @@ class FanOut {
   struct Answer {
     Target target;
     Result<Fetched> fetched;
-    std::optional<Result<Fetched>> fallback = {};  // set if a second request was sent
+    std::optional<Result<Fetched>> fallback;  // set if a second request was sent
   };
   struct Request {
     std::vector<std::string> urls;

@@ -115,6 +115,7 @@ inline std::vector<std::string> records_of(const ReadTxn& txn, std::string_view 
   std::vector<Item> items;
   txn.items(key, end, at, limit, items);
   std::vector<std::string> records;
+  records.reserve(items.size());
   for (const Item& item : items) records.emplace_back(*txn.record(item));
   return records;
 }
