@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "member/backup/directory_target.h"
 #include "member/settings.h"
 #include "proto/rpc.pb.h"
 
@@ -17,6 +18,11 @@ Status RaftSide::configure_backup() {
   auto backup = backup::Service::create(options_.backup, open_target, node_.registry, logger_);
   if (!backup.ok()) return backup.status();
   backup_ = std::move(*backup);
+  const std::string& location = options_.backup.target.location;
+  const std::string mistake = backup::find_location_mistake(location, options_.data_dir);
+  if (!mistake.empty()) {
+    LOG_WARN(logger_, "backup target is probably wrong", {"target", location}, {"reason", mistake});
+  }
   return Status();
 }
 

@@ -25,6 +25,7 @@ class Rollback {
       const Pair* old = *next_old;
       const Pair* base = *next_base;
       if (old == nullptr && base == nullptr) return flush();
+      found_keys_ = true;
       const int order = old == nullptr ? 1 : base == nullptr ? -1 : old->key().compare(base->key());
       GATEHOUSE_RETURN_IF_ERROR(compare(order <= 0 ? old : nullptr, order >= 0 ? base : nullptr));
       if (order <= 0) old_keys.next();
@@ -48,6 +49,13 @@ class Rollback {
     }
     if (changed_ == 0 && conflicts_ == 0) {
       in_.out.line("Nothing to change.");
+      if (!found_keys_ && !in_.flags.boolean("prefix")) {
+        in_.out.flush();
+        std::fputs(
+            "Warning: the key exists at neither revision. To revert all keys that start with it, "
+            "add --prefix.\n",
+            stderr);
+      }
     } else if (applies_) {
       in_.out.line("Changed " + count(changed_) + ".");
     } else {
@@ -302,6 +310,7 @@ class Rollback {
   std::vector<Change> batch_;
   size_t batch_bytes_ = 0;
   bool may_have_written_ = false;
+  bool found_keys_ = false;
   size_t changed_ = 0;
   size_t conflicts_ = 0;
   size_t expired_ = 0;

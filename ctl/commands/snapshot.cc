@@ -59,16 +59,25 @@ class SnapshotOutput {
 
   bool direct() const { return part_ == name_; }
 
+  // Whether a message would become part of the snapshot. Valid between open() and finish().
+  bool is_stderr() const {
+    struct stat own {};
+    struct stat messages {};
+    return fstat(fd_, &own) == 0 && fstat(STDERR_FILENO, &messages) == 0 &&
+           own.st_dev == messages.st_dev && own.st_ino == messages.st_ino;
+  }
+
   Exit open() {
     struct stat found {};
     if (const std::optional<int> descriptor = descriptor_named_by(name_)) {
       // This process's own descriptors have FD_CLOEXEC.
       if (fcntl(*descriptor, F_GETFD) != 0) return interrupted(name_ + " is not open");
       fd_ = fcntl(*descriptor, F_DUPFD_CLOEXEC, 0);
-    } else if (stat(name_.c_str(), &found) != 0 || S_ISREG(found.st_mode) ||
-               S_ISDIR(found.st_mode)) {
+    } else if (stat(name_.c_str(), &found) != 0 || S_ISREG(found.st_mode)) {
       part_ += ".part";
       CTL_RETURN_IF_FAILED(open_part());
+    } else if (S_ISDIR(found.st_mode)) {
+      return interrupted(name_ + " is a directory; name a file in it");
     } else if (S_ISFIFO(found.st_mode) || S_ISCHR(found.st_mode)) {
       const Waiting waiting("waiting for a reader of " + name_);
       fd_ = ::open(name_.c_str(), O_WRONLY | O_NOCTTY | O_CLOEXEC);
@@ -166,7 +175,9 @@ Exit run_snapshot_save(Invocation& in) {
   if (bytes % 512 != 32) {
     return interrupted("sha256 checksum not found [bytes: " + std::to_string(bytes) + "]");
   }
+  const bool silent = file.is_stderr();
   CTL_RETURN_IF_FAILED(file.finish());
+  if (silent) return {};
   std::string report = "Snapshot saved at " + in.words[0] + "\n";
   if (!version.empty()) report += "Server version " + version + "\n";
   if (file.direct()) {

@@ -68,7 +68,6 @@ Status read_backup_page(backup::Database& database, const etcdserverpb::RangeReq
 // This extends the cluster's generation, if it is being written, to the time `now_ms`.
 Status await_backup(BackupReader& reader, const RunningCluster& cluster, const backup::Goal& goal,
                     uint64_t now_ms) {
-  constexpr uint64_t kLongestSilenceMs = 42'000;  // of an idle writer with the longest log interval
   constexpr std::chrono::milliseconds kPollInterval{250};
   backup::Generation latest;
   for (const backup::Generation& each : reader.catalog()) {
@@ -77,22 +76,26 @@ Status await_backup(BackupReader& reader, const RunningCluster& cluster, const b
         each.updated_ms() > latest.updated_ms())
       latest = each;
   }
-  if (latest.name.empty() || (!cluster.history.known() && spans_goal(latest, goal))) return {};
+  if (latest.name.empty() || (!cluster.history.known() && spans_goal(latest, goal) &&
+                              point_of_goal(latest, goal).time_ms <= latest.covered_ms()))
+    return {};
   const Waiting waiting("waiting for the backup to reach revision " +
                         std::to_string(cluster.revision));
   const uint64_t listed_ms = latest.updated_ms();
   // A write that was already under way may lack the revision, but the one after it cannot.
   for (int writes = 0;
        writes < 2 && latest.end().revision < cluster.revision &&
-       backup::distance_ms(backup::wall_clock_ms(), listed_ms) < kLongestSilenceMs;) {
+       backup::distance_ms(backup::wall_clock_ms(), listed_ms) < backup::kLongestSilenceMs;) {
     std::this_thread::sleep_for(kPollInterval);
     Result<backup::Generation> listed = backup::read_generation(reader.target(), latest.name);
     GATEHOUSE_RETURN_IF_ERROR(listed.status());
     if (listed->head != latest.head) ++writes;
     latest = *std::move(listed);
   }
-  if (latest.end().revision == cluster.revision)
+  if (latest.end().revision == cluster.revision) {
     latest.head.written_ms = std::max(latest.head.written_ms, now_ms);
+    latest.head.complete_ms = latest.head.written_ms;
+  }
   reader.update(latest);
   return {};
 }
@@ -211,7 +214,7 @@ Result<PastKeys> open_backup_keys(const Invocation& in, Client& client,
   const backup::Generation& generation = state->generation;
   BackupPoint point = point_of_goal(generation, goal);
   // An earlier state is good enough for a restore, but here it would undo writes that should stay.
-  if (point.time_ms > generation.updated_ms()) {
+  if (point.time_ms > generation.covered_ms()) {
     return not_found("the backup does not cover --to-time; the last point before it is " +
                      backup::describe(generation.end()) + ", which --to-revision accepts");
   }

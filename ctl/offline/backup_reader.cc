@@ -49,7 +49,12 @@ void BackupReader::warn(const std::string& message) {
 }
 
 Status BackupReader::open(const Invocation& in, const std::string& location) {
-  auto target = backup::open_target({location, in.flags.text("s3-endpoint")}, kS3Attempts);
+  std::string endpoint = in.flags.text("s3-endpoint");
+  // Jobs that share the members' environment must reach the same server.
+  const char* of_members = std::getenv("ETCD_BACKUP_S3_ENDPOINT");
+  if (endpoint.empty() && of_members != nullptr && location.starts_with("s3://"))
+    endpoint = of_members;
+  auto target = backup::open_target({location, endpoint}, kS3Attempts);
   GATEHOUSE_RETURN_IF_ERROR(target.status());
   target_ = *std::move(target);
   const Waiting waiting("listing the backup");
@@ -90,6 +95,12 @@ Result<const backup::Generation*> BackupReader::select(const backup::Goal& goal)
                                std::to_string(chosen->end().revision));
     }
     warn(chosen->head_status.message() + "; cannot check that the end of the log is complete");
+  }
+  if (goal.time_ms > chosen->covered_ms() && goal.time_ms <= chosen->head.written_ms) {
+    return not_found(
+        "the backup's writer was behind at --to-time, and is not known to have caught up; choose a "
+        "point with --to-revision:" +
+        describe_windows(generations_));
   }
   if (goal.time_ms != UINT64_MAX && goal.time_ms > chosen->updated_ms()) {
     warn("generation " + chosen->name + " was last updated at " +

@@ -8,6 +8,7 @@
 #include "ctl/commands/backup_commands.h"
 #include "ctl/offline/backup_reader.h"
 #include "member/backup/clock.h"
+#include "member/backup/selection.h"
 #include "member/backup/snapshot_reader.h"
 
 namespace gatehouse::ctl {
@@ -180,6 +181,11 @@ Exit run_backup_verify(Invocation& in) {
   if (verifier.problems() > 0) {
     return {kExitError, "problems found in the backup: " + std::to_string(verifier.problems())};
   }
+  // Intact and recent objects may still be those of the wrong cluster.
+  if (const auto selected = backup::select_generation(reader.generations(), {}, BackupReader::warn);
+      !selected.ok())
+    BackupReader::warn("a restore of the latest state would be refused: " +
+                       selected.status().message());
   in.out.line("The backup is intact.");
   return {};
 }

@@ -53,6 +53,11 @@ struct Plan {
   std::string new_wal() const { return wal_apart ? wal_directory : unfinished() + "/wal"; }
 };
 
+// The root of a new file system has this directory. It may hold recovered files, so it is kept.
+bool is_lost_and_found(const std::filesystem::path& path) {
+  return path.filename() == "lost+found";
+}
+
 // What a restore has made, for as long as it may fail: then all of it goes, with the directories
 // that were not there before.
 class Undo {
@@ -67,7 +72,7 @@ class Undo {
     std::filesystem::remove_all(plan_.unfinished(), ignored);
     if (plan_.wal_apart) {
       for (const auto& entry : std::filesystem::directory_iterator(plan_.wal_directory, ignored)) {
-        std::filesystem::remove_all(entry.path(), ignored);
+        if (!is_lost_and_found(entry.path())) std::filesystem::remove_all(entry.path(), ignored);
       }
       std::filesystem::remove_all(plan_.wal_directory + ".tmp", ignored);
     }
@@ -109,6 +114,7 @@ bool is_empty_or_absent(const std::string& directory) {
   std::error_code error;
   if (!std::filesystem::exists(directory, error)) return !error;
   for (const auto& entry : std::filesystem::directory_iterator(directory, error)) {
+    if (is_lost_and_found(entry.path())) continue;
     if (entry.path().filename() != snap::kUnfinishedRestore) return false;
   }
   return !error;

@@ -47,6 +47,11 @@ Point Generation::end() const {
 
 uint64_t Generation::updated_ms() const { return std::max(head.written_ms, end().time_ms); }
 
+uint64_t Generation::covered_ms() const {
+  if (head.complete_ms == 0) return updated_ms();
+  return std::min(updated_ms(), head.complete_ms + kTimePrecisionMs);
+}
+
 std::optional<size_t> Generation::find_segment(uint64_t index, size_t from) const {
   for (size_t i = std::max(from, first_segment_past(segments, index)); i < segments.size(); ++i) {
     if (segments[i].after_index <= index) return i;
@@ -102,7 +107,7 @@ std::vector<Point> Generation::points_at(uint64_t time_ms) const {
   return found;
 }
 
-const Header& effective_head(const Header& first, const Header& second) {
+Header effective_head(const Header& first, const Header& second) {
   return second.after == first.last && second.writer == first.writer &&
                  second.last.index > first.last.index
              ? second

@@ -40,6 +40,8 @@ struct Generation {
   Point end() const;
   // When a member last wrote to it.
   uint64_t updated_ms() const;
+  // Until when it has all writes. This precedes updated_ms() if the writer was behind its cluster.
+  uint64_t covered_ms() const;
   // The position of the first segment, at or after `from`, that continues the log after `index`.
   std::optional<size_t> find_segment(uint64_t index, size_t from = 0) const;
   // In ascending order. More than one means that segments are missing.
@@ -63,7 +65,7 @@ struct Generation {
 };
 
 // `second` if it extends `first`, and otherwise `first`.
-const Header& effective_head(const Header& first, const Header& second);
+Header effective_head(const Header& first, const Header& second);
 // Both are zero if the object is missing or damaged.
 Result<Header> read_second_head(Target& target, const std::string& generation);
 Result<Label> read_label(Target& target, const std::string& generation);

@@ -12,6 +12,12 @@ inline constexpr uint64_t kDayMs = 86'400'000;
 inline constexpr uint64_t kWeekMs = 7 * kDayMs;
 // A smaller step back in the log is taken for the difference between two members' clocks.
 inline constexpr uint64_t kClockSkewMs = 5'000;
+// A request that was applied within this time of its commit counts as committed when applied.
+inline constexpr uint64_t kTimePrecisionMs = 1'000;
+// A lower bound that excludes nothing. 0 means that no bound is recorded.
+inline constexpr uint64_t kDistantPastMs = 1;
+// Between the heads of an idle writer with the longest log interval.
+inline constexpr uint64_t kLongestSilenceMs = 42'000;
 
 uint64_t wall_clock_ms();
 

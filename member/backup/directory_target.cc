@@ -62,6 +62,22 @@ Status remove_with_empty_parents(const std::string& root, const std::string& pat
   return {};
 }
 
+// A generation may have been moved to another disk and linked back.
+Result<Listing> list_with_linked_generations(const std::string& directory) {
+  Result<Listing> entries = env::DiskFileSystem().list(directory);
+  GATEHOUSE_RETURN_IF_ERROR(entries.status());
+  for (env::DirectoryEntry& entry : *entries) {
+    if (entry.directory || !is_generation_name(entry.name)) continue;
+    const std::string path = env::join_path(directory, entry.name);
+    std::error_code error;
+    if (!std::filesystem::is_symlink(path, error)) continue;
+    entry.directory = std::filesystem::is_directory(path, error);
+    if (!entry.directory)
+      return unavailable(path + " is a link to no accessible directory; repair or remove it");
+  }
+  return entries;
+}
+
 // When a share is unmounted, its mount point remains as a directory of the local disk. A backup
 // there would look healthy and be lost with the host.
 class MountGuard {
@@ -120,8 +136,7 @@ class DirectoryTarget final : public Target {
   }
 
   Result<Listing> list(const std::string& directory) override {
-    auto entries = run<Result<Listing>>(
-        directory, kChunkBytes, [](const auto& path) { return env::DiskFileSystem().list(path); });
+    auto entries = run<Result<Listing>>(directory, kChunkBytes, list_with_linked_generations);
     if (entries.status().code() == StatusCode::kNotFound) return Listing();
     return entries;
   }
@@ -168,6 +183,19 @@ class DirectoryTarget final : public Target {
 };
 
 }  // namespace
+
+std::string find_location_mistake(const std::string& location, const std::string& data_directory) {
+  if (location.starts_with('~') || location.find('$') != std::string::npos)
+    return "--backup-to is used literally; replace ~ and variables with their values";
+  if (location.empty() || location.find(':') < location.find('/')) return "";
+  const auto normal = [](const std::string& path) {
+    std::error_code error;
+    return std::filesystem::absolute(path + "/", error).lexically_normal().string();
+  };
+  if (!normal(location).starts_with(normal(data_directory))) return "";
+  return "--backup-to is inside the data directory and would be lost with it; use another file "
+         "system";
+}
 
 std::unique_ptr<Target> open_directory_target(std::string root) {
   return std::make_unique<DirectoryTarget>(std::move(root));

@@ -41,7 +41,7 @@ void for_each_field(Kind kind, H& header, Visit visit) {
     visit(point->fingerprint);
   }
   visit(header.changes_hash);
-  visit(header.bytes);
+  visit(kind == Kind::kHead ? header.complete_ms : header.bytes);
   visit(kind == Kind::kSegment ? header.decodes_like_etcd : header.minimum_lease_ttl);
 }
 

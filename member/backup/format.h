@@ -42,6 +42,8 @@ struct Record {
   int64_t revision = 0;  // of the store afterwards
   uint64_t time_ms = 0;
   raft::Payload request;
+  // If not 0, the member may have been behind: the commit was between this time and time_ms.
+  uint64_t earliest_ms = 0;
 
   // Hashes the request.
   Point point() const;
@@ -69,6 +71,7 @@ struct Header {
   uint64_t bytes = 0;              // snapshot: database size; part: offset; segment: sources merged
   uint64_t minimum_lease_ttl = 0;  // snapshot: needed to replay lease grants
   uint64_t decodes_like_etcd = 0;  // segment: 1, or 0 if its writer decoded strictly
+  uint64_t complete_ms = 0;  // head: later requests were committed after this time; 0 if unknown
 
   friend bool operator==(const Header&, const Header&) = default;
 };
@@ -76,7 +79,7 @@ struct Header {
 struct Object {
   Header header;
   std::string body;
-  std::string trailer = {};  // 5d0c108 skips it
+  std::string trailer;  // 5d0c108 skips it
 };
 
 inline Status data_loss(std::string message) { return {StatusCode::kDataLoss, std::move(message)}; }

@@ -12,7 +12,8 @@ size_t footprint(const Record& record) { return record.request.size() + 2 * size
 
 }  // namespace
 
-void LogBuffer::append(const raft::Entry& entry, int64_t revision, uint64_t time_ms) {
+void LogBuffer::append(const raft::Entry& entry, int64_t revision, uint64_t time_ms,
+                       uint64_t earliest_ms) {
   const MutexLock lock(mutex_);
   if (std::exchange(applied_, entry.index) + 1 != entry.index) {
     records_.clear();
@@ -20,7 +21,7 @@ void LogBuffer::append(const raft::Entry& entry, int64_t revision, uint64_t time
   }
   if (!is_request(entry)) return;
   while (bytes_ > max_bytes_) pop();
-  records_.push_back({entry.index, entry.term, revision, time_ms, entry.data});
+  records_.push_back({entry.index, entry.term, revision, time_ms, entry.data, earliest_ms});
   bytes_ += footprint(records_.back());
 }
 

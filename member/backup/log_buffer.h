@@ -35,7 +35,8 @@ class LogBuffer {
   explicit LogBuffer(size_t max_bytes = kDefaultMaxBytes) : max_bytes_(max_bytes) {}
 
   // Takes every applied entry. A jump in the index, caused by a Raft snapshot, empties the buffer.
-  void append(const raft::Entry& entry, int64_t revision, uint64_t time_ms);
+  void append(const raft::Entry& entry, int64_t revision, uint64_t time_ms,
+              uint64_t earliest_ms = 0);
 
   // The last request at or before `index`, if the buffer covers that index.
   std::optional<Record> at(uint64_t index) const;

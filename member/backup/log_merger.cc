@@ -51,6 +51,7 @@ Result<uint64_t> LogMerger::merge_run(LogReader& reader, const std::string& gene
                                       uint64_t last_index) {
   Header merged{.last = {.index = done_index_}};
   std::string body;
+  std::string delays;
   std::vector<Checkpoint> checkpoints;
   while (merged.last.index < last_index && body.size() < kChunkBytes) {
     const std::vector<SegmentName> names = reader.candidates(merged.last.index);
@@ -66,6 +67,7 @@ Result<uint64_t> LogMerger::merge_run(LogReader& reader, const std::string& gene
     }
     if (header.decodes_like_etcd != merged.decodes_like_etcd) break;
     body += encode_records(merged.last, segment->records);
+    delays += encode_delays(segment->records);
     checkpoints.insert(checkpoints.end(), segment->checkpoints.begin(), segment->checkpoints.end());
     merged.last = header.last;
   }
@@ -74,7 +76,8 @@ Result<uint64_t> LogMerger::merge_run(LogReader& reader, const std::string& gene
     merged.bytes = checkpoints.size();
     const std::string path = SegmentName{merged.after.index, merged.last}.path(generation);
     GATEHOUSE_RETURN_IF_ERROR(target_.put(
-        path, encode_object(Kind::kSegment, merged, body, encode_checkpoints(checkpoints))));
+        path,
+        encode_object(Kind::kSegment, merged, body, encode_checkpoints(checkpoints) + delays)));
   }
   return merged.last.index;
 }

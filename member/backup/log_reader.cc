@@ -118,7 +118,7 @@ Result<Segment> LogReader::read(const SegmentName& name, const Point& point, boo
   if (records) {
     Result<std::vector<Record>> all = decode_records(*object);
     GATEHOUSE_RETURN_IF_ERROR(all.status().with_context(path + " is damaged"));
-    Result<std::vector<Checkpoint>> checkpoints = decode_checkpoints(object->trailer);
+    Result<std::vector<Checkpoint>> checkpoints = decode_trailer(object->trailer, *all);
     GATEHOUSE_RETURN_IF_ERROR(checkpoints.status().with_context(path + " is damaged"));
     if (checkpoints->empty()) {
       checkpoints->push_back({header.last.index, header.after.revision, header.changes_hash});

@@ -83,7 +83,8 @@ Status LogShipper::join_or_start() {
   if (distance_ms(now_ms_, *searching_since_ms_) < wait_ms || !last) return {};
 
   const std::string generation = generation_name(now_ms_, source_.random());
-  const Header head = make_header(last->point());
+  Header head = make_header(last->point());
+  head.complete_ms = member_.confirmed_ms;
   GATEHOUSE_RETURN_IF_ERROR(
       target_.put(head_path(generation), encode_object(Kind::kHead, head, member_.description)));
   join(generation, head);
@@ -126,7 +127,7 @@ Result<LogShipper::Search> LogShipper::search(std::span<const std::string> gener
     if (!may_continue(*label)) continue;
     const Result<Header> second = read_second_head(target_, generation);
     GATEHOUSE_RETURN_IF_ERROR(second.status());
-    const Header& head = effective_head(object->header, *second);
+    const Header head = effective_head(object->header, *second);
     const Result<Match> result = match(head.last);
     GATEHOUSE_RETURN_IF_ERROR(result.status());
     if (*result == Match::kDifferent && label->history.known() &&
@@ -233,6 +234,7 @@ std::string LogShipper::writable_head() const {
 Status LogShipper::write_head(const std::string& path) {
   const bool first = path == head_path(state_.generation);
   Header head = make_header(state_.shipped);
+  head.complete_ms = unshipped_since_ms();
   if (!first) head.after = first_head_.last;
   (first ? first_head_due_ms_ : second_head_due_ms_) = source_.steady_ms() + kRewriteIntervalMs;
   GATEHOUSE_RETURN_IF_ERROR(
@@ -285,15 +287,19 @@ void LogShipper::accept_head(const Header& head) {
 }
 
 Status LogShipper::write_segment() {
-  const std::vector<Record> records =
+  std::vector<Record> records =
       buffer_.read(state_.shipped.index, member_.applied_index, kChunkBytes);
   if (records.empty()) return {};
+  for (Record& record : records) {
+    if (record.earliest_ms != 0) record.earliest_ms = tighten(record.earliest_ms);
+  }
   Header header = make_header(records.back().point());
   header.after = state_.shipped;
   header.decodes_like_etcd = 1;
   header.changes_hash = source_.changes_hash(header.after.revision, header.last.revision);
   const SegmentName name{header.after.index, header.last};
-  std::string bytes = encode_object(Kind::kSegment, header, encode_records(header.after, records));
+  std::string bytes = encode_object(Kind::kSegment, header, encode_records(header.after, records),
+                                    encode_delays(records));
   GATEHOUSE_RETURN_IF_ERROR(target_.put(name.path(state_.generation), std::move(bytes)));
   state_.shipped = header.last;
   // Under heavy load, several segments are written per head.
@@ -309,6 +315,21 @@ std::optional<uint64_t> LogShipper::oldest_pending_ms() const {
   const std::vector<Record> next = buffer_.read(state_.shipped.index, member_.applied_index, 1);
   if (next.empty()) return std::nullopt;
   return next.front().time_ms;
+}
+
+uint64_t LogShipper::tighten(uint64_t earliest_ms) const {
+  const bool clock_set_back = head_.complete_ms > now_ms_;
+  return clock_set_back ? earliest_ms : std::max(earliest_ms, head_.complete_ms);
+}
+
+uint64_t LogShipper::unshipped_since_ms() const {
+  const std::vector<Record> next = buffer_.read(state_.shipped.index, member_.applied_index, 1);
+  if (!next.empty())
+    return next[0].earliest_ms != 0 ? tighten(next[0].earliest_ms) : next[0].time_ms;
+  // A Raft snapshot skips entries without adding them to the buffer.
+  const bool complete = buffer_.at(std::max(member_.applied_index, state_.shipped.index)) &&
+                        buffer_.at(state_.shipped.index);
+  return tighten(complete ? member_.confirmed_ms : kDistantPastMs);
 }
 
 // A damaged member goes last, so that one that can take snapshots becomes the writer.

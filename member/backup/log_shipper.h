@@ -79,6 +79,9 @@ class LogShipper {
   Status write_segment();
   Header make_header(const Point& last) const;
   std::optional<uint64_t> oldest_pending_ms() const;
+  // For requests that are not shipped yet: raises a lower bound on their commit time to the head's.
+  uint64_t tighten(uint64_t earliest_ms) const;
+  uint64_t unshipped_since_ms() const;
   uint64_t write_delay_ms() const;
   bool is_write_due() const;
 

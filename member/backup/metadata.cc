@@ -86,4 +86,32 @@ Result<std::vector<Checkpoint>> decode_checkpoints(std::string_view bytes) {
   return checkpoints;
 }
 
+std::string encode_delays(std::span<const Record> records) {
+  std::string out;
+  uint64_t earliest_ms = 0;
+  for (const Record& record : records) {
+    if (record.earliest_ms != earliest_ms)
+      append_numbers(out, {0, record.index, record.earliest_ms});
+    earliest_ms = record.earliest_ms;
+  }
+  if (earliest_ms != 0) append_numbers(out, {0, records.back().index + 1, 0});
+  return out;
+}
+
+Result<std::vector<Checkpoint>> decode_trailer(std::string_view bytes, std::span<Record> records) {
+  Result<std::vector<Checkpoint>> triples = decode_checkpoints(bytes);
+  GATEHOUSE_RETURN_IF_ERROR(triples.status());
+  auto record = records.begin();
+  uint64_t earliest_ms = 0;
+  for (const auto& [checkpoint_index, from_index, time_ms] : *triples) {
+    if (checkpoint_index != 0) continue;
+    for (; record != records.end() && record->index < static_cast<uint64_t>(from_index); ++record)
+      record->earliest_ms = earliest_ms;
+    earliest_ms = time_ms;
+  }
+  if (earliest_ms != 0) return data_loss("invalid delay");
+  std::erase_if(*triples, [](const Checkpoint& each) { return each.index == 0; });
+  return triples;
+}
+
 }  // namespace gatehouse::backup

@@ -56,4 +56,10 @@ struct Checkpoint {
 std::string encode_checkpoints(const std::vector<Checkpoint>& checkpoints);
 Result<std::vector<Checkpoint>> decode_checkpoints(std::string_view bytes);
 
+// The part of a trailer that holds Record::earliest_ms; empty if no record is late. The results for
+// consecutive records can be concatenated.
+std::string encode_delays(std::span<const Record> records);
+// Sets earliest_ms in the segment's records, and returns the checkpoints.
+Result<std::vector<Checkpoint>> decode_trailer(std::string_view bytes, std::span<Record> records);
+
 }  // namespace gatehouse::backup

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "member/backup/clock.h"
 #include "member/backup/snapshot_reader.h"
 #include "member/backup/state_hash.h"
 
@@ -55,13 +56,36 @@ Status Replayer::advance(const Goal& goal, const Progress& progress) {
                    [&](const SegmentName& segment) { return !goal.includes(segment.last); });
   const uint64_t estimate = beyond == generation_.segments.end() ? last : beyond->last.index;
   while (point_.index < last) {
-    const Result<Segment> segment = log_.next(point_);
+    Result<Segment> segment = log_.next(point_);
     GATEHOUSE_RETURN_IF_ERROR(segment.status());
     const Result<bool> reached = apply(*segment, goal);
-    if (!reached.ok() || *reached) return reached.status();
+    GATEHOUSE_RETURN_IF_ERROR(reached.status());
+    if (*reached)
+      return goal.time_ms == UINT64_MAX ? Status()
+                                        : check_late_writes(*std::move(segment), goal.time_ms);
     progress(point_.index - first, std::max(estimate, point_.index) - first);
   }
   return {};
+}
+
+Status Replayer::check_late_writes(Segment segment, uint64_t time_ms) {
+  Point last = point_;
+  while (true) {
+    for (const Record& record : segment.records) {
+      if (record.index <= last.index) continue;
+      if (record.earliest_ms == 0 || record.earliest_ms >= time_ms) break;
+      last = {record.index, record.revision, record.time_ms};
+    }
+    if (last.index < segment.header.last.index || last.index >= generation_.end().index) break;
+    Result<Segment> next = log_.next(segment.header.last);
+    GATEHOUSE_RETURN_IF_ERROR(next.status());
+    segment = *std::move(next);
+  }
+  if (last.revision == point_.revision) return {};
+  return invalid_argument("the backup's writer was down or behind at --to-time, and caught up at " +
+                          format_time(last.time_ms) + ". The cluster was at one of the revisions " +
+                          std::to_string(point_.revision) + " to " + std::to_string(last.revision) +
+                          "; choose one with --generation " + generation_.name + " --to-revision");
 }
 
 Result<bool> Replayer::apply(const Segment& segment, const Goal& goal) {

@@ -44,6 +44,7 @@ class Replayer {
   Status load(const SnapshotName& snapshot, const Progress& progress);
   // Replays up to the goal or the end of the generation. Progress is in log entries. After an
   // error, point() is the last point that can be restored, and the database may be past it.
+  // InvalidArgument, naming the candidates, if the revision at the goal's time is not known.
   Status advance(const Goal& goal, const Progress& progress);
 
   const Point& point() const { return point_; }
@@ -53,6 +54,8 @@ class Replayer {
   Result<Header> download(const SnapshotName& snapshot, const Progress& progress);
   // Returns whether the goal is reached.
   Result<bool> apply(const Segment& segment, const Goal& goal);
+  // Fails if a revision after point(), which is in `segment`, may have existed at that time.
+  Status check_late_writes(Segment segment, uint64_t time_ms);
 
   Target& target_;
   const Generation& generation_;

@@ -145,8 +145,8 @@ Status Retention::expire_merged(const Generation& generation, uint64_t base, Pat
     const SegmentName& cover = segments[i];
     if (cover.last.index <= base) continue;
     Paths covered;
-    for (size_t j = i; j-- > 0 && segments[j].last.index > cover.after_index;) {
-      const SegmentName& each = segments[j];
+    for (size_t j = i; j > 0 && segments[j - 1].last.index > cover.after_index; --j) {
+      const SegmentName& each = segments[j - 1];
       const bool smaller =
           each.last.index - each.after_index < cover.last.index - cover.after_index;
       if (smaller && each.after_index >= cover.after_index)

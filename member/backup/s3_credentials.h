@@ -31,9 +31,9 @@ class S3CredentialProvider {
   // One of keys, web_identity and process is set.
   struct Source {
     std::string name;  // for errors
-    std::optional<S3Credentials> keys = {};
+    std::optional<S3Credentials> keys;
     WebIdentity web_identity = {};
-    std::string process = {};
+    std::string process;
 
     friend bool operator==(const Source&, const Source&) = default;
   };

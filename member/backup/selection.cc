@@ -25,6 +25,17 @@ bool are_unrelated(const Generation& a, const Generation& b) {
   return first.known() && first.origin == etcd::History::Origin::kFounded;
 }
 
+bool share_ancestor(const Generation& a, const Generation& b) {
+  return std::ranges::any_of(a.label.history.ancestors, [&](const auto& each) {
+    return b.label.history.find_ancestor(each.id) != nullptr;
+  });
+}
+
+bool are_different_clusters(const Generation& a, const Generation& b) {
+  return a.head.cluster_id != b.head.cluster_id ||
+         etcd::histories_differ(a.label.history.id, b.label.history.id);
+}
+
 uint64_t started_ms(const Generation& generation) {
   if (generation.label.start_ms > 0 || generation.snapshots.empty())
     return generation.label.start_ms;
@@ -51,7 +62,7 @@ bool are_branches(const Generation& chosen, const Generation& other) {
 
 // Why `other`, which cannot restore the goal, shows that `chosen` ends too early, or "".
 std::string find_later_writes(const Generation& chosen, const Generation& other, const Goal& goal) {
-  if (goal.revision != INT64_MAX || goal.time_ms <= chosen.updated_ms()) return "";
+  if (goal.revision != INT64_MAX || goal.time_ms <= chosen.covered_ms()) return "";
   const int64_t last = chosen.end().revision;
   const std::string name = "generation " + other.name;
   if (other.snapshots.empty()) {
@@ -70,7 +81,7 @@ std::string find_later_writes(const Generation& chosen, const Generation& other,
 // The cluster may have been written to between two generations.
 Status check_gap(const std::vector<Generation>& catalog, const Generation& chosen,
                  const Goal& goal) {
-  if (goal.time_ms == UINT64_MAX || goal.time_ms <= chosen.updated_ms()) return {};
+  if (goal.time_ms == UINT64_MAX || goal.time_ms <= chosen.covered_ms()) return {};
   int64_t resumed = INT64_MAX;
   for (const Generation& other : catalog) {
     if (other.snapshots.empty() || other.head.cluster_id != chosen.head.cluster_id ||
@@ -91,11 +102,13 @@ std::string find_doubt(const Generation& chosen, const Generation& other, const 
   if (goal.revision == INT64_MAX && chosen.end().revision == 1 && other.end().revision > 1) {
     return "the latest generation is an empty cluster";
   }
-  const bool different = other.head.cluster_id != chosen.head.cluster_id ||
-                         etcd::histories_differ(other.label.history.id, chosen.label.history.id);
-  if (different && other.updated_ms() > started_ms(chosen))
+  if (are_different_clusters(chosen, other) && other.updated_ms() > started_ms(chosen))
     return "different clusters wrote generations at the same time";
-  if (are_unrelated(chosen, other)) return "the backup contains unrelated histories";
+  if (are_unrelated(chosen, other)) {
+    return share_ancestor(chosen, other)
+               ? "the backup contains several histories that branch from one ancestor"
+               : "the backup contains unrelated histories";
+  }
   if (chosen.same_history(other) && are_branches(chosen, other)) {
     return "copies of one cluster wrote different generations";
   }
@@ -178,6 +191,12 @@ Result<const Generation*> select_generation(const std::vector<Generation>& catal
     if (!contains(other)) continue;
     if (other.updated_ms() > started_ms(*chosen)) {
       warn("generation " + other.name + " was written at the same time as " + chosen->name);
+    } else if (are_different_clusters(*chosen, other) &&
+               other.updated_ms() + kLongestSilenceMs > started_ms(*chosen)) {
+      // A prompt restore after a crash leaves the same objects, so this cannot be an error.
+      warn("the cluster of generation " + other.name + " may still have been running when " +
+           chosen->name + " began; if the latter is a restore drill, use --generation " +
+           other.name);
     }
     if (goal.revision != INT64_MAX) {
       warn("the earlier generation " + other.name + " also has this revision; see --generation");

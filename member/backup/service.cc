@@ -24,6 +24,7 @@ constexpr std::chrono::seconds kFlushTimeout{2};
 constexpr uint64_t kRetryPauseMs = 250;
 constexpr uint64_t kUploaderStepMs = 100;
 constexpr uint64_t kWarningIntervalMs = 30'000;
+constexpr uint64_t kConfirmIntervalMs = kTimePrecisionMs / 4;
 constexpr int kUploaderNice = 10;
 
 void become_background_thread(const char* name) {
@@ -42,6 +43,7 @@ class ThreadedService final : public Service, private Source {
 
   void start(const Deps& deps) override {
     deps_.emplace(deps);
+    started_ms_ = now_ms();
     // The last request before a restart lets the member continue its generation.
     const raft::Log& log = deps.replica.pump().core().log();
     uint64_t index = log.applied();
@@ -52,11 +54,15 @@ class ThreadedService final : public Service, private Source {
     shipper_ = std::async(std::launch::async, [this] { run_shipper(); });
     uploader_ = std::async(std::launch::async, [this] { run_uploader(); });
     maintainer_ = std::async(std::launch::async, [this] { run_maintainer(); });
+    confirmer_ = std::async(std::launch::async, [this] { run_confirmer(); });
   }
 
   void on_entry_applied(const raft::Entry& entry) override {
     if (!deps_) return;
-    buffer_.append(entry, deps_->state.store.read().revision(), wall_clock_ms());
+    const uint64_t time_ms = now_ms();
+    const uint64_t earliest_ms = confirmed_ms(time_ms);
+    buffer_.append(entry, deps_->state.store.read().revision(), time_ms,
+                   earliest_ms + kTimePrecisionMs < time_ms ? earliest_ms : 0);
     if (deps_->state.alarms.any(alarm::kCorrupt)) corrupt_index_ = entry.index;
   }
 
@@ -71,9 +77,32 @@ class ThreadedService final : public Service, private Source {
     shipper_.get();
     uploader_.get();
     maintainer_.get();
+    confirmer_.get();
   }
 
  private:
+  // Entries carry no time, and a member that is paused or cut off does not know that it is behind.
+  // Only a linearizable read proves that the entries applied after it were committed after it
+  // began.
+  void run_confirmer() {
+    name_this_thread("backup-time");
+    const replica::Progress& progress = deps_->replica.progress();
+    while (waiter_.sleep(kConfirmIntervalMs)) {
+      const uint64_t asked_ms = now_ms();
+      if (progress.leader == 0 || !progress.published) continue;
+      if (progress.leads_alone || catch_up().ok()) confirmed_ms_ = asked_ms;
+    }
+  }
+
+  // The member has applied every write that was acknowledged before the returned time.
+  uint64_t confirmed_ms(uint64_t time_ms) const {
+    const replica::Progress& progress = deps_->replica.progress();
+    if (!progress.published) return kDistantPastMs;
+    if (progress.leads_alone) return time_ms;
+    const uint64_t read_ms = confirmed_ms_;
+    return read_ms != 0 ? read_ms : started_ms_;
+  }
+
   void run_shipper() {
     name_this_thread("backup-log");
     LogShipper shipper(*this, buffer_, *target_, logger_, options_);
@@ -194,6 +223,7 @@ class ThreadedService final : public Service, private Source {
       description = self->second.name;
       for (const std::string& url : self->second.client_urls) description += " " + url;
     }
+    const uint64_t confirmed = confirmed_ms(now_ms());  // before the applied index is read
     return {.cluster_id = cluster.id(),
             .member_id = cluster.local_id(),
             .rank = static_cast<size_t>(std::distance(members->by_id.begin(), self)),
@@ -205,7 +235,8 @@ class ThreadedService final : public Service, private Source {
             .corrupt_index = corrupt_index_,
             .member_ids = std::move(ids),
             .history = cluster.history(),
-            .description = std::move(description)};
+            .description = std::move(description),
+            .confirmed_ms = confirmed};
   }
 
   uint64_t now_ms() const override { return wall_clock_ms(); }
@@ -247,6 +278,8 @@ class ThreadedService final : public Service, private Source {
   std::optional<Deps> deps_;
   LogBuffer buffer_;
   std::atomic<uint64_t> corrupt_index_{0};
+  uint64_t started_ms_ = 0;
+  std::atomic<uint64_t> confirmed_ms_{0};
   Ages ages_{[this] { return steady_ms(); }};
   Waiter waiter_;
 
@@ -262,6 +295,7 @@ class ThreadedService final : public Service, private Source {
   std::future<void> shipper_;
   std::future<void> uploader_;
   std::future<void> maintainer_;
+  std::future<void> confirmer_;
 };
 
 }  // namespace

@@ -23,7 +23,8 @@ struct MemberState {
   uint64_t corrupt_index = 0;  // the last entry after which the CORRUPT alarm was active
   std::vector<uint64_t> member_ids;
   etcd::History history;
-  std::string description;  // its name and client URLs, which tell copies of a volume apart
+  std::string description;    // its name and client URLs, which tell copies of a volume apart
+  uint64_t confirmed_ms = 0;  // applied_index includes all that was committed before this time
 };
 
 class Source {

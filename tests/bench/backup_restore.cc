@@ -30,6 +30,7 @@ void require(const Status& status) { CHECK_MSG(status.ok(), status.message()); }
 
 class Day final : public Source {
  public:
+  // NOLINTNEXTLINE(bugprone-random-generator-seed): every run measures the same data
   Day(Target& target, const std::string& directory)
       : target_(target),
         directory_(directory),

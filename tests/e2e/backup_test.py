@@ -162,6 +162,16 @@ class Backup(backup_support.Case):
                           for each in server.put_headers}, {("aws:kms", "alias/k")})
         self.assertIn("NoSuchBucket", self.tool("backup", "list", "s3://other", code=1))
 
+    def test_restores_to_new_volumes_and_keeps_lost_and_found(self):
+        self.member().stop()
+        data, wal = self.scratch(), self.scratch()
+        recovered = [volume / "lost+found" / "#12" for volume in (data, wal)]
+        for each in recovered:
+            each.mkdir(parents=True)
+        self.tool("snapshot", "restore", __file__, "--data-dir", data, "--wal-dir", wal, code=1)
+        self.tool("backup", "restore", self.target, "--data-dir", data, "--wal-dir", wal)
+        self.assertTrue(all(each.exists() for each in recovered) and list(wal.glob("*.wal")))
+
     def test_reads_format_version_1(self):
         self.target = pathlib.Path(__file__).resolve().with_name("backup_format_1")
         self.assertIn("revision 4, hashkv 1339665656", self.tool("backup", "verify", self.target))

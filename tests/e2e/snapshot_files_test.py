@@ -75,6 +75,10 @@ class SnapshotFiles(backup_support.Case):
             self.assertEqual((code, out), (0, ""), err)
             self.assertIn("Snapshot saved", err)
             self.assertIn("the bytes are those that were saved", self.tool("check", "snapshot", self.file))
+        self.assertEqual(shell("SAVE stdout > snapshot 2>&1")[0], 0)
+        self.assertIn("the bytes are those that were saved", self.tool("check", "snapshot", self.file))
+        self.assertIn("name a file in it", shell("mkdir folder && SAVE folder")[2])
+        self.assertFalse((self.work / "folder.part").exists())
         self.assertEqual(shell("SAVE stdout | true")[0], 5)
         self.assertIn("is not open", shell("SAVE /dev/fd/4")[2])
         with socket.create_server(str(self.work / "socket"), family=socket.AF_UNIX):

@@ -32,6 +32,11 @@ void run(std::string_view bytes) {
   if (const auto checkpoints = decode_checkpoints(bytes); checkpoints.ok()) {
     CHECK(*decode_checkpoints(encode_checkpoints(*checkpoints)) == *checkpoints);
   }
+  if (std::vector<Record> records{{.index = 1}, {.index = 2}, {.index = 9}};
+      decode_trailer(bytes, records).ok()) {
+    std::vector<Record> again{{.index = 1}, {.index = 2}, {.index = 9}};
+    CHECK(decode_trailer(encode_delays(records), again).ok() && again == records);
+  }
   static_cast<void>(decode_label({{}, std::string(bytes)}));
 
   if (const auto name = SegmentName::parse(bytes)) CHECK(name->path("g").ends_with(bytes));
