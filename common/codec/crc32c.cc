@@ -39,16 +39,18 @@ constexpr std::array<std::array<uint32_t, 256>, kSlices> make_tables() {
 constexpr auto kTables = make_tables();
 
 #if defined(__x86_64__)
-// The instruction takes three cycles and can start once per cycle, so long inputs are processed as
-// three interleaved stripes. Six of these fill a database page but for 16 bytes.
-constexpr size_t kStripeBytes = 680;
+// The instruction takes three cycles and can start once per cycle, so inputs are processed as three
+// interleaved stripes. Six long ones fill a database page but for 16 bytes; short ones suit
+// records.
+constexpr size_t kLongStripeBytes = 680;
+constexpr size_t kShortStripeBytes = 80;
 
 // Entry [n][b] advances the state `b << 8 * n` over a stripe of zeros.
-constexpr std::array<std::array<uint32_t, 256>, 4> make_stripe_tables() {
+constexpr std::array<std::array<uint32_t, 256>, 4> make_stripe_tables(size_t stripe_bytes) {
   std::array<std::array<uint32_t, 256>, 4> tables{};
   for (uint32_t bit = 0; bit < 32; ++bit) {
     uint32_t crc = 1U << bit;
-    for (size_t i = 0; i < kStripeBytes; ++i) crc = crc >> 8 ^ kTables[0][crc & 0xFF];
+    for (size_t i = 0; i < stripe_bytes; ++i) crc = crc >> 8 ^ kTables[0][crc & 0xFF];
     const uint32_t high = 1U << bit % 8;
     for (uint32_t low = 0; low < high; ++low)
       tables[bit / 8][high | low] = tables[bit / 8][low] ^ crc;
@@ -56,9 +58,9 @@ constexpr std::array<std::array<uint32_t, 256>, 4> make_stripe_tables() {
   return tables;
 }
 
-constexpr auto kStripeTables = make_stripe_tables();
-
+template <size_t kStripeBytes>
 uint64_t skip_stripe(uint64_t crc) {
+  static constexpr auto kStripeTables = make_stripe_tables(kStripeBytes);
   return kStripeTables[0][crc & 0xFF] ^ kStripeTables[1][crc >> 8 & 0xFF] ^
          kStripeTables[2][crc >> 16 & 0xFF] ^ kStripeTables[3][crc >> 24 & 0xFF];
 }
@@ -69,21 +71,29 @@ uint64_t crc_word_at(const char* at) {
   return word;
 }
 
-__attribute__((target("sse4.2"))) uint32_t crc32c_by_instruction(std::string_view bytes,
-                                                                 uint32_t previous) {
-  uint64_t crc = ~previous;
-  const char* at = bytes.data();
-  size_t left = bytes.size();
+template <size_t kStripeBytes>
+__attribute__((target("sse4.2"))) uint64_t consume_stripes(uint64_t crc, const char*& at,
+                                                           size_t& left) {
   for (; left >= 3 * kStripeBytes; at += 3 * kStripeBytes, left -= 3 * kStripeBytes) {
     uint64_t second = 0;
     uint64_t third = 0;
+#pragma GCC unroll 10
     for (size_t i = 0; i < kStripeBytes; i += 8) {
       crc = _mm_crc32_u64(crc, crc_word_at(at + i));
       second = _mm_crc32_u64(second, crc_word_at(at + kStripeBytes + i));
       third = _mm_crc32_u64(third, crc_word_at(at + 2 * kStripeBytes + i));
     }
-    crc = skip_stripe(skip_stripe(crc) ^ second) ^ third;
+    crc = skip_stripe<kStripeBytes>(skip_stripe<kStripeBytes>(crc) ^ second) ^ third;
   }
+  return crc;
+}
+
+__attribute__((target("sse4.2"))) uint32_t crc32c_by_instruction(std::string_view bytes,
+                                                                 uint32_t previous) {
+  const char* at = bytes.data();
+  size_t left = bytes.size();
+  uint64_t crc = consume_stripes<kLongStripeBytes>(~previous, at, left);
+  crc = consume_stripes<kShortStripeBytes>(crc, at, left);
   for (; left >= 8; at += 8, left -= 8) crc = _mm_crc32_u64(crc, crc_word_at(at));
   uint32_t tail = static_cast<uint32_t>(crc);
   for (; left > 0; ++at, --left) tail = _mm_crc32_u8(tail, static_cast<uint8_t>(*at));
