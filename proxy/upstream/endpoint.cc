@@ -44,7 +44,7 @@ Endpoint::Endpoint(Upstream& upstream, std::string address)
             LOG_INFO_LIMITED(logger_, "member gets calls again", {"endpoint", address_});
           }),
       recovery_timer_(executor_, [this] { since_ms_ = executor_.now_ms(); }) {
-  if (tells_health_) metrics_.set_healthy(true);
+  if (tells_health_) metrics_.set_healthy(false);  // until it is connected
   connection_.connect_now();
   probe_timer_.arm(0);
 }
@@ -95,6 +95,8 @@ void Endpoint::tell(debug::Part& part) const {
 void Endpoint::on_subchannel_state(rpc::Subchannel&, rpc::ChannelState state, const Status&) {
   const bool ready = state == rpc::ChannelState::kReady;
   if (std::exchange(was_ready_, ready) == ready) return;
+  // Probes need a connection, so none of them reports a member that has crashed.
+  if (tells_health_) metrics_.set_healthy(ready && healthy());
   if (ready) {
     // Probably another process: it is judged afresh.
     renumber();
@@ -366,7 +368,7 @@ std::string_view Endpoint::fault() const {
 
 void Endpoint::report_fault() {
   if (!tells_health_) return;
-  metrics_.set_healthy(healthy());
+  metrics_.set_healthy(connected() && healthy());
   if (impaired() || corrupt_) {
     LOG_WARN_LIMITED(logger_, "avoiding an impaired member", {"endpoint", address_},
                      {"reason", fault()});
@@ -403,7 +405,7 @@ void Endpoint::install(Health health) {
   health_ = health;
   ejection_timer_.cancel();
   if (health == Health::kGood) since_ms_ = executor_.now_ms();
-  if (tells_health_) metrics_.set_healthy(healthy());
+  if (tells_health_) metrics_.set_healthy(connected() && healthy());
 }
 
 }  // namespace gatehouse::upstream
