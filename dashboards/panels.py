@@ -1,63 +1,28 @@
-"""The dashboards as tables: one row a panel. `generate` makes Grafana's JSON of them; tests/dashboards asks a real
-Prometheus every query here and fails for one that is drawn from a metric nobody exports.
+"""The cluster, disk, store and proxy dashboards, and the list of all dashboards. model.py describes the notation."""
 
-In a query `@` stands for the selector of the dashboard's variables, job=~"$job",instance=~"$instance".
-"""
-
-import dataclasses
-
-STAT, LINES, HEATMAP = "stat", "timeseries", "heatmap"
-
-
-@dataclasses.dataclass(frozen=True)
-class Panel:
-    title: str
-    kind: str
-    unit: str  # Grafana's: short, s, bytes, Bps, reqps, ops, percentunit, none
-    queries: tuple  # of (PromQL, legend)
-    tells: str  # what to read out of it; the panel's description
-    line: float = None  # a limit, drawn in red
-    width: int = 12  # of 24
-    empty: str = None  # why a healthy cluster may have nothing to show
-
-
-@dataclasses.dataclass(frozen=True)
-class Dashboard:
-    uid: str
-    title: str
-    probe: str  # the metric by which Grafana finds jobs and instances
-    rows: tuple  # of (title, panels)
-
-
-def quantiles(metric, by, legend):
-    """The 50th and 99th percentile of a histogram, for each value of the labels `by`."""
-    return tuple((f"histogram_quantile({q}, sum by ({by}, le) (rate({metric}_bucket{{@}}[$__rate_interval])))",
-                  f"{legend} p{q * 100:.0f}") for q in (0.5, 0.99))
-
-
-def rate(metric, by, matchers=""):
-    return f"sum by ({by}) (rate({metric}{{@{matchers}}}[$__rate_interval]))"
-
+from model import HEATMAP, LINES, MEMBER_JOBS, PROXY_JOBS, STAT, Dashboard, Panel, quantiles, rate
+from operations import CERTIFICATES, CLIENT_MEMORY, OPERATIONS
+from overview import OVERVIEW
 
 DISK_BAR_S = 0.01  # what p99 of a member's disk should stay under
 
-CLUSTER = Dashboard("gatehouse-cluster", "Gatehouse / Cluster", "etcd_server_has_leader", (
+CLUSTER = Dashboard("gatehouse-cluster", "Gatehouse / Cluster", MEMBER_JOBS, (
     ("Leader", (
-        Panel("Members up", STAT, "none", (("sum(up{@})", "up"),), "Members that Prometheus reaches.", width=4),
+        Panel("Members up", STAT, "none", (("sum(up{@})", "up"),), "Members whose last scrape succeeded, including those that are waiting to join.", width=4),
         Panel("Members with a leader", STAT, "none", (("sum(etcd_server_has_leader{@})", "with a leader"),),
               "A member without a leader cannot serve writes or linearizable reads.",
               width=4),
         Panel("Leaders", STAT, "none", (("sum(etcd_server_is_leader{@})", "leaders"),),
               "Normally 1. Briefly 2 until a former leader learns of the new one.", width=4),
-        Panel("Leader changes in a day", STAT, "none",
+        Panel("Leader changes in 24 hours", STAT, "none",
               (("max(increase(etcd_server_leader_changes_seen_total{@}[1d]))", "changes"),),
               "Each change pauses writes for about a second.", width=4),
         Panel("Version", STAT, "none", (("count by (server_version) (etcd_server_version{@})", "{{server_version}}"),),
-              "How many members run which version.", width=4),
+              "Number of members by version.", width=4),
         Panel("Learners", STAT, "none", (("sum(etcd_server_is_learner{@})", "learners"),),
-              "Members that follow and do not vote.", width=4),
-        Panel("Who leads", LINES, "none", (("etcd_server_is_leader{@}", "{{instance}}"),),
-              "1 for the leader; crossing lines are a change."),
+              "Non-voting members.", width=4),
+        Panel("Current leader", LINES, "none", (("etcd_server_is_leader{@}", "{{instance}}"),),
+              "1 on the leader, 0 on other members."),
         Panel("Leader changes", LINES, "none",
               (("increase(etcd_server_leader_changes_seen_total{@}[$__rate_interval])", "{{instance}}"),),
               "Seen by each member."),
@@ -71,24 +36,25 @@ CLUSTER = Dashboard("gatehouse-cluster", "Gatehouse / Cluster", "etcd_server_has
             ("etcd_server_proposals_pending{@}", "{{instance}} pending"),
             ("rate(etcd_server_proposals_failed_total{@}[$__rate_interval])", "{{instance}} failed/s")),
               "A growing backlog indicates a slow disk or network. Proposals fail on leader loss or timeout."),
-        Panel("Raft lag: behind the leader", LINES, "short",
-              (("scalar(max(etcd_server_proposals_committed_total{@})) - etcd_server_proposals_committed_total{@}",
+        Panel("Replication lag", LINES, "short",
+              (("max by (job) (etcd_server_proposals_committed_total{@}) - on (job) group_right () "
+                "etcd_server_proposals_committed_total{@}",
                 "{{instance}}"),),
-              "Entries that others know to be committed and this member does not."),
-        Panel("Raft lag: committed, not applied", LINES, "short",
+              "Entries behind the cluster's highest commit index. Includes writes made between the members' scrapes."),
+        Panel("Apply backlog", LINES, "short",
               (("etcd_server_proposals_committed_total{@} - etcd_server_proposals_applied_total{@}", "{{instance}}"),),
-              "Past 5000 the member refuses writes: too many requests."),
+              "Entries committed but not yet applied. Above 5000, the member rejects writes with `too many requests`."),
     )),
     ("Peers", (
-        Panel("Round trips between peers", LINES, "s",
+        Panel("Peer round-trip time", LINES, "s",
               quantiles("etcd_network_peer_round_trip_time_seconds", "instance, To", "{{instance}} to {{To}}"),
               "The election timeout should be at least ten times this."),
-        Panel("Connections to peers", LINES, "short", (("etcd_network_active_peers{@}", "{{instance}} to {{Remote}}"),),
+        Panel("Peer connections", LINES, "short", (("etcd_network_active_peers{@}", "{{instance}} to {{Remote}}"),),
               "0 means the two members are disconnected."),
-        Panel("Bytes between peers", LINES, "Bps", (
+        Panel("Peer traffic", LINES, "Bps", (
             (rate("etcd_network_peer_sent_bytes_total", "instance"), "{{instance}} sent"),
-            (rate("etcd_network_peer_received_bytes_total", "instance"), "{{instance}} received")), "Replication."),
-        Panel("Failures to send", LINES, "short",
+            (rate("etcd_network_peer_received_bytes_total", "instance"), "{{instance}} received")), "Raft replication traffic."),
+        Panel("Peer send failures", LINES, "short",
               ((rate("etcd_network_peer_sent_failures_total", "instance, To"), "{{instance}} to {{To}}"),),
               "Messages per second that did not reach a peer."),
     )),
@@ -96,11 +62,11 @@ CLUSTER = Dashboard("gatehouse-cluster", "Gatehouse / Cluster", "etcd_server_has
         Panel("Requests", LINES, "reqps", ((rate("grpc_server_handled_total", "grpc_service, grpc_method")
                                            + " > 0", "{{grpc_service}}/{{grpc_method}}"),),
               "Completed gRPC calls, by method."),
-        Panel("Requests that failed", LINES, "reqps",
+        Panel("Failed requests", LINES, "reqps",
               ((rate("grpc_server_handled_total", "grpc_method, grpc_code", ',grpc_code!="OK"'),
                 "{{grpc_method}} {{grpc_code}}"),), "By method and code.",
               empty="a status code has no series until a call returns it"),
-        Panel("Time to answer", LINES, "s",
+        Panel("Request latency", LINES, "s",
               (("histogram_quantile(0.99, sum by (grpc_method, le) (rate(grpc_server_handling_seconds_bucket"
                 '{@,grpc_type="unary"}[$__rate_interval])))', "{{grpc_method}} p99"),),
               "Latency of unary calls. etcd exports it only with --metrics=extensive.",
@@ -111,9 +77,9 @@ CLUSTER = Dashboard("gatehouse-cluster", "Gatehouse / Cluster", "etcd_server_has
               "gRPC messages, without their framing."),
     )),
     ("Process", (
-        Panel("Memory", LINES, "bytes", (("process_resident_memory_bytes{@}", "{{instance}}"),), "Resident."),
+        Panel("Memory", LINES, "bytes", (("process_resident_memory_bytes{@}", "{{instance}}"),), "Resident set size."),
         Panel("CPU", LINES, "percentunit", (("rate(process_cpu_seconds_total{@}[$__rate_interval])", "{{instance}}"),),
-              "1 is one core."),
+              "100% is one core."),
         Panel("File descriptors", LINES, "short", (("os_fd_used{@}", "{{instance}} used"), ("os_fd_limit{@}", "{{instance}} limit")),
               "New connections fail at the limit."),
         Panel("Health checks", LINES, "ops", (
@@ -131,40 +97,42 @@ def disk_row(title, metric, tells):
             f" / sum by (instance) (rate({metric}_count{{@}}[$__rate_interval]))")
     return (title, (
         Panel(title, HEATMAP, "s", ((f"sum by (le) (increase({metric}_bucket{{@}}[$__rate_interval]))", "{{le}}"),), tells),
-        Panel(f"{title}: percentiles and the 10 ms line", LINES, "s", quantiles(metric, "instance", "{{instance}}"),
+        Panel(f"{title} latency", LINES, "s", quantiles(metric, "instance", "{{instance}}"),
               "p99 should stay below 10 ms. It is an estimate: 10 ms falls in the 8 to 16 ms bucket.",
               line=DISK_BAR_S),
         Panel(f"{title}: share over 8 ms", LINES, "percentunit", ((over, "{{instance}}"),),
               "Should stay below 1%.", line=0.01),
-        Panel(f"{title}: a second", LINES, "ops", ((rate(f"{metric}_count", "instance"), "{{instance}}"),),
+        Panel(f"{title} rate", LINES, "ops", ((rate(f"{metric}_count", "instance"), "{{instance}}"),),
               "Operations per second. Each may cover many proposals."),
     ))
 
 
-DISK = Dashboard("gatehouse-disk", "Gatehouse / Disk", "etcd_server_has_leader", (
+DISK = Dashboard("gatehouse-disk", "Gatehouse / Disk", MEMBER_JOBS, (
     disk_row("WAL fsync", "etcd_disk_wal_fsync_duration_seconds",
              "Every write waits for an fsync on a majority of the members."),
     disk_row("Backend commit", "etcd_disk_backend_commit_duration_seconds",
              "Database commits, about ten per second under load. They delay writes only when slow."),
-    ("Amounts", (
-        Panel("WAL written", LINES, "Bps", (("rate(etcd_disk_wal_write_bytes_total{@}[$__rate_interval])", "{{instance}}"),),
+    ("Throughput and size", (
+        Panel("WAL throughput", LINES, "Bps", (("rate(etcd_disk_wal_write_bytes_total{@}[$__rate_interval])", "{{instance}}"),),
               "Bytes per second appended to the WAL."),
-        Panel("Database file", LINES, "bytes", (
+        Panel("Database size", LINES, "bytes", (
             ("etcd_mvcc_db_total_size_in_bytes{@}", "{{instance}} file"),
             ("etcd_mvcc_db_total_size_in_use_in_bytes{@}", "{{instance}} in use")),
               "The gap is the space that defragmentation would reclaim."),
+        Panel("Disk stalled", LINES, "none", (("gatehouse_disk_stalled{@}", "{{instance}}"),),
+              "1 while the WAL or the database has been blocked for an election timeout."),
     )),
 ))
 
-STORE = Dashboard("gatehouse-store", "Gatehouse / Store", "etcd_server_has_leader", (
+STORE = Dashboard("gatehouse-store", "Gatehouse / Store", MEMBER_JOBS, (
     ("Size", (
-        Panel("Keys", STAT, "short", (("max(etcd_debugging_mvcc_keys_total{@})", "keys"),), "Without old revisions.", width=6),
+        Panel("Keys", STAT, "short", (("max(etcd_debugging_mvcc_keys_total{@})", "keys"),), "Number of keys, excluding old revisions.", width=6),
         Panel("Quota used", STAT, "percentunit",
               (("max(etcd_mvcc_db_total_size_in_bytes{@} / etcd_server_quota_backend_bytes{@})", "used"),),
               "At 100%, writes are rejected until you compact, defragment and disarm the alarm.", line=0.8, width=6),
         Panel("Revision", STAT, "none", (("max(etcd_debugging_mvcc_current_revision{@})", "revision"),),
               "Grows by one with each write.", width=6),
-        Panel("Revisions kept", STAT, "short",
+        Panel("Retained revisions", STAT, "short",
               (("max(etcd_debugging_mvcc_current_revision{@} - etcd_debugging_mvcc_compact_revision{@})", "kept"),),
               "Since the last compaction. If this keeps growing, set --auto-compaction-retention.", width=6),
         Panel("Database and quota", LINES, "bytes", (
@@ -179,21 +147,21 @@ STORE = Dashboard("gatehouse-store", "Gatehouse / Store", "etcd_server_has_leade
             (rate("etcd_mvcc_put_total", "instance"), "{{instance}} put"),
             (rate("etcd_mvcc_delete_total", "instance"), "{{instance}} delete"),
             (rate("etcd_mvcc_txn_total", "instance"), "{{instance}} txn")), "Applied by each member."),
-        Panel("Ranges", LINES, "ops", ((rate("etcd_mvcc_range_total", "instance"), "{{instance}}"),),
-              "Reads that each member answers."),
-        Panel("Read transactions open", LINES, "short", (("etcd_mvcc_db_open_read_transactions{@}", "{{instance}}"),),
+        Panel("Range requests", LINES, "ops", ((rate("etcd_mvcc_range_total", "instance"), "{{instance}}"),),
+              "Reads served by each member."),
+        Panel("Open read transactions", LINES, "short", (("etcd_mvcc_db_open_read_transactions{@}", "{{instance}}"),),
               "Snapshots, hashes and long reads: while one is open, freed pages cannot be reused."),
-        Panel("Bytes put", LINES, "Bps", (("rate(etcd_debugging_mvcc_total_put_size_in_bytes{@}[$__rate_interval])", "{{instance}}"),),
+        Panel("Put throughput", LINES, "Bps", (("rate(etcd_debugging_mvcc_total_put_size_in_bytes{@}[$__rate_interval])", "{{instance}}"),),
               "Keys and values, before replication."),
     )),
     ("Compaction", (
-        Panel("Revision compacted to", LINES, "none", (
+        Panel("Compaction revision", LINES, "none", (
             ("max(etcd_debugging_mvcc_current_revision{@})", "current"),
             ("max(etcd_debugging_mvcc_compact_revision{@})", "compacted")), "The gap is the history kept."),
         Panel("Keys removed by compaction", LINES, "ops",
               ((rate("etcd_debugging_mvcc_db_compaction_keys_total", "instance"), "{{instance}}"),),
               "Counts key revisions, not distinct keys."),
-        Panel("Duration of a compaction", LINES, "ms",
+        Panel("Compaction duration", LINES, "ms",
               (("histogram_quantile(0.99, sum by (instance, le) (rate("
                 "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_bucket{@}[$__rate_interval])))",
                 "{{instance}} p99"),),
@@ -203,15 +171,15 @@ STORE = Dashboard("gatehouse-store", "Gatehouse / Store", "etcd_server_has_leade
         Panel("Watchers and streams", LINES, "short", (
             ("etcd_debugging_mvcc_watcher_total{@}", "{{instance}} watchers"),
             ("etcd_debugging_mvcc_watch_stream_total{@}", "{{instance}} streams")), "Many watchers share a stream."),
-        Panel("Slow watchers, events that wait", LINES, "short", (
+        Panel("Slow watchers and pending events", LINES, "short", (
             ("etcd_debugging_mvcc_slow_watcher_total{@}", "{{instance}} slow watchers"),
             ("etcd_debugging_mvcc_pending_events_total{@}", "{{instance}} events")),
               "Watchers that are catching up, and events queued for slow clients."),
-        Panel("Events", LINES, "ops", ((rate("etcd_debugging_mvcc_events_total", "instance"), "{{instance}}"),),
-              "Sent to watchers: one write counts once for each."),
+        Panel("Watch events", LINES, "ops", ((rate("etcd_debugging_mvcc_events_total", "instance"), "{{instance}}"),),
+              "Events sent, counted once per watcher."),
     )),
     ("Leases", (
-        Panel("Granted, revoked, renewed, expired", LINES, "ops", tuple(
+        Panel("Lease operations", LINES, "ops", tuple(
             (f"sum by (instance) (rate(etcd_debugging_{name}_total{{@}}[$__rate_interval]))", "{{instance}} " + word)
             for name, word in (("lease_granted", "granted"), ("lease_revoked", "revoked"),
                                ("lease_renewed", "renewed"), ("server_lease_expired", "expired"))),
@@ -219,27 +187,27 @@ STORE = Dashboard("gatehouse-store", "Gatehouse / Store", "etcd_server_has_leade
     )),
 ))
 
-PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", "gatehouse_proxy_build_info", (
-    ("Members, as the proxy sees them", (
-        Panel("Proxies up", STAT, "none", (("sum(up{@})", "up"),), "Proxies that Prometheus reaches.", width=6),
-        Panel("Fewest members in use", STAT, "none",
+PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", PROXY_JOBS, (
+    ("Upstream members", (
+        Panel("Proxies up", STAT, "none", (("sum(up{@})", "up"),), "Proxies whose last scrape succeeded.", width=6),
+        Panel("Minimum healthy members", STAT, "none",
               (("min(sum by (instance, route) (gatehouse_proxy_upstream_healthy{@}))", "members"),),
               "Lowest number of healthy members on any proxy. At 0, it cannot forward requests.", width=6),
         Panel("Retries refused", STAT, "short",
               (("sum(increase(gatehouse_proxy_upstream_retries_refused_total{@}[1h]))", "refused"),),
               "Retries denied by the retry budget in the last hour. Indicates that several members failed at once.", width=6),
         Panel("Version", STAT, "none", (("count by (version) (gatehouse_proxy_build_info{@})", "{{version}}"),),
-              "How many proxies run which version.", width=6),
-        Panel("Upstream health", LINES, "none", (("gatehouse_proxy_upstream_healthy{@}", "{{instance}} {{route}} of {{endpoint}}"),),
+              "Number of proxies by version.", width=6),
+        Panel("Upstream health", LINES, "none", (("gatehouse_proxy_upstream_healthy{@}", "{{instance}} to {{endpoint}} {{route}}"),),
               "1: healthy. 0: excluded from load balancing until it recovers."),
         Panel("Retries", LINES, "ops", (
-            (rate("gatehouse_proxy_upstream_retries_total", "instance"), "{{instance}} sent again"),
+            (rate("gatehouse_proxy_upstream_retries_total", "instance"), "{{instance}} retried"),
             (rate("gatehouse_proxy_upstream_retries_refused_total", "instance"), "{{instance}} refused")),
               "Only calls that were never executed or are idempotent are retried."),
-        Panel("Time of members to answer", LINES, "s",
+        Panel("Upstream latency", LINES, "s",
               quantiles("gatehouse_proxy_upstream_request_duration_seconds", "endpoint", "{{endpoint}}"),
               "Latency of unary calls by member, across all proxies."),
-        Panel("Calls to members", LINES, "reqps", (
+        Panel("Upstream requests", LINES, "reqps", (
             (rate("gatehouse_proxy_upstream_requests_total", "endpoint, code"), "{{endpoint}} {{code}}"),),
               "By member and status code."),
     )),
@@ -247,68 +215,68 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", "gatehouse_proxy_build
         Panel("gRPC requests", LINES, "reqps",
               ((rate("grpc_server_handled_total", "grpc_service, grpc_method") + " > 0", "{{grpc_service}}/{{grpc_method}}"),),
               "Client requests by method."),
-        Panel("gRPC requests that failed", LINES, "reqps",
+        Panel("Failed gRPC requests", LINES, "reqps",
               ((rate("grpc_server_handled_total", "grpc_method, grpc_code", ',grpc_code!="OK"'),
                 "{{grpc_method}} {{grpc_code}}"),), "By method and code.",
               empty="a status code has no series until a call returns it"),
-        Panel("gRPC time to answer", LINES, "s",
+        Panel("gRPC latency", LINES, "s",
               (("histogram_quantile(0.99, sum by (grpc_method, le) (rate(grpc_server_handling_seconds_bucket"
                 '{@,grpc_type="unary"}[$__rate_interval])))', "{{grpc_method}} p99"),), "Latency of unary calls, measured at the proxy."),
-        Panel("Pending", LINES, "short", (
+        Panel("Requests in flight", LINES, "short", (
             ("sum by (instance, endpoint) (gatehouse_proxy_upstream_requests_in_flight{@})", "{{instance}} to {{endpoint}}"),
             ("sum by (instance) (gatehouse_proxy_rest_requests_in_flight{@})", "{{instance}} REST")),
               "In-flight calls and streams. Watches are long-lived and do not indicate a backlog."),
     )),
     ("Mirrors: reads", (
-        Panel("Answered from mirrors", STAT, "percentunit",
+        Panel("Mirror hit ratio", STAT, "percentunit",
               (("sum(rate(gatehouse_proxy_cache_requests_total{@,result=~\"hit|stale_wait\"}[$__rate_interval]))"
                 " / sum(rate(gatehouse_proxy_cache_requests_total{@}[$__rate_interval]))", "answered"),),
               "Share of all range requests. The rest went to members.", width=6,
               empty="there are no reads"),
-        Panel("Mirrors that do not serve", STAT, "none",
+        Panel("Unavailable mirrors", STAT, "none",
               (("sum(1 - gatehouse_proxy_cache_serving{@})", "not serving"),),
               "Their reads and watches go to members until the mirror is loaded.", width=6),
-        Panel("Keys mirrored", STAT, "short", (("sum(etcd_grpc_proxy_cache_keys_total{@})", "keys"),),
+        Panel("Total mirrored keys", STAT, "short", (("sum(etcd_grpc_proxy_cache_keys_total{@})", "keys"),),
               "Total across all proxies.", width=6),
-        Panel("Memory of mirrors", STAT, "bytes", (("sum(gatehouse_proxy_cache_bytes{@})", "bytes"),),
+        Panel("Mirror memory", STAT, "bytes", (("sum(gatehouse_proxy_cache_bytes{@})", "bytes"),),
               "Approximate total across all proxies.", width=6),
         Panel("Range requests by source", LINES, "reqps",
               ((rate("gatehouse_proxy_cache_requests_total", "result"), "{{result}}"),),
               "hit: served from a mirror. stale_wait: served after the mirror caught up. miss: forwarded to a member. "
               "joined: shared another request's response. bypass: not eligible for a mirror."),
-        Panel("Wait of linearizable reads", LINES, "s",
+        Panel("Linearizable read wait time", LINES, "s",
               quantiles("gatehouse_proxy_linearizable_wait_seconds", "instance", "{{instance}}"),
               "Time until the mirror reaches the cluster's current revision; normally one network round trip."),
-        Panel("Questions for the revision", LINES, "ops",
+        Panel("Revision probes", LINES, "ops",
               ((rate("gatehouse_proxy_revision_probes_total", "instance"), "{{instance}}"),),
               "Requests for the current revision. Concurrent linearizable reads share one."),
-        Panel("How far mirrors are behind", LINES, "short",
-              (("max by (prefix, route) (gatehouse_proxy_cache_revision{@}) - on (prefix, route) group_right () "
+        Panel("Mirror lag", LINES, "short",
+              (("max by (job, prefix, route) (gatehouse_proxy_cache_revision{@}) - on (job, prefix, route) group_right () "
                 "gatehouse_proxy_cache_revision{@}", "{{instance}} {{route}} {{prefix}}"),),
               "Revisions behind the most up-to-date proxy. Persistent lag indicates a lost watch."),
-        Panel("Lists and resumed watches", LINES, "ops", (
-            (rate("gatehouse_proxy_cache_reloads_total", "instance"), "{{instance}} listed"),
+        Panel("Mirror reloads and watch resumptions", LINES, "ops", (
+            (rate("gatehouse_proxy_cache_reloads_total", "instance"), "{{instance}} reloaded"),
             (rate("gatehouse_proxy_cache_watch_resumes_total", "instance"), "{{instance}} resumed")),
               "A full load at startup is normal. Later ones mean that history was compacted before the watch resumed."),
         Panel("Mirrored keys", LINES, "short", (("etcd_grpc_proxy_cache_keys_total{@}", "{{instance}}"),), "By proxy."),
-        Panel("Mirrors made by use", LINES, "short", (("gatehouse_proxy_mirrors_by_use{@}", "{{instance}}"),),
+        Panel("Automatic mirrors", LINES, "short", (("gatehouse_proxy_mirrors_by_use{@}", "{{instance}}"),),
               "Automatic mirrors of frequently read or watched ranges. See /debug/mirrors on the proxy."),
     )),
     ("Mirrors: watches and leases", (
         Panel("Watchers", LINES, "short", (("sum by (instance, source) (gatehouse_proxy_watchers{@})", "{{instance}} from a {{source}}"),),
-              "By where their events come from."),
-        Panel("Watchers to a watch at a member", LINES, "none",
+              "Client watchers by event source."),
+        Panel("Watch fan-out", LINES, "none",
               (('sum by (instance) (gatehouse_proxy_watchers{@,source="mirror"}) / '
                 "sum by (instance) (gatehouse_proxy_upstream_watches{@} > 0)", "{{instance}}"),),
               "Client watchers served per upstream watch."),
-        Panel("Events", LINES, "ops", (
+        Panel("Watch events", LINES, "ops", (
             (rate("gatehouse_proxy_watch_events_in_total", "instance"), "{{instance}} from members"),
             (rate("gatehouse_proxy_watch_events_out_total", "instance"), "{{instance}} to watchers")),
               "Each event is received once, regardless of the number of watchers."),
         Panel("Slow watchers moved", LINES, "ops",
               ((rate("gatehouse_proxy_slow_watchers_moved_total", "instance"), "{{instance}}"),),
               "Watchers moved to a member because they fell behind the mirror's retained history."),
-        Panel("Keep-alives of leases", LINES, "ops", (
+        Panel("Lease keep-alives", LINES, "ops", (
             (rate("gatehouse_proxy_lease_keepalives_in_total", "instance"), "{{instance}} from clients"),
             (rate("gatehouse_proxy_lease_keepalives_out_total", "instance"), "{{instance}} to members")),
               "Keep-alives are multiplexed on one upstream stream."),
@@ -316,7 +284,7 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", "gatehouse_proxy_build
     ("REST", (
         Panel("REST requests", LINES, "reqps",
               ((rate("gatehouse_proxy_rest_requests_total", "path, code"), "{{path}} {{code}}"),), "By path and status."),
-        Panel("REST time to answer", LINES, "s",
+        Panel("REST latency", LINES, "s",
               (("histogram_quantile(0.99, sum by (path, le) (rate("
                 "gatehouse_proxy_rest_request_duration_seconds_bucket{@}[$__rate_interval])))", "{{path}} p99"),),
               "Includes JSON decoding and encoding."),
@@ -324,25 +292,25 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", "gatehouse_proxy_build
     ("DNS", (
         Panel("DNS queries", LINES, "reqps", ((rate("gatehouse_proxy_dns_requests_total", "type, rcode"), "{{type}} {{rcode}}"),),
               "With --dns-addr. SERVFAIL: the mirror of the DNS records cannot be read."),
-        Panel("DNS time to answer", LINES, "s",
+        Panel("DNS latency", LINES, "s",
               (("histogram_quantile(0.99, sum by (instance, le) (rate("
                 "gatehouse_proxy_dns_request_duration_seconds_bucket{@}[$__rate_interval])))", "{{instance}} p99"),),
-              "Within the proxy."),
+              "Processing time in the proxy."),
         Panel("DNS messages dropped", LINES, "ops", ((rate("gatehouse_proxy_dns_dropped_total", "instance"), "{{instance}}"),),
               "Messages that were not queries, and responses that could not be sent."),
     )),
-    ("Services of the hosts", (
-        Panel("Instances that serve", LINES, "short",
+    ("Services and templates", (
+        Panel("Available instances", LINES, "short",
               (("sum by (service) (gatehouse_proxy_service_healthy{@} * (1 - gatehouse_proxy_service_drained{@}))",
                 "{{service}}"),), "Healthy and not drained."),
-        Panel("Unhealthy for", LINES, "s",
+        Panel("Time unhealthy", LINES, "s",
               (("(time() - gatehouse_proxy_service_changed_timestamp_seconds{@}) * (1 - gatehouse_proxy_service_healthy{@})",
                 "{{service}} of {{service_instance}}"),), "Run `gatehousectl service list` on that host for the last check result."),
-        Panel("Files from templates", LINES, "short", (("gatehouse_proxy_template_current{@}", "{{instance}} {{file}}"),),
+        Panel("Template status", LINES, "short", (("gatehouse_proxy_template_current{@}", "{{instance}} {{file}}"),),
               "0: not rendered, or its check or its reload fails. The proxy's log says which."),
     )),
     ("Clients and process", (
-        Panel("Client connections", LINES, "short", (("gatehouse_proxy_client_connections{@}", "{{instance}}"),), "Open."),
+        Panel("Client connections", LINES, "short", (("gatehouse_proxy_client_connections{@}", "{{instance}}"),), "Open client connections."),
         Panel("New connections, failed handshakes", LINES, "ops", (
             (rate("gatehouse_proxy_client_connections_total", "instance"), "{{instance}} new"),
             (rate("gatehouse_proxy_client_handshake_failures_total", "instance"), "{{instance}} failed TLS")),
@@ -350,13 +318,15 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", "gatehouse_proxy_build
         Panel("Client traffic", LINES, "Bps", (
             (rate("gatehouse_proxy_client_sent_bytes_total", "instance"), "{{instance}} sent"),
             (rate("gatehouse_proxy_client_received_bytes_total", "instance"), "{{instance}} received")), "Excludes TLS overhead."),
-        Panel("Memory", LINES, "bytes", (("process_resident_memory_bytes{@}", "{{instance}}"),), "Resident."),
+        Panel("Memory", LINES, "bytes", (("process_resident_memory_bytes{@}", "{{instance}}"),), "Resident set size."),
         Panel("CPU", LINES, "percentunit", (("rate(process_cpu_seconds_total{@}[$__rate_interval])", "{{instance}}"),),
-              "1 is one core."),
+              "100% is one core."),
         Panel("File descriptors", LINES, "short", (
             ("process_open_fds{@}", "{{instance}} used"), ("process_max_fds{@}", "{{instance}} limit")),
               "New connections fail at the limit."),
     )),
+    CLIENT_MEMORY,
+    CERTIFICATES,
 ))
 
-ALL = {"cluster": CLUSTER, "disk": DISK, "store": STORE, "proxy": PROXY}
+ALL = {"overview": OVERVIEW, "operations": OPERATIONS, "cluster": CLUSTER, "disk": DISK, "store": STORE, "proxy": PROXY}

@@ -9,6 +9,7 @@ groups:
         annotations:
           summary: The autopilot cannot complete a repair.
           description: "The cluster {{ $labels.job }} needs an operator."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#autopilot'
           action: Follow the advice on a member's /ui page, or in its last "autopilot cannot act" log line.
       - alert: GatehouseAutopilotReplacementsStopped
         expr: max without (instance) (gatehouse_autopilot_replacements_stopped) == 1
@@ -17,6 +18,7 @@ groups:
         annotations:
           summary: Too many members have lost their data.
           description: "The autopilot of {{ $labels.job }} replaces no more members."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#autopilot'
           action: Check --data-dir and the volumes of all members, then run `gatehousectl autopilot resume`.
       - alert: GatehouseAutopilotPaused
         expr: max without (instance) (gatehouse_autopilot_paused) == 1
@@ -25,4 +27,5 @@ groups:
         annotations:
           summary: The autopilot has been paused for six hours.
           description: "The cluster {{ $labels.job }} does not repair itself."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#autopilot'
           action: Run `gatehousectl autopilot resume` when the maintenance is over.

@@ -11,6 +11,7 @@ groups:
         annotations:
           summary: A member has been down for 20 minutes.
           description: "{{ $value }} member(s) of {{ $labels.job }} cannot be reached by Prometheus or by their peers."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#member-down'
           action: Restart the member. If its disk is lost, replace the member before another one fails.
       - alert: etcdInsufficientMembers
         expr: sum by (job) (up{job=~".*etcd.*"}) < floor(count by (job) (up{job=~".*etcd.*"}) / 2) + 1
@@ -19,6 +20,7 @@ groups:
         annotations:
           summary: Too few members for a quorum.
           description: "Only {{ $value }} member(s) of {{ $labels.job }} are up. Writes and linearizable reads fail."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#no-quorum'
           action: Restart the failed members. Restore from a snapshot only if a majority is permanently lost.
       - alert: etcdNoLeader
         expr: etcd_server_has_leader{job=~".*etcd.*"} == 0
@@ -27,6 +29,7 @@ groups:
         annotations:
           summary: A member has no leader.
           description: "{{ $labels.instance }} of {{ $labels.job }} rejects requests that require a quorum."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#no-quorum'
           action: Check whether its peers can reach it, and whether they have a leader.
       - alert: etcdHighNumberOfLeaderChanges
         expr: max by (job) (increase(etcd_server_leader_changes_seen_total{job=~".*etcd.*"}[15m])) >= 4
@@ -35,6 +38,7 @@ groups:
         annotations:
           summary: The leader changes frequently.
           description: "{{ $value | humanize }} changes in {{ $labels.job }} within 15 minutes; writes stop for each."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#unstable-leadership'
           action: "Look for a slow disk, a busy machine or a bad network; then see whether --election-timeout is too short."
       - alert: etcdHighNumberOfFailedGRPCRequests
         expr: 100 * instance_method:grpc_server_handled_faults:ratio_rate5m{job=~".*etcd.*"} > 1
@@ -44,6 +48,7 @@ groups:
           summary: Requests are failing with server errors.
           description: >-
             {{ $value | humanize }} % of {{ $labels.grpc_service }}/{{ $labels.grpc_method }} on {{ $labels.instance }}.
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#failed-requests'
           action: Check the dashboard for the status codes and the member's log for the cause.
       - alert: etcdHighNumberOfFailedGRPCRequests
         expr: 100 * instance_method:grpc_server_handled_faults:ratio_rate5m{job=~".*etcd.*"} > 5
@@ -60,8 +65,9 @@ groups:
         annotations:
           summary: Requests are slow.
           description: >-
-            One in a hundred of {{ $labels.grpc_service }}/{{ $labels.grpc_method }} on {{ $labels.instance }} takes
-            {{ $value | humanizeDuration }} or longer.
+            The p99 latency of {{ $labels.grpc_service }}/{{ $labels.grpc_method }} on {{ $labels.instance }} is
+            {{ $value | humanizeDuration }}.
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#slow-requests'
           action: "Check fsync latency, then peer round-trip times, then the clients' requests."
       - alert: etcdMemberCommunicationSlow
         expr: >-
@@ -71,7 +77,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Latency between two members is high.
-          description: "From {{ $labels.instance }} to {{ $labels.To }} and back takes {{ $value | humanizeDuration }}."
+          description: "The p99 round-trip time from {{ $labels.instance }} to {{ $labels.To }} is {{ $value | humanizeDuration }}."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#unstable-leadership'
           action: "This delays writes. If the latency is expected, tune --heartbeat-interval and --election-timeout."
       - alert: etcdHighNumberOfFailedProposals
         expr: rate(etcd_server_proposals_failed_total{job=~".*etcd.*"}[15m]) > 5
@@ -80,6 +87,7 @@ groups:
         annotations:
           summary: Raft proposals are failing.
           description: "{{ $value | humanize }} failures per second on {{ $labels.instance }} for 15 minutes."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#unstable-leadership'
           action: Proposals fail on leader loss or timeout. Check leader changes and disk latency.
       - alert: etcdHighFsyncDurations
         expr: instance:etcd_disk_wal_fsync_duration_seconds:p99_5m > 0.5
@@ -87,7 +95,8 @@ groups:
         labels: {severity: warning}
         annotations: &fsync
           summary: The WAL's disk is slow.
-          description: "One fsync in a hundred on {{ $labels.instance }} takes {{ $value | humanizeDuration }}; 10 ms is good."
+          description: "The p99 fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}; it should be below 10 ms."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#slow-disk'
           action: Check for other processes writing to the disk, or move the member to a faster one.
       - alert: etcdHighFsyncDurations
         expr: instance:etcd_disk_wal_fsync_duration_seconds:p99_5m > 1
@@ -100,7 +109,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The store's disk is slow.
-          description: "One commit in a hundred on {{ $labels.instance }} takes {{ $value | humanizeDuration }}."
+          description: "The p99 commit latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#slow-disk'
           action: Check for a slow or busy disk, or a large compaction backlog.
       - alert: etcdDatabaseQuotaLowSpace
         expr: 100 * instance:etcd_mvcc_db_quota_used:ratio > 95
@@ -109,6 +119,7 @@ groups:
         annotations:
           summary: The database is nearly as large as its quota.
           description: "{{ $value | humanize }} % on {{ $labels.instance }}. At 100 % the whole cluster stops taking writes."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#database-size'
           action: Compact, then defragment one member after the other, or raise --quota-backend-bytes on all.
       - alert: etcdExcessiveDatabaseGrowth
         expr: >-
@@ -119,6 +130,7 @@ groups:
         annotations:
           summary: The database will reach its quota within four hours.
           description: "{{ $labels.instance }} is projected to reach {{ $value | humanize1024 }}B."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#database-size'
           action: Identify the clients that write the most, and check that --auto-compaction-retention is set.
       - alert: etcdDatabaseHighFragmentationRatio
         expr: >-
@@ -129,4 +141,5 @@ groups:
         annotations:
           summary: More than half of the database file is free pages.
           description: "On {{ $labels.instance }} {{ $value | humanizePercentage }} of the file is in use."
-          action: Defragment that member at a quiet time; it does not answer meanwhile.
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#database-size'
+          action: Defragment that member when the load is low.

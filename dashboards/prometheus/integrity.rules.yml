@@ -8,4 +8,5 @@ groups:
         annotations:
           summary: A member's database does not match its checksums.
           description: "The database of {{ $labels.instance }} is damaged."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#database-damaged'
           action: Check its disk and memory, and follow the advice of `gatehousectl doctor`. Do not restart a member that has the only copy.

@@ -7,16 +7,18 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A proxy does not answer.
+          summary: A proxy is down.
           description: "Clients of {{ $labels.instance }} cannot reach the cluster."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#proxy-availability'
           action: Check the unit's log for the cause. Until it is fixed, clients can connect to a member directly.
       - alert: GatehouseProxyNoMember
         expr: instance_route:gatehouse_proxy_upstream_healthy:sum == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: A proxy reaches none of the members.
+          summary: A proxy has no healthy member.
           description: "{{ $labels.instance }} refuses every call{{ with $labels.route }} of its route {{ . }}{{ end }}."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#proxy-availability'
           action: "If the members are healthy, check the proxy's --endpoints, certificates and network."
       - alert: GatehouseProxyMemberLeftOut
         expr: gatehouse_proxy_upstream_healthy == 0 and on (job, instance, route) instance_route:gatehouse_proxy_upstream_healthy:sum > 0
@@ -25,6 +27,7 @@ groups:
         annotations:
           summary: A proxy has considered a member unhealthy for ten minutes.
           description: "{{ $labels.endpoint }} is excluded by {{ $labels.instance }}. Other members handle its requests."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#proxy-availability'
           action: If other proxies can use the member, check the network path. Otherwise check the member.
       - alert: GatehouseProxyFailedRequests
         expr: 100 * instance_method:grpc_server_handled_faults:ratio_rate5m{job=~".*gatehouse-proxy.*"} > 5
@@ -34,6 +37,7 @@ groups:
           summary: Requests through a proxy are failing with server errors.
           description: >-
             {{ $value | humanize }} % of {{ $labels.grpc_service }}/{{ $labels.grpc_method }} on {{ $labels.instance }}.
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#failed-requests'
           action: Check the proxy dashboard to see which members and proxies are affected.
       - alert: GatehouseProxyFailedRestRequests
         expr: 100 * instance:gatehouse_proxy_rest_requests_failed:ratio_rate5m > 5
@@ -42,6 +46,7 @@ groups:
         annotations:
           summary: REST requests are failing with server errors.
           description: "{{ $value | humanize }} % on {{ $labels.instance }}."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#failed-requests'
           action: The proxy's log records each failed request.
       - alert: GatehouseProxyRetryBudgetSpent
         expr: increase(gatehouse_proxy_upstream_retries_refused_total[5m]) > 0
@@ -50,6 +55,7 @@ groups:
         annotations:
           summary: A proxy has exhausted its retry budget.
           description: "{{ $value | humanize }} retries were denied in five minutes on {{ $labels.instance }}."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#proxy-availability'
           action: Check the members; several are failing at once.
       - alert: GatehouseProxyMemberSlow
         expr: >-
@@ -59,15 +65,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A member is slow, as seen by the proxies.
-          description: "One call in a hundred to {{ $labels.endpoint }} takes {{ $value | humanizeDuration }}."
+          description: "The p99 latency of {{ $labels.endpoint }} is {{ $value | humanizeDuration }}."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#slow-requests'
           action: If the latency that the member reports is normal, check the network.
       - alert: GatehouseProxyHandshakesFail
         expr: rate(gatehouse_proxy_client_handshake_failures_total[5m]) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Clients fail to make TLS connections.
+          summary: Client TLS handshakes are failing.
           description: "{{ $value | humanize }} failures per second on {{ $labels.instance }}."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#certificates'
           action: A certificate has expired, or a client has the wrong CA; the log names the peer and the reason.
       - alert: GatehouseProxyDescriptorsLow
         expr: process_open_fds{job=~".*gatehouse-proxy.*"} / process_max_fds{job=~".*gatehouse-proxy.*"} > 0.9
@@ -76,6 +84,7 @@ groups:
         annotations:
           summary: A proxy is running out of file descriptors.
           description: "{{ $value | humanizePercentage }} of them on {{ $labels.instance }} are open."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#proxy-availability'
           action: "Raise LimitNOFILE= in the unit, and identify the clients with the most connections."
       - alert: GatehouseProxyMirrorNotServing
         expr: gatehouse_proxy_cache_serving == 0 and on (job, instance, route) instance_route:gatehouse_proxy_upstream_healthy:sum > 0
@@ -84,6 +93,7 @@ groups:
         annotations:
           summary: A mirror has not served for ten minutes, although members are reachable.
           description: "Reads and watches of {{ $labels.prefix }} on {{ $labels.instance }} go to the members."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#mirrors'
           action: >-
             Check the proxy's log. Typical causes are missing read permission for the range and too little mirror
             memory.
@@ -94,6 +104,7 @@ groups:
         annotations:
           summary: A proxy is reloading its mirrors repeatedly.
           description: "{{ $value | humanize }} full reloads in 30 minutes on {{ $labels.instance }}."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#mirrors'
           action: >-
             History is compacted before the watch resumes. Increase --auto-compaction-retention or check the network.
       - alert: GatehouseServiceUnhealthy
@@ -103,6 +114,7 @@ groups:
         annotations:
           summary: A service of a host has failed its checks for five minutes.
           description: "{{ $labels.service }} of {{ $labels.service_instance }}, checked by {{ $labels.instance }}, is out of rotation."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#services-and-templates'
           action: "Run `gatehousectl service list` on that host for the last check result."
       - alert: GatehouseTemplateOutOfDate
         expr: gatehouse_proxy_template_current == 0
@@ -111,4 +123,5 @@ groups:
         annotations:
           summary: A file rendered from a template has been out of date for five minutes.
           description: "{{ $labels.file }} on {{ $labels.instance }}: its consumer is using stale keys and services."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#services-and-templates'
           action: The proxy's log names the step that fails (keys, template, check or reload), with the command's output.

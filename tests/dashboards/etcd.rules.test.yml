@@ -24,6 +24,7 @@ tests:
             exp_annotations:
               summary: A member has been down for 20 minutes.
               description: 1 member(s) of etcd cannot be reached by Prometheus or by their peers.
+              runbook_url: file:///usr/share/doc/gatehouse-tools/docs/alerts.md#member-down
               action: Restart the member. If its disk is lost, replace the member before another one fails.
 
   - name: Prometheus reaches all members, one of them is not reached by its peers

@@ -7,6 +7,17 @@ tests:
     input_series:
       - {series: 'gatehouse_database_damaged{job="a",instance="1"}', values: 0 1}
       - {series: 'gatehouse_database_damaged{job="a",instance="2"}', values: 0 0}
+    external_labels: {gatehouse_docs: "https://git.example.com/docs"}
+    alert_rule_test:
+      - alertname: GatehouseDatabaseDamaged
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, instance: "1"}
+            exp_annotations:
+              summary: A member's database does not match its checksums.
+              description: The database of 1 is damaged.
+              runbook_url: https://git.example.com/docs/alerts.md#database-damaged
+              action: Check its disk and memory, and follow the advice of `gatehousectl doctor`. Do not restart a member that has the only copy.
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 1m

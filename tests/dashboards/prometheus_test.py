@@ -14,6 +14,7 @@ from support import wait_for
 import certificates
 import cluster
 import community
+import grafana
 import load
 import panels
 import promql
@@ -21,13 +22,11 @@ import promql
 DATA_TIMEOUT_S = 90.0  # for all queries together: some histograms fill slowly, such as that of the round trips
 
 
-def variables_filled(query, job):
-    return query.replace("@", f'job=~"{job}",instance=~".*"').replace("$__rate_interval", "30s")
-
-
 def setUpModule():
     program = support.PROGRAMS
-    etcd = cluster.EtcdCluster(3, support.WORK / "members", kind=program["member"], flags=["--metrics=extensive"])
+    (support.WORK / "backup").mkdir()
+    etcd = cluster.EtcdCluster(3, support.WORK / "members", kind=program["member"],
+                               flags=["--metrics=extensive", f"--backup-to={support.WORK}/backup"])
     unittest.addModuleCleanup(etcd.stop)
     etcd.start()
     dns_port = cluster.free_port()
@@ -49,10 +48,16 @@ def setUpModule():
                                  flags=[f"--client-crl-file={certificates.empty_crl(tls)}"])
     secure_port = unittest.enterModuleContext(secure).members[0].health_port
     Live.secure = [(secure_port, "/metrics")]
+    secure_proxy = cluster.Proxy([secure.members[0].client_url], program["proxy"],
+                                 flags=[f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}"])
+    Live.proxies.append((unittest.enterModuleContext(secure_proxy).port, "/proxy/metrics"))
+    # The alarm metric is absent until an alarm has been raised.
+    for action in ("ACTIVATE", "DEACTIVATE"):
+        load.post(ports[0], "/v3/maintenance/alarm", {"action": action, "alarm": "NOSPACE", "memberID": "1"})
     work = load.Load([*ports, proxy.port], proxy.endpoint, dns_port)
     Live.load = unittest.enterModuleContext(work)
     Live.prometheus = support.Prometheus({"etcd": ("/metrics", etcd.endpoints), "secure": ("/metrics", [f"127.0.0.1:{secure_port}"]),
-                                          "gatehouse-proxy": ("/proxy/metrics", [proxy.endpoint])})
+                                          "gatehouse-proxy": ("/proxy/metrics", [proxy.endpoint, secure_proxy.endpoint])})
     unittest.enterModuleContext(Live.prometheus)
     Live.deadline = time.monotonic() + DATA_TIMEOUT_S
 
@@ -85,21 +90,32 @@ class Live(unittest.TestCase):
             return f"no data for {valued}" + (f"; the load ended: {self.load.error!r}" if self.load.error else "")
         return None
 
-    def problems(self, dashboards, job, families):
-        return [(dashboard.title, panel.title, problem)
-                for dashboard in dashboards for _, row in dashboard.rows for panel in row for query, _ in panel.queries
-                if (problem := self.problem_of(variables_filled(query, job), families, panel.empty is not None))]
+    def check_panels(self, name, jobs, where):
+        """Runs the queries of the generated JSON with All selected, as instant and as range queries."""
+        board, families = grafana.BOARDS[name], self.exported(where)
+
+        def all_found():
+            variables = grafana.select_all(self.prometheus, board)
+            return variables["job"] == jobs and all(variables.values()) and variables
+
+        variables = wait_for(all_found, f"the variables of {name}")
+        sources = [panel for _, row in panels.ALL[name].rows for panel in row]
+        for source, panel in zip(sources, (each for each in board["panels"] if each["type"] != "row"), strict=True):
+            for target in panel["targets"]:
+                with self.subTest(dashboard=name, panel=source.title):
+                    query = grafana.expand(target["expr"], variables)
+                    self.assertIsNone(self.problem_of(query, families, bool(source.empty or source.status)))
+                    self.prometheus.api("query_range", query=query, start=time.time() - 60, end=time.time(), step=5)
 
     def test_panels_of_members(self):
-        members = [panels.CLUSTER, panels.DISK, panels.STORE]
-        self.assertEqual(self.problems(members, "etcd", self.exported(self.members)), [])
+        for name in sorted(grafana.BOARDS.keys() - {"proxy", "overview"}):
+            self.check_panels(name, "etcd|secure", self.members + self.secure)
 
     def test_panels_of_the_proxy(self):
-        self.assertEqual(self.problems([panels.PROXY], "gatehouse-proxy", self.exported(self.proxies)), [])
+        self.check_panels("proxy", "gatehouse-proxy", self.proxies)
 
-    def test_jobs_and_instances_are_found(self):
-        for dashboard in panels.ALL.values():
-            wait_for(lambda: self.prometheus.ask(f"count by (job, instance) ({dashboard.probe})"), dashboard.title)
+    def test_panels_of_the_overview(self):
+        self.check_panels("overview", "etcd|secure", self.members + self.secure + self.proxies)
 
     def test_rules(self):
         families = self.exported(self.members + self.proxies + self.secure)

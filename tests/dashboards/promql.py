@@ -4,14 +4,15 @@ has a value whenever its parts have."""
 import re
 
 _QUOTED_OR_MATCHERS = re.compile(r'"(?:[^"\\]|\\.)*"|\{[^}]*\}')
-_WORD = re.compile(r"[a-zA-Z_:][a-zA-Z0-9_:]*")
+_WORD = re.compile(r"\b[a-zA-Z_:][a-zA-Z0-9_:]*")
 _COMPARISON = re.compile(r"(==|!=|<=|>=|<|>)(?!\s*bool\b)")
 _GROUPING = re.compile(r"\b(?:by|without|on|ignoring|group_left|group_right)\s*\([^)]*\)")
 _DURATION = re.compile(r"\[[^]]*\]")
 _WORDS_OF_THE_LANGUAGE = {
     "and", "or", "unless", "bool", "offset", "by", "without", "on", "ignoring", "group_left", "group_right",
     "sum", "min", "max", "avg", "count", "topk", "bottomk", "rate", "time", "increase", "irate", "histogram_quantile", "scalar",
-    "floor", "ceil", "predict_linear", "absent", "last_over_time", "max_over_time", "sort",
+    "floor", "ceil", "predict_linear", "absent", "last_over_time", "max_over_time", "sort", "group", "timestamp", "clamp",
+    "label_replace", "Inf",
 }
 
 

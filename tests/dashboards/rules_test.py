@@ -5,6 +5,7 @@
 """
 
 import json
+import re
 import subprocess
 import sys
 import unittest
@@ -13,6 +14,7 @@ import support
 from support import DASHBOARDS, HERE, RULES
 
 import community
+import grafana
 import panels
 import promql
 
@@ -50,7 +52,7 @@ class Files(unittest.TestCase):
     def test_each_alert_says_what_how_much_and_what_to_do(self):
         for rule in support.rules():
             if "alert" in rule:
-                self.assertEqual(set(rule["annotations"]), {"summary", "description", "action"}, rule["alert"])
+                self.assertEqual(set(rule["annotations"]), {"summary", "description", "action", "runbook_url"}, rule["alert"])
                 self.assertIn(rule["labels"]["severity"], ("warning", "critical"), rule["alert"])
 
     def test_promtool_check(self):
@@ -67,9 +69,30 @@ class Files(unittest.TestCase):
         scenes = "".join(path.read_text() for path in HERE.glob("*.rules.test.yml"))
         for rule in support.rules():
             if "alert" in rule:
+                # Only expected samples count: a query may expect that the alert does not fire.
                 fires = f'ALERTS{{alertname="{rule["alert"]}",alertstate="firing",severity="{rule["labels"]["severity"]}"'
-                counted = f'ALERTS{{alertname="{rule["alert"]}",alertstate="firing"}}'
-                self.assertTrue(fires in scenes or counted in scenes, (rule["alert"], rule["labels"]))
+                self.assertTrue(f"labels: '{fires}" in scenes, fires)
+
+    def test_each_alert_links_to_the_section_that_names_it(self):
+        """Also fails when an alert is renamed or removed while the manual still lists it."""
+        sections = (DASHBOARDS.parent / "docs/alerts.md").read_text().split("\n## ")[1:]
+        documented = {(name, "/alerts.md#" + re.sub(r"[^\w -]", "", section.partition("\n")[0]).lower().replace(" ", "-"))
+                      for section in sections for name in re.findall(r"`((?:etcd|Gatehouse)[A-Z]\w+)`", section)}
+        links = [(rule["alert"], *rule["annotations"]["runbook_url"].split("}}")) for rule in support.rules() if "alert" in rule]
+        self.assertEqual({(name, path) for name, _, path in links}, documented)
+        self.assertEqual(len({base for _, base, _ in links}), 1)
+
+    def test_uids_are_stable_and_links_use_them(self):
+        uids = {name: f"gatehouse-{name}" for name in ("overview", "cluster", "disk", "store", "operations", "proxy")}
+        self.assertEqual({name: board["uid"] for name, board in grafana.BOARDS.items()}, uids)
+        self.assertLessEqual(set(re.findall(r'"/d/([^?]+)', json.dumps(grafana.BOARDS))), set(uids.values()))
+
+    def test_single_values_are_current_and_not_green_by_default(self):
+        for board in grafana.BOARDS.values():
+            for panel in board["panels"]:
+                if panel["type"] == "stat":
+                    self.assertTrue(all(each["instant"] and not each["range"] for each in panel["targets"]), panel["title"])
+                    self.assertNotIn("green", json.dumps(panel["fieldConfig"]["defaults"]["thresholds"]), panel["title"])
 
 
 class Promql(unittest.TestCase):

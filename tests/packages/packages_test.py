@@ -234,8 +234,10 @@ def check_monitoring(debian):
         print("python3-yaml is not there: what Prometheus would scrape is not tried")
         return
     config = yaml.safe_load(text)
-    for rules in config.get("rule_files", []):
-        expect((debian.root / rules.lstrip("/")).exists(), True)
+    source, installed = cluster.ROOT / "dashboards", debian.root / "usr/share/gatehouse"
+    for pattern in ("prometheus/*.rules.yml", "grafana/*.json"):
+        expect({path.name for path in installed.glob(pattern)}, {path.name for path in source.glob(pattern)})
+    expect({debian.root / rules.lstrip("/") for rules in config["rule_files"]}, set(installed.glob("prometheus/*.rules.yml")))
     targets = [(f"http://{target}{job.get('metrics_path', '/metrics')}", job["job_name"]) for job in config["scrape_configs"]
                for static in job["static_configs"] for target in static["targets"]]
     expect(len(targets), 4)
