@@ -16,8 +16,8 @@ bool has_bit(int32_t type) { return type >= 0 && type < 32; }
 }  // namespace
 
 Status AlarmStore::restore(const backend::Reader& reader) {
-  const MutexLock lock(mutex_);
-  alarms_.clear();
+  MutexLock lock(mutex_);
+  std::set<Alarm> cleared = std::exchange(alarms_, {});
   Status status;
   reader.scan(Bucket::kAlarm, {}, {}, [&](std::string_view key, std::string_view) REQUIRES(mutex_) {
     const std::optional<Alarm> alarm = schema::parse_alarm_key(key);
@@ -29,6 +29,12 @@ Status AlarmStore::restore(const backend::Reader& reader) {
     return true;
   });
   recount();
+  lock.unlock();
+  if (!told_) return status;
+  for (const Alarm& alarm : list()) {
+    if (cleared.erase(alarm) == 0) told_(alarm, true);
+  }
+  for (const Alarm& alarm : cleared) told_(alarm, false);
   return status;
 }
 

@@ -79,6 +79,7 @@ PREREQUISITES = {
        for language in ("go", "python", "node", "java")},
     "tests/crash/build_go": r"crash/(build_go|cluster_test|sanitized_test)",
     "examples/zero-downtime/unpack": r"zero-downtime/unpack",
+    "tests/dashboards/build_go": r"dashboards/schema_test",
     "tests/dashboards/unpack": r"tests/dashboards/|promtool|compatibility/end_to_end",
     "tests/compatibility/previous_release programs": r"previous_and_current",
 }

@@ -67,6 +67,18 @@ TEST_F(AlarmStoreTest, KeepsAlarmsByMemberAndType) {
   EXPECT_TRUE(store_.any(kCorrupt));
 }
 
+TEST_F(AlarmStoreTest, ARestoreReportsWhatItChanges) {
+  ASSERT_TRUE(activate({1, kNoSpace}) && activate({2, kNoSpace}));
+  AlarmStore follower;
+  ASSERT_TRUE(follower.restore(*backend_->read()).ok());
+  std::vector<std::pair<uint64_t, bool>> changes;
+  follower.on_change([&](const Alarm& alarm, bool on) { changes.emplace_back(alarm.member, on); });
+  changes.clear();
+  ASSERT_TRUE(deactivate({1, kNoSpace}) && activate({3, kCorrupt}));
+  ASSERT_TRUE(follower.restore(*backend_->read()).ok());
+  EXPECT_THAT(changes, ElementsAre(testing::Pair(3U, true), testing::Pair(1U, false)));
+}
+
 TEST_F(AlarmStoreTest, WritesTheRowsThatEtcdWrites) {
   ASSERT_TRUE(activate({0xfce4ccdb9802da4a, kNoSpace}));
   EXPECT_THAT(rows(), ElementsAre("\x08\xca\xb4\x8b\xc0\xb9\x9b\xb3\xf2\xfc\x01\x10\x01"));
