@@ -13,6 +13,7 @@
 #include "common/loop/event_loop.h"
 #include "proxy/settings.h"
 #include "proxy/templates/input_feed.h"
+#include "proxy/templates/nested_instances.h"
 
 namespace gatehouse::proxy {
 namespace {
@@ -78,11 +79,15 @@ Status print_template(const templates::TemplateDeclaration& declared, const temp
                       bool with_heading) {
   GATEHOUSE_RETURN_IF_ERROR(input.error);
   std::set<std::string> missing;
-  Result<std::string> text = templates::render_source(declared, input, &missing);
+  std::set<std::string> omitted;
+  Result<std::string> text = templates::render_source(declared, input, &missing, &omitted);
   if (!text.ok()) return text.status();
   for (const std::string& name : missing) {
     print_diagnostic("warning: " + declared.source + ": " +
                      templates::describe_missing(declared, name));
+  }
+  for (const std::string& service : omitted) {
+    print_diagnostic("warning: " + declared.source + ": " + templates::describe_omission(service));
   }
   if (with_heading) *text = "==> " + declared.destination + " <==\n" + *text + '\n';
   const bool written = std::fwrite(text->data(), 1, text->size(), stdout) == text->size();

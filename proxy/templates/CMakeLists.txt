@@ -1,6 +1,6 @@
 # From a template to a text.
 gatehouse_library(proxy_templates_render
-  SOURCES input.cc render.cc
+  SOURCES input.cc nested_instances.cc render.cc
   DEPS common_base proxy_local_services_declared
   PRIVATE_DEPS common_env common_net mustache proxy_dns_records)
 

@@ -14,6 +14,7 @@
 #include "common/env/whole_file.h"
 #include "common/net/address.h"
 #include "proxy/dns/service.h"
+#include "proxy/templates/nested_instances.h"
 
 namespace gatehouse::templates {
 namespace {
@@ -78,10 +79,11 @@ mustache::data key_list(const Input::Values& values) {
   return with_last_marked(std::move(keys));
 }
 
-mustache::data instance_list(const Input::Values& records, const std::vector<std::string>& tags) {
+mustache::data instance_list(const Input::Values& records, const std::vector<std::string>& tags,
+                             bool nested = false) {
   mustache::list instances;
   for (const auto& [name, record] : records) {
-    if (name.find('/') != std::string::npos) continue;  // of "admin.db", not of "db"
+    if (!nested && name.find('/') != std::string::npos) continue;  // of "admin.db", not of "db"
     if (auto instance = instance_of(name, record, tags)) instances.push_back(*std::move(instance));
   }
   return with_last_marked(std::move(instances));
@@ -96,7 +98,13 @@ std::optional<mustache::data> select_services(const Input& input, std::string na
   }
   constexpr std::string_view kOne = "services.";
   if (name.starts_with(kOne)) {
-    const auto found = input.services.find(dns::fold(name.substr(kOne.size())));
+    const bool nested = name.ends_with(kWithNested);
+    if (nested) name.resize(name.size() - kWithNested.size());
+    const std::string service = dns::fold(name.substr(kOne.size()));
+    const auto found = input.services.find(service);
+    if (nested && !input.is_sample && (found != input.services.end() || input.all_services)) {
+      return instance_list(records_below(input, service), tags, nested);
+    }
     if (found != input.services.end()) return instance_list(found->second, tags);
     if (!input.all_services) return std::nullopt;
     return instance_list(input.is_sample ? input.services.begin()->second : Input::Values(), tags);
@@ -158,6 +166,12 @@ class Names final : public mustache::context<std::string> {
   }
   const Status& status() const { return status_; }
   const std::set<std::string>& missing() const { return missing_; }
+  std::set<std::string> selections_without_tags() const {
+    std::set<std::string> used;
+    for (const auto& [name, value] : selections_)
+      used.insert(dns::fold(name.substr(0, name.find('@'))));
+    return used;
+  }
 
  private:
   const mustache::data* selection(const std::string& name) const {
@@ -237,7 +251,7 @@ Prepared prepare(std::string_view source) {
 }  // namespace
 
 Result<std::string> render(const std::string& source, const Input& input,
-                           std::set<std::string>* missing) {
+                           std::set<std::string>* missing, std::set<std::string>* omitted) {
   const mustache::mustache original(source);
   if (!original.is_valid()) return invalid_argument(with_line(original.error_message(), source));
   const Prepared prepared = prepare(source);
@@ -255,15 +269,23 @@ Result<std::string> render(const std::string& source, const Input& input,
   for (const std::string& name : names.missing()) {
     if (missing != nullptr && !prepared.sections.contains(name)) missing->insert(name);
   }
+  if (omitted != nullptr)
+    *omitted = services_with_omissions(input, names.selections_without_tags());
   return text;
 }
 
 Result<std::string> render_source(const TemplateDeclaration& declared, const Input& input,
-                                  std::set<std::string>* missing) {
+                                  std::set<std::string>* missing, std::set<std::string>* omitted) {
   const Result<env::WholeFile> source = env::read_whole_file(declared.source, kMaxSourceBytes);
   if (!source.ok()) return source.status();
+  const std::string content = utf8_of_saved_text(source->bytes);
+  // What a failed download, a full disk or a power failure leaves behind.
+  if (std::all_of(content.begin(), content.end(), [](unsigned char c) { return c <= ' '; })) {
+    return invalid_argument(declared.source +
+                            " is empty; to render an empty file, write {{! empty }} in it");
+  }
   std::set<std::string> absent;
-  Result<std::string> text = render(utf8_of_saved_text(source->bytes), input, &absent);
+  Result<std::string> text = render(content, input, &absent, omitted);
   if (!text.ok()) return text.status().with_context(declared.source);
   if (declared.strict && !absent.empty()) {
     return not_found(describe_missing(declared, *absent.begin())).with_context(declared.source);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/env/whole_file.h"
+#include "proxy/templates/nested_instances.h"
 
 namespace gatehouse::templates {
 
@@ -54,7 +55,8 @@ void RenderedFile::begin_pass() {
   news_ = false;
   if (!input_->error.ok()) return end_pass(input_->error);
   std::set<std::string> missing;
-  Result<std::string> text = render_source(declared_, *input_, &missing);
+  std::set<std::string> omitted;
+  Result<std::string> text = render_source(declared_, *input_, &missing, &omitted);
   if (!text.ok()) return end_pass(text.status());
   for (const std::string& name : missing) {
     if (missing_.contains(name)) continue;
@@ -62,6 +64,12 @@ void RenderedFile::begin_pass() {
              {"template", declared_.source}, {"error", describe_missing(declared_, name)});
   }
   missing_ = std::move(missing);
+  for (const std::string& service : omitted) {
+    if (omitted_.contains(service)) continue;
+    LOG_WARN(context_.logger, "a template omits nested instances", {"template", declared_.source},
+             {"error", describe_omission(service)});
+  }
+  omitted_ = std::move(omitted);
   Result<Destination> found =
       Destination::find(declared_.destination, declared_.mode, destination_);
   if (!found.ok()) return end_pass(found.status());

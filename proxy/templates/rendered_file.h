@@ -68,6 +68,7 @@ class RenderedFile {
   std::optional<Destination> destination_;  // of the pass
   FileState destination_left_;              // by the last pass
   std::set<std::string> missing_;           // keys that the log has named
+  std::set<std::string> omitted_;           // services that it has named
   FileState source_seen_;
   FileState source_read_;
   bool news_ = false;  // since the last pass began

@@ -77,6 +77,29 @@ TEST(Render, AServiceExcludesLongerNames) {
   EXPECT_EQ(rendered("{{#services.db}}{{host}}{{/services.db}}", input), "a");
 }
 
+TEST(Render, NestedInstancesAreRenderedOrReported) {
+  const std::string record = R"({"host":"h"})";
+  Input named;
+  named.services["db"] = {{"a", record}, {"eu/rack/b", record}};
+  Input all;
+  all.add_all_services({{"db/a", record}, {"db/eu/rack/b", record}, {"mongodb/c", record}});
+  const auto omits = [](const std::string& source, const Input& input) {
+    std::set<std::string> omitted;
+    EXPECT_TRUE(render(source, input, nullptr, &omitted).ok());
+    return omitted.contains("db");
+  };
+  const std::string direct = "{{#services.db}}{{/services.db}}";
+  const std::string nested = "{{#services.db/*}}{{instance}} {{/services.db/*}}";
+  for (const Input& input : {named, all}) {
+    EXPECT_EQ(rendered(nested, input), "a eu/rack/b ");
+    EXPECT_EQ(rendered("{{#services.db/*@tag}}x{{/services.db/*@tag}}", input), "");
+    EXPECT_TRUE(omits(direct, input));
+    EXPECT_FALSE(omits(direct + nested, input));
+    EXPECT_EQ(omits("{{#services}}{{/services}}", input), !input.all_services);
+  }
+  EXPECT_FALSE(omits(direct + "{{#services.rack.eu.db}}{{/services.rack.eu.db}}", all));
+}
+
 TEST(Render, StandaloneCommentsAndDelimitersLeaveNoLine) {
   EXPECT_EQ(rendered("{{! one }}\na\n  {{! two\nlines }} \r\n\nb {{! inline }}\n {{! last }}"),
             "a\n\nb \n");

@@ -104,6 +104,32 @@ TEST_F(RenderedFileTest, StaysWhileTheCheckFails) {
   EXPECT_TRUE(current());
 }
 
+TEST_F(RenderedFileTest, StaysWhileTheSourceIsEmpty) {
+  set("1");
+  for (const char* source : {"", " \r\n", "\xEF\xBB\xBF\n"}) {
+    std::ofstream(directory_ + "/in") << source;
+    set("2", 10'000);
+    EXPECT_EQ(text(), "a=1");
+    EXPECT_FALSE(current());
+  }
+  EXPECT_EQ(log_.count("/in is empty"), 1u);
+  std::ofstream(directory_ + "/in") << "{{! empty }}\n";
+  sim_.advance(10'000);
+  EXPECT_EQ(text(), "");
+  EXPECT_TRUE(current());
+}
+
+TEST_F(RenderedFileTest, WarnsOnceOfNestedInstances) {
+  std::ofstream(directory_ + "/in") << "{{#services.db}}{{host}}{{/services.db}}";
+  Input input;
+  for (const char* path : {"eu/a", "eu/b"}) {
+    input.services["db"][path] = R"({"host":"h"})";
+    file_->set_input(input);
+    sim_.advance(10'000);
+    EXPECT_EQ(log_.count("one level below db are omitted"), 1u);
+  }
+}
+
 TEST_F(RenderedFileTest, AReloadStaysDueOverARestart) {
   commands_.outcomes["reload"] = unavailable("not running");
   set("1");
