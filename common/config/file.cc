@@ -174,9 +174,19 @@ class Reader {
     }
   }
 
+  // "key:" alone leaves the default, as in etcd. A schema that needs to know declares a boolean
+  // option whose name is the key with its colon.
+  void note_empty(const YAML::Node& name, const std::string& key) {
+    const std::string marker = key.ends_with(':') ? key : key + ':';
+    for (size_t i = 0; i < schema_.options.size(); ++i) {
+      if (schema_.options[i].name != marker) continue;
+      content_.values[i] = FileValue{Value(true), name.Mark().line + 1};
+    }
+  }
+
   void read_option(size_t index, const YAML::Node& name, const YAML::Node& node,
                    const std::string& key) {
-    if (node.IsNull()) return;  // "key:" alone leaves the default, as in etcd
+    if (node.IsNull()) return note_empty(name, key);
     const Option& option = schema_.options[index];
     const bool scalar = node.IsScalar() && !option.verbatim;
     Result<Value> value = scalar ? from_scalar(option, node) : from_other(option, node);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <initializer_list>
+#include <optional>
 #include <string_view>
 
 #include "common/base/ascii.h"
@@ -15,6 +16,7 @@ namespace {
 
 using CheckKind = CheckOptions::Kind;
 
+constexpr const char* kKindFields[] = {"http", "https", "grpc", "exec", "ttl"};
 constexpr size_t kMaxChecks = 16;
 constexpr uint64_t kTtlPollMs = 250;
 
@@ -39,7 +41,7 @@ class CheckReader {
   // `word` is the kind in "check: http", and applies if no field names one.
   Result<CheckOptions> read(std::string word) {
     size_t kinds = 0;
-    for (const char* kind : {"http", "https", "grpc", "exec", "ttl"}) {
+    for (const char* kind : kKindFields) {
       if (!given(kind)) continue;
       word = kind;
       ++kinds;
@@ -47,6 +49,11 @@ class CheckReader {
     if (kinds > 1) {
       return invalid_argument(
           "a check has one of http, https, grpc, exec and ttl; list several under \"checks:\"");
+    }
+    if (kinds == 0) {
+      word = kind_without_value().value_or(word);
+      if (word == "exec") return invalid_argument("exec needs a command, such as [pg_isready, -q]");
+      if (word == "ttl") return invalid_argument("ttl needs a duration, such as 30s");
     }
     check_.name = text("name");
     check_.port = static_cast<uint16_t>(entry_.uint32(prefix_ + "port"));
@@ -65,6 +72,17 @@ class CheckReader {
  private:
   bool given(const std::string& name) const { return entry_.is_set(prefix_ + name); }
   const std::string& text(const std::string& name) const { return entry_.string(prefix_ + name); }
+
+  // "grpc:" alone names the kind. Several such fields are a serializer's nulls, and name none.
+  std::optional<std::string> kind_without_value() const {
+    std::optional<std::string> found;
+    for (const char* kind : kKindFields) {
+      if (!given(std::string(kind) + ':')) continue;
+      if (found) return std::nullopt;
+      found = kind;
+    }
+    return found;
+  }
 
   void read_kind(const std::string& word) {
     if (word == "http" || word == "https") {
@@ -175,7 +193,8 @@ Result<std::vector<CheckOptions>> read_check_list(const config::Settings& servic
     return checks;
   }
   for (const auto& [field, value] : service.effective(/*only_set=*/true)) {
-    if (field.starts_with("check")) return invalid_argument("set either check or checks, not both");
+    if (field.starts_with("check") && !field.ends_with(':'))
+      return invalid_argument("set either check or checks, not both");
   }
   for (const config::Settings& item : service.items()) {
     const std::string place = "checks[" + std::to_string(checks.size()) + ']';
@@ -220,6 +239,10 @@ std::vector<config::Option> check_fields(const std::string& prefix) {
       {.name = "rise", .type = Type::kUint32, .default_text = "2", .validate = count},
       {.name = "fall", .type = Type::kUint32, .default_text = "3", .validate = count},
   };
+  // The file's reader sets these for a field without a value.
+  for (const char* kind : kKindFields) {
+    fields.push_back({.name = std::string(kind) + ':', .type = Type::kBool, .hidden = true});
+  }
   for (config::Option& field : fields) field.name.insert(0, prefix);
   return fields;
 }

@@ -54,6 +54,27 @@ TEST_F(DeclarationTest, NeedsANameAndAPort) {
   EXPECT_EQ(expected.checks[0].kind, Kind::kTcp);
 }
 
+TEST_F(DeclarationTest, AFieldWithoutAValueNamesTheKindOfCheck) {
+  const std::string service = "services:\n- name: a\n  port: 1\n  ";
+  for (const auto& [check, kind] :
+       std::vector<std::pair<std::string, Kind>>{{"check:\n    grpc:\n", Kind::kGrpc},
+                                                 {"check: {grpc:}", Kind::kGrpc},
+                                                 {"checks:\n  - grpc:\n    tls: true", Kind::kGrpc},
+                                                 {"check: {http: }", Kind::kHttp},
+                                                 {"check: {https: ~}", Kind::kHttp},
+                                                 {"check: {ttl: 5s, grpc: null}", Kind::kTtl},
+                                                 {"check: {http: null, grpc: null}", Kind::kTcp}}) {
+    read(service + check);
+    ASSERT_THAT(mistakes_, IsEmpty()) << check;
+    EXPECT_EQ(services_.at(0).checks.at(0).kind, kind) << check;
+    EXPECT_EQ(services_.at(0).checks.at(0).path, kind == Kind::kHttp ? "/" : "") << check;
+  }
+  for (const char* check : {"check: {exec: }", "checks: [{ttl: }]"}) {
+    read(service + check);
+    EXPECT_THAT(mistakes_, ElementsAre(::testing::HasSubstr(" needs a "))) << check;
+  }
+}
+
 TEST_F(DeclarationTest, SaysWhatElseItLikes) {
   read(R"(services:
   - name: Web.EU
