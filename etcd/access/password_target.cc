@@ -7,15 +7,13 @@
 
 #include "common/rpc/typed.h"
 #include "etcd/access/credentials.h"
+#include "etcd/access/password_attempt.h"
 #include "etcd/rpcs.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::etcd {
 namespace {
 
-// Sent until there is a token. Members ignore it while authentication is disabled and refuse it
-// otherwise, whereas a call without a token could run as the user of a certificate.
-constexpr std::string_view kPlaceholderToken = "Basic";
 constexpr uint64_t kLoginTimeoutMs = 15'000;
 // Every change of users or roles invalidates all JWTs, even one that has just been issued.
 constexpr int kMaxTokenRenewals = 4;
@@ -87,14 +85,24 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
     return is_jwt(token_) && method->permission != Permission::kKeys;
   }
 
-  rpc::CallOptions options_with_token() const {
+  void mark_peer(bool marked) {
+    peer_.alpn.resize(std::min(peer_.alpn.find(PasswordAttempt::kMark), peer_.alpn.size()));
+    if (marked) peer_.alpn += PasswordAttempt::kMark;
+  }
+
+  rpc::CallOptions options_with_token(bool is_check) {
     rpc::CallOptions options = options_;
     if (!token_.empty()) options.metadata.emplace_back("token", token_);
+    const bool may_repeat = renewals_ < kMaxTokenRenewals && credentials_ != kCrossSitePassword;
+    mark_peer(may_repeat);
+    if (may_repeat && (is_check || token_.empty() || token_ == kPlaceholderToken)) {
+      options.metadata.emplace_back(PasswordAttempt::kMark, "1");
+    }
     return options;
   }
 
   void check_token() {
-    check_ = rpc::call_unary(target_, "/etcdserverpb.KV/Txn", options_with_token(),
+    check_ = rpc::call_unary(target_, "/etcdserverpb.KV/Txn", options_with_token(/*is_check=*/true),
                              token_check_request(token_),
                              [this](const rpc::CallResult& result, std::string_view) {
                                should_renew(result.status.message()) ? renew_token() : resume();
@@ -102,7 +110,7 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
   }
 
   void start_call() {
-    call_ = target_.start(path_, options_with_token(), *this);
+    call_ = target_.start(path_, options_with_token(/*is_check=*/false), *this);
     for (const std::string& message : kept_) call_->send(message);
     if (half_closed_) call_->half_close();
   }
@@ -127,6 +135,7 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
   void renew_token() {
     call_.reset();
     ++renewals_;
+    mark_peer(false);
     if (credentials_ == kCrossSitePassword) {
       return fail(Status(StatusCode::kPermissionDenied,
                          "HTTP Basic is not accepted in this cross-origin request; send a token, "

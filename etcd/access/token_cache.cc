@@ -16,12 +16,13 @@ std::shared_ptr<Login> TokenCache::log_in(std::string_view credentials,
   const Key key = codec::sha256(credentials);
   if (auto running = logins_[key].lock()) return running;
   std::erase_if(logins_, [](const auto& entry) { return entry.second.expired(); });
-  // Members refuse the empty name of malformed credentials like a wrong password.
+  // Members refuse the empty name of malformed credentials like a wrong password. Text without a
+  // colon may be a password, and names are logged.
   const Result<std::string> decoded = codec::base64_decode(credentials);
   const std::string pair = decoded.ok() && is_utf8(*decoded) ? *decoded : "";
   const size_t colon = pair.find(':');
   auto login = std::make_shared<Login>(
-      server_, options, pair.substr(0, colon),
+      server_, options, colon == std::string::npos ? "" : pair.substr(0, colon),
       colon == std::string::npos ? "" : pair.substr(colon + 1),
       [this, key](Result<std::string>& token, rpc::Executed) { store(key, token); });
   logins_[key] = login;

@@ -19,7 +19,7 @@ inline env::PeerInfo peer_for(const env::PeerInfo& client) {
 // calls, because a REST client may use a new connection for each request.
 inline const std::string& session_of(const env::PeerInfo& peer) {
   static const std::string rest;
-  return peer.alpn == kGatewayProtocol ? rest : peer.address;
+  return peer.alpn.starts_with(kGatewayProtocol) ? rest : peer.address;
 }
 
 }  // namespace gatehouse::gateway

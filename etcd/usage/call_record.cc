@@ -31,6 +31,13 @@ bool is_health_probe(const AuditEntry& entry) {
          (keys[0].key == "health" || keys[0].key == std::string_view("\0", 1));
 }
 
+// A PasswordTarget verifies a JWT with a read that never runs and that most users are denied.
+bool is_token_check(const AuditEntry& entry) {
+  const auto& keys = entry.request.keys;
+  return keys.size() == 1 && keys[0].op == "failure.range" && !entry.request.truncated &&
+         is_health_probe(entry);
+}
+
 int64_t revision_of(std::string_view response) {
   codec::ProtoFields fields(response);
   if (!fields.next() || fields.number() != etcd::fields::RangeResponse::kHeader) return 0;
@@ -79,6 +86,7 @@ CallRecord::CallRecord(Recorder& recorder, const MethodInfo& method, const rpc::
   user_.append(recorder.user_of(metadata, peer));
   if (method.shape == MethodInfo::Shape::kWatch) watches_ = std::make_unique<Watches>();
   if (recorder.options().audit == nullptr) return;
+  attempt_ = etcd::PasswordAttempt(metadata, peer);
   entry_ = std::make_unique<AuditEntry>();
   entry_->address = peer.address;
   entry_->forwarded_for = forwarded;
@@ -116,7 +124,9 @@ void CallRecord::on_response(std::string_view message) {
   if (finished_) return;
   identify_again();
   pending_.sent_bytes += message.size();
-  if (watches_) return on_watch_response(message);
+  if (watches_) on_watch_response(message);
+  attempt_ = etcd::PasswordAttempt();
+  if (watches_) return;
   if (entry_) read_outcome(message);
   if (method_.shape == MethodInfo::Shape::kLogin) {
     user_.clear().append(login_);
@@ -197,6 +207,10 @@ void CallRecord::read_outcome(std::string_view response) {
 }
 
 bool CallRecord::should_audit(const Status& status) const {
+  if (attempt_.is_repeated_after(status.message())) return false;
+  if (attempt_.marked() && status.code() == StatusCode::kPermissionDenied &&
+      is_token_check(*entry_))
+    return false;
   if (category_ != Category::kRead || recorder_.options().audit->includes_reads()) return true;
   return is_refusal(status) && !(user_.view().empty() && is_health_probe(*entry_));
 }

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <unordered_map>
 
+#include "etcd/access/password_attempt.h"
 #include "etcd/usage/audit_entry.h"
 #include "etcd/usage/recorder.h"
 
@@ -79,6 +80,7 @@ class CallRecord {
   Category category_;
   bool requested_ = false;
   bool finished_ = false;
+  etcd::PasswordAttempt attempt_;  // until the first response
   Counts pending_;
   std::string response_start_;         // of a response in parts, for the audit line
   std::string login_;                  // the user that Authenticate names

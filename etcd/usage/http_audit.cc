@@ -52,12 +52,17 @@ class AuditedStream final : public web::StreamDecorator {
     if (!std::exchange(answered_, true)) on_answer(status, headers);
     StreamDecorator::send_head(status, headers);
   }
+  void send_body(std::string_view bytes) override {
+    if (std::exchange(may_be_refusal_, false) && etcd::is_auth_error(bytes)) write("400");
+    StreamDecorator::send_body(bytes);
+  }
   void give_body(std::string&& bytes) override { client_.give_body(std::move(bytes)); }
 
  private:
   void on_answer(int status, const http::Headers& headers) {
     if (!becomes_call_) {
-      if (is_http_refusal(status) || always_logged_) write(std::to_string(status));
+      if (is_http_refusal(status) || always_logged_) return write(std::to_string(status));
+      may_be_refusal_ = status == 400;
       return;
     }
     // Routers refuse a request before there is a handler. Later answers are the Recorder's to log.
@@ -93,6 +98,7 @@ class AuditedStream final : public web::StreamDecorator {
   const bool always_logged_;
   Recorder* const recorder_;
   bool answered_ = false;
+  bool may_be_refusal_ = false;  // etcd reports a missing token as a bad request
   bool routed_ = false;
 };
 
