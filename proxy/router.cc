@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "common/web/answer.h"
-#include "common/web/compression.h"
+#include "common/web/caching.h"
 #include "etcd/access/debug_access.h"
 #include "etcd/gateway/gateway.h"
 #include "etcd/gateway/openapi.h"
@@ -166,9 +166,13 @@ std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream,
 
 std::unique_ptr<http::StreamHandler> Router::start_unaudited(http::ServerStream& stream,
                                                              const Entrance& entrance) {
-  if (rpc::Server::is_grpc(stream.request())) return dispatch(stream, entrance);
-  return web::start_compressed(
-      stream, loop_, [&](http::ServerStream& request) { return dispatch(request, entrance); });
+  const http::RequestHead& head = stream.request();
+  if (head.method == "POST" && rpc::Server::is_grpc(head)) return dispatch(stream, entrance);
+  return web::start_with_cache_headers(stream, [&](http::ServerStream& response) {
+    if (rpc::Server::is_grpc(response.request())) return dispatch(response, entrance);
+    return compressor_.start(
+        response, loop_, [&](http::ServerStream& request) { return dispatch(request, entrance); });
+  });
 }
 
 std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream,

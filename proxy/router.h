@@ -28,6 +28,7 @@
 #include "common/otlp/exporter.h"
 #include "common/rpc/lasting_calls.h"
 #include "common/rpc/server.h"
+#include "common/web/compression.h"
 #include "etcd/access/http_routes.h"
 #include "proxy/identity/certificate_users.h"
 #include "proxy/process.h"
@@ -120,6 +121,7 @@ class Router {
   rpc::Server own_;  // what is asked of the process, when there is no route
   const metrics::Counter unrouted_;
   const Table table_ = make_table();
+  web::Compressor compressor_;
 };
 
 }  // namespace gatehouse::proxy

@@ -174,14 +174,18 @@ void Cors::add_to(http::Headers& headers, const http::RequestHead& request) cons
     origin = request.headers.get("origin").value_or("");
     if (std::find(origins_.begin(), origins_.end(), origin) == origins_.end()) return;
   }
-  // The list is etcd's, unless a preflight asks for a conditional request.
-  const bool conditional =
-      request.method == "OPTIONS" &&
-      request.headers.get("access-control-request-headers").value_or("").find("if-") !=
-          std::string_view::npos;
-  headers.add("access-control-allow-headers",
-              conditional ? "accept, content-type, authorization, if-match, if-none-match"
-                          : "accept, content-type, authorization");
+  // The list is etcd's, unless a preflight asks for a conditional request or a resumed stream.
+  const std::string_view asked =
+      request.method == "OPTIONS"
+          ? request.headers.get("access-control-request-headers").value_or("")
+          : "";
+  std::string_view allowed = "accept, content-type, authorization";
+  if (asked.find("if-") != std::string_view::npos) {
+    allowed = "accept, content-type, authorization, if-match, if-none-match";
+  } else if (asked.find("last-event-id") != std::string_view::npos) {
+    allowed = "accept, content-type, authorization, cache-control, last-event-id";
+  }
+  headers.add("access-control-allow-headers", allowed);
   headers.add("access-control-allow-methods", "POST, GET, OPTIONS, PUT, DELETE");
   headers.add("access-control-allow-origin", origin);
 }

@@ -12,17 +12,42 @@
 #include "common/base/trim.h"
 #include "common/codec/gzip_encoder.h"
 #include "common/http/send_buffer.h"
+#include "common/web/browsers.h"
 #include "common/web/parameters.h"
 
 namespace gatehouse::web {
 namespace {
 
 constexpr int64_t kMinCompressedBytes = 1024;
-// Incompressible input of this size occupies the loop for about a millisecond.
-constexpr size_t kSliceBytes = size_t{32} * 1024;
+// Incompressible input of this size occupies the loop for about half a millisecond.
+constexpr size_t kSliceBytes = size_t{16} * 1024;
+// Behind this many responses, sending a body unchanged is faster than waiting to compress it.
+constexpr size_t kBusyQueueSize = 8;
 
 using codec::GzipEncoder;
 using Flush = GzipEncoder::Flush;
+
+bool accepts_coding(const http::RequestHead& head, std::string_view wanted) {
+  bool unlisted = wanted == "identity";
+  for (const std::string_view item : header_items(head.headers, "accept-encoding")) {
+    const size_t semicolon = std::min(item.find(';'), item.size());
+    const std::string_view coding = trim(item.substr(0, semicolon));
+    // A weight without such a digit is zero, which means "not acceptable".
+    const bool accepted = semicolon == item.size() ||
+                          item.find_first_of("123456789", semicolon) != std::string_view::npos;
+    if (ascii::equals_ignoring_case(coding, wanted)) return accepted;
+    if (coding == "*") unlisted = accepted;
+  }
+  return unlisted;
+}
+
+// These clients offer gzip only when they are told to, and scripts pipe their output to gunzip
+// without looking at Content-Encoding.
+bool insists_on_gzip(const http::RequestHead& head) {
+  const std::string_view agent = head.headers.get("user-agent").value_or("");
+  return agent.empty() || agent.starts_with("curl/") || agent.starts_with("Wget/") ||
+         agent.starts_with("Python-urllib/") || !accepts_coding(head, "identity");
+}
 
 bool should_compress(int status, const http::Headers& headers) {
   if (status != 200 || headers.get("content-encoding") || headers.get("x-accel-buffering")) {
@@ -36,11 +61,17 @@ bool should_compress(int status, const http::Headers& headers) {
 
 class CompressedResponse final : public StreamDecorator {
  public:
-  CompressedResponse(http::ServerStream& stream, env::Executor& executor, const StartHandler& start)
-      : StreamDecorator(stream), next_slice_(executor, [this] { send_slice(); }) {
+  CompressedResponse(http::ServerStream& stream, env::Executor& executor,
+                     std::shared_ptr<Compressor::Queue> queue, const StartHandler& start)
+      : StreamDecorator(stream),
+        queue_(std::move(queue)),
+        next_slice_(executor, [this] { send_slice(); }) {
     start_handler(start);
   }
-  ~CompressedResponse() override { destroy_handler(); }
+  ~CompressedResponse() override {
+    destroy_handler();
+    leave_queue();
+  }
 
   void on_body(std::string_view bytes) override {
     if (handler_is_done()) return consumed(bytes.size());
@@ -64,7 +95,10 @@ class CompressedResponse final : public StreamDecorator {
 
   void send_head(int status, const http::Headers& headers) override {
     if (handler_is_done()) return;
-    if (!should_compress(status, headers)) return StreamDecorator::send_head(status, headers);
+    const bool busy = queue_->size() >= kBusyQueueSize && !insists_on_gzip(request());
+    if (busy || !should_compress(status, headers)) {
+      return StreamDecorator::send_head(status, headers);
+    }
     http::Headers changed{{"content-encoding", "gzip"}, {"vary", "accept-encoding"}};
     for (const auto field : headers) {
       if (field.name != "content-length") changed.add(field.name, field.value);
@@ -86,7 +120,7 @@ class CompressedResponse final : public StreamDecorator {
     if (handler_is_done()) return;
     state_ = State::kFinishing;
     trailers_ = trailers;
-    send_slice();  // most responses are one slice and need no further turn
+    schedule();
   }
   size_t unsent() const override { return input_.size() + StreamDecorator::unsent(); }
   void abort(http::ErrorCode code) override {
@@ -100,10 +134,21 @@ class CompressedResponse final : public StreamDecorator {
   bool handler_is_done() const { return state_ == State::kFinishing || state_ == State::kClosed; }
 
   void schedule() {
-    if (state_ != State::kClosed && !next_slice_.armed()) next_slice_.arm(0);
+    if (state_ == State::kClosed || place_) return;
+    place_ = queue_->insert(queue_->end(), &next_slice_);
+    if (queue_->size() == 1) next_slice_.arm(0);
+  }
+
+  void leave_queue() {
+    if (!place_) return;
+    queue_->erase(*place_);
+    place_.reset();
+    next_slice_.cancel();
+    if (!queue_->empty() && !queue_->front()->armed()) queue_->front()->arm(0);
   }
 
   void send_slice() {
+    leave_queue();
     if (StreamDecorator::unsent() > kLowWater) return;  // on_writable() resumes
     if (!input_.empty() || state_ == State::kFinishing) encode_slice();
     if (!input_.empty()) {
@@ -133,11 +178,13 @@ class CompressedResponse final : public StreamDecorator {
 
   void close() {
     state_ = State::kClosed;
-    next_slice_.cancel();
+    leave_queue();
     encoder_.reset();
     input_.reset();
   }
 
+  const std::shared_ptr<Compressor::Queue> queue_;
+  std::optional<Compressor::Queue::iterator> place_;
   State state_ = State::kUnchanged;
   bool had_length_ = false;
   bool owes_writable_ = false;
@@ -150,25 +197,17 @@ class CompressedResponse final : public StreamDecorator {
 
 }  // namespace
 
-bool accepts_gzip(const http::RequestHead& head) {
-  bool wildcard = false;
-  for (const std::string_view item : header_items(head.headers, "accept-encoding")) {
-    const size_t semicolon = std::min(item.find(';'), item.size());
-    const std::string_view coding = trim(item.substr(0, semicolon));
-    // A weight without such a digit is zero, which means "not acceptable".
-    const bool accepted = semicolon == item.size() ||
-                          item.find_first_of("123456789", semicolon) != std::string_view::npos;
-    if (ascii::equals_ignoring_case(coding, "gzip")) return accepted;
-    if (coding == "*") wildcard = accepted;
-  }
-  return wildcard;
-}
+bool accepts_gzip(const http::RequestHead& head) { return accepts_coding(head, "gzip"); }
 
-std::unique_ptr<http::StreamHandler> start_compressed(http::ServerStream& stream,
-                                                      env::Executor& executor,
-                                                      const StartHandler& start) {
-  if (stream.request().method == "HEAD" || !accepts_gzip(stream.request())) return start(stream);
-  return std::make_unique<CompressedResponse>(stream, executor, start);
+std::unique_ptr<http::StreamHandler> Compressor::start(http::ServerStream& stream,
+                                                       env::Executor& executor,
+                                                       const StartHandler& start_handler) const {
+  const http::RequestHead& head = stream.request();
+  if (head.method == "HEAD" || !accepts_gzip(head) ||
+      (!insists_on_gzip(head) && is_from_this_host(stream))) {
+    return start_handler(stream);
+  }
+  return std::make_unique<CompressedResponse>(stream, executor, queue_, start_handler);
 }
 
 }  // namespace gatehouse::web

@@ -29,4 +29,19 @@ std::vector<std::string_view> header_items(const http::Headers& headers, std::st
   return items;
 }
 
+Status refuse_preconditions(const http::Headers& headers) {
+  for (const char* const name : {"if-match", "if-none-match", "if-unmodified-since"}) {
+    if (!headers.get(name)) continue;
+    return invalid_argument(std::string(name) +
+                            " is not supported here; /v3/key takes If-Match and If-None-Match");
+  }
+  return Status();
+}
+
+Status refuse_body(std::string_view body) {
+  body = trim(body, " \t\r\n");
+  if (body.empty() || body == "{}" || body == "null") return Status();
+  return invalid_argument("this request takes no body; put its parameters in the URL");
+}
+
 }  // namespace gatehouse::web

@@ -17,4 +17,11 @@ Result<bool> parse_flag(std::string_view name, std::string_view value);
 // `headers`.
 std::vector<std::string_view> header_items(const http::Headers& headers, std::string_view name);
 
+// For a write that supports no preconditions: InvalidArgument if the request has one.
+Status refuse_preconditions(const http::Headers& headers);
+
+// For a write that takes no body: InvalidArgument unless it is blank, or the "{}" or "null" that
+// JSON clients send in place of none.
+Status refuse_body(std::string_view body);
+
 }  // namespace gatehouse::web

@@ -3,7 +3,7 @@
 #include <string>
 #include <string_view>
 
-#include "common/web/compression.h"
+#include "common/web/caching.h"
 #include "etcd/access/debug_access.h"
 #include "etcd/gateway/openapi.h"
 #include "etcd/services/handler.h"
@@ -69,9 +69,14 @@ Router::Table Router::make_table() {
 }
 
 std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream, Surface surface) {
-  if (rpc::Server::is_grpc(stream.request())) return dispatch(stream, surface);
-  return web::start_compressed(
-      stream, executor_, [&](http::ServerStream& request) { return dispatch(request, surface); });
+  const http::RequestHead& head = stream.request();
+  if (head.method == "POST" && rpc::Server::is_grpc(head)) return dispatch(stream, surface);
+  return web::start_with_cache_headers(stream, [&](http::ServerStream& response) {
+    if (rpc::Server::is_grpc(response.request())) return dispatch(response, surface);
+    return compressor_.start(response, executor_, [&](http::ServerStream& request) {
+      return dispatch(request, surface);
+    });
+  });
 }
 
 std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream, Surface surface) {

@@ -12,6 +12,7 @@
 #include "common/rpc/server.h"
 #include "common/web/answer.h"
 #include "common/web/browsers.h"
+#include "common/web/compression.h"
 #include "etcd/access/http_routes.h"
 #include "etcd/access/password_target.h"
 #include "etcd/gateway/gateway.h"
@@ -80,6 +81,7 @@ class Router {
   const Access& access_;
   const web::Cors& cors_;  // of access.origins; the gateway has the same
   const Table table_ = make_table();
+  web::Compressor compressor_;
 };
 
 }  // namespace gatehouse::admin

@@ -164,6 +164,14 @@ class Compression(RestCase):
             with urllib.request.urlopen(urllib.request.Request(f"http://{server.endpoint}/v3/watch?key=a", b"", GZIP), timeout=20) as watch:
                 self.assertIn(b'"created"', watch.readline())
 
+    def test_local_libraries_get_no_gzip_unless_they_insist(self):
+        for server in self.servers(self.users(enabled=False)):
+            for agent in ("Go-http-client/1.1", "python-requests/2.32", "node", "Prometheus/3.0"):
+                for headers, coding in (({}, None), ({"X-Forwarded-For": "192.0.2.1"}, "gzip"),
+                                        ({"Accept-Encoding": "gzip, identity;q=0"}, "gzip")):
+                    response = self.expect(200, server, "GET", "/metrics", None, {**GZIP, "User-Agent": agent, **headers})
+                    self.assertEqual(response.headers["Content-Encoding"], coding, (agent, headers))
+
 
 class LargeMessages(RestCase):
     def test_a_websocket_sends_them_in_fragments(self):

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <array>
 #include <string>
 
 #include "common/rpc/gzip.h"
@@ -38,13 +40,14 @@ class CompressionTest : public ::testing::Test {
  protected:
   void start(int pieces) {
     stream_.head = {"GET", "/", "http", "h", {{"accept-encoding", "gzip"}}};
-    handler_ = start_compressed(stream_, sim_, [&](http::ServerStream& stream) {
+    handler_ = compressor_.start(stream_, sim_, [&](http::ServerStream& stream) {
       return std::make_unique<PacedBody>(stream, pieces, plain_);
     });
     handler_->on_end({});
   }
 
   env::SimExecutor sim_;
+  Compressor compressor_;
   rpc::testing::FakeServerStream stream_;
   std::string plain_;
   std::unique_ptr<http::StreamHandler> handler_;
@@ -80,6 +83,38 @@ TEST_F(CompressionTest, NothingIsSentAfterAnAbort) {
   sim_.run_until_idle();
   EXPECT_EQ(stream_.sent, before);
   EXPECT_FALSE(stream_.ended);
+}
+
+TEST_F(CompressionTest, ManyResponsesShareOneSlicePerTurn) {
+  struct Client {
+    rpc::testing::FakeServerStream stream;
+    std::string plain;
+    std::unique_ptr<http::StreamHandler> handler;
+  };
+  std::array<Client, 20> clients;
+  for (Client& client : clients) {
+    client.stream.from.address = "192.0.2.1:1000";
+    client.stream.head = {
+        "GET", "/", "http", "h", {{"accept-encoding", "gzip"}, {"user-agent", "node"}}};
+    client.handler = compressor_.start(client.stream, sim_, [&](http::ServerStream& stream) {
+      return std::make_unique<PacedBody>(stream, 1, client.plain);
+    });
+    client.handler->on_end({});
+  }
+  for (size_t i = 8; i < clients.size(); ++i)
+    EXPECT_TRUE(clients[i].stream.sent == clients[i].plain) << "the queue is full";
+  clients[0].handler.reset();  // its turn passes to the next
+  env::Timer other_request(sim_, [&] {
+    EXPECT_EQ(std::count_if(clients.begin(), clients.begin() + 8,
+                            [](const Client& client) { return !client.stream.sent.empty(); }),
+              1);
+  });
+  other_request.arm(0);
+  sim_.run_until_idle();
+  for (size_t i = 1; i < 8; ++i) {
+    ASSERT_TRUE(clients[i].stream.ended);
+    EXPECT_TRUE(*rpc::gzip_decompress(clients[i].stream.sent, SIZE_MAX) == clients[i].plain);
+  }
 }
 
 TEST(AcceptsGzip, HonorsWeightsAndTheWildcard) {
