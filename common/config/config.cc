@@ -117,6 +117,7 @@ class Loader {
     if (!content->unknown.empty()) {
       return invalid_argument(content->unknown.front().place + ": unknown key");
     }
+    settings_.warnings_ = std::move(content->warnings);
     std::optional<Given> none;
     for (size_t i = 0; i < schema_.options.size(); ++i) {
       std::optional<Given> given;

@@ -27,9 +27,11 @@ std::string_view part_after(std::string_view list, char separator, std::string_v
 }
 
 std::string authorization(const http::Headers& headers) {
-  const std::string_view cookie =
-      part_after(headers.get("cookie").value_or(""), ';', kTokenCookie);
-  if (!cookie.empty()) return "Bearer " + std::string(cookie);
+  for (const auto field : headers) {  // over HTTP/2, browsers send one field per cookie
+    if (field.name != "cookie") continue;
+    const std::string_view cookie = part_after(field.value, ';', kTokenCookie);
+    if (!cookie.empty()) return "Bearer " + std::string(cookie);
+  }
   const std::string_view offered = headers.get("sec-websocket-protocol").value_or("");
   if (offered.starts_with("Bearer,")) {
     return "Bearer " + std::string(trim(offered.substr(kBearer.size() + 1), " "));
@@ -45,8 +47,8 @@ http::RequestHead post_for(const http::RequestHead& request) {
   post.path = request.path;
   post.scheme = request.scheme;
   post.authority = request.authority;
-  for (const std::string_view name :
-       {"origin", "referer", "sec-fetch-site", "grpc-metadata-token"}) {
+  for (const std::string_view name : {"origin", "referer", "sec-fetch-site", "grpc-metadata-token",
+                                      "if-match", "if-none-match", "if-unmodified-since"}) {
     if (const auto value = request.headers.get(name)) post.headers.add(name, *value);
   }
   if (const std::string token = authorization(request.headers); !token.empty()) {

@@ -120,11 +120,11 @@ Gateway::Gateway(env::Executor& executor, const TargetFor& target_for, etcd::Tok
 
 std::unique_ptr<http::StreamHandler> Gateway::start(http::ServerStream& stream) {
   const auto start = [this](http::ServerStream& request) { return start_request(request); };
-  if (asks_to_watch(stream.request())) return start_watch_get(stream, executor_, cors_, start);
-  if (!stream.upgradable() || !websocket::asks_for_upgrade(stream.request())) {
-    return start_request(stream);
+  if (stream.upgradable() && websocket::asks_for_upgrade(stream.request())) {
+    return start_websocket(stream, executor_, limits_, start);
   }
-  return start_websocket(stream, executor_, limits_, start);
+  if (asks_to_watch(stream.request())) return start_watch_get(stream, executor_, cors_, start);
+  return start_request(stream);
 }
 
 std::unique_ptr<http::StreamHandler> Gateway::start_request(http::ServerStream& stream) {

@@ -109,6 +109,11 @@ Result<KeyRequest> parse_key_request(const http::RequestHead& head) {
       head.headers.get("content-encoding").value_or("identity") != "identity") {
     return invalid_argument("send the whole value, without Content-Range or Content-Encoding");
   }
+  // If-Match supersedes it (RFC 9110 section 13.1.4).
+  if (request.method != KeyRequest::Method::kGet && head.headers.get("if-unmodified-since") &&
+      !head.headers.get("if-match")) {
+    return invalid_argument("if-unmodified-since: keys have no modification time; use If-Match");
+  }
   GATEHOUSE_RETURN_IF_ERROR(parse_tags(head.headers, "if-match", request.if_match));
   GATEHOUSE_RETURN_IF_ERROR(parse_tags(head.headers, "if-none-match", request.if_none_match));
   return request;

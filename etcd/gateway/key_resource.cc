@@ -6,6 +6,7 @@
 
 #include "common/base/client_memory.h"
 #include "common/rpc/typed.h"
+#include "common/web/parameters.h"
 #include "etcd/access/credentials.h"
 #include "etcd/errors.h"
 #include "etcd/gateway/key_request.h"
@@ -78,6 +79,10 @@ class KeyResource final : public http::StreamHandler {
     if (refusal_) return refusal_->on_end(trailers);
     request_ended_ = true;
     if (request_.method == KeyRequest::Method::kGet) return read();
+    if (request_.method == KeyRequest::Method::kDelete) {
+      const Status status = web::refuse_body(value_);
+      if (!status.ok()) return respond(key_error(status));
+    }
     request_.ttl_s > 0 ? grant_lease() : write();
   }
 

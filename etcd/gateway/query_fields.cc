@@ -71,6 +71,8 @@ Status encode_parameter(const FieldDescriptor& field, const std::string& value, 
 bool is_write(const google::protobuf::Message* type) {
   return type == &etcdserverpb::PutRequest::default_instance() ||
          type == &etcdserverpb::DeleteRangeRequest::default_instance() ||
+         type == &etcdserverpb::TxnRequest::default_instance() ||
+         type == &etcdserverpb::LeaseKeepAliveRequest::default_instance() ||
          type == &etcdserverpb::CompactionRequest::default_instance() ||
          type == &etcdserverpb::LeaseGrantRequest::default_instance() ||
          type == &etcdserverpb::LeaseRevokeRequest::default_instance();
@@ -129,9 +131,10 @@ QueryFields QueryFields::parse(const transcode::Route& route, std::string_view q
   std::set<std::string> seen;
   for (const auto& [given, value] : web::query_pairs(query)) {
     const std::string name = normalized_name(given);
-    if (given == "encoding" || name.empty()) continue;  // "_" is the usual cache buster
+    if (name.empty()) continue;  // "_" is the usual cache buster
     if (!seen.insert(name).second)
       fields.dropped_ = invalid_argument(std::string(given) + ": repeated parameter");
+    if (given == "encoding") continue;
     const std::string_view rest =
         query.substr(static_cast<size_t>(given.data() - query.data()) + given.size());
     const Status status = fields.add(given, value, value.empty() && rest.starts_with('='));
@@ -141,10 +144,7 @@ QueryFields QueryFields::parse(const transcode::Route& route, std::string_view q
     fields.unusable_ = invalid_argument("prefix and from_key exclude each other");
     fields.prefix_ = fields.from_key_ = false;
   }
-  for (const char* const name : {"if-match", "if-none-match"}) {
-    if (headers.get(name))
-      fields.dropped_ = invalid_argument(std::string(name) + " applies only to /v3/key");
-  }
+  if (fields.dropped_.ok()) fields.dropped_ = web::refuse_preconditions(headers);
   return fields;
 }
 
@@ -198,7 +198,9 @@ Status QueryFields::check(std::string_view json, std::string_view message) const
 
 Status QueryFields::apply(std::string_view json, std::string& request) const {
   const bool has_fields = !encoded_.empty() || prefix_ || from_key_;
-  if (!has_fields && unusable_.ok()) return Status();
+  // Without a body, a misspelled parameter may be all that the request has.
+  const bool only_dropped = !dropped_.ok() && is_write(type_) && json.empty();
+  if (!has_fields && unusable_.ok() && !only_dropped) return Status();
   if (type_ != &etcdserverpb::WatchCreateRequest::default_instance()) {
     GATEHOUSE_RETURN_IF_ERROR(check(json, request));
     return has_fields ? merge(request) : Status();

@@ -182,7 +182,11 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
   void consumed(size_t) override {}  // what it read was ours
 
   void send_head(int status, const http::Headers& headers) override {
-    if (status != 200) {  // refused before it began: passed on as it is
+    // An EventSource never reconnects after a status other than 200, so one that resumes during an
+    // outage gets the error as an event.
+    const bool retries = !polls_ && (status >= 500 || status == 429) &&
+                         stream_.request().headers.get("last-event-id").has_value();
+    if (status != 200 && !retries) {  // refused before it began: passed on as it is
       refused_ = true;
       stream_.send_head(status, headers);
     } else if (!polls_) {
@@ -255,6 +259,7 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
     if (!line.empty()) answer.body.append(line).append("\n");
     if (next_revision_ > 0) {
       answer.headers.add("x-gatehouse-next-revision", std::to_string(next_revision_));
+      answer.headers.add("access-control-expose-headers", "x-gatehouse-next-revision");
     }
     web::send(stream_, answer, cors_);
   }
@@ -298,7 +303,7 @@ std::unique_ptr<http::StreamHandler> start_watch_get(
   const std::string last_id(head.headers.get("last-event-id").value_or(""));
   if (asked.ok() && !last_id.empty()) {
     const std::optional<int64_t> revision = ascii::parse_integer<int64_t>(last_id);
-    if (!revision || *revision < 0) {
+    if (!revision || *revision < 0 || *revision == INT64_MAX) {
       asked = invalid_argument("Last-Event-ID: " + last_id + ": not a revision");
     } else {
       asked->start_revision = *revision + 1;

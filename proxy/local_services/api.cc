@@ -1,11 +1,13 @@
 #include "proxy/local_services/api.h"
 
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "common/codec/json_writer.h"
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
+#include "common/web/parameters.h"
 #include "etcd/gateway/on_behalf.h"
 #include "proto/rpc.pb.h"
 #include "proxy/dns/name.h"
@@ -55,7 +57,11 @@ constexpr ApiRoute kApiRoutes[] = {
 Result<Change> change_in_path(const ApiRoute& route, std::string_view name,
                               const http::RequestHead& head, const std::string& host_name) {
   Change change{route.action, {.name = dns::fold(name), .instance = host_label(host_name)}};
+  std::set<std::string_view> seen;
   for (const auto& [parameter, value] : web::query_pairs(web::query_of(head))) {
+    if (!seen.insert(parameter).second) {
+      return invalid_argument(std::string(parameter) + " is given twice");
+    }
     if (parameter == "instance") {
       change.service.instance = dns::fold(value);
     } else if (parameter == "reason" && route.takes_reason) {
@@ -72,16 +78,23 @@ Result<Change> change_in_path(const ApiRoute& route, std::string_view name,
 
 Result<Change> change_of(const http::RequestHead& head, const std::string& body,
                          const std::string& host_name) {
+  GATEHOUSE_RETURN_IF_ERROR(web::refuse_preconditions(head.headers));
   std::string_view rest = web::path_of(head).substr(kApiRoot.size());
   if (rest.starts_with('/')) rest.remove_prefix(1);
   if (rest.empty() && head.method == "POST") {
     const Result<Declaration> added = parse_declaration("service", body, host_name);
     if (!added.ok()) return added.status();
+    for (const auto& [parameter, value] : web::query_pairs(web::query_of(head))) {
+      if (parameter == "instance" && dns::fold(value) == added->instance) continue;
+      return invalid_argument(std::string(parameter) +
+                              ": the fields of a new service belong in the body");
+    }
     return Change{Change::Action::kAdd, *added, body};
   }
   const std::string_view name = rest.substr(0, rest.find('/'));
   for (const ApiRoute& route : kApiRoutes) {
     if (!name.empty() && head.method == route.method && rest.substr(name.size()) == route.suffix) {
+      GATEHOUSE_RETURN_IF_ERROR(web::refuse_body(body));
       return change_in_path(route, name, head, host_name);
     }
   }

@@ -61,7 +61,8 @@ void Catalog::load() {
     if (!entry.name.ends_with(kAddedEnding)) continue;
     const Result<env::WholeFile> file = env::read_whole_file(path, kMaxEntryBytes);
     const Result<Declaration> service =
-        file.ok() ? parse_declaration(path, file->bytes, host_name()) : file.status();
+        file.ok() ? parse_declaration(path, file->bytes, host_name(), /*saved=*/true)
+                  : file.status();
     if (service.ok()) {
       added_[service->id()] = {*service, path};
     } else {

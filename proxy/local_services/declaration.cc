@@ -113,10 +113,14 @@ void take_entries(const config::Listed& listed, const std::string& path, const c
 }  // namespace
 
 Result<Declaration> parse_declaration(const std::string& source, const std::string& text,
-                                      const std::string& host_name) {
+                                      const std::string& host_name, bool saved) {
   const Result<Settings> entry =
       config::load_text({.options = service_fields(), .items = check_list()}, source, text);
   if (!entry.ok()) return entry.status();
+  for (const std::string& warning : entry->warnings()) {
+    if (saved || warning.find("second document") == std::string::npos) continue;
+    return invalid_argument(source + ": more than one document; add one service per request");
+  }
   return declaration_of(*entry, host_name, /*of_root=*/false);
 }
 

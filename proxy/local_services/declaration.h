@@ -58,7 +58,8 @@ Result<DeclaredFile> read_declarations(const std::string& path, const std::strin
                                        bool has_options, bool dry_run = false);
 
 // One entry by itself, which may not have a command. `source` is what messages call the text.
+// A second document is an error, unless the text was `saved` by a release that ignored it.
 Result<Declaration> parse_declaration(const std::string& source, const std::string& text,
-                                      const std::string& host_name);
+                                      const std::string& host_name, bool saved = false);
 
 }  // namespace gatehouse::local_services

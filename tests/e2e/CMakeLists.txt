@@ -59,3 +59,10 @@ foreach(name e2e/client_memory e2e/heavy_requests)
     set_tests_properties(${name} PROPERTIES RUN_SERIAL ON TIMEOUT 900)
   endif()
 endforeach()
+
+if(TEST e2e/watch_resume)
+  add_test(NAME e2e/watch_resume-soak
+    COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/watch_resume_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
+  set_tests_properties(e2e/watch_resume-soak PROPERTIES TIMEOUT 900 LABELS e2e SKIP_RETURN_CODE 77
+    ENVIRONMENT "GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>;GATEHOUSE_ROUNDS=12")
+endif()

@@ -261,6 +261,9 @@ class WatchGet(Case):
         self.assertEqual(kind, "error")
         self.assertIn("error", data)
         self.assertIsNone(source.read())
+        # After any other status, a browser would stop reconnecting.
+        resumed = self.source(proxy.port, query(key="k"), Last_Event_ID="1")
+        self.assertEqual((resumed.response.status, resumed.read()[:2], resumed.read()), (200, ("error", None), None))
 
 
 if __name__ == "__main__":
