@@ -92,7 +92,14 @@ void Endpoint::tell(debug::Part& part) const {
   if (!connection_.last_error().ok()) part.add("last_error", connection_.last_error().message());
 }
 
-void Endpoint::on_subchannel_state(rpc::Subchannel&, rpc::ChannelState state, const Status&) {
+void Endpoint::on_subchannel_state(rpc::Subchannel&, rpc::ChannelState state, const Status& why) {
+  if (tells_health_ && state == rpc::ChannelState::kTransientFailure) {
+    LOG_WARN_LIMITED(logger_, "cannot connect to a member", {"endpoint", address_},
+                     {"error", why.message()});
+  } else if (tells_health_ && was_ready_ && state == rpc::ChannelState::kConnecting) {
+    LOG_WARN_LIMITED(logger_, "lost the connection to a member", {"endpoint", address_},
+                     {"last_error", connection_.last_error().message()});
+  }
   const bool ready = state == rpc::ChannelState::kReady;
   if (std::exchange(was_ready_, ready) == ready) return;
   // Probes need a connection, so none of them reports a member that has crashed.
