@@ -55,8 +55,16 @@ constexpr ApiRoute kApiRoutes[] = {
 };
 
 Result<Change> change_in_path(const ApiRoute& route, std::string_view name,
-                              const http::RequestHead& head, const std::string& host_name) {
+                              const http::RequestHead& head, std::string_view body,
+                              const std::string& host_name) {
   Change change{route.action, {.name = dns::fold(name), .instance = host_label(host_name)}};
+  if (const Status has_body = web::refuse_body(body); !has_body.ok()) {
+    // Scripts send a note, as in `curl -X PUT -d ok`. Fields might ask for something else.
+    const bool is_note = route.method == "PUT" && body.find_first_of("{[=") == body.npos &&
+                         body.find("instance:") == body.npos;
+    if (!is_note) return has_body;
+    if (route.takes_reason) change.text = body.substr(0, kMaxReasonBytes);
+  }
   std::set<std::string_view> seen;
   for (const auto& [parameter, value] : web::query_pairs(web::query_of(head))) {
     if (!seen.insert(parameter).second) {
@@ -94,8 +102,7 @@ Result<Change> change_of(const http::RequestHead& head, const std::string& body,
   const std::string_view name = rest.substr(0, rest.find('/'));
   for (const ApiRoute& route : kApiRoutes) {
     if (!name.empty() && head.method == route.method && rest.substr(name.size()) == route.suffix) {
-      GATEHOUSE_RETURN_IF_ERROR(web::refuse_body(body));
-      return change_in_path(route, name, head, host_name);
+      return change_in_path(route, name, head, body, host_name);
     }
   }
   return invalid_argument(

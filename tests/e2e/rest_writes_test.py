@@ -103,7 +103,7 @@ class Writes(RestCase):
         for method, path in routes:
             obeyed = ["instance=other", *(["reason=why"] if method == "PUT" and path != "/a/pass" else [])]
             for query, body, headers in [*inputs({}), ("instance=x&instance=other", None, {})]:
-                if query not in obeyed:
+                if query not in obeyed and not (method == "PUT" and body in ("text", "42")):  # notes are checked below
                     self.expect(400, proxy, method, f"/local/services{path}?{query}", body, headers)
         for query, body, headers in inputs({"name": "b", "check": "none"}):
             if not re.search('"(ttl|TTL|instance)"', body or ""):  # fields of a service
@@ -116,6 +116,9 @@ class Writes(RestCase):
             items = json.loads(request(proxy, "GET", "/cluster/services").data)["instances"]
             return [(item["state"], "why" in item["reason"]) for item in items if item["instance"] == "other"]
 
+        for path, shown in (("fail", ("failing", True)), ("pass", ("healthy", False))):
+            self.expect(200, proxy, "PUT", f"/local/services/a/{path}?instance=other", "why")
+            support.wait_for(lambda shown=shown: published() == [shown], f"the state {shown}", 20)
         for (method, path), result in zip(routes, ("failing", "healthy", "drained", "healthy", None), strict=True):
             reason = result in ("failing", "drained")
             self.expect(200, proxy, method, f"/local/services{path}?instance=other{'&reason=why' * reason}", "{}")
