@@ -3,7 +3,9 @@
 import {parseMetrics} from "./metrics.js";
 
 const TIMEOUT_MS = 3000;
-export const session = {token: ""};  // kept only in memory
+export const session = {user: "", token: "", leaderless: false};  // kept only in memory
+// What a reverse proxy puts before /ui. Two leading slashes would name another host.
+export const basePath = location.pathname.replace(/\/+/g, "/").replace(/\/ui(\/[a-z]*)?$/, "").replace(/\/$/, "");
 
 export class ApiError extends Error {
   constructor(status, code, message) { super(message); this.status = status; this.code = code; }
@@ -15,17 +17,25 @@ export function needsSignIn(error) {
     (error.code === 16 || (error.code === 7 && !session.token) || /user name is empty|revision (of auth store|in header) is old/.test(error.message));
 }
 
+// The request was not refused, so a write may have been applied.
+export function isUnavailable(error) { return !(error instanceof ApiError) || error.status >= 500 || [408, 499].includes(error.status); }
+
+export function describeError(error) {
+  if (error instanceof ApiError) return error.message.replace(/\.?$/, ".");
+  return error instanceof SyntaxError ? `The response from ${location.host} is not JSON.` : `No response from ${location.host}.`;
+}
+
 async function send(path, options, timeoutMs = TIMEOUT_MS) {
   const headers = {...options.headers, ...(session.token && {authorization: session.token})};
-  const answer = await fetch(path, {...options, headers, signal: AbortSignal.timeout(timeoutMs), cache: "no-store"});
+  const answer = await fetch(basePath + path, {...options, headers, signal: AbortSignal.timeout(timeoutMs), cache: "no-store"});
   if (answer.ok) return answer;
   const body = await answer.json().catch(() => ({}));
   const disabled = answer.status === 404 && path.startsWith("/v3/");
   throw new ApiError(answer.status, body.code, body.message ?? (disabled ? "The REST gateway is disabled on this server." : `${path}: HTTP ${answer.status}`));
 }
 
-export async function call(path, request) {
-  return (await send(path, {method: "POST", headers: {"content-type": "application/json"}, body: JSON.stringify(request)})).json();
+export async function call(path, request, timeoutMs) {
+  return (await send(path, {method: "POST", headers: {"content-type": "application/json"}, body: JSON.stringify(request)}, timeoutMs)).json();
 }
 
 export async function get(path, timeoutMs = 2 * TIMEOUT_MS) { return (await send(path, {}, timeoutMs)).json(); }

@@ -2,7 +2,8 @@
 
 import {call, get} from "./api.js";
 import {$, element, formatBytes, formatCount, formatId, formatTime, setRows, show, stateCell, wrappedCell} from "./format.js";
-import {reporting} from "./session.js";
+import {observe, showHealth} from "./health.js";
+import {refreshing, reporting} from "./session.js";
 import {isProxy, poll} from "./views.js";
 
 const STATUS_MS = 1000, MEMBERS_MS = 2000, SLOW_MS = 5000;
@@ -12,7 +13,7 @@ const EVENTS_KEPT = 100;
 const told = new Map();      // by member ID: {status, at}
 const failures = new Map();  // by member ID in hexadecimal: why it did not answer
 let members = [];
-let leader = null, term = 0n;  // as of the highest term heard of
+let leader = null, term = 0n, termHeardAt = 0;  // as of the highest term heard of
 const memberUrls = new Map();  // by member ID; a proxy puts its own URL in the member list
 
 export const nameOf = (id) => {
@@ -31,16 +32,27 @@ async function askStatus() {
   take(status);
   const heard = BigInt(status.raftTerm ?? 0);
   const leads = status.leader ?? "0";
-  // What a member says of an older term is no news.
-  if (heard >= term && leads !== leader) {
+  // What a member says of an older term is no news, unless that persists, as after a restore.
+  if (heard >= term || Date.now() - termHeardAt > FRESH_MS) [term, termHeardAt] = [heard, Date.now()];
+  if (heard === term && leads !== leader) {
     if (leader !== null) {
       happened(leads === "0" ? `${nameOf(status.header.member_id)} has no leader` : `${nameOf(leads)} is the leader, term ${heard}`, leads === "0");
     }
     leader = leads;
   }
-  if (heard > term) term = heard;
   showCluster(status);
-  return "live";
+  return healthOf(status);
+}
+
+// Alarms are taken from the status because the Alarm RPC needs a quorum.
+function healthOf(status) {
+  const alarms = [], errors = [];
+  for (const text of status.errors ?? []) {
+    const [, id, type] = /^(?:memberID:\s*(\d+)\s+)?alarm:\s*(\w+)/.exec(text) ?? [];
+    if (type) alarms.push({type, member: formatId(id) ? nameOf(id) : "the cluster"});
+    else if (text !== "etcdserver: no leader") errors.push(text);
+  }
+  return {name: nameOf(status.header.member_id), hasLeader: Boolean(formatId(status.leader)), alarms, errors};
 }
 
 function take(status) {
@@ -58,19 +70,23 @@ async function askAll() {
     if (status?.header) take(status);
     else if (who) failures.set(formatId(id) || who, error);
   }
-  showMembers();
+  const nameOfSilent = (who) => members.find((each) => formatId(each.ID) === who)?.name || who;
+  return {waiting: all.autopilot?.waiting,
+          all: all.members.map(({status, who, name, error}) => (status?.header ? healthOf(status) : {name: name || nameOfSilent(who), failure: error || "no response"}))};
 }
 
 function roleOf(id, member, status) {
-  if (id === leader) return {text: "leader", className: "good"};
-  if (member.isLearner ?? status?.isLearner) return {text: "learner", className: ""};
   if (member.name === undefined && !status) return {text: "not started", className: ""};
-  return failures.has(formatId(id)) ? {text: "unknown", className: "bad"} : {text: "follower", className: ""};
+  if (failures.has(formatId(id))) return {text: "unknown", className: "bad"};
+  const role = id === leader ? "leader" : member.isLearner ?? status?.isLearner ? "learner" : "follower";
+  if (status && healthOf(status).errors.length) return {text: `${role}, failing`, className: "bad"};
+  if (status && !healthOf(status).hasLeader) return {text: "no leader", className: "bad"};
+  return {text: role, className: id === leader ? "good" : ""};
 }
 
 function lastAnswerOf(id, at) {
   const age = at ? Date.now() - at : Infinity;
-  if (age < FRESH_MS) return {text: "now", className: ""};
+  if (age < FRESH_MS && !failures.has(formatId(id))) return {text: "now", className: ""};
   const why = failures.has(formatId(id)) ? "no response" : "–";
   return {text: at ? `${Math.round(age / 1000)} s ago` : why, className: at || why !== "–" ? "bad" : ""};
 }
@@ -81,6 +97,8 @@ function showCluster(status) {
   show("raft-index", formatCount(status.raftIndex));
   show("applied", formatCount(status.raftAppliedIndex));
   show("revision", formatCount(status.header.revision));
+  const {alarms} = healthOf(status);
+  show("alarms", alarms.map(({type, member}) => `${type} (${member})`).join(", ") || "none", alarms.length ? "bad" : "good");
   const quota = Number(status.dbSizeQuota ?? 0), size = Number(status.dbSize ?? 0);
   show("database", quota ? `${formatBytes(size)} of ${formatBytes(quota)}` : formatBytes(size));
   $("quota").value = quota ? size / quota : 0;
@@ -115,9 +133,6 @@ async function askMembers() {
   const list = await call("/v3/cluster/member/list", {linearizable: false});
   members = list.members ?? [];
   for (const id of told.keys()) if (!members.some((each) => each.ID === id)) told.delete(id);
-  const alarms = (await call("/v3/maintenance/alarm", {action: "GET"})).alarms ?? [];
-  show("alarms", alarms.length ? alarms.map((each) => `${each.alarm} (${nameOf(each.memberID)})`).join(", ") : "none",
-       alarms.length ? "bad" : "good");
   showMembers();
 }
 
@@ -143,8 +158,9 @@ function showAutopilot(autopilot) {
 }
 
 export function startCluster() {
-  // In every view, so that the header stays live and no leader change is missed.
-  poll(null, STATUS_MS, reporting("pulse", "the cluster", () => askStatus().finally(showMembers)));
-  poll("cluster", SLOW_MS, reporting("members-note", "the members", askMembers));
-  poll("cluster", MEMBERS_MS, () => askAll().catch(showMembers));  // the age of each row shows the failure
+  // In every view, for the banners and so that no leader change is missed.
+  poll(null, SLOW_MS, reporting("members-note", "the members", askMembers));
+  poll(null, STATUS_MS, refreshing("status-note", "the cluster", ".from-status", () => observe("status", askStatus).finally(showMembers)));
+  poll(null, MEMBERS_MS, () => observe("members", askAll).then(showMembers, showMembers));  // a banner shows the failure
+  document.addEventListener("visibilitychange", showHealth);  // a hidden tab does not poll
 }

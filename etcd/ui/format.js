@@ -39,7 +39,7 @@ function setCell(cell, {text, className = "", href, pill}) {
   setText(cell.firstChild, text, pill ? `pill ${className}` : className);
 }
 
-export const numberCell = (text) => ({text, className: "n"});
+export const numberCell = (text, className = "") => ({text, className: `n ${className}`});
 export const wrappedCell = (text, className = "") => ({text, className: `wrap ${className}`});
 export const stateCell = (text, className = "") => ({text, className, pill: true});
 
@@ -61,6 +61,7 @@ export function formatDuration(seconds) {
   const [size, unit] = [[86400, "days"], [3600, "h"], [60, "min"]].find(([each]) => seconds >= 2 * each) ?? [1, "s"];
   return `${Math.round(seconds / size)} ${unit}`;
 }
+export function formatAge(unixMs) { return formatDuration((Date.now() - unixMs) / 1000); }
 export function formatTime(unixMs) { return new Date(unixMs).toLocaleString("en-GB"); }
 export function formatBytes(value) {
   if (!isNumber(value)) return "–";

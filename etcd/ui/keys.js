@@ -1,73 +1,111 @@
-// The Keys view: a read-only list of keys. The URL holds the prefix and the selected key, as escapedText() writes them.
+// The Keys view: folders and keys below a prefix. The URL holds the prefix and the selected key, as escapedText() writes them.
 
-import {call, session} from "./api.js";
-import {$, element, escapedText, formatCount, fromBase64, show, toBase64, unescapedBytes} from "./format.js";
+import {session} from "./api.js";
+import {closeUnusedEditor, openEditor, startEditor} from "./editor.js";
+import {$, element, escapedText, formatCount, show, unescapedBytes} from "./format.js";
 import {reporting} from "./session.js";
+import {SLASH, grantedEntries, readEntries} from "./store.js";
 import {selectKey} from "./value.js";
 import {navigate, onEnter, parameter, viewUrl} from "./views.js";
 
-const KEYS_AT_ONCE = 100;
-let listed = null;  // {prefix, token, next, end}: what the list shows and where it continues
-
-// The first key after all that begin with `prefix`; a single zero byte means: no end.
-function endOf(prefix) {
-  const end = Array.from(prefix);
-  while (end.length && end.at(-1) === 0xff) end.pop();
-  if (!end.length) return Uint8Array.of(0);
-  end[end.length - 1] += 1;
-  return Uint8Array.from(end);
-}
+const ENTRIES_AT_ONCE = 100;
+const LISTING_MS = 3000;  // etcd scans the whole range for each request, so a page of large folders ends early
+let listed = null;  // {prefix, bytes, token, next, keys, unconfirmed}: what the list shows and where it continues
 
 function enterKeys() {
   const prefix = parameter("prefix") ?? "";
-  if (listed?.prefix !== prefix || listed.token !== session.token) {
-    const bytes = unescapedBytes(prefix);
-    listed = {prefix, token: session.token, next: bytes.length ? bytes : Uint8Array.of(0), end: endOf(bytes)};
+  if (listed?.prefix !== prefix || listed.token !== session.token || !parameter("key")) {
+    const bytes = unescapedBytes(prefix), takeFocus = Boolean(document.activeElement.closest("#key-list, #crumbs"));
+    listed = {prefix, bytes, token: session.token, next: bytes, keys: 0};
     $("prefix").value = prefix;
     $("key-list").replaceChildren();
     $("more").hidden = true;
-    show("key-status", "Loading…", "note");
-    moreKeys();
+    showCrumbs(bytes);
+    moreKeys(takeFocus);
   }
+  show("written", "");
+  closeUnusedEditor();
   markSelected();
   selectKey(parameter("key"));
 }
 
-const moreKeys = reporting("key-status", "the keys", async (isLatest) => {
-  const request = {key: toBase64(listed.next), range_end: toBase64(listed.end), limit: KEYS_AT_ONCE, keys_only: true};
-  const found = await call("/v3/kv/range", request).catch((error) => {
-    if (error.code === 7) error.message += ". Enter a prefix that you may read.";
-    throw error;
-  });
-  if (!isLatest()) return "";
-  const before = $("key-list").childElementCount;
-  const keys = (found.kvs ?? []).map((each) => fromBase64(each.key));
-  $("key-list").append(...keys.map(keyItem));
-  $("more").hidden = !found.more;
-  markSelected();
-  if (keys.length) {
-    listed.next = Uint8Array.from([...keys.at(-1), 0]);
-    const buttons = [...$("key-list").querySelectorAll("button")];
-    buttons.forEach((button, at) => { button.tabIndex = at === before ? 0 : -1; });
-    if (before > 0) buttons[before].focus();
+function showCrumbs(prefix) {
+  const crumb = (text, end) => element("li", {}, element("a", {href: viewUrl("keys", {prefix: escapedText(prefix.subarray(0, end))})}, text));
+  $("crumbs").replaceChildren(crumb("All keys", 0));
+  for (let from = 0, end; from < prefix.length; from = end) {
+    end = prefix.indexOf(SLASH, from) + 1 || prefix.length;
+    $("crumbs").append(crumb(escapedText(prefix.subarray(from, end)), end));
   }
-  const total = before + Number(found.count ?? 0);
-  return total === 0 ? "No matching keys." : `${formatCount(before + keys.length)} of ${formatCount(total)} keys`;
+  $("crumbs").lastChild.firstChild.setAttribute("aria-current", "location");
+}
+
+const moreKeys = reporting("key-status", "the keys", async (isLatest, takeFocus) => {
+  const list = listed, deadline = performance.now() + LISTING_MS;
+  let added = 0, found;
+  show("key-status", "Loading…", "note");
+  do {
+    try {
+      found = await readEntries(list.bytes, list.next, ENTRIES_AT_ONCE - added);
+    } catch (error) {
+      if (error.code !== 7 || !session.token) throw error;
+      return listGrants(list.bytes, isLatest, takeFocus);
+    }
+    if (!isLatest()) return "";
+    addEntries(found.entries, takeFocus && added === 0);
+    added += found.entries.length;
+    list.next = found.next;
+    list.keys += found.entries.reduce((sum, {count}) => sum + count, 0);
+    list.unconfirmed ||= found.unconfirmed;
+    $("more").hidden = found.remaining === 0;
+  } while (found.remaining > 0 && added < ENTRIES_AT_ONCE && performance.now() < deadline);
+  const total = list.keys + found.remaining;
+  return (total === 0 ? "No matching keys." : `${formatCount(list.keys)} of ${formatCount(total)} keys`) + (list.unconfirmed ? " (read without a quorum)" : "");
 });
+
+async function listGrants(prefix, isLatest, takeFocus) {
+  const entries = await grantedEntries(prefix).catch(() => []);
+  if (isLatest()) addEntries(entries, takeFocus);
+  return `You may not list all of these keys. ${entries.length ? "Your roles include the following." : "Enter a prefix that you may read."}`;
+}
+
+function addEntries(entries, takeFocus) {
+  const items = entries.map(entryItem), first = items[0]?.firstChild, tabStop = $("key-list").querySelector("[tabindex='0']");
+  $("key-list").append(...items);
+  markSelected();
+  if (!first || (tabStop && !takeFocus)) return;
+  if (tabStop) tabStop.tabIndex = -1;
+  first.tabIndex = 0;
+  if (takeFocus) first.focus();
+}
 
 function markSelected() {
   const selected = parameter("key");
-  for (const button of $("key-list").querySelectorAll("button")) button.setAttribute("aria-current", button.textContent === selected);
+  for (const button of $("key-list").querySelectorAll("button")) button.setAttribute("aria-current", button.dataset.key === selected);
 }
 
-function keyItem(key) {
-  const button = element("button", {type: "button", tabindex: "-1"}, escapedText(key));
-  button.addEventListener("click", () => navigate(viewUrl("keys", {prefix: listed.prefix, key: escapedText(key)})));
+function entryItem({name, isFolder, count}) {
+  // A key that ends with a slash has no name within its folder.
+  const whole = escapedText(name), label = escapedText(name.subarray(listed.bytes.lastIndexOf(SLASH) + 1)) || whole;
+  const button = element("button", {type: "button", tabindex: "-1", ...(isFolder ? {class: "folder"} : {"data-key": whole})}, element("span", {}, label));
+  if (isFolder) button.append(" ", element("small", {}, `${formatCount(count)} ${count === 1 ? "key" : "keys"}`));
+  const url = viewUrl("keys", isFolder ? {prefix: whole} : {prefix: listed.prefix, key: whole});
+  button.addEventListener("click", () => navigate(url));
   return element("li", {}, button);
+}
+
+const folderOf = (key) => key.slice(0, key.lastIndexOf("/") + 1);
+
+function showWritten(action, key, message) {
+  const prefix = action === "create" ? folderOf(key) : listed.prefix;
+  if (action !== "edit") listed = null;
+  navigate(viewUrl("keys", action === "delete" ? {prefix} : {prefix, key}));
+  show("written", message);
+  $("written").focus();
 }
 
 // One stop of the Tab key for the whole list; arrows move within it.
 function moveInList(event) {
+  if (event.key === "ArrowLeft" && !event.altKey && !event.metaKey) return $("crumbs").lastChild.previousSibling?.firstChild.click();
   const buttons = [...$("key-list").querySelectorAll("button")];
   const at = buttons.indexOf(document.activeElement);
   const to = {ArrowDown: at + 1, ArrowUp: at - 1, Home: 0, End: buttons.length - 1}[event.key];
@@ -85,13 +123,15 @@ export function startKeys() {
     listed = null;
     navigate(viewUrl("keys", {prefix: $("prefix").value}));
   });
-  $("more").addEventListener("click", moreKeys);
+  $("more").addEventListener("click", () => moreKeys(true));
+  $("new-key").addEventListener("click", () => openEditor("create", listed.prefix));
+  startEditor(showWritten, () => selectKey(parameter("key")));
   $("key-list").addEventListener("keydown", moveInList);
   document.addEventListener("keydown", (event) => {
-    const typing = event.target instanceof HTMLInputElement && event.target.type !== "checkbox";
+    const typing = event.target.matches("textarea, input:not([type=checkbox])");
     if (event.key !== "/" || typing || event.ctrlKey || event.metaKey || event.altKey) return;
     event.preventDefault();
-    if ($("keys").hidden) navigate("/ui/keys");
+    if ($("keys").hidden) navigate(viewUrl("keys", {}));
     $("prefix").focus();
   });
 }

@@ -42,6 +42,7 @@ web::Answer make_page(std::string_view role) {
   CHECK(place != std::string::npos);
   answer.body.replace(place, kPlace.size(), role);
   answer.headers.add("content-security-policy", policy());
+  answer.headers.add("x-frame-options", "DENY");  // in case a reverse proxy replaces the policy
   answer.headers.add("x-content-type-options", "nosniff");
   answer.headers.add("referrer-policy", "no-referrer");
   answer.headers.add("cache-control", "no-cache");

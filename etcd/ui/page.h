@@ -3,7 +3,7 @@
 //
 // One text without outside hosts, built from the files beside this one (embed.cmake). It asks the
 // JSON gateway and /metrics of the port it came from, as whoever opened it: it can do nothing that
-// its reader could not, reads only, and knows of auth by the token that its reader signs in for.
+// its reader could not, and knows of auth by the token that its reader signs in for.
 #pragma once
 
 #include <cstdint>

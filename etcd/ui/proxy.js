@@ -3,7 +3,7 @@
 import {get, metricsOf} from "./api.js";
 import {$, formatBytes, formatCount, formatPercent, formatRate, formatTime, latencyCells, setRows, show, stateCell, wrappedCell} from "./format.js";
 import {MetricHistory, labelsOf} from "./metrics.js";
-import {reporting} from "./session.js";
+import {refreshing} from "./session.js";
 import {METRICS_MS, callRates} from "./traffic.js";
 import {poll} from "./views.js";
 
@@ -89,4 +89,4 @@ async function showRejected() {
   setRows($("rejected-list"), items.map(({error}) => ({key: error, cells: [wrappedCell(error, "bad")]})));
 }
 
-export function startProxy() { poll("proxy", METRICS_MS, reporting("proxy-note", "this proxy", askProxy)); }
+export function startProxy() { poll("proxy", METRICS_MS, refreshing("proxy-note", "this proxy", "#proxy", askProxy)); }

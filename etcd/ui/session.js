@@ -1,7 +1,7 @@
 // Signing in and out, and the display of failed requests.
 
-import {ApiError, call, needsSignIn, session} from "./api.js";
-import {$, show} from "./format.js";
+import {call, describeError, needsSignIn, session} from "./api.js";
+import {$, formatAge, show} from "./format.js";
 import {showView} from "./views.js";
 
 function showSignIn(visible) {
@@ -10,9 +10,15 @@ function showSignIn(visible) {
 }
 
 function setUser(user, token) {
-  session.token = token;
+  Object.assign(session, {user, token});
   show("who", token ? `Signed in as ${user}` : "Sign in");
   $("sign-out").hidden = !token;
+}
+
+export function askToSignIn() {
+  if (session.token) show("auth-status", "Your session has expired.", "note");
+  setUser("", "");
+  showSignIn(true);
 }
 
 // Wraps `work` so that the element `id` shows the text that it returns, or why it failed. `what` completes "Sign in to see".
@@ -27,13 +33,29 @@ export function reporting(id, what, work) {
       if (isLatest()) show(id, text ?? "", "note");
     } catch (error) {
       if (!isLatest()) return;
-      if (!needsSignIn(error)) return show(id, error instanceof ApiError ? error.message : `No response: ${error.message}`, "bad");
-      if (token) show("auth-status", "Your session has expired.", "note");
-      setUser("", "");
-      showSignIn(true);
-      show(id, `Sign in to see ${what}.`, "locked");
+      const age = error.figuresFrom ? ` Last updated ${formatAge(error.figuresFrom)} ago.` : "";
+      if (!needsSignIn(error)) return show(id, describeError(error) + age, "bad");
+      askToSignIn();
+      show(id, `Sign in to see ${what}.${age}`, "locked");
     }
   };
+}
+
+// Like reporting(), for figures that are polled. While `work` fails, the elements of `selector` are grayed out and their age is shown.
+export function refreshing(id, what, selector, work) {
+  let updatedAt = 0;
+  const markStale = (stale) => document.querySelectorAll(selector).forEach((node) => node.classList.toggle("stale", stale));
+  return reporting(id, what, async () => {
+    try {
+      const text = await work();
+      updatedAt = Date.now();
+      markStale(false);
+      return text;
+    } catch (error) {
+      markStale(true);
+      throw Object.assign(error, {figuresFrom: updatedAt});
+    }
+  });
 }
 
 async function signIn(event) {
@@ -48,7 +70,7 @@ async function signIn(event) {
     $("who").focus();
     showView();
   } catch (error) {
-    show("auth-status", error.message, "bad");
+    show("auth-status", describeError(error), "bad");
   }
 }
 

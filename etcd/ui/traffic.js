@@ -3,12 +3,13 @@
 import {metricsOf} from "./api.js";
 import {nameOf} from "./cluster.js";
 import {$, formatCount, formatDuration, formatRate, latencyCells, setRows, setText, show} from "./format.js";
+import {BACKUP_BAR_S, observe} from "./health.js";
 import {MetricHistory, labelOf, labelsOf} from "./metrics.js";
-import {reporting} from "./session.js";
+import {refreshing} from "./session.js";
 import {poll} from "./views.js";
 
 export const METRICS_MS = 2000;
-const DISK_BAR_S = 0.010, BACKUP_BAR_S = 60;
+const DISK_BAR_S = 0.010;
 const cluster = new MetricHistory();
 const lines = {calls: [], failed: []};
 
@@ -47,6 +48,7 @@ async function askMetrics() {
   showBackup();
   showMethods();
   showLatencies();
+  return cluster;
 }
 
 function showMethods() {
@@ -72,10 +74,14 @@ function showLatencies() {
 }
 
 function showBackup() {
+  if (!cluster.latest.has("gatehouse_backup_enabled")) return show("backup", "not reported", "soft");
   if (!cluster.value("gatehouse_backup_enabled")) return show("backup", "not enabled", "soft");
   const age = cluster.value("gatehouse_backup_age_seconds");
   const exists = cluster.value("gatehouse_backup_revision") > 0;
   show("backup", exists ? `${formatDuration(age)} ago` : "none yet", age > BACKUP_BAR_S ? "bad" : exists ? "good" : "warn");
 }
 
-export function startTraffic() { poll("cluster", METRICS_MS, reporting("metrics-note", "the metrics", askMetrics)); }
+export function startTraffic() {
+  // In every view, for the banners.
+  poll(null, METRICS_MS, refreshing("metrics-note", "the metrics", ".from-metrics", () => observe("metrics", askMetrics)));
+}

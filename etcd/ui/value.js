@@ -1,22 +1,30 @@
 // The selected key: its value, its lease and its earlier versions.
 
 import {call} from "./api.js";
-import {$, element, escapedText, formatBytes, formatCount, formatId, fromBase64, hexDump, show, toBase64, unescapedBytes} from "./format.js";
+import {showDiff} from "./diff.js";
+import {openEditor} from "./editor.js";
+import {$, element, escapedText, formatBytes, formatCount, formatId, formatTime, fromBase64, hexDump, show, toBase64, unescapedBytes} from "./format.js";
 import {timeLeft} from "./leases.js";
 import {reporting} from "./session.js";
+import {readRange} from "./store.js";
+import {describeFormat, editableForm, readableText, shownPart} from "./text.js";
 
-const VALUE_SHOWN = 64 * 1024, PREVIEW_LENGTH = 60, VERSIONS_AT_ONCE = 10;
+const PREVIEW_LENGTH = 200, VERSIONS_AT_ONCE = 10;
 let versions = [];  // newest first
-let shownValue = new Uint8Array();
+let shownPair = null;
 
 export const selectKey = reporting("value-status", "this key", async (isLatest, key) => {
   $("value").hidden = true;
   if (!key) return "Select a key to see its value and history.";
-  const pair = (await call("/v3/kv/range", {key: toBase64(unescapedBytes(key))})).kvs?.[0];
+  show("value-status", "Loading…", "note");
+  const found = await readRange({key: toBase64(unescapedBytes(key))}), pair = found.kvs?.[0];
   if (!isLatest()) return "";
-  if (!pair) return "This key does not exist.";
+  const when = `Read on ${formatTime(Date.now())}${found.unconfirmed ? " without a quorum, so it may be out of date" : ""}.`;
+  if (!pair) return `This key does not exist. ${when}`;
   versions = [];
   $("versions").replaceChildren();
+  $("compare").replaceChildren(element("option", {value: ""}, "nothing"));
+  show("value-read", when, found.unconfirmed ? "warn" : "note");
   show("value-key", escapedText(fromBase64(pair.key)));
   addVersion(pair).click();
   $("value").hidden = false;
@@ -26,7 +34,8 @@ export const selectKey = reporting("value-status", "this key", async (isLatest, 
 
 function addVersion(pair) {
   versions.push(pair);
-  const preview = escapedText(fromBase64(pair.value).subarray(0, VALUE_SHOWN)).slice(0, PREVIEW_LENGTH);
+  $("compare").append(element("option", {value: pair.mod_revision}, `revision ${pair.mod_revision}`));
+  const preview = readableText(fromBase64(pair.value), false).replace(/\n\s*/g, " ↵ ").slice(0, PREVIEW_LENGTH);
   const button = element("button", {type: "button"}, element("span", {class: "soft"}, `revision ${pair.mod_revision} `), preview);
   button.addEventListener("click", () => {
     for (const each of $("versions").querySelectorAll("button")) each.setAttribute("aria-current", each === button);
@@ -45,7 +54,7 @@ const olderVersions = reporting("history-note", "the history", async (isLatest) 
       return "";
     }
     const {key, mod_revision: revision} = versions.at(-1);
-    const found = await call("/v3/kv/range", {key, revision: String(BigInt(revision) - 1n)}).catch((error) => {
+    const found = await readRange({key, revision: String(BigInt(revision) - 1n)}).catch((error) => {
       if (!/compacted/.test(error.message)) throw error;
     });
     if (!isLatest()) return "";
@@ -56,23 +65,37 @@ const olderVersions = reporting("history-note", "the history", async (isLatest) 
 });
 
 function showVersion(pair) {
-  shownValue = fromBase64(pair.value);
+  shownPair = pair;
+  const bytes = fromBase64(pair.value);
   const lease = element("span", {}, formatId(pair.lease) || "none");
   const facts = {Created: formatCount(pair.create_revision), Modified: formatCount(pair.mod_revision), Version: formatCount(pair.version),
-                 Size: formatBytes(shownValue.length), Lease: lease};
+                 Size: formatBytes(bytes.length), Format: describeFormat(bytes), Lease: lease};
   $("value-facts").replaceChildren(...Object.entries(facts).map(([name, text]) => element("div", {}, element("dt", {}, name), element("dd", {}, text))));
+  $("as-json").parentElement.hidden = !facts.Format.startsWith("JSON");
   showValue();
   if (!pair.lease) return;
   call("/v3/lease/timetolive", {ID: pair.lease}).then(timeLeft, (error) => error.message).then((text) => lease.append(` (${text})`));
 }
 
 function showValue() {
-  const part = shownValue.subarray(0, VALUE_SHOWN);
-  show("value-note", part.length < shownValue.length ? `Showing the first ${formatBytes(part.length)}` : "");
-  show("value-text", $("as-hex").checked ? hexDump(part) : escapedText(part, true));
+  const bytes = fromBase64(shownPair.value), part = shownPart(bytes);
+  const asHex = $("as-hex").checked, formatJson = $("as-json").checked;
+  const refusal = shownPair === versions[0] ? editableForm(bytes).refusal : "This is an earlier version.";
+  $("edit").disabled = Boolean(refusal);
+  $("delete").disabled = shownPair !== versions[0];
+  const notes = [part.length < bytes.length && `Showing the first ${formatBytes(part.length)}.`, refusal];
+  const [newer, older] = versions.filter((each) => each === shownPair || each.mod_revision === $("compare").value);
+  if (older) {
+    notes.push(`Changes from revision ${older.mod_revision} to ${newer.mod_revision}:`);
+    showDiff($("value-text"), fromBase64(older.value), fromBase64(newer.value), {asHex, formatJson});
+  } else {
+    $("value-text").replaceChildren(asHex ? hexDump(part) : readableText(bytes, formatJson));
+  }
+  show("value-note", notes.filter(Boolean).join(" "));
 }
 
 export function startValue() {
-  $("as-hex").addEventListener("change", showValue);
+  for (const id of ["as-hex", "as-json", "compare"]) $(id).addEventListener("change", showValue);
+  for (const action of ["edit", "delete"]) $(action).addEventListener("click", () => openEditor(action, $("value-key").textContent, shownPair));
   $("older").addEventListener("click", olderVersions);
 }

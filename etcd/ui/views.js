@@ -1,5 +1,6 @@
-// Views and their URLs, /ui/NAME. Only the visible view sends requests.
+// Views and their URLs, /ui/NAME. Only the visible view and the banners send requests.
 
+import {basePath, session} from "./api.js";
 import {$} from "./format.js";
 
 export const isProxy = document.body.dataset.role === "proxy";
@@ -7,15 +8,15 @@ const enterHooks = [];
 let currentView = "";
 
 export const parameter = (name) => new URLSearchParams(location.search).get(name);
-export const viewUrl = (view, parameters) => `/ui/${view}?${new URLSearchParams(parameters)}`.replaceAll("%2F", "/");
+export const viewUrl = (view, parameters) => `${basePath}/ui/${view}?${new URLSearchParams(parameters)}`.replaceAll("%2F", "/");
 
 // Runs `hook` when the view opens, when its URL changes and after a sign-in. `view` is null for all views.
 export function onEnter(view, hook) { enterHooks.push({view, hook}); }
 
 export function showView() {
-  const links = [...document.querySelectorAll("nav a:not([hidden])")];
+  const links = [...document.querySelectorAll("header nav a:not([hidden])")];
   const active = links.find((link) => link.pathname === location.pathname) ?? links[0];
-  currentView = active.pathname.slice("/ui/".length);
+  currentView = active.pathname.split("/").at(-1);
   for (const link of links) link.setAttribute("aria-current", link === active ? "page" : "false");
   for (const view of document.querySelectorAll(".view")) view.hidden = view.id !== currentView;
   document.title = `${active.textContent} – Gatehouse ${location.host}`;
@@ -30,7 +31,7 @@ export function navigate(url) {
 
 // Runs `work` on entering the view, and then every `everyMs` while the view is visible. Runs never overlap.
 export function poll(view, everyMs, work) {
-  let timer, running = false, again = false;
+  let timer, token, running = false, again = false;
   const turn = async () => {
     clearTimeout(timer);
     again = running;
@@ -40,14 +41,18 @@ export function poll(view, everyMs, work) {
     running = false;
     timer = setTimeout(turn, again ? 0 : everyMs);
   };
-  onEnter(view, turn);
+  onEnter(view, () => {
+    if (view !== null || token !== session.token) turn();  // navigation alone does not hurry what all views share
+    token = session.token;
+  });
 }
 
 export function startViews() {
   $("proxy-link").hidden = !isProxy;
+  for (const link of document.querySelectorAll("header nav a")) link.setAttribute("href", basePath + link.pathname);
   window.addEventListener("popstate", showView);
   document.addEventListener("click", (event) => {
-    const link = event.target.closest("a[href^='/ui/']");
+    const link = event.target.closest("a[href^='/']");
     if (!link || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
     event.preventDefault();
     navigate(link.href);

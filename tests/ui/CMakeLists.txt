@@ -11,3 +11,15 @@ add_test(NAME ui/chromium
           --member $<TARGET_FILE:gatehouse-member> --proxy $<TARGET_FILE:gatehouse-proxy>)
 # It measures how soon a leader change is seen.
 set_tests_properties(ui/chromium PROPERTIES TIMEOUT 300 LABELS ui SKIP_RETURN_CODE 77 RUN_SERIAL ON)
+
+foreach(name banners keys scale)
+  add_test(NAME ui/${name}
+    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py
+            --member $<TARGET_FILE:gatehouse-member> --proxy $<TARGET_FILE:gatehouse-proxy>)
+  set_tests_properties(ui/${name} PROPERTIES TIMEOUT 600 LABELS ui SKIP_RETURN_CODE 77)
+endforeach()
+
+add_test(NAME ui/event_source
+  COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/event_source_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
+set_tests_properties(ui/event_source PROPERTIES TIMEOUT 300 LABELS ui SKIP_RETURN_CODE 77
+  ENVIRONMENT GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>)

@@ -42,6 +42,8 @@ class Page:
         self.errors, self.requests = [], []
         self.page.on("console", self._on_console)
         self.page.on("pageerror", lambda error: self.errors.append(str(error)))
+        self.exceptions = []
+        self.page.on("pageerror", lambda error: self.exceptions.append(str(error)))
         self.page.on("request", lambda request: self.requests.append(request.url))
         self.origin = f"http://127.0.0.1:{port}"
         self.answer = self.page.goto(f"{self.origin}{path}")
@@ -53,12 +55,15 @@ class Page:
     def text(self, selector):
         return self.page.locator(selector).inner_text()
 
+    def texts(self, selector: str) -> list[str]:
+        return self.page.locator(selector).all_text_contents()
+
     def wait(self, expression, arg=None, timeout_ms=WAIT_MS):
         """Until the JavaScript is true. Not by wait_for_function, which evaluates in the page: its policy forbids that."""
         deadline = time.monotonic() + timeout_ms / 1000
         while not self.page.evaluate(expression, arg):
             if time.monotonic() > deadline:
-                raise TimeoutError(f"waited {timeout_ms} ms for {expression} with {arg}")
+                raise TimeoutError(f"waited {timeout_ms} ms for {expression} with {arg}. The page says:\n{self.text('body')[:1500]}")
             self.page.wait_for_timeout(POLL_MS)
 
     def wait_for_text(self, selector, text, timeout_ms=WAIT_MS):
@@ -69,7 +74,7 @@ class Page:
         self.wait("([s, t]) => document.querySelector(s)?.textContent.includes(t)", [selector, text])
 
     def go(self, view: str) -> None:
-        self.page.click(f"nav a[href='/ui/{view}']")
+        self.page.click(f"nav a[href$='/ui/{view}']")
 
     def sign_in(self, user: str, password: str) -> None:
         self.page.fill("#user", user)

@@ -1,30 +1,48 @@
 #!/usr/bin/env python3
-"""Retakes docs/images/ui.png from a three-member cluster under light load. GATEHOUSE_MEMBER selects the program."""
+"""Retakes docs/images/ui*.png from a three-member cluster under light load. The arguments are those of ui_case.py."""
 
-import os
-import shutil
+import json
 
 import browser
-import ui_test
+from ui_case import UiCase, main, port_of, put
 
 import cluster
 
+SERVICES = {"api": "hhhhhhff", "cache": "hhh", "db": "hhh", "mail": "ff", "search": "hhhh", "web": "hhhhhhhhhhhd"}  # the instances' states
 
-def main() -> None:
-    chromium = browser.find()
-    from playwright.sync_api import sync_playwright
-    flags = [f"--backup-to={ui_test.WORK}"]
-    with cluster.EtcdCluster(3, kind=cluster.OURS, flags=flags) as members, sync_playwright() as playwright:
-        port = ui_test.port_of(members.members[0])
-        arguments = ["--no-sandbox"] if os.geteuid() == 0 else []
-        page = browser.Page(playwright.chromium.launch(executable_path=chromium, args=arguments), port).page
-        for number in range(600):
-            ui_test.put(port, f"/config/{number}", "x" * 256)
-            page.wait_for_timeout(20)
-        height = page.locator("section:has(#events)").bounding_box()["y"]
-        page.screenshot(path=cluster.ROOT / "docs/images/ui.png", full_page=True,
-                        clip={"x": 0, "y": 0, "width": page.viewport_size["width"], "height": height})
-    shutil.rmtree(ui_test.WORK)
+
+def save(page: browser.Page, name: str, last: str) -> None:
+    """Saves the page down to the section that contains `last`."""
+    box = page.page.locator(f"section:has({last})").bounding_box()
+    page.page.screenshot(path=cluster.ROOT / f"docs/images/{name}.png", full_page=True,
+                         clip={"x": 0, "y": 0, "width": page.page.viewport_size["width"], "height": box["y"] + box["height"] + 15})
+
+
+class Screenshots(UiCase):
+    def test_retake(self) -> None:
+        port = port_of(self.members(3, f"--backup-to={self.scratch()}").members[0])
+        page = self.open(port)
+        for number in range(400):
+            put(port, f"/config/{('features', 'routes', 'tenants')[number % 7 % 3]}/{number}", "x" * 256)
+            page.page.wait_for_timeout(20)
+        save(page, "ui", "#latencies")
+
+        for service, states in SERVICES.items():
+            for number, state in enumerate(states, 1):
+                path, host, tags = f"local/cluster/{service}/host{number}", f"10.0.0.{number}", ["fra" if number < 4 else "ams"]
+                if state == "h":
+                    put(port, f"/skydns/{path}", json.dumps({"host": host, "tags": tags}))
+                else:
+                    put(port, f"/skydns-status/{path}", json.dumps({"address": host, "tags": tags, "state": "failing" if state == "f" else "drained"}))
+        page.go("services")
+        page.wait_for_part("#groups", "web")
+        save(page, "ui-services", "#groups")
+
+        revisions = [put(port, "/config/database", json.dumps({"host": "db.cluster.local", "pool": {"size": size, "idle": "30s"}})) for size in (16, 64)]
+        page = self.open(port, "/ui/keys?prefix=/config/&key=/config/database")
+        page.page.select_option("#compare", revisions[0])
+        page.wait_for_part("#key-status", " of ")
+        save(page, "ui-keys", "#value")
 
 
 if __name__ == "__main__":

@@ -4,55 +4,24 @@
     ui_test.py [--member PROGRAM] [--proxy PROGRAM] [--screenshots DIRECTORY] [TEST]
 """
 
-import base64
-import http.client
 import http.server
 import json
 import os
 import pathlib
 import shutil
 import subprocess
-import sys
 import tempfile
 import threading
 import time
 import unittest
 
-import browser
+from ui_case import HOSTILE, PROGRAMS, UiCase, b64, main, port_of, post, put
 
 import cluster
 from cluster import wait_for
 
-PROGRAMS = {"member": str(cluster.ROOT / "build/release/bin/gatehouse-member"),
-            "proxy": str(cluster.ROOT / "build/release/bin/gatehouse-proxy"), "screenshots": None}
 WORK = pathlib.Path(tempfile.mkdtemp(prefix="gatehouse-ui-"))
 LEADER_CHANGE_MS = 2000  # what the page promises
-HOSTILE = '<img src=x onerror="window.hit=1"><script>window.hit=1</script>'
-
-
-def b64(text):
-    return base64.b64encode(text if isinstance(text, bytes) else text.encode()).decode()
-
-
-def post(port, path, body, timeout_s=10.0):
-    """The decoded answer of the REST gateway, None when there is none."""
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout_s)
-    try:
-        connection.request("POST", path, json.dumps(body), {"content-type": "application/json"})
-        answer = connection.getresponse()
-        return json.loads(answer.read()) if answer.status == 200 else None
-    except (OSError, http.client.HTTPException):
-        return None
-    finally:
-        connection.close()
-
-
-def put(port, key, value=""):
-    assert post(port, "/v3/kv/put", {"key": b64(key), "value": b64(value)})
-
-
-def port_of(member):
-    return int(member.endpoint.rsplit(":")[-1])
 
 
 def setUpModule():
@@ -63,29 +32,10 @@ def setUpModule():
                              flags=["--mirror=mirrored/", "--advertise-client-url=http://127.0.0.1:1"])
     unittest.addModuleCleanup(Ui.proxy.stop)
     Ui.proxy.start()
-    from playwright.sync_api import sync_playwright
-    playwright = sync_playwright().start()
-    unittest.addModuleCleanup(playwright.stop)
-    # Chromium's sandbox refuses root, who runs the tests in a container.
-    Ui.chromium = playwright.chromium.launch(executable_path=Ui.path, args=["--no-sandbox"] if os.geteuid() == 0 else [])
-    unittest.addModuleCleanup(Ui.chromium.close)
 
 
-class Ui(unittest.TestCase):
-    etcd = proxy = chromium = path = None
-
-    def open(self, port, path="/ui", **context):
-        page = browser.Page(self.chromium, port, path, **context)
-        self.addCleanup(page.close)
-        return page
-
-    def keep_screenshot(self, page, name):
-        if PROGRAMS["screenshots"]:
-            size = page.page.viewport_size
-            for width in (390, 1280):
-                page.page.set_viewport_size({"width": width, "height": 600})
-                page.page.screenshot(path=f"{PROGRAMS['screenshots']}/{name}-{width}.png", full_page=True)
-            page.page.set_viewport_size(size)
+class Ui(UiCase):
+    etcd = proxy = None
 
     def leader_by(self, member):
         """Who leads, as that member has it: a name, None while there is nobody."""
@@ -213,41 +163,43 @@ class Ui(unittest.TestCase):
         page.wait_for_text("#key-status", "3 of 3 keys")
         for _ in range(2):  # the button, the list
             press("Tab")
-        self.assertEqual(page.focused(), "keyboard/0")
+        self.assertEqual(page.focused(), "0")
         press("ArrowDown")
         press("ArrowDown")
         press("ArrowDown")  # the last stays the last
-        self.assertEqual(page.focused(), "keyboard/2")
+        self.assertEqual(page.focused(), "2")
         press("Home")
         press("End")
         press("ArrowUp")
-        self.assertEqual(page.focused(), "keyboard/1")
+        self.assertEqual(page.focused(), "1")
         press("Enter")
         page.wait_for_text("#value-text", "value 1")
-        press("Tab")
+        for _ in range(3):  # Edit, Delete, Show as hex
+            press("Tab")
         press("Space")
         self.assertEqual(page.text("#value-text"), f"00000000  {'76 61 6c 75 65 20 31':<47}  value 1")
         self.assertEqual(page.errors, [])
 
     def test_what_keys_and_values_say_stays_text(self):
         port = self.proxy.port
-        put(port, "x/" + HOSTILE, HOSTILE)
+        markup = HOSTILE.replace("/", "")  # a slash would make a folder
+        put(port, "x/" + markup, HOSTILE)
         put(port, b"x/\x00\xff\\", b"\xfe\x01")
         put(port, "x/\u202egnp", "\u202e\u0007tab\there\nline")
         page = self.open(port, "/ui/keys")
         page.page.fill("#prefix", "x/")
         page.page.press("#prefix", "Enter")
         page.wait_for_text("#key-status", "3 of 3 keys")
-        shown = {"x/" + HOSTILE: HOSTILE, r"x/\x00\xff\\": r"\xfe\x01", r"x/\u{202e}gnp": "\\u{202e}\\u{7}tab\there\nline"}
+        shown = {markup: HOSTILE, r"\x00\xff\\": r"\xfe\x01", r"\u{202e}gnp": "\\u{202e}\\u{7}tab\there\nline"}
         keys = page.page.locator("#key-list button")
         self.assertEqual(set(keys.all_text_contents()), set(shown))
         for at in range(3):
             keys.nth(at).click()
-            page.wait_for_text("#value-key", keys.nth(at).text_content())
+            page.wait_for_text("#value-key", "x/" + keys.nth(at).text_content())
             self.assertEqual(page.page.text_content("#value-text"), shown[keys.nth(at).text_content()])
         # What is shown can be typed.
         for text in shown:
-            page.page.fill("#prefix", text)
+            page.page.fill("#prefix", "x/" + text)
             page.page.press("#prefix", "Enter")
             page.wait("t => [...document.querySelectorAll('#key-list button')].map(b => b.textContent).join() === t", text)
         self.assertIsNone(page.page.evaluate("window.hit ?? null"))
@@ -263,8 +215,8 @@ class Ui(unittest.TestCase):
         page.wait_for_text("#key-status", "100 of 130 keys")
         page.page.click("#more")
         page.wait_for_text("#key-status", "130 of 130 keys")
-        self.assertEqual(page.page.locator("#key-list button").all_text_contents(), [f"many/{n:03}" for n in range(130)])
-        self.assertEqual(page.focused(), "many/100")
+        self.assertEqual(page.page.locator("#key-list button").all_text_contents(), [f"{n:03}" for n in range(130)])
+        self.assertEqual(page.focused(), "100")
         self.assertFalse(page.page.locator("#more").is_visible())
 
     def test_asks_who_is_there_when_the_cluster_wants_to_know(self):
@@ -431,7 +383,7 @@ class Ui(unittest.TestCase):
     def test_without_a_gateway_it_says_so(self):
         with cluster.EtcdCluster(1, WORK / "plain", kind=PROGRAMS["member"], flags=["--enable-grpc-gateway=false"]) as plain:
             page = self.open(port_of(plain.members[0]))
-            page.wait_for_text("#pulse", "The REST gateway is disabled on this server.")
+            page.wait_for_part("#banners", "The REST gateway is disabled on this server.")
             page.wait_for_text("#key-count", "0")  # of the metrics, which are there
             self.assertEqual(page.text("#leader"), "–")
 
@@ -472,17 +424,8 @@ class Ui(unittest.TestCase):
         }""")
 
 
-def main():
-    arguments = sys.argv[1:]
-    while arguments[:1] and arguments[0][2:] in PROGRAMS:
-        PROGRAMS[arguments[0][2:]] = str(pathlib.Path(arguments[1]).resolve())
-        del arguments[:2]
+if __name__ == "__main__":
     try:
-        Ui.path = browser.find()
-        unittest.main(module="__main__", argv=[sys.argv[0], "-v", *arguments], warnings="ignore")
+        main()
     finally:
         shutil.rmtree(WORK, ignore_errors=True)
-
-
-if __name__ == "__main__":
-    main()

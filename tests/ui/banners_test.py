@@ -1,0 +1,125 @@
+#!/usr/bin/env python3
+"""What the page says when the cluster is in trouble."""
+
+import os
+import re
+import shutil
+
+import browser
+from ui_case import UiCase, b64, enable_auth, main, port_of, post, put
+
+import cluster
+from cluster import wait_for
+
+
+class Banners(UiCase):
+    def expect_everywhere(self, page: browser.Page, text: str) -> None:
+        for view in ("keys", "services", "usage", "cluster"):
+            page.go(view)
+            page.page.locator("#banners li", has_text=re.compile(text)).wait_for()
+            self.assertNotEqual(page.text("#pulse"), "live")
+
+    def test_lost_quorum(self) -> None:
+        members = self.members(3)
+        survivor, *others = members.members
+        put(port_of(survivor), "k", "v")
+        pages = [self.open(port, "/ui/keys") for port in (port_of(survivor), self.proxy_for(members).port)]
+        for page in pages:
+            page.wait_for_text("#pulse", "live")
+        for member in others:
+            member.kill()
+        for page in pages:
+            self.expect_everywhere(page, r"No quorum.* \d+ s ago")
+            page.wait_for_part("#banners", "2 of 3 members m1")
+            page.wait_for_text("#leader", "none")
+            self.keep_screenshot(page, "quorum")
+            page.go("keys")
+            page.page.click("#key-list button")
+            page.wait_for_part("#value-read", "without a quorum")
+        for member in others:
+            member.spawn()
+        for page in pages:
+            page.wait_for_text("#pulse", "live")
+            self.assertEqual(page.texts("#banners li"), [])
+
+    def test_lost_quorum_when_nobody_can_sign_in(self) -> None:
+        survivor, other = self.members(2).members
+        enable_auth(port_of(survivor), {})
+        other.kill()
+        self.expect_everywhere(self.open(port_of(survivor)), "No quorum")
+
+    def test_a_server_that_hangs_or_is_gone(self) -> None:
+        members = self.members()
+        member = members.members[0]
+        pages = [self.open(port, "/ui/services") for port in (port_of(member), self.proxy_for(members).port)]
+        for page in pages:
+            page.wait_for_text("#pulse", "live")
+            page.wait_for_text("#service-count", "0")
+        member.pause()
+        for page in pages:
+            self.expect_everywhere(page, r"state is unknown.*figures shown are \d+ s old")
+        member.kill()
+        pages[0].go("services")
+        pages[0].wait_for_part(".stale #services-note", "Last updated")
+        member.start()
+        for page in pages:
+            page.wait_for_text("#pulse", "live")
+
+    def test_an_alarm_for_a_restricted_user(self) -> None:
+        port = port_of(self.members().members[0])
+        alarm = {"alarm": "NOSPACE", "memberID": post(port, "/v3/maintenance/status", {})["header"]["member_id"]}
+        enable_auth(port, {})
+        page = self.open(port, "/ui/keys")
+        page.sign_in("app", "pw")
+        post(port, "/v3/maintenance/alarm", alarm | {"action": "ACTIVATE"}, user="root:pw")
+        self.expect_everywhere(page, "Alarm NOSPACE on m0")
+        post(port, "/v3/maintenance/alarm", alarm | {"action": "DEACTIVATE"}, user="root:pw")
+        page.wait_for_text("#pulse", "live")
+
+    def test_a_damaged_member(self) -> None:
+        intact, damaged, _ = self.members(3).members
+        database = damaged.data_dir / "member/snap/db"
+        # Reads use the file once a write follows a finished commit.
+        for value in (b"precious" * 20, b"first mark", b"second mark", b"third mark"):
+            put(port_of(intact), value[:1], value)
+            wait_for(lambda value=value: value in database.read_bytes(), "a commit")
+        with open(database, "r+b") as file:
+            for found in re.finditer(b"precious", file.read()):
+                os.pwrite(file.fileno(), b"X", found.start())
+        post(port_of(damaged), "/v3/kv/range", {"key": b64("p")})
+        for member in (intact, damaged):
+            page = self.open(port_of(member))
+            self.expect_everywhere(page, "reports an error.*database damaged")
+            page.wait_for_part("#members", "failing")
+            self.keep_screenshot(page, "damaged")
+
+    def test_an_etcd_member_is_no_problem_until_it_stops(self) -> None:
+        ours, _, etcd = self.members(3).members
+        etcd.stop()
+        etcd.argv[0] = str(cluster.oracle_go_bin() / "etcd")
+        etcd.start()
+        page = self.open(port_of(ours))
+        page.page.locator("#members tr", has_text=re.compile("^m2.*now")).wait_for()
+        page.wait_for_text("#pulse", "live")
+        etcd.kill()
+        page.wait_for_part("#banners", "1 of 3 members m2")
+
+    def test_a_blocked_autopilot_and_a_stale_backup(self) -> None:
+        survivor, wiped = self.members(2, "--autopilot", f"--backup-to={self.scratch()}").members
+        wiped.kill()
+        shutil.rmtree(wiped.data_dir)
+        wiped.spawn()
+
+        def is_stale() -> bool:
+            ages = re.findall(rb"\ngatehouse_backup_age_seconds (\S+)", cluster.http_get(survivor.health_port, "/metrics")[1])
+            return float(ages[0]) > 60
+
+        wait_for(is_stale, "the backup to be a minute old", 120)
+        page = self.open(port_of(survivor), "/ui/keys", color_scheme="dark")
+        self.expect_everywhere(page, "The backup is stale")
+        self.expect_everywhere(page, "The autopilot is blocked.*majority")
+        self.keep_screenshot(page, "blocked")
+
+
+if __name__ == "__main__":
+    main()
