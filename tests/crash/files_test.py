@@ -168,15 +168,19 @@ def flips_anywhere(options, directory, data, random_):
             member.kill()
 
 
-def make_data(options, directory, seconds):
-    """The data directory of a member that has written for a while and was ended in good order, checked."""
+def make_data(options, directory, records):
+    """The data directory of a member that has written this many records and was ended in good order, checked."""
     member = support.member(options.member, directory)
     with support.Client(options, member.endpoint) as client:
         try:
             member.spawn()
             client.ask("check")
             client.begin("write")
-            time.sleep(seconds)
+            deadline = time.monotonic() + EXIT_TIMEOUT_S
+            while len(data_frames(support.wal_files(member.data_dir)[-1])) < records:
+                if time.monotonic() > deadline:
+                    raise support.Wrong(f"the member wrote fewer than {records} WAL records")
+                time.sleep(0.02)
             member.stop()
             client.answer()
             member.spawn()
@@ -192,8 +196,8 @@ def main():
     ours = support.cluster.kind_of(options.member) == support.cluster.OURS
     wrong = 0
     with support.scratch() as directory:
-        data = make_data(options, directory / "one", 0.7)
-        other = make_data(options, directory / "other", 0.2)
+        data = make_data(options, directory / "one", 1000)
+        other = make_data(options, directory / "other", 100)
         for name, (damage, stock_refuses, offset_wanted) in SCENARIOS.items():
             if (options.scenario and name not in options.scenario) or not (ours or stock_refuses):
                 continue
