@@ -3,6 +3,7 @@
 #include <map>
 #include <utility>
 
+#include "member/apply/supported.h"
 #include "member/membership/conf_change.h"
 #include "member/schema/member_json.h"
 
@@ -31,22 +32,46 @@ std::map<uint64_t, bool> members_at_commit(const raft::Restored& restored,
   return learners;
 }
 
+bool would_stop_member(const raft::Entry& entry, uint64_t self) {
+  const std::string_view bytes = entry.data.view();
+  if (entry.type == raft::EntryType::kNormal) {
+    if (bytes.empty()) return false;
+    const auto request = apply::parse_request(bytes);
+    return !request || !apply::check_supported(*request).ok();
+  }
+  raftpb::ConfChange change;
+  return entry.type != raft::EntryType::kConfChange ||
+         !change.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) ||
+         (change.type() == raftpb::ConfChangeRemoveNode && change.node_id() == self);
+}
+
 }  // namespace
 
 Status force_new_cluster(Storage& storage, const membership::Members& members,
                          const log::Logger& logger) {
   raft::Restored& restored = storage.restored;
-  const uint64_t commit = restored.hard_state.commit;
+  const uint64_t self = storage.identity.node_id;
+  uint64_t commit = restored.hard_state.commit;
+  for (const raft::Entry& entry : restored.entries) {
+    if (entry.index <= commit) continue;
+    if (would_stop_member(entry, self)) break;
+    commit = entry.index;
+  }
+  if (commit > restored.hard_state.commit) {
+    LOG_INFO(logger, "keeping WAL entries that may have been acknowledged",
+             {"commit-index-from-wal", restored.hard_state.commit},
+             {"number-of-kept-entries", commit - restored.hard_state.commit});
+  }
   size_t given_up = 0;
   for (; !restored.entries.empty() && restored.entries.back().index > commit; ++given_up) {
     restored.entries.pop_back();
   }
   if (given_up > 0) {
-    LOG_INFO(logger, "discarding uncommitted WAL entries", {"commit-index-from-wal", commit},
+    LOG_INFO(logger, "discarding uncommitted WAL entries",
+             {"commit-index-from-wal", restored.hard_state.commit},
              {"number-of-discarded-entries", given_up});
   }
   const std::map<uint64_t, bool> learners = members_at_commit(restored, members);
-  const uint64_t self = storage.identity.node_id;
   if (!learners.contains(self)) {
     return Status(StatusCode::kFailedPrecondition,
                   "--force-new-cluster: this member, " + schema::id_text(self) +

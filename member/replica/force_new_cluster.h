@@ -9,7 +9,8 @@
 
 namespace gatehouse::replica {
 
-// Entries that are not known to be committed are given up; behind the committed ones the log gets,
+// The recorded commit index lags behind acknowledgements, so the entries above it are committed
+// too, up to one that removes this member or that it cannot apply. Behind them the log gets,
 // as committed, the removal of every other member, and where this one is a learner its promotion.
 // They are applied like any others once the replica runs, so that the database, too, says so.
 //
