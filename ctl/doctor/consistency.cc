@@ -22,6 +22,16 @@ bool has_no_keys(Client& client, int64_t revision) {
   return client.call(rpc::kRange, request, &response).ok() && response.count() == 0;
 }
 
+// A linearizable read reaches every revision that any member reported before it.
+bool stays_below(Client& client, int64_t revision) {
+  etcdserverpb::RangeRequest request;
+  request.set_key("health");
+  request.set_count_only(true);
+  etcdserverpb::RangeResponse response;
+  return client.call(rpc::kRange, request, &response).ok() &&
+         response.header().revision() < revision;
+}
+
 }  // namespace
 
 Finding compare_hashes(const std::vector<HashSource>& members, const std::string& about,
@@ -42,6 +52,14 @@ Finding compare_hashes(const std::vector<HashSource>& members, const std::string
   for (size_t i = 0; i < members.size(); ++i) {
     if (const Status status = answers[i].status(); !status.ok()) {
       const bool compacted = status.code() == StatusCode::kOutOfRange;
+      const HashSource& lowest = *std::ranges::min_element(members, {}, &HashSource::revision);
+      if (compacted && stays_below(*lowest.client, members[i].revision)) {
+        return {Verdict::kProblem, about,
+                "differs: " + members[i].name + " is at revision " +
+                    std::to_string(members[i].revision) + ", but " + lowest.name +
+                    " is up to date at " + std::to_string(lowest.revision),
+                "replace those that are wrong: member remove, member add"};
+      }
       return {Verdict::kNote, about, members[i].name + " gives no hash: " + status.message(),
               compacted ? "try again after the next write"
                         : "hashes need the root role, and a longer --command-timeout if the "

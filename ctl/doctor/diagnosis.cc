@@ -5,8 +5,6 @@
 #include <map>
 #include <set>
 
-#include "etcd/history.h"
-
 namespace gatehouse::ctl {
 namespace {
 
@@ -46,7 +44,7 @@ class Diagnosis {
     if (!members_.empty()) {
       check_quorum();
       check_members();
-      check_histories(now_unix_s);
+      check_histories();
       check_lag();
       check_disks();
       check_quota();
@@ -91,8 +89,7 @@ class Diagnosis {
       if (member.status && member.status->leader() != 0) ++healthy;
       if (!member.status && member.error.empty()) ++unknown;
       if (!member.status || member.status->leader() == 0) continue;
-      const auto history = etcd::history_of_status(member.status->SerializeAsString());
-      if (history && history->known()) led_histories.insert(history->id);
+      if (member.history_id != 0) led_histories.insert(member.history_id);
     }
     if (led_histories.size() > 1) {
       return problem("quorum",
@@ -160,20 +157,17 @@ class Diagnosis {
     }
   }
 
-  void check_histories(double now_unix_s) {
+  void check_histories() {
     std::map<std::string, std::string> holders;  // by description
-    std::set<uint64_t> ids;
+    std::map<uint64_t, std::string> ids;         // with one description, since clocks differ
     bool cut_off = false;
     for (const SurveyedMember& member : members_) {
-      if (!member.status) continue;
-      const auto history = etcd::history_of_status(member.status->SerializeAsString());
-      if (!history) continue;
-      std::string& names =
-          holders[etcd::describe_history(*history, static_cast<uint64_t>(now_unix_s * 1000))];
+      if (!member.status || member.history.empty()) continue;
+      const std::string& first = ids.try_emplace(member.history_id, member.history).first->second;
+      std::string& names = holders[member.history_id != 0 ? first : member.history];
       names += (names.empty() ? "" : ", ") + member.name + " (revision " +
                std::to_string(member.status->header().revision()) + ")";
-      ids.insert(history->id);
-      cut_off = cut_off || (!history->known() && member.status->leader() == 0);
+      cut_off = cut_off || (member.history_id == 0 && member.status->leader() == 0);
     }
     if (holders.empty()) return;
     const bool unknown = ids.erase(0) > 0;
@@ -182,8 +176,8 @@ class Diagnosis {
     for (const auto& [description, names] : holders) {
       text.append(text.empty() ? "" : " | ").append(names).append(": ").append(description);
     }
-    if (ids.size() > 1 || (cut_off && holders.size() > 1)) {
-      return problem("history", "differs: " + text,
+    if (ids.size() > 1 || (cut_off && (holders.size() > 1 || leader_of(survey_) != nullptr))) {
+      return problem("history", (holders.size() > 1 ? "differs: " : "may differ: ") + text,
                      "decide which data to keep before you replace any member. The log of a member "
                      "without a leader has the command for each choice");
     }

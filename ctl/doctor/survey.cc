@@ -1,6 +1,8 @@
 #include "ctl/doctor/survey.h"
 
 #include <algorithm>
+#include <cstdlib>
+#include <ctime>
 #include <set>
 #include <thread>
 
@@ -57,9 +59,41 @@ EndpointProbe probe_endpoint(ClientOptions options, const std::string& endpoint)
   return probe;
 }
 
-// The statuses in the body that etcd/ui/members.h describes.
-std::vector<etcdserverpb::StatusResponse> relayed_statuses(std::string_view body) {
-  std::vector<etcdserverpb::StatusResponse> statuses;
+void read_relayed_history(std::string_view object, SurveyedMember& member) {
+  transcode::JsonCursor cursor(object);
+  transcode::JsonString name;
+  std::string scratch;
+  if (!cursor.take('{')) return;
+  for (bool first = true; cursor.next_member(first, name);) {
+    transcode::JsonString value;
+    if (!cursor.read_string(value)) return;
+    const std::string text(value.text(scratch));
+    if (name.text(scratch) == "id") member.history_id = std::strtoull(text.c_str(), nullptr, 16);
+    if (name.text(scratch) == "description") member.history = text;
+  }
+}
+
+// The highest commit index among the members that share a log with `member`.
+uint64_t committed_for(const SurveyedMember& member, const std::vector<SurveyedMember>& members) {
+  uint64_t committed = 0;
+  for (const SurveyedMember& other : members) {
+    if (!member.status || !other.status ||
+        etcd::histories_differ(member.history_id, other.history_id))
+      continue;
+    // A member without a leader may have been refused for its unknown history.
+    const auto doubtful = [](const SurveyedMember& each) {
+      return !each.history.empty() && each.history_id == 0 && each.status &&
+             each.status->leader() == 0;
+    };
+    if (!doubtful(member) && !doubtful(other))
+      committed = std::max(committed, other.status->raftindex());
+  }
+  return committed;
+}
+
+// The statuses and histories in the body that etcd/ui/members.h describes.
+std::vector<SurveyedMember> relayed_statuses(std::string_view body) {
+  std::vector<SurveyedMember> statuses;
   transcode::JsonCursor cursor(body);
   transcode::JsonString name;
   std::string scratch;
@@ -71,14 +105,17 @@ std::vector<etcdserverpb::StatusResponse> relayed_statuses(std::string_view body
   }
   if (!cursor.take('[')) return statuses;
   for (first = true; !cursor.failed() && cursor.next_element(first) && cursor.take('{');) {
+    SurveyedMember& member = statuses.emplace_back();
     for (bool first_field = true; cursor.next_member(first_field, name);) {
       const size_t start = cursor.offset();
       if (!cursor.skip_value(3)) return statuses;
+      if (name.text(scratch) == "history")
+        read_relayed_history(body.substr(start, cursor.offset() - start), member);
       if (name.text(scratch) != "status") continue;
       etcdserverpb::StatusResponse status;
       const Result<std::string> bytes = transcode::Transcoder().json_to_proto(
           status, body.substr(start, cursor.offset() - start));
-      if (bytes.ok() && status.ParseFromString(*bytes)) statuses.push_back(std::move(status));
+      if (bytes.ok() && status.ParseFromString(*bytes)) member.status = std::move(status);
     }
   }
   return statuses;
@@ -189,6 +226,11 @@ class Surveyor {
         member.client = probe.client;
         member.metrics = probe.metrics;
         member.error.clear();
+        if (const auto history = etcd::history_of_status(probe.status.SerializeAsString())) {
+          member.history_id = history->id;
+          member.history =
+              etcd::describe_history(*history, static_cast<uint64_t>(std::time(nullptr)) * 1000);
+        }
         return;
       }
       if (is_its(probe) || (urls_are_hidden_ && !probe.client)) {
@@ -213,9 +255,13 @@ class Surveyor {
     const Result<httpio::Response> answer =
         http_ask(survey_.entry->options().endpoints.front(), options_.tls, std::move(request));
     if (!answer.ok() || answer->status != 200) return;
-    for (const etcdserverpb::StatusResponse& status : relayed_statuses(answer->body)) {
+    for (const SurveyedMember& relayed : relayed_statuses(answer->body)) {
       for (SurveyedMember& member : members) {
-        if (!member.status && member.id == status.header().member_id()) member.status = status;
+        if (member.status || !relayed.status || member.id != relayed.status->header().member_id())
+          continue;
+        member.status = relayed.status;
+        member.history_id = relayed.history_id;
+        member.history = relayed.history;
       }
     }
     // The body names a member without a status only to report that it failed.
@@ -239,12 +285,9 @@ class Surveyor {
   // Under load, statuses of different moments differ by many entries. A member lags only if it
   // fails to reach an index that was committed earlier.
   void measure_lag() {
-    uint64_t committed = 0;
-    for (const SurveyedMember& member : survey_.members) {
-      if (member.status) committed = std::max(committed, member.status->raftindex());
-    }
-    const auto lags = in_parallel(survey_.members, [committed](const SurveyedMember& member) {
+    const auto lags = in_parallel(survey_.members, [this](const SurveyedMember& member) {
       if (!member.client) return uint64_t{0};
+      const uint64_t committed = committed_for(member, survey_.members);
       uint64_t applied = member.status->raftappliedindex();
       const auto deadline = std::chrono::steady_clock::now() + kCatchUpTime;
       while (applied < committed && std::chrono::steady_clock::now() < deadline) {

@@ -25,6 +25,8 @@ struct SurveyedMember {
   MetricsPage metrics;
   // Entries that it had not applied a second after they were committed.
   uint64_t lag = 0;
+  uint64_t history_id = 0;  // 0: unknown
+  std::string history;      // its description; empty if the member keeps none
 };
 
 struct Survey {
