@@ -32,6 +32,11 @@ constexpr uint64_t kNewLogBytes = 128 * kMiB;
 
 Action blocked(std::string reason) { return {Kind::kWait, 0, std::move(reason)}; }
 
+std::string shortfall(uint64_t free_bytes, uint64_t needed_bytes) {
+  return "(" + std::to_string(free_bytes / kMiB) + " MiB free, " +
+         std::to_string((needed_bytes + kMiB - 1) / kMiB) + " MiB needed)";
+}
+
 bool reaches(uint64_t part, uint64_t percent, uint64_t whole) {
   return whole != 0 && part >= whole / 100 * percent;
 }
@@ -128,7 +133,9 @@ Action admit(const ClusterState& state, size_t index) {
   }
   if (candidate.usable_bytes() < database_bytes) {
     return blocked(candidate.name() + " cannot join because its disk has no room for the " +
-                   "database. Free space there; set-aside-* directories hold its former data");
+                   "database beyond the reserve " +
+                   shortfall(candidate.usable_bytes(), database_bytes) +
+                   ". Free space there; set-aside-* directories hold its former data");
   }
   return {Kind::kAddLearner, 0, candidate.reason(), index};
 }
@@ -333,7 +340,10 @@ Action resolve_nospace(const ClusterState& state) {
     // A member that is down must not block writes. It raises its alarm again when it returns.
     const MemberState* owner = find_member(state, id);
     if (owner == nullptr || owner->report || !(owner->connected || owner->unmanaged)) {
-      return {Kind::kClearNoSpace, id, "there is room on disk and within the quota"};
+      const bool recovered = owner != nullptr && has_room(*owner);
+      return {Kind::kClearNoSpace, id,
+              recovered ? "there is room on disk and within the quota"
+                        : "the other members have room and can write without it"};
     }
     waiting = blocked(display_name(owner->member) + " raised NOSPACE and does not report to the " +
                       "autopilot. Run `gatehousectl defrag` on it, then `alarm disarm`");
@@ -388,6 +398,8 @@ Action decide(const ClusterState& state) {
       action.kind == Kind::kCompareHashes) {
     return action;
   }
+  // Members raise NOSPACE during a pause too, and it must not outlast its cause.
+  if (Action clear = resolve_nospace(state); clear.kind == Kind::kClearNoSpace) return clear;
   // Routine maintenance is no reason for an alert.
   if (action.kind == Kind::kDefragment && state.nospace.empty()) return report_standby(state);
   const MemberState* member = find_member(state, action.member);
@@ -419,8 +431,11 @@ std::string obstacle_to_rejoin(const ClusterState& state) {
     return prefix + "--max-learners is reached. Promote or remove a learner" +
            (own.stuck() ? ", then restart " + name : "");
   }
-  if (own.free_bytes() < own.database_bytes() + own.reserve_bytes() + kNewLogBytes) {
-    return prefix + "its disk has no room for a new copy of the database. Free space there";
+  const uint64_t needed = own.database_bytes() + own.reserve_bytes() + kNewLogBytes;
+  if (own.free_bytes() < needed) {
+    return prefix +
+           "its disk has no room for a new copy of the database, a new log and the reserve " +
+           shortfall(own.free_bytes(), needed) + ". Free space there";
   }
   return "";
 }

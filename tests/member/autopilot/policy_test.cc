@@ -106,7 +106,7 @@ TEST_F(PolicyTest, RemovesOnlyAtTheRequestOfTheProcessAtTheMembersUrl) {
   EXPECT_TRUE(advises("no room"));
 }
 
-TEST_F(PolicyTest, TheLimitStopsOnlyReplacementsAndAPauseStopsEverything) {
+TEST_F(PolicyTest, TheLimitStopsOnlyReplacementsAndAPauseStillClearsNoSpace) {
   count_replacement(1);
   count_replacement(2);
   stop(3);
@@ -117,6 +117,10 @@ TEST_F(PolicyTest, TheLimitStopsOnlyReplacementsAndAPauseStopsEverything) {
   state_.nospace = {1};
   EXPECT_EQ(next(), "clear-nospace m1");
   state_.control.set_paused(true);
+  EXPECT_EQ(next(), "clear-nospace m1");
+  state_.compactable = 5;  // a repair that is due does not hide it
+  EXPECT_EQ(next(), "clear-nospace m1");
+  fill(1);
   EXPECT_TRUE(advises("paused"));
 }
 
