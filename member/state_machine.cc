@@ -188,6 +188,7 @@ Status StateMachine::load_history() {
   HistoryFacts facts;
   // The first leader has term 2.
   facts.blank = log.snapshot == nullptr && (log.entries.empty() || log.entries.back().term <= 1);
+  facts.restored = log.snapshot != nullptr && log.snapshot->term == 1 && log.entries.empty();
   facts.forced = options_.force_new_cluster && !storage.first_start;
   facts.last_index = (log.snapshot ? log.snapshot->index : 0) + log.entries.size();
   facts.revision = store->view()->revision();

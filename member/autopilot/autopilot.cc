@@ -307,6 +307,11 @@ void Autopilot::on_survey(const std::vector<Poll::Answer>& answers, bool confirm
     return end_survey(deps_.replica.progress().left_raft_error().message());
   }
   if (!confirmed) {
+    if (deps_.peers.in_history_conflict()) {
+      return end_survey(
+          "this member has no leader, and its data is from another history than a peer's. The "
+          "others may have a majority. Its log has the commands that keep either history");
+    }
     if (!vote_guard_.obstacle().empty()) return end_survey(vote_guard_.obstacle());
     // A member that is still receiving its data cannot judge the cluster.
     const auto members = deps_.state.cluster.members();

@@ -32,6 +32,11 @@ HistoryRecord current_record(HistoryRecord record, uint64_t seal, const HistoryF
     record.history.origin = Origin::kAdopted;
     record.blank = false;
   }
+  if (seal == 0) {
+    record.restored_revision = 0;
+    record.landmarks.clear();
+  }
+  if (facts.restored && !record.blank) record.restored_revision = facts.revision;
   if (facts.token != 0) record.token = facts.token;
   return record;
 }

@@ -18,6 +18,7 @@ struct HistoryFacts {
   int64_t revision = 0;
   uint64_t token = 0;  // membership::hash_token()
   uint64_t unix_ms = 0;
+  bool restored = false;  // the log is as the restore of any tool leaves it
 };
 
 // Returns the record, written and sealed. A full disk is only logged, so that the member can still

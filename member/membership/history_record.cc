@@ -22,7 +22,9 @@ struct RecordField {
     kToken,
     kPeer,
     kReplaced,
-    kUnstarted
+    kUnstarted,
+    kRestoredRevision,
+    kLandmarks
   };
 };
 struct ReportField {
@@ -42,7 +44,10 @@ bool take_history(std::string_view bytes, etcd::History& history) {
 bool excludes(const HistoryClaim& unnamed, const HistoryClaim& other) {
   if (unnamed.id != 0) return false;
   // Raft would not notice: a founder's log begins with the same entries as a restored one.
-  if (unnamed.blank) return unnamed.origin == Origin::kFounded && other.origin == Origin::kRestored;
+  if (unnamed.blank) {
+    return unnamed.origin == Origin::kFounded &&
+           (other.origin == Origin::kRestored || other.restored_revision > 1);
+  }
   const bool is_parent = other.id != 0 && other.id == unnamed.parent.id;
   if (unnamed.origin == Origin::kRestored) {
     if (is_parent || other.origin == Origin::kFounded || other.origin == Origin::kForced)
@@ -61,6 +66,19 @@ bool excludes(const HistoryClaim& unnamed, const HistoryClaim& other) {
     return true;
   }
   return other.recipient_directory != 0 && other.recipient_directory != unnamed.directory;
+}
+
+// Whether `other` cannot descend from the same restore. All logs of a configuration begin with the
+// same entries, so Raft would replay one on the data of another. This needs no history ID, which
+// exists only after an election.
+bool restore_excludes(const HistoryClaim& restored, const HistoryClaim& other) {
+  if (restored.restored_revision == 0 || other.blank) return false;
+  if (restored.id != 0 && (restored.id == other.id || restored.id == other.parent.id)) return false;
+  if (other.restored_revision != 0) return other.restored_revision != restored.restored_revision;
+  // It may be a part of this restore that began under etcd, unless it remembers having run with
+  // this member, and this member does not.
+  if (other.recipient_unstarted || other.recipient_directory == restored.directory) return false;
+  return restored.sender_unstarted || (restored.recipient_unstarted && !other.sender_unstarted);
 }
 
 }  // namespace
@@ -87,6 +105,8 @@ std::string encode_record(const HistoryRecord& record) {
     codec::append_uint64_field(out, RecordField::kReplaced, id);
   for (const uint64_t id : record.unstarted)
     codec::append_uint64_field(out, RecordField::kUnstarted, id);
+  codec::append_int64_field(out, RecordField::kRestoredRevision, record.restored_revision);
+  codec::append_bytes_field(out, RecordField::kLandmarks, encode_landmarks(record.landmarks));
   return out;
 }
 
@@ -102,6 +122,9 @@ std::optional<HistoryRecord> decode_record(std::string_view bytes) {
       if (number == RecordField::kToken) record.token = fields.uint64();
       if (number == RecordField::kReplaced) record.replaced.push_back(fields.uint64());
       if (number == RecordField::kUnstarted) record.unstarted.push_back(fields.uint64());
+      if (number == RecordField::kRestoredRevision) record.restored_revision = fields.int64();
+    } else if (fields.is_bytes() && number == RecordField::kLandmarks) {
+      record.landmarks = decode_landmarks(fields.bytes());
     } else if (fields.is_bytes() && number == RecordField::kHistory) {
       if (!take_history(fields.bytes(), record.history)) return std::nullopt;
     } else if (fields.is_bytes() && number == RecordField::kPeer) {
@@ -155,7 +178,8 @@ HistoryClaim make_claim(const HistoryRecord& record, uint64_t sender, uint64_t r
           record.directory,
           record.directory_of(recipient),
           std::ranges::count(record.unstarted, sender) != 0,
-          std::ranges::count(record.unstarted, recipient) != 0};
+          std::ranges::count(record.unstarted, recipient) != 0,
+          record.restored_revision};
 }
 
 std::string claim_text(const HistoryClaim& claim) {
@@ -164,14 +188,15 @@ std::string claim_text(const HistoryClaim& claim) {
        {claim.sender, claim.id, static_cast<uint64_t>(claim.origin), claim.parent.id,
         static_cast<uint64_t>(claim.parent.revision), static_cast<uint64_t>(claim.blank),
         claim.directory, claim.recipient_directory, static_cast<uint64_t>(claim.sender_unstarted),
-        static_cast<uint64_t>(claim.recipient_unstarted)}) {
+        static_cast<uint64_t>(claim.recipient_unstarted),
+        static_cast<uint64_t>(claim.restored_revision)}) {
     text.append(text.empty() ? "" : ".").append(schema::id_text(number));
   }
   return text;
 }
 
 std::optional<HistoryClaim> parse_claim(std::string_view text) {
-  std::array<uint64_t, 10> numbers{};
+  std::array<uint64_t, 11> numbers{};
   for (uint64_t& number : numbers) {
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, 16);
     if (error != std::errc()) return std::nullopt;
@@ -179,7 +204,7 @@ std::optional<HistoryClaim> parse_claim(std::string_view text) {
     if (text.starts_with('.')) text.remove_prefix(1);
   }
   const auto [sender, id, origin, parent, revision, blank, directory, recipient, sender_unstarted,
-              recipient_unstarted] = numbers;
+              recipient_unstarted, restored_revision] = numbers;
   return HistoryClaim{sender,
                       id,
                       static_cast<Origin>(origin),
@@ -188,11 +213,13 @@ std::optional<HistoryClaim> parse_claim(std::string_view text) {
                       directory,
                       recipient,
                       sender_unstarted != 0,
-                      recipient_unstarted != 0};
+                      recipient_unstarted != 0,
+                      static_cast<int64_t>(restored_revision)};
 }
 
 bool in_conflict(const HistoryClaim& a, const HistoryClaim& b) {
-  return etcd::histories_differ(a.id, b.id) || excludes(a, b) || excludes(b, a);
+  return etcd::histories_differ(a.id, b.id) || excludes(a, b) || excludes(b, a) ||
+         restore_excludes(a, b) || restore_excludes(b, a);
 }
 
 bool in_conflict(const HistoryReport& a, const HistoryReport& b) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "etcd/history.h"
+#include "member/membership/landmarks.h"
 
 namespace gatehouse::membership {
 
@@ -33,6 +34,10 @@ struct HistoryRecord {
   std::vector<uint64_t> replaced;
   // The initial members that have never published themselves in this data, with any release.
   std::vector<uint64_t> unstarted;
+  // The revision at which a restore, by any tool, began this log. It includes --bump-revision.
+  // 0 if there was no restore, or if another program has run on the data since.
+  int64_t restored_revision = 0;
+  Landmarks landmarks;
 
   // 0 if the member has announced none.
   uint64_t directory_of(uint64_t member_id) const;
@@ -69,6 +74,7 @@ struct HistoryClaim {
   uint64_t recipient_directory = 0;
   bool sender_unstarted = false;
   bool recipient_unstarted = false;
+  int64_t restored_revision = 0;
 };
 
 HistoryClaim make_claim(const HistoryRecord& record, uint64_t sender, uint64_t recipient);

@@ -39,11 +39,14 @@ HistoryAgreement::HistoryAgreement(env::Executor& executor, const Deps& deps,
       record_(*deps.cluster.history_record()),
       saved_(record_),
       observed_at_start_(log.hard_state.commit),
+      sampler_(log.snapshot ? log.snapshot->term : 0),
       pause_ms_(kFirstHistoryPauseMs),
       fan_out_(std::in_place, executor, deps.peers.dialer()) {
   witness_ = !record_.history.known() &&
              record_.history.origin != etcd::History::Origin::kAdopted &&
              (log.snapshot ? log.snapshot->index : 0) == record_.start_index;
+  record_.landmarks.erase(record_.landmarks.upper_bound(observed_at_start_),
+                          record_.landmarks.end());
   // The record is saved in the background, so a crash can leave it behind the database.
   for (const raft::Entry& entry : log.entries) {
     if (entry.index <= observed_at_start_) observe(entry);
@@ -96,6 +99,7 @@ void HistoryAgreement::on_entry_applied(const raft::Entry& entry) {
 
 void HistoryAgreement::observe(const raft::Entry& entry) {
   const std::string_view bytes = entry.data.view();
+  if (sampler_.observe(entry.index, entry.term, bytes, record_.landmarks)) publish_record();
   if (entry.type == raft::EntryType::kConfChange) {
     raftpb::ConfChange change;
     if (!change.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) ||
@@ -133,6 +137,9 @@ void HistoryAgreement::observe(const membership::Announcement& announcement) {
 void HistoryAgreement::on_snapshot() {
   witness_ = false;
   basis_ = proposed_id_ = 0;
+  sampler_ = membership::LandmarkSampler();
+  record_.landmarks = deps_.peers.snapshot_landmarks();
+  publish_record();
 }
 
 void HistoryAgreement::on_published() {
@@ -239,6 +246,7 @@ void HistoryAgreement::seek_id(const std::vector<transport::FanOut::Target>& ask
       accept(theirs.history);
       record_.directories.insert(theirs.directories.begin(), theirs.directories.end());
       if (record_.token == 0) record_.token = theirs.token;
+      if (record_.restored_revision == 0) record_.restored_revision = theirs.restored_revision;
       return publish_record();
     }
     if (basis_ == 0 || report->applied_index < basis_) continue;

@@ -77,6 +77,7 @@ class HistoryAgreement {
   membership::HistoryRecord saved_;
   bool saving_ = false;
   const uint64_t observed_at_start_;
+  membership::LandmarkSampler sampler_;
   replica::Replica* replica_ = nullptr;  // between start() and stop()
 
   bool witness_ = false;

@@ -16,6 +16,9 @@ namespace {
 
 using Answer = transport::PeerPortHooks::Answer;
 
+// Longer than the pause between the dials of a refused peer.
+constexpr uint64_t kHistoryConflictMs = 5'000;
+
 transport::Options transport_options(const Options& options, const membership::Cluster& cluster) {
   transport::Options out;
   out.self.id = cluster.local_id();
@@ -208,14 +211,30 @@ void Peers::on_removed_self(std::string_view reason) {
 
 void Peers::open_snapshot(raft::Message message,
                           UniqueFunction<void(Result<transport::OutgoingSnapshot>)> ready) {
+  // etcd and earlier releases ignore the context of this message.
+  message.context = membership::encode_landmarks(deps_.cluster.history_record()->landmarks);
   snapshots_.open(std::move(message), std::move(ready));
 }
 
 Result<std::unique_ptr<transport::SnapshotSink>> Peers::accept_snapshot(
     const raft::Message& message) {
-  return snapshots_.accept(message, deps_.store.view()->revision(), [this] {
+  const auto on_fork = [this] {
     if (replica_ != nullptr && !replica_->progress().is_leader) replica_->pump().leave_as_forked();
-  });
+  };
+  membership::Landmarks own = deps_.cluster.history_record()->landmarks;
+  if (replica_ != nullptr) {
+    const raft::Log& log = replica_->pump().core().log();
+    if (const uint64_t term = log.term(log.committed()).value_or(0); term != 0)
+      own.try_emplace(log.committed(), membership::Landmark{term});
+  }
+  membership::Landmarks theirs = membership::decode_landmarks(message.context);
+  if (const uint64_t index = membership::find_fork(own, theirs); index != 0) {
+    on_fork();
+    return Status(StatusCode::kFailedPrecondition,
+                  "the snapshot would overwrite a different log at index " + std::to_string(index));
+  }
+  snapshot_landmarks_ = std::move(theirs);
+  return snapshots_.accept(message, deps_.store.view()->revision(), on_fork);
 }
 
 std::string Peers::members_json() {
@@ -246,6 +265,7 @@ bool Peers::refuses_history(std::string_view claim) {
   const bool doubtful_removal = own.id == 0 && theirs->id != 0 && is_removed(theirs->sender);
   const bool refused = doubtful_removal || membership::in_conflict(own, *theirs);
   refused_history_ = refused_history_ || refused;
+  if (refused) history_conflict_until_ms_ = loop_.now_ms() + kHistoryConflictMs;
   return refused;
 }
 

@@ -101,6 +101,10 @@ class Peers final : public replica::PeerSender,
   void on_history_changed() { transport_->recheck_histories(); }
   // Whether a peer was refused for its history since the last call.
   bool take_history_refusal() { return std::exchange(refused_history_, false); }
+  // Whether one was refused in the last few seconds.
+  bool in_history_conflict() const { return loop_.now_ms() < history_conflict_until_ms_; }
+  // Those of the sender of the latest snapshot.
+  const membership::Landmarks& snapshot_landmarks() const { return snapshot_landmarks_; }
 
   net::Dialer& dialer() { return dialer_; }
   std::string members_json() override;
@@ -184,6 +188,8 @@ class Peers final : public replica::PeerSender,
   std::unique_ptr<PeerHashes> hashes_;
   std::unique_ptr<PeerStatuses> statuses_;
   bool refused_history_ = false;
+  uint64_t history_conflict_until_ms_ = 0;
+  membership::Landmarks snapshot_landmarks_;
   const bool autopilot_enabled_;
   AutopilotHandler autopilot_;
 };

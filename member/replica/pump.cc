@@ -28,6 +28,19 @@ void add_commit_to_vote_requests(const raft::Log& log, std::vector<raft::Message
   }
 }
 
+// Makes the leader resend the last entry that seems to be shared, so that proves_fork() sees it.
+void ask_for_overlap(const raft::Log& log, std::vector<raft::Message>& messages) {
+  for (raft::Message& message : messages) {
+    if (message.type != raft::MessageType::kAppendResponse || !message.reject ||
+        message.log_term <= 1)
+      continue;
+    if (const auto term = log.term(message.reject_hint - 1)) {
+      --message.reject_hint;
+      message.log_term = *term;
+    }
+  }
+}
+
 }  // namespace
 
 Pump::Pump(env::Executor& executor, const Options& options, std::unique_ptr<raft::Core> core,
@@ -164,9 +177,15 @@ bool Pump::proves_fork(const raft::Message& message) const {
   const auto contradicts = [&](uint64_t index, uint64_t term) {
     return index <= log.committed() && term != 0 && log.term(index).value_or(term) != term;
   };
+  // A reverted majority can use a term number again. Founders each write their own first term.
+  const auto rewrites = [&](const raft::Entry& entry) {
+    return entry.term > 1 && entry.index >= log.first_index() &&
+           log.matches(entry.index, entry.term) &&
+           log.at(entry.index).data.view() != entry.data.view();
+  };
   return contradicts(message.index, message.log_term) ||
          std::ranges::any_of(message.entries, [&](const raft::Entry& entry) {
-           return contradicts(entry.index, entry.term);
+           return contradicts(entry.index, entry.term) || rewrites(entry);
          });
 }
 
@@ -225,6 +244,13 @@ void Pump::step(raft::Message message) {
     return handler_.on_log_truncated(message.commit);
   }
   if (may_be_deposed(message)) return;
+  // Only a heartbeat tells an outdated copy from a member that lags. A copy that learned of the
+  // leader before then would publish its client URLs.
+  if (message.type == raft::MessageType::kAppend && !progress_.published &&
+      core_->leader() == raft::kNoNode && core_->log().last_index() != 0 &&
+      std::min(message.index, message.commit) > core_->log().last_index()) {
+    return;
+  }
   if (message.type == raft::MessageType::kTimeoutNow &&
       (declines_leadership_ || !progress_.health(executor_.now_ms()).ok())) {
     return;
@@ -308,6 +334,10 @@ void Pump::handle(raft::Ready ready) {
 
   add_commit_to_vote_requests(core_->log(), ready.messages);
   add_commit_to_vote_requests(core_->log(), ready.after_persist);
+  if (!progress_.published) {
+    ask_for_overlap(core_->log(), ready.messages);
+    ask_for_overlap(core_->log(), ready.after_persist);
+  }
   if (!ready.messages.empty()) peers_.send(std::move(ready.messages));
   if (ready.snapshot) {
     CHECK(ready.committed.empty());

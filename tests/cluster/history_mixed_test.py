@@ -74,6 +74,50 @@ class MixedHistories(HistoryCase):
             seen.add(self.agreed(members))
         self.assertEqual(len(seen), 3)
 
+    def test_a_restore_admits_only_the_same_restore_by_any_tool(self) -> None:
+        members = self.start(support.Members(self, [previous_member()] * 3, start=False))
+        first, second, third = members.all
+        self.save(members)
+        self.ctl(third, "put", "later", "v")
+        for member in members.all:
+            member.stop()
+            member.argv[0] = str(support.MEMBER_BINARY())
+        bump = "--bump-revision=1000", "--mark-compacted"
+        self.restore(members, first, *bump)
+        self.restore(members, second, *bump, program=cluster.oracle_go_bin() / "etcdutl")
+        third.spawn()
+        first.spawn()
+        await_log(third, WAITING)  # before the restore's first election
+        second.start()
+        self.await_member(first)
+        self.assertEqual([keys(each) for each in members.all], [["canary"], ["canary"], ["canary", "later"]])
+        findings = tool("--endpoints", first.endpoint, "doctor", code=1)
+        self.assertRegex(findings, "problem +history")
+        self.assertNotIn("entries behind", findings)
+
+        self.restore(members, third)
+        third.spawn()
+        await_log(third, "(revision 2, 1 keys), and")
+        self.restore(members, third, *bump, program=previous_member().with_name("gatehousectl"))
+        third.start()
+        self.agreed(members)
+
+    def test_a_late_member_joins_a_restore_that_began_under_etcd(self) -> None:
+        members = self.start(self.plain())
+        late, *early = members.all
+        self.save(members)
+        for member in members.all:
+            self.restore(members, member)
+        for member in early:
+            member.argv[0] = str(support.stock_37())
+            member.spawn()
+        wait_for(lambda: put(early[0], "later") is None, "a write")
+        for member in early:
+            switch(member, support.MEMBER_BINARY())
+        late.start()
+        self.agreed(members)
+        members.assert_same()
+
     def test_upgrade_with_the_wrong_directory(self) -> None:
         members = self.start(support.Members(self, [previous_member()] * 3, ["--autopilot"], start=False))
         for member in members.all:

@@ -62,14 +62,17 @@ class HistoryCase(AutopilotCase):
     def save(self, members: support.Members) -> None:
         tool("--endpoints", members[0].endpoint, "snapshot", "save", members.directory / "saved.db")
 
+    def restore(self, members: support.Members, member: cluster.Member, *flags: str, program: pathlib.Path | None = None) -> None:
+        peers = ",".join(f"{each.name}={each.peer_url}" for each in members.all)
+        wipe(member)
+        tool("snapshot", "restore", members.directory / "saved.db", f"--name={member.name}", f"--data-dir={member.data_dir}",
+             f"--initial-cluster={peers}", f"--initial-advertise-peer-urls={member.peer_url}",
+             "--initial-cluster-token=gatehouse-test", *flags, program=program)
+
     def restore_in_turn(self, members: support.Members, program: pathlib.Path | None = None) -> None:
         support.put_many(members[0], 10)
-        peers = ",".join(f"{each.name}={each.peer_url}" for each in members.all)
         for member in members.all:
-            wipe(member)
-            tool("snapshot", "restore", members.directory / "saved.db", f"--name={member.name}", f"--data-dir={member.data_dir}",
-                 f"--initial-cluster={peers}", f"--initial-advertise-peer-urls={member.peer_url}",
-                 "--initial-cluster-token=gatehouse-test", program=program)
+            self.restore(members, member, program=program)
             member.spawn()
             if member is members[0]:
                 await_log(member, WAITING)

@@ -17,6 +17,7 @@ from support import b64, cluster, wait_for
 class Histories(HistoryCase):
     def correct_directories_in_turn(self, members: support.Members) -> None:
         real = self.agreed(self.start(members))
+        members[0].stop()  # without a leader, it will apply only what it has recorded as committed
         self.found_by_accident(members)
         accident = self.agreed(members)
         first, second, third = members.all
@@ -67,24 +68,42 @@ class Histories(HistoryCase):
         self.assertNotEqual(self.agreed(members), parent)
         self.assertRegex(self.history(member)["description"], rf"restored .* from {parent} at revision 2$")
 
-    def test_a_snapshot_does_not_overwrite_writes_that_the_majority_has_lost(self) -> None:
-        members = self.start(self.plain(*support.SHORT_LOG))
-        holder, *reverted = members.all
+    def lose_a_write(self, members: support.Members, reuse_term: bool) -> None:
+        holder, *reverted = self.start(members).all
+        if reuse_term:
+            for member in members.all:
+                member.kill()
         for member in reverted:
             member.stop()
             shutil.copytree(member.data_dir, member.data_dir.with_suffix(".volume"))
-            member.start()
+            if not reuse_term:
+                member.start()
+        if reuse_term:
+            members.start()
         wait_for(lambda: put(holder, "lost") is None, "a write")
-        holder.stop()
         for member in reverted:
             self.attach(member)
+        holder.stop()
         for member in reverted:
             member.spawn()
         self.await_member(reverted[0])
-        support.put_many(reverted[0], 250)
+        for _ in range(2):  # the compaction then leaves no row to compare
+            support.put_many(reverted[0], 125)
+        self.ctl(reverted[0], "compact", "250", "--physical")
+        for member in reverted * 2:  # the holder must not win an election with a later term
+            members.make_leader(member)
         holder.spawn()
         await_log(holder, "has committed writes that the leader lacks")
         self.assertEqual(keys(holder), ["canary", "lost"])
+
+    def test_a_snapshot_does_not_overwrite_writes_that_the_majority_has_lost(self) -> None:
+        self.lose_a_write(self.plain(*support.SHORT_LOG), reuse_term=False)
+
+    def test_a_snapshot_of_a_reused_term_does_not_overwrite_them(self) -> None:
+        self.lose_a_write(self.plain(*support.SHORT_LOG), reuse_term=True)
+
+    def test_a_log_of_a_reused_term_is_not_appended_to_them(self) -> None:
+        self.lose_a_write(self.plain(), reuse_term=True)
 
     def test_a_saved_mirror_is_dropped_after_a_restore_even_without_a_quorum(self) -> None:
         members = self.start(self.plain())
@@ -107,10 +126,11 @@ class Histories(HistoryCase):
     def test_a_forced_member_does_not_stop_the_others_and_the_printed_command_works(self) -> None:
         members = self.cluster()
         former, forced = self.agreed(members), members[0]
-        forced.stop()  # after a kill, its log may not record the last write as committed
+        forced.kill()
         forced.argv.append("--force-new-cluster")
         forced.start()
         self.assertRegex(self.history(forced)["description"], rf"forced .* from {former} at revision 2")
+        self.assertEqual(keys(forced), ["canary"])
         await_log(members[1], "another history")
         wait_for(lambda: put(members[1], "still") is None, "the majority to write")
         self.assertIn("split into 2 clusters", tool("--endpoints", members[1].endpoint, "doctor", code=1))

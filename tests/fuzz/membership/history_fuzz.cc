@@ -17,6 +17,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (const auto claim = parse_claim(bytes)) {
     CHECK(claim_text(*parse_claim(claim_text(*claim))) == claim_text(*claim));
   }
+  const Landmarks landmarks = decode_landmarks(bytes);
+  CHECK(decode_landmarks(encode_landmarks(landmarks)) == landmarks);
+  CHECK(find_fork(landmarks, landmarks) == 0);
   static_cast<void>(find_announcement(bytes));
   static_cast<void>(etcd::history_of_status(bytes));
   std::string head = std::string(3072, '\0').append(bytes);

@@ -64,6 +64,37 @@ TEST_F(HistoryTest, ARestoredMemberJoinsOnlyItsOwnRestore) {
   EXPECT_TRUE(conflict(restored, running));
 }
 
+TEST_F(HistoryTest, ARestoreNeedsNoIdToRefuseOtherData) {
+  HistoryRecord restored = open({.last_index = 3, .revision = 5, .restored = true});
+  EXPECT_EQ(open({.last_index = 9, .revision = 8}), restored);
+  restored.unstarted = {1, 2, 3};
+  EXPECT_FALSE(conflict(restored, {.restored_revision = 5}));
+  EXPECT_TRUE(conflict(restored, {.restored_revision = 1005}));
+  EXPECT_TRUE(conflict(restored, {}));
+  EXPECT_FALSE(conflict(restored, {.unstarted = {1}}));  // the others began under etcd
+  restored.unstarted = {2};
+  EXPECT_TRUE(conflict(restored, {}));
+  EXPECT_FALSE(conflict(restored, {.directories = {{1, restored.directory}}}));
+}
+
+TEST(LandmarksTest, ProveAForkButNotALag) {
+  // One entry per digit, which is its term.
+  const auto sample = [](std::string_view terms, std::string_view data = "x") {
+    Landmarks landmarks;
+    LandmarkSampler sampler;
+    for (size_t i = 0; i < terms.size(); ++i)
+      sampler.observe(i + 1, static_cast<uint64_t>(terms[i] - '0'), terms[i] == '2' ? "" : data,
+                      landmarks);
+    return decode_landmarks(encode_landmarks(landmarks));
+  };
+  constexpr std::string_view kLog = "2222444455";
+  for (size_t size = 0; size <= kLog.size(); ++size)
+    EXPECT_EQ(find_fork(sample(kLog), sample(kLog.substr(0, size))), 0U);
+  for (const char* other : {"22223", "22225", "2224", "2222224"})
+    EXPECT_NE(find_fork(sample(kLog), sample(other)), 0U) << other;
+  EXPECT_NE(find_fork(sample(kLog), sample(kLog, "y")), 0U);
+}
+
 TEST_F(HistoryTest, TheLongestHistoryFitsASnapshotUntilItChanges) {
   etcd::History history;
   for (int i = 0; i < 100; ++i) {
