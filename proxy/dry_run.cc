@@ -78,6 +78,9 @@ Result<TemplateInputs> read_template_inputs(Options options, const TemplateList&
 Status print_template(const templates::TemplateDeclaration& declared, const templates::Input& input,
                       bool with_heading) {
   GATEHOUSE_RETURN_IF_ERROR(input.error);
+  for (const auto& [prefix, warning] : input.exclusions) {
+    print_diagnostic("warning: " + declared.source + ": " + warning);
+  }
   std::set<std::string> missing;
   std::set<std::string> omitted;
   Result<std::string> text = templates::render_source(declared, input, &missing, &omitted);

@@ -42,6 +42,7 @@ std::vector<config::Option> template_fields() {
       {.name = "tags", .type = Type::kList},
       {.name = "keys", .type = Type::kList, .verbatim = true},
       {.name = "strict", .type = Type::kBool, .default_text = "false"},
+      {.name = "raw-prefixes", .type = Type::kBool, .default_text = "false"},
       {.name = "check", .type = Type::kList, .validate = check_command},
       {.name = "reload", .type = Type::kList, .validate = check_command},
       {.name = "interval", .type = Type::kDuration, .default_text = "1s", .validate = check_pause},
@@ -61,7 +62,8 @@ Result<TemplateDeclaration> template_of(const config::Settings& entry) {
       .reload = entry.list("reload"),
       .interval_ms = whole_ms(entry.duration("interval")),
       .timeout_ms = whole_ms(entry.duration("timeout")),
-      .strict = entry.boolean("strict")};
+      .strict = entry.boolean("strict"),
+      .raw_prefixes = entry.boolean("raw-prefixes")};
   for (std::string& name : declared.services) name = dns::fold(name);
   std::erase(declared.keys, "");
   if (declared.source.empty() || declared.destination.empty()) {

@@ -33,6 +33,7 @@ struct TemplateDeclaration {
   uint64_t interval_ms = 1000;
   uint64_t timeout_ms = 30'000;  // of each command
   bool strict = false;           // a missing key is an error
+  bool raw_prefixes = false;     // "/app/db" selects "/app/db2" too
 
   friend bool operator==(const TemplateDeclaration&, const TemplateDeclaration&) = default;
 };

@@ -1,15 +1,16 @@
 #include "proxy/templates/input.h"
 
+#include <algorithm>
 #include <cctype>
 
 namespace gatehouse::templates {
 
-void Input::add_keys(const std::string& prefix, const Values& values, bool layered) {
+void Input::add_keys(const std::string& prefix, const Values& values, bool layered, bool raw) {
   // A prefix such as "app." or "/app/db-" ends in its own separator.
   const bool lacks_slash =
       !prefix.empty() && std::ispunct(static_cast<unsigned char>(prefix.back())) == 0;
   Values& selected = prefixes[prefix] = values;
-  if (lacks_slash) {
+  if (lacks_slash && !raw) {
     std::erase_if(selected, [](const auto& key) {
       return !key.first.empty() && !key.first.starts_with('/');
     });
@@ -18,6 +19,20 @@ void Input::add_keys(const std::string& prefix, const Values& values, bool layer
   for (const auto& [name, value] : selected) {
     keys[strips_slash && name.starts_with('/') ? name.substr(1) : name] = value;
   }
+}
+
+void Input::note_exclusions(const std::string& prefix, const Values& values) {
+  if (prefixes.at(prefix).size() == values.size()) return;
+  const auto excluded = std::find_if(values.begin(), values.end(), [&](const auto& entry) {
+    const std::string key = prefix + entry.first;
+    return std::none_of(prefixes.begin(), prefixes.end(), [&](const auto& other) {
+      return key.starts_with(other.first) && other.second.contains(key.substr(other.first.size()));
+    });
+  });
+  if (excluded == values.end()) return;
+  exclusions[prefix] = "keys such as " + prefix + excluded->first +
+                       " are omitted because they are outside " + prefix +
+                       "/; set raw-prefixes: true to include them, or end the prefix with a slash";
 }
 
 void Input::add_all_services(const Values& records) {

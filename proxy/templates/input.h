@@ -13,8 +13,10 @@ struct Input {
   using Values = std::map<std::string, std::string>;  // by what follows a prefix in the key
 
   // Overrides keys of the same name from earlier prefixes. `layered` says that there are several,
-  // so that "/a" and "/b/" must produce the same names.
-  void add_keys(const std::string& prefix, const Values& values, bool layered);
+  // so that "/a" and "/b/" must produce the same names. Unless `raw`, "/a" excludes "/ab".
+  void add_keys(const std::string& prefix, const Values& values, bool layered, bool raw = false);
+  // After all add_keys(): warns if one of `values` was selected by no prefix.
+  void note_exclusions(const std::string& prefix, const Values& values);
   // Takes every record below the services' domain: "db/admin/x" is the instance x of admin.db.
   void add_all_services(const Values& records);
 
@@ -24,6 +26,7 @@ struct Input {
   bool all_services = false;               // a name that is not in `services` has no instances
   std::vector<std::string> tags;           // instances without all of them are omitted
   bool is_sample = false;                  // for validation: no selection of services is empty
+  std::map<std::string, std::string> exclusions;  // a warning for each prefix that excludes keys
   Status error;  // why these are not being updated; only a refusal, not an outage
 };
 

@@ -38,8 +38,10 @@ void InputFeed::send() {
   if (!complete) return;
   Input input{.tags = declared_.tags};
   for (const std::string& prefix : declared_.keys) {
-    input.add_keys(prefix, keys_.at(prefix).values(), /*layered=*/keys_.size() > 1);
+    input.add_keys(prefix, keys_.at(prefix).values(), /*layered=*/keys_.size() > 1,
+                   declared_.raw_prefixes);
   }
+  for (const auto& [prefix, copy] : keys_) input.note_exclusions(prefix, copy.values());
   for (const auto& [name, copy] : services_) {
     if (name == local_services::kAllServices) {
       input.add_all_services(copy.values());

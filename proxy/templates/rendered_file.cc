@@ -27,6 +27,11 @@ RenderedFile::~RenderedFile() {
 }
 
 void RenderedFile::set_input(Input input) {
+  for (const auto& [prefix, warning] : input.exclusions) {
+    if (input_ && input_->exclusions.contains(prefix)) continue;
+    LOG_WARN(context_.logger, "a template omits keys that start with its prefix",
+             {"template", declared_.source}, {"error", warning});
+  }
   input_ = std::move(input);
   news_ = true;
   schedule();

@@ -40,6 +40,18 @@ class Templates(AgentCase):
             self.assertEqual((code, out), expected)
             self.assertIn("{{key.z}} names no key", err)
 
+    def test_excluded_keys_are_reported_and_can_be_included(self):
+        for key in ("/db/a", "/db_host"):
+            support.put(self.member_port, key, "v")
+        text = "{{#keys}}{{name}} {{/keys}}"
+        for keys, raw, expected, warns in (("/db", False, "/a ", True), ("/db", True, "/a _host ", False),
+                                           ("/db/", False, "a ", False), (["/db", "/db_"], False, "a host ", False)):
+            code, out, err = self.dry_run(self.template(text, keys=keys, **{"raw-prefixes": raw}))
+            self.assertEqual((code, out, "/db_host" in err and "raw-prefixes" in err), (0, expected, warns))
+        if os.geteuid() == 0:
+            proxy = self.proxy([self.member], self.template(text, keys="/db"))
+            wait_for(lambda: "/db_host are omitted" in proxy.log(), "the warning")
+
     @as_root
     def test_a_denied_template_is_reported_until_it_is_allowed(self):
         self.admin("put /c/pw secret")
