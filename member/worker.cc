@@ -150,7 +150,7 @@ std::unique_ptr<http::StreamHandler> Worker::start(http::ServerStream& stream,
   usage::AuditLog* const audit = options_.usage->audit.get();
   if (audit == nullptr) return route(stream);
   return usage::start_audited(stream, *audit, router_.table().find(web::path_of(stream.request())),
-                              &recorder_, route);
+                              &recorder_, &tokens_, route);
 }
 
 std::vector<admin::Alarm> Worker::alarms() const {

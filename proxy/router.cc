@@ -160,7 +160,7 @@ std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream,
   Route* const route = route_for(stream.request(), entrance);
   return usage::start_audited(
       stream, *process_.audit, table_.find(web::path_of(stream.request())),
-      route ? &route->recorder() : nullptr,
+      route ? &route->recorder() : nullptr, route ? &route->tokens() : nullptr,
       [&](http::ServerStream& request) { return start_unaudited(request, entrance); });
 }
 

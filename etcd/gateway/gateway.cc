@@ -9,6 +9,7 @@
 #include "common/web/answer.h"
 #include "common/websocket/handshake.h"
 #include "etcd/access/credentials.h"
+#include "etcd/access/password_attempt.h"
 #include "etcd/gateway/exchange.h"
 #include "etcd/gateway/key_resource.h"
 #include "etcd/gateway/peer.h"
@@ -148,6 +149,8 @@ std::unique_ptr<http::StreamHandler> Gateway::start_request(http::ServerStream& 
   const RouteInfo& info = routes_.at(*route);
   Context context{stream, info, executor_, transcoder_, limits_, cors_, /*options=*/{}, *form};
   context.options.metadata = std::move(headers->metadata);
+  std::erase_if(context.options.metadata,
+                [](const auto& entry) { return entry.first == etcd::PasswordAttempt::kMark; });
   set_password(context.options.metadata, stream);
   context.options.max_receive_bytes = limits_.max_receive_bytes;
   context.address_only = std::make_shared<env::PeerInfo>(peer_for(stream.peer()));

@@ -86,7 +86,10 @@ CallRecord::CallRecord(Recorder& recorder, const MethodInfo& method, const rpc::
   user_.append(recorder.user_of(metadata, peer));
   if (method.shape == MethodInfo::Shape::kWatch) watches_ = std::make_unique<Watches>();
   if (recorder.options().audit == nullptr) return;
-  attempt_ = etcd::PasswordAttempt(metadata, peer);
+  // A proxy, which is what remembers logins, excuses only its own attempts.
+  if (recorder.options().logins == nullptr || peer.alpn.ends_with(etcd::PasswordAttempt::kMark)) {
+    attempt_ = etcd::PasswordAttempt(metadata, peer);
+  }
   entry_ = std::make_unique<AuditEntry>();
   entry_->address = peer.address;
   entry_->forwarded_for = forwarded;

@@ -32,13 +32,14 @@ bool is_always_logged(const etcd::HttpRoute& row, std::string_view method, const
 class AuditedStream final : public web::StreamDecorator {
  public:
   AuditedStream(http::ServerStream& stream, AuditLog& log, const etcd::HttpRoute* row,
-                Recorder* recorder, const web::StartHandler& start)
+                Recorder* recorder, const etcd::TokenCache* tokens, const web::StartHandler& start)
       : StreamDecorator(stream),
         client_(stream),
         log_(log),
         becomes_call_(row == nullptr || row->options.gateway),
         always_logged_(row != nullptr && is_always_logged(*row, stream.request().method, log)),
-        recorder_(recorder) {
+        recorder_(recorder),
+        tokens_(tokens) {
     start_handler(start);
     routed_ = true;
   }
@@ -81,6 +82,13 @@ class AuditedStream final : public web::StreamDecorator {
     const etcd::Credentials credentials = etcd::credentials_of(client_);
     if (credentials.kind == etcd::Credentials::Kind::kPassword) {
       entry.request.arguments["name"] = basic_user(credentials.value);
+      // The name is only a claim until a login has produced a token.
+      const std::string token = tokens_ != nullptr ? tokens_->find(credentials.value) : "";
+      if (recorder_ != nullptr && !token.empty()) {
+        rpc::Metadata metadata;
+        metadata.emplace_back("token", token);
+        entry.user = recorder_->user_of(metadata, peer());
+      }
     } else if (recorder_ != nullptr) {
       entry.user = recorder_->user_of(etcd::options_as_caller(client_).metadata, peer());
     }
@@ -97,6 +105,7 @@ class AuditedStream final : public web::StreamDecorator {
   const bool becomes_call_;
   const bool always_logged_;
   Recorder* const recorder_;
+  const etcd::TokenCache* const tokens_;
   bool answered_ = false;
   bool may_be_refusal_ = false;  // etcd reports a missing token as a bad request
   bool routed_ = false;
@@ -106,8 +115,9 @@ class AuditedStream final : public web::StreamDecorator {
 
 std::unique_ptr<http::StreamHandler> start_audited(http::ServerStream& stream, AuditLog& log,
                                                    const etcd::HttpRoute* row, Recorder* recorder,
+                                                   const etcd::TokenCache* tokens,
                                                    const web::StartHandler& start) {
-  return std::make_unique<AuditedStream>(stream, log, row, recorder, start);
+  return std::make_unique<AuditedStream>(stream, log, row, recorder, tokens, start);
 }
 
 }  // namespace gatehouse::usage

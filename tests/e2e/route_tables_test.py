@@ -111,6 +111,18 @@ class Routes(RestCase):
                     if response.status in (401, 403) or re.search(REFUSED, response.data[:400].decode()):
                         self.expect_line(log, offset, f'"result":"40.|authentication failed|{REFUSED}', (path, headers))
 
+    def test_a_client_can_neither_hide_a_line_nor_claim_a_user(self) -> None:
+        for server, log in self.deploy()[:2]:
+            self.expect(401, server, "DELETE", f"/v3/key?key=/{log.name}", None, {"Grpc-Metadata-X-Gatehouse-Attempt": "1"})
+            logged(log, f"/{log.name}", user="")
+            for method, path in (("PUT", "/v2/keys/a"), ("GET", "/usage/du")):
+                for password, user in ((PASSWORD, "guest"), ("wrong", "")):
+                    request(server, method, path, None, basic("guest", password))
+                    logged(log, method=f"{method} {path}", user=user)
+        with self.assertRaises(RpcError):
+            self.client(server.endpoint).channel.unary_unary("/etcdserverpb.KV/Put")(b"\x0a\x02/g", 20, [("x-gatehouse-attempt", "1")])
+        logged(log, "/g")
+
     def check_basic(self, *flags: str) -> None:
         servers = self.deploy(*flags)
         for server, log in servers:  # the lines of the deployment come before this one
