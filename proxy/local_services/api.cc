@@ -1,9 +1,11 @@
 #include "proxy/local_services/api.h"
 
+#include <algorithm>
 #include <optional>
 #include <set>
 #include <utility>
 
+#include "common/base/trim.h"
 #include "common/codec/json_writer.h"
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
@@ -54,15 +56,44 @@ constexpr ApiRoute kApiRoutes[] = {
     {"PUT", "/fail", Change::Action::kFail, true},
 };
 
+constexpr char kNoteBlanks[] = " \t\r\n";
+
+bool looks_like_json_fields(std::string_view body) {
+  body = trim(body, kNoteBlanks);
+  if (!body.starts_with('{') || !body.ends_with('}')) return false;
+  body = trim(body.substr(1), kNoteBlanks);
+  const size_t end = body.find('"', 1);
+  return body.starts_with('"') && end != body.npos &&
+         trim(body.substr(end + 1), kNoteBlanks).starts_with(':');
+}
+
+// As a field of a form or of YAML. "instance: out of memory" is a note.
+bool names_instance(std::string_view body) {
+  if (body.find("form-data; name=\"instance\"") != body.npos) return true;
+  while (!body.empty()) {
+    const std::string_view part = body.substr(0, body.find_first_of("&\n"));
+    body.remove_prefix(std::min(part.size() + 1, body.size()));
+    const size_t separator = part.find_first_of("=:");
+    if (separator != part.npos && trim(part.substr(0, separator), " {?\"'") == "instance" &&
+        trim(part.substr(separator + 1), " \r}").find(' ') == part.npos) {
+      return true;
+    }
+  }
+  return false;
+}
+
 Result<Change> change_in_path(const ApiRoute& route, std::string_view name,
                               const http::RequestHead& head, std::string_view body,
                               const std::string& host_name) {
   Change change{route.action, {.name = dns::fold(name), .instance = host_label(host_name)}};
   if (const Status has_body = web::refuse_body(body); !has_body.ok()) {
     // Scripts send a note, as in `curl -X PUT -d ok`. Fields might ask for something else.
-    const bool is_note = route.method == "PUT" && body.find_first_of("{[=") == body.npos &&
-                         body.find("instance:") == body.npos;
-    if (!is_note) return has_body;
+    if (route.method != "PUT") return has_body;
+    if (looks_like_json_fields(body) || names_instance(body)) {
+      return invalid_argument(
+          "the body may be a note in plain text, but not fields; put them in the URL, as in "
+          "?instance=NAME");
+    }
     if (route.takes_reason) change.text = body.substr(0, kMaxReasonBytes);
   }
   std::set<std::string_view> seen;

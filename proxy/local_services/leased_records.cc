@@ -95,7 +95,8 @@ void LeasedRecords::erase_inherited(const std::string& key, std::string value) {
 std::string LeasedRecords::problem(const std::string& key) const {
   if (!wanted_.contains(key)) return "";
   if (!refusal_.empty()) return "the members deny the proxy's calls, check --user: " + refusal_;
-  if (!conflicts_.contains(key)) return "";
+  const auto record = written_.find(key);
+  if (!conflicts_.contains(key)) return record != written_.end() && record->second ? "" : failure_;
   return "another host or client has overwritten " + key + "; set a unique instance name";
 }
 
@@ -224,6 +225,7 @@ void LeasedRecords::on_written(const std::string& key, const std::string& value)
   written_[key] = value;
   conflicts_.erase(key);
   refusal_.clear();
+  failure_.clear();
   denied_writes_ = 0;
   if (options_.optional) return;
   LOG_INFO(logger_, "registered a service of this host", {"key", key}, {"value", value});
@@ -313,6 +315,7 @@ bool LeasedRecords::read_back() {
       [this, keys = std::move(keys)](const Status& status, const etcdserverpb::TxnResponse& read) {
         if (!status.ok()) return on_failure("the records were not read back", status);
         refusal_.clear();
+        failure_.clear();
         for (int i = 0; i < std::min(read.responses_size(), static_cast<int>(keys.size())); ++i) {
           const auto& pairs = read.responses(i).response_range().kvs();
           if (!pairs.empty()) {
@@ -375,6 +378,7 @@ void LeasedRecords::on_failure(std::string_view what, const Status& why) {
   }
   LOG_WARN_LIMITED(logger_, "failed to register this host's services; will try again",
                    {"reason", what}, {"error", why.message()});
+  failure_ = why.with_context(std::string(what)).message();
   retry_at_ms_ = executor_.now_ms() + kRetryMs;
   audit_at_ms_ = 0;
   if (why.code() == StatusCode::kPermissionDenied ||
@@ -388,7 +392,7 @@ void LeasedRecords::on_failure(std::string_view what, const Status& why) {
 void LeasedRecords::count() {
   count_.set(static_cast<double>(
       std::count_if(written_.begin(), written_.end(), [this](const auto& record) {
-        return record.second.has_value() && problem(record.first).empty();
+        return refusal_.empty() && record.second.has_value() && problem(record.first).empty();
       })));
 }
 

@@ -135,6 +135,7 @@ class LeasedRecords {
   std::set<std::string> conflicts_;      // of written_: somebody else has overwritten them
   std::set<std::string> drained_;        // of written_: to be deleted also if they have no lease
   std::string refusal_;                  // why the members deny our calls; empty if they do not
+  std::string failure_;                  // the last error, until a write or an audit succeeds
   int64_t lease_ = 0;                    // 0: none
   bool must_probe_;                      // optional records: no read has shown permission yet
   int denied_writes_ = 0;                // consecutive

@@ -88,6 +88,21 @@ class Writes(RestCase):
             response = self.expect(200, server, "GET", "/v3/key?key=k")
             self.assertEqual((response.data, response.headers["X-Gatehouse-Lease"]), (b"", None))
 
+    def test_a_service_that_cannot_be_registered_has_an_error(self) -> None:
+        admin = self.users(enabled=False)
+        proxy = self.proxy(admin.etcd.endpoints, f"--data-dir={self.scratch()}")
+        self.post(proxy, "/local/services", {"name": "a", "check": {"ttl": "1h"}})
+
+        def item() -> dict:
+            return json.loads(request(proxy, "GET", "/debug/services").data)["items"][0]
+
+        admin.as_root("maintenance/alarm", action="ACTIVATE", memberID=1, alarm="NOSPACE")
+        self.expect(200, proxy, "PUT", "/local/services/a/pass")
+        support.wait_for(lambda: "space exceeded" in item().get("error", ""), "the error")
+        self.assertFalse(item()["registered"])
+        admin.as_root("maintenance/alarm", action="DEACTIVATE", memberID=1, alarm="NOSPACE")
+        support.wait_for(lambda: item()["registered"] and "error" not in item(), "the registration")
+
     def test_local_services(self) -> None:
         proxy = self.proxy(self.users(enabled=False).etcd.endpoints, f"--data-dir={self.scratch()}")
         service = {"name": "a", "check": {"ttl": "1h"}}
@@ -103,7 +118,7 @@ class Writes(RestCase):
         for method, path in routes:
             obeyed = ["instance=other", *(["reason=why"] if method == "PUT" and path != "/a/pass" else [])]
             for query, body, headers in [*inputs({}), ("instance=x&instance=other", None, {})]:
-                if query not in obeyed and not (method == "PUT" and body in ("text", "42")):  # notes are checked below
+                if query not in obeyed and not (method == "PUT" and body in ("text", "42", "[1]", BODIES[-1])):  # notes are checked below
                     self.expect(400, proxy, method, f"/local/services{path}?{query}", body, headers)
         for query, body, headers in inputs({"name": "b", "check": "none"}):
             if not re.search('"(ttl|TTL|instance)"', body or ""):  # fields of a service
@@ -116,6 +131,10 @@ class Writes(RestCase):
             items = json.loads(request(proxy, "GET", "/cluster/services").data)["instances"]
             return [(item["state"], "why" in item["reason"]) for item in items if item["instance"] == "other"]
 
+        for note in ("[Errno 28] No space left", "exit=1", "{oops}", "instance: out of memory", 'got {"a":1}', "bad instance=x"):
+            self.expect(200, proxy, "PUT", "/local/services/a/fail", note)
+        for fields in ("reason=x&instance=other", "reason: x\ninstance: other\n", "{instance: other}"):
+            self.assertIn(b"not fields", self.expect(400, proxy, "PUT", "/local/services/a/fail", fields).data)
         for path, shown in (("fail", ("failing", True)), ("pass", ("healthy", False))):
             self.expect(200, proxy, "PUT", f"/local/services/a/{path}?instance=other", "why")
             support.wait_for(lambda shown=shown: published() == [shown], f"the state {shown}", 20)
