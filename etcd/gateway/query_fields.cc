@@ -138,10 +138,10 @@ QueryFields QueryFields::parse(const transcode::Route& route, std::string_view q
     const std::string_view rest =
         query.substr(static_cast<size_t>(given.data() - query.data()) + given.size());
     const Status status = fields.add(given, value, value.empty() && rest.starts_with('='));
-    if (fields.unusable_.ok()) fields.unusable_ = status;
+    if (!status.ok()) fields.note_unusable(name, status);
   }
   if (fields.prefix_ && fields.from_key_) {
-    fields.unusable_ = invalid_argument("prefix and from_key exclude each other");
+    fields.note_unusable("prefix", invalid_argument("prefix and from_key exclude each other"));
     fields.prefix_ = fields.from_key_ = false;
   }
   if (fields.dropped_.ok()) fields.dropped_ = web::refuse_preconditions(headers);
@@ -176,6 +176,15 @@ Status QueryFields::add(std::string_view given, const std::string& value, bool e
   return Status();
 }
 
+void QueryFields::note_unusable(std::string_view name, const Status& why) {
+  if (unusable_.ok()) unusable_ = why;
+  if (name == "prefix" || name == "fromkey") name = "rangeend";
+  const FieldDescriptor* const field = find_scalar(type_, name);
+  if (field != nullptr && (is_write(type_) || name == "rangeend" || name.ends_with("revision"))) {
+    essential_.emplace(field->number(), why);
+  }
+}
+
 Status QueryFields::check(std::string_view json, std::string_view message) const {
   constexpr uint32_t kRangeEnd = etcd::fields::DeleteRangeRequest::kRangeEnd;
   const FieldDescriptor* const first =
@@ -185,6 +194,9 @@ Status QueryFields::check(std::string_view json, std::string_view message) const
   const bool range_in_url = type_ == &etcdserverpb::DeleteRangeRequest::default_instance() &&
                             (prefix_ || from_key_ || sets_field(encoded_, kRangeEnd)) &&
                             !sets_field(message, kRangeEnd);
+  for (const auto& [number, why] : essential_) {
+    if (!sets_field(message, static_cast<uint32_t>(number))) return why;
+  }
   if (complete && !range_in_url) return Status();
   GATEHOUSE_RETURN_IF_ERROR(unusable_);
   if (!is_write(type_)) return Status();

@@ -12,11 +12,13 @@
 //   needs the URL, a write   refused              refused
 //
 // A body is complete if it has the request's first field: the key, ID, TTL or revision. A delete
-// that takes its range from the URL needs the URL even then.
+// that takes its range from the URL needs the URL even then. An invalid value is refused beside a
+// complete body too, if a valid one would change a write or select the data of a read.
 //
 // Immutable; any thread.
 #pragma once
 
+#include <map>
 #include <string>
 #include <string_view>
 
@@ -37,13 +39,15 @@ class QueryFields {
 
  private:
   Status add(std::string_view given, const std::string& value, bool empty_assignment);
+  void note_unusable(std::string_view name, const Status& why);
   Status check(std::string_view json, std::string_view message) const;
   Status merge(std::string& message) const;
 
   const google::protobuf::Message* type_ = nullptr;  // of the message that has the fields
   std::string encoded_;
-  Status unusable_;  // a parameter that does not fit its field or route
-  Status dropped_;   // something that a write would not obey
+  Status unusable_;                  // a parameter that does not fit its field or route
+  Status dropped_;                   // something that a write would not obey
+  std::map<int, Status> essential_;  // invalid values that cannot be ignored, by field number
   bool prefix_ = false;
   bool from_key_ = false;
 };

@@ -19,6 +19,7 @@
 #include "common/web/parameters.h"
 #include "etcd/gateway/browser.h"
 #include "etcd/gateway/exchange.h"
+#include "etcd/gateway/revision_probe.h"
 #include "etcd/transcode/envelope.h"
 
 namespace gatehouse::gateway {
@@ -28,11 +29,14 @@ namespace {
 constexpr std::string_view kEventStream = "text/event-stream";
 // A comment that often: proxies on the way close what is silent for a minute.
 constexpr uint64_t kHeartbeatMs = 15'000;
+// The shortest timeout of a poll that may have a backlog. etcd reads history every 100 ms.
+constexpr uint64_t kBacklogMs = 250;
 
 struct Asked {
   std::string key;
   std::string range_end;
   int64_t start_revision = 0;
+  int64_t seen_revision = 0;  // one that the cluster had reached, according to the client
   bool prev_kv = false;
   bool progress_notify = false;
   std::optional<uint64_t> timeout_ms;
@@ -134,11 +138,14 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
   using Start = std::function<std::unique_ptr<http::StreamHandler>(http::ServerStream&)>;
 
   WatchGet(http::ServerStream& stream, env::Executor& executor, const web::Cors& cors,
-           const Asked& asked, bool polls, const Start& start)
+           const Asked& asked, bool polls, Start start)
       : stream_(stream),
         cors_(cors),
         request_(post_for(stream.request())),
         polls_(polls),
+        start_(std::move(start)),
+        key_(asked.key),
+        seen_revision_(asked.seen_revision),
         next_revision_(asked.start_revision),
         timer_(executor, [this] { on_timer(); }) {
     request_.path = std::string(web::path_of(request_));
@@ -147,8 +154,9 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
       timer_.arm(kHeartbeatMs);
     } else if (asked.timeout_ms) {
       timer_.arm(*asked.timeout_ms);
+      if (next_revision_ > 0) grace_ms_ = kBacklogMs - std::min(kBacklogMs, *asked.timeout_ms);
     }
-    handler_ = start(*this);
+    handler_ = start_(*this);
     handler_->on_body(body_for(asked));
     handler_->on_end({});
   }
@@ -161,13 +169,17 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
   }
   bool waits_for_others() const override { return true; }
   void on_abort(const http::Abort& abort) override {
-    timer_.cancel();
+    stop_waiting();
     if (!std::exchange(ended_, true)) handler_->on_abort(abort);
   }
 
  private:
   void on_timer() {
     if (ended_) return;
+    if (grace_ms_ > 0) {
+      overdue_ = true;
+      return timer_.arm(std::exchange(grace_ms_, 0));
+    }
     if (polls_) return end_poll(204, {});
     if (head_sent_) stream_.send_body(":\n\n");
     timer_.arm(kHeartbeatMs);
@@ -213,14 +225,14 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
 
   void send_end(const http::Headers& trailers) override {
     if (std::exchange(ended_, true)) return;
-    timer_.cancel();
+    stop_waiting();
     if (polls_ && !refused_) return answer(204, {});  // a stream without an end has ended
     stream_.send_end(trailers);
   }
 
   void abort(http::ErrorCode code) override {
     ended_ = true;
-    timer_.cancel();
+    stop_waiting();
     stream_.abort(code);
   }
 
@@ -236,7 +248,10 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
     }
     const bool last = !is_result(line) || is_canceled(line);
     if (polls_) {
-      if (last || has_events(line)) end_poll(200, line);
+      if (last || has_events(line)) return end_poll(200, line);
+      if (next_revision_ <= header_revision(line)) return;
+      grace_ms_ = 0;
+      if (overdue_) end_poll(204, {});
       return;
     }
     std::string event;
@@ -244,7 +259,20 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
     if (last) event += is_result(line) ? "event: canceled\n" : "event: error\n";
     event.append("data: ").append(line).append("\n\n");
     stream_.send_body(event);
-    if (last) leave();
+    if (last) return leave();
+    if (created && !ended_ && !probe_ && seen_revision_ > header_revision(line)) {
+      probe_ = std::make_unique<RevisionProbe>(stream_, start_, key_, seen_revision_, [this] {
+        on_line(R"({"result":{"canceled":true,"cancel_reason":"Last-Event-ID is ahead of the )"
+                R"(cluster, which may have been restored; read the keys again"}})");
+      });
+    }
+  }
+
+  void stop_waiting() {
+    timer_.cancel();
+    http::Abort why;
+    why.status = unavailable("the watch has ended");
+    if (probe_) probe_->cancel(why);
   }
 
   void end_poll(int status, std::string_view line) {
@@ -267,7 +295,7 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
   // The watch has told what it had to tell.
   void leave() {
     ended_ = true;
-    timer_.cancel();
+    stop_waiting();
     if (!polls_) stream_.send_end();  // a poll's answer is whole
     http::Abort abort;
     abort.status = unavailable("the watch has ended");
@@ -278,6 +306,12 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
   const web::Cors& cors_;
   http::RequestHead request_;
   const bool polls_;
+  const Start start_;
+  const std::string key_;
+  const int64_t seen_revision_;
+  std::unique_ptr<RevisionProbe> probe_;
+  uint64_t grace_ms_ = 0;  // added to the timeout while there may be a backlog
+  bool overdue_ = false;
   int64_t next_revision_;
   std::unique_ptr<http::StreamHandler> handler_;
   std::string line_;  // of the answer, without its end
@@ -306,6 +340,8 @@ std::unique_ptr<http::StreamHandler> start_watch_get(
     if (!revision || *revision < 0 || *revision == INT64_MAX) {
       asked = invalid_argument("Last-Event-ID: " + last_id + ": not a revision");
     } else {
+      // An ID below start_revision only repeats that parameter, which may be in the future.
+      if (*revision >= asked->start_revision) asked->seen_revision = *revision;
       asked->start_revision = *revision + 1;
     }
   }

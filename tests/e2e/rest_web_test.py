@@ -128,13 +128,24 @@ class Parameters(RestCase):
         admin.put("k2", "v")
         body = {"key": b64("k")}
         for server in self.servers(admin):
-            for query in ("prefix=abc", "from_key=", "prefix&from_key", "limit=1"):
-                self.post(server, "/v3/kv/put?prefix&lease=abc&ttl=5", {**body, "comment": "x"})
+            for query in ("unknown=abc", "limit=1"):
+                self.post(server, "/v3/kv/put?prefix&lease=abc&ttl=5", {**body, "lease": 0, "comment": "x"})
                 self.assertEqual(self.post(server, "/v3/kv/range?limit=abc", body)["count"], "1")
                 self.assertEqual(self.post(server, f"/v3/kv/deleterange?{query}", body)["deleted"], "1")
             for path in ("kv/txn", "maintenance/status"):
                 self.post(server, f"/v3/{path}?prefix", {})
             self.expect(400, server, "POST", "/v3/watch?key=k&start_revision=abc")
+
+    def test_invalid_values_that_decide_the_result_are_refused(self):
+        admin = self.users(enabled=False)
+        admin.put("k", "v")
+        body = {"key": b64("k")}
+        for server in self.servers(admin):
+            for path in ("put?lease=4955a2c1", "put?prefix&ignore_value=yes", "deleterange?prefix=yes", "deleterange?from_key=",
+                         "deleterange?prefix&from_key", "range?limit=abc&revision=2x", "range?prefix=yes", "range?minModRevision=x"):
+                self.expect(400, server, "POST", f"/v3/kv/{path}", body)
+            self.expect(400, server, "POST", "/v3/watch?start_revision=2x", {"create_request": body})
+            self.assertEqual(self.expect(200, server, "GET", "/v3/key?key=k").data, b"v")
 
     def test_a_proxy_reports_the_urls_of_the_members(self):
         for kind in (cluster.OURS, cluster.ETCD_34):

@@ -151,6 +151,26 @@ class WatchGet(Case):
             status, following, _ = poll(port, query(key="k", start_revision=revision, timeout="20ms"))
             self.assertIn((status, following), [(204, revision), (200, revision + 1)])
 
+    def test_a_short_poll_waits_for_the_backlog(self):
+        revision = self.client.put(self.prefix, "v").revision
+        for port in self.ports():
+            for _ in range(10):
+                began = time.monotonic()
+                status = poll(port, query(key=self.prefix, start_revision=revision, timeout="1ms"))[0]
+                self.assertTrue(status == 200 or time.monotonic() - began > 0.2)
+            self.assertEqual(poll(port, query(key=self.prefix + "quiet", start_revision=revision, timeout="1ms"))[:2], (204, revision))
+
+    def test_an_id_ahead_of_the_cluster_cancels(self):
+        for port in self.ports():
+            ahead = self.client.put(self.prefix, "v").revision + 3
+            intended = self.source(port, query(key=self.prefix, start_revision=ahead + 1), Last_Event_ID=str(ahead))
+            self.source(port, query(key=self.prefix), Last_Event_ID=str(ahead)).close()
+            source = self.source(port, query(key=self.prefix), Last_Event_ID=str(ahead))
+            self.assertEqual((source.read()[0], source.read()[0], source.read()), ("message", "canceled", None))
+            for _ in range(4):
+                self.client.put(self.prefix, "v")
+            self.assertEqual(intended.events(1), [(ahead + 1, self.prefix, "v")])
+
     def test_progress_moves_the_id(self):
         own = cluster.EtcdCluster(1, self.scratch(), ["--watch-progress-notify-interval=100ms"], kind=cluster.OURS).start()
         self.addCleanup(own.stop)
