@@ -46,6 +46,10 @@ def memory_pressure(jobs: str) -> State:
                  f"gatehouse_client_memory_bytes{jobs} > 0.5 * gatehouse_client_memory_max_bytes{jobs}")
 
 
+def descriptors_low(jobs: str) -> State:
+    return State("Descriptors low", WARNING, f"process_open_fds{jobs} > 0.9 * process_max_fds{jobs}")
+
+
 def tls_faults(jobs: str) -> tuple[State, ...]:
     expiry = f"gatehouse_tls_expiry_timestamp_seconds{jobs[:-1]}"
     return (State("Certificate expired", CRITICAL, expiry + ',kind!="crl"} < time()'),
@@ -90,6 +94,7 @@ MEMBER = Status(
     # Twice the autopilot's reserve.
     State("Disk space low", WARNING, f"gatehouse_disk_free_bytes{M} < clamp(0.1 * gatehouse_disk_size_bytes{M}, 2^28, 2^31)"),
     memory_pressure(M),
+    descriptors_low(M),
     State("Warning alert", WARNING, f"up{M} and {TARGET} {firing(M, 'warning')}"),
     State("Incomplete data", UNKNOWN, lacking(M, *REQUIRED_OF_MEMBERS)),
     State("Learner", INFO, f"etcd_server_is_learner{M} == 1"),
@@ -154,11 +159,17 @@ PROXY = Status(
     State("Not scraped", UNKNOWN, f"{seen(P)} unless {TARGET} {recent(P)}"),
     State("Down", CRITICAL, f"up{P} == 0"),
     State("No healthy member", CRITICAL, f"max by (job, instance, route) (gatehouse_proxy_upstream_healthy{P}) == 0"),
+    State("Services not registered", CRITICAL,
+          f"sum without (service, service_instance) (gatehouse_proxy_service_healthy{P} * (1 - gatehouse_proxy_service_drained{P}))"
+          f" > gatehouse_proxy_services_registered{P}"),
     State("Critical alert", CRITICAL, f"up{P} and {TARGET} {firing(P, 'critical')}"),
     *tls_faults(P),
     State("Member excluded", WARNING, f"gatehouse_proxy_upstream_healthy{P} == 0"),
+    State("Declaration rejected", WARNING, f"gatehouse_proxy_declarations_rejected{P} > 0"),
+    State("Template out of date", WARNING, f"gatehouse_proxy_template_current{P} == 0"),
     State("Mirror not serving", WARNING, f"gatehouse_proxy_cache_serving{P} == 0"),
     memory_pressure(P),
+    descriptors_low(P),
     State("Warning alert", WARNING, f"up{P} and {TARGET} {firing(P, 'warning')}"),
     State("Incomplete data", UNKNOWN, lacking(P, *REQUIRED_OF_PROXIES)))
 

@@ -308,6 +308,12 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", PROXY_JOBS, (
                 "{{service}} of {{service_instance}}"),), "Run `gatehousectl service list` on that host for the last check result."),
         Panel("Template status", LINES, "short", (("gatehouse_proxy_template_current{@}", "{{instance}} {{file}}"),),
               "0: not rendered, or its check or its reload fails. The proxy's log says which."),
+        Panel("Instances not registered", LINES, "short",
+              (("clamp_min(sum without (service, service_instance) (gatehouse_proxy_service_healthy{@}"
+                " * (1 - gatehouse_proxy_service_drained{@})) - gatehouse_proxy_services_registered{@}, 0)", "{{instance}}"),),
+              "Healthy and not drained, but missing from the cluster. `/debug/services` on the proxy gives the reason."),
+        Panel("Rejected declarations", LINES, "short", (("gatehouse_proxy_declarations_rejected{@}", "{{instance}}"),),
+              "`/debug/declarations` on the proxy lists the errors."),
     )),
     ("Clients and process", (
         Panel("Client connections", LINES, "short", (("gatehouse_proxy_client_connections{@}", "{{instance}}"),), "Open client connections."),

@@ -29,3 +29,12 @@ groups:
           description: "The cluster {{ $labels.job }} does not repair itself."
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#autopilot'
           action: Run `gatehousectl autopilot resume` when the maintenance is over.
+      - alert: GatehouseMemberOnStandby
+        expr: gatehouse_autopilot_standby == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A member is on standby because its disk is low.
+          description: "{{ $labels.instance }} takes no part in Raft."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#disk-space'
+          action: Free up space or enlarge the volume. The member returns by itself.

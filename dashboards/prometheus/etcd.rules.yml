@@ -1,4 +1,4 @@
-# Alerts on members. Names match etcd's mixin, so existing routes and silences keep working.
+# Alerts on members. Names that begin with etcd match etcd's mixin, so existing routes and silences keep working.
 groups:
   - name: etcd
     rules:
@@ -143,3 +143,61 @@ groups:
           description: "On {{ $labels.instance }} {{ $value | humanizePercentage }} of the file is in use."
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#database-size'
           action: Defragment that member when the load is low.
+  - name: gatehouse-member
+    rules:
+      - alert: GatehouseNoSpaceAlarm
+        expr: max by (job) (etcd_debugging_server_alarms{alarm_type="NOSPACE"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The NOSPACE alarm is raised.
+          description: "The cluster {{ $labels.job }} refuses puts and lease grants."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#alarms'
+          action: Free up space, compact and defragment, then run `gatehousectl alarm disarm`.
+      - alert: GatehouseDiskStalled
+        expr: gatehouse_disk_stalled > gatehouse_autopilot_standby  # standby has its own alert
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A member's disk has stalled.
+          description: "{{ $labels.instance }} cannot write its log or its database."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#slow-disk'
+          action: Check the device and the kernel log, and stop competing I/O.
+      - alert: GatehouseDiskSpaceLow
+        expr: gatehouse_disk_free_bytes < clamp(0.1 * gatehouse_disk_size_bytes, 2^28, 2^31)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A member's disk is nearly full.
+          description: "{{ $labels.instance }} has {{ $value | humanize1024 }}B free ({{ $labels.directory }})."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#disk-space'
+          action: Free up space or enlarge the volume. Do not delete WAL files.
+      - alert: GatehousePeerDisconnected
+        expr: >-
+          etcd_network_active_peers == 0 and on (job, Remote)
+          label_replace(etcd_server_id and on (job, instance) etcd_server_has_leader == 1, "Remote", "$1", "server_id", "(.*)")
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A member has no connection to a working peer.
+          description: "{{ $labels.instance }} cannot reach {{ $labels.Remote }}."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#member-down'
+          action: Check the network between them, their peer URLs and their peer certificates.
+      - alert: GatehouseMemberDescriptorsLow
+        expr: process_open_fds{job=~".*etcd.*"} / process_max_fds{job=~".*etcd.*"} > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A member is running out of file descriptors.
+          description: "{{ $value | humanizePercentage }} of them on {{ $labels.instance }} are open."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#memory-and-descriptors'
+          action: Raise LimitNOFILE= in the unit, and identify the clients with the most connections.
+      - alert: GatehouseClientMemoryHigh
+        expr: gatehouse_client_memory_bytes / gatehouse_client_memory_max_bytes > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: More than half of the client memory of a member or proxy is in use.
+          description: "{{ $value | humanizePercentage }} on {{ $labels.instance }}."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#memory-and-descriptors'
+          action: Find the clients with `gatehousectl top`, or give the process more memory.

@@ -10,3 +10,11 @@ groups:
           description: "The database of {{ $labels.instance }} is damaged."
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#database-damaged'
           action: Check its disk and memory, and follow the advice of `gatehousectl doctor`. Do not restart a member that has the only copy.
+      - alert: GatehouseCorruptAlarm
+        expr: max by (job) (etcd_debugging_server_alarms{alarm_type="CORRUPT"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The CORRUPT alarm is raised.
+          description: "The members of {{ $labels.job }} have different data, and writes are refused."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#alarms'
+          action: Run `gatehousectl doctor`, and save a snapshot of each member before you replace one.

@@ -125,3 +125,32 @@ groups:
           description: "{{ $labels.file }} on {{ $labels.instance }}: its consumer is using stale keys and services."
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#services-and-templates'
           action: The proxy's log names the step that fails (keys, template, check or reload), with the command's output.
+      - alert: GatehouseServiceNotRegistered
+        expr: >-
+          sum without (service, service_instance) (gatehouse_proxy_service_healthy * (1 - gatehouse_proxy_service_drained))
+          - gatehouse_proxy_services_registered > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Healthy services of a host are not registered.
+          description: "Clients cannot find {{ $value }} instance(s) of {{ $labels.instance }}."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#services-and-templates'
+          action: Read the error in /debug/services on that proxy. Check its --user and the cluster's alarms.
+      - alert: GatehouseDeclarationRejected
+        expr: gatehouse_proxy_declarations_rejected > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A declaration of a service or template was rejected.
+          description: "{{ $value }} error(s) on {{ $labels.instance }}."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#services-and-templates'
+          action: Correct the file that the proxy's log and /debug/declarations name.
+      - alert: GatehouseGatewayMemberDown
+        expr: gatehouse_gateway_endpoint_active == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A layer-4 gateway cannot reach a member.
+          description: "{{ $labels.instance }} has marked {{ $labels.endpoint }} as down."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#proxy-availability'
+          action: Repair the member or the path to it, or correct the gateway's --endpoints.

@@ -12,9 +12,13 @@ const EVENTS_KEPT = 100;
 
 const told = new Map();      // by member ID: {status, at}
 const failures = new Map();  // by member ID in hexadecimal: why it did not answer
+const refusals = new Set();  // the same IDs, of members that run but do not tell their status
 let members = [];
 let leader = null, term = 0n, termHeardAt = 0;  // as of the highest term heard of
 const memberUrls = new Map();  // by member ID; a proxy puts its own URL in the member list
+
+// A member asks an etcd peer on its client port, without credentials. etcd refuses that if it requires them or has no gateway.
+const isRefusal = (error) => /\/v3\/maintenance\/status: status 40[0134]$/.test(error);
 
 export const nameOf = (id) => {
   const member = members.find((each) => each.ID === id);
@@ -65,14 +69,19 @@ async function askAll() {
   const all = await get("/ui/members");
   showAutopilot(all.autopilot);
   showHistories(all.members);
+  refusals.clear();
   for (const {status, who, error, id, url} of all.members) {
     if (url) memberUrls.set(id, url);
     if (status?.header) take(status);
+    else if (isRefusal(error)) refusals.add(formatId(id) || who);
     else if (who) failures.set(formatId(id) || who, error);
   }
+  for (const id of refusals) failures.delete(id);
+  for (const [id, {at}] of told) if (refusals.has(formatId(id)) && Date.now() - at >= FRESH_MS) told.delete(id);
   const nameOfSilent = (who) => members.find((each) => formatId(each.ID) === who)?.name || who;
+  const failureOf = (error) => (isRefusal(error) ? undefined : error || "no response");
   return {waiting: all.autopilot?.waiting,
-          all: all.members.map(({status, who, name, error}) => (status?.header ? healthOf(status) : {name: name || nameOfSilent(who), failure: error || "no response"}))};
+          all: all.members.map(({status, who, name, error}) => (status?.header ? healthOf(status) : {name: name || nameOfSilent(who), failure: failureOf(error)}))};
 }
 
 function roleOf(id, member, status) {
@@ -87,6 +96,7 @@ function roleOf(id, member, status) {
 function lastAnswerOf(id, at) {
   const age = at ? Date.now() - at : Infinity;
   if (age < FRESH_MS && !failures.has(formatId(id))) return {text: "now", className: ""};
+  if (refusals.has(formatId(id))) return {text: "status refused", className: ""};
   const why = failures.has(formatId(id)) ? "no response" : "–";
   return {text: at ? `${Math.round(age / 1000)} s ago` : why, className: at || why !== "–" ? "bad" : ""};
 }

@@ -1,7 +1,9 @@
 // The banners and the status light, which all views share.
 
 import {ApiError, describeError, needsSignIn, session} from "./api.js";
+import {banner, memberFaults, peerFaults, proxyFaults} from "./faults.js";
 import {$, element, formatAge, formatDuration, setText, show} from "./format.js";
+import {isProxy} from "./views.js";
 
 export const BACKUP_BAR_S = 60;  // as in the alert GatehouseBackupStale
 const CURRENT_MS = 6000, BACKUP_DAMAGE_S = 3600;
@@ -9,12 +11,15 @@ const ALARM_EFFECTS = {
   NOSPACE: "Puts are refused. Free up space, compact and defragment, then run gatehousectl alarm disarm.",
   CORRUPT: "The members' data differs, and writes are refused. Run gatehousectl doctor.",
 };
+const GAUGE_ERRORS = [["gatehouse_database_damaged", "Its database is damaged. Run gatehousectl doctor."],
+                      ["gatehouse_disk_stalled", "Its disk has stalled."]];
 
 // Each is {value, at, error}: the last result, its time, and why the latest request failed, if it did.
 //   status: {name, hasLeader, alarms, errors} of the member that answered
-//   members: {all: [the same, or {name, failure}], waiting}
+//   members: {all: [the same, {name, failure}, or {name} if it refuses to tell], waiting}
 //   metrics: a MetricHistory. It needs no credentials, and signing in needs a quorum, so it stands in for the others.
-const sources = {status: {}, members: {}, metrics: {}};
+//   proxy: a MetricHistory of the proxy that serves the page
+const sources = {status: {}, members: {}, metrics: {}, ...(isProxy && {proxy: {}})};
 let leaderSeenAt = 0;
 
 // Records the result of `request` as the source `name`, and passes its error on.
@@ -29,16 +34,15 @@ export async function observe(name, request) {
   }
 }
 
-const currentValue = ({value, at, error}) => (!error && Date.now() - at < CURRENT_MS ? value : undefined);
+const currentValue = ({value, at, error} = {}) => (!error && Date.now() - at < CURRENT_MS ? value : undefined);
 const isDenial = (error) => needsSignIn(error) || error.code === 7;
-const banner = (level, title, text) => ({level, title, text});
 
 function statusFromMetrics(metrics) {
   if (!metrics?.latest.has("etcd_server_has_leader")) return undefined;
   const alarms = (metrics.latest.get("etcd_debugging_server_alarms") ?? []).filter(({value}) => value > 0);
   return {name: "", hasLeader: metrics.value("etcd_server_has_leader") > 0,
           alarms: alarms.map(({labels}) => ({type: labels.alarm_type, member: labels.server_id})),
-          errors: metrics.value("gatehouse_database_damaged") ? ["Its database is damaged. Run gatehousectl doctor."] : []};
+          errors: GAUGE_ERRORS.filter(([name]) => metrics.value(name)).map(([, text]) => text)};
 }
 
 function* connectionBanners() {
@@ -47,13 +51,14 @@ function* connectionBanners() {
     yield banner("bad", "The cluster's state is unknown", `${describeError(error)} ${at ? `The figures shown are ${formatAge(at)} old.` : ""}`);
     return;
   }
-  for (const [name, title] of [["members", "The other members' state is unknown"], ["metrics", "The backup's state is unknown"]]) {
-    const failure = sources[name].error;
+  for (const [name, title] of [["members", "The other members' state is unknown"], ["metrics", "The backup's state is unknown"],
+                               ["proxy", "This proxy's state is unknown"]]) {
+    const failure = sources[name]?.error;
     if (failure && !isDenial(failure)) yield banner("warn", title, describeError(failure));
   }
 }
 
-function* quorumBanners(own, all) {
+function* quorumBanners(own, all, metrics) {
   const silent = all.filter((each) => each.failure).map(({name, failure}) => `${name} (${failure})`).sort();
   if (own && !own.hasLeader) {
     const since = leaderSeenAt ? `The data shown was last known to be current ${formatAge(leaderSeenAt)} ago.` : "The data shown may be out of date.";
@@ -63,6 +68,7 @@ function* quorumBanners(own, all) {
     if (cutOff.length) yield banner("warn", "Members without a leader", cutOff.sort().join(", "));
   }
   if (silent.length) yield banner("warn", `No status from ${silent.length} of ${all.length} members`, silent.join(", "));
+  else yield* peerFaults(metrics);
 }
 
 function* memberBanners(own, all) {
@@ -84,6 +90,9 @@ function* backupBanners(metrics) {
   }
   if (Date.now() / 1000 - metrics.value("gatehouse_backup_damage_timestamp_seconds") < BACKUP_DAMAGE_S) {
     yield banner("warn", "Damage was found in the backup", "Run gatehousectl backup verify.");
+  }
+  if (metrics.value("gatehouse_backup_other_writers")) {
+    yield banner("warn", "The backup target is shared", "Another cluster writes to it. Run gatehousectl backup list.");
   }
 }
 
@@ -110,8 +119,9 @@ export function showHealth() {
   const own = currentValue(sources.status) ?? statusFromMetrics(metrics);
   if (sources.status.value?.hasLeader) leaderSeenAt = sources.status.at;
   session.leaderless = own?.hasLeader === false;
-  const banners = [...quorumBanners(own, all), ...connectionBanners(), ...memberBanners(own, all), ...backupBanners(metrics),
-                   ...autopilotBanners(waiting, metrics)].sort((a, b) => (a.level === "warn") - (b.level === "warn"));
+  const banners = [...quorumBanners(own, all, metrics), ...connectionBanners(), ...memberBanners(own, all), ...backupBanners(metrics),
+                   ...autopilotBanners(waiting, metrics), ...memberFaults(metrics), ...proxyFaults(currentValue(sources.proxy))]
+    .sort((a, b) => (a.level === "warn") - (b.level === "warn"));
   const list = $("banners");
   banners.forEach(({level, title, text}, at) => {
     // Only the title is announced, because ages in the text change every second.

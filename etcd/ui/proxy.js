@@ -1,11 +1,13 @@
 // The "This proxy" view: upstream members, mirrors, and the services and templates of its host.
 
 import {get, metricsOf} from "./api.js";
+import {registrationsOf} from "./faults.js";
 import {$, formatBytes, formatCount, formatPercent, formatRate, formatTime, latencyCells, setRows, show, stateCell, wrappedCell} from "./format.js";
+import {observe} from "./health.js";
 import {MetricHistory, labelsOf} from "./metrics.js";
 import {refreshing} from "./session.js";
 import {METRICS_MS, callRates} from "./traffic.js";
-import {poll} from "./views.js";
+import {isProxy, poll} from "./views.js";
 
 const proxy = new MetricHistory();
 
@@ -34,19 +36,28 @@ async function askProxy() {
   await Promise.all([showLocalServices(), showTemplates(), showRejected()]);
 }
 
+// The state of a healthy service that is not drained. Without `check`, only the number of missing services is known.
+function registrationCell(check, {wanted, missing}) {
+  if (check ? check.registered : missing === 0) return stateCell("healthy", "good");
+  return check || missing === wanted ? stateCell("not registered", "bad") : stateCell("possibly not registered", "warn");
+}
+
 async function showLocalServices() {
   const services = proxy.latest.get("gatehouse_proxy_service_healthy") ?? [];
   $("local-services").hidden = services.length === 0;
   const checks = (services.length > 0 && await debugItems("services")) || [];
+  const registrations = registrationsOf(proxy);
   setRows($("service-list"), services.map(({labels, value}) => {
     const {service, service_instance: instance} = labels;
     const drained = proxy.value("gatehouse_proxy_service_drained", labels) > 0;
     const since = formatTime(1000 * proxy.value("gatehouse_proxy_service_changed_timestamp_seconds", labels));
     const check = checks.find((each) => each.service === service && each.instance === instance);
-    const [health, className] = value > 0 ? ["healthy", "good"] : ["unhealthy", "bad"];
+    const health = value > 0 ? "healthy" : "unhealthy";
+    const state = value > 0 ? registrationCell(check, registrations) : stateCell(health, "bad");
+    const hint = value > 0 && !drained && registrations.missing ? "See the proxy's log." : "See the Services view.";
     return {key: `${instance}.${service}`, cells: [
-      service, instance, drained ? stateCell(`${health}, drained`, "warn") : stateCell(health, className), since,
-      wrappedCell(check?.last_check ?? "See the Services view.")]};
+      service, instance, drained ? stateCell(`${health}, drained`, "warn") : state, since,
+      wrappedCell(check ? [check.last_check, check.error].filter(Boolean).join("; ") : hint)]};
   }));
 }
 
@@ -89,4 +100,13 @@ async function showRejected() {
   setRows($("rejected-list"), items.map(({error}) => ({key: error, cells: [wrappedCell(error, "bad")]})));
 }
 
-export function startProxy() { poll("proxy", METRICS_MS, refreshing("proxy-note", "this proxy", "#proxy", askProxy)); }
+async function askProxyGauges() {
+  const gauges = new MetricHistory();
+  gauges.add(performance.now(), await metricsOf("/proxy/metrics"));
+  return gauges;
+}
+
+export function startProxy() {
+  poll("proxy", METRICS_MS, refreshing("proxy-note", "this proxy", "#proxy", askProxy));
+  if (isProxy) poll(null, METRICS_MS, () => observe("proxy", askProxyGauges).catch(() => null));  // a banner shows the failure
+}

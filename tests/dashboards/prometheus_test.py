@@ -5,6 +5,7 @@
 """
 
 import os
+import subprocess
 import time
 import unittest
 
@@ -26,7 +27,7 @@ def setUpModule():
     program = support.PROGRAMS
     (support.WORK / "backup").mkdir()
     etcd = cluster.EtcdCluster(3, support.WORK / "members", kind=program["member"],
-                               flags=["--metrics=extensive", f"--backup-to={support.WORK}/backup"])
+                               flags=[f"--backup-to={support.WORK}/backup"])
     unittest.addModuleCleanup(etcd.stop)
     etcd.start()
     dns_port = cluster.free_port()
@@ -51,19 +52,27 @@ def setUpModule():
     secure_proxy = cluster.Proxy([secure.members[0].client_url], program["proxy"],
                                  flags=[f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}"])
     Live.proxies.append((unittest.enterModuleContext(secure_proxy).port, "/proxy/metrics"))
+    gateway_port = cluster.free_port()
+    gateway = subprocess.Popen([program["proxy"], "gateway", "start", f"--listen-addr=127.0.0.1:{cluster.free_port()}",
+                                f"--metrics-addr=127.0.0.1:{gateway_port}", f"--endpoints={etcd.endpoints[0]}"])
+    unittest.addModuleCleanup(unittest.enterModuleContext(gateway).kill)
+    wait_for(lambda: cluster.http_get(gateway_port, "/metrics"), "the gateway")
+    Live.gateways = [(gateway_port, "/metrics")]
     # The alarm metric is absent until an alarm has been raised.
     for action in ("ACTIVATE", "DEACTIVATE"):
-        load.post(ports[0], "/v3/maintenance/alarm", {"action": action, "alarm": "NOSPACE", "memberID": "1"})
+        for alarm in ("NOSPACE", "CORRUPT"):
+            load.post(ports[0], "/v3/maintenance/alarm", {"action": action, "alarm": alarm, "memberID": "1"})
     work = load.Load([*ports, proxy.port], proxy.endpoint, dns_port)
     Live.load = unittest.enterModuleContext(work)
     Live.prometheus = support.Prometheus({"etcd": ("/metrics", etcd.endpoints), "secure": ("/metrics", [f"127.0.0.1:{secure_port}"]),
+                                          "gateway": ("/metrics", [f"127.0.0.1:{gateway_port}"]),
                                           "gatehouse-proxy": ("/proxy/metrics", [proxy.endpoint, secure_proxy.endpoint])})
     unittest.enterModuleContext(Live.prometheus)
     Live.deadline = time.monotonic() + DATA_TIMEOUT_S
 
 
 class Live(unittest.TestCase):
-    members = proxies = secure = prometheus = load = deadline = None
+    members = proxies = gateways = secure = prometheus = load = deadline = None
 
     def exported(self, where):
         families = {}
@@ -118,7 +127,7 @@ class Live(unittest.TestCase):
         self.check_panels("overview", "etcd|secure", self.members + self.secure + self.proxies)
 
     def test_rules(self):
-        families = self.exported(self.members + self.proxies + self.secure)
+        families = self.exported(self.members + self.proxies + self.secure + self.gateways)
         rules = support.rules_of(self.prometheus)
         self.assertEqual(len(rules), len(support.rules()))
         problems = [(rule.get("alert") or rule["record"], problem) for rule in rules

@@ -11,7 +11,7 @@ _DURATION = re.compile(r"\[[^]]*\]")
 _WORDS_OF_THE_LANGUAGE = {
     "and", "or", "unless", "bool", "offset", "by", "without", "on", "ignoring", "group_left", "group_right",
     "sum", "min", "max", "avg", "count", "topk", "bottomk", "rate", "time", "increase", "irate", "histogram_quantile", "scalar",
-    "floor", "ceil", "predict_linear", "absent", "last_over_time", "max_over_time", "sort", "group", "timestamp", "clamp",
+    "floor", "ceil", "predict_linear", "absent", "last_over_time", "max_over_time", "sort", "group", "timestamp", "clamp", "clamp_min",
     "label_replace", "Inf",
 }
 

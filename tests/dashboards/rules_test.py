@@ -18,6 +18,16 @@ import grafana
 import panels
 import promql
 
+# Gauges of members and proxies, without "gatehouse_", that signal no fault of their own.
+INFORMATIONAL = {
+    "autopilot_enabled", "autopilot_recent_replacements", "backup_revision", "backup_snapshot_timestamp_seconds",
+    "backup_verified_revision", "backup_writer", "database_adopted", "rest_requests_in_flight", "response_memory_bytes",
+    "response_memory_limit_bytes", "response_memory_waiting", "proxy_build_info", "proxy_cache_bytes", "proxy_cache_revision",
+    "proxy_client_connections", "proxy_mirrors_by_use", "proxy_rest_requests_in_flight", "proxy_service_changed_timestamp_seconds",
+    "proxy_services_unavailable", "proxy_upstream_requests_in_flight", "proxy_upstream_watches", "proxy_watchers", "backup_enabled",
+    "proxy_cluster_alarm",  # repeats etcd_debugging_server_alarms
+}
+
 
 def run(*argv):
     return subprocess.run([str(word) for word in argv], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
@@ -81,6 +91,18 @@ class Files(unittest.TestCase):
         links = [(rule["alert"], *rule["annotations"]["runbook_url"].split("}}")) for rule in support.rules() if "alert" in rule]
         self.assertEqual({(name, path) for name, _, path in links}, documented)
         self.assertEqual(len({base for _, base, _ in links}), 1)
+
+    def test_each_fault_gauge_has_a_banner_a_state_and_an_alert(self) -> None:
+        root = DASHBOARDS.parent
+        gauges = set(re.findall(r"`gatehouse_(?!gateway_)(\w+)` \| gauge", (root / "docs/metrics.md").read_text()))
+        self.assertLess(INFORMATIONAL, gauges)
+        faults = {f"gatehouse_{name}" for name in gauges - INFORMATIONAL} | {
+            "etcd_debugging_server_alarms", "etcd_network_active_peers", "etcd_server_has_leader", "etcd_server_quota_backend_bytes",
+            "process_open_fds"}
+        for place, text in (("banners", "".join((root / "etcd/ui" / name).read_text() for name in ("health.js", "faults.js"))),
+                            ("overview", json.dumps(grafana.BOARDS["overview"])),
+                            ("rules", "".join(path.read_text() for path in RULES))):
+            self.assertEqual(faults - set(re.findall(r"\w+", text)), set(), f"add these to the {place} or to INFORMATIONAL")
 
     def test_uids_are_stable_and_links_use_them(self):
         uids = {name: f"gatehouse-{name}" for name in ("overview", "cluster", "disk", "store", "operations", "proxy")}

@@ -25,6 +25,10 @@ HEALTHY: dict[str, float | str | None] = {
     "gatehouse_autopilot_enabled": 1, "gatehouse_autopilot_blocked": 0, "gatehouse_autopilot_paused": 0,
     "gatehouse_autopilot_replacements_stopped": 0, CERTIFICATE: 15 * 86400, "gatehouse_tls_last_reload_successful": 1,
     'gatehouse_proxy_upstream_healthy endpoint="a"': 1,
+    "process_open_fds": 89, "process_max_fds": 100, "gatehouse_proxy_services_registered": 1,
+    'gatehouse_proxy_service_healthy service="up"': 1, 'gatehouse_proxy_service_drained service="up"': 0,
+    'gatehouse_proxy_service_healthy service="drained"': 1, 'gatehouse_proxy_service_drained service="drained"': 1,
+    'gatehouse_proxy_service_healthy service="failing"': 0, 'gatehouse_proxy_service_drained service="failing"': 0,
 }
 PROXY = "Proxies with problems"
 # The series that differs, its value, a panel, that panel's state, and the state of the cluster or the proxy job.
@@ -62,6 +66,12 @@ CASES: tuple[tuple[str, float | str | None, str, str, str], ...] = (
     ('gatehouse_proxy_upstream_healthy endpoint="a"', None, PROXY, "Incomplete data", "Incomplete data"),
     ('gatehouse_proxy_upstream_healthy endpoint="b"', 0, PROXY, "Member excluded", "Degraded"),
     ('gatehouse_proxy_upstream_healthy route="r"', 0, PROXY, "No healthy member", "Failing"),
+    ("gatehouse_proxy_services_registered", 1, "Proxy health", "Healthy", "Healthy"),
+    ("gatehouse_proxy_services_registered", 0, PROXY, "Services not registered", "Failing"),
+    ("gatehouse_proxy_declarations_rejected", 1, PROXY, "Declaration rejected", "Degraded"),
+    ("gatehouse_proxy_template_current", 0, PROXY, "Template out of date", "Degraded"),
+    ("process_open_fds", 91, PROXY, "Descriptors low", "Degraded"),
+    ("process_open_fds", 91, "Members", "Descriptors low", "Degraded"),
     ("gatehouse_proxy_cache_serving", 0, PROXY, "Mirror not serving", "Degraded"),
     ("gatehouse_client_memory_bytes", 51, PROXY, "Client memory high", "Degraded"),
     (CERTIFICATE, 1, PROXY, "Certificate expired", "Failing"),

@@ -4,6 +4,7 @@
 import os
 import re
 import shutil
+import time
 
 import browser
 from ui_case import UiCase, b64, enable_auth, main, port_of, post, put
@@ -101,8 +102,65 @@ class Banners(UiCase):
         page = self.open(port_of(ours))
         page.page.locator("#members tr", has_text=re.compile("^m2.*now")).wait_for()
         page.wait_for_text("#pulse", "live")
+        enable_auth(port_of(ours), {})
+        page.sign_in("root", "pw")
+        page.page.locator("#members tr", has_text=re.compile("^m2.*status refused")).wait_for()
+        page.wait_for_text("#pulse", "live")
+        signed_out = self.open(port_of(ours))
         etcd.kill()
+        signed_out.wait_for_part("#banners", "Members are unreachable")
         page.wait_for_part("#banners", "1 of 3 members m2")
+
+    def test_services_that_are_not_registered(self) -> None:
+        members = self.members()
+        port = port_of(members.members[0])
+        proxy = self.proxy_for(members, "--services-ttl=5s")
+        alarm = {"alarm": "NOSPACE", "memberID": post(port, "/v3/maintenance/status", {})["header"]["member_id"]}
+        post(port, "/v3/maintenance/alarm", alarm | {"action": "ACTIVATE"})
+        wait_for(lambda: post(proxy.port, "/local/services", {"name": "web", "port": port}), "the service to be added")
+        page = self.open(proxy.port)
+        self.expect_everywhere(page, "not registered.*1 of 1")
+        post(port, "/v3/maintenance/alarm", alarm | {"action": "DEACTIVATE"})
+        page.wait_for_text("#pulse", "live")
+        enable_auth(port, {})  # the proxy has no --user
+        post(proxy.port, "/local/services", {"name": "api", "port": port})
+        page.go("proxy")
+        page.page.locator("#service-list tr", has_text=re.compile("^web.*not registered.*check --user")).wait_for()
+        page.wait_for_part("#banners", "not registered")
+        page.page.route("**/debug/*", lambda route: route.fulfill(status=403))  # as for a browser on another host
+        page.page.locator("#service-list tr", has_text=re.compile("^web.*not registered.*proxy's log")).wait_for()
+
+    def test_fault_gauges_before_signing_in(self) -> None:
+        members = self.members()
+        proxy = self.proxy_for(members)
+        enable_auth(port_of(members.members[0]), {})
+        shared = {
+            "Certificate expired": 'gatehouse_tls_expiry_timestamp_seconds{kind="certificate",file="a"} 1',
+            "Certificate expiring": f'gatehouse_tls_expiry_timestamp_seconds{{kind="certificate",file="b"}} {time.time() + 86400}',
+            "CRL overdue": 'gatehouse_tls_expiry_timestamp_seconds{kind="crl",file="c"} 1',
+            "TLS reload failed": 'gatehouse_tls_last_reload_successful{file="a"} 0',
+            "Client memory high": "gatehouse_client_memory_bytes 51\ngatehouse_client_memory_max_bytes 100",
+            "Descriptors low": "process_open_fds 91\nprocess_max_fds 100"}
+        faults = {f"{title} on {who}": text for title, text in shared.items() for who in ("member 1", "this proxy")} | {
+            "A member reports an error": "gatehouse_disk_stalled 1",
+            "Standby on member 1": "gatehouse_autopilot_standby 1",
+            "Near quota on member 1": "etcd_mvcc_db_total_size_in_bytes 81\netcd_server_quota_backend_bytes 100",
+            "The backup target is shared": "gatehouse_backup_enabled 1\ngatehouse_backup_other_writers 1",
+            "Declarations were rejected": "gatehouse_proxy_declarations_rejected 1",
+            "Templates are out of date": 'gatehouse_proxy_template_current{file="a"} 0',
+            "Mirrors are not serving": 'gatehouse_proxy_cache_serving{prefix=""} 0',
+            "This proxy has excluded members": 'gatehouse_proxy_upstream_healthy{endpoint="a"} 0'}
+        # A removed member, a failing service and a drained service.
+        harmless = ["etcd_server_has_leader 1", 'etcd_server_id{server_id="1"} 1', 'etcd_network_known_peers{Local="1",Remote="2"} 0',
+                    'gatehouse_proxy_service_healthy{service="a"} 0', 'gatehouse_proxy_service_healthy{service="b"} 1',
+                    'gatehouse_proxy_service_drained{service="b"} 1']
+        lines: list[str] = []
+        page = self.open(proxy.port)
+        page.page.route("**/metrics", lambda route: route.fulfill(body="\n".join(lines)))
+        for scene in (faults, {"Disk space low on member 1": 'gatehouse_disk_free_bytes{directory="data"} 1'}):
+            lines[:] = [*harmless, *dict.fromkeys(scene.values())]
+            page.wait("titles => [...document.querySelectorAll('#banners strong')].map(each => each.textContent).sort().join() === titles",
+                      ",".join(sorted(scene)))
 
     def test_a_blocked_autopilot_and_a_stale_backup(self) -> None:
         survivor, wiped = self.members(2, "--autopilot", f"--backup-to={self.scratch()}").members
