@@ -105,10 +105,10 @@ void Endpoint::on_subchannel_state(rpc::Subchannel&, rpc::ChannelState state, co
   // Probes need a connection, so none of them reports a member that has crashed.
   if (tells_health_) metrics_.set_healthy(ready && healthy());
   if (ready) {
-    // Probably another process: it is judged afresh.
+    // Probably another process: it is judged afresh. One that was impaired counts as recovering,
+    // because it has yet to catch up.
     renumber();
     set_impairment(false, false);
-    recovery_timer_.cancel();
     applied_index_ = 0;
     revision_ = 0;
     since_ms_ = executor_.now_ms();

@@ -53,6 +53,18 @@ TEST_F(ImpairedMember, LosesItsSilentStreamsAndIsUsedAgainAfterItHasRecovered) {
   EXPECT_EQ(share_of_30_calls("m2:1"), 10);
 }
 
+TEST_F(ImpairedMember, IsNotTrustedJustBecauseItHasReconnected) {
+  open_streams();
+  cluster.failing = {"m2:1"};
+  cluster.rig.sim.advance(3500);
+  cluster.failing.clear();
+  cluster.rig.network.reset_all("m2:1");
+  cluster.rig.sim.advance(1500);
+  EXPECT_EQ(share_of_30_calls("m2:1"), 0);
+  cluster.rig.sim.advance(Endpoint::kRecoveryMs);
+  EXPECT_EQ(share_of_30_calls("m2:1"), 10);
+}
+
 TEST_F(ImpairedMember, IsFoundAlthoughStatusIsRefused) {
   cluster.refuses_status = true;
   cluster.failing = {"m2:1"};
