@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "member/raft/conf_change.h"
 
 namespace gatehouse::replica {
 namespace {
@@ -153,7 +154,10 @@ void Pump::note_transfer(const raft::Message& message) {
 }
 
 bool Pump::takes_proposals() const {
-  if (core_->role() == raft::Role::kLeader && core_->behind()) return false;
+  // A follower can apply a membership change before the leader does. The core would discard the
+  // next change that its client sends.
+  if (core_->role() == raft::Role::kLeader && (core_->behind() || !undelivered_.empty()))
+    return false;
   return core_->leader() != raft::kNoNode && core_->transfer_target() == raft::kNoNode;
 }
 
@@ -468,6 +472,16 @@ void Pump::on_snapshot(std::shared_ptr<const raft::Snapshot> snapshot, uint64_t 
 }
 
 Status Pump::propose_conf_change(const raftpb::ConfChange& change) {
+  if (core_->role() == raft::Role::kLeader && !undelivered_.empty() &&
+      held_messages_.size() < options_.max_held_proposals) {
+    raft::Message& held = held_messages_.emplace_back();
+    held.type = raft::MessageType::kPropose;
+    held.from = held.to = core_->id();
+    raft::Entry& entry = held.entries.emplace_back();
+    entry.type = raft::EntryType::kConfChange;
+    entry.data = raft::Payload(raft::encode(change));
+    return {};
+  }
   const Status status = core_->propose_conf_change(change);
   turn();
   return status;

@@ -25,6 +25,17 @@ class Membership(Case):
             self.assertEqual(victim.process.wait(support.CALL_TIMEOUT_S), 0)
         wait_for(lambda: etcdctl(members[0], "put", "alone", "1")[0] == 0, "the last one to serve")
 
+    def test_changes_in_quick_succession(self):
+        members = self.members(3)
+        learner = members.add("m3", "--learner")
+        follower, leader = support.Rest(members.followers()[0]), support.Rest(members.leader())
+        urls = [f"http://127.0.0.1:{cluster.free_port()}" for _ in range(2)]
+        for turn, rest in enumerate([follower, follower, leader] * 60):
+            answer = rest("/v3/cluster/member/update", {"ID": str(int(learner.id, 16)), "peerURLs": [urls[turn % 2]]})
+            self.assertIn([urls[turn % 2]], [each["peerURLs"] for each in answer["members"]])
+        follower.close()
+        leader.close()
+
     def test_learner(self):
         members = self.members(3)
         support.put_many(members[0], 50)
