@@ -133,10 +133,14 @@ class Overview(unittest.TestCase):
         cluster.wait_for(lambda: any(value > 0 for _, value in self.prometheus.ask(query)), title)
 
     def test_alarm(self) -> None:
+        # The autopilot would clear a groundless NOSPACE even during a pause.
+        for action, shown in (("ACTIVATE", "NOSPACE alarm"), ("DEACTIVATE", GREEN)):
+            load.post(port(self.single), "/v3/maintenance/alarm", {"action": action, "alarm": "NOSPACE", "memberID": "1"})
+            self.expect("Cluster health", shown, "single")
         self.ctl("autopilot", "pause")
         load.post(port(self.members[0]), "/v3/maintenance/alarm",
-                  {"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": str(self.member_id(1))})
-        self.expect("Cluster health", "NOSPACE alarm")
+                  {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": str(self.member_id(1))})
+        self.expect("Cluster health", "CORRUPT alarm")
         self.expect_members(GREEN, "Alarm raised", GREEN)
         self.expect_series("Alarms")
         self.ctl("alarm", "disarm")

@@ -163,7 +163,10 @@ void Repairs::removal() {
   }
   deployment_.allow_exit(nullptr);
   expected_[member.host()].identity = Expectation::kNewId;
-  member.start({"--join=" + url_of(other, kPeerPort), "--strict-reconfig-check=false"});
+  Flags flags = {"--join=" + url_of(other, kPeerPort), "--strict-reconfig-check=false"};
+  // It may lead during a later incident that waits for a hash check.
+  if (deployment_.options().hash_checks) flags.emplace_back("--corrupt-check-time=1500ms");
+  member.start(flags);
 }
 
 void Repairs::await_repair() {
