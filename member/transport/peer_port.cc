@@ -47,8 +47,10 @@ class PeerPort final : public http::RequestHandler {
     if (path == "/members/traffic") return traffic(stream);  // ours, not etcd's
     if (path.starts_with(kPromotePrefix)) return promote(stream, path);
     if (path == "/members/hashkv") return hash_kv(stream);
-    if (path == kVerifyPath) return command(stream, &PeerPortHooks::verify);
-    if (path == kConfirmPath) return command(stream, &PeerPortHooks::confirm);
+    if (path == kVerifyPath)
+      return command(stream, [](auto& hooks, auto reply) { hooks.verify(std::move(reply)); });
+    if (path == kConfirmPath)
+      return command(stream, [](auto& hooks, auto reply) { hooks.confirm(std::move(reply)); });
     if (path == "/members/status") return status(stream);  // ours, not etcd's
     if (path == "/leases" || path == "/leases/internal") return lease(stream, path);
     if (path == "/downgrade/enabled") return downgrade(stream);
@@ -256,12 +258,12 @@ class PeerPort final : public http::RequestHandler {
                      });
   }
 
-  Handler command(http::ServerStream& stream, void (PeerPortHooks::*hook)(PeerPortHooks::Reply)) {
+  Handler command(http::ServerStream& stream, void (*hook)(PeerPortHooks&, PeerPortHooks::Reply)) {
     if (Handler done = wrong_method(stream, "POST")) return done;
     if (Handler done = not_for_us(stream)) return done;
     return with_body(stream, kMaxSmallBodyBytes, 413, cluster_id_,
                      [this, hook](const std::string&, PeerPortHooks::Reply reply) {
-                       (hooks_.*hook)(std::move(reply));
+                       hook(hooks_, std::move(reply));
                      });
   }
 
