@@ -12,7 +12,7 @@ function showSignIn(visible) {
 function setUser(user, token) {
   Object.assign(session, {user, token});
   show("who", token ? `Signed in as ${user}` : "Sign in");
-  $("sign-out").hidden = !token;
+  if (token) $("sign-out").hidden = false;  // also after an expiry, because it clears the page
 }
 
 export function askToSignIn() {

@@ -1,9 +1,9 @@
 // The Usage view: who sends the requests, and which prefixes take up the space. The server allows it for root only.
 
-import {get} from "./api.js";
+import {get, session} from "./api.js";
 import {$, escapedText, formatBytes, formatCount, formatRate, fromBase64, numberCell, setRows, show, unescapedBytes, wrappedCell} from "./format.js";
 import {reporting} from "./session.js";
-import {poll} from "./views.js";
+import {onEnter, poll} from "./views.js";
 
 const TOP_MS = 5000, SCAN_TIMEOUT_MS = 120000;
 
@@ -45,6 +45,13 @@ const measureSpace = reporting("du-note", "the space in use", async (isLatest) =
 
 export function startUsage() {
   poll("usage", TOP_MS, askTop);
+  let user = session.user;
+  onEnter("usage", () => {
+    if (user === session.user) return;
+    user = session.user;
+    setRows($("du"), []);
+    show("du-note", "", "note");
+  });
   $("top-form").addEventListener("change", askTop);
   $("du-form").addEventListener("submit", (event) => {
     event.preventDefault();
