@@ -17,6 +17,7 @@
 #include "etcd/v2keys/service.h"
 #include "proxy/admin/admin.h"
 #include "proxy/admin/members_page.h"
+#include "proxy/identity/forgery.h"
 #include "proxy/options/options.h"
 
 namespace gatehouse::proxy {
@@ -151,7 +152,16 @@ std::unique_ptr<http::StreamHandler> Router::as_caller(http::ServerStream& strea
                                                        const Route* route, const Start& start) {
   if (route == nullptr || !stream.peer().certificate_verified) return start(stream);
   std::optional<identity::CertificateUsers>& users = access_.at(route).certificate_users;
-  return users ? users->start(stream, start) : start(stream);
+  if (!users) return start(stream);
+  if (identity::may_forge_certificate_user(stream, process_.browsers)) {
+    return web::answer_now(
+        stream,
+        web::text_error(403,
+                        "a client certificate does not identify a user in this cross-origin "
+                        "request; send a token, or name the origin in --cors"),
+        web::Cors::none());
+  }
+  return users->start(stream, start);
 }
 
 std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream,

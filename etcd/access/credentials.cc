@@ -82,7 +82,8 @@ rpc::CallOptions options_as_caller(const http::ServerStream& stream) {
   }
   // Without a token, a member would take the caller for the user of the certificate.
   const bool hide_certificate =
-      credentials.kind == Credentials::Kind::kPassword && stream.peer().certificate_verified;
+      stream.peer().certificate_verified &&
+      (credentials.kind == Credentials::Kind::kPassword || web::may_be_forged(stream.request()));
   if (!hide_certificate) options.peer = &stream.peer();
   return options;
 }

@@ -49,10 +49,13 @@ class CertificateUsers(Case):
         made = self.clients[client]
         return etcdctl(f"https://{proxy.endpoint}", "--cacert", made.ca, "--cert", made.cert, "--key", made.key, *words)
 
-    def rest(self, proxy, client):
+    def rest(self, proxy, client, headers=None):
         made = self.clients[client]
         connection = http.client.HTTPSConnection(proxy.endpoint, context=made.client_context(), timeout=20)
-        connection.request("POST", "/v3/kv/range", json.dumps({"key": b64("a")}))
+        if headers and "Upgrade" in headers:
+            connection.request("GET", "/v3/watch", headers=headers)
+        else:
+            connection.request("POST", "/v3/kv/range", json.dumps({"key": b64("a")}), headers or {})
         status = connection.getresponse().status
         connection.close()
         return status
@@ -77,6 +80,12 @@ class CertificateUsers(Case):
             self.assertIn("permission denied", err, (client, words))
             self.assertNotEqual(code, 0)
         self.assertEqual((self.rest(proxy, "app"), self.rest(proxy, "other")), (200, 403))
+        foreign, own = {"Origin": "https://other.test"}, {"Origin": f"https://{proxy.endpoint}"}
+        socket = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": b64("x" * 16)}
+        for headers, status in ((own, 200), (foreign, 403), (foreign | {"Content-Type": "application/json"}, 200),
+                                (own | socket, 101), (foreign | socket, 403),
+                                (foreign | socket | {"Sec-WebSocket-Protocol": "Bearer, token"}, 101)):
+            self.assertEqual(self.rest(proxy, "app", headers), status, headers)
         code, _, err = self.through(proxy, "other", "--user", "root:secret", "get", "z")
         self.assertEqual(code, 0, f"a token wins: {err}")
         # Tokens are of one revision of users and roles: here is another one.
