@@ -50,7 +50,7 @@ export function startUsage() {
     if (user === session.user) return;
     user = session.user;
     setRows($("du"), []);
-    show("du-note", "", "note");
+    show("du-note", "This scans the database.", "note");
   });
   $("top-form").addEventListener("change", askTop);
   $("du-form").addEventListener("submit", (event) => {
