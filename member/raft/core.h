@@ -136,6 +136,11 @@ class Core {
   uint64_t uncommitted_bytes() const { return uncommitted_bytes_; }
   // Its state machine is (Options::max_backlog_bytes): who leads should propose nothing meanwhile.
   bool behind() const { return log_.backlog_bytes() > options_.max_backlog_bytes; }
+  // Whether this leader discards membership changes only because it has not applied a committed
+  // one yet. A follower can apply it first, and its client can then send the next change.
+  bool applying_conf_change() const {
+    return log_.applied() < pending_conf_index_ && pending_conf_index_ <= log_.committed();
+  }
   uint64_t randomized_election_ticks() const { return randomized_election_ticks_; }
   uint64_t writes_under_way() const { return log_.writes_under_way(); }
   bool is_learner() const;

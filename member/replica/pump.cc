@@ -19,6 +19,8 @@ bool is_vote_request(const raft::Message& message) {
   return message.type == raft::MessageType::kVote || message.type == raft::MessageType::kPreVote;
 }
 
+bool is_conf_change(const raft::Entry& entry) { return entry.type != raft::EntryType::kNormal; }
+
 // Without a leader, only vote requests can spread the news that a membership change is committed.
 // etcd ignores both fields in these messages.
 void add_commit_to_vote_requests(const raft::Log& log, std::vector<raft::Message>& messages) {
@@ -154,10 +156,7 @@ void Pump::note_transfer(const raft::Message& message) {
 }
 
 bool Pump::takes_proposals() const {
-  // A follower can apply a membership change before the leader does. The core would discard the
-  // next change that its client sends.
-  if (core_->role() == raft::Role::kLeader && (core_->behind() || !undelivered_.empty()))
-    return false;
+  if (core_->role() == raft::Role::kLeader && core_->behind()) return false;
   return core_->leader() != raft::kNoNode && core_->transfer_target() == raft::kNoNode;
 }
 
@@ -262,7 +261,9 @@ void Pump::step(raft::Message message) {
   note_transfer(message);
   // The core drops proposals from the start of a transfer until it knows the next leader.
   const bool between_leaders = core_->term() == transferred_term_;
-  if (message.type == raft::MessageType::kPropose && !takes_proposals() &&
+  const bool early_change =
+      core_->applying_conf_change() && std::ranges::any_of(message.entries, is_conf_change);
+  if (message.type == raft::MessageType::kPropose && (early_change || !takes_proposals()) &&
       (core_->role() == raft::Role::kLeader || between_leaders) &&
       held_messages_.size() < options_.max_held_proposals) {
     if (held_bytes_ > options_.max_held_bytes) return;
@@ -309,7 +310,7 @@ void Pump::on_turn_end() {
     held_count_ = 0;
     for (LaneBatch& batch : std::exchange(held_, {})) propose(std::move(batch));
   }
-  if (!held_messages_.empty() && takes_proposals()) {
+  if (!held_messages_.empty() && takes_proposals() && !core_->applying_conf_change()) {
     for (raft::Message& message : std::exchange(held_messages_, {})) step(std::move(message));
   }
   reads_.ask(executor_.now_ms());
@@ -358,7 +359,7 @@ void Pump::handle(raft::Ready ready) {
 // would bring back the former voters, of which a majority may no longer exist.
 void Pump::deliver(std::vector<raft::Entry> committed) {
   const bool changes_membership = std::ranges::any_of(committed, [this](const raft::Entry& entry) {
-    return entry.type != raft::EntryType::kNormal && entry.index > committed_at_start_;
+    return is_conf_change(entry) && entry.index > committed_at_start_;
   });
   if (changes_membership) {
     undelivered_.push_back({last_batch_ + 1, std::move(committed)});
@@ -472,8 +473,7 @@ void Pump::on_snapshot(std::shared_ptr<const raft::Snapshot> snapshot, uint64_t 
 }
 
 Status Pump::propose_conf_change(const raftpb::ConfChange& change) {
-  if (core_->role() == raft::Role::kLeader && !undelivered_.empty() &&
-      held_messages_.size() < options_.max_held_proposals) {
+  if (core_->applying_conf_change() && held_messages_.size() < options_.max_held_proposals) {
     raft::Message& held = held_messages_.emplace_back();
     held.type = raft::MessageType::kPropose;
     held.from = held.to = core_->id();
