@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Members whose database changes under them.
 
-GATEHOUSE_DAMAGE_SAMPLE=N also makes N seeded changes to clusters of Gatehouse and of etcd 3.7, and prints the outcomes."""
+test_sample makes one seeded change. GATEHOUSE_DAMAGE_SAMPLE=N makes N, also to etcd 3.7, and prints the outcomes."""
 
 import collections
 import os
@@ -19,7 +19,7 @@ import etcd_grpc
 
 PAGE = 4096
 DATA = {f"k{n:03}": f"value-{n:03}-" * 20 for n in range(120)}
-SAMPLE = int(os.environ.get("GATEHOUSE_DAMAGE_SAMPLE", "0"))
+SAMPLE = int(os.environ.get("GATEHOUSE_DAMAGE_SAMPLE", "1"))
 
 
 def tool(*words: object) -> subprocess.CompletedProcess[str]:
@@ -255,11 +255,11 @@ class Integrity(AutopilotCase):
             for member in members.all:
                 member.kill()
 
-    @unittest.skipUnless(SAMPLE, "needs GATEHOUSE_DAMAGE_SAMPLE")
     def test_sample(self) -> None:
-        ours, etcd = ([self.outcome(program, seed) for seed in range(SAMPLE)]
-                      for program in (support.MEMBER_BINARY(), cluster.oracle_go_bin() / "etcd"))
-        print(f"\nGatehouse: {dict(collections.Counter(ours))}\netcd: {dict(collections.Counter(etcd))}")
+        ours = [self.outcome(support.MEMBER_BINARY(), seed) for seed in range(SAMPLE)]
+        if SAMPLE > 1:
+            etcd = [self.outcome(cluster.oracle_go_bin() / "etcd", seed) for seed in range(SAMPLE)]
+            print(f"\nGatehouse: {dict(collections.Counter(ours))}\netcd: {dict(collections.Counter(etcd))}")
         self.assertEqual([seed for seed, outcome in enumerate(ours) if outcome in ("wrong answer", "crashed")], [])
 
 

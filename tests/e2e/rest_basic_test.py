@@ -72,14 +72,14 @@ class Basic(RestCase):
         for kind in (cluster.OURS, cluster.ETCD_34):
             admin = self.users(kind=kind, enabled=False)
             admin.put("/k", "v")
-            proxy = self.proxy(admin.etcd.endpoints)
+            proxy = self.proxy(admin.etcd.endpoints, "--threads=1")  # each event loop reconnects separately
             servers = [proxy, admin.member] if kind == cluster.OURS else [proxy]
             self.expect_all(200, servers, basic("nobody"))
             admin.switch(True)
             self.expect(401, proxy, "GET", KEY, None, basic("nobody"))
             self.expect_all(200, servers, basic("app"))
             admin.restart()
-            wait_for(lambda proxy=proxy: all(request(proxy, "GET", "/readyz").status == 200 for _ in range(8)), "the proxy to reconnect")
+            wait_for(lambda proxy=proxy: request(proxy, "GET", KEY).status != 503, "the proxy to reconnect")
             self.expect_all(200, servers, basic("app"), READS[::-1])
             admin.switch(False)
             self.expect_all(200, servers, basic("app"))
