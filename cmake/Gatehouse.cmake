@@ -1,6 +1,8 @@
 # The two helpers every directory uses, a third for fuzz targets, and the flags they share.
 
 include(CompileTime)
+include(Hardening)
+include(ProfileGuided)
 
 # A request makes some hundred calls of libc, nghttp2 and the allocator: without a stub in between, 1 to 3 % less CPU.
 add_compile_options($<$<CONFIG:Release>:-fno-plt>)

@@ -18,6 +18,12 @@ add_test(NAME packages/manuals
           $<TARGET_FILE_DIR:gatehouse-manuals>/man8 $<TARGET_FILE:gatehouse-member> $<TARGET_FILE:gatehouse-proxy>)
 set_tests_properties(packages/deb packages/manuals PROPERTIES TIMEOUT 400 LABELS packages SKIP_RETURN_CODE 77)
 
+if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # tests/run substitutes the static programs for the first three.
+  add_test(NAME hardening COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/hardening_test.py
+    $<TARGET_FILE:gatehouse-member> $<TARGET_FILE:gatehouse-proxy> $<TARGET_FILE:gatehousectl> $<TARGET_FILE:gatehouse-bench>)
+endif()
+
 set(static_programs GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member-static> GATEHOUSE_PROXY=$<TARGET_FILE:gatehouse-proxy-static>
                     GATEHOUSECTL=$<TARGET_FILE:gatehousectl-static>)
 foreach(name archive kubeadm kubernetes arm64 source_install)

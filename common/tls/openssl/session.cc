@@ -177,7 +177,8 @@ void OpenSslSession::finish_handshake() {
 }
 
 Status OpenSslSession::read_records() {
-  std::array<char, kMaxRecordBytes> record;
+  // On the stack, a hardened build would clear it for every call.
+  thread_local std::array<char, kMaxRecordBytes> record;
   for (;;) {
     size_t size = 0;
     ERR_clear_error();
