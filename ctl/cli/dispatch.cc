@@ -129,8 +129,9 @@ std::string unknown_command(const Command& root, const std::string& program,
   std::string text = "unknown command " + go_quote(word) + " for " + go_quote(program);
   std::string near;
   for (const Command& command : root.commands) {
-    // These two are close to most short words, and would change etcdctl's suggestions.
-    const size_t typos = command.name == "du" || command.name == "top" ? 1 : kNearDistance;
+    // These are close to most short words, and would change etcdctl's suggestions.
+    const size_t typos =
+        command.name == "du" || command.name == "top" || command.name == "cert" ? 1 : kNearDistance;
     if (command.name.starts_with(word) || edit_distance(word, command.name) <= typos) {
       near += "\t" + std::string(command.name) + "\n";
     }

@@ -1,5 +1,6 @@
 #include "ctl/commands/command_table.h"
 
+#include "ctl/cert/commands.h"
 #include "ctl/commands/autopilot.h"
 #include "ctl/commands/diagnostics.h"
 
@@ -65,6 +66,7 @@ const Command& command_table() {
     append(root.commands, diagnostic_commands(), Heading::kMaintenance);
     append(root.commands, concurrency_commands(), Heading::kConcurrency);
     append(root.commands, authentication_commands(), Heading::kAuthentication);
+    append(root.commands, {cert::command()}, Heading::kAuthentication);
     append(root.commands, utility_commands(), Heading::kUtility);
     return root;
   }();

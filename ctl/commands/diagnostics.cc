@@ -6,8 +6,9 @@ std::vector<Command> diagnostic_commands() {
   return {
       {.name = "doctor",
        .summary = "Checks the health of a cluster and suggests remedies",
-       .details = "Checks quorum, lag, disks, quota, alarms, hashes, certificates and backups of a "
-                  "Gatehouse or etcd cluster. It changes nothing, and exits with 1 if it finds a "
+       .details = "Checks quorum, lag, disks, quota, alarms, hashes, TLS, authentication and "
+                  "backups of a Gatehouse or etcd cluster. It changes nothing, and exits with 1 if "
+                  "it finds a "
                   "problem.",
        .flags = {{"skip-hashes", FlagKind::kBool, "",
                   "do not compare hashes, for which each member reads its whole database"}},

@@ -5,6 +5,8 @@
 #include <map>
 #include <set>
 
+#include "ctl/doctor/exposure.h"
+
 namespace gatehouse::ctl {
 namespace {
 
@@ -52,6 +54,7 @@ class Diagnosis {
       check_alerts();
     }
     check_certificates(now_unix_s);
+    for (Finding& finding : diagnose_exposure(survey_)) findings_.push_back(std::move(finding));
     return std::move(findings_);
   }
 

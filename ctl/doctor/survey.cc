@@ -11,6 +11,7 @@
 #include "ctl/cli/go_text.h"
 #include "ctl/client/http_get.h"
 #include "ctl/client/methods.h"
+#include "ctl/doctor/diagnosis.h"
 #include "ctl/doctor/in_parallel.h"
 #include "etcd/history.h"
 #include "etcd/transcode/json_cursor.h"
@@ -35,6 +36,12 @@ bool same_address(const std::string& a, const std::string& b) {
   const Result<net::Address> first = net::parse_address(a);
   const Result<net::Address> second = net::parse_address(b);
   return first.ok() && second.ok() ? first->to_string() == second->to_string() : a == b;
+}
+
+std::string url_of(const std::string& endpoint, const Credentials& tls) {
+  const Result<net::Address> address = net::parse_address(endpoint);
+  if (!address.ok() || address->kind != net::Address::Kind::kTcp) return endpoint;
+  return (takes_tls(endpoint, tls) ? "https://" : "http://") + address->to_string();
 }
 
 EndpointProbe probe_endpoint(ClientOptions options, const std::string& endpoint) {
@@ -142,6 +149,7 @@ class Surveyor {
       ask_entry_for_statuses();
       confirm_quorum();
       measure_lag();
+      survey_.auth_enabled = ask_auth_status();
     }
     collect_expiries();
     return std::move(survey_);
@@ -213,6 +221,10 @@ class Surveyor {
     member.name = listed.name().empty() ? hex(listed.id()) : listed.name();
     member.id = listed.id();
     member.learner = listed.islearner();
+    member.peer_urls.assign(listed.peerurls().begin(), listed.peerurls().end());
+    if (!urls_are_hidden_) {
+      member.client_urls.assign(listed.clienturls().begin(), listed.clienturls().end());
+    }
     const auto is_its = [&](const auto& probe) {
       return !urls_are_hidden_ &&
              std::any_of(listed.clienturls().begin(), listed.clienturls().end(),
@@ -225,6 +237,7 @@ class Surveyor {
         member.status = probe.status;
         member.client = probe.client;
         member.metrics = probe.metrics;
+        member.client_urls.push_back(url_of(probe.endpoint, options_.tls));
         member.error.clear();
         if (const auto history = etcd::history_of_status(probe.status.SerializeAsString())) {
           member.history_id = history->id;
@@ -298,6 +311,32 @@ class Surveyor {
       return committed - std::min(committed, applied);
     });
     for (size_t i = 0; i < lags.size(); ++i) survey_.members[i].lag = lags[i];
+  }
+
+  std::optional<bool> ask_auth_status() const {
+    // The request needs a quorum.
+    const SurveyedMember* const leader = leader_of(survey_);
+    if (leader == nullptr && !survey_.quorum_confirmed) return std::nullopt;
+    Client& client = leader != nullptr && leader->client ? *leader->client : *survey_.entry;
+    // etcd 3.4 has no AuthStatus, and could not apply its log entry. Next to 3.5, a member that
+    // does not answer may run 3.4.
+    const bool supported =
+        std::none_of(survey_.members.begin(), survey_.members.end(), [this](const auto& member) {
+          const std::string version = member.status ? member.status->version() : "";
+          return version.starts_with("3.4.") ||
+                 (version.starts_with("3.5.") && !has_every_status());
+        });
+    etcdserverpb::AuthStatusResponse status;
+    etcdserverpb::AuthUserListResponse users;
+    const Status asked = supported ? client.call(rpc::kAuthStatus, {}, &status)
+                                   : client.call(rpc::kUserList, {}, &users);
+    if (asked.code() == StatusCode::kPermissionDenied || is_stale_token(asked.message()))
+      return true;
+    if (!asked.ok()) return std::nullopt;
+    if (supported) return status.enabled();
+    if (!options_.token.empty()) return true;
+    if (users.users().empty() || options_.tls.own == nullptr) return false;
+    return std::nullopt;
   }
 
   // etcd has no metric for its certificates, so they are read from its ports.

@@ -25,8 +25,10 @@ struct SurveyedMember {
   MetricsPage metrics;
   // Entries that it had not applied a second after they were committed.
   uint64_t lag = 0;
-  uint64_t history_id = 0;  // 0: unknown
-  std::string history;      // its description; empty if the member keeps none
+  uint64_t history_id = 0;               // 0: unknown
+  std::string history;                   // its description; empty if the member keeps none
+  std::vector<std::string> client_urls;  // advertised, and those at which it answered
+  std::vector<std::string> peer_urls;
 };
 
 struct Survey {
@@ -41,6 +43,7 @@ struct Survey {
   std::shared_ptr<Client> entry;        // of the endpoint that listed the members
   bool quorum_confirmed = false;        // by a read; tried only if some member has no status
   std::vector<Expiry> expiries;
+  std::optional<bool> auth_enabled;
 };
 
 Survey survey_cluster(const ClientOptions& options);

@@ -53,6 +53,30 @@ TEST_F(DiagnosisTest, UnreachableMembersNeedNotMeanALostQuorum) {
   EXPECT_TRUE(on("quorum").starts_with("note: the cluster has a quorum"));
 }
 
+TEST_F(DiagnosisTest, OnlyANetworkedClusterNeedsTlsAndUsers) {
+  SurveyedMember& member = survey_.members[1];
+  survey_.auth_enabled = false;
+  member.client_urls = {"http://127.0.0.2:1", "http://[::1]:1", "http://localhost:1", "unix://a:1"};
+  EXPECT_EQ(on("tls") + on("authentication"), "");
+  member.peer_urls = {"http://127.example.com:2380"};
+  EXPECT_TRUE(on("tls").starts_with("note: m2: the peer port has no TLS"));
+  EXPECT_TRUE(on("authentication").starts_with("note: disabled"));
+
+  member.peer_urls = {"https://10.0.0.2:2380"};
+  const std::string file = R"(gatehouse_tls_expiry_timestamp_seconds{use="peer",kind=)";
+  set_metrics(1, file + "\"certificate\"} 1\n");
+  EXPECT_TRUE(on("tls").starts_with("note: m2: the peer port is not restricted"));
+  set_metrics(1, file + "\"certificate\"} 1\n" + file + "\"ca\"} 1\n");
+  EXPECT_TRUE(on("tls").starts_with("ok"));
+  member.client_urls.emplace_back("http://0.0.0.0:2379");
+  EXPECT_TRUE(on("tls").starts_with("note: m2: client traffic"));
+
+  survey_.auth_enabled = true;
+  EXPECT_EQ(on("authentication"), "ok: enabled");
+  survey_.auth_enabled.reset();
+  EXPECT_EQ(on("authentication"), "");
+}
+
 TEST_F(DiagnosisTest, LagDisksAndQuota) {
   survey_.members[1].lag = 40;
   EXPECT_EQ(on("lag"), "problem: m2 is 40 or more entries behind");

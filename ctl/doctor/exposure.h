@@ -1,0 +1,15 @@
+// Whether a cluster that other hosts can reach has TLS and users.
+#pragma once
+
+#include <vector>
+
+#include "ctl/cli/findings.h"
+#include "ctl/doctor/survey.h"
+
+namespace gatehouse::ctl {
+
+// Nothing for a cluster whose URLs are all local. Never a problem: a firewall may protect the
+// cluster, and scripts take doctor's exit code for its health.
+std::vector<Finding> diagnose_exposure(const Survey& survey);
+
+}  // namespace gatehouse::ctl

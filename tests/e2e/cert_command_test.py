@@ -1,0 +1,116 @@
+"""gatehousectl cert, checked with the openssl program. setup_test.py runs a cluster on its certificates."""
+
+import os
+import subprocess
+
+import pki
+
+import support
+
+TOOL = os.environ.get("GATEHOUSECTL", support.cluster.ROOT / "build/release/bin/gatehousectl")
+CA = ("basicConstraints=critical,CA:TRUE", "keyUsage=critical,keyCertSign")
+
+
+class Cert(support.Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.dir = self.scratch() / "pki"
+
+    def cert(self, *words: object, code: int = 0) -> str:
+        done = subprocess.run([TOOL, "cert", "--dir", self.dir, *map(str, words)], capture_output=True, text=True, umask=0, check=False)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def files(self, pattern: str = "[!.]*") -> dict[str, bytes]:
+        return {file.name: file.read_bytes() for file in self.dir.glob(pattern)}
+
+    def verifies(self, name: str, ca: object, purpose: str = "sslclient") -> bool:
+        return subprocess.run(["openssl", "verify", "-x509_strict", "-purpose", purpose, "-CAfile", str(ca), "-untrusted", name, name],
+                              cwd=self.dir, capture_output=True, check=False).returncode == 0
+
+    def test_kinds(self) -> None:
+        self.cert("create-ca")
+        for kind in ("member", "peer", "proxy", "client"):
+            self.cert("issue", kind, "root", *([] if kind == "client" else ["--hosts=::1,*.example.com"]))
+            name = f"{kind}-root.crt"
+            self.assertEqual(self.verifies(name, "peer-ca.crt"), kind == "peer")
+            self.assertEqual(self.verifies(name, "ca.crt"), kind != "peer")
+            self.assertEqual(self.verifies(name, "ca.crt", "sslserver"), kind in ("member", "proxy"))
+            self.assertEqual(b"CN" in pki.openssl("x509", "-in", self.dir / name, "-noout", "-subject"), kind == "client")
+        self.assertEqual({file.stat().st_mode & 0o777 for file in self.dir.glob("*.key")}, {0o600})
+        self.assertIn("no user; hosts ::1,*.example.com", self.cert("inspect", "member-root.crt"))
+
+    def test_mistakes_change_nothing(self) -> None:
+        self.cert("create-ca")
+        self.cert("issue", "client", "app")
+        before = self.files()
+        self.assertIn("kept", self.cert("create-ca"))
+        other = pki.issue(None, *CA)
+        for words, code, text in (
+                ("issue client app", 1, "already exists"), ("issue client ../x", 128, "slash"), ("issue member m", 128, "--hosts"),
+                ("issue peer ca --hosts=a", 128, "another name"), ("issue member m --hosts=10.0.0.1:2379", 1, "port"),
+                ("issue member m --hosts=10.0.0.256", 1, "not an IP"), (f"issue client {'x' * 65}", 1, "64"),
+                ("renew --days=0", 128, "--days"), ("renew app", 1, "app.crt"), ("create-ca --ca-cert= --ca-key=", 128, "both"),
+                (f"create-ca --ca-cert={other.file} --ca-key={other.key}", 1, "different CA")):
+            self.assertIn(text, self.cert(*words.split(), code=code))
+        (self.dir / "ca.crt").unlink()
+        self.assertIn("restore it", self.cert("create-ca", code=1))
+        del before["ca.crt"]
+        self.assertEqual(self.files(), before)
+
+    def test_renewal_keeps_keys_and_signs_nothing_foreign(self) -> None:
+        self.cert("create-ca", "--days=5")
+        self.assertIn("expires with its CA", self.cert("issue", "client", "app"))
+        self.assertRegex(self.cert("inspect"), "note +client-app")
+        keys, old_ca = self.files("*.key"), pki.write(self.files()["ca.crt"])
+        (self.dir / "client-app.crt").unlink()  # as after an interruption
+        self.cert("issue", "client", "app")
+        self.cert("renew", "ca", "peer-ca")
+        self.assertTrue(self.verifies("client-app.crt", "ca.crt"))
+        pki.issue(None, name="root").file.rename(self.dir / "client-alien.crt")
+        self.assertIn("client-alien.crt: not issued by", self.cert("renew", code=1))
+        self.assertRegex(self.cert("inspect", code=1), "(?s)problem +client-alien.*ok +client-app +user app")
+        self.assertTrue(self.verifies("client-app.crt", old_ca))
+        self.assertEqual(self.files("*.key"), keys)
+
+    def test_inspection_and_shared_ca(self) -> None:
+        self.cert("create-ca")
+        self.cert("issue", "client", "app")
+        (self.dir / "client-app.key").chmod(0o644)
+        self.assertIn("not private", self.cert("inspect", code=1))
+        (self.dir / "client-app.key").write_bytes(self.files()["ca.key"])
+        self.assertIn("does not match", self.cert("inspect", code=1))
+        (self.dir / "peer-ca.crt").write_bytes(self.files()["ca.crt"])
+        self.assertIn("the peer port would accept it", self.cert("inspect", code=1))
+        self.assertIn("independent", self.cert("issue", "client", "other", code=1))
+
+    def test_own_intermediate_in_common_formats(self) -> None:
+        root = pki.issue(None, *CA)
+        middle = pki.issue(root, *CA)
+        for kind, form in ((pki.P256, "-traditional"), ("rsa:2048", "-traditional"), ("ed25519", "-outform=DER")):
+            self.dir = self.scratch()
+            ca = pki.issue(middle, *CA, key=kind)
+            saved = pki.write(b"\xef\xbb\xbf" + pki.bundle([root, ca, middle]).read_bytes().replace(b"\n", b"\r\n").strip())
+            for _ in range(2):
+                self.cert("create-ca", "--ca-cert", saved, "--ca-key", pki.write(pki.openssl("pkey", "-in", ca.key, form)))
+            self.cert("issue", "member", "m", "--hosts=m")
+            self.cert("renew")
+            self.assertTrue(self.verifies("member-m.crt", root.file, "sslserver"))
+            self.assertEqual(self.files()["ca.crt"], ca.file.read_bytes())
+            self.assertIn("imported", self.cert("renew", "ca", code=1))
+            self.cert("inspect")
+
+    def test_unusable_own_ca(self) -> None:
+        root = pki.issue(None, *CA, "nameConstraints=permitted;DNS:example.com")
+        encrypted = pki.write(pki.openssl("pkey", "-in", root.key, "-aes128", "-passout", "pass:test"))
+        for ca, key, text in ((pki.issue(root), None, "not a CA"), (pki.issue(root, *CA, days=-1), None, "expired"),
+                              (pki.issue(root, *CA, "extendedKeyUsage=serverAuth"), None, "purpose"),
+                              (root, encrypted, "encrypted"), (root, pki.issue(None).key, "no certificate matches")):
+            self.assertIn(text, self.cert("create-ca", "--ca-cert", ca.file, "--ca-key", key or ca.key, code=1))
+        self.assertEqual(self.files(), {})
+        self.cert("create-ca", "--ca-cert", root.file, "--ca-key", root.key)
+        self.assertIn("subtree", self.cert("issue", "member", "m", "--hosts=example.org", code=1))
+
+
+if __name__ == "__main__":
+    support.main()
