@@ -1,0 +1,190 @@
+# gatehouse-setup --bundles. DIR/pki and DIR/state are the source; the bundles and DIR/ctl are derived from them on each run.
+# shellcheck disable=SC2154  # gatehouse-setup sets the options
+
+recall() { # NAME
+  if [ -e "$dir/state/$1" ]; then cat "$dir/state/$1"; fi
+}
+
+remember() { # NAME VALUE
+  [ "$(recall "$1")" = "$2" ] || write "$dir/state/$1" >/dev/null <<END
+$2
+END
+}
+
+check_addresses() {
+  octet='(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])' addresses=
+  for address in "$@"; do
+    case $address in 0.* | *[!0-9.]*) false ;; *) echo "$address" | grep -Eqx "($octet\.){3}$octet" ;; esac ||
+      fail "\"$address\" is not the IPv4 address of a host"
+    case " $addresses " in *" $address "*) fail "$address is listed twice" ;; esac
+    addresses=${addresses:+$addresses }$address
+  done
+  known=$(recall addresses)
+  addresses=${addresses:-$known}
+  [ -n "$addresses" ] || fail "--bundles needs the addresses of the hosts; see --help"
+  case "$addresses " in
+    "${known:+$known }"*) ;;
+    *) fail "$dir belongs to the cluster $known. List these first to add a host, or use a new directory for a new cluster" ;;
+  esac
+}
+
+check_backup_target() {
+  backup_to=${backup_to:-$(recall backup-to)}
+  case $backup_to/ in
+    *[!0-9A-Za-z/:._+=@-]*) fail "--backup-to may contain only letters, digits and /:._+=@-" ;;
+    /home/* | /root/* | /var/lib/gatehouse/*) fail "--backup-to must be outside /home, /root and /var/lib/gatehouse" ;;
+    s3://[!/]* | /[!/]*) ;;
+    *) fail "--backup-to must be s3://bucket/prefix or the absolute path of a directory that all hosts mount" ;;
+  esac
+}
+
+# Accepts a byte-order mark, CRLF and "export", with which systemd would ignore or misread a line.
+read_more_settings() {
+  extra=$(recall settings)
+  [ -n "$more_settings" ] || return 0
+  LC_ALL=C sed -E '1s/^\xef\xbb\xbf//; s/\r$//; s/^[[:space:]]*(export[[:space:]]+)?//' -- "$more_settings" >"$work/settings"
+  # Only the number is reported, because the line may hold a secret.
+  line=$(grep -anEv '^(#|$|[A-Z_][A-Z0-9_]*=)' "$work/settings" | head -n 1 | cut -d : -f 1)
+  [ -z "$line" ] || fail "$more_settings, line $line: expected NAME=value"
+  owned='NAME|BACKUP_TO|JOIN|INITIAL_CLUSTER[A-Z_]*|[A-Z_]*(CLIENT|PEER)_URLS|(PEER_)?(CERT_FILE|KEY_FILE|TRUSTED_CA_FILE|CLIENT_CERT_AUTH)'
+  line=$(grep -aE "^ETCD_($owned)=" "$work/settings" | head -n 1 | cut -d = -f 1)
+  [ -z "$line" ] || fail "$more_settings: remove $line, which gatehouse-setup sets"
+  extra=$(cat "$work/settings")
+}
+
+secret() { # NAME: generated on first use
+  if [ ! -s "$dir/state/$1" ]; then
+    [ -z "$known" ] || fail "$dir/state/$1 is missing; restore $dir from your copy"
+    remember "$1" "$(od -An -N24 -tx1 /dev/urandom | tr -d ' \n')"
+  fi
+  cat "$dir/state/$1"
+}
+
+issue() { # KIND NAME [FLAG...]
+  [ -e "$dir/pki/$1-$2.crt" ] || gatehousectl cert issue --dir "$dir/pki" "$@" >/dev/null
+}
+
+member_settings() {
+  settings "member-$position" "$address" 2379 2380 "$more_urls"
+  case " $founders " in *" $address "*) ;; *) echo "ETCD_JOIN=$peer_urls" ;; esac
+  cat <<END
+ETCD_CERT_FILE=$tls/member.crt
+ETCD_KEY_FILE=$tls/member.key
+ETCD_TRUSTED_CA_FILE=$tls/ca.crt
+ETCD_CLIENT_CERT_AUTH=true
+ETCD_PEER_CERT_FILE=$tls/peer.crt
+ETCD_PEER_KEY_FILE=$tls/peer.key
+ETCD_PEER_TRUSTED_CA_FILE=$tls/peer-ca.crt
+ETCD_PEER_CLIENT_CERT_AUTH=true
+ETCD_BACKUP_TO=$backup_to
+$extra
+END
+}
+
+# The proxy requires certificates even on loopback. Otherwise any local user would administer the cluster until --init has run.
+proxy_settings() {
+  cat <<END
+# Written by gatehouse-setup. Each flag has a GATEHOUSE_PROXY_* variable.
+GATEHOUSE_PROXY_ENDPOINTS=$endpoints
+GATEHOUSE_PROXY_LISTEN_ADDR=$loopback:23790
+GATEHOUSE_PROXY_ADVERTISE_CLIENT_URL=https://$loopback:23790
+GATEHOUSE_PROXY_METRICS_ADDR=https://$address:23791
+GATEHOUSE_PROXY_SERVICES_ADDRESS=$address
+GATEHOUSE_PROXY_CERT_FILE=$tls/proxy.crt
+GATEHOUSE_PROXY_KEY_FILE=$tls/proxy.key
+GATEHOUSE_PROXY_TRUSTED_CA_FILE=$tls/ca.crt
+GATEHOUSE_PROXY_CERT=$tls/proxy.crt
+GATEHOUSE_PROXY_KEY=$tls/proxy.key
+GATEHOUSE_PROXY_CACERT=$tls/ca.crt
+GATEHOUSE_PROXY_USER=proxy
+GATEHOUSE_PROXY_PASSWORD=$proxy_password
+END
+}
+
+write_bundle() {
+  case $address in
+    # Several members share this host, and their connections come from 127.0.0.1.
+    127.*) loopback=$address more_urls='' peer_hosts=$address,127.0.0.1 ;;
+    *) loopback=127.0.0.1 more_urls=,https://127.0.0.1:2379 peer_hosts=$address ;;
+  esac
+  issue member "$address" --hosts "$address,127.0.0.1,localhost"
+  issue proxy "$address" --hosts "$address,127.0.0.1,localhost"
+  issue peer "$address" --hosts "$peer_hosts"
+  stage=$work/$address
+  mkdir "$stage"
+  cp "$dir/pki/ca.crt" "$dir/pki/peer-ca.crt" "$stage"
+  for suffix in crt key; do
+    for kind in member peer proxy; do cp "$dir/pki/$kind-$address.$suffix" "$stage/$kind.$suffix"; done
+    cp "$dir/pki/client-prometheus.$suffix" "$stage/prometheus.$suffix"
+  done
+  gatehousectl cert inspect --dir "$dir/pki" "member-$address" "peer-$address" "proxy-$address" client-prometheus >"$work/report" ||
+    fail "the certificates for $address are not usable:
+$(grep -v ^ok "$work/report")"
+  member_settings >"$stage/gatehouse-member"
+  proxy_settings >"$stage/gatehouse-proxy"
+  echo "$address $token" >"$stage/bundle-id"
+  echo "$addresses" >"$stage/addresses"
+  (cd "$stage" && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS . && tar -cf ../bundle.tar -- *)
+  write "$dir/$address.tar" <"$work/bundle.tar"
+}
+
+write_ctl() {
+  write "$dir/ctl" 700 <<END
+#!/bin/sh
+# Written by gatehouse-setup. Runs gatehousectl as the root user of this cluster.
+pki=\$(dirname "\$(readlink -f "\$0")")/pki
+unset ETCDCTL_USER ETCDCTL_PASSWORD ETCDCTL_AUTH_JWT_TOKEN ETCDCTL_DISCOVERY_SRV ETCDCTL_INSECURE_SKIP_TLS_VERIFY
+export ETCDCTL_CACERT="\$pki/ca.crt" ETCDCTL_CERT="\$pki/client-root.crt" ETCDCTL_KEY="\$pki/client-root.key"
+export ETCDCTL_ENDPOINTS=$endpoints
+for word; do
+  case \$word in --) break ;; --endpoints | --endpoints=*) unset ETCDCTL_ENDPOINTS ;; esac
+done
+PATH=\$PATH:"$here"
+exec gatehousectl "\$@"
+END
+}
+
+run_bundles() { # DIR ADDRESS...
+  allow_flags --bundles --backup-to --settings --ca-cert --ca-key
+  dir=${1%/} scheme=https tls=/etc/gatehouse/tls
+  shift
+  case $dir in *[!0-9.]*) ;; '' | *.*.*.*) fail "--bundles takes a directory before the addresses; see --help" ;; esac
+  check_addresses "$@"
+  check_backup_target
+  read_more_settings
+  mkdir -p "$dir/state"
+  exec 9>"$dir/state/lock"
+  if ! flock -n 9 || [ "$known" != "$(recall addresses)" ]; then fail "another gatehouse-setup is using $dir; try again"; fi
+
+  [ -z "$known" ] || [ -e "$dir/pki/ca.crt" ] || fail "$dir/pki/ca.crt is missing; restore $dir from your copy"
+  gatehousectl cert create-ca --dir "$dir/pki" ${ca_cert:+"--ca-cert=$ca_cert"} ${ca_key:+"--ca-key=$ca_key"}
+  token=$(secret token)
+  proxy_password=$(secret proxy-password)
+  [ -n "$known" ] || remember founders "$addresses"
+  founders=$(cat "$dir/state/founders")
+  remember backup-to "$backup_to"
+  remember settings "$extra"
+  remember addresses "$addresses" # last: it marks the state as complete
+  issue client root
+  issue client prometheus --no-user
+
+  cluster='' endpoints='' peer_urls='' position=0
+  for address in $founders; do
+    position=$((position + 1))
+    cluster=$(add "$cluster" "member-$position=https://$address:2380")
+  done
+  for address in $addresses; do endpoints=$(add "$endpoints" "https://$address:2379"); done
+  position=0
+  for address in $addresses; do
+    position=$((position + 1))
+    write_bundle
+    peer_urls=$(add "$peer_urls" "https://$address:2380")
+  done
+  write_ctl
+  cat <<END
+
+$dir holds the CA keys and the root user's key. Keep it private, and keep a copy.
+For each host:             ssh ADDRESS sudo gatehouse-setup --install - < $dir/ADDRESS.tar
+Then, for a new cluster:   gatehouse-setup --init $dir
+END
+}

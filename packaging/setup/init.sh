@@ -1,0 +1,56 @@
+# gatehouse-setup --init. Authentication is enabled last, so an interrupted run can be repeated, and a repeated one changes nothing.
+# shellcheck disable=SC2154  # gatehouse-setup sets $work
+
+ctl() { sh "$dir/ctl" "$@" >"$work/output" 2>&1; }
+
+ensure() {
+  ctl --command-timeout=30s "$@" || grep -q 'already exists' "$work/output" ||
+    fail "$* failed; run --init again. $(cat "$work/output")"
+}
+
+wait_until() { # SECONDS WHAT COMMAND...
+  deadline=$(($(date +%s) + $1))
+  echo "waiting up to $1 s for $2"
+  shift 2
+  until "$@"; do
+    [ "$(date +%s)" -lt "$deadline" ] || return 1
+    sleep 0.5
+  done
+}
+
+has_backup() {
+  ctl doctor --skip-hashes || true
+  grep -q '^ok  *backup' "$work/output" && ! grep -Eq '^(note|problem) +(history|lag)' "$work/output"
+}
+
+create_users() {
+  # Without a password, nobody can log in as root through a proxy.
+  ensure user add root --no-password
+  ensure role add proxy
+  ensure role grant-permission proxy readwrite --prefix /skydns/
+  ensure role grant-permission proxy readwrite --prefix /skydns-status/
+  ensure user add proxy --interactive=false <"$dir/state/proxy-password"
+  if grep -q 'already exists' "$work/output"; then ensure user passwd proxy --interactive=false <"$dir/state/proxy-password"; fi
+  ensure user grant-role proxy proxy
+  ensure auth enable
+}
+
+run_init() { # DIR
+  allow_flags --init
+  dir=${1%/}
+  for file in ctl state/proxy-password pki/client-root.key; do
+    [ -s "$dir/$file" ] || fail "cannot read $dir/$file; --init takes the directory that --bundles wrote"
+  done
+  wait_until 120 "the members at $(cat "$dir/state/addresses")" ctl auth status || fail "$(cat "$work/output")
+The cluster has not started. Install the bundle on every host, open ports 2379 and 2380, and read journalctl -u gatehouse-member.
+Then run --init again."
+  if grep -q 'Status: true' "$work/output"; then
+    echo "authentication is already enabled; users and roles were not changed"
+  else
+    create_users
+    echo "created the users root and proxy, and enabled authentication"
+  fi
+  wait_until 60 "the backup" has_backup || fail "authentication is enabled, but the cluster is not ready:
+$(grep -v ^ok "$work/output")"
+  echo "The cluster is ready. Check it with: $dir/ctl doctor"
+}

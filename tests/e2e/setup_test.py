@@ -1,0 +1,217 @@
+"""gatehouse-setup's bundles and docs/production.md. Each host is a loopback address, with a directory in place of /etc."""
+
+import contextlib
+import ipaddress
+import json
+import os
+import pathlib
+import re
+import socket
+import ssl
+import subprocess
+
+import pki
+from cert_command_test import CA, TOOL
+
+import support
+from support import cluster, wait_for
+
+# The ports are fixed, so concurrent runs differ in their addresses.
+*HOSTS, EXTRA = (str(ipaddress.ip_address("127.64.0.0") + os.getpid() % 2**20 * 8 + index) for index in range(1, 5))
+MEMBER = cluster.server_binary(cluster.OURS)
+S3_SECRET = "made-up-secret"
+
+
+class SetupCase(support.Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.home = self.scratch()
+        self.output = ""
+        (self.home / "bin").mkdir()
+        # Records the command lines, to search them for secrets.
+        self.program("gatehousectl", f'echo "$*" >> {self.home}/argv; exec {TOOL} "$@"')
+        self.program("gatehouse-member", f'exec timeout 100 {MEMBER} "$@"')
+        self.program("gatehouse-setup", f'exec {cluster.ROOT}/packaging/gatehouse-setup "$@"')
+        (self.home / "s3.env").write_text(f"AWS_SECRET_ACCESS_KEY={S3_SECRET}\n")
+
+    def program(self, name: str, script: str) -> None:
+        (self.home / "bin" / name).write_text(f"#!/bin/sh\n{script}\n")
+        (self.home / "bin" / name).chmod(0o755)
+
+    def sh(self, script: str, code: int | None = 0, host: str = HOSTS[0]) -> str:
+        environment = {"PATH": f"{self.home}/bin:{os.environ['PATH']}", "GATEHOUSE_SETUP_ETC": str(self.home / host)}
+        done = subprocess.run(["sh", "-ec", script], cwd=self.home, env=environment, text=True, umask=0, stdin=subprocess.DEVNULL,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        self.assertIn(code, (None, done.returncode), f"{script}\n{done.stdout}")
+        self.output += done.stdout
+        return done.stdout
+
+    def bundles(self, flags: str = "", directory: str = "cluster") -> None:
+        self.sh(f"gatehouse-setup --bundles {directory} {' '.join(HOSTS)} --backup-to={self.home}/backup --settings s3.env {flags}")
+
+    def install(self, host: str = HOSTS[0], code: int = 0) -> None:
+        self.sh(f"gatehouse-setup --install - < cluster/{host}.tar", code, host)
+
+    def settings(self, unit: str, host: str = HOSTS[0]) -> dict[str, str]:
+        return dict(re.findall(r"^(\w+)=(.*)", (self.home / host / f"default/gatehouse-{unit}").read_bytes().decode(), re.MULTILINE))
+
+    def files(self, directory: str) -> dict[pathlib.Path, bytes]:
+        return {file: file.read_bytes() for file in (self.home / directory).rglob("*") if file.is_file()}
+
+
+class Mistakes(SetupCase):
+    def test_bad_arguments_write_nothing(self) -> None:
+        self.sh(f"echo 'key = {S3_SECRET}' > ini; echo ETCD_NAME=a > copied")
+        for words, text in (("", "addresses"), ("127.0.0.1 127.0.0.1", "twice"), ("127.0.0.1 ''", "IPv4"), ("127.0.0.256", "IPv4"),
+                            ("127.0.0.1 --backup-to relative", "absolute"), ("127.0.0.1 --ca-cert ''", "needs a value"),
+                            ("127.0.0.1 --force", "cannot be used"), ("127.0.0.1 --settings ini", "line 1"),
+                            ("127.0.0.1 --settings copied", "ETCD_NAME")):
+            self.assertIn(text, self.sh(f"gatehouse-setup --bundles cluster --backup-to /b {words}", 1))
+        self.assertIn("without --bundles", self.sh("gatehouse-setup --backup-to /b 127.0.0.1", 1))
+        self.assertEqual(self.files("cluster") | self.files(HOSTS[0]), {})
+        self.assertNotIn(S3_SECRET, self.output)
+
+    def test_repeated_steps_and_wrong_bundles(self) -> None:
+        (self.home / "s3.env").write_bytes(b"\xef\xbb\xbfexport AWS_REGION=here\r\n\r\n# note\r\nAWS_PROFILE=last")
+        self.bundles()
+        self.install()
+        first = self.settings("member")
+        self.assertEqual((first["AWS_REGION"], first["AWS_PROFILE"]), ("here", "last"))
+        self.sh(f"echo ETCD_DATA_DIR=/edited >> {HOSTS[0]}/default/gatehouse-member")
+        before = self.files(HOSTS[0])
+        self.sh("mkdir offline; mv cluster/pki/*ca.key offline; gatehouse-setup --bundles cluster")
+        self.install()
+        self.assertIn("belongs to", self.sh(f"gatehouse-setup --bundles cluster {' '.join(reversed(HOSTS))}", 1))
+        self.bundles("192.0.2.77", "other")
+        self.sh(f"head -c 9000 cluster/{HOSTS[0]}.tar > short; sed s/periodic/periodik/ cluster/{HOSTS[0]}.tar > changed")
+        for bundle, text in ((f"other/{HOSTS[0]}.tar", "another cluster"), (f"cluster/{HOSTS[1]}.tar", "or member"), ("-", "damaged"),
+                             ("other/192.0.2.77.tar --force", "not an address of this host"), ("short", "damaged"), ("changed", "damaged")):
+            self.assertIn(text, self.sh(f"gatehouse-setup --install {bundle}", 1))
+        self.assertEqual(self.files(HOSTS[0]), before)
+        self.sh(f"gatehouse-setup --install other/{HOSTS[0]}.tar --force")
+        self.assertNotEqual(self.settings("member")["ETCD_INITIAL_CLUSTER_TOKEN"], first["ETCD_INITIAL_CLUSTER_TOKEN"])
+        self.assertEqual(self.settings("member.old")["ETCD_DATA_DIR"], "/edited")
+
+    def test_interruption_before_each_rename(self) -> None:
+        self.program("mv", f'for last; do :; done; grep -qsxF "$last" {self.home}/seen && exec /bin/mv "$@"\n'
+                           f'echo "$last" >> {self.home}/seen; echo interrupted >&2; exit 1')
+        for step in (f"--bundles cluster --backup-to /b {HOSTS[0]}", f"--install cluster/{HOSTS[0]}.tar"):
+            while "interrupted" in (said := self.sh(f"gatehouse-setup {step} && echo complete", None)):
+                self.assertNotIn("complete", said)
+            self.assertIn("complete", said)
+        self.assertIn("To start", said)
+        self.assertEqual(self.settings("proxy")["GATEHOUSE_PROXY_PASSWORD"], self.sh("cat cluster/state/proxy-password").strip())
+
+    def test_setup_without_bundles(self) -> None:
+        self.sh("gatehouse-setup --local 2; gatehouse-setup --force a.example 127.0.0.1")
+        self.assertEqual(self.settings("member@2")["ETCD_LISTEN_CLIENT_URLS"], "http://127.0.0.1:12379")
+        self.assertEqual(self.settings("member")["ETCD_INITIAL_CLUSTER"], "member-1=http://a.example:2380,member-2=http://127.0.0.1:2380")
+        self.assertEqual(self.settings("member")["ETCD_INITIAL_CLUSTER_TOKEN"], "gatehouse")
+        self.bundles()
+        self.install(code=1)
+        self.assertIn("has settings already", self.output)
+
+
+class Running(SetupCase):
+    def start(self, host: str) -> None:
+        self.install(host)
+        self.daemon(MEMBER, environment=self.settings("member", host), name="member")
+
+    def page(self, heading: str) -> str:
+        """Runs the first block of a section."""
+        text = (cluster.ROOT / "docs/production.md").read_text().partition(f"## {heading}\n")[2].split("```")[1].removeprefix("sh ignore")
+        return self.sh(text.replace("10.0.0.1", HOSTS[0]).replace("127.0.0.1", HOSTS[0]).replace("s3://backups/prod", "backup"))
+
+    def served(self, port: int, name: str, path: str = "/version") -> bytes | None:
+        """The server's certificate, if it answers the holder of this one."""
+        directory = self.home / "cluster/pki"
+        context = ssl.create_default_context(cafile=directory / ("peer-ca.crt" if port == 2380 else "ca-chain.crt"))
+        if name:
+            context.load_cert_chain(directory / f"{name}.crt", directory / f"{name}.key")
+        with contextlib.suppress(ssl.SSLError, ConnectionResetError, BrokenPipeError), \
+                context.wrap_socket(socket.create_connection((HOSTS[0], port), 20), server_hostname=HOSTS[0]) as stream:
+            certificate = stream.getpeercert(binary_form=True)
+            stream.sendall(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+            return certificate if b" 200 " in stream.recv(100) else None
+        return None
+
+    def client(self, port: int, name: str, words: str, code: int | None = 0) -> str:
+        return self.sh(f"cd cluster/pki; gatehousectl --endpoints {HOSTS[0]}:{port} --cacert ca.crt --cert {name}.crt --key {name}.key "
+                       + words, code)
+
+    def test_cluster_under_an_intermediate_ca(self) -> None:
+        root = pki.issue(None, *CA, days=900)
+        ca = pki.issue(root, *CA, days=900)
+        self.bundles(f"--ca-cert {pki.bundle([ca, root])} --ca-key {ca.key}")
+        for host in HOSTS:
+            self.start(host)
+        self.serving(support.PROXY, environment=self.settings("proxy"))
+        self.sh("cluster/ctl --command-timeout=60s user add root --no-password; cluster/ctl role add proxy")  # an interrupted --init
+        self.assertIsNone(self.served(23790, ""))
+        self.sh("gatehouse-setup --init cluster")
+        self.assertIn("already enabled", self.sh("gatehouse-setup --init cluster"))
+        self.assertEqual([each for each in json.loads(self.sh("cluster/ctl doctor -w json")) if each["verdict"] != "ok"], [])
+        self.page("Users")
+        sibling = pki.issue(root, name="root")
+        self.sh(f"cp {sibling.file} cluster/pki/sibling.crt; cp {sibling.key} cluster/pki/sibling.key")
+        self.assertIsNone(self.served(2379, "sibling"))
+        self.sh("rm cluster/pki/sibling.*")
+        self.check_ports()
+        self.check_users()
+        self.check_renewal()
+        self.start(EXTRA)
+        wait_for(lambda: self.sh("cluster/ctl member list", None).count(", false") == 4, "the added host to vote")
+        wait_for(lambda: "hello" in self.page("Restore drill"), "the backup to have the key")
+        self.check_secrets()
+
+    def check_ports(self) -> None:
+        self.sh(f"for name in member-1 peer {HOSTS[0]}; do gatehousectl cert issue client $name --dir cluster/pki; done")
+        for name in ("", *(file.stem for file in self.home.glob("cluster/pki/*.key") if not file.stem.endswith("ca"))):
+            peer = name.startswith("peer-")
+            self.assertEqual(bool(self.served(2380, name)), peer, name)
+            for port, path in ((2379, "/metrics"), (23790, "/livez"), (23791, "/proxy/metrics")):
+                self.assertEqual(bool(self.served(port, name, path)), bool(name) and not peer, (port, name))
+
+    def check_users(self) -> None:
+        for port, name in ((2379, f"member-{HOSTS[0]}"), (2379, f"proxy-{HOSTS[0]}"), (2379, "client-prometheus"), (23790, "client-root")):
+            for words in ("user list", "get /skydns/", "put /skydns/a b"):
+                self.assertRegex(self.client(port, name, words, 1), "user name is empty|permission denied")
+        for words in ("get /app/greeting", "user list"):
+            self.assertIn("permission denied", self.client(23790, "client-app", f"--user proxy {words} < ../state/proxy-password", 1))
+        self.sh("cluster/ctl user add web:pw; cluster/ctl user grant-role web proxy")
+        self.sh(f"cluster/ctl --user web:pw service add web --port 80 --check none --proxy {HOSTS[0]}:23790")
+        wait_for(lambda: HOSTS[0] in self.sh("cluster/ctl get --prefix /skydns/"), "the proxy to register a service")
+
+    def check_renewal(self) -> None:
+        self.sh(f"gatehousectl cert renew --dir cluster/pki; gatehouse-setup --bundles cluster {' '.join(HOSTS)} {EXTRA}")
+        ports = {2379: "client-root", 23790: "client-root", 23791: "client-root", 2380: f"peer-{HOSTS[1]}"}
+        old = {port: self.served(port, name) for port, name in ports.items()}
+        self.assertNotIn(None, old.values())
+        self.install()
+        wait_for(lambda: all(self.served(port, name) not in (None, old[port]) for port, name in ports.items()), "the new certificates")
+
+    def check_secrets(self) -> None:
+        secrets = [S3_SECRET, self.settings("proxy")["GATEHOUSE_PROXY_PASSWORD"], "PRIVATE KEY"]
+        public = [self.output, (self.home / "argv").read_text(), *(daemon.log() for daemon in self.daemons)]
+        public += [text.decode() for file, text in (self.files("cluster") | self.files(HOSTS[0])).items() if file.stat().st_mode & 0o077]
+        self.assertEqual([secret for secret in secrets if secret in "".join(public)], [])
+        bundle = (self.home / f"cluster/{HOSTS[0]}.tar").read_bytes()
+        self.assertEqual({key.stem for key in self.home.glob("cluster/pki/*.key") if key.read_bytes() in bundle},
+                         {"client-prometheus", *(f"{kind}-{HOSTS[0]}" for kind in ("member", "peer", "proxy"))})
+
+    def test_doctor_warns_of_an_open_cluster_and_exits_with_0(self) -> None:
+        if "works" not in self.sh("unshare -rn ip link set lo up && echo works", None):
+            self.skipTest("needs a network namespace")
+        for kind in (cluster.OURS, cluster.ETCD_34):
+            self.program("scenario", f"""set -e; ip link set lo up; ip address add 10.0.0.1/32 dev lo
+                {cluster.server_binary(kind)} --name {kind} --listen-client-urls http://10.0.0.1:2379 \
+                  --advertise-client-urls http://10.0.0.1:2379 --initial-advertise-peer-urls http://10.0.0.1:2380 2>/dev/null &
+                trap 'kill $!; wait' EXIT
+                export ETCDCTL_ENDPOINTS=10.0.0.1:2379 ETCDCTL_COMMAND_TIMEOUT=30s
+                gatehousectl user add root:pw; gatehousectl doctor; gatehousectl auth enable; gatehousectl --user root:pw doctor""")
+            self.assertRegex(self.sh("unshare -rn scenario"),
+                             "(?s)note +tls.*client traffic.*peer port.*note +authentication +disabled.*ok +authentication +enabled")
+
+
+if __name__ == "__main__":
+    support.main()
