@@ -50,9 +50,10 @@ def faster(times, cpu=None):
 def loads():
     one, wide, deep = (1, 1), (64, 1), (16, 16)
     return [
-        Load("put", "put", one),
+        Load("put", "put", one, targets=faster(1.8)),
         Load("put", "put", wide, targets=faster(3, 1 / 5)),
         Load("put", "put", deep, targets=faster(4, 1 / 5)),
+        Load("txn", "txn", deep),
         Load("get, linearizable", "get", one),
         Load("get, linearizable", "get", wide, targets=faster(4, 1 / 10)),
         Load("get, linearizable", "get", deep, targets=faster(12, 1 / 10)),
@@ -200,6 +201,7 @@ class Report:
 
 
 def report_of_members(options):
+    options.member = options.member or bench.shipped(options)
     peer, options.vs = bench.peer(options.vs)
     names = ["gatehouse-member", peer]
     return Report(options, names, [cluster.server_binary(kind) for kind in (options.member, options.vs)])
@@ -256,7 +258,7 @@ def growth(report, options, directory):
 def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     bench.add_options(parser)
-    parser.add_argument("--member", default=cluster.OURS, help="a kind (tests/lib/cluster.py) or a program")
+    parser.add_argument("--member", help="a kind (tests/lib/cluster.py) or a program (default: the static member in --bin)")
     bench.add_peer_option(parser)
     bench.add_starts_option(parser)
     bench.add_idle_load_option(parser)

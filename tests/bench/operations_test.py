@@ -128,6 +128,27 @@ def failures(program, member, report):
           f"{member.endpoint}: nothing was completed")
 
 
+def kubernetes(program, report):
+    def step(etcd, *flags):
+        subprocess.run([program, "kubernetes", "--endpoint", ",".join(etcd.endpoints), "--no-search", "--warm-up=0s",
+                        "--json", report, *flags], check=True, timeout=90)
+        return json.loads(report.read_text())["targets"][0]["steps"][0]
+
+    def etcdctl(etcd, *words):
+        return subprocess.run([cluster.oracle_bin() / "etcdctl", "--endpoints", etcd.endpoints[0], "-wjson", *words],
+                              capture_output=True, text=True, check=False)
+
+    with cluster.EtcdCluster(3) as etcd:
+        counts = step(etcd, "--keys=5100", "--value-size=32", "--rate=20", "--duration=6s")
+        check([counts[name] for name in ("writes", "events", "lists", "compactions")] == [120, 360, 6, 1], counts)
+        stored = json.loads(etcdctl(etcd, "get", "--prefix", "gatehouse-bench/").stdout)
+        check(stored["header"]["revision"] == 1 + 5100 + 120, stored["header"])
+        check(sum("lease" in pair for pair in stored["kvs"]) == 12, "a tenth of the writes are leased events")
+        check("compacted" in etcdctl(etcd, "get", "--rev=2", "key").stderr, "the history is compacted")
+        counts = step(etcd, "--keys=1", "--rate=10000", "--duration=2ms")
+        check(counts["writes"] == 20 and counts["conflicts"] > 0, counts)
+
+
 def main():
     program, echo_bare = (pathlib.Path(given).resolve() for given in sys.argv[1:])
     with tempfile.TemporaryDirectory(prefix="gatehouse-bench-") as scratch, cluster.EtcdCluster(1) as etcd:
@@ -140,6 +161,7 @@ def main():
         echo(program, echo_bare, directory, report)
         round_without_an_answer(program, member, report)
         failures(program, member, report)
+        kubernetes(program, report)
 
 
 if __name__ == "__main__":

@@ -17,7 +17,7 @@ MISSING = "not measured"
 
 ONE, THREE, MIRRORS = "One member beside stock etcd", "Three members beside stock etcd", "Mirrors beside stock etcd"
 FORWARDED, LARGE, CLIENTS, TLS = "Linearizable get through the proxy", "Large databases", "Many clients", "TLS"
-RESPONSES = "Large responses"
+RESPONSES, KUBERNETES, PREVIOUS = "Large responses", "Kubernetes", "One member beside 5d0c108"
 SUSTAINED = {"one": "Sustained updates", "three": "Sustained updates, three members", "long": "Sustained updates, long run"}
 
 # A label, then the section of results.md and the leading cells of the rows to take from it.

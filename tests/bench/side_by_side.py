@@ -161,9 +161,15 @@ def is_etcd(name: str) -> bool:
     return name.startswith("etcd")
 
 
+def shipped(options: argparse.Namespace, name: str = "gatehouse-member") -> str:
+    """The static program, if --bin has one."""
+    static = options.bin / "static" / name
+    return str(static if static.exists() else options.bin / name)
+
+
 def contestants(options: argparse.Namespace) -> dict[str, str]:
     """Programs by name, ours first."""
-    return dict([(OURS, str(options.bin / "gatehouse-member")), peer(options.vs)])
+    return dict([(OURS, shipped(options)), peer(options.vs)])
 
 
 def row(names: list[str], figures: list[float]) -> str:
@@ -283,7 +289,7 @@ def add_options(parser, build=True):
         parser.add_argument("--bin", type=lambda given: pathlib.Path(given).resolve(), default=ROOT / "build/release/bin",
                             help="where the binaries are (default: build/release/bin)")
     parser.add_argument("--rounds", type=int, default=MIN_ROUNDS, help=f"alternating rounds (default: {MIN_ROUNDS})")
-    parser.add_argument("--seconds", type=float, default=2.0, help="about how long each measurement takes (default: 2)")
+    parser.add_argument("--seconds", type=float, default=10.0, help="length of each round (default: %(default)g)")
     parser.add_argument("--record", action="store_true", help="save the tables in results.md and update docs/performance.md")
     parser.set_defaults(idle_load=False)
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Conditional updates with periodic compaction, as Kubernetes issues them, compared with etcd.
+"""Conditional updates with periodic compaction, compared with etcd.
 
     tests/bench/sustained.py one     one member
     tests/bench/sustained.py three   three members, with mutual TLS on the client and peer ports
@@ -11,22 +11,18 @@ Bytes written are those of the whole block device, so nothing else should use it
 import argparse
 import concurrent.futures
 import contextlib
-import dataclasses
-import json
 import os
 import pathlib
 import re
 import sys
-import tempfile
 import time
-import urllib.request
 from collections.abc import Iterator
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import publish
 import side_by_side as bench
+from target import Target, running
 
-import certificates
 import cluster
 
 COMPACTION_INTERVAL_S = 15
@@ -34,49 +30,16 @@ SECTOR_BYTES = 512
 PERIODS = 5
 
 
-@dataclasses.dataclass
-class Target:
-    members: list[cluster.Member]
-    tls: certificates.Certificates | None
-
-    def post(self, member: cluster.Member, path: str, body: dict) -> dict:
-        context = self.tls.client_context() if self.tls else None
-        with urllib.request.urlopen(member.client_url + path, json.dumps(body).encode(), 60, context=context) as response:
-            return json.load(response)
-
-    def status(self, member: cluster.Member) -> dict:
-        return self.post(member, "/v3/maintenance/status", {})
-
-    def leader(self) -> cluster.Member:
-        return next(each for each in self.members if (status := self.status(each))["leader"] == status["header"]["member_id"])
-
-    def load(self, options: argparse.Namespace, *words: str) -> dict[str, float]:
-        report = bench.run(options, *words, f"--endpoint={self.leader().client_url}", f"--keys={options.keys}",
-                           "--value-size=1024", *(f"--pid={member.process.pid}" for member in self.members),
-                           *(bench.tls_flags(self.tls) if self.tls else []))
-        return report["targets"][0]["median"]
+def run_load(options: argparse.Namespace, target: Target, *words: str) -> dict[str, float]:
+    report = bench.run(options, *words, f"--keys={options.keys}", "--value-size=1024", *target.flags([target.leader()]))
+    return report["targets"][0]["median"]
 
 
 @contextlib.contextmanager
 def filled_cluster(options: argparse.Namespace, program: str, size: int) -> Iterator[Target]:
-    with tempfile.TemporaryDirectory(prefix="bench-", dir=options.directory) as directory, contextlib.ExitStack() as stack:
-        tls = certificates.make(directory) if size > 1 else None
-        scheme = "https" if tls else "http"
-        flags = [f"--quota-backend-bytes={8 << 30}", "--log-level=error"]
-        if tls:
-            flags += [f"--peer-cert-file={tls.cert}", f"--peer-key-file={tls.key}", f"--peer-trusted-ca-file={tls.ca}",
-                      "--peer-client-cert-auth"]
-        ports = {f"m{number}": [cluster.free_port() for _ in range(3)] for number in range(size)}
-        peers = ",".join(f"{name}={scheme}://127.0.0.1:{own[1]}" for name, own in ports.items())
-        target = Target([cluster.Member(program, name, own, peers, directory, flags, tls) for name, own in ports.items()], tls)
-        for member in target.members:
-            member.argv = [word.replace("http", scheme) if word == member.peer_url else word for word in member.argv]
-            member.spawn()
-            stack.callback(member.kill)
-        for member in target.members:
-            cluster.wait_for(member.healthy, f"{member.name} to be healthy")
+    with running(program, size, options.directory) as target:
         bench.show_progress(f"{program}: writing {options.keys:,} keys")
-        target.load(options, "get", "--requests=100")
+        run_load(options, target, "get", "--requests=100")
         os.sync()
         yield target
 
@@ -103,7 +66,7 @@ def update(options: argparse.Namespace, target: Target, seconds: float) -> tuple
     """Returns the load generator's figures, and the leader's sizes before each compaction."""
     leader, sizes = target.leader(), []
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        load = pool.submit(target.load, options, "txn", "--no-fill", f"--duration={seconds:g}s", f"--pause-ms={options.pause_ms}")
+        load = pool.submit(run_load, options, target, "txn", "--no-fill", f"--duration={seconds:g}s", f"--pause-ms={options.pause_ms}")
         began = time.monotonic()
         while concurrent.futures.wait([load], COMPACTION_INTERVAL_S).not_done:
             bench.show_progress(f"updating: {time.monotonic() - began:.0f} of {seconds:g} s")
@@ -124,15 +87,13 @@ def measure(options: argparse.Namespace, program: str, size: int) -> dict[str, f
 
 def compare(options: argparse.Namespace, size: int) -> list[str]:
     programs = bench.contestants(options)
-    if size > 1 and (packaged := options.bin / "openssl/gatehouse-member").exists():
-        programs[bench.OURS] = str(packaged)
     ours, theirs = (measure(options, program, size) for program in programs.values())
     return [f"| | {' | '.join(programs)} | ratio |", "|---|---:|---:|---:|",
             *(bench.row([name], [ours[name], theirs[name], ours[name] / theirs[name]]) for name in ours)]
 
 
 def growth(options: argparse.Namespace) -> list[str]:
-    with filled_cluster(options, str(options.bin / "gatehouse-member"), 1) as target:
+    with filled_cluster(options, bench.shipped(options), 1) as target:
         figures, sizes = update(options, target, options.minutes * 60)
     lines = [f"{figures['requests_per_s']:,.0f} updates per second. Each row has the highest samples of its period.", "",
              "| Minutes | Heap, MB | Database file, MB | WAL, MB |", "|---|---:|---:|---:|"]

@@ -186,7 +186,7 @@ def snapshots_apart(report: one_member.Report, options: argparse.Namespace, dire
 def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     bench.add_options(parser)
-    parser.add_argument("--member", default=cluster.OURS, help="a kind (tests/lib/cluster.py) or a program")
+    parser.add_argument("--member", help="a kind (tests/lib/cluster.py) or a program (default: the static member in --bin)")
     bench.add_peer_option(parser)
     bench.add_starts_option(parser)
     parser.add_argument("--only", default="", help="a regular expression: rows whose name and shape it finds, 'failover' and 'snapshot'")

@@ -15,6 +15,7 @@
 #include "tests/bench/gatehouse_bench/histogram.h"
 #include "tests/bench/gatehouse_bench/json_writer.h"
 #include "tests/bench/gatehouse_bench/key_source.h"
+#include "tests/bench/gatehouse_bench/kubernetes/rate_search.h"
 #include "tests/bench/gatehouse_bench/request_template.h"
 #include "tests/bench/gatehouse_bench/statistics.h"
 #include "tests/bench/gatehouse_bench/tally.h"
@@ -27,6 +28,20 @@ uint64_t exact_percentile(std::vector<uint64_t> sorted, double percent) {
   const auto rank = static_cast<size_t>(
       std::max(1.0, std::ceil(percent / 100 * static_cast<double>(sorted.size()))));
   return sorted[rank - 1];
+}
+
+TEST(RateSearch, EndsWithinATenthBelowTheCapacity) {
+  for (const uint64_t first : {1U, 60U, 1000U, 500'000U}) {
+    for (const uint64_t capacity : {0U, 130U, 999U, 1000U, 47'000U}) {
+      kubernetes::RateSearch search(first);
+      for (int steps = 0; const auto rate = search.next(); ++steps) {
+        ASSERT_LT(steps, 25);
+        search.record(*rate, *rate <= capacity);
+      }
+      EXPECT_LE(search.highest(), capacity);
+      EXPECT_GE(search.highest() * 11, capacity * 10);
+    }
+  }
 }
 
 TEST(HistogramTest, SmallValuesAreExact) {

@@ -1,11 +1,11 @@
-// gatehouse-bench: closed-loop load on any etcd v3 endpoint, ours or stock etcd, or on two by
-// turns.
+// gatehouse-bench: load on any etcd v3 endpoint, or on two in alternating rounds.
 #include <csignal>
 #include <cstdio>
 #include <fstream>
 #include <string>
 #include <vector>
 
+#include "tests/bench/gatehouse_bench/kubernetes/run.h"
 #include "tests/bench/gatehouse_bench/measure.h"
 #include "tests/bench/gatehouse_bench/options.h"
 #include "tests/bench/gatehouse_bench/progress.h"
@@ -38,23 +38,31 @@ Result<std::vector<TargetResult>> run(const Options& options, Progress& progress
   return results;
 }
 
+int report_failure(const Status& why) {
+  std::fprintf(stderr, "gatehouse-bench: %s\n", why.to_string().c_str());
+  return 1;
+}
+
+bool save_json(const Options& options, const std::string& report) {
+  if (options.json_file.empty()) return true;
+  std::ofstream file(options.json_file);
+  if ((file << report).flush()) return true;
+  std::fprintf(stderr, "gatehouse-bench: --json: cannot write %s\n", options.json_file.c_str());
+  return false;
+}
+
 int main_with(const Options& options) {
   Progress progress(options.progress);
+  if (options.operation == Operation::kKubernetes) {
+    const Result<std::string> report = kubernetes::run(options, progress);
+    if (!report.ok()) return report_failure(report.status());
+    return save_json(options, *report) ? 0 : 1;
+  }
   const Result<std::vector<TargetResult>> results = run(options, progress);
   progress.finish();
-  if (!results.ok()) {
-    std::fprintf(stderr, "gatehouse-bench: %s\n", results.status().to_string().c_str());
-    return 1;
-  }
+  if (!results.ok()) return report_failure(results.status());
   std::fputs(text_report(options, results.value()).c_str(), stdout);
-  if (!options.json_file.empty()) {
-    std::ofstream file(options.json_file);
-    file << json_report(options, results.value());
-    if (!file.flush()) {
-      std::fprintf(stderr, "gatehouse-bench: --json: cannot write %s\n", options.json_file.c_str());
-      return 1;
-    }
-  }
+  if (!save_json(options, json_report(options, results.value()))) return 1;
   // Scripts must not take a run for good in which nothing worked.
   for (const TargetResult& result : results.value()) {
     for (const Measurement& round : result.rounds) {

@@ -213,6 +213,13 @@ Result<Measurement> measure(const Options& options, const TargetOptions& target,
   return out;
 }
 
+Result<net::TcpDialerOptions> grpc_dialing(const Options& options, const std::string& endpoint) {
+  Round round{options, endpoint, {}, Job::kFill};
+  net::TcpDialerOptions dialing;
+  GATEHOUSE_RETURN_IF_ERROR(make_round(options, {endpoint}, round, dialing));
+  return dialing;
+}
+
 Status fill(const Options& options, const TargetOptions& target, Progress& progress) {
   GATEHOUSE_RETURN_IF_ERROR(run_to_its_end(Job::kFill, 0, options, target, progress));
   // etcd 3.4 copies its buffer of uncommitted writes at each read, at the size the largest burst

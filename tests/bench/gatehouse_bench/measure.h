@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "common/base/result.h"
+#include "common/net/tcp_dialer.h"
 #include "tests/bench/gatehouse_bench/options.h"
 #include "tests/bench/gatehouse_bench/progress.h"
 #include "tests/bench/gatehouse_bench/tally.h"
@@ -27,6 +28,9 @@ struct Measurement {
 // Blocks. Errors: the endpoint cannot be reached, a pid is not there, a certificate cannot be read.
 Result<Measurement> measure(const Options& options, const TargetOptions& target,
                             Progress& progress);
+
+// How to reach a gRPC endpoint with the TLS options of the run.
+Result<net::TcpDialerOptions> grpc_dialing(const Options& options, const std::string& endpoint);
 
 // Writes every key of the run once.
 Status fill(const Options& options, const TargetOptions& target, Progress& progress);

@@ -17,6 +17,8 @@ constexpr size_t kMaxRounds = 1000;
 constexpr size_t kMaxValueBytes = 8 << 20;
 constexpr size_t kMaxKeyBytes = 4096;
 constexpr size_t kMaxWatchers = 10'000'000;
+constexpr size_t kMaxObjects = 100'000'000;
+constexpr size_t kMaxRate = 1'000'000;
 constexpr size_t kRoundsToCompare = 5;
 constexpr size_t kStampBytes = 20;
 
@@ -38,6 +40,18 @@ Status to_ms(std::string_view flag, const std::string& text, uint64_t& out) {
 }
 
 }  // namespace
+
+std::vector<std::string> TargetOptions::endpoints() const {
+  std::vector<std::string> list(1);
+  for (const char letter : endpoint) {
+    if (letter == ',') {
+      list.emplace_back();
+    } else {
+      list.back() += letter;
+    }
+  }
+  return list;
+}
 
 std::string_view operation_name(Operation operation) {
   for (const OperationName& known : kOperations) {
@@ -68,7 +82,10 @@ Status check_options(const Options& options) {
   const size_t digits = digits_of(options.keys.count + options.range_keys);
   GATEHOUSE_RETURN_IF_ERROR(within("--key-size", options.keys.key_bytes,
                                    options.keys.prefix.size() + digits, kMaxKeyBytes));
-  const size_t least_value = options.operation == Operation::kWatch ? kStampBytes : 0;
+  const bool kubernetes = options.operation == Operation::kKubernetes;
+  if (kubernetes) GATEHOUSE_RETURN_IF_ERROR(within("--keys", options.keys.count, 1, kMaxObjects));
+  GATEHOUSE_RETURN_IF_ERROR(within("--rate", options.rate, 1, kMaxRate));
+  const size_t least_value = options.operation == Operation::kWatch || kubernetes ? kStampBytes : 0;
   GATEHOUSE_RETURN_IF_ERROR(
       within("--value-size", options.value_bytes, least_value, kMaxValueBytes));
   GATEHOUSE_RETURN_IF_ERROR(within("--watchers", options.watchers, 1, kMaxWatchers));
@@ -82,8 +99,10 @@ Status check_options(const Options& options) {
     return invalid_argument("--cert and --key go together");
   }
   for (const TargetOptions& target : options.targets) {
-    const Result<net::Address> address = net::parse_address(target.endpoint);
-    if (!address.ok()) return address.status();
+    for (const std::string& endpoint :
+         kubernetes ? target.endpoints() : std::vector{target.endpoint}) {
+      GATEHOUSE_RETURN_IF_ERROR(net::parse_address(endpoint).status());
+    }
   }
   return Status();
 }
@@ -97,8 +116,7 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   std::string warm_up = "1s";
   size_t rounds = 0;
 
-  CLI::App app("Generates closed-loop load on an etcd v3 endpoint, or compares two.",
-               "gatehouse-bench");
+  CLI::App app("Generates load on an etcd v3 endpoint, or compares two.", "gatehouse-bench");
   std::string operations = "workload, one of:";
   std::vector<std::string> names;
   for (const OperationName& known : kOperations) {
@@ -106,7 +124,9 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
     names.emplace_back(known.name);
   }
   app.add_option("operation", operation, operations)->required()->check(CLI::IsMember(names));
-  app.add_option("--endpoint", first.endpoint, "host:port, http(s)://host:port or unix:path")
+  app.add_option(
+         "--endpoint", first.endpoint,
+         "host:port, http(s)://host:port or unix:path; kubernetes takes a comma-separated list")
       ->capture_default_str();
   app.add_option("--pid", first.pids, "server process to measure CPU time of; may be repeated");
   app.add_option("--vs", second.endpoint, "second endpoint: rounds alternate between the two");
@@ -118,7 +138,8 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   app.add_option("--threads", options.threads, "load generator threads")->capture_default_str();
   app.add_option("--keys", options.keys.count, "distinct keys")->capture_default_str();
   app.add_option("--key-size", options.keys.key_bytes, "bytes")->capture_default_str();
-  app.add_option("--value-size", options.value_bytes, "bytes")->capture_default_str();
+  app.add_option("--value-size", options.value_bytes, "bytes (kubernetes: 1024)")
+      ->capture_default_str();
   app.add_option("--prefix", options.keys.prefix, "key prefix")->capture_default_str();
   app.add_option("--range-keys", options.range_keys, "keys per range request")
       ->capture_default_str();
@@ -132,11 +153,15 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
       ->capture_default_str();
   app.add_option("--fill-from", options.fill_from, "number of keys that already exist");
   app.add_flag("!--no-fill", options.fill, "do not write the keys first");
-  app.add_option("--duration", duration, "length of a round")->capture_default_str();
+  app.add_option("--duration", duration, "length of a round (kubernetes: of each step, 10s)")
+      ->capture_default_str();
   app.add_option("--requests", options.requests, "end a round after this many requests");
   app.add_option("--pause-ms", options.pause_ms, "pause after each response");
   app.add_option("--warm-up", warm_up, "unmeasured load before each round")->capture_default_str();
   app.add_option("--rounds", rounds, "number of rounds (default: 1, or 5 with --vs)");
+  app.add_option("--rate", options.rate, "kubernetes: writes per second to try first")
+      ->capture_default_str();
+  app.add_flag("!--no-search", options.search, "kubernetes: measure only --rate");
   app.add_option("--cacert", options.ca_file,
                  "CA bundle for https endpoints (default: the system's)");
   app.add_option("--cert", options.cert_file, "client certificate");
@@ -155,6 +180,16 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
     if (known.name == operation) options.operation = known.operation;
   }
   if (is_rest(options.operation) && streams->count() == 0) options.streams = 1;
+  if (options.operation == Operation::kKubernetes) {
+    if (app.count("--value-size") == 0) options.value_bytes = 1024;
+    if (app.count("--duration") == 0) duration = "10s";
+    for (const char* flag :
+         {"--connections", "--streams", "--threads", "--requests", "--pause-ms", "--watchers"}) {
+      if (app.count(flag) == 0) continue;
+      std::fprintf(stderr, "gatehouse-bench: %s does not apply to kubernetes\n", flag);
+      return {std::nullopt, 2};
+    }
+  }
   const bool compares = !second.endpoint.empty();
   options.rounds = rounds != 0 ? rounds : compares ? kRoundsToCompare : 1;
   options.targets.push_back(std::move(first));

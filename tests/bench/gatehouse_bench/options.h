@@ -27,6 +27,7 @@ enum class Operation : uint8_t {
   kRestGet,
   kRestPut,
   kEcho,
+  kKubernetes,
 };
 
 struct OperationName {
@@ -34,7 +35,7 @@ struct OperationName {
   std::string_view name;
   std::string_view what;
 };
-inline constexpr std::array<OperationName, 11> kOperations = {{
+inline constexpr std::array<OperationName, 12> kOperations = {{
     {Operation::kPut, "put", "write one key"},
     {Operation::kGet, "get", "read one key"},
     {Operation::kRange, "range", "read --range-keys neighbouring keys"},
@@ -47,6 +48,9 @@ inline constexpr std::array<OperationName, 11> kOperations = {{
     {Operation::kRestGet, "rest-get", "POST /v3/kv/range, HTTP/1.1 keep-alive"},
     {Operation::kRestPut, "rest-put", "POST /v3/kv/put, HTTP/1.1 keep-alive"},
     {Operation::kEcho, "echo", "/bench.Echo/Echo (see echo_bare.cc) with --value-size bytes"},
+    {Operation::kKubernetes, "kubernetes",
+     "find the highest rate of kube-apiserver's requests with p99 under 50 ms; compacts the whole "
+     "cluster"},
 }};
 
 std::string_view operation_name(Operation operation);
@@ -57,6 +61,9 @@ inline bool is_rest(Operation operation) {
 struct TargetOptions {
   std::string endpoint;     // as net::parse_address takes it
   std::vector<pid_t> pids;  // whose CPU time counts; may be empty
+
+  // For kKubernetes, `endpoint` is a comma-separated list. Never empty.
+  std::vector<std::string> endpoints() const;
 };
 
 struct Options {
@@ -83,6 +90,8 @@ struct Options {
   uint64_t warm_up_ms = 1000;
   uint64_t pause_ms = 0;
   size_t rounds = 1;
+  uint64_t rate = 1000;  // writes per second in the first step of kKubernetes
+  bool search = true;    // false: there is no other step
 
   std::string ca_file, cert_file, key_file;  // TLS for https endpoints
   std::string authorization;                 // the token, sent as it is

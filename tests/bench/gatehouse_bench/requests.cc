@@ -33,16 +33,6 @@ std::string framed(std::string_view message) {
   return out;
 }
 
-// Letters, digits and two more: no byte of a mark among them, and JSON takes them as base64 anyway.
-std::string make_value(const Options& options) {
-  constexpr std::string_view kAlphabet =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-  std::mt19937_64 random(options.seed);
-  std::string value(options.value_bytes, '\0');
-  for (char& letter : value) letter = kAlphabet[random() % kAlphabet.size()];
-  return value;
-}
-
 std::string put_message(const std::string& key, const std::string& value) {
   std::string put;
   append_bytes_field(put, field::kPutKey, key);
@@ -103,6 +93,16 @@ RequestPlan plan_rest(const Options& options, const Origin& origin) {
 
 }  // namespace
 
+// Letters, digits and two more: no byte of a mark among them, and JSON takes them as base64 anyway.
+std::string make_value(const Options& options) {
+  constexpr std::string_view kAlphabet =
+      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+  std::mt19937_64 random(options.seed);
+  std::string value(options.value_bytes, '\0');
+  for (char& letter : value) letter = kAlphabet[random() % kAlphabet.size()];
+  return value;
+}
+
 http::RequestHead grpc_head(const Options& options, const Origin& origin, std::string_view path) {
   http::RequestHead head{"POST", std::string(path), origin.scheme, origin.authority, {}};
   head.headers.add("content-type", "application/grpc");
@@ -155,6 +155,7 @@ RequestPlan plan_requests(const Options& options, const Origin& origin) {
       plan.body = grpc_template(marks, make_value(options), {});
       plan.least_answer_bytes += options.value_bytes;
       break;
+    case Operation::kKubernetes:
     case Operation::kWatch:
     case Operation::kKeepalive:
     case Operation::kRestGet:

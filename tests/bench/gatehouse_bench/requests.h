@@ -32,6 +32,9 @@ struct RequestPlan {
   uint64_t first_key(uint64_t number) const { return std::min(number * stride, last_first_key); }
 };
 
+// The value that the writes of a run carry.
+std::string make_value(const Options& options);
+
 // Not for kWatch and kKeepalive, which are streams made of the plans below.
 RequestPlan plan_requests(const Options& options, const Origin& origin);
 
