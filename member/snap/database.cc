@@ -62,9 +62,9 @@ Status DatabaseReceiver::write(std::string_view piece) {
   CHECK(!finished_);
   GATEHOUSE_RETURN_IF_ERROR(file_->write_at(bytes_, piece));
   bytes_ += piece.size();
-  // The disk works while the network does: else all of it would wait for the sync at the end.
+  // In steps, because a sync of any log on this disk waits for what the disk was given before it.
   if (bytes_ - handed_over_ >= kWritebackBytes) {
-    file_->start_writeback(handed_over_, bytes_ - handed_over_);
+    GATEHOUSE_RETURN_IF_ERROR(file_->write_back());
     handed_over_ = bytes_;
   }
   return Status();
