@@ -179,6 +179,7 @@ void OpenSslSession::finish_handshake() {
 Status OpenSslSession::read_records() {
   // On the stack, a hardened build would clear it for every call.
   thread_local std::array<char, kMaxRecordBytes> record;
+  plaintext.reserve(plaintext.size() + input.size());
   for (;;) {
     size_t size = 0;
     ERR_clear_error();
@@ -218,6 +219,9 @@ Status OpenSslSession::fail_by_library() {
 }
 
 Status OpenSslSession::write_records(std::string_view bytes) {
+  constexpr size_t kRecordOverheadBytes = 32;
+  output.reserve(output.size() + bytes.size() +
+                 (bytes.size() / kMaxRecordBytes + 1) * kRecordOverheadBytes);
   ERR_clear_error();
   size_t written = 0;  // all of it: on_send takes what comes
   const bool sent = SSL_write_ex(ssl.get(), bytes.data(), bytes.size(), &written) == 1;
