@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/client_memory.h"
 #include "common/rpc/typed.h"
 #include "etcd/errors.h"
 #include "member/watch/stream.h"
@@ -18,6 +19,10 @@ namespace {
 namespace pb = etcdserverpb;
 
 constexpr uint64_t kRefusalPollMs = 500;
+// One turn of a busy member can fill the send window of a fast client. Parking its watchers would
+// make them read the same events from the store, so the window stretches while memory is plentiful.
+constexpr size_t kMaxBurstBytes = size_t{2} << 20;
+constexpr uint64_t kMaxBurstMs = 50;
 
 // As Go prints a gRPC status.
 std::string long_form(const Status& status) {
@@ -133,7 +138,11 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
 
  private:
   // watch::WatchSink
-  bool can_send() const override { return call_.can_send(); }
+  bool can_send() const override {
+    return call_.can_send() ||
+           (call_.executor().now_ms() < burst_ends_ms_ && burst_bytes_ < kMaxBurstBytes &&
+            client_memory::held_bytes() < client_memory::budget_bytes() / 8);
+  }
   void on_damage() override {
     if (end_damaged_ || service_.context_.only_voter()) return;
     end_damaged_ = std::make_unique<env::Timer>(call_.executor(), [this] {
@@ -148,7 +157,10 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
       if (!end_unauthorized_->armed()) end_unauthorized_->arm(0);
       return;
     }
+    const bool had_room = call_.can_send();
     call_.send(response);
+    burst_bytes_ = (had_room ? 0 : burst_bytes_) + response.size();
+    if (had_room && !call_.can_send()) burst_ends_ms_ = call_.executor().now_ms() + kMaxBurstMs;
   }
 
   // A client that does not read its answers gets no more requests served: they would pile up.
@@ -195,6 +207,8 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
   const std::list<WatchCall*>::iterator place_;
   std::optional<watch::WatchStream> stream_;  // until the call has ended
   bool reading_paused_ = false;
+  size_t burst_bytes_ = 0;  // sent since the window last had room
+  uint64_t burst_ends_ms_ = 0;
   std::unique_ptr<env::Timer> end_unauthorized_;  // see WatchContext::caught_up
   std::unique_ptr<env::Timer> end_damaged_;
 };

@@ -14,7 +14,10 @@ void WatchGroup::want_step() {
 
 void WatchGroup::step() {
   resume_streams();
-  if (!cohorts_.empty()) {
+  // With one step per turn, watchers would fall further behind whenever turns bring more than that.
+  const size_t live_passes = 2 * std::exchange(live_bytes_, 0) / kPassBytes;
+  for (size_t steps = std::min(1 + live_passes, kMaxStepsPerTurn); steps > 0 && !cohorts_.empty();
+       --steps) {
     auto next = cohorts_.lower_bound(turn_);
     if (next == cohorts_.end()) next = cohorts_.begin();
     const int64_t from = next->first;

@@ -117,6 +117,7 @@ void WatchGroup::on_turn_end() {
 
 void WatchGroup::deliver_live(const WatchFeed::Batch& batch) {
   if (batch.last <= known_) return;
+  if (!cohorts_.empty()) live_bytes_ += batch.bytes;
   if (batch.base > known_) {
     flush_live();
     all_fall_behind(batch.last);

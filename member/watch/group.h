@@ -1,15 +1,17 @@
 // WatchGroup: the watchers of one event loop, and what brings them their events.
 //
-//   batch from the feed ──> synced watchers, at once                (live: once per turn, all batches)
-//   store.view()->history() ──> cohorts of watchers that are behind (a step per turn, bounded)
+//   batch from the feed ──> synced watchers, at once                (live: once per turn, all
+//   batches) store.view()->history() ──> cohorts of watchers that are behind (in bounded steps)
 //
 // The group knows a revision L: all batches up to L are delivered. A watcher is
 //   synced   in the index `synced_`: it had all up to L. So is one that begins in the future.
-//   behind   in a cohort: watchers that had all up to the same revision, with one index. A step reads
-//            up to kStepRevisions for all of a cohort in one scan and takes up the cohorts it passes;
-//            with the last step up to L they become synced. Cohorts take turns, so that one which is
-//            far behind does not hold up one that nearly has it.
-//   parked   with its stream, whose client takes no more now (WatchSink::can_send): it holds only its
+//   behind   in a cohort: watchers that had all up to the same revision, with one index. A step
+//   reads
+//            up to kStepRevisions for all of a cohort in one scan and takes up the cohorts it
+//            passes; with the last step up to L they become synced. Cohorts take turns, so that one
+//            which is far behind does not hold up one that nearly has it.
+//   parked   with its stream, whose client takes no more now (WatchSink::can_send): it holds only
+//   its
 //            place, no event. When the client reads again it goes to the cohort of its place.
 // So nobody waits for a slow client, and what is queued for one client is its send window and one
 // pass of events at most.
@@ -61,6 +63,7 @@ class WatchGroup final : private env::TurnEndHook {
   static constexpr size_t kPassBytes = 256 * 1024;        // of events that someone wants
   static constexpr size_t kScanBytes = 4 * 1024 * 1024;   // of rows read
   static constexpr size_t kResumedPerStep = 512;          // watchers of a stream that can send again
+  static constexpr size_t kMaxStepsPerTurn = 8;
 
   // All outlive the group.
   WatchGroup(env::Executor& executor, WatchFeed& feed, const mvcc::Store& store,
@@ -136,6 +139,7 @@ class WatchGroup final : private env::TurnEndHook {
   int64_t turn_ = 0;                  // the cohort from here on has its step next
 
   std::vector<std::shared_ptr<const WatchFeed::Batch>> batches_;  // of this turn
+  size_t live_bytes_ = 0;  // published since the last step, while watchers were behind
   WatchPass pass_;
   std::vector<Waiting> waiting_;
   std::list<WatchStream*> resuming_;

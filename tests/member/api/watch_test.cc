@@ -198,6 +198,28 @@ TEST_F(WatchServiceTest, AClientThatGoesTakesItsWatchersAlong) {
   rig.run();
 }
 
+TEST_F(WatchServiceTest, ABurstStretchesTheWindowWithinBoundsOfBytesAndTime) {
+  for (const auto& [pause_ms, sent_at_once] : {std::pair(0, 4), std::pair(30, 2)}) {
+    Call call;
+    start(call);
+    call.create("a");
+    rig.run();
+    call.frames();
+    call.stream.stalled = true;
+    for (int i = 0; i < 10; ++i) {
+      rig.store.put("a", std::string(size_t{512} * 1024, 'v'));
+      rig.publish();
+      rig.sim.advance(pause_ms);
+    }
+    EXPECT_EQ(std::ssize(call.frames()), sent_at_once);
+    call.stream.stalled = false;
+    call.stream.unsent_bytes = 0;
+    call.handler->on_writable();
+    rig.run();
+    EXPECT_EQ(std::ssize(call.frames()), 10 - sent_at_once);
+  }
+}
+
 TEST_F(WatchServiceTest, AClientThatDoesNotReadGetsNoRequestsServedAndNoEvents) {
   Call call;
   start(call);

@@ -212,6 +212,22 @@ TEST(WatchLockstep, EachEventOnceInOrderWithoutGap) {
   }
 }
 
+TEST(WatchHistory, CatchesUpWhileEachTurnBringsMoreThanOneStep) {
+  Rig rig;
+  const auto write_passes = [&](int count) {
+    for (int i = 0; i < count; ++i) rig.store.put("a", std::string(WatchGroup::kPassBytes, 'v'));
+    rig.publish();
+  };
+  write_passes(10);
+  Client client(*rig.group);
+  client.stream->create({.key = "a", .start = 2});
+  for (int turn = 0; turn < 10; ++turn) {
+    write_passes(2);
+    rig.sim.run_turn();
+  }
+  EXPECT_EQ(rig.group->synced_watchers(), 1U);
+}
+
 TEST(WatchHistory, ManyStepsForWatchersThatBeginAtDifferentPlaces) {
   Rig rig;
   for (int i = 0; i < 5'000; ++i) rig.store.put("a" + std::to_string(i % 3), "v");
