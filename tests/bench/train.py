@@ -22,6 +22,7 @@ def main() -> None:
     bench.add_options(parser)
     parser.set_defaults(seconds=0.5)
     options = parser.parse_args()
+    options.programs = options.programs.resolve()
     program = str(options.programs / "gatehouse-member")
     with target.running(program, 3, bench.ROOT / "build") as three:
         subprocess.run([options.bin / "gatehouse-bench", "kubernetes", *three.flags(three.members), "--rate=2000", "--no-search",
