@@ -6,6 +6,7 @@
 #include "common/base/check.h"
 #include "common/base/limit.h"
 #include "common/httpio/server_worker.h"
+#include "common/net/local_addresses.h"
 
 namespace gatehouse::httpio {
 
@@ -73,6 +74,16 @@ HttpServer::~HttpServer() {
 Result<net::Address> HttpServer::listen(const net::Address& address, tls::ReloadingContext* tls,
                                         bool clear_too) {
   CHECK_MSG(!retired_, "listen() after drain()");
+  for (const auto& earlier : ports_) {
+    const net::Address& taken = earlier->listener->address();
+    if (!net::is_wildcard(taken) || taken.port != address.port || taken.host == address.host)
+      continue;
+    if (!net::is_wildcard(address)) {
+      earlier->listener->release_ipv6();
+    } else if (earlier->tls == tls && earlier->clear_too == clear_too) {
+      return address;  // the other wildcard serves both families
+    }
+  }
   auto port = std::make_unique<Port>(*this, tls, clear_too);
   std::vector<loop::EventLoop*> loops;
   for (const auto& worker : workers_) loops.push_back(&worker->loop);

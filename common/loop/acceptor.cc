@@ -1,6 +1,6 @@
 #include "common/loop/acceptor.h"
 
-#include <fcntl.h>
+#include <netinet/in.h>
 #include <sys/eventfd.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -66,6 +66,9 @@ Result<UniqueFd> bind_and_listen(const SocketAddress& address, const AcceptorOpt
     }
   }
   if (!prepare_to_bind(fd, address)) return uv_status(context, -errno);
+  if (options.ipv6_only && set(IPPROTO_IPV6, IPV6_V6ONLY, 1) != 0) {
+    return uv_status(context, -errno);
+  }
 
   const std::string path = path_of(address);
   int bound = bind(fd, address.get(), address.size());

@@ -25,6 +25,7 @@ struct AcceptorOptions {
   std::function<int()> ceiling = nullptr;
   // Where to look for an inherited socket, and to register this one. It outlives the acceptor.
   ListeningSockets* sockets = nullptr;
+  bool ipv6_only = false;  // otherwise [::] accepts IPv4 too
 };
 
 class Acceptor {

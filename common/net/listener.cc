@@ -8,6 +8,7 @@
 
 #include "common/base/check.h"
 #include "common/loop/descriptors.h"
+#include "common/loop/listening_sockets.h"
 #include "common/loop/socket.h"
 #include "common/net/local_addresses.h"
 
@@ -45,7 +46,7 @@ struct Listener::State : std::enable_shared_from_this<Listener::State> {
   std::atomic<bool> full{false};
 
   // The listener's thread only.
-  std::unique_ptr<loop::Acceptor> acceptor;
+  std::vector<std::unique_ptr<loop::Acceptor>> acceptors;  // at most one per address family
   struct Overflow {
     ino_t identity;
     size_t worker;
@@ -75,9 +76,7 @@ struct Listener::State : std::enable_shared_from_this<Listener::State> {
       state_->open.fetch_sub(1);
       if (!state_->full.exchange(false)) return;
       State* state = state_.get();
-      state->loop.post([kept = std::move(state_)] {
-        if (kept->acceptor != nullptr) kept->acceptor->resume();
-      });
+      state->loop.post([kept = std::move(state_)] { kept->resume(); });
     }
     Seat(const Seat&) = delete;
     Seat& operator=(const Seat&) = delete;
@@ -86,6 +85,36 @@ struct Listener::State : std::enable_shared_from_this<Listener::State> {
     std::shared_ptr<State> state_;
     const size_t worker_;
   };
+
+  Status add_acceptor(const loop::SocketAddress& local, loop::AcceptorOptions options) {
+    options.ceiling = [this] { return ceiling(); };
+    auto acceptor = loop::Acceptor::listen(
+        loop, local, options, [this](loop::UniqueFd fd) { on_accept(std::move(fd)); },
+        [this](const Status& why) { on_exhausted(why); });
+    if (!acceptor.ok()) return acceptor.status();
+    acceptors.push_back(*std::move(acceptor));
+    return Status();
+  }
+
+  // 0.0.0.0 gets a second socket instead of a dual-stack one, so that a proxy can exchange sockets
+  // with releases that expect IPv4 there. [::] needs a second one only if it inherits such a pair.
+  void add_other_family(loop::AcceptorOptions options) {
+    if (options.sockets != nullptr) {
+      for (const loop::ListeningSockets::Entry& entry : options.sockets->in_use()) {
+        const bool activated = entry.origin == loop::ListeningSockets::Origin::kActivated;
+        if (activated && entry.address.port() == address.port) return;  // the socket unit decides
+      }
+    }
+    options.ipv6_only = acceptors.front()->local_address().family() == AF_INET;
+    if (!options.ipv6_only && options.sockets == nullptr) return;
+    // It is no error if the host lacks that family or its side of the port is taken.
+    (void)add_acceptor(*loop::SocketAddress::ip(options.ipv6_only ? "::" : "0.0.0.0", address.port),
+                       options);
+  }
+
+  void resume() {
+    for (const auto& acceptor : acceptors) acceptor->resume();
+  }
 
   size_t choose_worker() const {
     size_t best = first_worker;
@@ -128,11 +157,11 @@ struct Listener::State : std::enable_shared_from_this<Listener::State> {
       handler.on_stream(worker, *std::move(socket));
     });
     if (open.load() < max_connections) return;
-    acceptor->pause();
+    for (const auto& acceptor : acceptors) acceptor->pause();
     full.store(true);
     // The last one may have gone between the two lines.
     if (open.load() < max_connections && full.exchange(false)) {
-      acceptor->resume();
+      resume();
       return;
     }
     handler.on_accept_paused(resource_exhausted("accept on " + address.to_string() + ": " +
@@ -151,27 +180,24 @@ Result<std::unique_ptr<Listener>> Listener::listen(loop::EventLoop& loop, const 
   auto state = std::make_shared<State>(loop, std::move(workers), handler, options);
   Status failure;
   for (const loop::SocketAddress& candidate : *addresses) {
-    State* raw = state.get();
-    loop::AcceptorOptions socket = options.socket;
-    socket.ceiling = [raw] { return raw->ceiling(); };
-    auto acceptor = loop::Acceptor::listen(
-        loop, candidate, socket, [raw](loop::UniqueFd fd) { raw->on_accept(std::move(fd)); },
-        [raw](const Status& why) { raw->on_exhausted(why); });
-    if (acceptor.ok()) {
-      state->acceptor = *std::move(acceptor);
-      state->address = address;
-      if (address.kind == Address::Kind::kTcp) {
-        state->address.port = state->acceptor->local_address().port();
-      }
-      return std::unique_ptr<Listener>(new Listener(std::move(state)));
+    failure = state->add_acceptor(candidate, options.socket);
+    if (!failure.ok()) continue;
+    state->address = address;
+    if (address.kind == Address::Kind::kTcp) {
+      state->address.port = state->acceptors.front()->local_address().port();
     }
-    failure = acceptor.status();
+    if (is_wildcard(address)) state->add_other_family(options.socket);
+    return std::unique_ptr<Listener>(new Listener(std::move(state)));
   }
   return failure;
 }
 
 Listener::Listener(std::shared_ptr<State> state) : state_(std::move(state)) {}
-Listener::~Listener() { state_->acceptor.reset(); }
+Listener::~Listener() { state_->acceptors.clear(); }
+
+void Listener::release_ipv6() {
+  if (state_->address.host == "0.0.0.0") state_->acceptors.resize(1);
+}
 
 const Address& Listener::address() const { return state_->address; }
 uint64_t Listener::accepted() const { return state_->accepted.load(); }

@@ -46,7 +46,8 @@ class Listener {
 
   // Listens on the loop it is called from. Each connection goes to the worker loop that has the
   // fewest of this listener. A host name is looked up first, blocking; IPv4 is preferred, as Go's
-  // listeners do. Errors name the address.
+  // listeners do. Like theirs, either wildcard accepts both IPv4 and IPv6 where possible. Errors
+  // name the address.
   //
   // The handler must outlive the listener, and the turn of every worker loop that comes after its
   // destruction: connections may be on their way.
@@ -56,6 +57,9 @@ class Listener {
                                                   const ListenerOptions& options = {});
   // Stops accepting. The streams that were made live on.
   ~Listener();
+
+  // Makes a listener on 0.0.0.0 leave the IPv6 side of its port to another.
+  void release_ipv6();
 
   // With the port the kernel chose where it was 0.
   const Address& address() const;

@@ -6,6 +6,11 @@
 
 namespace gatehouse::net {
 
+bool is_wildcard(const Address& address) {
+  return address.kind == Address::Kind::kTcp &&
+         (address.host.empty() || address.host == "0.0.0.0" || address.host == "::");
+}
+
 Result<std::vector<loop::SocketAddress>> local_addresses(const Address& address) {
   using Addresses = std::vector<loop::SocketAddress>;
   if (address.kind == Address::Kind::kUnix) {

@@ -9,6 +9,9 @@
 
 namespace gatehouse::net {
 
+// Whether the address means every local IP address.
+bool is_wildcard(const Address& address);
+
 // At least one, to be tried in order: a kernel without IPv6 has one wildcard only. A host name is
 // looked up, blocking; IPv4 is preferred, as Go's listeners do. Errors name the address.
 Result<std::vector<loop::SocketAddress>> local_addresses(const Address& address);
