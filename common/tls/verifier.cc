@@ -50,13 +50,15 @@ void Verifier::check_names(const CertificateInfo& leaf) {
   if (!allowed.empty() &&
       std::find(allowed.begin(), allowed.end(), names.common_name) == allowed.end()) {
     refuse(Refusal::kName, leaf,
-           "tls: client certificate's common name \"" + names.common_name + "\" is not allowed");
+           "tls: client certificate authentication failed: common name \"" + names.common_name +
+               "\" is not allowed");
   }
   const std::vector<std::string>& hosts = context_->allowed_hostname;
   if (!hosts.empty() && std::none_of(hosts.begin(), hosts.end(), [&](const std::string& host) {
         return is_valid_for(names, host);
       })) {
-    refuse(Refusal::kName, leaf, "tls: client certificate is not valid for an allowed host name");
+    refuse(Refusal::kName, leaf,
+           "tls: client certificate authentication failed: not valid for an allowed host name");
   }
 }
 

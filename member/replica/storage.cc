@@ -192,11 +192,13 @@ class Opener {
     }
     GATEHOUSE_RETURN_IF_ERROR(defragment(*storage_.backend));
     if (index < start.index) {
-      return Status(StatusCode::kDataLoss,
-                    path + ": holds everything up to index " + std::to_string(index) +
-                        ", but the log begins after the snapshot at " +
-                        std::to_string(start.index) + "; failed to find database snapshot file " +
-                        snap::database_path(storage_.snap_directory, start.index));
+      return Status(
+          StatusCode::kDataLoss,
+          path + ": holds everything up to index " + std::to_string(index) +
+              ", but the log begins after the snapshot at " + std::to_string(start.index) +
+              "; failed to find database snapshot file (snap: snapshot file doesn't exist): " +
+              snap::database_path(storage_.snap_directory, start.index) +
+              "; replace this member or restore a backup");
     }
     std::string_view version;
     const auto reader = storage_.backend->read();

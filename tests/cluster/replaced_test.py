@@ -135,7 +135,7 @@ class Replaced(Case):
         database.write_bytes(old)
         member.spawn()
         self.assertEqual(member.process.wait(30), 1)
-        self.assertIn("failed to find database snapshot file", member.log())
+        self.assertIn("failed to find database snapshot file (snap: snapshot file doesn't exist)", member.log())
 
 
 if __name__ == "__main__":

@@ -119,6 +119,7 @@ class Verdicts(support.Case):
                 member.start()
                 self.assertEqual(pki.refusal(member.ports["peer"], pki.presenting([allowed])), "")
                 self.assertIn("alert bad certificate", pki.refusal(member.ports["peer"], context))
+                self.assert_logs(member, "client certificate authentication failed")
 
     def test_own_certificates_that_only_openssl_serves(self) -> None:
         root = pki.issue(None, pki.CA, "nameConstraints=critical,permitted;IP:127.0.0.0/255.0.0.0")
