@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "common/env/command_line.h"
+#include "common/env/init_process.h"
 #include "common/env/mapping_fault.h"
 #include "common/env/service.h"
 #include "common/log/log.h"
@@ -19,6 +20,9 @@
 
 int main(int argc, char** argv) {
   using namespace gatehouse;
+  env::act_as_init();
+  // Nothing needs this signal, but logrotate and certificate renewal scripts customarily send it.
+  std::signal(SIGHUP, SIG_IGN);
   const env::CommandLine command(argc, argv);
   if (member::is_proxy_command(command.words())) return member::exec_proxy(command.words());
   env::forbid_core_files();

@@ -60,12 +60,10 @@ Ended Process::run() {
   if (options_.memory_mlock) {
     if (const Status locked = env::lock_memory(); !locked.ok()) return {locked, 0};
   }
-  // Rotation needs no signal, but logrotate scripts customarily send this one.
-  if (!options_.audit.path.empty()) std::signal(SIGHUP, SIG_IGN);
   client_memory::configure(
       client_memory::bounds_for(env::available_memory_bytes(), options_.response_memory_bytes));
   warn_of_readers(options_.data_dir);
-  // When its last watcher goes, a signal gets its default action back, which here is to terminate.
+  // When its last watcher goes, a signal briefly has its default action, which is to terminate.
   // This one covers the time between the joiner's and the nodes'. Its loop never runs.
   loop::EventLoop idle;
   const loop::SignalWatcher ignored(idle, {SIGUSR1}, [](int) {});

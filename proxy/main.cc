@@ -11,6 +11,7 @@
 
 #include "common/base/version.h"
 #include "common/env/command_line.h"
+#include "common/env/init_process.h"
 #include "common/env/service.h"
 #include "common/log/log.h"
 #include "common/log/nonblocking.h"
@@ -67,6 +68,8 @@ int serve(const std::variant<Options, config::Exit>& parsed, std::string_view st
 }  // namespace
 
 int main(int argc, char** argv) {
+  env::act_as_init();
+  std::signal(SIGHUP, SIG_IGN);  // except while a reload is possible
   const env::CommandLine command(argc, argv);
   env::forbid_core_files();
   // It would write a raw line between ours for each string of a client that is not UTF-8.

@@ -1,4 +1,4 @@
 gatehouse_library(common_env
   SOURCES background_pool.cc byte_stream.cc command_line.cc disk_file_system.cc entropy.cc executor.cc file_system.cc
-          mapping_fault.cc paced_work.cc resource_limits.cc service.cc watchdog.cc whole_file.cc
+          init_process.cc mapping_fault.cc paced_work.cc resource_limits.cc service.cc watchdog.cc whole_file.cc
   DEPS common_base)

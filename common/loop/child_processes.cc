@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/env/init_process.h"
 #include "common/loop/internals.h"
 #include "common/loop/unique_fd.h"
 
@@ -63,9 +64,13 @@ Result<pid_t> spawn(std::vector<std::string> words, int output, bool discard_err
   posix_spawnattr_setflags(&attributes,
                            POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETPGROUP);
 
-  pid_t pid = 0;
-  const int error = posix_spawnp(&pid, argv.front(), &files, &attributes, argv.data(),
-                                 environment_of_children().data());
+  int error = 0;
+  const pid_t pid = env::spawn_reserved_child([&] {
+    pid_t child = 0;
+    error = posix_spawnp(&child, argv.front(), &files, &attributes, argv.data(),
+                         environment_of_children().data());
+    return error == 0 ? child : 0;
+  });
   posix_spawnattr_destroy(&attributes);
   posix_spawn_file_actions_destroy(&files);
   if (error != 0) return uv_status("", -error);
@@ -142,8 +147,9 @@ class ChildProcesses::Child final : public env::RunningCommand {
     int state = 0;
     const pid_t ended = ::waitpid(pid_, &state, WNOHANG);
     if (ended == 0) return exit_poll_.arm(kExitPollMs);
-    pid_ = 0;
-    if (ended < 0) return finish(uv_status("waitpid", -errno).message());
+    const int error = errno;
+    env::release_child(std::exchange(pid_, 0));
+    if (ended < 0) return finish(uv_status("waitpid", -error).message());
     read_output();
     if (overflowed()) return finish(failure_);
     output_watcher_.reset();
@@ -170,6 +176,7 @@ class ChildProcesses::Child final : public env::RunningCommand {
     exit_watcher_.reset();
     if (pid_ == 0) return;
     ::kill(-pid_, SIGKILL);
+    env::release_child(pid_);
     parent_.unreaped_.push_back(std::exchange(pid_, 0));
     parent_.reap();
   }

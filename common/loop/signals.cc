@@ -1,5 +1,6 @@
 #include "common/loop/signals.h"
 
+#include <csignal>
 #include <memory>
 #include <utility>
 
@@ -13,6 +14,7 @@ struct SignalWatcher::Shared {
 
 struct SignalWatcher::Handle {
   uv_signal_t signal;
+  struct sigaction former;
   std::shared_ptr<Shared> shared;  // also keeps the callback through its own call
 };
 
@@ -24,6 +26,7 @@ SignalWatcher::SignalWatcher(EventLoop& loop, const std::vector<int>& signals,
     auto* handle = new Handle;
     handle->shared = shared;
     handle->signal.data = handle;
+    sigaction(number, nullptr, &handle->former);
     check_uv(uv_signal_init(uv_loop_of(loop), &handle->signal), "uv_signal_init");
     check_uv(uv_signal_start(
                  &handle->signal,
@@ -40,7 +43,12 @@ SignalWatcher::SignalWatcher(EventLoop& loop, const std::vector<int>& signals,
 
 SignalWatcher::~SignalWatcher() {
   for (Handle* handle : handles_) {
+    const int number = handle->signal.signum;
     uv_signal_stop(&handle->signal);
+    // After a signal's last watcher, libuv installs the default action instead of the former one.
+    struct sigaction now {};
+    sigaction(number, nullptr, &now);
+    if (now.sa_handler == SIG_DFL) sigaction(number, &handle->former, nullptr);
     handle->shared = nullptr;
     uv_close(reinterpret_cast<uv_handle_t*>(&handle->signal),
              [](uv_handle_t* closed) { delete static_cast<Handle*>(closed->data); });

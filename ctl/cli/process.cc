@@ -17,6 +17,7 @@
 #include <map>
 
 #include "common/base/check.h"
+#include "common/env/init_process.h"
 #include "ctl/cli/go_text.h"
 
 extern char** environ;  // NOLINT: POSIX
@@ -91,8 +92,12 @@ CommandEnd run_command(const std::vector<std::string>& arguments,
   sigemptyset(&none);
   posix_spawnattr_setsigmask(&attributes, &none);
   posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-  pid_t pid = 0;
-  const int error = posix_spawnp(&pid, argv[0], nullptr, &attributes, argv.data(), envp.data());
+  int error = 0;
+  const pid_t pid = env::spawn_reserved_child([&] {
+    pid_t child = 0;
+    error = posix_spawnp(&child, argv[0], nullptr, &attributes, argv.data(), envp.data());
+    return error == 0 ? child : 0;
+  });
   posix_spawnattr_destroy(&attributes);
   if (error != 0) {
     const std::string why =
@@ -108,6 +113,7 @@ CommandEnd run_command(const std::vector<std::string>& arguments,
   int status = 0;
   while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
   }
+  env::release_child(pid);
   if (WIFSIGNALED(status)) return {128 + WTERMSIG(status), signal_text(WTERMSIG(status))};
   const int code = WEXITSTATUS(status);
   return {code, code == 0 ? "" : "exit status " + std::to_string(code)};

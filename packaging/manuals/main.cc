@@ -31,7 +31,7 @@ config::Manual member_manual() {
            "replace etcd on the same data directory with the same flags, and you can switch back.",
            "Without flags, it starts a single-member cluster on http://localhost:2379 and stores "
            "its data in default.etcd in the working directory."},
-          {{"SIGNALS", kSignals},
+          {{"SIGNALS", kSignals + ".TP\n\\fBSIGHUP\\fR\nIgnored.\n"},
            {"EXIT STATUS",
             ".TP\n0\nThe member was removed from its cluster, or the help or version was "
             "printed.\n.TP\n1\nInvalid configuration or a fatal error; see the last log "
