@@ -11,8 +11,6 @@ namespace gatehouse {
 
 const std::string_view kVersion = GATEHOUSE_VERSION;
 
-std::string_view git_commit() { return GATEHOUSE_GIT_COMMIT; }
-
 std::string_view compiler() {
 #if defined(__clang__)
   return "clang " __clang_version__;

@@ -6,9 +6,9 @@
 
 namespace gatehouse {
 
-extern const std::string_view kVersion;  // CMake's project version, "0.1.0"
+extern const std::string_view kVersion;  // CMake's project version
 
-// Of the work tree that CMake was run in; "unknown" outside one.
+// HEAD at the time of the build; "unknown" without Git. WriteCommit.cmake defines it.
 std::string_view git_commit();
 // "g++ 12.2.0".
 std::string_view compiler();

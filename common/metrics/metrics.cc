@@ -7,6 +7,7 @@
 #include <iterator>
 
 #include "common/base/check.h"
+#include "common/base/version.h"
 #include "common/metrics/families.h"
 #include "common/metrics/process.h"
 #include "common/metrics/text.h"
@@ -187,6 +188,10 @@ void Registry::computed_counter(std::string_view name, std::string_view help,
 void Registry::add_process_metrics() {
   CHECK(state_->process == nullptr);
   state_->process = std::make_unique<ProcessMetrics>("/proc");
+  gauge_family("gatehouse_build_info", "Always 1; the labels identify the running build.",
+               {"version", "commit"})
+      .with({kVersion, git_commit()})
+      .set(1);
 }
 
 std::string Registry::serialize() const {

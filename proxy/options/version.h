@@ -5,7 +5,7 @@
 
 namespace gatehouse::proxy {
 
-// Four lines in the form of etcd's, the first "gatehouse-proxy Version: 0.1.0".
+// Four lines in the form of etcd's, the first "gatehouse-proxy Version: X.Y.Z".
 std::string version_text();
 
 }  // namespace gatehouse::proxy
