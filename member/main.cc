@@ -47,7 +47,7 @@ int main(int argc, char** argv) {
 
   const member::Ended ended = member::run(options, logger);
   if (!ended.status.ok()) {
-    LOG_FATAL(logger, "the member cannot go on", {"error", ended.status.message()});
+    LOG_FATAL(logger, "exiting because of a fatal error", {"error", ended.status.message()});
     return 1;
   }
   log::flush(logger);

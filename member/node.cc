@@ -152,7 +152,7 @@ void Node::shut_down_for(const Status& why) {
   } else {
     if (failure_.ok()) failure_ = why;
     if (!setback_.calls_for_rejoin(options_)) {
-      LOG_ERROR(logger_, "the member has to end", {"error", why.message()});
+      LOG_ERROR(logger_, "shutting down because of an error", {"error", why.message()});
     }
   }
   stop();

@@ -165,7 +165,8 @@ Status Node::change_endpoints(const std::string& name, const Destination& destin
   const auto route = std::find_if(routes_.begin(), routes_.end(),
                                   [&](const auto& each) { return each->name == name; });
   if (route == routes_.end()) {
-    return Status(StatusCode::kFailedPrecondition, "it had none at the start");
+    return Status(StatusCode::kFailedPrecondition,
+                  "the route had no endpoints at startup; restart the proxy");
   }
   GATEHOUSE_RETURN_IF_ERROR(check_new_endpoints(destination, **route));
   routers_->set_endpoints(static_cast<size_t>(route - routes_.begin()), destination.endpoints);

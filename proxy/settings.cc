@@ -267,7 +267,7 @@ Status check_new_endpoints(const Destination& destination, const Shared& shared)
   }
   if (want_tls(destination.endpoints) && shared.member_tls == nullptr) {
     return Status(StatusCode::kFailedPrecondition,
-                  "TLS towards members was not set up: no endpoint wanted it at the start");
+                  "no endpoint used TLS at startup; restart the proxy to enable it");
   }
   return Status();
 }

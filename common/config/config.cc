@@ -223,7 +223,7 @@ class Loader {
       if (schema_.unknown_keys == Schema::UnknownKeys::kError) {
         mistakes_.push_back({"", unknown.place + ": unknown key"});
       } else if (unknown.is_flag) {
-        warn(unknown.place + ": unknown key, ignored; there is a flag of this name only");
+        warn(unknown.place + ": unknown key, ignored; this setting is available only as a flag");
       } else {
         warn(unknown.place + ": unknown key, ignored");
         unknown_keys_.push_back({"", unknown.place + ": unknown key"});

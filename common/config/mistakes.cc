@@ -44,7 +44,7 @@ Status check_directory(const std::string& path) {
   if (status.type() == fs::file_type::not_found || status.type() == fs::file_type::directory) {
     return Status();
   }
-  return invalid_argument(path + ": " + (error ? error.message() : "is no directory"));
+  return invalid_argument(path + ": " + (error ? error.message() : "is not a directory"));
 }
 
 Status check_log_output(const std::string& output) {

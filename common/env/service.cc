@@ -31,7 +31,7 @@ Status notify_supervisor(std::string_view state) {
   // "@name" is of the abstract namespace, whose names begin with a zero byte and end where they
   // end.
   if ((path[0] != '/' && path[0] != '@') || path.size() >= sizeof(address.sun_path)) {
-    return invalid_argument("NOTIFY_SOCKET is no socket's name: " + std::string(path));
+    return invalid_argument("NOTIFY_SOCKET is not a valid socket address: " + std::string(path));
   }
   std::memcpy(address.sun_path, path.data(), path.size());
   if (path[0] == '@') address.sun_path[0] = '\0';

@@ -165,7 +165,7 @@ void Exporter::sent(const Verdict& verdict) {
     LOG_WARN(logger_, "the collector refused spans", {"collector", options_.collector.address},
              {"spans", refused}, {"error", verdict.why});
   } else if (!verdict.why.empty()) {
-    LOG_WARN(logger_, "the collector took the spans with a warning",
+    LOG_WARN(logger_, "the collector accepted the spans with a warning",
              {"collector", options_.collector.address}, {"warning", verdict.why});
   }
   sent_total_.add(batch - refused);

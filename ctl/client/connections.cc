@@ -321,7 +321,7 @@ void Connections::Loop::warn() {
   for (const Endpoint& endpoint : endpoints_) {
     const std::string why = reason(endpoint);
     if (!kSaid->insert(why).second) continue;
-    log_line("warn", "no connection yet, trying on",
+    log_line("warn", "no connection yet; retrying",
              JsonObject().text("endpoint", endpoint.text).text("error", why));
   }
 }

@@ -56,7 +56,7 @@ Result<std::shared_ptr<const tls::Context>> make_tls_context(const Credentials& 
     loaded.trusted =
         tls::readable_certificates(credentials.ca, tls::CertificateSet::Role::kTrustAnchors);
     if (loaded.trusted->certificates.empty()) {
-      return invalid_argument("tls: failed to find any PEM data in the file of authorities");
+      return invalid_argument("tls: failed to find any PEM data in the CA file");
     }
     // The intermediates of --cert may be kept in --cacert.
     for (const tls::CertificateInfo& authority : loaded.trusted->certificates) {

@@ -53,7 +53,8 @@ Status read_saved(const SavedFile& saved, bool check, const std::string& title, 
     const Result<size_t> read =
         saved.file->read_at(at, std::as_writable_bytes(std::span(piece.data(), wanted)));
     GATEHOUSE_RETURN_IF_ERROR(read.status());
-    if (*read == 0) return Status(StatusCode::kDataLoss, saved.file->path() + ": became shorter");
+    if (*read == 0)
+      return Status(StatusCode::kDataLoss, saved.file->path() + ": was truncated while being read");
     const std::string_view part(piece.data(), *read);
     if (check) hash.update(part);
     GATEHOUSE_RETURN_IF_ERROR(take(at, part));
@@ -131,7 +132,8 @@ Status wait_for_lock(env::File& database, std::chrono::nanoseconds timeout) {
     Status locked = database.try_lock(env::File::LockKind::kFlock);
     if (locked.code() != StatusCode::kFailedPrecondition) return locked;
     if (timeout.count() > 0 && std::chrono::steady_clock::now() - start >= timeout) {
-      return Status(locked.code(), locked.message() + " (a member that runs? see --timeout)");
+      return Status(locked.code(),
+                    locked.message() + " (stop the member that uses it, or see --timeout)");
     }
     std::this_thread::sleep_for(kLockRetryPause);
   }

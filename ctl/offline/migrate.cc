@@ -113,8 +113,8 @@ Exit run_migrate(Invocation& in) {
   const std::optional<Release> current = storage_release(*database.read());
   if (!current) {
     return {kExitError,
-            "missing term information: the directory is of etcd 3.4 or older "
-            "(`migrate directory` takes those)"};
+            "missing term information: the directory is from etcd 3.4 or older; use `migrate "
+            "directory`"};
   }
   if (*current == target) {
     log_line("info", "storage version up-to-date",

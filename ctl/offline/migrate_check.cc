@@ -105,7 +105,7 @@ class ClusterCheck {
         client.ok() ? (*client)->call(rpc::kStatus, {}, &state.status) : client.status();
     if (!status.ok()) {
       return add(Verdict::kProblem, "members", state.name + " does not answer: " + status.message(),
-                 "all members must be well before one is replaced");
+                 "all members must be healthy before one is replaced");
     }
     state.client = *std::move(client);
     state.release = membership::parse_release(state.status.version());
@@ -123,7 +123,7 @@ class ClusterCheck {
       if (state.release) minors.insert(state.release->without_patch());
       all += (all.empty() ? "" : ", ") + state.name + " " + state.status.version();
     }
-    if (minors.empty()) return add(Verdict::kProblem, "versions", all + ": not known here");
+    if (minors.empty()) return add(Verdict::kProblem, "versions", all + ": unknown version");
     const Release& oldest = *minors.begin();
     const Release ours = *membership::parse_release(member::kEtcdVersion);
     if (*minors.rbegin() > ours.without_patch()) {
@@ -132,12 +132,12 @@ class ClusterCheck {
     } else if (oldest < kOldestEtcd) {
       add(Verdict::kProblem, "versions", all, "upgrade to etcd 3.4 first");
     } else if (minors.size() > 1 && oldest < kFirstRolling) {
-      add(Verdict::kProblem, "versions", all, "finish the upgrade that is under way first");
+      add(Verdict::kProblem, "versions", all, "finish the current upgrade first");
     } else if (oldest < kFirstRolling) {
       add(Verdict::kNote, "versions", all,
-          "stop all members, then start all as gatehouse-member: those of " +
+          "stop all members, then start all as gatehouse-member: members of " +
               short_release(oldest) +
-              " do not go together with later ones. Or upgrade etcd to 3.6 first");
+              " cannot share a cluster with Gatehouse. Or upgrade etcd to 3.6 first");
     } else {
       add(Verdict::kOk, "versions", all + ": member by member, while the cluster serves");
     }
@@ -145,7 +145,7 @@ class ClusterCheck {
     if (downgrade.enabled()) {
       add(Verdict::kProblem, "versions",
           "a downgrade to " + downgrade.targetversion() + " is under way",
-          "wait for its end, or downgrade cancel");
+          "wait for it to finish, or run `downgrade cancel`");
     }
   }
 
@@ -169,7 +169,8 @@ class ClusterCheck {
       if (quota > 0 && size > quota / 10 * 9) {
         add(Verdict::kProblem, "size", text + ", nine tenths of the quota", "compact, then defrag");
       } else if (size > kLargeDatabaseBytes) {
-        add(Verdict::kNote, "size", text, "a start reads all of it, which takes a while");
+        add(Verdict::kNote, "size", text,
+            "allow extra time for startup, which reads the whole database");
       } else {
         add(Verdict::kOk, "size", text);
       }
@@ -192,7 +193,7 @@ class ClusterCheck {
     if (!answer.ok() || answer->status != 200) return;  // off, as it is unless --enable-v2 is given
     const bool keys = answer->body.find("\"nodes\"") != std::string::npos;
     add(keys ? Verdict::kNote : Verdict::kOk, "v2 data",
-        state.name + (keys ? " has keys of the v2 API, which are no keys of the v3 API"
+        state.name + (keys ? " has keys of the v2 API, which the v3 API does not serve"
                            : " serves the v2 API, without any key"),
         keys ? "programs that need them: gatehousectl import-v2, and --enable-v2" : "");
   }
@@ -213,7 +214,7 @@ class ClusterCheck {
     if (!enabled.ok())
       return add(Verdict::kNote, "authentication", "unknown: " + enabled.status().message());
     if (!*enabled) return add(Verdict::kOk, "authentication", "off");
-    add(Verdict::kOk, "authentication", "on: users, roles and passwords go along");
+    add(Verdict::kOk, "authentication", "on: users, roles and passwords are preserved");
   }
 
   void look_at_flags(const MemberState& state) {
@@ -221,8 +222,8 @@ class ClusterCheck {
     std::vector<std::string> words;
     if (answer.ok() && answer->status == 200) words = command_line_in(answer->body);
     if (words.size() < 2) {
-      return add(Verdict::kNote, "flags", state.name + " does not tell its flags",
-                 "--environment-file or --config-file names what it is started with");
+      return add(Verdict::kNote, "flags", state.name + " does not report its flags",
+                 "pass its configuration with --environment-file or --config-file");
     }
     judge_flags(state.name, words, {});
   }

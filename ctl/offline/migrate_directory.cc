@@ -44,7 +44,7 @@ void look_for_v2_keys(env::FileSystem& files, const replica::Storage& storage,
   if (read.ok() && keys == 0) return;
   done.push_back({Verdict::kNote, "v2 keys",
                   read.ok() ? "the v2 API has keys of its own: " + std::to_string(keys)
-                            : "those of the v2 API cannot be read: " + read.message(),
+                            : "cannot read the v2 keys: " + read.message(),
                   read.ok() ? "programs that need them: copy this directory now, and when the "
                               "cluster runs: gatehousectl import-v2 --data-dir COPY"
                             : ""});
@@ -85,7 +85,7 @@ Exit migrate(env::FileSystem& files, replica::Storage& storage, const log::Logge
     names += (names.empty() ? "" : ", ") + (member.name.empty() ? hex(id) : member.name);
   }
   done.push_back({Verdict::kOk, "members",
-                  names + (*members == *before ? ": as they were"
+                  names + (*members == *before ? ": unchanged"
                                                : ": taken from the v2 store into the database")});
   if (!storage.storage_version.empty()) {
     done.push_back({Verdict::kOk, "storage", "nothing to change"});
@@ -95,8 +95,8 @@ Exit migrate(env::FileSystem& files, replica::Storage& storage, const log::Logge
   mark_as_converted(storage);
   CTL_RETURN_IF_ERROR(storage.backend->commit());
   done.push_back({Verdict::kOk, "storage", "is that of 3.6 now",
-                  "the same for the cluster's other members, then start all: gatehouse-member, "
-                  "with the flags that etcd had"});
+                  "repeat this on the other members, then start gatehouse-member on all of them "
+                  "with etcd's flags"});
   return {};
 }
 
@@ -124,7 +124,7 @@ class Rehearsal {
         std::filesystem::copy(from, env::join_path(member, name));
       }
     } catch (const std::filesystem::filesystem_error& error) {
-      return unavailable("no copy for the dry run: " + std::string(error.what()));
+      return unavailable("cannot copy the directory for the dry run: " + std::string(error.what()));
     }
     return {};
   }
@@ -169,7 +169,7 @@ Exit run_migrate_directory(Invocation& in) {
   options.data_directory = rehearsal.place();
   options.wal_directory.clear();
   CTL_RETURN_IF_FAILED(migrate_in_place(files, options, done));
-  done.push_back({Verdict::kNote, "dry run", "all this was done to a copy, which is gone"});
+  done.push_back({Verdict::kNote, "dry run", "only a temporary copy was changed"});
   return emit_findings(in.out, done);
 }
 

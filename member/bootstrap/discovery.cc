@@ -93,7 +93,7 @@ class Service {
 
   template <typename Answer, typename Request>
   Result<Answer> ask(std::string_view path, const Request& request) {
-    Result<Answer> answer = internal_error("nothing was asked");
+    Result<Answer> answer = internal_error("no endpoint was contacted");
     const std::unique_ptr<rpc::ClientCall> call = rpc::call_unary(
         *connection_, path, call_options(), request.SerializeAsString(),
         [&](const rpc::CallResult& result, std::string_view response) {
@@ -103,7 +103,7 @@ class Service {
           } else if (message.ParseFromArray(response.data(), static_cast<int>(response.size()))) {
             answer = std::move(message);
           } else {
-            answer = internal_error("an answer that is none");
+            answer = internal_error("malformed response");
           }
           loop_.stop();
         });
@@ -139,13 +139,13 @@ class Discovery {
     put.set_key(prefix_ + "/members/" + id_);
     put.set_value(urls);
     ask<etcdserverpb::PutResponse>("/etcdserverpb.KV/Put", put);
-    LOG_INFO(logger_, "registered at the discovery service", {"key", put.key()},
+    LOG_INFO(logger_, "registered with the discovery service", {"key", put.key()},
              {"cluster-size", *size});
     for (size_t seen = 0;; service_.wait(kLookMs)) {
       members = first_registered(registered(), *size, id_);
       if (!members.ok()) return members.status();
       if (members->size() != std::exchange(seen, members->size())) {
-        LOG_INFO(logger_, "found peers by the discovery service", {"found", members->size()},
+        LOG_INFO(logger_, "found peers through the discovery service", {"found", members->size()},
                  {"needed", *size});
       }
       if (members->size() == *size) break;
@@ -162,7 +162,7 @@ class Discovery {
     while (true) {
       Result<Answer> answer = service_.call<Answer>(path, request);
       if (answer.ok()) return *std::move(answer);
-      LOG_WARN_LIMITED(logger_, "the discovery service does not answer; will try again",
+      LOG_WARN_LIMITED(logger_, "discovery service is not responding; retrying",
                        {"error", answer.status().message()});
       service_.wait(kRetryMs);
     }

@@ -43,7 +43,7 @@ Result<transport::Fetched> ask(const Options& options, const std::vector<std::st
                                const transport::FetchOptions& limits) {
   loop::EventLoop loop;
   net::TcpDialer dialer(loop, peer_dialer_options(options, dialing));
-  Result<transport::Fetched> answer = internal_error("nothing was asked");
+  Result<transport::Fetched> answer = internal_error("no endpoint was contacted");
   std::unique_ptr<transport::Fetch> fetch =
       transport::fetch(loop, dialer, urls, path, limits, [&](Result<transport::Fetched> fetched) {
         answer = std::move(fetched);
@@ -105,7 +105,7 @@ Status check_cluster_version(const Options& options, const std::vector<std::stri
   if (*cluster < kOldestCluster) {
     return Status(StatusCode::kFailedPrecondition,
                   "incompatible with current running cluster: its version is " + cluster->text() +
-                      ", the oldest to join is " + kOldestCluster.text());
+                      ", but joining requires at least " + kOldestCluster.text());
   }
   return cluster->without_patch() <= own ? Status() : incompatible;
 }

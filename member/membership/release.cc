@@ -46,7 +46,8 @@ Status check_not_newer(std::string_view what, std::string_view agreed, std::stri
   if (theirs && theirs->without_patch() <= ours->without_patch()) return Status();
   return Status(StatusCode::kFailedPrecondition,
                 "invalid downgrade: the " + std::string(what) + " version " + std::string(agreed) +
-                    " is not one that this server, " + std::string(server) + ", can go on with");
+                    " is not supported by this server (version " + std::string(server) +
+                    "); run the newer release, or complete etcd's downgrade procedure first");
 }
 
 void put_storage_version(backend::Writer& writer, const Release& release) {

@@ -56,7 +56,7 @@ class Compactor::Scan {
     etcd::KeyValue pair;
     if (!row || !etcd::parse_key_value(record, pair)) {
       // It was understood when the store was opened.
-      LOG_ERROR(options_.logger, "a row became unreadable and is left alone by the compaction",
+      LOG_ERROR(options_.logger, "compaction skipped an unreadable row",
                 {"compact-revision", revision_});
       return;
     }

@@ -13,14 +13,13 @@ namespace {
 
 using Then = NotEffective::Then;
 
-constexpr std::string_view kPeerTimeouts =
-    "connections of members have time-outs that do not depend on it";
+constexpr std::string_view kPeerTimeouts = "peer connections use their own timeouts";
 
 constexpr NotEffective kNotYetEffective[] = {
-    {"enable-pprof", "", Then::kTell, "profiles of this process are taken with perf"},
+    {"enable-pprof", "", Then::kTell, "use perf to profile this process"},
     {"downgrade-check-time", "", Then::kTell,
      "a downgrade ends when a member of the older release leads, or when it is cancelled"},
-    {"socket-reuse-port", "", Then::kTellOfPart, "of the listeners, those for clients have it"},
+    {"socket-reuse-port", "", Then::kTellOfPart, "it applies only to client listeners"},
     {"raft-read-timeout", "", Then::kTell, kPeerTimeouts},
     {"raft-write-timeout", "", Then::kTell, kPeerTimeouts},
     {"backend-bbolt-freelist-type", "", Then::kTell, "the backend is not bbolt"},
@@ -28,7 +27,7 @@ constexpr NotEffective kNotYetEffective[] = {
 
 constexpr GateNotEffective kGatesNotYetEffective[] = {
     {&FeatureGates::stop_grpc_service_on_defrag, "a member serves while it is defragmented"},
-    {&FeatureGates::fast_lease_keep_alive, "leases are kept alive without a read of the index"},
+    {&FeatureGates::fast_lease_keep_alive, "lease renewals do not use ReadIndex"},
     {&FeatureGates::txn_mode_write_with_shared_buffer, "transactions never copy the buffer"},
     {&FeatureGates::priority_request, "requests are served in the order of their arrival"},
     {&FeatureGates::set_member_local_addr, "the system chooses the address to connect from"},

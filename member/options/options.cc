@@ -85,7 +85,7 @@ ParsedOptions parse_options(int argc, const char* const* argv, const char* const
   const std::string_view command = input.arguments.empty() ? "" : input.arguments.front();
   if (command == "grpc-proxy" || command == "gateway") {
     return failure("\"" + std::string(command) +
-                   "\" is no command of gatehouse-member; see gatehouse-proxy");
+                   "\" is not a gatehouse-member command; see gatehouse-proxy");
   }
   const config::Schema schema = option_schema();
   if (asks_for_version(schema, input)) return Exit{0, false, version_text()};

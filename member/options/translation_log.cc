@@ -66,7 +66,7 @@ void translate_log(const OptionValues& values, Options* options, config::Mistake
   const std::string& logger = values.string("logger");
   if (logger == "capnslog") {
     options->warnings.emplace_back(
-        "--logger=capnslog is deprecated: the lines are those of zap, which --log-format shapes");
+        "--logger=capnslog is deprecated: using zap's format; see --log-format");
   } else if (logger != "zap") {
     mistakes->add("logger", "unknown logger option \"" + logger + "\"");
   }

@@ -135,8 +135,8 @@ void drop_what_nobody_is_asked(tls::ServerOptions& server, const Side& side, Opt
   if (!server.crl_file.empty() || !server.allowed_cn.empty() || !server.allowed_hostname.empty()) {
     options->warnings.push_back("without --" + std::string(side.client_auth) + " or --" +
                                 side.prefix +
-                                "trusted-ca-file nobody is asked for a certificate: --" +
-                                side.crl_file + " and the names that are allowed have no effect");
+                                "trusted-ca-file no client certificate is requested: --" +
+                                side.crl_file + " and the allowed names have no effect");
   }
   server.crl_file.clear();
   server.allowed_cn.clear();

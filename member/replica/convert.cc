@@ -86,7 +86,7 @@ Status convert_membership(env::FileSystem& files, Storage& storage, membership::
   Result<std::optional<membership::Members>> base = at_snapshot(files, storage, logger);
   if (!base.ok()) return base.status();
   if (!*base) {
-    LOG_WARN(logger, "the snapshot's file is missing: the members are those of the database");
+    LOG_WARN(logger, "snapshot file is missing; using the membership in the database");
     return Status();
   }
   const std::shared_ptr<const membership::Members> rows = cluster.members();
@@ -103,7 +103,7 @@ Status convert_membership(env::FileSystem& files, Storage& storage, membership::
   }
   writer.end();
   if (*cluster.members() != *rows) {
-    LOG_INFO(logger, "the members are those of the snapshot and the log of an older release",
+    LOG_INFO(logger, "recovered the membership from an older release's snapshot and WAL",
              {"members", cluster.members()->by_id.size()},
              {"cluster-version", cluster.members()->version});
   }

@@ -91,9 +91,8 @@ Status force_new_cluster(Storage& storage, const membership::Members& members,
     if (id != self) append(membership::remove_change(0, id));
   }
   restored.hard_state.commit = commit + entries.size();
-  LOG_INFO(logger, "forcing a new cluster of this member alone",
-           {"local-member-id", schema::id_text(self)},
-           {"removed-members", learners.size() - 1});
+  LOG_INFO(logger, "forcing a new single-member cluster",
+           {"local-member-id", schema::id_text(self)}, {"removed-members", learners.size() - 1});
   GATEHOUSE_RETURN_IF_ERROR(storage.log->append(&restored.hard_state, entries, /*must_sync=*/true));
   restored.entries.insert(restored.entries.end(), entries.begin(), entries.end());
   return Status();

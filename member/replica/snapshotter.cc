@@ -114,7 +114,7 @@ void Snapshotter::purge(backend::RetiredFiles* retired) {
     const Result<std::vector<std::string>> removed =
         wal::purge(files_, kind.directory, kind.suffix, kind.keep, dispose);
     if (!removed.ok()) {
-      LOG_WARN(logger_, "old files could not be removed", {"error", removed.status().message()});
+      LOG_WARN(logger_, "failed to purge old files", {"error", removed.status().message()});
       continue;
     }
     for (const std::string& path : *removed) LOG_INFO(logger_, "purged", {"path", path});

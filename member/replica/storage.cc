@@ -106,7 +106,8 @@ class Opener {
     if (*database) {
       return failed_precondition(
           storage_.snap_directory +
-          "/db: there is a database, but no write-ahead log to go with it");
+          "/db: there is a database, but no write-ahead log; check --wal-dir, or use `gatehousectl "
+          "snapshot restore` to start from a snapshot");
     }
     std::vector<uint64_t> ids;
     const membership::Member* self = nullptr;
@@ -179,7 +180,7 @@ class Opener {
     const Result<bool> there = files_.exists(path);
     if (!there.ok()) return there.status();
     if (!*there && !fresh_) {
-      LOG_WARN(logger_, "the database is not there: it is made again from the log",
+      LOG_WARN(logger_, "database file is missing; rebuilding it from the write-ahead log",
                {"path", path});
     }
     GATEHOUSE_RETURN_IF_ERROR(open_backend_here());

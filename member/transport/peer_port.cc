@@ -30,7 +30,7 @@ class PeerPort final : public http::RequestHandler {
 
   std::unique_ptr<http::StreamHandler> on_request(http::ServerStream& stream) override {
     if (!hooks_.admit(stream.peer())) {
-      LOG_WARN_LIMITED(shared_.logger, "cut a connection to the peer port: not an allowed peer",
+      LOG_WARN_LIMITED(shared_.logger, "closed a connection to the peer port: not an allowed peer",
                        {"remote-addr", stream.peer().address},
                        {"common-name", stream.peer().certificate_common_name});
       stream.abort(http::ErrorCode::kCancel);

@@ -104,7 +104,7 @@ void Pipeline::send(raft::Message message) {
   }
   link_.metrics().sent_failures.add();
   link_.report_lost_messages();
-  LOG_WARN_LIMITED(link_.shared().logger, "dropped a message: too many wait for this peer",
+  LOG_WARN_LIMITED(link_.shared().logger, "dropped a message: the peer's send queue is full",
                    {"peer-id", link_.name()}, {"message-type", raft::message_name(message.type)});
 }
 

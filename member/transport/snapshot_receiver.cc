@@ -67,8 +67,8 @@ class SnapshotReceiver final : public http::StreamHandler {
 
   void on_abort(const http::Abort& abort) override {
     if (state_ == State::kDone) return;
-    LOG_WARN_LIMITED(shared_.logger, "a snapshot stopped coming", {"from", to_hex(message_.from)},
-                     {"bytes", bytes_}, {"error", abort.status});
+    LOG_WARN_LIMITED(shared_.logger, "snapshot transfer was interrupted",
+                     {"from", to_hex(message_.from)}, {"bytes", bytes_}, {"error", abort.status});
     over(false);
   }
 
@@ -89,7 +89,7 @@ class SnapshotReceiver final : public http::StreamHandler {
     Result<raft::Message> message = decode_message(gathered_.whole());
     gathered_.expect(0);
     if (!message.ok()) {
-      LOG_WARN_LIMITED(shared_.logger, "refused a snapshot: its message makes no sense",
+      LOG_WARN_LIMITED(shared_.logger, "refused a snapshot: malformed message",
                        {"error", message.status()});
       fail(400, "error unmarshalling raft message");
       return;
@@ -177,8 +177,8 @@ class SnapshotReceiver final : public http::StreamHandler {
       stall_.arm(limit - quiet);
       return;
     }
-    LOG_WARN_LIMITED(shared_.logger, "a snapshot stopped coming", {"from", to_hex(message_.from)},
-                     {"bytes", bytes_}, {"error", "i/o timeout"});
+    LOG_WARN_LIMITED(shared_.logger, "snapshot transfer was interrupted",
+                     {"from", to_hex(message_.from)}, {"bytes", bytes_}, {"error", "i/o timeout"});
     over(false);
     stream_.abort(http::ErrorCode::kCancel);
   }

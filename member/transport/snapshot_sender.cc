@@ -30,7 +30,7 @@ SnapshotSender::~SnapshotSender() { stop(); }
 void SnapshotSender::send(raft::Message message) {
   Shared& shared = link_.shared();
   if (state_ != State::kIdle || shared.snapshots_sending >= kMaxSnapshotsSent) {
-    LOG_WARN_LIMITED(shared.logger, "dropped a snapshot: too many are under way",
+    LOG_WARN_LIMITED(shared.logger, "dropped a snapshot: too many transfers in progress",
                      {"peer-id", link_.name()}, {"under-way", shared.snapshots_sending});
     link_.report_snapshot(false);
     return;

@@ -71,7 +71,7 @@ void StreamWriter::send(raft::Message message) {
     link_.metrics().sent_failures.add();
     link_.report_lost_messages();
     LOG_WARN_LIMITED(link_.shared().logger,
-                     "dropped a message: the peer does not read what waits for it",
+                     "dropped a message: the send buffer is full; check the peer and the network",
                      {"peer-id", link_.name()}, {"stream", stream_name(kind_)},
                      {"message-type", raft::message_name(message.type)});
   }

@@ -38,7 +38,7 @@ void Shared::add_remote(raft::NodeId id, std::vector<std::string> urls) {
   if (stopped || id == self().id || peers.count(id) != 0 || remotes.count(id) != 0) return;
   if (handler.is_removed(id)) return;
   if (remotes.size() >= kMaxRemotes) {
-    LOG_WARN_LIMITED(logger, "too many unknown members ask; one more is not answered",
+    LOG_WARN_LIMITED(logger, "too many unknown members are connecting; ignoring this one",
                      {"remote-peer-id", to_hex(id)});
     return;
   }

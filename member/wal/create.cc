@@ -61,7 +61,8 @@ Status create(env::FileSystem& files, const std::string& directory, const Identi
               const Options& options, std::span<const raft::Entry> entries) {
   const Result<bool> there = exists(files, directory);
   GATEHOUSE_RETURN_IF_ERROR(there.status());
-  if (*there) return Status(StatusCode::kAlreadyExists, directory + ": there is a log");
+  if (*there)
+    return Status(StatusCode::kAlreadyExists, directory + ": a write-ahead log already exists");
   const Result<bool> directory_there = files.exists(directory);
   GATEHOUSE_RETURN_IF_ERROR(directory_there.status());
   if (*directory_there) return create_within(files, directory, identity, options, entries);

@@ -94,7 +94,7 @@ Result<LogReader::Outcome> LogReader::next(Record& record) {
     if (*outcome == Outcome::kRecord) return outcome;
     // What follows a segment got its name only after the segment's head, and all of the one before,
     // had been synced.
-    if (records_ < kHeadRecords) return damage_at(offset_, "the head of the segment is not whole");
+    if (records_ < kHeadRecords) return damage_at(offset_, "incomplete segment header");
     if (last_segment()) {
       ended_ = true;
       return outcome;
@@ -137,7 +137,7 @@ Result<LogReader::Outcome> LogReader::not_whole(const FrameSizes& sizes, std::st
     if (own_size == 0) continue;
     if (own_size != sizes.record && record.type != RecordType::kCrc &&
         codec::crc32c(record.data, crc_) == record.crc) {
-      return damage_at(offset_, "the length is not that of the record");
+      return damage_at(offset_, "record length mismatch");
     }
     break;
   }
@@ -161,20 +161,21 @@ Result<LogReader::Outcome> LogReader::next_frame(Record& record) {
   const uint64_t header = codec::load_little_endian<uint64_t>(bytes->data());
   if (header == 0) return at_zero_header();
   FrameSizes sizes;
-  if (!decode_frame_header(header, sizes)) return damage_at(offset_, "not the length of a record");
+  if (!decode_frame_header(header, sizes)) return damage_at(offset_, "invalid record length");
   const uint64_t at = offset_ + kFrameHeaderBytes;
   if (sizes.record > size_ - at || sizes.padding > size_ - at - sizes.record) {
     return not_whole(sizes, "");
   }
   bytes = peek(at, sizes.record + sizes.padding);
   GATEHOUSE_RETURN_IF_ERROR(bytes.status());
-  if (bytes->size() < sizes.record + sizes.padding) return damage_at(offset_, "the file was cut");
+  if (bytes->size() < sizes.record + sizes.padding)
+    return damage_at(offset_, "the file was truncated");
   if (!decode_record(bytes->substr(0, sizes.record), record)) {
     return not_whole(sizes, "not a record");
   }
   if (record.type == RecordType::kCrc) {
     if (crc_known_ && record.crc != crc_) {
-      return damage_at(offset_, "the checksum does not go on from the segment before");
+      return damage_at(offset_, "the checksum does not continue from the previous segment");
     }
     crc_ = record.crc;
     crc_known_ = true;
@@ -198,7 +199,7 @@ Result<LogReader::Outcome> LogReader::next_frame(Record& record) {
 Status LogReader::check_place(const Record& record) {
   if ((record.type == RecordType::kCrc) != (records_ == 0) ||
       (record.type == RecordType::kMetadata) != (records_ == 1)) {
-    return damage_at(offset_, "a record of this type has no place here");
+    return damage_at(offset_, "unexpected record type");
   }
   if (record.type == RecordType::kCrc && !record.data.empty()) {
     return damage_at(offset_, "a checksum with data");

@@ -58,7 +58,7 @@ std::string_view take(Replay& replay, const Record& record, const SnapshotRecord
       return {};
     case RecordType::kMetadata:
       if (replay.metadata.empty()) replay.metadata = record.data;
-      if (replay.metadata != record.data) return "the segment is of another member";
+      if (replay.metadata != record.data) return "the segment belongs to another member";
       if (!decode_identity(record.data, replay.identity)) return "not the metadata of a member";
       return {};
     case RecordType::kEntry: {
@@ -84,7 +84,7 @@ std::string_view take(Replay& replay, const Record& record, const SnapshotRecord
       return {};
     }
   }
-  return "a record of a type that is not known";
+  return "unknown record type";
 }
 
 }  // namespace

@@ -69,7 +69,7 @@ Result<std::vector<SegmentName>> segments_from(env::FileSystem& files, const std
                                                std::optional<uint64_t> index) {
   Result<std::vector<SegmentName>> names = list_segments(files, directory);
   GATEHOUSE_RETURN_IF_ERROR(names.status());
-  if (names->empty()) return not_found(directory + ": no segment of a log");
+  if (names->empty()) return not_found(directory + ": no WAL segment found");
   size_t first = index ? names->size() : 0;
   for (size_t i = 0; index && i < names->size(); ++i) {
     if ((*names)[i].first_index <= *index) first = i;

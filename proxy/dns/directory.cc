@@ -98,8 +98,8 @@ Services Directory::find(const Name& name) {
     if (service.ok()) {
       services.all.push_back({*std::move(service), behind, lease_of(entry)});
     } else {
-      LOG_WARN_LIMITED(logger_, "the value of a DNS key describes no service", {"key", entry.key()},
-                       {"error", service.status().message()});
+      LOG_WARN_LIMITED(logger_, "a DNS key does not hold a valid service record",
+                       {"key", entry.key()}, {"error", service.status().message()});
     }
     return true;
   };
@@ -135,7 +135,8 @@ Services Directory::find_names_of(const std::string& address, const Zones& zones
 
 bool Directory::count_key(const std::string& below) {
   if (keys_left_ == 0 || services_left_ == 0) {
-    LOG_WARN_LIMITED(logger_, "a name has more services than DNS answers with", {"below", below});
+    LOG_WARN_LIMITED(logger_, "a name has too many instances; DNS responses omit some",
+                     {"below", below});
     return false;
   }
   --keys_left_;

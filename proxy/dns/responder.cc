@@ -65,7 +65,7 @@ Response Responder::answer(const Query& query) {
   if ((readable && !stale) || zones_.around(query.question->name) == nullptr) {
     return look_up(query, zones_, *mirror_->store.view(), seconds_left_, logger_, vicinity());
   }
-  LOG_WARN_LIMITED(logger_, "DNS is not answered: the mirror of its keys cannot be read",
+  LOG_WARN_LIMITED(logger_, "cannot answer DNS queries: the mirror of the DNS keys is unavailable",
                    {"prefix", mirror_->prefix()}, {"state", mirror::state_name(mirror_->state())},
                    {"stale", stale});
   response.rcode = Rcode::kServFail;

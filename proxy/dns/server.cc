@@ -83,7 +83,7 @@ Status Server::bind(const loop::SocketAddress& address, loop::ListeningSockets* 
       {.ceiling = [] { return loop::descriptor_ceilings().overflow; }, .sockets = sockets},
       [this](loop::UniqueFd fd) { accept(std::move(fd)); },
       [this](const Status& why) {
-        LOG_WARN_LIMITED(logger_, "accepting no DNS connections for a moment",
+        LOG_WARN_LIMITED(logger_, "temporarily not accepting DNS connections",
                          {"error", why.message()});
       });
   if (!acceptor.ok()) return acceptor.status();

@@ -58,7 +58,7 @@ void Forwarder::dial_next(Connection& connection) {
   const std::optional<size_t> endpoint = endpoints_.pick(connection.tried, random());
   if (!endpoint) {
     metrics_.refused.add();
-    LOG_WARN_LIMITED(logger_, "closed a connection: no endpoint could be connected to",
+    LOG_WARN_LIMITED(logger_, "closed a connection: no endpoint is reachable",
                      {"client", connection.client->peer().address});
     return end(connection);
   }

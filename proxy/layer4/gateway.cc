@@ -167,7 +167,7 @@ class Forwarders final : public net::Listener::Handler {
     all_[worker]->forwarder.accept(std::move(stream));
   }
   void on_accept_paused(const Status& why) override {
-    LOG_WARN_LIMITED(logger_, "accepting no connections for a moment", {"error", why.message()});
+    LOG_WARN_LIMITED(logger_, "not accepting connections for a moment", {"error", why.message()});
   }
 
  private:

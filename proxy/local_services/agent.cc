@@ -64,8 +64,8 @@ void Agent::on_address(const std::string& address) {
   if (std::exchange(address_, address) == address) return;
   if (is_loopback(address)) {
     LOG_WARN(logger_,
-             "members are on this host: its services get an address that others cannot reach, "
-             "unless --services-address says a better one",
+             "local services will be registered with a loopback address that other hosts cannot "
+             "reach; set --services-address",
              {"address", address});
   }
   services_.set_host_address(address);

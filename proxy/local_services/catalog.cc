@@ -82,7 +82,7 @@ Status Catalog::add(const Declaration& service, const std::string& text) {
   const std::string path = known != added_.end() ? known->second.path : path_for(id, kAddedEnding);
   GATEHOUSE_RETURN_IF_ERROR(store(path, text));
   added_[id] = {service, path};
-  LOG_INFO(logger_, "added a service of this host", {"id", id});
+  LOG_INFO(logger_, "added a local service", {"id", id});
   on_change_(all());
   return Status();
 }
@@ -97,7 +97,7 @@ Status Catalog::remove(const std::string& id) {
   if (check_not_in_files(id).ok() && drained_.erase(id) > 0) {
     status = env::remove_durably(path_for(id, kDrainedEnding));
   }
-  LOG_INFO(logger_, "removed a service of this host", {"id", id});
+  LOG_INFO(logger_, "removed a local service", {"id", id});
   on_change_(all());
   return status;
 }
@@ -111,8 +111,7 @@ Status Catalog::set_drained(const std::string& id, bool drained, const std::stri
   } else {
     drained_.erase(id);
   }
-  LOG_INFO(logger_, drained ? "drained a service of this host" : "resumed a service of this host",
-           {"id", id});
+  LOG_INFO(logger_, drained ? "drained a local service" : "resumed a local service", {"id", id});
   on_change_(all());
   return Status();
 }

@@ -123,7 +123,7 @@ DeclaredFiles::DeclaredFiles(env::Executor& executor, Sources sources, log::Logg
     LOG_WARN(logger_, "--services-dir does not exist; it is read once it is created",
              {"directory", sources_.directory});
   } else if (error) {
-    LOG_ERROR(logger_, "cannot read the directory of services", {"directory", sources_.directory},
+    LOG_ERROR(logger_, "cannot read --services-dir", {"directory", sources_.directory},
               {"error", error.message()});
   }
   for (const std::string& path : paths_of(sources_)) {
@@ -165,8 +165,8 @@ void DeclaredFiles::read(const std::string& path, File& file) {
   }
   for (const std::string& mistake : content.mistakes) {
     LOG_ERROR(logger_,
-              first ? "an entry of a service has a mistake and is left out"
-                    : "a changed file of services has a mistake; what it declared before stays",
+              first ? "ignoring an invalid service entry"
+                    : "a changed services file is invalid; keeping its previous declarations",
               {"error", mistake});
   }
   if (first || content.mistakes.empty()) {
@@ -187,7 +187,7 @@ void DeclaredFiles::report() {
   }
   for (const std::string& mistake : all.mistakes) {
     all.declared.rejected.push_back(mistake);
-    LOG_ERROR(logger_, "an entry of a service has a mistake and is left out", {"error", mistake});
+    LOG_ERROR(logger_, "ignoring an invalid service entry", {"error", mistake});
   }
   if (all.declared == reported_) return;
   reported_ = all.declared;

@@ -253,7 +253,7 @@ bool LeasedRecords::delete_one() {
         drained_.erase(key);
         conflicts_.erase(key);
         if (!options_.optional) {
-          LOG_INFO(logger_, "took a service of this host out of the cluster", {"key", key});
+          LOG_INFO(logger_, "deregistered a local service", {"key", key});
         }
         count();
         step();
@@ -323,7 +323,8 @@ bool LeasedRecords::read_back() {
             continue;
           }
           LOG_WARN(logger_, "somebody has deleted the record of a service of this host",
-                   {"key", keys[i]}, {"advice", "to take it out, run gatehousectl service drain"});
+                   {"key", keys[i]},
+                   {"advice", "to deregister it, run gatehousectl service drain"});
           written_.erase(keys[i]);
         }
         count();
@@ -345,7 +346,7 @@ void LeasedRecords::on_read_back(const std::string& key, const std::string& valu
 }
 
 void LeasedRecords::on_lease_lost() {
-  LOG_WARN(logger_, "the lease of this host's services has ended; registering them anew",
+  LOG_WARN(logger_, "the lease of this host's services has expired; registering them again",
            {"services", wanted_.size()});
   forget_lease();
   step();
@@ -488,10 +489,10 @@ void LeasedRecords::finish_withdrawal(const Status& status) {
   call_.reset();
   const bool logs = lease_ != 0 && !options_.optional;
   if (!status.ok() && logs) {
-    LOG_WARN(logger_, "this host's services stay registered until their lease ends",
+    LOG_WARN(logger_, "this host's services stay registered until their lease expires",
              {"ttl-seconds", options_.ttl_s}, {"error", status.message()});
   } else if (logs) {
-    LOG_INFO(logger_, "withdrew this host's services",
+    LOG_INFO(logger_, "deregistered this host's services",
              {"gone-after-seconds", written_.empty() ? 0 : options_.linger_s});
   }
   UniqueFunction<void()> done = std::exchange(*withdrawn_, nullptr);

@@ -109,7 +109,7 @@ void DiskCopy::on_done(const Status& status) {
   there_ = true;  // a failed removal is repeated
   written_changes_ = 0;
   metrics_.copies_failed.add();
-  LOG_WARN_LIMITED(logger_, "a mirror was not written to disk", {"prefix", mirror_.prefix()},
+  LOG_WARN_LIMITED(logger_, "failed to save a mirror to disk", {"prefix", mirror_.prefix()},
                    {"error", status.message()});
 }
 
@@ -129,11 +129,12 @@ void DiskCopy::on_read(Result<Copy> copy) {
   }
   const int64_t age_ms = directory_.now_ms() - copy->time_ms;
   if (age_ms < 0) {
-    LOG_WARN(logger_, "the mirror on disk cannot be used: it is from the future, by the clock",
+    LOG_WARN(logger_,
+             "the mirror on disk cannot be used: its timestamp is from the future; check the clock",
              {"prefix", mirror_.prefix()}, {"ahead", std::chrono::milliseconds(-age_ms)});
     return;
   }
-  LOG_INFO(logger_, "a mirror was read from disk, for the case that no member answers",
+  LOG_INFO(logger_, "a mirror was read from disk as a fallback for outages",
            {"prefix", mirror_.prefix()}, {"revision", copy->revision},
            {"age", std::chrono::milliseconds(age_ms)});
   feed_.restore(*std::move(copy), static_cast<uint64_t>(age_ms));

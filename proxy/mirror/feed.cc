@@ -154,7 +154,7 @@ void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
   copy_.reset();
   pause_ms_ = 0;
   whole_ = true;
-  LOG_INFO(upstream_.logger(), "mirror holds its range", {"prefix", mirror_.prefix()},
+  LOG_INFO(upstream_.logger(), "mirror is loaded", {"prefix", mirror_.prefix()},
            {"revision", revision}, {"keys", count});
   mirror_.tell();  // the state may be what it was, and the places of watchers are gone all the same
   check();         // for whom

@@ -127,7 +127,7 @@ void Keeper::make_one() {
     // As it will be used, going by what has led to it.
     keep(std::move(mirror)).reads = candidate.count / kLooksToFade;
     metrics_.made.with({origin_name(origin)}).add();
-    LOG_INFO(upstream_.logger(), "a range is read often: mirrored from now on",
+    LOG_INFO(upstream_.logger(), "started mirroring a frequently read range",
              {"prefix", extent->prefix}, {"one-key", extent->one_key},
              {"for", origin_name(origin)});
     return;
@@ -164,7 +164,7 @@ void Keeper::drop(size_t at, std::string_view reason) {
   mirror->set_state(State::kLoading);
   mirrors_.remove(*mirror);
   metrics_.dropped.with({reason}).add();
-  LOG_INFO(upstream_.logger(), "a range is mirrored no more", {"prefix", mirror->prefix()},
+  LOG_INFO(upstream_.logger(), "stopped mirroring a range", {"prefix", mirror->prefix()},
            {"one-key", mirror->extent().one_key}, {"reason", reason});
   const uint64_t until_ms = executor_.now_ms() + kRestMs;
   if (reason == kOld) old_until_ms_ = until_ms;

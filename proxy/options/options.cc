@@ -85,7 +85,8 @@ class Translator {
     const bool has_one = !settings_.string(one).empty();
     if (has_one == !settings_.string(other).empty()) return;
     if (!has_one) std::swap(one, other);
-    wrong(one, called(one) + " needs " + called(other) + ": a certificate and its key go together");
+    wrong(one, called(one) + " needs " + called(other) +
+                   ": a certificate and its key must be set together");
   }
 
   void client_tls() {
@@ -258,8 +259,8 @@ class Translator {
       const net::Address& first = options_.listen_addresses.front();
       options_.advertise_client_url = reachable(first);
       if (is_any_host(first) && !options_.advertise_client_url.empty()) {
-        warn("clients who ask for the members are sent to " + options_.advertise_client_url +
-             ", where only those of this host find the proxy: others need --advertise-client-url");
+        warn("the member list directs clients to " + options_.advertise_client_url +
+             ", which other hosts cannot reach; set --advertise-client-url");
       }
     }
     if (!options_.advertise_client_url.empty()) {
@@ -501,7 +502,7 @@ class Translator {
     options_.config_file = settings_.string("config-file");
     options_.threads = settings_.uint32("threads");
     if (settings_.boolean("enable-pprof")) {
-      warn("--enable-pprof has no effect: profiles of this process are taken with perf");
+      warn("--enable-pprof has no effect: use perf to profile this process");
     }
     Result<std::optional<otlp::Options>> tracing = otlp::options_from(settings_, std::string(kVersion));
     if (tracing.ok()) {

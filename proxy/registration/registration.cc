@@ -20,7 +20,7 @@ template <typename Message>
 Status parse(const rpc::CallResult& result, std::string_view response, Message& message) {
   if (!result.status.ok()) return result.status;
   if (message.ParseFromArray(response.data(), static_cast<int>(response.size()))) return Status();
-  return internal_error("an answer that is none");
+  return internal_error("malformed response");
 }
 
 }  // namespace
@@ -88,7 +88,7 @@ void Registration::renew() {
          // The lease may well live on: it is not given up before a member says that it has ended.
          if (!status.ok()) return timer_.arm(kRetryMs);
          if (renewed.ttl() > 0) return timer_.arm(static_cast<uint64_t>(renewed.ttl()) * 1000 / 3);
-         LOG_WARN(logger_, "the lease of this proxy's registration has ended; registering anew");
+         LOG_WARN(logger_, "the lease of this proxy's registration has expired; registering again");
          next_ = &Registration::grant;
          timer_.arm(kRetryMs);
        });
@@ -118,7 +118,7 @@ void Registration::withdraw(UniqueFunction<void()> done) {
          if (result.status.ok()) {
            LOG_INFO(logger_, "withdrew this proxy's registration");
          } else {
-           LOG_WARN(logger_, "this proxy's registration stays until its lease ends",
+           LOG_WARN(logger_, "this proxy's registration stays until its lease expires",
                     {"error", result.status.message()});
          }
          over();

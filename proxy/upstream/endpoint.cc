@@ -37,12 +37,12 @@ Endpoint::Endpoint(Upstream& upstream, std::string address)
       read_probe_(executor_, connection_, options_.account, [this] { publish_probe(); }),
       probe_timer_(executor_, [this] { probe(); }),
       silence_timer_(executor_, [this] { leave_if_silent(); }),
-      ejection_timer_(
-          executor_,
-          [this] {
-            install(Health::kGood);
-            LOG_INFO_LIMITED(logger_, "member gets calls again", {"endpoint", address_});
-          }),
+      ejection_timer_(executor_,
+                      [this] {
+                        install(Health::kGood);
+                        LOG_INFO_LIMITED(logger_, "routing requests to the member again",
+                                         {"endpoint", address_});
+                      }),
       recovery_timer_(executor_, [this] { since_ms_ = executor_.now_ms(); }) {
   if (tells_health_) metrics_.set_healthy(false);  // until it is connected
   connection_.connect_now();
@@ -392,7 +392,7 @@ void Endpoint::leave_if_silent() {
   const size_t streams = streams_;
   const size_t calls = calls_;
   if (connection_.end_silent(probed_ms_, why) == 0) return;
-  LOG_WARN_LIMITED(logger_, "calls and streams leave a member that does not answer",
+  LOG_WARN_LIMITED(logger_, "moving requests and streams away from an unresponsive member",
                    {"endpoint", address_}, {"calls", calls}, {"streams", streams});
 }
 

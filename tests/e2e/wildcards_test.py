@@ -72,7 +72,6 @@ class Wildcards(UpgradeCase):
 
 if __name__ == "__main__":
     try:
-        cluster.oracle_bin()  # may need the network
         support.WORK.rmdir()  # enter() starts this program again
         network.enter()
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()

@@ -297,8 +297,8 @@ inline std::vector<BadCommandLine> bad_command_lines() {
        In::kOurs},
       {"--experimental-foo", 2, "flag provided but not defined: -experimental-foo"},
       // -- what this release does not do and must not seem to do
-      {"grpc-proxy start", 1, "\"grpc-proxy\" is no command of gatehouse-member", In::kOurs},
-      {"gateway start", 1, "\"gateway\" is no command of gatehouse-member", In::kOurs},
+      {"grpc-proxy start", 1, "\"grpc-proxy\" is not a gatehouse-member command", In::kOurs},
+      {"gateway start", 1, "\"gateway\" is not a gatehouse-member command", In::kOurs},
   };
   add_bad_urls(&all);
   return all;

@@ -227,7 +227,7 @@ TEST(ConfigFiles, AreCheckedAsAWhole) {
                 "https://127.0.0.1:1 with HTTPS scheme",
            at + "4: log-level: invalid value \"loud\": unrecognized level: \"loud\"",
            at + "6: tls: cert_file /nowhere/c: No such file or directory",
-           at + "9: --data-dir: /dev/null: is no directory",
+           at + "9: --data-dir: /dev/null: is not a directory",
        }) {
     EXPECT_THAT("\n" + exit.text, HasSubstr("\n" + line + "\n"));
   }

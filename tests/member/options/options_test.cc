@@ -311,7 +311,7 @@ TEST(Options, TlsTowardsClients) {
 
   o = with({"--cert-file=c", "--key-file=k", "--client-crl-file=l"});
   EXPECT_EQ(o.client_tls.server->crl_file, "");
-  EXPECT_THAT(o.warnings, Contains(HasSubstr("nobody is asked for a certificate")));
+  EXPECT_THAT(o.warnings, Contains(HasSubstr("no client certificate is requested")));
 
   // In clear text the files mean nothing, but somebody meant them.
   o = options({"--cert-file=c", "--client-cert-auth"});

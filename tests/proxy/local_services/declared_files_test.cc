@@ -94,7 +94,7 @@ TEST_F(DeclaredFilesTest, WithAMistakeChangeNothing) {
   write("services.d/c.yaml", "services: [{name: c\n");
   look(5);
   EXPECT_THAT(names_, ElementsAre("a", "c"));
-  EXPECT_EQ(log_.count("what it declared before stays"), 2u) << "once for each change";
+  EXPECT_EQ(log_.count("keeping its previous declarations"), 2u) << "once for each change";
 }
 
 TEST_F(DeclaredFilesTest, CannotDeclareOneThingTwice) {

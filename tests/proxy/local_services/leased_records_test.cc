@@ -175,7 +175,7 @@ TEST_F(LeasedRecordsTest, AreWrittenAnewWhenTheLeaseHasEnded) {
   cluster_.revoke(cluster_.lease_of("a"));
   set("c", "3");
   EXPECT_EQ(cluster_.keys().size(), 3u);
-  EXPECT_EQ(log_.count("the lease of this host's services has ended"), 2u);
+  EXPECT_EQ(log_.count("the lease of this host's services has expired"), 2u);
 }
 
 TEST_F(LeasedRecordsTest, StayForARestartThatNobodyNotices) {
@@ -230,7 +230,7 @@ TEST_F(LeasedRecordsTest, DoNotHoldUpTheEndOfTheProcess) {
   set("a", "1");
   cluster_.set_away(true);
   EXPECT_TRUE(withdraw());
-  EXPECT_EQ(log_.count("stay registered until their lease ends"), 1u);
+  EXPECT_EQ(log_.count("stay registered until their lease expires"), 1u);
 }
 
 TEST_F(LeasedRecordsTest, AreReconciledAfterARestore) {

@@ -344,7 +344,7 @@ TEST(Options, TlsFilesOrSkippingVerificationMeanTlsForEndpointsThatDoNotSay) {
 }
 
 TEST(Options, ACertificateAndItsKeyGoTogether) {
-  const std::string because = ": a certificate and its key go together";
+  const std::string because = ": a certificate and its key must be set together";
   EXPECT_EQ(failure({"--cert=/c"}), "--cert needs --key" + because);
   EXPECT_EQ(failure({"--key=/k"}), "--key needs --cert" + because);
   EXPECT_EQ(failure({"--cert-file=/c"}), "--cert-file needs --key-file" + because);
@@ -406,8 +406,7 @@ TEST(Options, WhatIsNotSaidFollowsWhatIs) {
         "x:1");
   }
   const std::string anywhere = "--listen-addr=0.0.0.0:7";
-  EXPECT_THAT(options({anywhere}).warnings,
-              Contains(HasSubstr("others need --advertise-client-url")));
+  EXPECT_THAT(options({anywhere}).warnings, Contains(HasSubstr("set --advertise-client-url")));
   EXPECT_THAT(options({anywhere, "--advertise-client-url=x:1"}).warnings, IsEmpty());
   EXPECT_THAT(options({"--listen-addr=10.0.0.1:7"}).warnings, IsEmpty());
   EXPECT_EQ(options(etcd({"--max-send-bytes=10485760"})).max_request_bytes, 10485760U);

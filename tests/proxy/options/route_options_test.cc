@@ -124,8 +124,9 @@ TEST(RouteOptions, WrongRoutesAreToldByTheirPlace) {
   EXPECT_EQ(wrong(a + "  endpoints: []\n"), ":5: routes[1].endpoints must not be empty");
   EXPECT_EQ(wrong(a), "routes[1].endpoints must not be empty");
   const std::string b = a + "  endpoints: b:1\n";
-  EXPECT_EQ(wrong(b + "  cert: /c\n"),
-            ":6: routes[1].cert needs routes[1].key: a certificate and its key go together");
+  EXPECT_EQ(
+      wrong(b + "  cert: /c\n"),
+      ":6: routes[1].cert needs routes[1].key: a certificate and its key must be set together");
   EXPECT_EQ(wrong(b + "  mirror: [a, a]\n"), ":6: routes[1].mirror names a twice");
   EXPECT_EQ(wrong(b + "  mirror: [a, \"*\"]\n"),
             ":6: routes[1].mirror: * mirrors all keys and cannot be combined with prefixes");

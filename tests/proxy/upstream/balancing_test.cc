@@ -81,7 +81,7 @@ TEST(Balancing, AMemberThatFailsItsCallsIsLeftOutForAWhile) {
   EXPECT_EQ(cluster.log.count("its disk is gone"), 1u);
 
   cluster.rig.sim.advance(5'000);
-  EXPECT_EQ(cluster.log.count("member gets calls again"), 1u);
+  EXPECT_EQ(cluster.log.count("routing requests to the member again"), 1u);
   EXPECT_EQ(reads(cluster, 300), 5);
   EXPECT_EQ(ejections(cluster, "m2:1"), 2u);
 

@@ -31,7 +31,7 @@ constexpr std::string_view kPaths[] = {
     "this member's data is from another history",
     "a source of the mirror was replaced",
     "avoiding an impaired member",
-    "calls and streams leave a member",
+    "moving requests and streams away",
     "a mirror was read from disk",
     "the cluster's history differs from the mirror's",
     "the mirror's watch cannot be resumed",
