@@ -32,6 +32,13 @@ Status write_contents(int fd, const std::string& path, std::string_view text) {
   return done ? Status() : env::file_error("write", path, errno);
 }
 
+// A system call filter may deny fchown even if it would change nothing.
+bool set_owner(int fd, uid_t owner, gid_t group) {
+  struct stat state {};
+  if (::fstat(fd, &state) == 0 && state.st_uid == owner && state.st_gid == group) return true;
+  return ::fchown(fd, owner, group) == 0;
+}
+
 // With an ACL, the group bits of the mode are its mask: keeping only the mode would lock out the
 // named users and let in the group.
 constexpr char kAclAttribute[] = "system.posix_acl_access";
@@ -89,7 +96,7 @@ Status Destination::stage(std::string text) {
   ::unlink(staged.c_str());
   const loop::UniqueFd file(::open(staged.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   if (!file.valid()) return env::file_error("create", staged, errno);
-  owner_kept_ = !has_owner_ || ::fchown(file.get(), owner_, group_) == 0;
+  owner_kept_ = !has_owner_ || set_owner(file.get(), owner_, group_);
   // An inherited mode was meant for the file's group, not for ours.
   const bool exposes = !owner_kept_ && !mode_declared_ && (mode_ & S_IROTH) == 0;
   // ENOTSUP: the destination is bind-mounted from another file system and is overwritten in place.
