@@ -12,6 +12,8 @@ add_custom_target(programs DEPENDS ${programs})
 
 set(PACKAGE_DIR ${CMAKE_CURRENT_BINARY_DIR})
 file(READ hardening.conf HARDENING)
+file(READ debian/functions.sh FUNCTIONS)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS hardening.conf debian/functions.sh)
 
 # Two units of one text: the member of this host, and one of several on one host.
 set(DESCRIPTION_SUFFIX "")
@@ -36,12 +38,11 @@ endforeach()
 install(FILES gatehouse-proxy.socket DESTINATION lib/systemd/system COMPONENT proxy)
 install(FILES gatehouse-backup-verify.timer DESTINATION lib/systemd/system COMPONENT member)
 install(PROGRAMS gatehouse-setup DESTINATION bin COMPONENT tools)
+install(DIRECTORY setup DESTINATION share/gatehouse COMPONENT tools)
 foreach(component member proxy)
-  # Only the packages write to /etc. A plain `cmake --install` stays inside its prefix.
-  install(FILES gatehouse-${component}.default DESTINATION /etc/default RENAME gatehouse-${component}
-    COMPONENT ${component} EXCLUDE_FROM_ALL)
+  # The package's postinst copies it to /etc/default.
   install(FILES gatehouse-${component}.default DESTINATION share/gatehouse/default RENAME gatehouse-${component}
-    COMPONENT unpackaged)
+    COMPONENT ${component})
 endforeach()
 foreach(component member proxy tools)
   install(FILES ${CMAKE_SOURCE_DIR}/LICENSE DESTINATION share/doc/gatehouse-${component} RENAME copyright
@@ -62,7 +63,7 @@ set(CPACK_PACKAGE_VENDOR Gatehouse)
 set(CPACK_PACKAGE_CONTACT "The Gatehouse developers <gatehouse@localhost>")
 set(CPACK_PACKAGE_DIRECTORY ${CMAKE_BINARY_DIR}/packages)
 set(CPACK_INSTALL_PREFIX /usr)
-set(CPACK_SET_DESTDIR ON)  # for /etc
+set(CPACK_SET_DESTDIR ON)
 set(CPACK_STRIP_FILES ON)
 set(CPACK_COMPONENTS_ALL member proxy tools)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
@@ -85,8 +86,11 @@ tools manage and inspect any etcd v3 cluster.")
 foreach(component member proxy tools)
   string(TOUPPER ${component} upper)
   set(CPACK_DEBIAN_${upper}_PACKAGE_NAME gatehouse-${component})
-  file(GLOB scripts ${CMAKE_CURRENT_SOURCE_DIR}/debian/${component}/*)
-  set(CPACK_DEBIAN_${upper}_PACKAGE_CONTROL_EXTRA ${scripts})
+  file(GLOB scripts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} debian/${component}/*)
+  foreach(script IN LISTS scripts)
+    configure_file(${script} ${PACKAGE_DIR}/${script} @ONLY)
+    list(APPEND CPACK_DEBIAN_${upper}_PACKAGE_CONTROL_EXTRA ${PACKAGE_DIR}/${script})
+  endforeach()
 endforeach()
 set(CPACK_DEBIAN_MEMBER_PACKAGE_DEPENDS adduser)
 set(CPACK_DEBIAN_PROXY_PACKAGE_DEPENDS adduser)

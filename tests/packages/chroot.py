@@ -114,9 +114,8 @@ class Chroot:
         return [f"/tmp/{pathlib.Path(package).name}" for package in packages]
 
     def install(self, packages):
-        """From the files, with what they depend on. A conffile that was changed stays."""
-        return self.run("apt-get", "-qq", "install", "-y", "--no-install-recommends",
-                        "-o", "Dpkg::Options::=--force-confold", *self.put(packages))
+        """From the files, with what they depend on."""
+        return self.run("apt-get", "-qq", "install", "-y", "--no-install-recommends", *self.put(packages))
 
     def files(self, word):
         """All paths that have `word` in their name, but for what dpkg and apt keep for themselves."""

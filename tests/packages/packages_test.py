@@ -163,7 +163,7 @@ def check_installed(debian):
         fields = debian.run("getent", "passwd", name).strip().split(":")
         expect(fields[5:], [home, "/usr/sbin/nologin"])
     expect(debian.run("stat", "-c", "%a %U %G", f"/{STATE}").strip(), "700 gatehouse gatehouse")
-    expect(debian.run("stat", "-c", "%a %U", f"/{MEMBER_SETTINGS}", f"/{PROXY_SETTINGS}").split(), ["644", "root"] * 2)
+    expect(debian.run("stat", "-c", "%a %U", f"/{MEMBER_SETTINGS}", f"/{PROXY_SETTINGS}").split(), ["600", "root"] * 2)
     expect(debian.files("gatehouse-member.service"), ["/usr/lib/systemd/system/gatehouse-member.service"])  # not enabled
     for program in ("gatehouse-member", "gatehouse-proxy", "gatehouse-bench"):
         debian.run(program, "--version" if program != "gatehouse-bench" else "--help")
