@@ -24,3 +24,4 @@ optional_packages=(
 
 tests_packages=("${test_packages[@]}" "${optional_test_packages[@]}")
 image_packages=(umoci dnsmasq-base)
+guest_packages=(qemu-system-x86 qemu-utils e2fsprogs openssh-client)

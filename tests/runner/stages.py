@@ -60,6 +60,8 @@ STAGES = {
     "arm64": Stage("the arm64 archive, cross-compiled and run under qemu-user", (r"packages/arm64",), packages=("arm64",)),
     "packages": Stage("the archive, the image, packages, source installs and Kubernetes", (r"packages/(?!manuals$).*",),
                       packages=("chroot", "image")),
+    "guest": Stage("the packages, the image and the manual's procedures in Debian guests under qemu", (r"guest/.*",),
+                   packages=("chroot", "guest")),
 }
 CI_STAGES = ("default", "etcd", "asan")
 # Tests of a minute or more start first, so that no stage ends with one of them alone. CTest knows durations only from an
@@ -81,13 +83,13 @@ PREREQUISITES = {
     "examples/zero-downtime/unpack": r"zero-downtime/unpack",
     "tests/dashboards/build_go": r"dashboards/schema_test",
     "tests/dashboards/unpack": r"tests/dashboards/|promtool|compatibility/end_to_end",
-    "tests/compatibility/previous_release programs": r"previous_and_current",
+    "tests/compatibility/previous_release programs": r"previous_and_current|guest/debian",
 }
 # Other scripts may start any of the programs without naming it on their command line.
 PROGRAMS = {"gatehouse-member", "gatehouse-proxy", "gatehousectl"}
 WITHOUT_PROGRAMS = r"lint/.*|runner/.*|pages|compatibility/differences|conformance/transcript|bench/(paired|side_by_side)"
 WITH_BOTH_TLS_ENGINES = r"(import|from) pki\b|tests/e2e/\*_test"  # in the text of a script
-WITH_ALL_INSTALLED_PROGRAMS = r"packages/(deb|source_install)|e2e/lifecycle|compatibility/end_to_end"
+WITH_ALL_INSTALLED_PROGRAMS = r"packages/(deb|release|source_install)|guest/.*|e2e/lifecycle|compatibility/end_to_end"
 
 
 def stage_of(test: Test, preset: str) -> str | None:
@@ -120,7 +122,7 @@ def targets_of(test: Test, outputs: dict[str, str]) -> set[str]:
     if test.name.endswith("-mbedtls") or any(
             re.search(WITH_BOTH_TLS_ENGINES, script.read_text(encoding="utf-8")) for script in test.scripts()):
         targets |= {f"gatehouse-{server}-{engine}" for server in ("member", "proxy") for engine in ("mbedtls", "openssl")}
-    if test.suite == "packages":
+    if test.suite in ("packages", "guest"):
         targets.add("gatehouse-manuals")
     if any(path.startswith("bin/static/") for path in targets):
         targets.add("static-programs")

@@ -1,0 +1,10 @@
+# The packages and the image in Debian guests under qemu.
+
+if(NOT TARGET gatehouse-member-static)
+  return()
+endif()
+
+add_test(NAME guest/debian
+  COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/debian_test.py --build ${CMAKE_BINARY_DIR}
+          --static-member $<TARGET_FILE:gatehouse-member-static>)
+set_tests_properties(guest/debian PROPERTIES TIMEOUT 3600 RUN_SERIAL ON LABELS guest SKIP_RETURN_CODE 77)

@@ -1,0 +1,57 @@
+"""What a user would copy to a host: the current packages and image, and the previous release's packages."""
+
+import pathlib
+import re
+import shutil
+import subprocess
+import tempfile
+
+from disk import cluster, run
+
+PROGRAMS = {"member": "gatehouse-member", "proxy": "gatehouse-proxy", "tools": "gatehousectl"}
+
+
+def build(tree: pathlib.Path, static_programs: pathlib.Path, output: pathlib.Path) -> None:
+    """Fills `output` with the files of root's home directory in a guest."""
+    pack_previous(previous_release("source"), previous_release("programs"), output / "previous")
+    run("cpack", "-G", "DEB", "-B", output, cwd=tree)
+    shutil.rmtree(output / "_CPack_Packages")
+    run(cluster.ROOT / "packaging/archive", "--programs", static_programs, "--output", output / "build/dist")
+    run(cluster.ROOT / "packaging/image", *output.glob("build/dist/*.tar.gz"))
+
+
+def dependencies(directory: pathlib.Path) -> set[str]:
+    return {item.split()[0] for package in directory.rglob("*.deb") for item in run("dpkg-deb", "-f", package, "Depends").split(",")}
+
+
+def previous_release(what: str) -> pathlib.Path:
+    done = subprocess.run([cluster.ROOT / "tests/compatibility/previous_release", what], stdout=subprocess.PIPE, text=True, check=False)
+    if done.returncode == cluster.SKIPPED:
+        raise cluster.NotHere("the previous release needs a full Git clone")
+    done.check_returncode()
+    return pathlib.Path(done.stdout.strip())
+
+
+def pack_previous(source: pathlib.Path, programs: pathlib.Path, output: pathlib.Path) -> None:
+    """Packs the release's own units, settings and maintainer scripts with its programs. Its cpack would compile them again."""
+    output.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory() as name:
+        work = pathlib.Path(name)
+        source = shutil.copytree(source, work / "source", ignore=shutil.ignore_patterns("build"))
+        (source / "build").mkdir()
+        (source / "build/deps").symlink_to(cluster.ROOT / "build/deps")
+        run("cmake", "-S", source, "-B", work / "build", "-G", "Ninja", "-DGATEHOUSE_TESTS=OFF")
+        version = re.findall(r'CPACK_PACKAGE_VERSION "(.*)"', (work / "build/CPackConfig.cmake").read_text(encoding="utf-8"))[0]
+        run("install", "-D", "/dev/null", work / "debian/control")  # for dpkg-shlibdeps
+        for component, program in PROGRAMS.items():
+            root = work / component
+            run("env", f"DESTDIR={root}", "cmake", "-DCMAKE_INSTALL_PREFIX=/usr", f"-DCOMPONENT={component}",
+                "-DCMAKE_INSTALL_LOCAL_ONLY=ON", "-P", work / "build/packaging/cmake_install.cmake")
+            run("install", "-D", "--strip", programs / program, root / "usr/bin" / program)
+            shutil.copytree(source / "packaging/debian" / component, root / "DEBIAN")
+            run("chmod", "-R", "755", root / "DEBIAN")
+            depends = re.findall(r"shlibs:Depends=(.*)", run("dpkg-shlibdeps", "-O", programs / program, cwd=work))[0]
+            (root / "DEBIAN/control").write_text(
+                f"Package: gatehouse-{component}\nVersion: {version}\nArchitecture: amd64\nDepends: adduser, {depends}\n"
+                "Maintainer: none\nDescription: the previous release\n", encoding="utf-8")
+            run("dpkg-deb", "-Znone", "--build", root, output)

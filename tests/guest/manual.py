@@ -1,0 +1,25 @@
+"""Reads commands from the manual, so that the guests run what a user would."""
+
+import re
+
+from disk import cluster
+
+
+def section(page: str, heading: str) -> str:
+    text: str = (cluster.ROOT / "docs" / page).read_text(encoding="utf-8")
+    found = re.search(rf"^##+ {re.escape(heading)}\n(.*?)(?=^##+ |\Z)", text, re.MULTILINE | re.DOTALL)
+    assert found, f"docs/{page} has no section {heading!r}"
+    return found[1]
+
+
+def blocks(page: str, heading: str) -> list[str]:
+    return re.findall(r"^```sh[^\n]*\n(.*?)^```", section(page, heading), re.MULTILINE | re.DOTALL)
+
+
+def command(page: str, heading: str, start: str) -> str:
+    """The first line of a shell block, or else the first inline code, that begins with `start`."""
+    lines = [line.partition(" # ")[0].strip() for block in blocks(page, heading) for line in block.splitlines()]
+    lines += [code.replace("\n", " ") for code in re.findall(rf"`({re.escape(start)}[^`]*)`", section(page, heading))]
+    found = [line for line in lines if line.startswith(start)]
+    assert found, f"section {heading!r} of docs/{page} has no command that begins with {start!r}"
+    return found[0]
