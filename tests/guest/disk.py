@@ -13,7 +13,7 @@ from chroot import cluster, run
 
 CACHE: pathlib.Path = cluster.ROOT / "build/guest"
 INSTALLED = ("linux-image-cloud-amd64", "initramfs-tools", "systemd-sysv", "dbus", "openssh-server", "sudo", "iproute2", "procps",
-             "curl", "ca-certificates", "docker.io", "docker-compose", "busybox-static")
+             "curl", "ca-certificates", "apparmor", "docker.io", "docker-compose", "busybox-static")
 AVAILABLE = ("etcd-server", "etcd-client", "prometheus")  # in a repository on the disk, for `apt install`
 FILES = {
     "etc/initramfs-tools/conf.d/guest": "MODULES=list\nBUSYBOX=n\nRESUME=none\n",

@@ -1,5 +1,6 @@
 """docs/production.md on three guests. The first is also the workstation, and the bucket is a mock on this machine."""
 
+import concurrent.futures
 import contextlib
 
 import manual
@@ -39,8 +40,8 @@ def follow(workstation: Guest, heading: str) -> str:
 def set_up(hosts: list[Guest]) -> None:
     install, commands = manual.blocks(PAGE, "Set up")
     assert len((install + commands).splitlines()) <= 5
-    for host in hosts:
-        host.run(install)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        list(pool.map(lambda host: host.run(install), hosts))
     *steps, doctor = commands.splitlines()
     for step in steps:
         hosts[0].run(step)
