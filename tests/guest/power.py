@@ -74,5 +74,5 @@ def power_cuts(guest: Guest) -> None:
         guest.expect("find /var/lib/gatehouse -name db | wc -l", "3")
         guest.wait_for("curl -fsS http://127.0.0.1:23790/readyz")
         print(f"  all {len(acknowledged)} acknowledged writes are on every member", flush=True)
-    assert int(guest.run("find /srv/power -type f ! -empty | wc -l")) < ROUNDS, "the power cuts did not lose unsynced data"
+    assert int(guest.run("find /srv -name unsynced ! -empty | wc -l")) < ROUNDS, "the power cuts did not lose unsynced data"
     purge(guest)
