@@ -122,16 +122,26 @@ Exit select_names(const Invocation& in, std::vector<std::string> all,
   return {kExitError, "found no certificates in " + in.flags.text("dir") + "; check --dir"};
 }
 
+int renewal_days(const Invocation& in, const Directory& directory, const std::string& name) {
+  const Result<Chain> old = read_chain(directory.certificate_file(name));
+  const int days = old.ok() && !in.flags.given("days") ? days_issued_for(old->front()) : 0;
+  return days > 0 ? std::min(days, kMaxDays) : days_for(in, name);
+}
+
 Exit run_renew(Invocation& in) {
   CTL_RETURN_IF_FAILED(prepare(in));
   Directory directory(in.flags.text("dir"));
   CTL_RETURN_IF_ERROR(directory.lock());
   std::vector<std::string> names;
   CTL_RETURN_IF_FAILED(select_names(in, directory.leaves(), names));
+  for (const std::string& name : names) {
+    const Status usable = directory.check_issuer(name);
+    if (!usable.ok()) return {kExitError, "nothing was renewed: " + usable.message()};
+  }
   // One bad file must not let the others expire.
   Exit result;
   for (const std::string& name : names) {
-    const int days = days_for(in, name);
+    const int days = renewal_days(in, directory, name);
     const Exit one =
         report_written(in, directory.certificate_file(name), directory.renew(name, days), days);
     if (one.ok()) continue;
@@ -233,7 +243,7 @@ Command command() {
       {.name = "renew",
        .arguments = "[name...]",
        .summary = "Renews certificates with the same keys; by default, all except the CAs",
-       .flags = {days},
+       .flags = {{"days", FlagKind::kInt, "", "days of validity; as many as before if omitted"}},
        .run = run_renew});
   return family;
 }

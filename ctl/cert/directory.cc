@@ -20,6 +20,10 @@ bool is_present(const std::string& path) {
          std::filesystem::file_type::not_found;
 }
 
+const char* issuer_of(const std::string& name) {
+  return name.starts_with("peer-") ? kPeerCa : kClientCa;
+}
+
 Status error_in(const std::string& path, const std::string& text) {
   return invalid_argument(path + ": " + text);
 }
@@ -164,8 +168,26 @@ Result<Certificate> Directory::issue(const std::string& name, const Profile& pro
   const Result<Certificate> made = create(profile, *key, *signer, days);
   if (!made.ok()) return made.status();
   const Result<Chain> chain = checked_chain(*made, ca);
-  if (!chain.ok()) return error_in(certificate_file(name), chain.status().message());
-  return store(name, *chain, *key);
+  if (chain.ok()) return store(name, *chain, *key);
+  // OpenSSL does not say which name violates a constraint.
+  std::string text = chain.status().message();
+  const char* separator = "; the CA's name constraints must allow ";
+  for (const std::string& host : profile.hosts) {
+    Profile single = profile;
+    single.hosts = {host};
+    const Result<Certificate> trial = create(single, *key, *signer, days);
+    if (!trial.ok()) continue;
+    const Result<Chain> checked = checked_chain(*trial, ca);
+    if (checked.ok() || checked.status().message().find("subtree") == std::string::npos) continue;
+    text.append(separator).append(host);
+    separator = ", ";
+  }
+  return error_in(certificate_file(name), text);
+}
+
+Status Directory::check_issuer(const std::string& name) const {
+  const Result<Signer> signer = signer_of(issuer_of(name));
+  return signer.ok() ? Status() : signer.status();
 }
 
 Result<Certificate> Directory::renew(const std::string& name, int days) {
@@ -175,7 +197,7 @@ Result<Certificate> Directory::renew(const std::string& name, int days) {
   }
   Result<Chain> chain = read_chain(file);
   if (!chain.ok()) return chain.status();
-  const std::string ca = name.starts_with("peer-") ? kPeerCa : kClientCa;
+  const std::string ca = issuer_of(name);
   Result<Signer> signer = signer_of(ca);
   if (!signer.ok()) return signer.status();
   if (!is_signed_by(chain->front(), signer->certificate)) {
@@ -194,6 +216,9 @@ Result<Signer> Directory::signer_of(const std::string& ca) const {
   if (!has(ca)) return error_in(certificate_file(ca), "missing; run cert create-ca first");
   const Result<Chain> chain = read_chain(certificate_file(ca));
   if (!chain.ok()) return chain.status();
+  if (!is_present(key_file(ca))) {
+    return error_in(key_file(ca), "missing; put the CA's key back to sign certificates");
+  }
   const Result<Key> key = read_key(key_file(ca));
   if (!key.ok()) return key.status();
   if (!has_key(chain->front(), *key)) {

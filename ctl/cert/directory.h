@@ -46,6 +46,8 @@ class Directory {
   // Fails if the certificate exists. Uses the key if that does.
   Result<Certificate> issue(const std::string& name, const Profile& profile, const std::string& ca,
                             int days);
+  // Whether the CA of this certificate can sign.
+  Status check_issuer(const std::string& name) const;
   // Keeps the key, so that one rename completes the renewal.
   Result<Certificate> renew(const std::string& name, int days);
 

@@ -60,6 +60,15 @@ Result<std::string> alternative_names(const std::vector<std::string>& hosts) {
   return names;
 }
 
+// 0 unless the validity is a whole number of days, with or without backdating.
+int whole_days_of(const X509* certificate) {
+  int days = 0;
+  int seconds = 0;
+  ASN1_TIME_diff(&days, &seconds, X509_get0_notBefore(certificate),
+                 X509_get0_notAfter(certificate));
+  return seconds == 0 || seconds == kBackdateSeconds ? std::max(days, 0) : 0;
+}
+
 Result<Certificate> sign(X509* draft, const Signer& signer, int days) {
   const X509* const issuer = signer.certificate ? signer.certificate.get() : draft;
   const auto serial = allocated(BN_new(), BN_free);
@@ -67,10 +76,16 @@ Result<Certificate> sign(X509* draft, const Signer& signer, int days) {
   CHECK(BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(draft)) != nullptr);
   CHECK(X509_set_version(draft, X509_VERSION_3) == 1);
   CHECK(X509_set_issuer_name(draft, X509_get_subject_name(issuer)) == 1);
-  CHECK(X509_time_adj_ex(X509_getm_notBefore(draft), 0, -kBackdateSeconds, nullptr) != nullptr);
-  CHECK(X509_time_adj_ex(X509_getm_notAfter(draft), days, 0, nullptr) != nullptr);
+  std::time_t now = std::time(nullptr);
+  CHECK(X509_time_adj_ex(X509_getm_notBefore(draft), 0, -kBackdateSeconds, &now) != nullptr);
+  CHECK(X509_time_adj_ex(X509_getm_notAfter(draft), days, 0, &now) != nullptr);
   if (ASN1_TIME_compare(X509_get0_notAfter(draft), X509_get0_notAfter(issuer)) > 0) {
     CHECK(X509_set1_notAfter(draft, X509_get0_notAfter(issuer)) == 1);
+    // A renewal must not take the shortened validity for the requested one.
+    if (whole_days_of(draft) != 0) {
+      CHECK(X509_time_adj_ex(X509_getm_notBefore(draft), 0, -kBackdateSeconds - 1, &now) !=
+            nullptr);
+    }
   }
   EVP_PKEY* const key = signer.key.get();
   if (X509_sign(draft, key, EVP_PKEY_is_a(key, "ED25519") == 1 ? nullptr : EVP_sha256()) <= 0) {
@@ -228,6 +243,8 @@ std::string describe(const Certificate& certificate) {
   std::strftime(date.data(), date.size(), "%F", &utc);
   return text + "; serial " + info.names.serial_hex + "; expires " + date.data();
 }
+
+int days_issued_for(const Certificate& certificate) { return whole_days_of(certificate.get()); }
 
 int days_left(const Certificate& certificate) {
   int days = 0;

@@ -55,5 +55,7 @@ bool is_authority(const Certificate& certificate);
 std::string describe(const Certificate& certificate);
 // Whole days; not positive once it has expired.
 int days_left(const Certificate& certificate);
+// The days for which it was issued; 0 if its CA's expiry cut them short.
+int days_issued_for(const Certificate& certificate);
 
 }  // namespace gatehouse::ctl::cert

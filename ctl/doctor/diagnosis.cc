@@ -24,6 +24,9 @@ constexpr double kMaxBackupAgeSeconds = 60;
 constexpr char kRestoreQuorum[] =
     "start or reconnect the missing members. If they are lost, restore a backup or restart the "
     "member that has the highest revision with --force-new-cluster";
+constexpr char kLetItJoin[] =
+    "check that the other members are running and that it reaches their peer URLs; it then joins "
+    "by itself";
 
 std::string rounded(double number) { return std::to_string(std::llround(number)); }
 
@@ -72,8 +75,15 @@ class Diagnosis {
   }
 
   void check_endpoints() {
+    for (const std::string& pair : survey_.strangers) {
+      problem("endpoints", pair + " belong to different clusters; only the first is checked below",
+              "correct --endpoints. If they should be one cluster, run doctor on each, and stop "
+              "the members that have the wrong data");
+    }
     for (const Survey::Failure& failure : survey_.failures) {
-      if (failure.leaderless) {
+      if (failure.joining) {
+        problem("endpoints", failure.endpoint + " is " + failure.error.message(), kLetItJoin);
+      } else if (failure.leaderless) {
         problem("quorum", failure.endpoint + " is running but has no leader", kRestoreQuorum);
       } else {
         problem("endpoints", failure.endpoint + ": " + failure.error.message(),
@@ -128,6 +138,10 @@ class Diagnosis {
     std::set<std::string> versions;
     std::string indirect;
     for (const SurveyedMember& member : members_) {
+      if (!member.status && member.joining) {
+        problem("members", member.name + " is " + member.error, kLetItJoin);
+        continue;
+      }
       if (!member.status) {
         if (member.error.empty()) continue;
         problem("members", member.name + " does not answer: " + member.error,
@@ -278,11 +292,15 @@ class Diagnosis {
   void check_backup() {
     bool observed = false, restorable = false, shared = false;
     double age = INFINITY;
+    size_t writers = 0;
+    std::string unaware;
     for (const SurveyedMember& member : members_) {
       observed = observed || !member.metrics.empty();
       if (member.metrics.value("gatehouse_backup_enabled") != 1.0) continue;
       age = std::min(age, member.metrics.value("gatehouse_backup_age_seconds").value_or(age));
       restorable = restorable || member.metrics.value("gatehouse_backup_revision") > 0.0;
+      if (member.metrics.value("gatehouse_backup_writer") == 1.0) ++writers;
+      if (member.metrics.value("gatehouse_backup_revision") == 0.0) unaware = member.name;
       shared = shared || member.metrics.value("gatehouse_backup_other_writers") > 0.0;
     }
     if (!observed) return;
@@ -298,6 +316,14 @@ class Diagnosis {
                                         : "nothing is restorable yet";
     const char* const remedy = "look for \"backup failed\" in the members' logs";
     if (age > kMaxBackupAgeSeconds) return problem("backup", text, remedy);
+    if (writers > 1 || (restorable && !unaware.empty())) {
+      return note("backup",
+                  text + ", but " +
+                      (writers > 1 ? std::to_string(writers) + " members write separate backups"
+                                   : unaware + " has not seen it"),
+                  "if this lasts, the target is not shared; mount the same directory on all hosts, "
+                  "or use S3");
+    }
     restorable ? otherwise_ok("backup", text) : note("backup", text, remedy);
   }
 

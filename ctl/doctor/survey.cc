@@ -30,6 +30,7 @@ struct EndpointProbe {
   etcdserverpb::StatusResponse status;
   bool proxy = false;
   MetricsPage metrics;  // of a proxy: its own
+  bool joining = false;
 };
 
 bool same_address(const std::string& a, const std::string& b) {
@@ -42,6 +43,29 @@ std::string url_of(const std::string& endpoint, const Credentials& tls) {
   const Result<net::Address> address = net::parse_address(endpoint);
   if (!address.ok() || address->kind != net::Address::Kind::kTcp) return endpoint;
   return (takes_tls(endpoint, tls) ? "https://" : "http://") + address->to_string();
+}
+
+// A member that waits to join serves only probes and metrics, and /readyz has the reason.
+void explain_joining(EndpointProbe& probe, const Credentials& tls) {
+  if (probe.error.ok() || probe.proxy || !probe.metrics.value("gatehouse_autopilot_blocked") ||
+      probe.metrics.value("etcd_server_id"))
+    return;
+  const Result<httpio::Response> ready = http_get(probe.endpoint, tls, "/readyz");
+  if (!ready.ok() || ready->status != 503) return;
+  probe.joining = true;
+  probe.error = Status(StatusCode::kUnavailable, ready->body.substr(0, ready->body.find('\n')));
+}
+
+uint64_t history_id_of(const EndpointProbe& probe) {
+  const auto history = etcd::history_of_status(probe.status.SerializeAsString());
+  return history ? history->id : 0;
+}
+
+std::string identity_of(const EndpointProbe& probe) {
+  const uint64_t history = history_id_of(probe);
+  return probe.endpoint + " (cluster " + hex(probe.status.header().cluster_id()) +
+         (history != 0 ? ", history " + etcd::history_id_text(history) : "") + ", revision " +
+         std::to_string(probe.status.header().revision()) + ")";
 }
 
 EndpointProbe probe_endpoint(ClientOptions options, const std::string& endpoint) {
@@ -136,7 +160,8 @@ class Surveyor {
     probe_all(options_.endpoints);
     for (const EndpointProbe& probe : probes_) {
       if (probe.error.ok()) continue;
-      survey_.failures.push_back({probe.endpoint, probe.error, is_leaderless(probe)});
+      survey_.failures.push_back(
+          {probe.endpoint, probe.error, is_leaderless(probe), probe.joining});
     }
     if (list_members()) {
       // Learners and isolated members cannot serve a login, but may know the token.
@@ -146,6 +171,7 @@ class Surveyor {
       for (const etcdserverpb::Member& member : list_.members()) add_member(member);
       std::sort(survey_.members.begin(), survey_.members.end(),
                 [](const auto& a, const auto& b) { return a.name < b.name; });
+      find_strangers();
       ask_entry_for_statuses();
       confirm_quorum();
       measure_lag();
@@ -158,7 +184,9 @@ class Surveyor {
  private:
   void probe_all(const std::vector<std::string>& endpoints) {
     const auto one = [this](const std::string& endpoint) {
-      return probe_endpoint(options_, endpoint);
+      EndpointProbe probe = probe_endpoint(options_, endpoint);
+      explain_joining(probe, options_.tls);
+      return probe;
     };
     for (EndpointProbe& probe : in_parallel(endpoints, one)) probes_.push_back(std::move(probe));
   }
@@ -247,11 +275,36 @@ class Surveyor {
         return;
       }
       if (is_its(probe) || (urls_are_hidden_ && !probe.client)) {
+        member.joining = probe.joining;
         member.error =
             probe.client ? "another member answers at " + probe.endpoint : probe.error.message();
       }
     }
     if (listed.clienturls().empty()) member.error = "it was added but has never started";
+  }
+
+  // A cluster that was founded twice has one cluster ID, so histories and leaders count too.
+  void find_strangers() {
+    const auto entry = std::ranges::find(probes_, survey_.entry, &EndpointProbe::client);
+    CHECK(entry != probes_.end());
+    const auto listed = [this](uint64_t id) {
+      return std::ranges::find(survey_.members, id, &SurveyedMember::id) != survey_.members.end();
+    };
+    for (const EndpointProbe& probe : probes_) {
+      if (!probe.client || probe.client == survey_.entry) continue;
+      const bool other_id =
+          probe.status.header().cluster_id() != entry->status.header().cluster_id();
+      const bool other_leader = !probe.proxy && !entry->proxy && probe.status.leader() != 0 &&
+                                !listed(probe.status.leader());
+      // The diagnosis compares the members' histories.
+      const bool other_history =
+          etcd::histories_differ(history_id_of(probe), history_id_of(*entry)) &&
+          std::ranges::none_of(survey_.members, [&](const SurveyedMember& member) {
+            return member.history_id == history_id_of(probe);
+          });
+      if (!other_id && !other_leader && !other_history) continue;
+      survey_.strangers.push_back(identity_of(*entry) + " and " + identity_of(probe));
+    }
   }
 
   bool has_every_status() const {

@@ -29,6 +29,7 @@ struct SurveyedMember {
   std::string history;                   // its description; empty if the member keeps none
   std::vector<std::string> client_urls;  // advertised, and those at which it answered
   std::vector<std::string> peer_urls;
+  bool joining = false;  // it runs, and `error` says what it waits for
 };
 
 struct Survey {
@@ -36,6 +37,7 @@ struct Survey {
     std::string endpoint;
     Status error;
     bool leaderless = false;  // its metrics say so
+    bool joining = false;
   };
 
   std::vector<SurveyedMember> members;  // empty if no endpoint listed them
@@ -44,6 +46,8 @@ struct Survey {
   bool quorum_confirmed = false;        // by a read; tried only if some member has no status
   std::vector<Expiry> expiries;
   std::optional<bool> auth_enabled;
+  // One description for each endpoint that is not in the cluster of `entry`.
+  std::vector<std::string> strangers;
 };
 
 Survey survey_cluster(const ClientOptions& options);

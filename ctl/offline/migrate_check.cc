@@ -222,6 +222,10 @@ class ClusterCheck {
     std::vector<std::string> words;
     if (answer.ok() && answer->status == 200) words = command_line_in(answer->body);
     if (words.size() < 2) {
+      if (!in_.flags.text("environment-file").empty() || !in_.flags.text("config-file").empty()) {
+        return add(Verdict::kNote, "flags", state.name + " does not report its flags",
+                   "the given file is checked instead; repeat this with each member's file");
+      }
       return add(Verdict::kNote, "flags", state.name + " does not report its flags",
                  "pass its configuration with --environment-file or --config-file");
     }

@@ -1,7 +1,9 @@
 """gatehousectl cert, checked with the openssl program. setup_test.py runs a cluster on its certificates."""
 
 import os
+import ssl
 import subprocess
+import time
 
 import pki
 
@@ -65,13 +67,27 @@ class Cert(support.Case):
         keys, old_ca = self.files("*.key"), pki.write(self.files()["ca.crt"])
         (self.dir / "client-app.crt").unlink()  # as after an interruption
         self.cert("issue", "client", "app")
-        self.cert("renew", "ca", "peer-ca")
+        self.cert("renew", "ca", "peer-ca", "--days=3650")
         self.assertTrue(self.verifies("client-app.crt", "ca.crt"))
         pki.issue(None, name="root").file.rename(self.dir / "client-alien.crt")
         self.assertIn("client-alien.crt: not issued by", self.cert("renew", code=1))
         self.assertRegex(self.cert("inspect", code=1), "(?s)problem +client-alien.*ok +client-app +user app")
         self.assertTrue(self.verifies("client-app.crt", old_ca))
         self.assertEqual(self.files("*.key"), keys)
+
+    def test_renewal_keeps_lifetimes_and_needs_the_ca_keys(self) -> None:
+        self.cert("create-ca")
+        self.cert("issue", "peer", "p", "--hosts=p")
+        for days in (7, 2000):
+            self.cert("issue", "client", days, "--days", days)
+            self.cert("renew")
+            end = pki.openssl("x509", "-in", self.dir / f"client-{days}.crt", "-noout", "-enddate").decode().strip().partition("=")[2]
+            self.assertEqual(round((ssl.cert_time_to_seconds(end) - time.time()) / 86400), days)
+        (self.dir / "ca.key").unlink()
+        before = self.files()
+        self.assertRegex(self.cert("renew", code=1), "^Error: nothing was renewed: .*ca.key: missing.*$")
+        self.assertEqual(self.files(), before)
+        self.cert("renew", "peer-p")
 
     def test_inspection_and_shared_ca(self) -> None:
         self.cert("create-ca")
@@ -109,7 +125,7 @@ class Cert(support.Case):
             self.assertIn(text, self.cert("create-ca", "--ca-cert", ca.file, "--ca-key", key or ca.key, code=1))
         self.assertEqual(self.files(), {})
         self.cert("create-ca", "--ca-cert", root.file, "--ca-key", root.key)
-        self.assertIn("subtree", self.cert("issue", "member", "m", "--hosts=example.org", code=1))
+        self.assertRegex(self.cert("issue", "member", "m", "--hosts=example.com,example.org", code=1), "subtree.*must allow example.org\n")
 
 
 if __name__ == "__main__":
