@@ -24,7 +24,41 @@ check_addresses() {
   [ -n "$addresses" ] || fail "--bundles needs the addresses of the hosts; see --help"
   case "$addresses " in
     "${known:+$known }"*) ;;
-    *) fail "$dir belongs to the cluster $known. List these first to add a host, or use a new directory for a new cluster" ;;
+    *) fail "$dir belongs to the cluster $known. List these first to add a host, pass --retire to drop one, or use a new directory" ;;
+  esac
+  # Every address that was ever listed. Its position names its member.
+  numbered=$(recall numbered)
+  [ -n "$known" ] || numbered=
+  remaining=
+  for address in $addresses; do
+    contains "$numbered" "$address" || numbered=${numbered:+$numbered }$address
+    contains "$retire" "$address" || remaining=${remaining:+$remaining }$address
+  done
+  for address in $retire; do contains "$numbered" "$address" || fail "--retire: $address is not one of $addresses"; done
+  addresses=$remaining
+  [ -n "$addresses" ] || fail "--retire would leave no host"
+  # Bundles with different lists could each start a cluster.
+  if [ -e "$dir/state/started" ]; then
+    cluster_state=existing
+  elif [ "${known:-$addresses}" != "$addresses" ]; then
+    fail "run --init $dir before you change the hosts. If the cluster has never started, use a new directory"
+  fi
+}
+
+contains() { # WORDS WORD
+  case " $1 " in *" $2 "*) ;; *) false ;; esac
+}
+
+name_of() { # ADDRESS
+  echo "member-$(echo "$numbered" | tr ' ' '\n' | grep -nxF "$1" | cut -d : -f 1)"
+}
+
+# The unit hides home directories, and temporary ones do not last.
+check_directory() { # WHAT PATH
+  case $2 in /*) ;; *) fail "$1 must be an absolute path" ;; esac
+  case $(realpath -ms "$2")/ in
+    /home/* | /root/* | /tmp/* | /var/tmp/* | /run/* | /dev/*)
+      ! on_real_host || fail "$1 must be outside /home, /root, /tmp, /var/tmp, /run and /dev" ;;
   esac
 }
 
@@ -33,7 +67,8 @@ check_backup_target() {
   case $backup_to/ in
     *[!0-9A-Za-z/:._+=@-]*) fail "--backup-to may contain only letters, digits and /:._+=@-" ;;
     /home/* | /root/* | /var/lib/gatehouse/*) fail "--backup-to must be outside /home, /root and /var/lib/gatehouse" ;;
-    s3://[!/]* | /[!/]*) ;;
+    s3://[!/]*) ;;
+    /[!/]*) check_directory --backup-to "$backup_to" ;;
     *) fail "--backup-to must be s3://bucket/prefix or the absolute path of a directory that all hosts mount" ;;
   esac
 }
@@ -49,6 +84,11 @@ read_more_settings() {
   owned='NAME|BACKUP_TO|JOIN|INITIAL_CLUSTER[A-Z_]*|[A-Z_]*(CLIENT|PEER)_URLS|(PEER_)?(CERT_FILE|KEY_FILE|TRUSTED_CA_FILE|CLIENT_CERT_AUTH)'
   line=$(grep -aE "^ETCD_($owned)=" "$work/settings" | head -n 1 | cut -d = -f 1)
   [ -z "$line" ] || fail "$more_settings: remove $line, which gatehouse-setup sets"
+  ! grep -Eq '^(ETCD_CONFIG_FILE|ETCD_FORCE_NEW_CLUSTER|DAEMON_ARGS)=' "$work/settings" ||
+    fail "$more_settings: remove ETCD_CONFIG_FILE, ETCD_FORCE_NEW_CLUSTER and DAEMON_ARGS, which override the cluster's settings"
+  for name in ETCD_DATA_DIR ETCD_WAL_DIR; do
+    if grep -q "^$name=" "$work/settings"; then check_directory "$more_settings: $name" "$(setting "$name" "$work/settings")"; fi
+  done
   extra=$(cat "$work/settings")
 }
 
@@ -65,8 +105,10 @@ issue() { # KIND NAME [FLAG...]
 }
 
 member_settings() {
-  settings "member-$position" "$address" 2379 2380 "$more_urls"
-  case " $founders " in *" $address "*) ;; *) echo "ETCD_JOIN=$peer_urls" ;; esac
+  settings "$(name_of "$address")" "$address" 2379 2380 "$more_urls"
+  peer_urls=
+  for host in $addresses; do [ "$host" = "$address" ] || peer_urls=$(add "$peer_urls" "https://$host:2380"); done
+  if [ "$cluster_state" = existing ] && [ -n "$peer_urls" ]; then echo "ETCD_JOIN=$peer_urls"; fi
   cat <<END
 ETCD_CERT_FILE=$tls/member.crt
 ETCD_KEY_FILE=$tls/member.key
@@ -122,7 +164,7 @@ write_bundle() {
 $(grep -v ^ok "$work/report")"
   member_settings >"$stage/gatehouse-member"
   proxy_settings >"$stage/gatehouse-proxy"
-  echo "$address $token" >"$stage/bundle-id"
+  echo "$address $token $serial" >"$stage/bundle-id"
   echo "$addresses" >"$stage/addresses"
   (cd "$stage" && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS . && tar -cf ../bundle.tar -- *)
   write "$dir/$address.tar" <"$work/bundle.tar"
@@ -145,7 +187,7 @@ END
 }
 
 run_bundles() { # DIR ADDRESS...
-  allow_flags --bundles --backup-to --settings --ca-cert --ca-key
+  allow_flags --bundles --backup-to --settings --ca-cert --ca-key --retire
   dir=${1%/} scheme=https tls=/etc/gatehouse/tls
   shift
   case $dir in *[!0-9.]*) ;; '' | *.*.*.*) fail "--bundles takes a directory before the addresses; see --help" ;; esac
@@ -160,31 +202,33 @@ run_bundles() { # DIR ADDRESS...
   gatehousectl cert create-ca --dir "$dir/pki" ${ca_cert:+"--ca-cert=$ca_cert"} ${ca_key:+"--ca-key=$ca_key"}
   token=$(secret token)
   proxy_password=$(secret proxy-password)
-  [ -n "$known" ] || remember founders "$addresses"
-  founders=$(cat "$dir/state/founders")
+  remember numbered "$numbered"
+  # Orders the bundles, even if the clock is set back or DIR is restored from a copy.
+  serial=$(($(recall serial) + 1))
+  if [ "$serial" -lt "$(date +%s)" ]; then serial=$(date +%s); fi
+  remember serial "$serial"
   remember backup-to "$backup_to"
   remember settings "$extra"
   remember addresses "$addresses" # last: it marks the state as complete
   issue client root
   issue client prometheus --no-user
 
-  cluster='' endpoints='' peer_urls='' position=0
-  for address in $founders; do
-    position=$((position + 1))
-    cluster=$(add "$cluster" "member-$position=https://$address:2380")
-  done
-  for address in $addresses; do endpoints=$(add "$endpoints" "https://$address:2379"); done
-  position=0
+  cluster='' endpoints=''
   for address in $addresses; do
-    position=$((position + 1))
-    write_bundle
-    peer_urls=$(add "$peer_urls" "https://$address:2380")
+    cluster=$(add "$cluster" "$(name_of "$address")=https://$address:2380")
+    endpoints=$(add "$endpoints" "https://$address:2379")
   done
+  for address in $addresses; do write_bundle; done
   write_ctl
+  for address in $retire; do
+    rm -f "$dir/$address.tar"
+    for kind in member peer proxy; do rm -f "$dir/pki/$kind-$address.crt" "$dir/pki/$kind-$address.key"; done
+    echo "retired $address. If $dir/ctl member list still shows $(name_of "$address"), run member remove with its ID. Then erase the host"
+  done
   cat <<END
 
 $dir holds the CA keys and the root user's key. Keep it private, and keep a copy.
 For each host:             ssh ADDRESS sudo gatehouse-setup --install - < $dir/ADDRESS.tar
-Then, for a new cluster:   gatehouse-setup --init $dir
 END
+  [ "$cluster_state" = existing ] || echo "Then, for a new cluster:   gatehouse-setup --init $dir"
 }

@@ -1,4 +1,4 @@
-# gatehouse-setup --init. Authentication is enabled last, so an interrupted run can be repeated, and a repeated one changes nothing.
+# gatehouse-setup --init. Authentication is enabled after the users exist, so an interrupted run can be repeated.
 # shellcheck disable=SC2154  # gatehouse-setup sets $work
 
 ctl() { sh "$dir/ctl" "$@" >"$work/output" 2>&1; }
@@ -50,6 +50,10 @@ Then run --init again."
     create_users
     echo "created the users root and proxy, and enabled authentication"
   fi
+  # An empty host that started a second cluster would serve it without authentication.
+  write "$dir/state/started" </dev/null >/dev/null
+  sh "$0" --bundles "$dir" >/dev/null
+  echo "the bundles in $dir now only join this cluster; replace any copies of them"
   wait_until 60 "the backup" has_backup || fail "authentication is enabled, but the cluster is not ready:
 $(grep -v ^ok "$work/output")"
   echo "The cluster is ready. Check it with: $dir/ctl doctor"

@@ -67,6 +67,7 @@ class Mistakes(SetupCase):
                             ("127.0.0.1 --force", "cannot be used"), ("127.0.0.1 --settings ini", "line 1"),
                             ("127.0.0.1 --settings copied", "ETCD_NAME")):
             self.assertIn(text, self.sh(f"gatehouse-setup --bundles cluster --backup-to /b {words}", 1))
+        self.assertIn("outside", self.sh("GATEHOUSE_SETUP_ETC= gatehouse-setup --bundles cluster --backup-to /tmp/b 127.0.0.1", 1))
         self.assertIn("without --bundles", self.sh("gatehouse-setup --backup-to /b 127.0.0.1", 1))
         self.assertEqual(self.files("cluster") | self.files(HOSTS[0]), {})
         self.assertNotIn(S3_SECRET, self.output)
@@ -77,20 +78,44 @@ class Mistakes(SetupCase):
         self.install()
         first = self.settings("member")
         self.assertEqual((first["AWS_REGION"], first["AWS_PROFILE"]), ("here", "last"))
-        self.sh(f"echo ETCD_DATA_DIR=/edited >> {HOSTS[0]}/default/gatehouse-member")
+        self.sh(f"echo ETCD_DATA_DIR=$PWD/edited >> {HOSTS[0]}/default/gatehouse-member")
+        self.sh(f"cp cluster/{HOSTS[0]}.tar older")
         before = self.files(HOSTS[0])
         self.sh("mkdir offline; mv cluster/pki/*ca.key offline; gatehouse-setup --bundles cluster")
         self.install()
+        self.assertIn("certificates are unchanged", self.output)
+        identity = self.home / HOSTS[0] / "gatehouse/bundle-id"
+        before[identity] = identity.read_bytes()
+        self.assertIn("run --init", self.sh(f"gatehouse-setup --bundles cluster {' '.join(HOSTS)} {EXTRA}", 1))
         self.assertIn("belongs to", self.sh(f"gatehouse-setup --bundles cluster {' '.join(reversed(HOSTS))}", 1))
         self.bundles("192.0.2.77", "other")
         self.sh(f"head -c 9000 cluster/{HOSTS[0]}.tar > short; sed s/periodic/periodik/ cluster/{HOSTS[0]}.tar > changed")
         for bundle, text in ((f"other/{HOSTS[0]}.tar", "another cluster"), (f"cluster/{HOSTS[1]}.tar", "or member"), ("-", "damaged"),
+                             ("older", "older than"), ("older --force", "older than"),
                              ("other/192.0.2.77.tar --force", "not an address of this host"), ("short", "damaged"), ("changed", "damaged")):
             self.assertIn(text, self.sh(f"gatehouse-setup --install {bundle}", 1))
+        self.assertIn("data of another", self.sh(f"mkdir -p edited/member; gatehouse-setup --install other/{HOSTS[0]}.tar --force", 1))
         self.assertEqual(self.files(HOSTS[0]), before)
-        self.sh(f"gatehouse-setup --install other/{HOSTS[0]}.tar --force")
+        self.sh(f"rmdir edited/member; gatehouse-setup --install other/{HOSTS[0]}.tar --force")
         self.assertNotEqual(self.settings("member")["ETCD_INITIAL_CLUSTER_TOKEN"], first["ETCD_INITIAL_CLUSTER_TOKEN"])
-        self.assertEqual(self.settings("member.old")["ETCD_DATA_DIR"], "/edited")
+        self.assertEqual(self.settings("member.old")["ETCD_DATA_DIR"], f"{self.home}/edited")
+        self.sh(f"cmp cluster/pki/ca.crt {HOSTS[0]}/gatehouse/tls/ca.crt.old")
+
+    def test_force_keeps_the_data_and_checks_the_settings(self) -> None:
+        force = (f"gatehouse-setup --bundles cluster --backup-to /b --settings s3.env {HOSTS[0]}; "
+                 f"gatehouse-setup --install cluster/{HOSTS[0]}.tar --force")
+        self.sh(f"echo ETCD_WAL_DIR=$PWD/wal > s3.env; {force}; echo 'alerting: {{}}' >> {HOSTS[0]}/gatehouse/prometheus.yml")
+        file = self.home / HOSTS[0] / "default/gatehouse-member"
+        edits = f' ETCD_DATA_DIR="{self.home}/restored"\nDAEMON_ARGS="--log-level \\\n warn"\n'
+        file.write_text(file.read_text() + edits)
+        self.assertIn("ETCD_DATA_DIR is ignored", self.sh(f"echo ETCD_DATA_DIR=/srv/d > s3.env; {force}"))
+        self.assertIn(f"ReadWritePaths=/b {self.home}/restored {self.home}/wal\n", self.sh(f"cat {HOSTS[0]}/systemd/system/*/*"))
+        before = self.files(HOSTS[0])
+        self.assertRegex(self.sh(f"echo ETCD_QUOTA_BACKEND_BYTES=8GB > s3.env; {force}", 1), "(?s)nothing was changed.*8GB")
+        self.assertEqual(self.files(HOSTS[0]), before)
+        self.sh(f"echo ETCD_CONFIG_FILE=/c >> {file}; gatehouse-setup --force 127.0.0.1")
+        self.assertIn(f"ETCD_WAL_DIR={self.home}/wal\n{edits}ETCD_CONFIG_FILE=/c\n", file.read_text())
+        self.assertIn("alerting", self.sh(f"cat {HOSTS[0]}/gatehouse/prometheus.yml.old"))
 
     def test_interruption_before_each_rename(self) -> None:
         self.program("mv", f'for last; do :; done; grep -qsxF "$last" {self.home}/seen && exec /bin/mv "$@"\n'
@@ -110,6 +135,86 @@ class Mistakes(SetupCase):
         self.bundles()
         self.install(code=1)
         self.assertIn("has settings already", self.output)
+
+
+class LaterChanges(SetupCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.program("units", """cd "$GATEHOUSE_SETUP_ETC" 2>/dev/null || exit 3
+            alive() { [ -e pid ] && grep -qs . /proc/$(cat pid)/cmdline; }
+            case $* in
+              *is-active*) alive ;;
+              show*) alive && echo running || echo failed ;;
+              stop*) if alive; then kill $(cat pid); fi; while alive; do sleep 0.05; done; rm -f pid ;;
+              *start\\ gatehouse-member*) set -a; ETCD_DATA_DIR=data; . default/gatehouse-member
+                gatehouse-member >> log 2>&1 & echo $! > pid ;;
+            esac""")
+        for host in HOSTS:
+            self.addCleanup(self.sh, "units stop", None, host)
+
+    def apply(self, host: str, flags: str = "", code: int = 0) -> str:
+        return self.sh(f"GATEHOUSE_SETUP_SYSTEMCTL=units gatehouse-setup --install cluster/{host}.tar {flags}", code, host)
+
+    def await_finding(self, text: str, flags: str = "") -> None:
+        wait_for(lambda: text in self.sh(f"cluster/ctl doctor --dial-timeout 1s --command-timeout 1s {flags}", None), text)
+
+    def test_grow_reconfigure_replace_and_retire(self) -> None:
+        first, second, third = HOSTS
+        self.sh(f"gatehouse-setup --bundles cluster --backup-to $PWD/backup {first}; cp cluster/{first}.tar stale")
+        self.apply(first)
+        self.sh(f"gatehouse-setup --init cluster; cluster/ctl put key kept; gatehouse-setup --bundles cluster {' '.join(HOSTS)}")
+        for host in HOSTS:
+            self.apply(host)
+        self.assertEqual(self.settings("member")["ETCD_JOIN"], f"https://{second}:2380,https://{third}:2380")
+        self.await_finding("3 of 3 voters")
+        self.assertIn("is serving", self.apply(third, "--force"))
+
+        # Valid, but the port is in use.
+        self.sh(f"echo ETCD_LISTEN_METRICS_URLS=http://{first}:2380 > bad; gatehouse-setup --bundles cluster --settings bad")
+        before = self.settings("member", third)
+        self.assertIn("put back", self.apply(third, "--force", 1))
+        self.assertEqual(self.settings("member", third), before)
+        self.sh(f"cluster/ctl --endpoints {third}:2379 get key; gatehouse-setup --bundles cluster --settings s3.env")
+        self.sh(f"units stop; rm -r {first}")
+        self.assertIn(f"not serving: {first}", self.apply(second, "--force", 1))
+
+        for host in (second, third):
+            self.sh("units stop", host=host)
+        self.assertIn("already has a backup", self.sh("GATEHOUSE_SETUP_SYSTEMCTL=units gatehouse-setup --install stale", 1))
+        self.apply(first)
+        self.await_finding("is waiting to join the cluster: no member with data")
+        for host in (second, third):
+            self.sh(f"echo ETCD_BACKUP_TO=$PWD/{host}/own >> {host}/default/gatehouse-member; units start gatehouse-member", host=host)
+        self.await_finding("3 of 3 voters")
+        self.assertIn("kept", self.sh(f"cluster/ctl --endpoints {first}:2379 get key"))
+        self.await_finding("separate backups")
+        wait_for(lambda: "EXIT-0" in self.sh(f"gatehousectl backup verify {second}/own && echo EXIT-0", None), "its backup")
+
+        remove = "cluster/ctl member remove $(cluster/ctl member list | grep member-1 | cut -d , -f 1)"
+        self.sh("units stop")
+        wait_for(lambda: "removed from" in self.sh(remove, None), "the removal")
+        self.sh(f"rm -r {first}; gatehouse-setup --install stale --no-start; units start gatehouse-member")
+        for pair in ((first, second), (second, first)):
+            self.await_finding("belong to different clusters", f"--endpoints {pair[0]}:2379,{pair[1]}:2379")
+        self.sh(f"gatehouse-setup --bundles cluster --retire {first}; cluster/ctl doctor")
+        self.apply(third)
+        self.assertEqual(self.settings("member", third)["ETCD_INITIAL_CLUSTER"],
+                         f"member-2=https://{second}:2380,member-3=https://{third}:2380")
+        self.check_restore([second, third])
+
+    def check_restore(self, hosts: list[str]) -> None:
+        for host in HOSTS:
+            self.sh("units stop", host=host)
+        self.sh(f"rm -r backup; mv {hosts[0]}/own backup; rm -r {' '.join(HOSTS)}")
+        for host in hosts:
+            self.apply(host, "--no-start")
+            self.sh(f"""cd {host}; . default/gatehouse-member
+                gatehousectl backup restore ../backup --data-dir restored --name $ETCD_NAME --initial-cluster $ETCD_INITIAL_CLUSTER \
+                  --initial-cluster-token $ETCD_INITIAL_CLUSTER_TOKEN --initial-advertise-peer-urls $ETCD_INITIAL_ADVERTISE_PEER_URLS
+                echo ETCD_DATA_DIR=$PWD/restored >> default/gatehouse-member""")
+        for host in hosts:
+            self.apply(host, "--force")
+        self.assertRegex(self.sh("cluster/ctl --command-timeout 60s get key; cluster/ctl auth status"), "(?s)kept.*Status: true")
 
 
 class Running(SetupCase):
