@@ -34,10 +34,11 @@ list_units() {
 
 # purge_certificates NAME...: deletes those that `gatehouse-setup --install` wrote, and the CAs' with the last of them.
 purge_certificates() {
-  [ -e /etc/gatehouse/bundle-id ] || return 0
+  [ -e /etc/gatehouse/bundle-id ] || [ -e /etc/gatehouse/bundle-id.pending ] || return 0
   for name in "$@"; do rm -f "/etc/gatehouse/tls/$name.crt" "/etc/gatehouse/tls/$name.key" "/etc/gatehouse/tls/$name".*.old; done
   if ! ls /etc/gatehouse/tls/*.key >/dev/null 2>&1; then
-    rm -f /etc/gatehouse/tls/ca.crt /etc/gatehouse/tls/peer-ca.crt /etc/gatehouse/bundle-id
+    rm -f /etc/gatehouse/tls/ca.crt /etc/gatehouse/tls/peer-ca.crt /etc/gatehouse/tls/ca.crt.old /etc/gatehouse/tls/peer-ca.crt.old
+    rm -f /etc/gatehouse/bundle-id /etc/gatehouse/bundle-id.pending
     rmdir /etc/gatehouse/tls /etc/gatehouse 2>/dev/null || true
   fi
 }

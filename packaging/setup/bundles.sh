@@ -86,10 +86,21 @@ read_more_settings() {
   [ -z "$line" ] || fail "$more_settings: remove $line, which gatehouse-setup sets"
   ! grep -Eq '^(ETCD_CONFIG_FILE|ETCD_FORCE_NEW_CLUSTER|DAEMON_ARGS)=' "$work/settings" ||
     fail "$more_settings: remove ETCD_CONFIG_FILE, ETCD_FORCE_NEW_CLUSTER and DAEMON_ARGS, which override the cluster's settings"
+  ! grep -q '^ETCD_PEER_CERT_ALLOWED_' "$work/settings" ||
+    fail "$more_settings: remove ETCD_PEER_CERT_ALLOWED_*, which would refuse peers. The peer CA already admits only this cluster's members"
+  ! grep -q '^GATEHOUSE_PROXY_' "$work/settings" ||
+    fail "$more_settings is for members only; put GATEHOUSE_PROXY_* in /etc/default/gatehouse-proxy on each host after --install"
+  line=$(grep -aEv '^(#|$|ETCD_|AWS_)|^[^=]*=$' "$work/settings" | cut -d = -f 1 | paste -sd ' ')
+  [ -z "$line" ] || warn "$more_settings: check the spelling of $line; the member's settings begin with ETCD_ or AWS_"
+  # The last line for a name wins, and an empty value removes it.
+  extra=$({ recall settings && cat "$work/settings"; } |
+    awk -F = '/^[A-Z_]/ { last[$1] = $0 } END { for (name in last) if (last[name] != name "=") print last[name] }' | sort)
+  printf '%s\n' "$extra" >"$work/settings"
+  # Only names are judged here, because values can refer to a host's files.
+  member_accepts "$work/settings" || true
   for name in ETCD_DATA_DIR ETCD_WAL_DIR; do
     if grep -q "^$name=" "$work/settings"; then check_directory "$more_settings: $name" "$(setting "$name" "$work/settings")"; fi
   done
-  extra=$(cat "$work/settings")
 }
 
 secret() { # NAME: generated on first use
@@ -143,7 +154,7 @@ GATEHOUSE_PROXY_PASSWORD=$proxy_password
 END
 }
 
-write_bundle() {
+stage_bundle() {
   case $address in
     # Several members share this host, and their connections come from 127.0.0.1.
     127.*) loopback=$address more_urls='' peer_hosts=$address,127.0.0.1 ;;
@@ -160,12 +171,27 @@ write_bundle() {
     cp "$dir/pki/client-prometheus.$suffix" "$stage/prometheus.$suffix"
   done
   gatehousectl cert inspect --dir "$dir/pki" "member-$address" "peer-$address" "proxy-$address" client-prometheus >"$work/report" ||
-    fail "the certificates for $address are not usable:
+    fail "the certificates for $address are not usable. If they have expired, run gatehousectl cert renew --dir $dir/pki
 $(grep -v ^ok "$work/report")"
   member_settings >"$stage/gatehouse-member"
   proxy_settings >"$stage/gatehouse-proxy"
-  echo "$address $token $serial" >"$stage/bundle-id"
   echo "$addresses" >"$stage/addresses"
+}
+
+# Sets $serial, which orders the bundles. It advances only with what --install updates, so an old copy of DIR keeps writing old bundles.
+choose_serial() {
+  content=$({ echo "$cluster $cluster_state" && for host in $addresses; do cat "$work/$host"/*.crt; done; } | LC_ALL=C sort | sha256sum)
+  serial=$(recall serial)
+  [ "$content" != "$(recall content)" ] || return 0
+  serial=$((${serial:-0} + 1))
+  if [ "$serial" -lt "$(date +%s)" ]; then serial=$(date +%s); fi
+  remember serial "$serial"
+  remember content "$content"
+}
+
+write_bundle() {
+  stage=$work/$address
+  echo "$address $token $serial" >"$stage/bundle-id"
   (cd "$stage" && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS . && tar -cf ../bundle.tar -- *)
   write "$dir/$address.tar" <"$work/bundle.tar"
 }
@@ -198,18 +224,12 @@ run_bundles() { # DIR ADDRESS...
   exec 9>"$dir/state/lock"
   if ! flock -n 9 || [ "$known" != "$(recall addresses)" ]; then fail "another gatehouse-setup is using $dir; try again"; fi
 
-  [ -z "$known" ] || [ -e "$dir/pki/ca.crt" ] || fail "$dir/pki/ca.crt is missing; restore $dir from your copy"
+  for name in ca peer-ca; do
+    [ -z "$known" ] || [ -e "$dir/pki/$name.crt" ] || fail "$dir/pki/$name.crt is missing; restore $dir from your copy"
+  done
   gatehousectl cert create-ca --dir "$dir/pki" ${ca_cert:+"--ca-cert=$ca_cert"} ${ca_key:+"--ca-key=$ca_key"}
   token=$(secret token)
   proxy_password=$(secret proxy-password)
-  remember numbered "$numbered"
-  # Orders the bundles, even if the clock is set back or DIR is restored from a copy.
-  serial=$(($(recall serial) + 1))
-  if [ "$serial" -lt "$(date +%s)" ]; then serial=$(date +%s); fi
-  remember serial "$serial"
-  remember backup-to "$backup_to"
-  remember settings "$extra"
-  remember addresses "$addresses" # last: it marks the state as complete
   issue client root
   issue client prometheus --no-user
 
@@ -218,6 +238,12 @@ run_bundles() { # DIR ADDRESS...
     cluster=$(add "$cluster" "$(name_of "$address")=https://$address:2380")
     endpoints=$(add "$endpoints" "https://$address:2379")
   done
+  for address in $addresses; do stage_bundle; done
+  choose_serial
+  remember numbered "$numbered"
+  remember backup-to "$backup_to"
+  remember settings "$extra"
+  remember addresses "$addresses" # last: it marks the state as complete
   for address in $addresses; do write_bundle; done
   write_ctl
   for address in $retire; do

@@ -1,10 +1,9 @@
 # gatehouse-setup --install. /etc/gatehouse/bundle-id names the installed bundle's host and cluster. It is called bundle-id.pending
 # until the installation is complete, so that an interrupted one is resumed instead of being taken for a renewal.
+# Settings are written once and then belong to the operator. A running member is never restarted.
 # With GATEHOUSE_SETUP_ETC, only files below that directory are written, and groups and services are left alone.
 # GATEHOUSE_SETUP_SYSTEMCTL then names a program that stands in for systemctl.
 # shellcheck disable=SC2154  # gatehouse-setup sets the options
-
-. "$steps/restart.sh"
 
 # Only known names are extracted, and only their content.
 unpack() { # BUNDLE
@@ -24,6 +23,9 @@ $(grep ^problem "$work/report")"
 
 check_host() {
   is_own "$address" || fail "this bundle is for $address, which is not an address of this host ($(hostname -I 2>/dev/null))"
+  for name in gatehouse-member gatehouse-proxy; do
+    command -v "$name" >/dev/null || fail "$name is not in PATH; install its package"
+  done
   on_real_host || return 0
   for group in gatehouse gatehouse-proxy; do
     getent group "$group" >/dev/null || fail "the group $group does not exist; install the packages gatehouse-member and gatehouse-proxy"
@@ -36,59 +38,41 @@ is_same_member() { # ID-FILE
 }
 
 check_not_older() {
+  older="this bundle is older than the installed one. Use the current directory of --bundles.
+If only an old copy remains, run gatehousectl cert renew and --init on it, then --bundles to correct its hosts."
   for file in "$id_file" "$id_file.pending"; do
-    if is_same_member "$file" && read -r _ _ installed <"$file" && [ "${serial:-0}" -lt "${installed:-0}" ]; then
-      fail "this bundle is older than the installed one. Run --bundles again, and install the bundle that it writes"
-    fi
+    if is_same_member "$file" && read -r _ _ installed <"$file" && [ "${serial:-0}" -lt "${installed:-0}" ]; then fail "$older"; fi
   done
-}
-
-# Completes the bundle's settings for this host, and sets $data. Only a first installation chooses where the data is.
-adapt_settings() {
-  if has_settings "$current" || [ -e "$state/default/member" ]; then
-    for name in ETCD_DATA_DIR ETCD_WAL_DIR; do
-      case $(setting "$name") in
-        '' | "$(setting "$name" "$current")") ;;
-        *) warn "the bundle's $name is ignored on this host. To move the data, stop the member, move it and edit $current" ;;
-      esac
-      sed -i "/^$name=/d" "$work/gatehouse-member"
-    done
-  fi
-  for name in gatehouse-member gatehouse-proxy; do
-    sed "s|=/etc/gatehouse/tls/|=$tls/|" "$work/$name" | with_data_settings "$etc/default/$name" >"$work/adapted"
-    cat "$work/adapted" >"$work/$name"
-  done
-  data=$(setting ETCD_DATA_DIR)
-  data=${data:-$state/default}
-  if has_settings "$current" || [ -e "$data/member" ]; then return; fi
-  for found in "$state"/*/member; do
-    [ ! -e "$found" ] || fail "${found%/*} has a member's data. Set ETCD_DATA_DIR to it in $current and pass --force, or move it elsewhere"
-  done
+  [ "$(setting ETCD_INITIAL_CLUSTER_STATE "$current") $(setting ETCD_INITIAL_CLUSTER_STATE)" != "existing new" ] || fail "$older"
 }
 
 check_unclaimed() {
-  if [ -e "$tls/member.key" ]; then
-    fail "$tls has the keys of another cluster or member; check that this is the right bundle. --force replaces them"
-  fi
-  check_free "$current"
-  check_free "$etc/default/gatehouse-proxy"
-  if [ -e "$data/member" ]; then
-    fail "$data already has a member's data. Stop that member and move it aside, or pass --force if it belongs to this cluster"
-  fi
+  advice="Check that this is the right bundle. If so, stop the services and move it aside"
+  [ ! -e "$tls/member.key" ] || fail "$tls has the keys of another cluster or member. $advice"
+  for file in "$current" "$proxy"; do
+    ! has_settings "$file" || fail "$file has settings already. $advice"
+  done
 }
 
-# For a bundle other than the installed one. Not even --force gives data to another cluster.
-check_no_foreign_data() {
-  case $(setting ETCD_INITIAL_CLUSTER_TOKEN "$current") in '' | "$token") [ -e "$id_file" ] || return 0 ;; esac
-  [ ! -e "$data/member" ] ||
-    fail "$data has the data of another cluster or member. Check that this is the right bundle; if so, stop the member and move it aside"
-  ! data_settings "$current" | grep -Eq '_CONFIG_FILE=.|-(config-file|data-dir)' ||
-    fail "$current belongs to another cluster or member, and may name its data in ETCD_CONFIG_FILE or DAEMON_ARGS; remove these first"
+check_no_data() {
+  data=$(setting ETCD_DATA_DIR)
+  for found in "${data:-$state/default}/member" "$state"/*/member; do
+    [ ! -e "$found" ] || fail "${found%/*} already has a member's data. Stop that member and move it elsewhere.
+If it is this member's, pass --no-start, and set ETCD_DATA_DIR to it in $current before you start the services."
+  done
+}
+
+check_settings() {
+  # The bundle's certificates are not in place yet.
+  sed -E "s#=$tls/((member|peer|ca|peer-ca)\.(crt|key))\$#=$work/\1#" "$work/gatehouse-member" >"$work/staged"
+  member_accepts "$work/staged" || fail "nothing was installed, because the member refuses the bundle's settings:
+$(cat "$work/errors")
+Correct them with --bundles DIR --settings FILE; a line NAME= removes a setting."
 }
 
 # A copy of a one-host bundle from before --init has no peer to wait for. Only the backup shows that its cluster exists.
 check_cluster_is_new() {
-  [ "$addresses $(setting ETCD_INITIAL_CLUSTER_STATE)" = "$address new" ] && [ ! -e "$data/member" ] || return 0
+  [ "$addresses $(setting ETCD_INITIAL_CLUSTER_STATE)" = "$address new" ] || return 0
   target=$(setting ETCD_BACKUP_TO)
   [ ! -d "$target" ] || [ -z "$(find "$target/" -name '*.snapshot' -print -quit 2>/dev/null)" ] ||
     fail "this bundle starts a new cluster, but $target already has a backup. Install the current bundle, or use another --backup-to"
@@ -104,12 +88,16 @@ outside_directories() {
 
 prepare_directory() { # PATH
   (umask 022 && mkdir -p "$(dirname "$1")")
-  mkdir -p "$1"
-  if [ "$(stat -Lc %u "$1")" = 0 ] && [ -z "$(find "$1/" -mindepth 1 -maxdepth 1 ! -name lost+found)" ]; then
-    chown gatehouse: "$1" || true # a share may refuse this and still be writable
+  # Any other existing directory may have another use, even if it is empty.
+  if [ ! -e "$1" ] ||
+    { mountpoint -q "$1" && [ "$(stat -Lc %u "$1")" = 0 ] && [ -z "$(find "$1/" -mindepth 1 -maxdepth 1 ! -name lost+found)" ]; }; then
+    mkdir -p "$1"
+    # A share may refuse this and still be writable.
+    if chown gatehouse: "$1"; then echo "made gatehouse the owner of $1"; fi
   fi
   runuser -u gatehouse -- test -w "$1" ||
-    fail "the user gatehouse (ID $(id -u gatehouse)) cannot write to $1. Make it the owner; for a share, it needs the same ID on all hosts"
+    fail "the user gatehouse (ID $(id -u gatehouse)) cannot write to $1. Make it the owner, or name a new subdirectory.
+For a share, it needs the same ID on all hosts"
   if [ "$1" = "$(setting ETCD_BACKUP_TO)" ] && [ "$(stat -Lc %d "$1")" = "$(stat -Lc %d "$state" 2>/dev/null)" ]; then
     warn "$1 is on the data's file system and would be lost with it; mount a share there"
   fi
@@ -134,18 +122,40 @@ update_peers() {
   echo "Updated the list of peers in $current."
 }
 
-refresh() {
-  changed=
-  install_certificates >"$work/written"
-  if [ -n "$changed" ]; then
-    grep -hv '^ ' "$work/written" "$work/report"
-    echo "Running services load the certificates within five seconds."
-  else
-    echo "The certificates are unchanged. To renew them, run gatehousectl cert renew and --bundles first."
+host_list() { # ADDRESSES PREFIX PORT
+  for host in $1; do echo "$2$host:$3"; done | paste -sd ,
+}
+
+ending_pattern() { printf '%s$' "$1" | sed 's/[].[]/\\&/g'; }
+
+# Replaces a line's ending only if it is still what gatehouse-setup wrote.
+update_list() { # FILE OLD NEW
+  sed -i --follow-symlinks "s|$(ending_pattern "$2")|$3|" "$1" || fail "cannot update $1"
+  sync "$1"
+  if grep -q "$(ending_pattern "$3")" "$1"; then return; fi
+  warn "$1 has your own list of hosts, which was kept. The bundle's is $3"
+  return 1
+}
+
+update_hosts() {
+  before=$(setting ETCD_INITIAL_CLUSTER "$current" | sed -E 's|[^,]*//([^:,]*)[^,]*|\1|g; s/,/ /g')
+  if [ "$before" != "$addresses" ]; then
+    name=GATEHOUSE_PROXY_ENDPOINTS file=$etc/gatehouse/prometheus.yml
+    update_list "$proxy" "$name=$(host_list "$before" https:// 2379)" "$name=$(host_list "$addresses" https:// 2379)" &&
+      echo "Updated the endpoints in $proxy. To apply them: systemctl try-restart gatehouse-proxy"
+    for port in 2379 23791; do
+      [ -e "$file" ] && update_list "$file" "$(targets "$(host_list "$before" '' $port)")" "$(targets "$(host_list "$addresses" '' $port)")" &&
+        echo "Updated the targets on port $port in $file. Reload Prometheus if it runs here."
+    done
+    if [ -n "$timer" ] && [ "$address" != "${before%% *}" ]; then start_units "$timer"; fi
   fi
-  update_peers
-  write "$id_file" <"$work/bundle-id" >/dev/null
-  echo "Your settings were kept; --force replaces them."
+  update_peers # last: it records the list
+}
+
+# Prints only names, because values may be secret.
+report_kept_settings() {
+  names=$(grep -vxFf "$current" "$work/gatehouse-member" | sed -n 's/^\([A-Z0-9_]*\)=.*/\1/p' | paste -sd ' ')
+  [ -z "$names" ] || warn "not applied from the bundle: $names. To change an installed host, edit $current and restart the member"
 }
 
 install_certificates() {
@@ -162,84 +172,96 @@ install_certificates() {
   done
 }
 
-install_settings() {
-  for name in gatehouse-member gatehouse-proxy; do replace "$etc/default/$name" 600; done
+install_member_settings() {
   paths=$(outside_directories | sed 's/%/%%/g; s/.* .*/"&"/' | paste -sd ' ')
   if [ -n "$paths" ]; then
     printf '[Unit]\nRequiresMountsFor=%s\n\n[Service]\nReadWritePaths=%s\n' "$paths" "$paths" | write "$drop_in" 644
   else
     rm -f "$drop_in"
   fi
-  members='' proxies=''
-  for host in $addresses; do
-    members=$(add "$members" "$host:2379") proxies=$(add "$proxies" "$host:23791")
-  done
-  write_prometheus "$members" "$proxies" "
-    scheme: https
-    tls_config: {ca_file: $tls/ca.crt, cert_file: $tls/prometheus.crt, key_file: $tls/prometheus.key}"
+  write "$current" <"$work/gatehouse-member"
 }
 
-start_units() {
-  set -- gatehouse-member gatehouse-proxy
-  if [ "$address" = "${addresses%% *}" ]; then set -- "$@" gatehouse-backup-verify.timer; fi
+install_settings() {
+  if ! has_settings "$current" || [ ! -e "$etc/gatehouse/prometheus.yml" ]; then
+    write_prometheus "$(host_list "$addresses" '' 2379)" "$(host_list "$addresses" '' 23791)" "
+    scheme: https
+    tls_config: {ca_file: $tls/ca.crt, cert_file: $tls/prometheus.crt, key_file: $tls/prometheus.key}"
+  fi
+  has_settings "$current" || install_member_settings
+  has_settings "$proxy" || write "$proxy" <"$work/gatehouse-proxy"
   if on_real_host && [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
+}
+
+start_units() { # UNIT...
+  for unit in "$@"; do
+    shift
+    if [ -n "$systemctl" ] && "$systemctl" --quiet is-active "$unit" 2>/dev/null; then
+      [ -z "$start" ] || "$systemctl" --quiet enable "$unit"
+      warn "$unit is already running. To apply new settings: systemctl restart $unit"
+    else
+      set -- "$@" "$unit"
+    fi
+  done
+  [ $# -gt 0 ] || return 0
   if [ -z "$start" ]; then
     echo "Nothing was started. To start: systemctl enable --now --no-block $*"
     return
   fi
   "$systemctl" --quiet enable "$@"
-  if [ -n "$was_serving" ]; then
-    restarted=1
-    restart_member || fail "the member does not serve with the new settings; read journalctl -u gatehouse-member"
-    shift
-    "$systemctl" --no-block restart "$@"
-    echo "The member is serving with the new settings. Restarting $*."
-    return
-  fi
   # A member is not ready until the other hosts are installed too.
-  "$systemctl" --no-block restart "$@"
-  case $(setting ETCD_INITIAL_CLUSTER_STATE) in
-    new) echo "Starting $*. A new cluster is ready once all of its hosts are installed." ;;
-    *) echo "Starting $*. A member without data waits for the existing cluster; if all hosts are lost, restore the backup." ;;
+  "$systemctl" --no-block start "$@"
+  case $1:$(setting ETCD_INITIAL_CLUSTER_STATE) in
+    gatehouse-member:new) echo "Starting $*. A new cluster is ready once all of its hosts are installed." ;;
+    gatehouse-member:*) echo "Starting $*. A member without data waits for the existing cluster; if all hosts are lost, restore the backup." ;;
+    *) echo "Starting $*." ;;
   esac
 }
 
-run_install() { # BUNDLE
-  allow_flags --install --no-start --force
-  ! on_real_host || [ "$(id -u)" = 0 ] || fail "--install must run as root"
-  tls=$etc/gatehouse/tls id_file=$etc/gatehouse/bundle-id
-  current=$etc/default/gatehouse-member drop_in=$etc/systemd/system/gatehouse-member.service.d/gatehouse-setup.conf
-  state=/var/lib/gatehouse systemctl=systemctl was_serving='' restarted=''
-  on_real_host || state=$etc$state systemctl=${GATEHOUSE_SETUP_SYSTEMCTL-}
-  [ -n "$systemctl" ] || start=
-  unpack "$1"
-  check_host
-  check_not_older
-  if [ -z "$force" ] && is_same_member "$id_file" && [ ! -e "$id_file.pending" ] && has_settings "$current"; then
-    refresh
-    return
+refresh() {
+  changed=
+  install_certificates >"$work/written"
+  if [ -n "$changed" ]; then
+    grep -hv '^ ' "$work/written" "$work/report"
+    echo "Running services load the certificates within five seconds."
+  else
+    echo "The certificates are unchanged. To renew them, run gatehousectl cert renew and --bundles first."
   fi
-  adapt_settings
-  if ! is_same_member "$id_file" && ! is_same_member "$id_file.pending"; then
-    check_no_foreign_data
-    [ -n "$force" ] || check_unclaimed
-  fi
-  if on_real_host; then outside_directories | while read -r path; do prepare_directory "$path" </dev/null; done; fi
-  check_settings
-  [ -z "$start" ] || check_cluster_is_new
-  # The unit is active once the member has been ready.
-  if [ -n "$start" ] && "$systemctl" --quiet is-active gatehouse-member; then
-    check_majority_remains
-    each_installed_file save_file
-    was_serving=1
-    trap 'roll_back; rm -rf "$work"' EXIT
+  update_hosts
+  report_kept_settings
+  write "$id_file" <"$work/bundle-id" >/dev/null
+}
+
+# Also completes an interrupted installation, or one that lost a settings file when its package was purged.
+install_missing() {
+  if ! has_settings "$current"; then
+    if [ -n "$start" ]; then check_no_data && check_cluster_is_new; fi
+    if on_real_host; then outside_directories | while read -r path; do prepare_directory "$path" </dev/null; done; fi
+    check_settings
   fi
   write "$id_file.pending" <"$work/bundle-id" >/dev/null
   rm -f "$id_file"
   install_certificates
   install_settings
-  start_units
-  trap 'rm -rf "$work"' EXIT
+  update_hosts
+  report_kept_settings
+  start_units gatehouse-member gatehouse-proxy ${timer:+"$timer"}
   mv "$id_file.pending" "$id_file"
   sync "$etc/gatehouse"
+}
+
+run_install() { # BUNDLE
+  allow_flags --install --no-start
+  ! on_real_host || [ "$(id -u)" = 0 ] || fail "--install must run as root"
+  tls=$etc/gatehouse/tls id_file=$etc/gatehouse/bundle-id proxy=$etc/default/gatehouse-proxy
+  current=$etc/default/gatehouse-member drop_in=$etc/systemd/system/gatehouse-member.service.d/gatehouse-setup.conf
+  state=/var/lib/gatehouse systemctl=systemctl timer=''
+  on_real_host || state=$etc$state systemctl=${GATEHOUSE_SETUP_SYSTEMCTL-}
+  [ -n "$systemctl" ] || start=
+  unpack "$1"
+  sed -i "s|=/etc/gatehouse/tls/|=$tls/|" "$work/gatehouse-member" "$work/gatehouse-proxy"
+  if [ "$address" = "${addresses%% *}" ]; then timer=gatehouse-backup-verify.timer; fi
+  check_host
+  if is_same_member "$id_file" || is_same_member "$id_file.pending"; then check_not_older; else check_unclaimed; fi
+  if [ ! -e "$id_file.pending" ] && has_settings "$current" && has_settings "$proxy"; then refresh; else install_missing; fi
 }

@@ -31,6 +31,7 @@ class SetupCase(support.Case):
         # Records the command lines, to search them for secrets.
         self.program("gatehousectl", f'echo "$*" >> {self.home}/argv; exec {TOOL} "$@"')
         self.program("gatehouse-member", f'exec timeout 100 {MEMBER} "$@"')
+        self.program("gatehouse-proxy", f'exec {support.PROXY} "$@"')
         self.program("gatehouse-setup", f'exec {cluster.ROOT}/packaging/gatehouse-setup "$@"')
         (self.home / "s3.env").write_text(f"AWS_SECRET_ACCESS_KEY={S3_SECRET}\n")
 
@@ -67,6 +68,9 @@ class Mistakes(SetupCase):
                             ("127.0.0.1 --force", "cannot be used"), ("127.0.0.1 --settings ini", "line 1"),
                             ("127.0.0.1 --settings copied", "ETCD_NAME")):
             self.assertIn(text, self.sh(f"gatehouse-setup --bundles cluster --backup-to /b {words}", 1))
+        for name in ("ETCD_PEER_CERT_ALLOWED_CN", "ETCD_QUOTA_BACKEND_BYTE", "GATEHOUSE_PROXY_LOG_LEVEL"):
+            self.sh(f"echo {name}={S3_SECRET} > bad")
+            self.assertIn(name[:16], self.sh("gatehouse-setup --bundles cluster --backup-to /b --settings bad 127.0.0.1", 1))
         self.assertIn("outside", self.sh("GATEHOUSE_SETUP_ETC= gatehouse-setup --bundles cluster --backup-to /tmp/b 127.0.0.1", 1))
         self.assertIn("without --bundles", self.sh("gatehouse-setup --backup-to /b 127.0.0.1", 1))
         self.assertEqual(self.files("cluster") | self.files(HOSTS[0]), {})
@@ -79,42 +83,88 @@ class Mistakes(SetupCase):
         first = self.settings("member")
         self.assertEqual((first["AWS_REGION"], first["AWS_PROFILE"]), ("here", "last"))
         self.sh(f"echo ETCD_DATA_DIR=$PWD/edited >> {HOSTS[0]}/default/gatehouse-member")
-        self.sh(f"cp cluster/{HOSTS[0]}.tar older")
         before = self.files(HOSTS[0])
         self.sh("mkdir offline; mv cluster/pki/*ca.key offline; gatehouse-setup --bundles cluster")
         self.install()
         self.assertIn("certificates are unchanged", self.output)
-        identity = self.home / HOSTS[0] / "gatehouse/bundle-id"
-        before[identity] = identity.read_bytes()
         self.assertIn("run --init", self.sh(f"gatehouse-setup --bundles cluster {' '.join(HOSTS)} {EXTRA}", 1))
         self.assertIn("belongs to", self.sh(f"gatehouse-setup --bundles cluster {' '.join(reversed(HOSTS))}", 1))
         self.bundles("192.0.2.77", "other")
         self.sh(f"head -c 9000 cluster/{HOSTS[0]}.tar > short; sed s/periodic/periodik/ cluster/{HOSTS[0]}.tar > changed")
         for bundle, text in ((f"other/{HOSTS[0]}.tar", "another cluster"), (f"cluster/{HOSTS[1]}.tar", "or member"), ("-", "damaged"),
-                             ("older", "older than"), ("older --force", "older than"),
-                             ("other/192.0.2.77.tar --force", "not an address of this host"), ("short", "damaged"), ("changed", "damaged")):
+                             (f"cluster/{HOSTS[0]}.tar --force", "cannot be used"),
+                             ("other/192.0.2.77.tar", "not an address of this host"), ("short", "damaged"), ("changed", "damaged")):
             self.assertIn(text, self.sh(f"gatehouse-setup --install {bundle}", 1))
-        self.assertIn("data of another", self.sh(f"mkdir -p edited/member; gatehouse-setup --install other/{HOSTS[0]}.tar --force", 1))
+        for words in (HOSTS[0], "--local 1"):
+            self.assertIn("from a bundle", self.sh(f"gatehouse-setup --force {words}", 1))
+        self.assertIn("install its package", self.sh(f"rm bin/gatehouse-member; gatehouse-setup --install cluster/{HOSTS[0]}.tar", 1))
         self.assertEqual(self.files(HOSTS[0]), before)
-        self.sh(f"rmdir edited/member; gatehouse-setup --install other/{HOSTS[0]}.tar --force")
-        self.assertNotEqual(self.settings("member")["ETCD_INITIAL_CLUSTER_TOKEN"], first["ETCD_INITIAL_CLUSTER_TOKEN"])
-        self.assertEqual(self.settings("member.old")["ETCD_DATA_DIR"], f"{self.home}/edited")
-        self.sh(f"cmp cluster/pki/ca.crt {HOSTS[0]}/gatehouse/tls/ca.crt.old")
 
-    def test_force_keeps_the_data_and_checks_the_settings(self) -> None:
-        force = (f"gatehouse-setup --bundles cluster --backup-to /b --settings s3.env {HOSTS[0]}; "
-                 f"gatehouse-setup --install cluster/{HOSTS[0]}.tar --force")
-        self.sh(f"echo ETCD_WAL_DIR=$PWD/wal > s3.env; {force}; echo 'alerting: {{}}' >> {HOSTS[0]}/gatehouse/prometheus.yml")
+    def test_settings_apply_only_to_a_first_installation(self) -> None:
+        host = HOSTS[0]
+        bundles = f"gatehouse-setup --bundles cluster --backup-to /b --settings s3.env {host}"
+        both = f"{bundles}; gatehouse-setup --install cluster/{host}.tar"
+        self.assertRegex(self.sh(f"echo ETCD_QUOTA_BACKEND_BYTES=8GB >> s3.env; {both}", 1), "(?s)nothing was installed.*8GB")
+        self.assertEqual(self.files(host), {})
+        (self.home / "s3.env").write_text(f"ETCD_QUOTA_BACKEND_BYTES=\nETCD_WAL_DIR={self.home}/wal\nECTD_A=1\n")
+        self.assertIn("spelling of ECTD_A", self.sh(both))
+        self.assertEqual(self.settings("member")["AWS_SECRET_ACCESS_KEY"], S3_SECRET)
+        self.assertIn(f"ReadWritePaths=/b {self.home}/wal\n", self.sh(f"cat {host}/systemd/system/*/*"))
+        self.sh(f"""cd {host}; echo ETCD_CLIENT_CRL_FILE=/crl >> default/gatehouse-member; echo alerting: >> gatehouse/prometheus.yml
+            echo GATEHOUSE_PROXY_CLIENT_CRL_FILE=/crl >> default/gatehouse-proxy""")
+        before = self.files(host)
+        self.assertIn("not applied from the bundle: ETCD_DATA_DIR.", self.sh(f"echo ETCD_DATA_DIR=/srv/d > s3.env; {both}"))
+        self.assertEqual(self.files(host), before)
+
+        self.sh(f"touch cluster/state/started; {bundles} {EXTRA}")
+        self.install()
+        self.assertRegex(self.sh(f"cat {host}/gatehouse/prometheus.yml"), f"(?s){EXTRA}:2379'.*{EXTRA}:23791'.*alerting")
+        self.assertIn(EXTRA, self.settings("proxy")["GATEHOUSE_PROXY_ENDPOINTS"])
+        self.sh(f"sed -i '/ENDPOINTS=/s/$/,own:1/' {host}/default/gatehouse-proxy; gatehouse-setup --bundles cluster --retire {EXTRA}")
+        self.install()
+        self.assertIn("your own list", self.output)
+        self.assertNotIn(EXTRA, self.sh(f"cat {host}/gatehouse/prometheus.yml {host}/default/gatehouse-member"))
+        self.assertEqual(self.settings("member")["ETCD_CLIENT_CRL_FILE"], "/crl")
+        self.assertEqual(self.settings("proxy")["GATEHOUSE_PROXY_CLIENT_CRL_FILE"], "/crl")
+
+        self.sh(f"rm {host}/default/gatehouse-member; mkdir -p {host}/var/lib/gatehouse/restored/member")
+        running = f"GATEHOUSE_SETUP_SYSTEMCTL=true gatehouse-setup --install cluster/{host}.tar"
+        self.assertIn("already has a member's data", self.sh(running, 1))
+        self.assertIn("systemctl restart gatehouse-member", self.sh(f"{running} --no-start"))
+
+    def test_old_copy_failed_addition_and_purge(self) -> None:
+        host = HOSTS[0]
+        stale = f"gatehouse-setup --bundles copy; gatehouse-setup --install copy/{host}.tar"
+        self.sh(f"gatehouse-setup --bundles cluster --backup-to /b {host}; cp -r cluster copy")
+        self.install()
+        self.sh("gatehousectl cert renew ca peer-ca --dir cluster/pki; gatehousectl cert renew --dir cluster/pki")
+        self.sh("gatehouse-setup --bundles cluster")
+        self.install()
+        self.assertIn("older than", self.sh(stale, 1))
+        self.sh(f"touch cluster/state/started; rm cluster/pki/ca.key; gatehouse-setup --bundles cluster {host} {EXTRA}", 1)
+        self.assertNotIn(EXTRA, self.sh("gatehouse-setup --bundles cluster"))
+        self.install()
+        self.assertIn("older than", self.sh(f"echo 99999999999 > copy/state/serial; {stale}", 1))
+        self.assertIn("peer-ca.crt is missing", self.sh("rm copy/pki/peer*; gatehouse-setup --bundles copy", 1))
+
+        self.sh(f"cmp copy/pki/ca.crt {host}/gatehouse/tls/ca.crt.old; touch {host}/gatehouse/prometheus.yml.old")
+        script = "".join((cluster.ROOT / "packaging/debian" / name).read_text() for name in ("functions.sh", "tools/postrm"))
+        self.sh(script.replace("@FUNCTIONS@", "set -- purge; purge_certificates member peer proxy").replace("/etc/", f"{host}/"))
+        self.assertEqual(self.files(f"{host}/gatehouse"), {})
+
+    def test_an_existing_directory_keeps_its_owner(self) -> None:
+        said = self.sh(f""". {cluster.ROOT}/packaging/setup/install.sh
+            chown() {{ echo chown "$@"; }}; runuser() {{ :; }}; setting() {{ :; }}
+            mkdir backups; prepare_directory backups; prepare_directory backups/new""")
+        self.assertEqual(said, "chown gatehouse: backups/new\nmade gatehouse the owner of backups/new\n")
+
+    def test_force_without_bundles_keeps_the_data(self) -> None:
+        self.sh(f"gatehouse-setup 127.0.0.1; echo alerting: >> {HOSTS[0]}/gatehouse/prometheus.yml")
         file = self.home / HOSTS[0] / "default/gatehouse-member"
-        edits = f' ETCD_DATA_DIR="{self.home}/restored"\nDAEMON_ARGS="--log-level \\\n warn"\n'
+        edits = ' ETCD_DATA_DIR="/restored"\nETCD_WAL_DIR=/wal\nDAEMON_ARGS="--log-level \\\n warn"\nETCD_CONFIG_FILE=/c\n'
         file.write_text(file.read_text() + edits)
-        self.assertIn("ETCD_DATA_DIR is ignored", self.sh(f"echo ETCD_DATA_DIR=/srv/d > s3.env; {force}"))
-        self.assertIn(f"ReadWritePaths=/b {self.home}/restored {self.home}/wal\n", self.sh(f"cat {HOSTS[0]}/systemd/system/*/*"))
-        before = self.files(HOSTS[0])
-        self.assertRegex(self.sh(f"echo ETCD_QUOTA_BACKEND_BYTES=8GB > s3.env; {force}", 1), "(?s)nothing was changed.*8GB")
-        self.assertEqual(self.files(HOSTS[0]), before)
-        self.sh(f"echo ETCD_CONFIG_FILE=/c >> {file}; gatehouse-setup --force 127.0.0.1")
-        self.assertIn(f"ETCD_WAL_DIR={self.home}/wal\n{edits}ETCD_CONFIG_FILE=/c\n", file.read_text())
+        self.sh("gatehouse-setup --force 127.0.0.1")
+        self.assertIn(edits, file.read_text())
         self.assertIn("alerting", self.sh(f"cat {HOSTS[0]}/gatehouse/prometheus.yml.old"))
 
     def test_interruption_before_each_rename(self) -> None:
@@ -142,9 +192,10 @@ class LaterChanges(SetupCase):
         super().setUp()
         self.program("units", """cd "$GATEHOUSE_SETUP_ETC" 2>/dev/null || exit 3
             alive() { [ -e pid ] && grep -qs . /proc/$(cat pid)/cmdline; }
+            echo "$*" >> calls
             case $* in
-              *is-active*) alive ;;
-              show*) alive && echo running || echo failed ;;
+              *is-active*member) alive ;;
+              *is-active*) false ;;
               stop*) if alive; then kill $(cat pid); fi; while alive; do sleep 0.05; done; rm -f pid ;;
               *start\\ gatehouse-member*) set -a; ETCD_DATA_DIR=data; . default/gatehouse-member
                 gatehouse-member >> log 2>&1 & echo $! > pid ;;
@@ -152,8 +203,8 @@ class LaterChanges(SetupCase):
         for host in HOSTS:
             self.addCleanup(self.sh, "units stop", None, host)
 
-    def apply(self, host: str, flags: str = "", code: int = 0) -> str:
-        return self.sh(f"GATEHOUSE_SETUP_SYSTEMCTL=units gatehouse-setup --install cluster/{host}.tar {flags}", code, host)
+    def apply(self, host: str, flags: str = "") -> str:
+        return self.sh(f"GATEHOUSE_SETUP_SYSTEMCTL=units gatehouse-setup --install cluster/{host}.tar {flags}", host=host)
 
     def await_finding(self, text: str, flags: str = "") -> None:
         wait_for(lambda: text in self.sh(f"cluster/ctl doctor --dial-timeout 1s --command-timeout 1s {flags}", None), text)
@@ -167,16 +218,14 @@ class LaterChanges(SetupCase):
             self.apply(host)
         self.assertEqual(self.settings("member")["ETCD_JOIN"], f"https://{second}:2380,https://{third}:2380")
         self.await_finding("3 of 3 voters")
-        self.assertIn("is serving", self.apply(third, "--force"))
 
-        # Valid, but the port is in use.
-        self.sh(f"echo ETCD_LISTEN_METRICS_URLS=http://{first}:2380 > bad; gatehouse-setup --bundles cluster --settings bad")
-        before = self.settings("member", third)
-        self.assertIn("put back", self.apply(third, "--force", 1))
-        self.assertEqual(self.settings("member", third), before)
-        self.sh(f"cluster/ctl --endpoints {third}:2379 get key; gatehouse-setup --bundles cluster --settings s3.env")
+        self.sh("echo ETCD_QUOTA_BACKEND_BYTES=8GB > bad; gatehouse-setup --bundles cluster --settings bad")
+        before = self.sh("cat */calls */default/*")
+        for host in HOSTS:
+            self.assertIn("not applied", self.apply(host))
+        self.assertEqual(self.sh("cat */calls */default/*"), before)
+        self.sh("echo ETCD_QUOTA_BACKEND_BYTES= > bad; gatehouse-setup --bundles cluster --settings bad")
         self.sh(f"units stop; rm -r {first}")
-        self.assertIn(f"not serving: {first}", self.apply(second, "--force", 1))
 
         for host in (second, third):
             self.sh("units stop", host=host)
@@ -197,6 +246,7 @@ class LaterChanges(SetupCase):
         for pair in ((first, second), (second, first)):
             self.await_finding("belong to different clusters", f"--endpoints {pair[0]}:2379,{pair[1]}:2379")
         self.sh(f"gatehouse-setup --bundles cluster --retire {first}; cluster/ctl doctor")
+        self.assertIn("Starting gatehouse-backup-verify.timer.", self.apply(second))
         self.apply(third)
         self.assertEqual(self.settings("member", third)["ETCD_INITIAL_CLUSTER"],
                          f"member-2=https://{second}:2380,member-3=https://{third}:2380")
@@ -213,7 +263,8 @@ class LaterChanges(SetupCase):
                   --initial-cluster-token $ETCD_INITIAL_CLUSTER_TOKEN --initial-advertise-peer-urls $ETCD_INITIAL_ADVERTISE_PEER_URLS
                 echo ETCD_DATA_DIR=$PWD/restored >> default/gatehouse-member""")
         for host in hosts:
-            self.apply(host, "--force")
+            self.apply(host)
+            self.sh("units start gatehouse-member", host=host)
         self.assertRegex(self.sh("cluster/ctl --command-timeout 60s get key; cluster/ctl auth status"), "(?s)kept.*Status: true")
 
 
