@@ -221,11 +221,16 @@ TEST(WatchHistory, CatchesUpWhileEachTurnBringsMoreThanOneStep) {
   write_passes(10);
   Client client(*rig.group);
   client.stream->create({.key = "a", .start = 2});
-  for (int turn = 0; turn < 10; ++turn) {
+  int turns = 0;
+  size_t synced_under_load = 0;
+  env::Timer writer(rig.sim, [&] {
+    synced_under_load = rig.group->synced_watchers();
     write_passes(2);
-    rig.sim.run_turn();
-  }
-  EXPECT_EQ(rig.group->synced_watchers(), 1U);
+    if (++turns < 12) writer.arm(0);
+  });
+  writer.arm(0);
+  rig.run();
+  EXPECT_EQ(synced_under_load, 1U);
 }
 
 TEST(WatchHistory, ManyStepsForWatchersThatBeginAtDifferentPlaces) {
