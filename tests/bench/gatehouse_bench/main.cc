@@ -80,6 +80,7 @@ int main_with(const Options& options) {
 }  // namespace
 }  // namespace gatehouse::bench
 
+// NOLINTNEXTLINE(bugprone-exception-escape): Result CHECKs before it calls std::get.
 int main(int argc, char** argv) {
   const gatehouse::bench::CommandLine line = gatehouse::bench::parse_command_line(argc, argv);
   return line.options ? gatehouse::bench::main_with(*line.options) : line.exit_code;
