@@ -219,7 +219,7 @@ def restart_seconds(member):
 def large_store(report, options, directory):
     """Counting many keys, then the memory and the restart with them: on members that hold nothing else."""
     # etcd takes a second or more for one of 16 at a time.
-    load = Load(f"count of {options.many:,} keys", "count", (16, 1), keys=options.many, longer=4)
+    load = Load(f"count of {options.many:,} keys", "count", (16, 1), keys=options.many, longer=max(1, 4 / options.seconds))
     memory, seconds, after = ([], []), ([], []), ([], [])
     for _ in range(options.starts):
         with pair(options, directory) as members:

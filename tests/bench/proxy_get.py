@@ -55,15 +55,13 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     bench.add_options(parser)
     options = parser.parse_args()
-    for program in ("gatehouse-bench", "gatehouse-proxy"):
-        if not (options.bin / program).exists():
-            sys.exit(f"{options.bin / program} is missing: cmake --build build/release --target {program}")
+    bench.require_program(options.bin / "gatehouse-bench")
     os.environ.pop("GATEHOUSE_PROXY", None)  # it would take the place of both
     etcd = cluster.oracle_go_bin("newest") / "etcd"
     with contextlib.ExitStack() as stack:
         directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="gatehouse-bench-")))
         member = stack.enter_context(cluster.EtcdCluster(1, directory / "member", flags=["--log-level", "error"], kind=str(etcd)))
-        ours = stack.enter_context(cluster.Proxy(member.endpoints, options.bin / "gatehouse-proxy", directory / "ours",
+        ours = stack.enter_context(cluster.Proxy(member.endpoints, bench.shipped(options, OURS), directory / "ours",
                                                  ["--mirror-by-use=false"]))
         theirs = stack.enter_context(cluster.Proxy(member.endpoints, etcd, directory / "theirs"))
         results = [(load, measure(options, load, ours, theirs)) for load in bench.SHAPES]

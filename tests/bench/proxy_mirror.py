@@ -81,7 +81,7 @@ def memory(report, options, directory, server):
     bench.show_progress(f"{options.many:,} keys")
     one_member.run_bench(options, ["count", "--endpoint", server.endpoint, "-c", "16", "-s", "1", "--keys",
                                    str(options.many), "--rounds", "1", "--duration", "0.1s"])
-    program = options.bin / "gatehouse-proxy"
+    program = bench.shipped(options, "gatehouse-proxy")
     with cluster.Proxy([server.endpoint], program, directory / "idle", ["--log-level=info"]) as idle:
         resting_mb = one_member.resident_mb(idle)
     with cluster.Proxy([server.endpoint], program, directory / "large", [f"--mirror={PREFIX}"]) as large:
@@ -123,7 +123,7 @@ class Report(one_member.Report):
 def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     bench.add_options(parser)
-    parser.add_argument("--member", default=cluster.OURS, help="before which both stand: a kind (tests/lib/cluster.py) or a program")
+    parser.add_argument("--member", help="a kind (tests/lib/cluster.py) or a program (default: the static member in --bin)")
     bench.add_peer_option(parser)
     bench.add_starts_option(parser)
     parser.add_argument("--only", default="", help="a regular expression: rows whose name and shape it finds, 'cached', 'leases', 'memory', 'relief'")
@@ -134,8 +134,9 @@ def parse_arguments():
 def main():
     options = parse_arguments()
     bench.require_program(options.bin / "gatehouse-bench")
-    program = options.bin / "gatehouse-proxy"
+    program = bench.shipped(options, "gatehouse-proxy")
     peer, options.vs = bench.peer(options.vs)
+    options.member = options.member or bench.shipped(options)
     stock = peer.startswith("etcd")
     report = Report(options, ["gatehouse-proxy", "etcd grpc-proxy" if stock else peer], [program, options.vs])
     with contextlib.ExitStack() as stack:

@@ -44,6 +44,10 @@ PROXY_LOADS = [
     ("Mirrored serializable range of 1,000 keys, 16 × 1", MIRRORS, "range of 1,000 keys, serializable", "16 x 1"),
     ("Mirrored events to 10,000 watchers", MIRRORS, "events to 10,000 watchers of one range", "16 x 1"),
 ]
+HEADLINES = [
+    ("Kubernetes writes per second with p99 under 50 ms, three members, mutual TLS", KUBERNETES, "local disk"),
+    ("The same with 2 ms added to each sync, as on a cloud disk", KUBERNETES, "2 ms added to each sync"),
+]
 FAILOVER = ("Leader killed: median time to the next write, s", THREE, "to the first accepted write, median, s")
 MEMORY = [
     ("Memory after writing 1 million 256-byte values, MB", ONE, "resident after the load, MB"),
@@ -119,7 +123,8 @@ def tables(results: Results) -> dict[str, str]:
     etcd = re.search(r"etcd \d[\d.]+", results.sections.get(ONE, ""))
     return {
         "summary": table(["", "Gatehouse", etcd[0] if etcd else "etcd"],
-                         [[rate[0], results.figure(rate, 0, 1), results.figure(rate, 1, 1)] for rate in rates]
+                         [results.across(each) for each in HEADLINES]
+                         + [[rate[0], results.figure(rate, 0, 1), results.figure(rate, 1, 1)] for rate in rates]
                          + [results.across(each) for each in (FAILOVER, *MEMORY)]),
         "members": table(loads, [results.paired(load, (1, 4, 5)) for load in MEMBER_LOADS]),
         "proxy": table(loads, [results.paired(load, (1, 4, 5)) for load in PROXY_LOADS]),
@@ -133,6 +138,8 @@ def tables(results: Results) -> dict[str, str]:
         "sustained": table(["", "One member", "Three members, mutual TLS"],
                            [[name, *(" / ".join(results.across((name, SUSTAINED[run], name))[1:]) for run in ("one", "three"))]
                             for name, *_ in results.rows(SUSTAINED["one"])[2:]]),
+        "kubernetes": results.tables(KUBERNETES),
+        "previous": results.tables(PREVIOUS),
         "responses": results.tables(RESPONSES),
     }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What TLS costs a member: with mbed TLS, with OpenSSL (GATEHOUSE_TLS, docs/install.md), and the newest etcd.
 
-    cmake --preset release -B build/release-openssl -DGATEHOUSE_TLS=openssl && cmake --build build/release-openssl -t gatehouse-member
+    cmake --build build/release -t gatehouse-bench gatehouse-member-mbedtls gatehouse-member-static
     tests/bench/tls.py [--record]
 
 All three have the same certificate (ECDSA, P-256), and take turns. Handshakes are those of a client that offers X25519 and sends
@@ -67,11 +67,11 @@ def main() -> None:
     bench.add_options(parser)
     bench.add_peer_option(parser)
     parser.add_argument("--openssl", type=pathlib.Path,
-                        help="the OpenSSL member (default: BIN/openssl/gatehouse-member, target gatehouse-member-openssl)")
+                        help="the OpenSSL member (default: BIN/static/gatehouse-member)")
     options = parser.parse_args()
     ours = {"mbed TLS": options.bin / "mbedtls/gatehouse-member",
-            "OpenSSL": options.openssl or options.bin / "openssl/gatehouse-member"}
-    kinds = ours | dict(bench.peer(given) for given in (None, options.vs))  # etcd, and --vs in a further column
+            "OpenSSL": options.openssl or options.bin / "static/gatehouse-member"}
+    kinds = ours | dict([bench.peer(options.vs)])
     samples: dict[str, dict[str, list[float]]] = {name: {kind: [] for kind in kinds} for name in (ONE_SIDED, MUTUAL, *LOADS)}
     with contextlib.ExitStack() as stack:
         directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="gatehouse-bench-")))
