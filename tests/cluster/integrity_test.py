@@ -7,7 +7,6 @@ import collections
 import os
 import random
 import subprocess
-import unittest
 
 import grpc
 from autopilot_support import AutopilotCase, await_log, call, put
