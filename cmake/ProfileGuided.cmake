@@ -4,7 +4,7 @@ set(GATEHOUSE_PROFILE "" CACHE STRING "generate: instrument the programs; use: o
 
 if(GATEHOUSE_PROFILE STREQUAL "generate")
   add_compile_options(-fprofile-generate -fprofile-update=atomic)
-  add_link_options(-fprofile-generate)
+  add_link_options(-fprofile-generate LINKER:--undefined=__gcov_dump)  # for env::end_by_signal()
 elseif(GATEHOUSE_PROFILE STREQUAL "use")
   # With partial training, code that the training did not run is still optimized for speed.
   set(options -fprofile-use -fprofile-partial-training -fprofile-correction -Wno-missing-profile -flto=auto)
