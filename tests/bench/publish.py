@@ -61,6 +61,7 @@ RECOVERY = [
     ("New member: database to transfer, MB", THREE, "database, MB"),
     ("New member: time to the first read, s", THREE, "start of a new member to its first linearizable answer, s"),
     ("Put p99 before the transfer, ms", THREE, "put p99 of the leader before, ms"),
+    ("Put p99 during the transfer, shared disk, ms", THREE, "put p99 meanwhile, ms"),
 ]
 CROWDS = [
     ("Event, 100,000 watchers", CLIENTS, "an event, 100,000 watchers"),
@@ -117,8 +118,6 @@ def tables(results: Results) -> dict[str, str]:
     loads = ["Workload", "Per second", "p99 latency, µs", "CPU per operation, µs"]
     rates = [(f"{name} per second, one member, 256 in flight", ONE, key, "16 x 16")
              for name, key in (("Puts", "put"), ("Linearizable gets", "get, linearizable"))]
-    transfer = [results.across((f"Put p99 during the transfer, {where}, ms", THREE, "put p99 meanwhile, ms"), row=row)
-                for row, where in enumerate(("shared disk", "new member on separate storage"))]
     sizes = [row[0] for row in results.rows(LARGE) if row[1] == "Gatehouse"]
     etcd = re.search(r"etcd \d[\d.]+", results.sections.get(ONE, ""))
     return {
@@ -128,7 +127,7 @@ def tables(results: Results) -> dict[str, str]:
                          + [results.across(each) for each in (FAILOVER, *MEMORY)]),
         "members": table(loads, [results.paired(load, (1, 4, 5)) for load in MEMBER_LOADS]),
         "proxy": table(loads, [results.paired(load, (1, 4, 5)) for load in PROXY_LOADS]),
-        "recovery": table(["", "Gatehouse", "etcd"], [results.across(each) for each in RECOVERY] + transfer),
+        "recovery": table(["", "Gatehouse", "etcd"], [results.across(each) for each in RECOVERY]),
         "databases": table(["Database", "Put CPU, µs", "Get CPU, µs", "Startup, s", "Compaction, s", "Heap per key, bytes"],
                            [results.paired((size, LARGE, size), range(1, 6)) for size in sizes]),
         "clients": table(["Workload", "CPU per operation, µs", "p99 latency, ms", "Peak memory, MB"],
