@@ -12,6 +12,9 @@ target_link_libraries(rpc_echo PRIVATE common_rpc common_httpio common_loop comm
 add_executable(backup_restore backup_restore.cc)
 target_link_libraries(backup_restore PRIVATE common_codec member_backup member_schema gatehouse_warnings)
 
+add_executable(slow_sync slow_sync.c)
+target_link_libraries(slow_sync PRIVATE Threads::Threads)
+
 add_subdirectory(gatehouse_bench)
 
 # The program as users run it, in builds without a sanitizer.

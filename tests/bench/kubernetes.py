@@ -17,7 +17,8 @@ import side_by_side as bench
 import target
 
 WANTED_RATIO = 10
-DISKS = {"local disk": [], "2 ms added to each sync": target.slow_disk(2)}
+SLOW_SYNC = bench.ROOT / "build/release/bin/slow_sync"
+DISKS = {"local disk": [], "2 ms added to each sync": [str(SLOW_SYNC), "2000"]}
 
 
 def search(options: argparse.Namespace, program: str, wrapper: Sequence[str], first_rate: float) -> float:
@@ -34,8 +35,9 @@ def main() -> None:
     parser.add_argument("--previous", help="the previous release's static member, for a third column")
     parser.add_argument("--directory", type=pathlib.Path, default=bench.ROOT / "build", help="on the disk to measure")
     options = parser.parse_args()
+    bench.require_program(SLOW_SYNC)
     programs = bench.contestants(options) | dict([bench.peer(options.previous)] if options.previous else [])
-    first_rates = {name: 2000.0 if bench.is_etcd(name) else 16000.0 for name in programs}
+    first_rates = {name: 500.0 if bench.is_etcd(name) else 8000.0 for name in programs}
     lines = [f"| Writes per second | {' | '.join(programs)} |", "|---|" + "---:|" * len(programs)]
     verdicts = []
     for disk, wrapper in DISKS.items():

@@ -36,12 +36,6 @@ class Target:
                 *(f"--pid={member.process.pid}" for member in self.members), *(bench.tls_flags(self.tls) if self.tls else [])]
 
 
-def slow_disk(delay_ms: float) -> list[str]:
-    """A command prefix that delays every sync. Unlike LD_PRELOAD, it works for static programs and for Go."""
-    return ["strace", "-Dfqq", "--seccomp-bpf", "--output=/dev/null", "--signal=none", "--trace=fsync,fdatasync",
-            f"--inject=fsync,fdatasync:delay_exit={delay_ms:g}ms"]
-
-
 @contextlib.contextmanager
 def running(program: str, size: int, parent: pathlib.Path, wrapper: Sequence[str] = ()) -> Iterator[Target]:
     with tempfile.TemporaryDirectory(prefix="bench-", dir=parent) as directory, contextlib.ExitStack() as stack:
