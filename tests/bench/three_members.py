@@ -103,6 +103,10 @@ def join(running: cluster.EtcdCluster, directory: pathlib.Path, kind: str) -> tu
                                f"--peer-urls=http://127.0.0.1:{ports[1]}"], capture_output=True, text=True, check=False)
         return re.search('ETCD_INITIAL_CLUSTER="(.*)"', done.stdout) if done.returncode == 0 else None
     peers = cluster.wait_for(added, "the cluster to take a new member")[1]
+    for member in running.members:  # etcd's new member exits if the peer that it asks has not applied the change
+        port = int(member.peer_url.rpartition(":")[2])
+        cluster.wait_for(lambda port=port: f":{ports[1]}".encode() in (cluster.http_get(port, "/members") or (0, b""))[1],
+                         f"{member.name} to list the new member")
     new = cluster.Member(running.binary, name, ports, peers, directory, flags_for(kind), None)
     new.argv[new.argv.index("--initial-cluster-state") + 1] = "existing"
     return leader, new
