@@ -1,18 +1,16 @@
 // WatchGroup: the watchers of one event loop, and what brings them their events.
 //
-//   batch from the feed ──> synced watchers, at once                (live: once per turn, all
-//   batches) store.view()->history() ──> cohorts of watchers that are behind (in bounded steps)
+//   batch from the feed ──> synced watchers, at once (live: once per turn, all batches)
+//   store.view()->history() ──> cohorts of watchers that are behind (in bounded steps)
 //
 // The group knows a revision L: all batches up to L are delivered. A watcher is
 //   synced   in the index `synced_`: it had all up to L. So is one that begins in the future.
 //   behind   in a cohort: watchers that had all up to the same revision, with one index. A step
-//   reads
-//            up to kStepRevisions for all of a cohort in one scan and takes up the cohorts it
+//            reads up to kStepRevisions for all of a cohort in one scan and takes up the cohorts it
 //            passes; with the last step up to L they become synced. Cohorts take turns, so that one
 //            which is far behind does not hold up one that nearly has it.
 //   parked   with its stream, whose client takes no more now (WatchSink::can_send): it holds only
-//   its
-//            place, no event. When the client reads again it goes to the cohort of its place.
+//            its place, no event. When the client reads again it goes to the cohort of its place.
 // So nobody waits for a slow client, and what is queued for one client is its send window and one
 // pass of events at most.
 //
