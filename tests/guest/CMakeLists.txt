@@ -1,6 +1,6 @@
 # The packages and the image in Debian guests under qemu.
 
-if(NOT TARGET gatehouse-member-static)
+if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE OR NOT TARGET gatehousectl)
   return()
 endif()
 

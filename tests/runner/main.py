@@ -63,6 +63,8 @@ class Runner:
                 return
         tests = self.select(name)
         if not tests:
+            if not (self.options.include or self.options.exclude):
+                self.report.failed.append(f"the build registers no test of stage {name}")
             return
         print(f"== {name}: {stage.summary}", flush=True)
         outputs = outputs_of(tests[0].build)
