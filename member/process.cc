@@ -54,6 +54,8 @@ class Process final : private Environment {
   env::DiskFileSystem files_;
   env::SystemEntropy entropy_;
   int signal_ = 0;
+  loop::StopSignals signals_{{SIGUSR1},
+                             [this](int) { log::toggle_debug(logger_, options_.log.level); }};
 };
 
 Ended Process::run() {
@@ -63,10 +65,6 @@ Ended Process::run() {
   client_memory::configure(
       client_memory::bounds_for(env::available_memory_bytes(), options_.response_memory_bytes));
   warn_of_readers(options_.data_dir);
-  // When its last watcher goes, a signal briefly has its default action, which is to terminate.
-  // This one covers the time between the joiner's and the nodes'. Its loop never runs.
-  loop::EventLoop idle;
-  const loop::SignalWatcher ignored(idle, {SIGUSR1}, [](int) {});
   const Status status = run_nodes(options_, *this, logger_);
   return {status, signal_};
 }
@@ -94,27 +92,27 @@ void Process::add_process_metrics(metrics::Registry& registry) {
 }
 
 void Process::run_joiner(loop::EventLoop& loop, const std::function<void()>& cancel) {
-  const loop::SignalWatcher signals(loop, {SIGTERM, SIGINT, SIGUSR1}, [&](int signal) {
-    if (signal == SIGUSR1) return log::toggle_debug(logger_, options_.log.level);
+  const env::Watchdog watchdog(loop, {}, [](const Status&) {});
+  const auto stop = [&](int signal) {
     signal_ = signal;
     cancel();
-  });
-  const env::Watchdog watchdog(loop, {}, [](const Status&) {});
-  loop.run();
+  };
+  signals_.run_phase(
+      loop, [&] { loop.run(); }, stop);
 }
 
 void Process::run_node(Node& node) {
-  const loop::SignalWatcher signals(node.main_loop(), {SIGTERM, SIGINT, SIGUSR1}, [&](int signal) {
-    if (signal == SIGUSR1) return log::toggle_debug(logger_, options_.log.level);
+  const auto stop = [&](int signal) {
     LOG_INFO(logger_, "received signal; shutting down",
              {"signal", signal == SIGTERM ? "terminated" : "interrupt"});
     if (signal_ == 0) signal_ = signal;
     node.stop();
-  });
+  };
   const std::vector<loop::EventLoop*> loops = node.other_loops();
   const env::Watchdog watchdog(node.main_loop(), {loops.begin(), loops.end()},
                                [this](const Status& status) { log_notify_failure(status); });
-  node.serve();
+  signals_.run_phase(
+      node.main_loop(), [&] { node.serve(); }, stop);
 }
 
 }  // namespace

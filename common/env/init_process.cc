@@ -11,6 +11,7 @@
 
 #include "common/base/check.h"
 #include "common/base/mutex.h"
+#include "common/base/thread_name.h"
 
 namespace gatehouse::env {
 namespace {
@@ -52,7 +53,7 @@ void act_as_init() {
   ::sigfillset(&all);
   ::pthread_sigmask(SIG_SETMASK, &all, &before);
   std::thread([] {
-    ::pthread_setname_np(::pthread_self(), "reaper");
+    name_this_thread("reaper");
     for (;;) {
       if (!reap_one_orphan()) std::this_thread::sleep_for(kOrphanPollInterval);
     }

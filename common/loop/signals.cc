@@ -1,9 +1,12 @@
 #include "common/loop/signals.h"
 
+#include <unistd.h>
+
 #include <csignal>
 #include <memory>
 #include <utility>
 
+#include "common/base/thread_name.h"
 #include "common/loop/internals.h"
 
 namespace gatehouse::loop {
@@ -53,6 +56,54 @@ SignalWatcher::~SignalWatcher() {
     uv_close(reinterpret_cast<uv_handle_t*>(&handle->signal),
              [](uv_handle_t* closed) { delete static_cast<Handle*>(closed->data); });
   }
+}
+
+StopSignals::StopSignals(const std::vector<int>& others, Handler on_other)
+    : stop_watcher_(loop_, {SIGTERM, SIGINT}, [this](int signal) { on_stop_signal(signal); }),
+      other_watcher_(loop_, others, std::move(on_other)),
+      thread_([this] {
+        name_this_thread("signals");
+        loop_.run();
+      }) {}
+
+StopSignals::~StopSignals() {
+  loop_.stop();
+  thread_.join();
+}
+
+void StopSignals::run_phase(EventLoop& loop, const std::function<void()>& body, Handler on_stop) {
+  on_stop_ = std::move(on_stop);
+  {
+    const MutexLock lock(mutex_);
+    phase_loop_ = &loop;
+  }
+  body();
+  {
+    const MutexLock lock(mutex_);
+    phase_loop_ = nullptr;
+  }
+  deliver_pending();
+  on_stop_ = nullptr;
+}
+
+void StopSignals::on_stop_signal(int signal) {
+  const MutexLock lock(mutex_);
+  if (phase_loop_ == nullptr) {
+    std::signal(signal, SIG_DFL);
+    std::raise(signal);
+    ::_exit(128 + signal);  // process 1 is exempt from the default action
+  }
+  pending_.push_back(signal);
+  phase_loop_->post([this] { deliver_pending(); });
+}
+
+void StopSignals::deliver_pending() {
+  std::vector<int> signals;
+  {
+    const MutexLock lock(mutex_);
+    signals.swap(pending_);
+  }
+  for (const int signal : signals) on_stop_(signal);
 }
 
 }  // namespace gatehouse::loop

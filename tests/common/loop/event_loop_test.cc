@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <future>
 #include <memory>
 #include <string>
 #include <thread>
@@ -267,6 +268,43 @@ TEST(Signals, TheWatcherMayGoInItsCallback) {
   kill(getpid(), SIGHUP);
   loop.run();
   EXPECT_EQ(seen, note);
+}
+
+TEST(StopSignals, DeliversOnceWhetherOrNotTheLoopStillRuns) {
+  for (const bool runs : {true, false}) {
+    std::promise<void> handled;
+    StopSignals signals({SIGUSR1}, [&](int) { handled.set_value(); });
+    EventLoop loop;
+    std::vector<int> seen;
+    const auto body = [&] {
+      raise(SIGTERM);
+      raise(SIGUSR1);  // signals are handled in order
+      handled.get_future().wait();
+      if (runs) loop.run();
+    };
+    signals.run_phase(loop, body, [&](int signal) {
+      EXPECT_EQ(loop.runs_here(), runs);
+      seen.push_back(signal);
+      loop.stop();
+    });
+    EXPECT_EQ(seen, std::vector<int>{SIGTERM});
+    loop.stop();
+    loop.run();
+    EXPECT_EQ(seen, std::vector<int>{SIGTERM});
+  }
+}
+
+TEST(StopSignalsDeathTest, TerminatesBetweenPhases) {
+  const auto signal_after_phase = [] {
+    StopSignals signals;
+    EventLoop loop;
+    signals.run_phase(
+        loop, [] {}, [](int) {});
+    raise(SIGTERM);
+    loop.run();
+  };
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  EXPECT_EXIT(signal_after_phase(), testing::KilledBySignal(SIGTERM), "");
 }
 
 }  // namespace
