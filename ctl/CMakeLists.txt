@@ -20,7 +20,7 @@ gatehouse_library(ctl
           offline/migrate_directory.cc offline/packed_snapshot.cc offline/restore.cc offline/salvage.cc offline/snapshot_file.cc offline/v2_tree.cc
           commands/diagnostics.cc commands/usage.cc doctor/certificates.cc doctor/consistency.cc doctor/diagnosis.cc
           commands/autopilot.cc doctor/doctor.cc doctor/metrics_page.cc doctor/survey.cc doctor/exposure.cc
-          cert/commands.cc cert/directory.cc cert/x509.cc
+          cert/commands.cc cert/directory.cc cert/x509.cc client/join_probe.cc
   DEPS common_base common_tls etcd_usage_report proto_etcd
   PRIVATE_DEPS common_codec common_decompressor common_env common_httpio common_log common_loop common_net common_rpc etcd_transcode
                etcd_services etcd_v2keys_layout etcd member_apply member_backend member_backup member_membership member_mvcc member_options

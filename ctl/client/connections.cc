@@ -8,6 +8,7 @@
 #include "common/net/tcp_dialer.h"
 #include "common/rpc/subchannel.h"
 #include "ctl/cli/json.h"
+#include "ctl/client/join_probe.h"
 #include "ctl/client/network.h"
 #include "ctl/client/tls.h"
 #include "etcd/errors.h"
@@ -57,6 +58,7 @@ class Connections::Loop final : public wire::Subchannel::Listener {
     std::unique_ptr<net::TcpDialer> other_dialer;
     std::unique_ptr<wire::Subchannel> other;
     bool other_way = false;
+    std::unique_ptr<JoinProbe> join_probe;  // from a failure until it is connected
   };
 
   Endpoint make_endpoint(const std::string& text);
@@ -254,6 +256,7 @@ void Connections::Loop::on_subchannel_state(wire::Subchannel& channel, wire::Cha
   if (state == wire::ChannelState::kReady) {
     for (Endpoint& endpoint : endpoints_) {
       if (endpoint.other.get() == &channel) endpoint.other_way = true;
+      if (endpoint.channel.get() == &channel) endpoint.join_probe.reset();
     }
     route_waiting();
     return;
@@ -264,8 +267,9 @@ void Connections::Loop::on_subchannel_state(wire::Subchannel& channel, wire::Cha
       // A server that wants a certificate speaks TLS, too.
       if (why.message().find("remote error: tls") != std::string::npos) endpoint.other_way = true;
       endpoint.other->drain();
-    } else if (endpoint.channel.get() == &channel && endpoint.other == nullptr) {
-      try_other_way(endpoint);
+    } else if (endpoint.channel.get() == &channel) {
+      if (endpoint.other == nullptr) try_other_way(endpoint);
+      endpoint.join_probe = std::make_unique<JoinProbe>(channel, options_.tls, dial_ms_);
     }
   }
 }
@@ -296,6 +300,9 @@ std::string Connections::Loop::reason(const Endpoint& endpoint) const {
   if (endpoint.other_way) {
     return endpoint.tls ? address + " speaks no TLS (http://" + address + ")"
                         : address + " speaks TLS (https://" + address + ")";
+  }
+  if (endpoint.join_probe && !endpoint.join_probe->reason().empty()) {
+    return address + " is " + endpoint.join_probe->reason();
   }
   const Status& error = endpoint.channel->last_error();
   return error.ok() ? "dial " + address + ": no answer yet"

@@ -166,6 +166,8 @@ class Histories(HistoryCase):
                 self.assertEqual(status, 503)
                 self.assertIn(b"another token", body)
         self.assertEqual(self.metric(stranger, "etcd_server_has_leader"), 0)
+        get = [support.MEMBER_BINARY().with_name("gatehousectl"), f"--endpoints={stranger.endpoint}", "--command-timeout=500ms", "get", "k"]
+        wait_for(lambda: b"another token" in subprocess.run(get, capture_output=True, check=False).stderr, "the tool to give the reason")
         for _ in range(5):
             self.ctl(members.endpoints, "put", "clients", "choose another member")
         stranger.stop()
