@@ -172,13 +172,23 @@ install_certificates() {
   done
 }
 
-install_member_settings() {
+unit_settings() {
   paths=$(outside_directories | sed 's/%/%%/g; s/.* .*/"&"/' | paste -sd ' ')
-  if [ -n "$paths" ]; then
-    printf '[Unit]\nRequiresMountsFor=%s\n\n[Service]\nReadWritePaths=%s\n' "$paths" "$paths" | write "$drop_in" 644
-  else
-    rm -f "$drop_in"
-  fi
+  [ -z "$paths" ] || printf '[Unit]\nRequiresMountsFor=%s\n\n[Service]\nReadWritePaths=%s\n' "$paths" "$paths"
+  # --init cannot reach the hosts' settings. ExecStartPost runs when the member is ready, and "+" runs it as root.
+  [ "$(setting ETCD_INITIAL_CLUSTER_STATE)" != new ] || cat <<END
+[Service]
+# Once the member has been in a cluster, it never starts a new one, even if all hosts lose their data.
+EnvironmentFile=-$started
+ExecStartPost=-+/bin/sh -c 'test -s $started || echo ETCD_INITIAL_CLUSTER_STATE=existing >$started'
+END
+}
+
+install_member_settings() {
+  started=${drop_in%/*}/started.env
+  rm -f "$drop_in" "$started"
+  unit_settings >"$work/drop-in"
+  [ ! -s "$work/drop-in" ] || write "$drop_in" 644 <"$work/drop-in"
   write "$current" <"$work/gatehouse-member"
 }
 

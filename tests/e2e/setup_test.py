@@ -192,13 +192,16 @@ class LaterChanges(SetupCase):
         super().setUp()
         self.program("units", """cd "$GATEHOUSE_SETUP_ETC" 2>/dev/null || exit 3
             alive() { [ -e pid ] && grep -qs . /proc/$(cat pid)/cmdline; }
+            directive() { sed -n "s/^$1//p" systemd/system/gatehouse-member.service.d/*.conf; }
             echo "$*" >> calls
             case $* in
               *is-active*member) alive ;;
               *is-active*) false ;;
               stop*) if alive; then kill $(cat pid); fi; while alive; do sleep 0.05; done; rm -f pid ;;
               *start\\ gatehouse-member*) set -a; ETCD_DATA_DIR=data; . default/gatehouse-member
+                for file in $(directive EnvironmentFile=-); do [ ! -e $file ] || . $file; done
                 gatehouse-member >> log 2>&1 & echo $! > pid ;;
+              ready) eval "$(directive ExecStartPost=-+)" ;;
             esac""")
         for host in HOSTS:
             self.addCleanup(self.sh, "units stop", None, host)
@@ -208,6 +211,24 @@ class LaterChanges(SetupCase):
 
     def await_finding(self, text: str, flags: str = "") -> None:
         wait_for(lambda: text in self.sh(f"cluster/ctl doctor --dial-timeout 1s --command-timeout 1s {flags}", None), text)
+
+    def test_hosts_that_lose_all_volumes_wait_and_say_why(self) -> None:
+        self.bundles()
+        for host in HOSTS:
+            self.apply(host)
+        self.sh("cluster/ctl --command-timeout 60s put key kept")
+        for host in HOSTS:
+            self.sh(f"cluster/ctl --command-timeout 60s --endpoints {host}:2379 get key; units ready", host=host)
+            self.apply(host)
+        for host in HOSTS:
+            self.sh(f"units stop; mv {host}/data {host}/volume", host=host)
+        for host in HOSTS:
+            self.sh("units start gatehouse-member", host=host)
+        reason = f"{HOSTS[0]}:2379 is waiting to join the cluster: no member with data"
+        wait_for(lambda: reason in self.sh("cluster/ctl --command-timeout 1s get key", 1), "the reason")
+        for host in HOSTS[1:]:
+            self.sh(f"units stop; mv -T {host}/volume {host}/data; units start gatehouse-member", host=host)
+        self.assertIn("kept", self.sh(f"cluster/ctl --command-timeout 60s --endpoints {HOSTS[0]}:2379 get key"))
 
     def test_grow_reconfigure_replace_and_retire(self) -> None:
         first, second, third = HOSTS
