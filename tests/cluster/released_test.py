@@ -7,12 +7,13 @@ released/*.tar.xz holds, in "data", what each such build left on the disk, and w
     mirror/              --mirror-dir of a proxy that had --mirror=/app/
     *.expected           all pairs (json), their number, the pairs at revision 100, leases, members, hash; of the mirror: pairs
 
-Archives after 0.1.0.tar.xz are named after their commit, and also hold:
+record_release.py writes an archive. Those after 0.1.0.tar.xz also hold:
 
     users/, agent/       a member with authentication and v2 keys; --data-dir of a proxy with two services, one of them drained
     users.expected       users, the role app, a permitted and a refused read, a v2 directory, the services
     backup/              from 5d0c108 on: the --backup-to directory of one/
     backup.expected      "verified"; then pairs and leases, restored to the latest revision and to an earlier one
+    *-state.expected     from 0.2.0 on: the history's ID, whether checksums cover the database, and the autopilot's pause
 
 Members go on at the addresses that their data names: in a network namespace of the test's own where one can be made.
 """
@@ -36,7 +37,7 @@ ARCHIVES = sorted((pathlib.Path(__file__).parent / "released").glob("*.tar.xz"))
 FIRST_PORTS = {"one": 27100, "m1": 27110, "m2": 27120, "m3": 27130, "users": 27160, "restored": 27170}
 OLD_REVISION = 100
 # What the tests open. An archive with anything else needs a new test.
-PARTS = {"VERSION", "one", "m1", "m2", "m3", "three", "mirror", "users", "agent", "backup"}
+PARTS = {"VERSION", "one", "m1", "m2", "m3", "three", "mirror", "users", "agent", "backup", "one-state", "three-state"}
 PIECE = 1 << 20
 
 
@@ -81,7 +82,56 @@ def get_as_root(endpoint, path):
         return json.load(connection.getresponse())
 
 
-class Released(Case):
+class ReleasedCase(Case):
+    def tool(self, *words, code=0):
+        """Output of today's tool, or its error message if it is expected to fail."""
+        done = subprocess.run([MEMBER_BINARY().with_name("gatehousectl"), *map(str, words)], stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, timeout=support.CALL_TIMEOUT_S, check=False)
+        self.assertEqual(done.returncode, code, f"{words}: {done.stdout}{done.stderr}")
+        return done.stderr if code else done.stdout
+
+    def pairs(self, endpoint, *words):
+        return pairs_of(self.tool(f"--endpoints={endpoint}", "get", "", "--prefix", "-w", "json", *words))["kvs"]
+
+    @contextlib.contextmanager
+    def members(self, data, names, *flags, graceful=False):
+        """Started on that data, with the addresses they had."""
+        started = []
+        for name in names:
+            port = FIRST_PORTS[name]
+            url, peer = (f"http://127.0.0.1:{port + i}" for i in range(2))
+            started.append(cluster.Daemon(name, [
+                MEMBER_BINARY(), "--name", name, "--data-dir", data / name, "--listen-client-urls", url, "--advertise-client-urls",
+                url, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", f"{name}={peer}",
+                *flags], data))
+        with contextlib.ExitStack() as stack:
+            for member in started:
+                self.keep(member)
+                stack.callback(member.stop if graceful else member.kill)
+                member.spawn()
+            for member, name in zip(started, names):
+                wait_for(lambda port=FIRST_PORTS[name], who=member: who.check_alive() and
+                         (cluster.http_get(port, "/health") or (0,))[0] == 200, f"{name} to be healthy")
+            yield [f"127.0.0.1:{FIRST_PORTS[name]}" for name in names]
+
+    def own_state(self, endpoint: str, autopilot: bool) -> dict[str, object]:
+        """What a member stores beyond etcd's data."""
+        def history() -> str:
+            found = str(get_as_root(endpoint, "/ui/members")["members"][0]["history"]["id"])
+            return "" if found == "unknown" else found
+
+        def confirmed() -> object:
+            status = json.loads(self.tool(f"--endpoints={endpoint}", "autopilot", "status", "-w", "json"))
+            return status["confirmed"] and status
+
+        metrics = cluster.http_get(int(endpoint.rpartition(":")[2]), "/metrics")[1]
+        state = {"history": wait_for(history, "the history"), "checksums": b"\ngatehouse_database_adopted 0\n" in metrics}
+        if autopilot:
+            state["paused"] = wait_for(confirmed, "the autopilot's state")["paused"]
+        return state
+
+
+class Released(ReleasedCase):
     @classmethod
     def setUpClass(cls):
         """Each archive is unpacked once, because no two tests use the same part."""
@@ -97,40 +147,12 @@ class Released(Case):
                 print(f"{name}: {part}", flush=True)
                 yield data
 
-    def tool(self, *words, code=0):
-        """Output of today's tool, or its error message if it is expected to fail."""
-        done = subprocess.run([MEMBER_BINARY().with_name("gatehousectl"), *map(str, words)], stdin=subprocess.DEVNULL,
-                              capture_output=True, text=True, timeout=support.CALL_TIMEOUT_S, check=False)
-        self.assertEqual(done.returncode, code, f"{words}: {done.stdout}{done.stderr}")
-        return done.stderr if code else done.stdout
-
-    def pairs(self, endpoint, *words):
-        return pairs_of(self.tool(f"--endpoints={endpoint}", "get", "", "--prefix", "-w", "json", *words))["kvs"]
-
-    @contextlib.contextmanager
-    def members(self, data, names, *flags):
-        """Started on that data, with the addresses they had."""
-        started = []
-        for name in names:
-            port = FIRST_PORTS[name]
-            url, peer = (f"http://127.0.0.1:{port + i}" for i in range(2))
-            started.append(cluster.Daemon(name, [
-                MEMBER_BINARY(), "--name", name, "--data-dir", data / name, "--listen-client-urls", url, "--advertise-client-urls",
-                url, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", f"{name}={peer}",
-                *flags], data))
-        with contextlib.ExitStack() as stack:
-            for member in started:
-                self.keep(member)
-                stack.callback(member.kill)
-                member.spawn()
-            for member, name in zip(started, names):
-                wait_for(lambda port=FIRST_PORTS[name], who=member: who.check_alive() and
-                         (cluster.http_get(port, "/health") or (0,))[0] == 200, f"{name} to be healthy")
-            yield [f"127.0.0.1:{FIRST_PORTS[name]}" for name in names]
-
-    def check_members(self, data, names, expected):
-        with self.members(data, names) as endpoints:
+    def check_members(self, data, names, expected, state):
+        autopilot = "paused" in state
+        with self.members(data, names, *(["--autopilot"] if autopilot else [])) as endpoints:
             for endpoint in endpoints:
+                if state:
+                    self.assertEqual(self.own_state(endpoint, autopilot), state)
                 at = f"--endpoints={endpoint}"
                 self.assertEqual(self.pairs(endpoint), expected.pairs)
                 self.assertEqual(self.pairs(endpoint, f"--rev={OLD_REVISION}"), expected.old_pairs)
@@ -148,7 +170,8 @@ class Released(Case):
                         self.assertNotIn("problem", self.tool("check", "data-dir", data / name))
                         told = self.tool("hashkv", data / name / "member/snap/db").split(", ")
                         self.assertEqual(told[0], expected.hash)
-                    self.check_members(data, names, expected)
+                    state = data / f"{answers}-state.expected"
+                    self.check_members(data, names, expected, json.loads(state.read_text()) if state.exists() else {})
 
     def test_mirror(self):
         """A proxy that finds no member answers from the copy."""

@@ -1,0 +1,119 @@
+#!/usr/bin/env python3
+"""Writes released/VERSION.tar.xz with the data and the answers of a build. released_test.py describes the contents.
+
+Usage: record_release.py [--member PATH/gatehouse-member]
+"""
+
+import contextlib
+import json
+import pathlib
+import re
+import subprocess
+import tarfile
+import urllib.request
+
+from released_test import FIRST_PORTS, OLD_REVISION, ReleasedCase, get_as_root
+
+import support
+from support import MEMBER_BINARY, cluster, wait_for
+
+import network
+
+DATA = support.WORK / "data"
+
+
+def save(part: str, *answers: str) -> None:
+    (DATA / f"{part}.expected").write_text("".join(answer.rstrip("\n") + "\n" for answer in answers))
+
+
+def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo:
+    entry.uid, entry.gid, entry.uname, entry.gname = 0, 0, "", ""
+    return entry
+
+
+class Record(ReleasedCase):
+    def run_at(self, endpoint: str, command: str, code: int = 0) -> str:
+        return str(self.tool(f"--endpoints={endpoint}", *command.split(), code=code))
+
+    def dump(self, endpoint: str, prefix: str = "", revision: int = 0) -> str:
+        return json.dumps(json.loads(self.tool(f"--endpoints={endpoint}", "get", prefix, "--prefix", f"--rev={revision}", "-wjson"))["kvs"])
+
+    def leases(self, endpoint: str) -> str:
+        count, *ids = self.run_at(endpoint, "lease list").splitlines()
+        return "\n".join([*sorted(ids), count])
+
+    def proxy(self, endpoint: str, *flags: str) -> cluster.Proxy:
+        return cluster.Proxy([endpoint], MEMBER_BINARY().with_name("gatehouse-proxy"), support.WORK, flags)
+
+    def fill(self, endpoint: str, part: str) -> None:
+        """Writes leased, overwritten, deleted, compacted and multi-page values."""
+        for name in "ab":
+            lease = self.run_at(endpoint, "lease grant 1000000000").split()[1]
+            self.run_at(endpoint, f"put /leased/{name} v --lease={lease}")
+        for number in range(2 * OLD_REVISION):
+            self.run_at(endpoint, f"put /app/{number % 60} value-{number}")
+        for command in ("del /app/2 --prefix", f"put /app/large {'0123456789' * 6000}", f"compaction --physical {OLD_REVISION // 2}"):
+            self.run_at(endpoint, command)
+        pairs = self.dump(endpoint)
+        save(part, pairs, str(len(json.loads(pairs))), self.dump(endpoint, revision=OLD_REVISION), self.leases(endpoint),
+             self.run_at(endpoint, "member list"), self.run_at(endpoint, "endpoint hashkv").split(", ")[1])
+
+    def record_one(self) -> None:
+        with self.members(DATA, ["one"], *support.SHORT_LOG, f"--backup-to={DATA / 'backup'}", graceful=True) as (endpoint,):
+            wait_for(lambda: list(DATA.glob("backup/*/snapshots/*.snapshot")), "the backup's snapshot")
+            self.fill(endpoint, "one")
+            save("one-state", json.dumps(self.own_state(endpoint, autopilot=False)))
+            leases = self.leases(endpoint)
+            save("backup", "verified", self.dump(endpoint), leases, self.dump(endpoint, revision=OLD_REVISION), leases)
+            save("mirror", self.dump(endpoint, "/app/"))
+            with self.proxy(endpoint, "--mirror=/app/", f"--mirror-dir={DATA / 'mirror'}"):
+                wait_for(lambda: list(DATA.glob("mirror/*.mirror")), "the mirror's file")
+        self.tool("backup", "verify", DATA / "backup")
+
+    def record_three(self) -> None:
+        names = ["m1", "m2", "m3"]
+        peers = ",".join(f"{name}=http://127.0.0.1:{FIRST_PORTS[name] + 1}" for name in names)
+        with self.members(DATA, names, *support.SHORT_LOG, "--autopilot", f"--initial-cluster={peers}", graceful=True) as endpoints:
+            self.fill(endpoints[0], "three")
+            self.own_state(endpoints[0], autopilot=True)  # waits for a majority
+            self.run_at(endpoints[0], "autopilot pause")
+            save("three-state", json.dumps(self.own_state(endpoints[0], autopilot=True)))
+            for endpoint in endpoints:
+                self.assertEqual(self.dump(endpoint), self.dump(endpoints[0]))
+
+    def record_users(self) -> None:
+        with self.members(DATA, ["users"], "--enable-v2", graceful=True) as (endpoint,):
+            request = urllib.request.Request(f"http://{endpoint}/v2/keys/dir/a", b"value=1", method="PUT")
+            urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=support.CALL_TIMEOUT_S).close()
+            with self.proxy(endpoint, f"--data-dir={DATA / 'agent'}") as proxy:
+                for name in ("db", "cache"):
+                    self.tool("service", "add", name, "--instance=i1", "--port=5432", "--check=none", f"--proxy={proxy.endpoint}")
+                self.tool("service", "drain", "cache", f"--proxy={proxy.endpoint}")
+            for command in ("put /app/k v", "put /secret s", "user add root:pw", "user add app:pw2", "role add app",
+                            "role grant-permission app readwrite --prefix /app/", "user grant-role app app", "auth enable"):
+                self.run_at(endpoint, command)
+            reads = ("--user=root:pw user list", "--user=root:pw role get app", "--user=app:pw2 get /app/k")
+            save("users", *(self.run_at(endpoint, command) for command in reads),
+                 self.run_at(endpoint, "--user=app:pw2 get /secret", code=1).splitlines()[-1],
+                 json.dumps(get_as_root(endpoint, "/v2/keys/dir?recursive=true")["node"]),
+                 json.dumps([["db", "i1", False], ["cache", "i1", True]]))
+
+    def test_record(self) -> None:
+        (version,) = re.findall(r"Gatehouse Version: (\S+)", subprocess.check_output([MEMBER_BINARY(), "--version"], text=True))
+        archive = pathlib.Path(__file__).parent / "released" / f"{version}.tar.xz"
+        self.assertFalse(archive.exists(), f"{archive} exists; delete it only if that version has not been released")
+        self.record_one()
+        self.record_three()
+        self.record_users()
+        (DATA / "VERSION").write_text(f"Gatehouse Version: {version}\n")
+        for log in DATA.glob("*.log"):
+            log.unlink()
+        with tarfile.open(archive, "x:xz") as files:
+            files.add(DATA, "data", filter=anonymous)
+        print(f"wrote {archive}")
+
+
+if __name__ == "__main__":
+    with contextlib.suppress(cluster.NotHere):
+        network.enter()
+    support.main()
