@@ -71,8 +71,7 @@ void Reload::apply(const Options& options) {
   const bool by_debug = take("debug");
   if (take("log-level") || by_debug) {
     logger_.set_level(options.log.level);
-    LOG_WARN(logger_, "changed the level of the log",
-             {"log-level", log::level_name(options.log.level)});
+    LOG_WARN(logger_, "changed the log level", {"log-level", log::level_name(options.log.level)});
   }
   if (take("endpoints")) set_endpoints("", options);
   for (const Options::Route& route : options.routes) {

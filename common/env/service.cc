@@ -91,7 +91,7 @@ void raise_descriptor_limit() {
 
 Status lock_memory() {
   if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) == 0) return Status();
-  return unavailable("the memory cannot be locked: " + std::string(std::strerror(errno)));
+  return unavailable("cannot lock memory: " + std::string(std::strerror(errno)));
 }
 
 }  // namespace gatehouse::env

@@ -109,7 +109,7 @@ uint64_t ClientConnection::heard_ms() const {
 void ClientConnection::drain() {
   if (state_ == State::kClosed) return;
   if (state_ == State::kConnecting) {
-    close(lost("closed before it was made"));
+    close(lost("closed while connecting"));
     return;
   }
   session_->drain();

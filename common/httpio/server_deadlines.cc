@@ -102,7 +102,7 @@ void ServerConnection::check_keepalive(uint64_t now) {
 
 void ServerConnection::head_timed_out() {
   count_reached(Limit::kHeadTime);
-  const Status why(StatusCode::kDeadlineExceeded, "the head of a request took too long");
+  const Status why(StatusCode::kDeadlineExceeded, "timed out reading the request headers");
   // Nothing is under way and all output has been taken: this comes after it in order.
   TrafficCounters::add(worker_.counters_.bytes_sent, kHeadTimeout.size());
   stream_->write(kHeadTimeout);

@@ -93,7 +93,7 @@ void toggle_debug(const Logger& logger, Level configured) {
   const bool off = logger.level() == Level::kDebug && configured != Level::kDebug;
   const Level next = off ? configured : Level::kDebug;
   logger.set_level(next);
-  logger.write(Level::kWarn, {__FILE__, __LINE__}, "changed the level of the log",
+  logger.write(Level::kWarn, {__FILE__, __LINE__}, "changed the log level",
                {{"log-level", level_name(next)}, {"configured", level_name(configured)}});
 }
 

@@ -99,7 +99,7 @@ class ChildProcesses::Child final : public env::RunningCommand {
  private:
   Status start(const std::vector<std::string>& words) {
     if (parent_.unreaped_.size() >= kMaxUnreaped) {
-      return unavailable("not started: too many killed commands have not ended");
+      return unavailable("not started: too many killed commands have not exited");
     }
     int ends[2];
     if (::pipe2(ends, O_CLOEXEC) != 0) return uv_status("pipe", -errno);

@@ -26,7 +26,7 @@ Result<Address> parse_host_port(std::string_view whole, std::string_view rest, A
     port = rest.substr(end + 1);
     if (host.find(':') == std::string_view::npos) return bad(whole, "no IPv6 address in brackets");
     if (port.empty()) return bad(whole, "missing port");
-    if (port.front() != ':') return bad(whole, "something between ']' and the port");
+    if (port.front() != ':') return bad(whole, "unexpected text between ']' and the port");
     port.remove_prefix(1);
   } else {
     const size_t colon = rest.rfind(':');
@@ -40,12 +40,12 @@ Result<Address> parse_host_port(std::string_view whole, std::string_view rest, A
   for (const char c : host) {
     const bool fits = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
                       c == '.' || c == '-' || c == '_' || c == ':' || c == '%';
-    if (!fits) return bad(whole, "a character that no host name has");
+    if (!fits) return bad(whole, "invalid character in the host name");
   }
   if (port.empty()) return bad(whole, "missing port");
   const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), address.port);
   if (error != std::errc() || end != port.data() + port.size()) {
-    return bad(whole, "the port is no number from 0 to 65535");
+    return bad(whole, "the port must be a number from 0 to 65535");
   }
   address.kind = Address::Kind::kTcp;
   address.host = std::string(host);
@@ -79,7 +79,7 @@ Result<Address> parse_address(std::string_view text) {
   if (address.security != Address::Security::kUnstated) {
     if (rest.ends_with('/')) rest.remove_suffix(1);
     if (rest.find_first_of("/?#@") != std::string_view::npos) {
-      return bad(text, "more than scheme, host and port");
+      return bad(text, "only a scheme, host and port are allowed");
     }
   }
   return parse_host_port(text, rest, std::move(address));

@@ -76,7 +76,7 @@ class TcpDial final : public Dial {
     }
     if (!make_tls_) {
       if (!address.tls()) return true;
-      finish(unavailable("the address asks for TLS, which is not configured"));
+      finish(unavailable("the address requires TLS, which is not configured"));
       return false;
     }
     server_name_ = options.server_name.empty() ? address.host : options.server_name;

@@ -93,7 +93,7 @@ Status check_server_options(const ServerOptions& options) {
   if (options.cert_file.empty()) return invalid_argument("tls: cert_file is required");
   if (options.key_file.empty()) return invalid_argument("tls: key_file is required");
   if (!options.allowed_cn.empty() && !options.allowed_hostname.empty()) {
-    return invalid_argument("tls: allowed_cn and allowed_hostname exclude each other");
+    return invalid_argument("tls: allowed_cn and allowed_hostname are mutually exclusive");
   }
   const bool restricts =
       !options.allowed_cn.empty() || !options.allowed_hostname.empty() || !options.crl_file.empty();
@@ -165,7 +165,7 @@ Result<std::shared_ptr<const Context>> Context::create(const ClientOptions& opti
                                                        const Credentials& credentials) {
   auto impl = std::make_unique<Impl>();
   if (options.cert_file.empty() != options.key_file.empty()) {
-    return invalid_argument("tls: cert_file and key_file are given both or not at all");
+    return invalid_argument("tls: cert_file and key_file must be set together");
   }
   GATEHOUSE_RETURN_IF_ERROR(configure(options, credentials, *impl));
   if (credentials.identity != nullptr) {

@@ -75,7 +75,7 @@ Result<SelfSigned> make_self_signed(const std::string& directory,
     std::string host = host_of(text);
     if (host.empty()) {
       return invalid_argument("tls: \"" + text +
-                              "\" is not a host a self-signed certificate can be made for");
+                              "\" is not a valid host for a self-signed certificate");
     }
     spec.hosts.push_back(std::move(host));
   }

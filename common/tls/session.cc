@@ -47,7 +47,7 @@ Status Session::end_of_input() {
   self.failure =
       closed(self.state == Impl::State::kHandshake
                  ? "connection closed by the peer during the handshake"
-                 : "connection closed by the peer without close_notify: data may be cut short");
+                 : "connection closed by the peer without close_notify: data may be truncated");
   self.state = Impl::State::kFailed;
   return self.failure;
 }

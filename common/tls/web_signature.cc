@@ -310,7 +310,7 @@ Result<std::unique_ptr<WebSignature>> WebSignature::open(std::string_view algori
     return std::unique_ptr<WebSignature>(std::make_unique<Secret>(*digest, *std::move(secret)));
   }
   if (public_key_file.empty() && private_key_file.empty()) {
-    return invalid_argument("there is neither pub-key nor priv-key");
+    return invalid_argument("pub-key or priv-key is required");
   }
   if (edwards) return open_ed25519(public_key_file, private_key_file);
 

@@ -22,7 +22,7 @@ Status AlarmStore::restore(const backend::Reader& reader) {
   reader.scan(Bucket::kAlarm, {}, {}, [&](std::string_view key, std::string_view) REQUIRES(mutex_) {
     const std::optional<Alarm> alarm = schema::parse_alarm_key(key);
     if (!alarm || schema::alarm_key(*alarm) != key) {
-      status = Status(StatusCode::kDataLoss, "a row of bucket \"alarm\" is no alarm");
+      status = Status(StatusCode::kDataLoss, "a row of bucket \"alarm\" is not a valid alarm");
       return false;
     }
     alarms_.insert(*alarm);

@@ -42,7 +42,7 @@ Status Lessor::restore(const backend::Reader& reader) {
                   const std::optional<schema::LeaseRow> row = schema::decode_lease(value);
                   if (!row || row->id == kNoLease || schema::lease_key(row->id) != key ||
                       row->ttl > kMaxTtl || row->remaining < 0 || row->remaining > kMaxTtl) {
-                    status = Status(StatusCode::kDataLoss, "a row of bucket \"lease\" is no lease");
+                    status = Status(StatusCode::kDataLoss, "a row of bucket \"lease\" is invalid");
                     return false;
                   }
                   Lease& lease = leases_[row->id];

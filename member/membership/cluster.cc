@@ -144,7 +144,7 @@ Status Cluster::restore(const backend::Reader& reader) {
     if (!parsed.ok()) {
       status = bad_row("members", key, parsed.status());
     } else if (schema::id_text(parsed->member.id) != key) {
-      status = bad_row("members", key, internal_error("is of another member"));
+      status = bad_row("members", key, internal_error("belongs to another member"));
     } else {
       members.by_id.emplace(parsed->member.id, std::move(parsed->member));
     }
@@ -156,7 +156,7 @@ Status Cluster::restore(const backend::Reader& reader) {
     if (id) {
       members.removed.insert(*id);
     } else {
-      status = bad_row("members_removed", key, internal_error("is no member's id"));
+      status = bad_row("members_removed", key, internal_error("is not a valid member ID"));
     }
     return status.ok();
   });
@@ -164,7 +164,7 @@ Status Cluster::restore(const backend::Reader& reader) {
   std::string_view value;
   if (reader.get(Bucket::kCluster, kClusterVersion, value)) {
     if (!is_version(value)) {
-      return bad_row("cluster", kClusterVersion, internal_error("is no version"));
+      return bad_row("cluster", kClusterVersion, internal_error("is not a valid version"));
     }
     members.version = value;
   }
@@ -300,7 +300,8 @@ bool Cluster::set_attributes(backend::Writer& writer, uint64_t id, std::string n
 
 Status Cluster::set_version(backend::Writer& writer, std::string_view version) {
   if (!is_version(version)) {
-    return invalid_argument("cluster version \"" + std::string(version) + "\" is no version");
+    return invalid_argument("cluster version \"" + std::string(version) +
+                            "\" is not a valid version");
   }
   Members next = *members();
   next.version = version;

@@ -120,17 +120,17 @@ class TreeReader {
 
   void take_file(std::string_view path, const std::string& value, Members& members) {
     if (path == kVersionPath) {
-      if (!is_version(value)) return fail(path, "is no version");
+      if (!is_version(value)) return fail(path, "is not a valid version");
       members.version = value;
     } else if (path.starts_with(kRemovedPath)) {
       const auto id = schema::parse_id(path.substr(kRemovedPath.size()));
-      if (!id) return fail(path, "is no member's id");
+      if (!id) return fail(path, "is not a valid member ID");
       members.removed.insert(*id);
     } else if (path.starts_with(kMembersPath)) {
       const std::string_view rest = path.substr(kMembersPath.size());
       const size_t slash = std::min(rest.find('/'), rest.size());
       const auto id = schema::parse_id(rest.substr(0, slash));
-      if (!id) return fail(path, "is no member's id");
+      if (!id) return fail(path, "is not a valid member ID");
       take_member(path, *id, rest.substr(slash), value, members);
     }
   }

@@ -26,7 +26,7 @@ Result<std::string> read_whole(env::FileSystem& files, const std::string& path) 
   GATEHOUSE_RETURN_IF_ERROR(file.status());
   const Result<uint64_t> size = (*file)->size();
   GATEHOUSE_RETURN_IF_ERROR(size.status());
-  if (size.value() > INT32_MAX) return damaged(path + ": larger than a snapshot can be");
+  if (size.value() > INT32_MAX) return damaged(path + ": exceeds the maximum snapshot size");
   std::string bytes(size.value(), '\0');
   const Result<size_t> got =
       (*file)->read_at(0, std::as_writable_bytes(std::span(bytes.data(), bytes.size())));
@@ -57,10 +57,10 @@ Result<raft::Snapshot> decode(std::string_view bytes) {
   if (!parse(file, std::string(bytes))) return damaged("not a snapshot");
   if (file.crc() == 0 || file.data().empty()) return damaged("without a checksum or data");
   // The parser forgives: bits of a checksum beyond its 32, fields it does not know.
-  if (file.SerializeAsString() != bytes) return damaged("not as a snapshot is written");
+  if (file.SerializeAsString() != bytes) return damaged("invalid snapshot encoding");
   if (codec::crc32c(file.data()) != file.crc()) return damaged("the checksum does not match");
   raftpb::Snapshot snapshot;
-  if (!parse(snapshot, file.data())) return damaged("its data is not a snapshot of Raft");
+  if (!parse(snapshot, file.data())) return damaged("its data is not a Raft snapshot");
   return raft::from_proto(snapshot);
 }
 

@@ -43,8 +43,8 @@ void take_start(Replay& replay) {
 }
 
 std::string_view take_state(Replay& replay, const raft::HardState& state) {
-  if (state.term < replay.state.term) return "the term goes back";
-  if (state.commit < replay.state.commit) return "the commit index goes back";
+  if (state.term < replay.state.term) return "the term decreases";
+  if (state.commit < replay.state.commit) return "the commit index decreases";
   if (!replay.entries.empty() && state.term < replay.entries.back().term) {
     return "the term is below that of an entry";
   }

@@ -43,7 +43,7 @@ class Field {
     if (digits.empty()) digits = quoted.raw;
     const auto value = ascii::parse_integer<uint64_t>(digits);
     if (!value || *value > max) {
-      return cursor_.fail(name_ + " is no number from 0 to " + std::to_string(max));
+      return cursor_.fail(name_ + " must be a number from 0 to " + std::to_string(max));
     }
     if (*value != 0) to = static_cast<T>(*value);
     return true;
@@ -124,7 +124,7 @@ Result<Service> parse_service(std::string_view value) {
            read_field(cursor, fold(name.text(scratch)), host, service)) {
     }
     if (!cursor.failed() && cursor.peek() != JsonCursor::kEnd) {
-      cursor.fail("something behind the object");
+      cursor.fail("unexpected data after the object");
     }
   }
   GATEHOUSE_RETURN_IF_ERROR(cursor.status());

@@ -188,7 +188,7 @@ Options translate(const Settings& settings, config::Mistakes* mistakes) {
   if (format.ok()) options.log.format = *format;
   options.log.outputs = settings.list("log-outputs");
   if (options.log.outputs.empty()) {
-    mistakes->add("log-outputs", "--log-outputs names no output");
+    mistakes->add("log-outputs", "--log-outputs must not be empty");
   }
   options.effective = settings.effective();
   options.warnings = settings.warnings();

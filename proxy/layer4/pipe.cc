@@ -61,7 +61,7 @@ void Pipe::check_ended() {
 void Pipe::check_idle() {
   const uint64_t silent_ms = executor_.now_ms() - last_ms_;
   if (silent_ms < idle_ms_) return idle_timer_.arm(idle_ms_ - silent_ms);
-  end(Status(StatusCode::kDeadlineExceeded, "nothing was sent for too long"));
+  end(Status(StatusCode::kDeadlineExceeded, "idle timeout"));
 }
 
 void Pipe::end(const Status& why) {

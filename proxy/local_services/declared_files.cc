@@ -48,7 +48,7 @@ class Union {
         declared.services.push_back(entry.service);
       } else {
         mistakes.push_back(entry.place + ": services: " + entry.service.name + " is declared at " +
-                           first->second + " already; another one of this host needs an instance");
+                           first->second + " already; set a different instance name for each");
       }
     }
     for (const DeclaredFile::Template& entry : file.templates) {

@@ -105,7 +105,7 @@ class Loader {
     GATEHOUSE_RETURN_IF_ERROR(next_frame());
     uint64_t keys = 0;
     GATEHOUSE_RETURN_IF_ERROR(read_head(copy, keys));
-    if (copy.prefix != prefix) return damaged("the copy of another prefix");
+    if (copy.prefix != prefix) return damaged("the file belongs to another prefix");
     const std::string end = prefix_end(prefix);
     const KeyRange range{prefix.empty() ? std::string_view("\0", 1) : prefix, end};
     while (true) {
@@ -113,8 +113,9 @@ class Loader {
       if (payload_.empty()) break;
       GATEHOUSE_RETURN_IF_ERROR(read_pairs(range, copy));
     }
-    if (copy.tree.size() != keys) return damaged("there are more or fewer pairs than it says");
-    if (next_ != size_) return damaged("something follows the end");
+    if (copy.tree.size() != keys)
+      return damaged("the number of keys does not match the recorded count");
+    if (next_ != size_) return damaged("unexpected data after the last frame");
     return copy;
   }
 
@@ -127,19 +128,19 @@ class Loader {
 
   Status read(uint64_t bytes) {
     at_ = next_;
-    if (bytes > size_ - next_) return damaged("the file ends too early");
+    if (bytes > size_ - next_) return damaged("the file is truncated");
     payload_.resize(bytes);
     const std::span<char> to(payload_);
     const Result<size_t> got = file_.read_at(next_, std::as_writable_bytes(to));
     if (!got.ok()) return got.status();
-    if (*got != bytes) return damaged("the file ends too early");
+    if (*got != bytes) return damaged("the file is truncated");
     next_ += bytes;
     return Status();
   }
 
   Status read_begin(Copy& copy) {
     GATEHOUSE_RETURN_IF_ERROR(read(kStampAt));
-    if (!std::string_view(payload_).starts_with(kMagic)) return damaged("no copy of a mirror");
+    if (!std::string_view(payload_).starts_with(kMagic)) return damaged("not a mirror file");
     const auto version = codec::load_little_endian<uint32_t>(payload_.data() + kMagic.size());
     if (version != kFormatVersion) {
       return damaged("written in version " + std::to_string(version) + " of the format, this is " +
@@ -152,7 +153,7 @@ class Loader {
     if (payload_ != encode_stamp(copy.revision, copy.time_ms)) {
       return damaged("the checksum of the stamp does not match");
     }
-    if (copy.revision <= 0 || copy.time_ms < 0) return damaged("a stamp of no revision");
+    if (copy.revision <= 0 || copy.time_ms < 0) return damaged("the stamp has an invalid revision");
     return Status();
   }
 
@@ -186,11 +187,14 @@ class Loader {
   Status read_pairs(const KeyRange& range, Copy& copy) {
     codec::ProtoFields fields(payload_);
     while (fields.next()) {
-      if (fields.number() != kPair || !fields.is_bytes()) return damaged("what is no pair");
+      if (fields.number() != kPair || !fields.is_bytes())
+        return damaged("malformed key-value pair");
       EntryRef entry = EntryRef::parse(fields.bytes());
-      if (!entry || !range.contains(entry->key())) return damaged("what is no pair of the range");
+      if (!entry || !range.contains(entry->key()))
+        return damaged("a key-value pair is invalid or outside the range");
       if (last_ && entry->key() <= last_->key()) return damaged("keys out of order");
-      if (entry->revisions().modified > copy.revision) return damaged("a pair of a later revision");
+      if (entry->revisions().modified > copy.revision)
+        return damaged("a key is newer than the file's revision");
       last_ = entry;
       copy.tree.put(std::move(entry));
     }

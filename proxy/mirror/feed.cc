@@ -122,7 +122,7 @@ void Feed::on_status(std::string_view response) {
   if (left != nullptr
           ? history.origin != etcd::History::Origin::kAdopted && left->revision < copy_->revision
           : has_leader && etcd::histories_differ(history.id, copy_->history_id)) {
-    drop_copy("the mirror on disk is of another history: not used");
+    drop_copy("ignoring the mirror on disk: it belongs to another history");
   }
 }
 
@@ -190,14 +190,14 @@ void Feed::answer_from_disk() {
   mirror_.set_fresh(copy_fresh_ms_);
   mirror_.set_state(State::kFromDisk);
   const auto age = static_cast<int64_t>(executor_.now_ms()) - copy_fresh_ms_;
-  LOG_WARN(upstream_.logger(), "no member answers: serializable reads are answered from disk",
+  LOG_WARN(upstream_.logger(), "no member is reachable; serving serializable reads from disk",
            {"prefix", mirror_.prefix()}, {"revision", copy_->revision},
            {"age", std::chrono::milliseconds(age)});
 }
 
 void Feed::drop_copy_unless_of(uint64_t cluster_id) {
   if (!copy_ || copy_->cluster_id == cluster_id) return;
-  drop_copy("the mirror on disk is of another cluster: not used");
+  drop_copy("ignoring the mirror on disk: it belongs to another cluster");
 }
 
 void Feed::drop_copy(std::string_view why) {

@@ -56,13 +56,15 @@ void Listing::on_response(std::string_view response) {
     if (fields.number() != RangeResponse::kKvs) continue;
     ++here;
     EntryRef entry = EntryRef::parse(fields.bytes());
-    if (!entry) return owner_.on_list_failed(internal_error("a page with a pair that is none"));
+    if (!entry)
+      return owner_.on_list_failed(
+          internal_error("the response contains a malformed key-value pair"));
     last_key = entry->key();
     keys_.put(std::move(entry));
   }
   const int64_t revision = etcd::header_revision(response);
   if (!fields.ok() || revision == 0 || (more && last_key.empty())) {
-    return owner_.on_list_failed(internal_error("an answer that is no RangeResponse"));
+    return owner_.on_list_failed(internal_error("the response is not a valid RangeResponse"));
   }
   if (revision_ == 0) revision_ = revision;
   if (connection_ == upstream::kAnyConnection) connection_ = upstream_.last_connection();

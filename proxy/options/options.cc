@@ -108,7 +108,7 @@ class Translator {
     if (!tls.trusted_ca_file.empty()) {
       tls.client_auth = tls::ClientAuth::kRequire;
       if (settings_.is_set("client-cert-auth") && !settings_.boolean("client-cert-auth")) {
-        warn("--client-cert-auth=false has no effect beside --trusted-ca-file");
+        warn("--client-cert-auth=false has no effect with --trusted-ca-file");
       }
     } else if (settings_.boolean("client-cert-auth")) {
       // The system's roots would let in whoever has any certificate of a public authority.

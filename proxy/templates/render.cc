@@ -156,7 +156,7 @@ class Names final : public mustache::context<std::string> {
   // A partial would read a key's value as a template.
   const mustache::data* get_partial(const std::string& name) const override {
     latest_ = '>' + name;
-    refuse("is a partial, and there are none");
+    refuse("is a partial; partials are not supported");
     return nullptr;
   }
 
@@ -260,7 +260,7 @@ Result<std::string> render(const std::string& source, const Input& input,
   Names names(input);
   parsed.set_custom_escape([&names](const std::string& value) {
     if (std::any_of(value.begin(), value.end(), [](unsigned char c) { return c < ' '; })) {
-      names.refuse("has a line break or a control character, which only three braces let through");
+      names.refuse("has a line break or a control character, which requires triple braces");
     }
     return value;
   });

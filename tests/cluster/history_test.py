@@ -119,7 +119,7 @@ class Histories(HistoryCase):
         for member in members.all[1:]:
             member.kill()
         proxy.spawn()
-        await_log(proxy, "the mirror on disk is of another history")
+        await_log(proxy, "mirror on disk: it belongs to another history")
         answer = call(proxy, "/v3/kv/range", {"key": b64("undone"), "serializable": True})
         self.assertEqual(list(answer), ["header"])
 
@@ -156,7 +156,7 @@ class Histories(HistoryCase):
         stranger.spawn()
         await_log(stranger, "another token")
         stranger.process.send_signal(signal.SIGUSR1)
-        await_log(stranger, "changed the level")
+        await_log(stranger, "changed the log level")
         client_port = int(stranger.endpoint.rpartition(":")[2])
         wait_for(lambda: cluster.http_get(client_port, "/livez"), "the client port")
         for port in stranger.health_port, client_port:

@@ -219,7 +219,7 @@ TEST_P(ClientConnectionTest, ClosedOrDestroyedWhileConnecting) {
   connection_->drain();
   sim_.run_until_idle();
   EXPECT_EQ(connection_->why_closed(),
-            unavailable("connection to server:1: closed before it was made"));
+            unavailable("connection to server:1: closed while connecting"));
   connect();
   connection_.reset();
   sim_.run_until_idle();

@@ -63,7 +63,7 @@ TEST(Logger, DebugIsToggledAndToldOfWhateverTheLevel) {
   EXPECT_EQ(capture.logger().level(), Level::kDebug);
   toggle_debug(capture.logger(), Level::kError);
   EXPECT_EQ(capture.logger().level(), Level::kError);
-  EXPECT_EQ(capture.count("changed the level of the log"), 2U);
+  EXPECT_EQ(capture.count("changed the log level"), 2U);
   EXPECT_EQ(capture.count("\"log-level\":\"debug\""), 1U);
 }
 

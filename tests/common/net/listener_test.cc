@@ -179,7 +179,7 @@ TEST(TcpDialer, ErrorsNameTheAddress) {
            Case{"unix:/nowhere/at/all", "dial unix:/nowhere/at/all: no such file or directory"},
            Case{"nonsense", "dial nonsense: address \"nonsense\": missing port"},
            Case{"nobody.invalid:1", "dial nobody.invalid:1: lookup nobody.invalid: "},
-           Case{"https://127.0.0.1:1", "dial 127.0.0.1:1: the address asks for TLS"},
+           Case{"https://127.0.0.1:1", "dial 127.0.0.1:1: the address requires TLS"},
        }) {
     auto dialed = dial(dialer, c.address);
     ASSERT_TRUE(run_until(

@@ -318,14 +318,14 @@ TEST_F(OptionsTest, OptionsThatContradictEachOther) {
   server.client_auth = ClientAuth::kRequire;
   server.trusted_ca_file = authority_->ca_file();
   server.allowed_hostname = {"b"};
-  EXPECT_THAT(server_error(server), HasSubstr("exclude each other"));
+  EXPECT_THAT(server_error(server), HasSubstr("mutually exclusive"));
   server.allowed_hostname = {};
   server.crl_file = authority_->ca_file();
   EXPECT_THAT(server_error(server),
               HasSubstr("crl_file " + server.crl_file + ": not a certificate revocation list"));
   ClientOptions client = client_options(*authority_);
   client.cert_file = server_files_->cert_file;
-  EXPECT_THAT(Context::client(client).status().message(), HasSubstr("both or not at all"));
+  EXPECT_THAT(Context::client(client).status().message(), HasSubstr("must be set together"));
   client = client_options(*authority_);
   client.alpn = {""};
   EXPECT_THAT(Context::client(client).status().message(), HasSubstr("alpn"));

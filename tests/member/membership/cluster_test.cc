@@ -142,11 +142,11 @@ TEST_F(ClusterTest, RefusesRowsThatAreNotItsOwn) {
   const std::tuple<Bucket, std::string, std::string, std::string> cases[] = {
       {Bucket::kMembers, "1", "{", "bucket \"members\", row \"1\": member: "},
       {Bucket::kMembers, "1", "{\"id\":2,\"peerURLs\":null}",
-       "bucket \"members\", row \"1\": is of another member"},
+       "bucket \"members\", row \"1\": belongs to another member"},
       {Bucket::kMembersRemoved, "zz", "removed",
-       "bucket \"members_removed\", row \"zz\": is no member's id"},
+       "bucket \"members_removed\", row \"zz\": is not a valid member ID"},
       {Bucket::kCluster, "clusterVersion", "three",
-       "bucket \"cluster\", row \"clusterVersion\": is no version"},
+       "bucket \"cluster\", row \"clusterVersion\": is not a valid version"},
       {Bucket::kCluster, "downgrade", "[]", "bucket \"cluster\", row \"downgrade\": downgrade: "},
   };
   add(voter(7));

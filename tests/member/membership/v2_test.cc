@@ -79,10 +79,10 @@ TEST(V2Snapshot, RefusesATreeInWhichAMemberWouldBeMissing) {
       {tree(R"("members":{"Children":{"ab":{"Children":{"raftAttributes":{"Value":"{"}}}}})"),
        "v2 store: /0/members/ab/raftAttributes: member: "},
       {tree(R"("members":{"Children":{"xy":{"Children":{"raftAttributes":{"Value":"{}"}}}}})"),
-       "v2 store: /0/members/xy/raftAttributes: is no member's id"},
+       "v2 store: /0/members/xy/raftAttributes: is not a valid member ID"},
       {tree(R"("removed_members":{"Children":{"xy":{"Value":""}}})"),
-       "v2 store: /0/removed_members/xy: is no member's id"},
-      {tree(R"("version":{"Value":"three"})"), "v2 store: /0/version: is no version"},
+       "v2 store: /0/removed_members/xy: is not a valid member ID"},
+      {tree(R"("version":{"Value":"three"})"), "v2 store: /0/version: is not a valid version"},
   };
   for (const auto& [json, error] : cases) {
     const Result<Members> members = parse_v2_snapshot(json);

@@ -106,7 +106,7 @@ TEST_F(DeclaredFilesTest, CannotDeclareOneThingTwice) {
   const std::string directory = sources_.directory;
   EXPECT_THAT(find_mistakes(sources_, [](const TemplateDeclaration&) { return Status(); }),
               ElementsAre(directory + "/b.yaml:2: services: a is declared at " + directory +
-                          "/a.yaml:1 already; another one of this host needs an instance"));
+                          "/a.yaml:1 already; set a different instance name for each"));
 }
 
 }  // namespace

@@ -151,10 +151,10 @@ TEST_F(CopyFile, WhatIsDamagedIsToldByFileAndOffset) {
   }
   ASSERT_TRUE(disk.replace_contents(kPath, good + "x").ok());
   EXPECT_EQ(read(disk), "DataLoss: " + kPath + " at offset " + std::to_string(good.size() - 8) +
-                            ": something follows the end");
+                            ": unexpected data after the last frame");
   ASSERT_TRUE(disk.replace_contents(kPath, good).ok());
   EXPECT_EQ(read_copy(disk, kPath, "/b/").status().message(),
-            kPath + " at offset 40: the copy of another prefix");
+            kPath + " at offset 40: the file belongs to another prefix");
 }
 
 TEST_F(CopyFile, NamesOfCopies) {

@@ -367,7 +367,7 @@ TEST(Options, ServeWithTlsIfThereIsACertificateOrOneIsToBeMade) {
       options(with({"--trusted-ca-file=/ca", "--client-cert-auth=false"}));
   EXPECT_EQ(contradiction.client_tls->client_auth, tls::ClientAuth::kRequire);
   EXPECT_THAT(contradiction.warnings,
-              ElementsAre("--client-cert-auth=false has no effect beside --trusted-ca-file"));
+              ElementsAre("--client-cert-auth=false has no effect with --trusted-ca-file"));
 
   const Options made_up = options({"--auto-tls"});
   EXPECT_TRUE(made_up.auto_tls);

@@ -135,7 +135,7 @@ TEST_F(DiskCopy, IsNotUsedWhileAMemberAnswers) {
   start();
   EXPECT_EQ(proxy->read("/conf/k").response.kvs(0).value(), "new");
   until([&] { return the_mirror().state() == State::kServing; }, "the list");
-  EXPECT_EQ(proxy->log.count("answered from disk"), 0u);
+  EXPECT_EQ(proxy->log.count("reads from disk"), 0u);
 }
 
 TEST_F(DiskCopy, OfAnotherClusterIsDropped) {
@@ -150,7 +150,7 @@ TEST_F(DiskCopy, OfAnotherClusterIsDropped) {
   member.revision = 1;
   rig.hosts.at(kMember)->listen();
   for (int i = 0; i < 100 && the_mirror().state() != State::kServing; ++i) rig.sim.advance(100);
-  EXPECT_EQ(proxy->log.count("of another cluster"), 1u);
+  EXPECT_EQ(proxy->log.count("belongs to another cluster"), 1u);
   EXPECT_EQ(proxy->read("/conf/k").response.header().cluster_id(), 78u);
 }
 

@@ -45,9 +45,9 @@ TEST(Render, WhatAServiceSaysStaysOneWord) {
 TEST(Render, LinesOfAValueOnlyWhereTheyAreExpected) {
   const Input input{.keys = {{"pem", "a\nb"}}};
   EXPECT_EQ(rendered("{{{key.pem}}}", input), "a\nb");
-  EXPECT_EQ(rendered("{{key.pem}}", input),
-            "error: {{key.pem}} has a line break or a control character, which only three braces "
-            "let through");
+  EXPECT_EQ(
+      rendered("{{key.pem}}", input),
+      "error: {{key.pem}} has a line break or a control character, which requires triple braces");
 }
 
 TEST(Render, MistakesAreNamed) {
@@ -56,7 +56,7 @@ TEST(Render, MistakesAreNamed) {
   EXPECT_EQ(rendered("{{adress}}"), "error: {{adress}} is unknown");
   EXPECT_EQ(rendered("{{#services.db}}{{/services.db}}"),
             "error: {{services.db}} is not among the template's services");
-  EXPECT_EQ(rendered("{{>key.a}}"), "error: {{>key.a}} is a partial, and there are none");
+  EXPECT_EQ(rendered("{{>key.a}}"), "error: {{>key.a}} is a partial; partials are not supported");
 }
 
 TEST(Render, APrefixNeedsNoTrailingSlashAndMissingKeysAreListed) {
