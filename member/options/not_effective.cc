@@ -59,7 +59,7 @@ void find_not_effective(const config::Schema& schema, const OptionValues& values
     if (!text.starts_with(entry.value_prefix)) continue;
     std::string line = "--" + std::string(entry.option);
     if (!entry.value_prefix.empty()) line += "=" + std::string(entry.value_prefix);
-    line += entry.then == Then::kTellOfPart ? " is effective in part: "
+    line += entry.then == Then::kTellOfPart ? " is only partly supported: "
                                             : " is not supported by this release: ";
     line += entry.because;
     if (entry.then == Then::kRefuse) {

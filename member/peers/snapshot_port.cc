@@ -40,7 +40,7 @@ Result<std::unique_ptr<transport::SnapshotSink>> SnapshotPort::accept(
   const uint64_t index = message.snapshot->index;
   std::erase_if(coming_, [](const auto& each) { return each.second.expired(); });
   if (coming_.contains(index)) {
-    return Status(StatusCode::kFailedPrecondition, "this snapshot is coming already");
+    return Status(StatusCode::kFailedPrecondition, "this snapshot is already being received");
   }
   auto incoming =
       replica::IncomingSnapshot::begin(files_, directory_, entropy_, message.snapshot);

@@ -32,7 +32,7 @@ Result<membership::Release> parse_server_version(std::string_view json) {
   const Result<std::string> text = text_of(json, "etcdserver");
   if (!text.ok()) return text.status();
   const std::optional<membership::Release> release = membership::parse_release(*text);
-  if (!release) return invalid_argument("\"" + *text + "\" is no version");
+  if (!release) return invalid_argument("\"" + *text + "\" is not a valid version");
   return *release;
 }
 

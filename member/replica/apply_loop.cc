@@ -224,7 +224,7 @@ void ApplyLoop::apply_conf_change(const raft::Entry& entry) {
   // Every member refuses the same change in the same words; the core is told of one that changes
   // nothing, as etcd does.
   raftpb::ConfChange change;
-  Status refused = invalid_argument("an entry that is no membership change");
+  Status refused = invalid_argument("the entry is not a valid membership change");
   if (entry.type == raft::EntryType::kConfChange &&
       change.ParseFromArray(entry.data.view().data(), static_cast<int>(entry.data.size()))) {
     refused = parts_.cluster.validate(change);

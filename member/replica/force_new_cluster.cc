@@ -75,7 +75,7 @@ Status force_new_cluster(Storage& storage, const membership::Members& members,
   if (!learners.contains(self)) {
     return Status(StatusCode::kFailedPrecondition,
                   "--force-new-cluster: this member, " + schema::id_text(self) +
-                      ", is not part of the cluster that its data is of");
+                      ", is not a member of the cluster in its data directory");
   }
   std::vector<raft::Entry> entries;
   const auto append = [&](const raftpb::ConfChange& change) {

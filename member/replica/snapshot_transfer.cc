@@ -54,7 +54,7 @@ Result<std::unique_ptr<IncomingSnapshot>> IncomingSnapshot::begin(
     env::FileSystem& files, std::string snap_directory, env::Entropy& entropy,
     std::shared_ptr<const raft::Snapshot> snapshot) {
   if (snapshot->index == 0 || snapshot->term == 0) {
-    return invalid_argument("a snapshot of nothing");
+    return invalid_argument("the snapshot is empty");
   }
   std::unique_ptr<IncomingSnapshot> incoming(
       new IncomingSnapshot(files, std::move(snap_directory), std::move(snapshot)));

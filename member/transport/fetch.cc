@@ -63,7 +63,7 @@ class Asking final : private Exchange::User {
   void on_body(std::string_view bytes) override {
     if (fetched_.body.size() + bytes.size() > options_.max_body_bytes) {
       exchange_.stop();
-      failed(unavailable(asked(fetched_.url) + ": too long an answer"));
+      failed(unavailable(asked(fetched_.url) + ": the response is too large"));
       return;
     }
     fetched_.body.append(bytes);
@@ -77,10 +77,10 @@ class Asking final : private Exchange::User {
     if (!answers) {
       failed(unavailable(asked(fetched_.url) + ": status " + std::to_string(status_)));
     } else if (options_.needs_cluster_id && fetched_.cluster_id == 0) {
-      failed(unavailable(asked(fetched_.url) + ": an answer without a cluster id"));
+      failed(unavailable(asked(fetched_.url) + ": the response has no cluster ID"));
     } else if (wanted != 0 && fetched_.cluster_id != 0 && fetched_.cluster_id != wanted) {
       // Of a version that does not look whom it is asked for.
-      failed(unavailable(asked(fetched_.url) + ": an answer of the cluster " +
+      failed(unavailable(asked(fetched_.url) + ": the response is from cluster " +
                          to_hex(fetched_.cluster_id)));
     } else {
       finish(std::move(fetched_));

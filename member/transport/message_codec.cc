@@ -128,7 +128,7 @@ Result<raft::Entry> decode_entry(std::string_view bytes) {
         break;
     }
   }
-  if (!fields.ok()) return broken("its bytes are no protobuf message");
+  if (!fields.ok()) return broken("invalid protobuf encoding");
   return entry;
 }
 
@@ -194,7 +194,7 @@ Result<raft::Message> decode_message(std::string_view bytes) {
     }
     if (number != nullptr && fields.is_varint()) *number = fields.uint64();
   }
-  if (!fields.ok()) return broken("its bytes are no protobuf message");
+  if (!fields.ok()) return broken("invalid protobuf encoding");
   if (!travels(type)) return broken("type does not travel between members");
   message.type = static_cast<raft::MessageType>(type);
   // Members up to 3.5 write an empty snapshot into every message.

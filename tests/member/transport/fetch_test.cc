@@ -56,9 +56,9 @@ TEST_F(FetchTest, NobodyAnswers) {
   }
   EXPECT_THAT(ask({url_of(1)}, "/nothing")->status().message(), HasSubstr("404"));
   EXPECT_THAT(ask({url_of(1)}, "/version", {.needs_cluster_id = true})->status().message(),
-              HasSubstr("cluster id"));
+              HasSubstr("cluster ID"));
   EXPECT_THAT(ask({url_of(1)}, "/version", {.max_body_bytes = 5})->status().message(),
-              HasSubstr("too long"));
+              HasSubstr("too large"));
 }
 
 // Another cluster may have come to listen where the member was.
@@ -75,7 +75,7 @@ TEST_F(FetchTest, WhoIsNotMeantDoesNotAnswer) {
   EXPECT_THAT(ask_for({kCluster, 2}, "/version"), HasSubstr("412"));
   EXPECT_THAT(ask_for({kCluster + 1, 1}, "/version"), HasSubstr("412"));
   // Which does not look whom it is asked for, and says who it is.
-  EXPECT_THAT(ask_for({kCluster + 1, 1}, "/members"), HasSubstr("an answer of the cluster"));
+  EXPECT_THAT(ask_for({kCluster + 1, 1}, "/members"), HasSubstr("the response is from cluster"));
 }
 
 TEST_F(FetchTest, GivenUpItSaysNothing) {
