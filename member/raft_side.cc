@@ -99,12 +99,12 @@ void RaftSide::start_backup() {
 }
 
 void RaftSide::start_autopilot() {
-  autopilot_.emplace(
-      loop(),
-      autopilot::Autopilot::Deps{options_, *replica_, state_.parts(), *this, *peers_,
-                                 node_.background, replication_, node_.disk, node_.journal,
-                                 operations_->guard_space(state_.alarms)},
-      logger_);
+  autopilot_.emplace(loop(),
+                     autopilot::Autopilot::Deps{
+                         options_, *replica_, state_.parts(), *this, *peers_, node_.background,
+                         replication_, node_.disk, node_.journal,
+                         operations_->guard_space(state_.alarms), state_.storage.first_start},
+                     logger_);
 }
 
 void RaftSide::check_for_corruption() {

@@ -38,6 +38,11 @@ void propose_request(replica::Replica& replica, apply::Kind kind,
       request, [done = std::move(done)](const apply::Outcome& outcome) { done(outcome.status); });
 }
 
+// With --force-new-cluster, the operator has chosen this data.
+bool may_be_reverted(const Autopilot::Deps& deps) {
+  return !deps.first_start && !deps.options.force_new_cluster;
+}
+
 }  // namespace
 
 Autopilot::Autopilot(env::Executor& executor, Deps deps, log::Logger logger)
@@ -58,7 +63,8 @@ Autopilot::Autopilot(env::Executor& executor, Deps deps, log::Logger logger)
                {deps_.replica, deps_.state.cluster, deps_.state.backend, disk_guard_,
                 quick_survey(), [this](bool refuse) { refuse_writes(refuse); }},
                logger_),
-      copies_(executor, deps_.background, deps_.disk, deps_.options.data_dir, logger_),
+      copies_(executor, deps_.background, deps_.disk, deps_.options.data_dir,
+              deps_.options.autopilot_assume_copy && may_be_reverted(deps_), logger_),
       vote_guard_(executor,
                   {deps_.replica, copies_, quick_survey(),
                    static_cast<uint64_t>(deps_.options.election_timeout.count()),
@@ -67,6 +73,14 @@ Autopilot::Autopilot(env::Executor& executor, Deps deps, log::Logger logger)
       rejoin_timer_(executor, [this] {
         deps_.host.on_fatal(Status(StatusCode::kDataLoss, rejoin_reason_));
       }) {
+  if (may_be_reverted(deps_) && deps_.state.cluster.history().known()) {
+    sole_voter_guard_.emplace(
+        executor,
+        SoleVoterGuard::Deps{deps_.replica, deps_.state.cluster, deps_.peers,
+                             member::peer_dialer_options(deps_.options, nullptr).timeout_ms,
+                             copies_.is_proven()},
+        logger_);
+  }
   deps_.peers.set_autopilot([this](const std::string& body, transport::PeerPortHooks::Reply reply) {
     serve(body, std::move(reply));
   });
@@ -152,6 +166,7 @@ autopilotpb::MemberReport Autopilot::report() const {
   out.set_standby(progress.standby);
   out.set_last_index(deps_.replica.pump().core().log().last_index());
   out.set_last_term(deps_.replica.pump().core().log().last_term());
+  out.set_term(deps_.replica.pump().core().term());
   out.set_caught_up(progress.published);
   copies_.fill(out);
   deps_.journal.fill(out);
@@ -311,6 +326,9 @@ void Autopilot::on_survey(const std::vector<Poll::Answer>& answers, bool confirm
       return end_survey(
           "this member has no leader, and its data is from another history than a peer's. The "
           "others may have a majority. Its log has the commands that keep either history");
+    }
+    if (sole_voter_guard_ && !sole_voter_guard_->obstacle().empty()) {
+      return end_survey(sole_voter_guard_->obstacle());
     }
     if (!vote_guard_.obstacle().empty()) return end_survey(vote_guard_.obstacle());
     // A member that is still receiving its data cannot judge the cluster.

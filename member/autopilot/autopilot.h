@@ -24,6 +24,7 @@
 #include "member/autopilot/journal.h"
 #include "member/autopilot/policy.h"
 #include "member/autopilot/poll.h"
+#include "member/autopilot/sole_voter_guard.h"
 #include "member/autopilot/standby.h"
 #include "member/autopilot/vote_guard.h"
 #include "member/peers/peers.h"
@@ -45,6 +46,7 @@ class Autopilot {
     Disk disk;
     Journal& journal;
     std::atomic<bool>& disk_low;  // output, for the threads that admit writes
+    bool first_start = false;     // the data directory was empty
   };
 
   Autopilot(env::Executor& executor, Deps deps, log::Logger logger);
@@ -107,6 +109,7 @@ class Autopilot {
   Standby standby_;
   CopyDetector copies_;
   VoteGuard vote_guard_;
+  std::optional<SoleVoterGuard> sole_voter_guard_;
 
   std::map<std::vector<std::string>, uint64_t> candidates_;  // peer URLs, and when they expire
   ClusterState state_;                                       // of the current survey

@@ -50,12 +50,13 @@ Status write_provenance(const Disk& disk, const std::string& directory, Provenan
 }  // namespace
 
 CopyDetector::CopyDetector(env::Executor& executor, env::BackgroundPool& background, Disk disk,
-                           const std::string& data_directory, log::Logger logger)
+                           const std::string& data_directory, bool assumed, log::Logger logger)
     : executor_(executor),
       background_(background),
       disk_(std::move(disk)),
       directory_(env::join_path(data_directory, "member")),
-      logger_(std::move(logger)) {
+      logger_(std::move(logger)),
+      assumed_(assumed) {
   const auto stored = read_provenance(disk_, env::join_path(directory_, kProvenanceFile));
   if (stored.ok()) {
     record_ = *stored;
@@ -68,7 +69,8 @@ CopyDetector::CopyDetector(env::Executor& executor, env::BackgroundPool& backgro
 }
 
 void CopyDetector::set_copy(bool copy) {
-  if (copy == is_copy()) return;
+  assumed_ = assumed_ && copy;
+  if (copy == is_proven()) return;
   record_.set_copy(copy);
   dirty_ = true;
   save();

@@ -20,10 +20,15 @@ class CopyDetector {
  public:
   // The disk's files outlive the background work.
   CopyDetector(env::Executor& executor, env::BackgroundPool& background, Disk disk,
-               const std::string& data_directory, log::Logger logger);
+               const std::string& data_directory, bool assumed, log::Logger logger);
 
-  // The log may lack entries that this member has acknowledged. Survives restarts.
-  bool is_copy() const { return record_.copy(); }
+  // The log may lack entries that this member has acknowledged.
+  bool is_copy() const { return is_proven() || is_assumed(); }
+  // There is evidence of a copy. Survives restarts.
+  bool is_proven() const { return record_.copy(); }
+  // This start counts as a copy with or without evidence. Never stored.
+  bool is_assumed() const { return assumed_; }
+  // False also ends the assumption.
   void set_copy(bool copy);
 
   // Remembers how far the other members are.
@@ -45,6 +50,7 @@ class CopyDetector {
   const std::string directory_;
   const log::Logger logger_;
   autopilotpb::Provenance record_;
+  bool assumed_;
   bool dirty_ = false;
   bool saving_ = false;
   env::Lifetime lifetime_;

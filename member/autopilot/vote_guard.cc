@@ -23,8 +23,11 @@ VoteGuard::VoteGuard(env::Executor& executor, Deps deps, log::Logger logger)
     : executor_(executor), deps_(std::move(deps)), logger_(std::move(logger)) {
   const raft::Log& log = deps_.replica.pump().core().log();
   committed_at_start_ = {.index = log.committed(), .term = log.term(log.committed()).value_or(0)};
-  accepted_ = deps_.copies.take_consent();
-  deps_.replica.pump().restrict_votes({.floor = kBeyondAnyLog, .copy = deps_.copies.is_copy()});
+  // A snapshot of the volume may have preserved the consent to an earlier start.
+  accepted_ = deps_.copies.take_consent() && !deps_.copies.is_assumed();
+  if (deps_.copies.is_assumed()) forgotten_term_ = UINT64_MAX;
+  deps_.replica.pump().restrict_votes(
+      {.floor = kBeyondAnyLog, .copy = deps_.copies.is_copy(), .forgotten_term = forgotten_term_});
   timer_.arm(0);
   await_catch_up();
 }
@@ -37,12 +40,18 @@ void VoteGuard::tick() {
 void VoteGuard::await_catch_up() {
   if (!deps_.copies.is_copy()) return;
   if (!deps_.replica.progress().published) return catch_up_timer_.arm(kCatchUpPollMs);
-  LOG_INFO(logger_, "this member was started on a copy of its data, and has caught up");
+  if (deps_.copies.is_proven()) {
+    LOG_INFO(logger_, "this member was started on a copy of its data, and has caught up");
+  }
   deps_.copies.set_copy(false);
   obstacle_.clear();
 }
 
-void VoteGuard::update_copy(const ClusterState& state) {
+void VoteGuard::update_copy(ClusterState state) {
+  // An assumption must not be stored as evidence.
+  for (MemberState& each : state.members) {
+    if (each.member.id == state.self && each.report) each.report->clear_copy();
+  }
   const bool copy = std::ranges::any_of(state.members, [&](const MemberState& each) {
     return each.member.id == state.self && runs_on_copy(state, each);
   });
@@ -50,6 +59,7 @@ void VoteGuard::update_copy(const ClusterState& state) {
   if (!accepted_ && deps_.copies.is_copy() && deps_.copies.take_consent()) {
     LOG_WARN(logger_, "the operator has accepted this copy of the data; the member votes again");
     accepted_ = true;
+    forgotten_term_.reset();
   }
   await_catch_up();
 }
@@ -63,6 +73,19 @@ bool VoteGuard::awaits_answer(const MemberState& peer) {
   due_ms = peer.connected ? std::min(due_ms, now_ms + kVotePatience * deps_.election_timeout_ms)
                           : UINT64_MAX;
   return now_ms < due_ms;
+}
+
+std::string VoteGuard::explain_wait(const std::string& awaited) const {
+  const bool proven = deps_.copies.is_proven();
+  std::string text = proven ? "this member runs on a copy of its data"
+                            : "this member was started with --autopilot-assume-copy";
+  text += " and does not vote, because ";
+  text += awaited.empty()
+              ? "it knows no other voter that could confirm that it has the last writes"
+              : "the last writes may exist only on " + awaited + ". Start or repair those members";
+  return text + ". If " + (proven ? "the copy" : "its data") +
+         " is up to date, or to continue without those writes, create the file " +
+         deps_.copies.consent_path();
 }
 
 void VoteGuard::on_survey(const ClusterState& state) {
@@ -80,9 +103,15 @@ void VoteGuard::on_survey(const ClusterState& state) {
                     ? std::min(give_up_ms_, now_ms + kVotePatience * deps_.election_timeout_ms)
                     : UINT64_MAX;
 
+  // Every election that it may have forgotten precedes this survey and involved one of these
+  // voters.
+  if (forgotten_term_ == UINT64_MAX && electorate.conclusive)
+    forgotten_term_ = electorate.current_term;
+
   replica::VoteLimits limits{
       .floor = {.index = electorate.newest_index, .term = electorate.newest_term},
-      .copy = deps_.copies.is_copy() && !accepted_};
+      .copy = deps_.copies.is_copy() && !accepted_,
+      .forgotten_term = forgotten_term_};
   std::string awaited;
   if (limits.copy && !electorate.conclusive) {
     limits.floor = kBeyondAnyLog;
@@ -93,15 +122,8 @@ void VoteGuard::on_survey(const ClusterState& state) {
   } else if (now_ms >= give_up_ms_) {
     limits.floor = {};
   }
-  if (!awaited.empty() && leaderless) {
-    obstacle_ =
-        "this member runs on a copy of its data and does not vote, because the last writes "
-        "may exist only on " +
-        awaited +
-        ". Start or repair those members. If the copy is up to date, or to continue "
-        "without those writes, create the file " +
-        deps_.copies.consent_path();
-  }
+  const bool alone = forgotten_term_ && deps_.replica.pump().core().is_sole_voter();
+  if ((alone || !awaited.empty()) && leaderless) obstacle_ = explain_wait(awaited);
   for (const MemberState& each : state.members) {
     if (awaits_answer(each)) limits.unheard.push_back(each.member.id);
   }

@@ -4,13 +4,15 @@
 // Not every copy can be detected, so after every start a member distrusts its own log. Until it has
 // caught up, it supports only candidates, including itself, whose log is at least as recent as that
 // of every voter that it can reach. A known copy supports nobody unless those voters are enough to
-// hold every acknowledged write.
+// hold every acknowledged write. An assumed copy also follows no leader until then, and as a sole
+// voter waits for the operator.
 //
 // Thread: the replica's.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "member/autopilot/copy_detector.h"
@@ -39,7 +41,8 @@ class VoteGuard {
  private:
   void tick();
   void on_survey(const ClusterState& state);
-  void update_copy(const ClusterState& state);
+  void update_copy(ClusterState state);
+  std::string explain_wait(const std::string& awaited) const;
   bool awaits_answer(const MemberState& peer);
   void await_catch_up();
 
@@ -47,7 +50,8 @@ class VoteGuard {
   const Deps deps_;
   const log::Logger logger_;
   raft::LogPosition committed_at_start_;
-  bool accepted_ = false;  // by the operator
+  bool accepted_ = false;                   // by the operator
+  std::optional<uint64_t> forgotten_term_;  // see replica::VoteLimits
   uint64_t give_up_ms_ = UINT64_MAX;
   std::map<uint64_t, uint64_t> answer_due_ms_;  // by member ID; 0 once it has answered
   std::string obstacle_;

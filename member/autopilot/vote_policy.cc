@@ -1,5 +1,6 @@
 #include "member/autopilot/vote_policy.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace gatehouse::autopilot {
@@ -17,6 +18,7 @@ Electorate assess_voters(const ClusterState& state) {
     }
     if (!each.report) continue;
     if (runs_on_copy(state, each)) ++copies;
+    result.current_term = std::max(result.current_term, each.report->term());
     if (std::pair(each.report->last_term(), each.report->last_index()) >
         std::pair(result.newest_term, result.newest_index)) {
       result.newest_term = each.report->last_term();

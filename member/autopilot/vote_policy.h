@@ -13,6 +13,7 @@ struct Electorate {
   uint64_t newest_term = 0;
   uint64_t newest_index = 0;
   std::string newest_member;
+  uint64_t current_term = 0;  // the highest among those voters
   bool has_majority = false;
   // That log has every acknowledged write that any voter still has.
   bool conclusive = false;

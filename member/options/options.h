@@ -98,6 +98,7 @@ struct Options {
     std::string password;
   } discovery;
   bool force_new_cluster = false;
+  bool autopilot_assume_copy = false;
   bool autopilot = false;  // implied by `join`
   std::vector<Url> join;   // peer URLs of a running cluster
 

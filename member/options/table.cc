@@ -189,6 +189,9 @@ OptionList of_the_cluster() {
       {"autopilot", Type::kBool, "false", group,
        "rejoin after data loss or corruption, defragment, clear alarms, and refuse writes before "
        "the disk is full; makes --corrupt-check-time default to 5m"},
+      {"autopilot-assume-copy", Type::kBool, "false", group,
+       "treat the data directory as a possibly outdated copy at every start, for volumes that may "
+       "be reverted to a snapshot; needs --autopilot or --join"},
       {.name = "join",
        .type = Type::kList,
        .group = group,

@@ -261,6 +261,10 @@ void translate_cluster(const OptionValues& values, Options* options, config::Mis
     }
   }
   options->autopilot = values.boolean("autopilot") || !options->join.empty();
+  options->autopilot_assume_copy = values.boolean("autopilot-assume-copy");
+  if (options->autopilot_assume_copy && !options->autopilot) {
+    mistakes->add("autopilot-assume-copy", "needs --autopilot or --join");
+  }
   // A member that is told to join never starts the default cluster of one.
   if (!options->join.empty() && !values.is_set("initial-cluster")) options->initial_cluster.clear();
   auto members = parse_initial_cluster(options->initial_cluster);

@@ -269,6 +269,14 @@ bool Peers::refuses_history(std::string_view claim) {
   return refused;
 }
 
+void Peers::note_caller(const transport::Caller& caller) {
+  const auto claim = membership::parse_claim(caller.history_claim);
+  if (claim && claim->id != 0 && claim->id == deps_.cluster.history().id &&
+      callers_.size() < transport::kMaxRemotes) {
+    callers_.insert_or_assign(caller.sender.id, caller);
+  }
+}
+
 membership::HistoryReport Peers::history_report() const {
   const std::string all(1, '\0');
   const auto view = deps_.store.view();

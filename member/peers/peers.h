@@ -106,6 +106,9 @@ class Peers final : public replica::PeerSender,
   // Those of the sender of the latest snapshot.
   const membership::Landmarks& snapshot_landmarks() const { return snapshot_landmarks_; }
 
+  // The peers of this member's history that have asked for a stream since the last call, by ID.
+  std::map<uint64_t, transport::Caller> take_callers() { return std::exchange(callers_, {}); }
+
   net::Dialer& dialer() { return dialer_; }
   std::string members_json() override;
 
@@ -135,6 +138,7 @@ class Peers final : public replica::PeerSender,
     return deps_.cluster.history_claim(to);
   }
   bool refuses_history(std::string_view claim) override;
+  void note_caller(const transport::Caller& caller) override;
   bool is_removed(raft::NodeId id) const override {
     return deps_.cluster.members()->removed.contains(id);
   }
@@ -187,6 +191,7 @@ class Peers final : public replica::PeerSender,
   std::optional<usage::ClusterTraffic> traffic_;
   std::unique_ptr<PeerHashes> hashes_;
   std::unique_ptr<PeerStatuses> statuses_;
+  std::map<uint64_t, transport::Caller> callers_;
   bool refused_history_ = false;
   uint64_t history_conflict_until_ms_ = 0;
   membership::Landmarks snapshot_landmarks_;

@@ -80,6 +80,8 @@ class Core {
   void campaign();
   // Follower: no longer holds its leader for alive, so that it may grant pre-votes.
   void forget_leader();
+  // Becomes a follower without a leader, in the same term.
+  void step_down() { become_follower(term_, kNoNode); }
   // It is known without waiting that this member does not run: its connections have ended and its
   // host refuses new ones. A follower of it is where an election timeout without a message would
   // have brought it: without a leader, ready to grant votes, and about to campaign when the random

@@ -76,9 +76,25 @@ void Pump::start() {
 
 void Pump::campaign_if_alone() {
   if (core_->role() == raft::Role::kFollower && core_->leader() == raft::kNoNode &&
-      core_->is_sole_voter()) {
+      core_->is_sole_voter() && !held_alone() && !progress_.forked) {
     core_->campaign();
   }
+}
+
+bool Pump::held_alone() const {
+  return !progress_.published && core_->is_sole_voter() &&
+         (sole_voter_ == SoleVoter::kHeld || vote_limits_.forgotten_term.has_value());
+}
+
+bool Pump::ignored_alone(const raft::Message& message) const {
+  return held_alone() || (sole_voter_ != SoleVoter::kUnguarded && core_->is_sole_voter() &&
+                          core_->tracker().find(message.from) == nullptr);
+}
+
+void Pump::release_sole_voter() {
+  if (std::exchange(sole_voter_, SoleVoter::kReleased) != SoleVoter::kHeld) return;
+  campaign_if_alone();
+  turn();
 }
 
 void Pump::turn() { executor_.at_turn_end(*this); }
@@ -203,6 +219,19 @@ bool Pump::below_vote_floor(const raft::Message& message) const {
          (unheard || std::pair(core_->log().last_term(), core_->log().last_index()) < floor);
 }
 
+bool Pump::in_forgotten_term(const raft::Message& message) const {
+  using enum raft::MessageType;
+  // The core rejects a message of a past term, which deposes its sender.
+  if (!vote_limits_.forgotten_term || progress_.published || message.term < core_->term()) {
+    return false;
+  }
+  if (message.type == kVote || (message.type == kVoteResponse && !message.reject)) {
+    return message.term <= *vote_limits_.forgotten_term;
+  }
+  return (message.type == kAppend || message.type == kHeartbeat || message.type == kSnapshot) &&
+         message.term < *vote_limits_.forgotten_term;
+}
+
 bool Pump::may_be_deposed(const raft::Message& message) {
   using enum raft::MessageType;
   if (!vote_limits_.copy || progress_.published || message.term >= vote_limits_.floor.term ||
@@ -223,6 +252,11 @@ void Pump::leave_as_forked() {
   LOG_ERROR(logger_,
             "the cluster has lost writes that this member has; it no longer follows the leader",
             {"error", progress_.left_raft_error().message()});
+  // No loss of a quorum would depose it.
+  if (core_->is_sole_voter()) {
+    core_->step_down();
+    turn();
+  }
 }
 
 void Pump::set_standby(bool standby) {
@@ -239,6 +273,7 @@ void Pump::step(raft::Message message) {
     turn();
   }
   if (halted_ || progress_.forked || below_vote_floor(message)) return;
+  if (ignored_alone(message)) return;
   // A snapshot is already on the disk, and installing it frees the old database.
   if (progress_.standby && message.type != raft::MessageType::kSnapshot) return;
   if (proves_fork(message)) return leave_as_forked();
@@ -246,7 +281,7 @@ void Pump::step(raft::Message message) {
     halted_ = true;
     return handler_.on_log_truncated(message.commit);
   }
-  if (may_be_deposed(message)) return;
+  if (in_forgotten_term(message) || may_be_deposed(message)) return;
   // Only a heartbeat tells an outdated copy from a member that lags. A copy that learned of the
   // leader before then would publish its client URLs.
   if (message.type == raft::MessageType::kAppend && !progress_.published &&
@@ -282,7 +317,7 @@ void Pump::on_tick() {
   // A candidate can still win after it has left. Its ticks then make it step down.
   if (progress_.left_raft() && core_->role() != raft::Role::kLeader) {
     core_->forget_leader();
-  } else {
+  } else if (!held_alone()) {
     core_->tick();
   }
   report_lost_when_due();
@@ -299,7 +334,7 @@ void Pump::on_tick() {
 }
 
 void Pump::advance_ticks(uint64_t ticks) {
-  for (uint64_t i = 0; i < ticks; ++i) core_->tick();
+  for (uint64_t i = 0; i < ticks && !held_alone(); ++i) core_->tick();
   turn();
 }
 

@@ -72,6 +72,9 @@ struct VoteLimits {
   bool copy = false;
   // It neither votes for these members nor counts their votes.
   std::vector<raft::NodeId> unheard;
+  // Set if no timeout may lift the limits: the latest term in which it may have cast a forgotten
+  // vote. It follows no leader of an earlier term, votes only in later ones, and never leads alone.
+  std::optional<uint64_t> forgotten_term;
 };
 
 class Pump final : private env::TurnEndHook {
@@ -121,7 +124,11 @@ class Pump final : private env::TurnEndHook {
   // the leader.
   void set_standby(bool standby);
   void restrict_votes(VoteLimits limits) { vote_limits_ = std::move(limits); }
-  // Sets Progress::forked.
+  // After either call, a sole voter ignores unknown senders. While it is held, it ignores all
+  // senders and does not campaign.
+  void hold_sole_voter() { sole_voter_ = SoleVoter::kHeld; }
+  void release_sole_voter();
+  // Sets Progress::forked, and gives up leadership.
   void leave_as_forked();
   void campaign();
   void report_unreachable(raft::NodeId id);
@@ -135,6 +142,7 @@ class Pump final : private env::TurnEndHook {
   size_t held_proposals() const { return held_count_; }
 
  private:
+  enum class SoleVoter : uint8_t { kUnguarded, kHeld, kReleased };
   struct Unsent {  // what goes when a write is durable
     uint64_t sequence;
     std::vector<raft::Message> messages;
@@ -161,6 +169,9 @@ class Pump final : private env::TurnEndHook {
   bool proves_truncation(const raft::Message& message) const;
   bool proves_fork(const raft::Message& message) const;
   bool below_vote_floor(const raft::Message& message) const;
+  bool held_alone() const;
+  bool ignored_alone(const raft::Message& message) const;
+  bool in_forgotten_term(const raft::Message& message) const;
   bool may_be_deposed(const raft::Message& message);
 
   env::Executor& executor_;
@@ -176,6 +187,7 @@ class Pump final : private env::TurnEndHook {
   env::Timer tick_timer_;
   uint64_t next_tick_ms_ = 0;
   bool declines_leadership_ = false;
+  SoleVoter sole_voter_ = SoleVoter::kUnguarded;
   VoteLimits vote_limits_;
   uint64_t doubted_term_ = 0;  // see VoteLimits::copy
   uint64_t doubted_until_ms_ = 0;

@@ -96,6 +96,8 @@ class Replica final : private ApplyHandler,
   Pump& pump() { return *pump_; }
   // On the pump's thread, as all that follows.
   void end_removed(std::string_view reason);
+  // Ends this member as one that has lost acknowledged entries; see lost_entries.h.
+  void end_outdated(uint64_t acknowledged) { on_log_truncated(acknowledged); }
   // A snapshot leaves for a peer, and what became of it: meanwhile, and for some time after it has
   // arrived, the log is not compacted, so that the peer finds in it what it needs next.
   void hold_log_for(raft::NodeId peer);

@@ -15,6 +15,8 @@ namespace gatehouse::transport {
 
 // Carries Handler::history_claim().
 inline constexpr std::string_view kHistoryHeader = "x-gatehouse-history";
+// In a request for a stream: the recipient's ID is reading a stream from the sender.
+inline constexpr std::string_view kAttachedHeader = "x-gatehouse-attached";
 
 struct Identity {
   raft::NodeId id = raft::kNoNode;
@@ -52,5 +54,12 @@ struct Sender {
   std::vector<std::string> urls;
 };
 std::optional<Sender> sender_of(const http::Headers& request);
+
+// The sender of a request for a stream, which need not be a known member.
+struct Caller {
+  Sender sender;
+  std::string history_claim;
+  bool attached = false;  // see kAttachedHeader
+};
 
 }  // namespace gatehouse::transport

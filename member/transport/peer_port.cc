@@ -175,6 +175,12 @@ class PeerPort final : public http::RequestHandler {
                        {"remote-peer-id", to_hex(*from)});
       return refused(stream, 410, kRemovedStreamText);
     }
+    const http::Headers& headers = stream.request().headers;
+    if (std::optional<Sender> sender = sender_of(headers)) {
+      shared_.handler.note_caller({*std::move(sender),
+                                   std::string(headers.get(kHistoryHeader).value_or("")),
+                                   headers.get(kAttachedHeader).has_value()});
+    }
     Peer* peer = shared_.peer(*from);
     if (peer == nullptr) {
       remember_sender(stream);

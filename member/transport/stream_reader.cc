@@ -54,6 +54,9 @@ void StreamReader::open() {
   path.append("/").append(to_hex(shared.self().id));
   http::RequestHead head = link_.request("GET", std::move(path));
   head.headers.add("x-raft-to", link_.name());
+  if (const Peer* peer = shared.peer(link_.id()); peer != nullptr && peer->view().general_stream) {
+    head.headers.add(kAttachedHeader, "1");
+  }
   exchange_.start(url_, std::move(head));
 }
 

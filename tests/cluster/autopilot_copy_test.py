@@ -2,15 +2,21 @@
 """With --autopilot, a member on a copy of its data votes only when that cannot lose a write."""
 
 import os
+import pathlib
 import shutil
+import subprocess
 
-from autopilot_support import AutopilotCase, await_log, put
+from autopilot_support import AutopilotCase, await_log, call, put, wipe
 from history_support import keys
 
 import support
-from support import cluster, wait_for
+from support import b64, cluster, wait_for
 
 ABSTAINS = "runs on a copy of its data and does not vote"
+ASSUME = "--autopilot-assume-copy"
+ASSUMES = f"was started with {ASSUME} and does not vote, because "
+KNOWS_HISTORY = "identified the cluster's history"
+KEEPS_DATA = "this member stops serving and keeps its data"
 
 
 def move_to_new_volume(member: cluster.Member) -> None:
@@ -18,6 +24,20 @@ def move_to_new_volume(member: cluster.Member) -> None:
     former = member.data_dir.rename(member.data_dir.with_suffix(".former"))
     shutil.copytree(former, member.data_dir)
     shutil.rmtree(former)
+
+
+def snapshot_volume(member: cluster.Member) -> pathlib.Path:
+    """A copy that keeps the identity of the provenance file. The member is stopped or idle."""
+    copy = member.data_dir.with_suffix(".snapshot")
+    shutil.copytree(member.data_dir, copy, ignore=shutil.ignore_patterns("provenance", "*.tmp", ".ballast"))
+    os.link(member.data_dir / "member/provenance", copy / "member/provenance")
+    return copy
+
+
+def revert(member: cluster.Member, copy: pathlib.Path) -> None:
+    wipe(member)
+    copy.rename(member.data_dir)
+    member.spawn()
 
 
 class Copies(AutopilotCase):
@@ -69,6 +89,146 @@ class Copies(AutopilotCase):
                 os.chown(member.data_dir / "member/provenance", os.getuid(), os.getgid())
                 member.spawn()
             self.await_member(members[0])
+
+
+class SoleVoter(AutopilotCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.group = self.cluster(count=1)
+        self.founder = self.group[0]
+        self.identity = self.await_member(self.founder)
+        self.founder.stop()
+
+    def grow(self) -> list[cluster.Member]:
+        self.founder.start()
+        added = [self.newcomer(self.group, name, self.founder) for name in ("second", "third")]
+        for member in added:
+            member.spawn()
+            self.await_member(member)
+            await_log(member, KNOWS_HISTORY)
+        self.assertIsNone(put(self.founder, "last"))
+        return added
+
+    def check_rejoin(self, copy: pathlib.Path) -> None:
+        self.grow()
+        revert(self.founder, copy)
+        self.await_member(self.founder, former=self.identity)
+        self.assertEqual(keys(self.founder), ["canary", "last"])
+
+    def grow_clone(self) -> None:
+        """Grows a clone at another address, then makes its peer dial the original."""
+        def advertise(member: cluster.Member) -> None:
+            answer = call(clone, "/v3/cluster/member/update", {"ID": self.identity, "peerURLs": [member.peer_url]})
+            self.assertNotIn("code", answer)
+
+        clone = self.newcomer(self.group, "clone", self.founder)
+        snapshot_volume(self.founder).rename(clone.data_dir)
+        clone.start()
+        advertise(clone)
+        added = self.newcomer(self.group, "second", clone)
+        added.spawn()
+        self.await_member(added)
+        await_log(added, KNOWS_HISTORY)
+        advertise(self.founder)
+        self.await_member(added)
+        added.stop()  # open streams outlive the update
+        added.start()
+
+    def test_a_file_copy_rejoins_the_grown_cluster(self) -> None:
+        self.check_rejoin(shutil.copytree(self.founder.data_dir, self.group.directory / "copy"))
+
+    def test_a_volume_snapshot_rejoins_the_grown_cluster(self) -> None:
+        self.check_rejoin(snapshot_volume(self.founder))
+
+    def test_a_copy_that_has_led_stops_and_keeps_its_writes(self) -> None:
+        copy = snapshot_volume(self.founder)
+        added = self.grow()
+        for member in added:
+            member.kill()
+        revert(self.founder, copy)
+        wait_for(lambda: put(self.founder, "alone") is None, "a write")
+        for member in added:
+            member.spawn()
+        for _ in range(2):  # a restart changes nothing
+            wait_for(lambda: "disk stalled" in call(self.founder, "/v3/kv/range", {"key": b64("last")}).get("message", ""),
+                     "reads to fail")
+            self.assertIn("disk stalled", put(self.founder, "refused"))
+            self.assertEqual(keys(self.founder), ["alone", "canary"])
+            self.founder.stop()
+            self.founder.spawn()
+        self.await_member(added[0])
+        self.assertEqual(keys(added[0]), ["canary", "last"])
+        wipe(self.founder)
+        self.founder.spawn()
+        self.await_member(self.founder, former=self.identity)
+
+    def test_a_clone_does_not_stop_the_running_original(self) -> None:
+        self.founder.start()
+        self.grow_clone()
+        await_log(self.founder, "ignoring a peer that has joined a clone")
+        self.assertIsNone(put(self.founder, "last"))
+
+    def test_a_clone_does_not_replace_the_data_of_the_restarted_original(self) -> None:
+        self.grow_clone()
+        self.founder.spawn()
+        await_log(self.founder, KEEPS_DATA)
+        self.founder.stop()
+        self.founder.argv.append("--force-new-cluster")
+        self.founder.start()
+        self.founder.stop()
+        self.founder.argv.pop()
+        self.founder.start()
+        self.assertEqual(self.await_member(self.founder), self.identity)
+        self.assertEqual(list(self.founder.data_dir.glob("set-aside-*")), [])
+
+
+class AssumedCopies(AutopilotCase):
+    def test_a_snapshot_without_a_witness_waits_for_the_last_write(self) -> None:
+        members = self.cluster(ASSUME)
+        victim, lagging, holder = members.all
+        victim.stop()
+        copy = snapshot_volume(victim)
+        victim.start()
+        lagging.kill()
+        (lagging.data_dir / "member/provenance").unlink()  # what it has seen of the others
+        wait_for(lambda: put(holder, "last") is None, "a write")
+        holder.kill()
+        revert(victim, copy)
+        lagging.spawn()
+        await_log(victim, f"{ASSUMES}the last writes may exist only on {holder.name}.")
+        holder.spawn()
+        for member in members.all:
+            self.await_member(member)
+            self.assertEqual(keys(member), ["canary", "last"])
+
+    def test_removing_the_flag_ends_the_wait(self) -> None:
+        restarted, _, lost = self.cluster(ASSUME).all
+        lost.kill()
+        restarted.kill()
+        restarted.spawn()
+        await_log(restarted, ASSUMES)
+        restarted.stop()
+        restarted.argv.remove(ASSUME)
+        restarted.spawn()
+        self.await_member(restarted)
+
+    def test_a_sole_voter_waits_for_new_consent(self) -> None:
+        member = self.cluster(ASSUME, count=1)[0]
+        member.stop()
+        consent = member.data_dir / "member/accept-copy"
+        consent.touch()
+        member.spawn()
+        await_log(member, f"{ASSUMES}it knows no other voter")
+        self.assertEqual(self.metric(member, "etcd_server_has_leader"), 0)
+        consent.touch()
+        self.await_member(member)
+
+    def test_the_flag_needs_the_autopilot(self) -> None:
+        argv = [each for each in self.prepare(count=1)[0].argv if each != "--autopilot"]
+        result = subprocess.run(argv, env={**os.environ, "ETCD_AUTOPILOT_ASSUME_COPY": "true"},
+                                capture_output=True, text=True, timeout=10, check=False)
+        self.assertNotEqual(result.returncode, 0)
+        self.assertIn("needs --autopilot or --join", result.stderr)
 
 
 if __name__ == "__main__":

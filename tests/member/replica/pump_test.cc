@@ -220,6 +220,35 @@ TEST_F(PumpTest, ACopyFollowsOnlyALeaderThatLastsWithoutIt) {
   EXPECT_EQ(progress_.leader, kOther);
 }
 
+TEST_F(PumpTest, AnAssumedCopyNeverFollowsALeaderThatItMayHaveDeposed) {
+  start({kSelf, kOther, kSuccessor});
+  pump_->restrict_votes({.copy = true, .forgotten_term = 21});
+  receive(raft::MessageType::kHeartbeat, kOther, 20);
+  executor_.advance(5'000);
+  receive(raft::MessageType::kHeartbeat, kOther, 20);
+  EXPECT_EQ(progress_.leader, 0U);
+  receive(raft::MessageType::kHeartbeat, kSuccessor, 21);
+  EXPECT_EQ(progress_.leader, kSuccessor);
+}
+
+TEST_F(PumpTest, AnAssumedCopyDoesNotVoteTwiceInATerm) {
+  start({kSelf, kOther, kSuccessor});
+  pump_->restrict_votes({.copy = true, .forgotten_term = 21});
+  receive(raft::MessageType::kVote, kOther, 21);
+  EXPECT_EQ(pump_->core().hard_state().vote, raft::kNoNode);
+  receive(raft::MessageType::kVote, kOther, 22);
+  EXPECT_EQ(pump_->core().hard_state().vote, kOther);
+}
+
+TEST_F(PumpTest, AForkedSoleVoterStopsLeading) {
+  become_leader_of_one();
+  pump_->leave_as_forked();
+  executor_.advance(5'000);
+  finish_writes();
+  EXPECT_FALSE(progress_.is_leader);
+  EXPECT_FALSE(progress_.leads_alone);
+}
+
 TEST_F(PumpTest, WhatATurnBringsIsOneWrite) {
   become_leader_of_one();
   propose({"a"});
