@@ -87,7 +87,7 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
   static void collect(const std::shared_ptr<const mvcc::View>& view, const etcd::RangeQuery& query,
                       Found& found) {
     mvcc::RangeOutcome outcome;
-    found.status = mvcc::range(*view, query, outcome);
+    found.status = mvcc::unverified_range(*view, query, outcome);
     if (!found.status.ok()) return;
     found.bytes = mvcc::range_fields_size(outcome);
     found.count = outcome.count;
@@ -96,6 +96,8 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
       found.cursor = std::make_unique<mvcc::RangeCursor>(view, query, std::move(outcome));
       return;
     }
+    found.status = mvcc::verify_range(*view, outcome);
+    if (!found.status.ok()) return;
     found.bytes += found.response.size();
     if (std::ssize(outcome.items) <= kFewKeys) {
       mvcc::append_range_fields(outcome, found.response);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <numeric>
 
+#include "common/codec/crc32c.h"
 #include "common/codec/proto_fields.h"
 #include "common/codec/varint.h"
 #include "etcd/fields.h"
@@ -120,9 +121,7 @@ void append_range_end(const RangeOutcome& outcome, std::string& out) {
   codec::append_int64_field(out, RangeResponse::kCount, outcome.count);
 }
 
-}  // namespace
-
-Status range(const ReadTxn& txn, const RangeQuery& query, RangeOutcome& outcome) {
+Status select_items(const ReadTxn& txn, const RangeQuery& query, RangeOutcome& outcome) {
   outcome.items.clear();
   outcome.records.clear();
   outcome.keys_only = query.keys_only;
@@ -132,13 +131,41 @@ Status range(const ReadTxn& txn, const RangeQuery& query, RangeOutcome& outcome)
     outcome.count = txn.count(query.key, query.range_end, query.revision);
     return Status();
   }
-  if (query.by_key() && !query.filtered()) {
-    fetch_first(txn, query, outcome);
-  } else {
-    GATEHOUSE_RETURN_IF_ERROR(fetch_all(txn, query, outcome));
+  if (!query.by_key() || query.filtered()) return fetch_all(txn, query, outcome);
+  fetch_first(txn, query, outcome);
+  return Status();
+}
+
+bool lacks_records(const RangeOutcome& outcome) {
+  return !outcome.keys_only && outcome.records.size() != outcome.items.size();
+}
+
+}  // namespace
+
+Status range(const ReadTxn& txn, const RangeQuery& query, RangeOutcome& outcome) {
+  GATEHOUSE_RETURN_IF_ERROR(select_items(txn, query, outcome));
+  return lacks_records(outcome) ? txn.records(outcome.items, outcome.records) : Status();
+}
+
+Status unverified_range(const View& view, const RangeQuery& query, RangeOutcome& outcome) {
+  GATEHOUSE_RETURN_IF_ERROR(select_items(view, query, outcome));
+  return lacks_records(outcome) ? view.unverified_records(outcome.items, outcome.records)
+                                : Status();
+}
+
+Status verify_range(const View& view, const RangeOutcome& outcome) {
+  for (size_t i = 0; i < outcome.records.size(); ++i) {
+    prefetch_record_after(outcome, i);
+    if (codec::crc32c(outcome.records[i]) != outcome.items[i].checksum) {
+      return report_mismatch(view, outcome.items[i]);
+    }
   }
-  if (query.keys_only || outcome.records.size() == outcome.items.size()) return Status();
-  return txn.records(outcome.items, outcome.records);
+  return Status();
+}
+
+Status report_mismatch(const View& view, const Item& item) {
+  GATEHOUSE_RETURN_IF_ERROR(view.record(item).status());
+  return backend::damage_error("a value changed while it was being read");
 }
 
 int64_t reach(const ReadTxn& txn, const RangeQuery& query) {
@@ -189,7 +216,6 @@ void append_point_fields(std::string_view record, std::string& out) {
 
 std::vector<std::string> range_pieces(const RangeOutcome& outcome, std::string_view header) {
   constexpr size_t kPieceBytes = size_t{32} * 1024 - 1;  // a size class, with the string's zero
-  constexpr size_t kAhead = 4;
   std::vector<std::string> pieces{std::string(header)};
   size_t left = range_fields_size(outcome);
   for (size_t i = 0; i < outcome.items.size(); ++i) {
@@ -197,8 +223,6 @@ std::vector<std::string> range_pieces(const RangeOutcome& outcome, std::string_v
     if (pieces.back().size() + size > pieces.back().capacity()) {
       pieces.emplace_back().reserve(std::max(size, std::min(left, kPieceBytes)));
     }
-    // The lookup has fetched only the beginning of a record.
-    if (i + kAhead < outcome.records.size()) __builtin_prefetch(outcome.records[i + kAhead].end());
     append_range_item(outcome, i, pieces.back());
     left -= size;
   }

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/prefetch.h"
 #include "common/base/status.h"
 #include "etcd/range_query.h"
 #include "member/mvcc/store.h"
@@ -31,6 +32,22 @@ struct RangeOutcome {
 
 // kOutOfRange as check_revision. `outcome` is overwritten.
 Status range(const ReadTxn& txn, const etcd::RangeQuery& query, RangeOutcome& outcome);
+// range() in two steps. A RangeCursor verifies records as it copies them, so an outcome that is
+// given to one needs only the first step. Any other use of the records needs both.
+Status unverified_range(const View& view, const etcd::RangeQuery& query, RangeOutcome& outcome);
+Status verify_range(const View& view, const RangeOutcome& outcome);
+// The error for an item whose record did not match its checksum. Reports the damage.
+Status report_mismatch(const View& view, const Item& item);
+
+// For a loop that reads record `i` now. The lookup has fetched only the beginning of each record.
+[[gnu::always_inline]] inline void prefetch_record_after(const RangeOutcome& outcome, size_t i) {
+  constexpr size_t kAhead = 4;
+  constexpr size_t kPrefetchedBytes = 512;
+  if (i + kAhead >= outcome.records.size()) return;
+  const std::string_view start = outcome.records[i + kAhead].substr(0, kPrefetchedBytes);
+  prefetch_lines(start.data(), start.size());
+  __builtin_prefetch(start.end());
+}
 
 // How many keys range() would look at, as the store is now. O(log n); 0 for a single key, and where
 // only their number is asked for.

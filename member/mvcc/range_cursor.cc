@@ -144,19 +144,16 @@ void RangeCursor::advance() {
 
 bool RangeCursor::verify(uint32_t copied) {
   if (copied == batch_.items[at_].checksum) return true;
-  status_ = view_->record(batch_.items[at_]).status();
-  if (status_.ok()) status_ = backend::damage_error("a value changed while it was being read");
+  status_ = report_mismatch(*view_, batch_.items[at_]);
   return false;
 }
 
 void RangeCursor::read(size_t fill, std::string& out) {
-  constexpr size_t kAhead = 4;
   const uint32_t field = field_ != 0 ? field_ : uint32_t{etcd::fields::RangeResponse::kKvs};
   if (batch_.keys_only) read_rows(SIZE_MAX, fill, out);
   while (out.size() < fill && load()) {
     const std::vector<std::string_view>& records = batch_.records;
-    // The lookup has fetched only the beginning of a record.
-    if (at_ + kAhead < records.size()) __builtin_prefetch(records[at_ + kAhead].end());
+    prefetch_record_after(batch_, at_);
     // After a refresh, a damaged record can be shorter than what was already read.
     const size_t before = record_offset_ = std::min(record_offset_, records[at_].size());
     const bool whole = etcd::append_record_part(records[at_], record_offset_, fill, out, field);
