@@ -45,6 +45,11 @@ void BodyQueue::append_shared(std::string_view block) {
 }
 
 void BodyQueue::append_to_pieces(std::string_view bytes) {
+  if (!pieces_.empty() && pieces_.back().shared == nullptr &&
+      bytes.size() <= room_in(pieces_.back().own)) {
+    pieces_.back().own.append(bytes);
+    return;
+  }
   if (pieces_.empty() && bytes.size() < kPieceBytes && client_memory::over_budget()) {
     return pieces_.push_back({std::string(bytes), nullptr, client_memory::Hold(bytes.size())});
   }

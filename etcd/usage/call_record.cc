@@ -1,8 +1,10 @@
 #include "etcd/usage/call_record.h"
 
+#include <optional>
 #include <utility>
 
 #include "common/codec/proto_fields.h"
+#include "common/codec/varint.h"
 #include "etcd/access/credentials.h"
 #include "etcd/fields.h"
 #include "etcd/usage/forwarded.h"
@@ -45,6 +47,24 @@ int64_t revision_of(std::string_view response) {
       integer_field(fields.bytes(), etcd::fields::ResponseHeader::kRevision));
 }
 
+// The watch ID of a response that has only a header, that ID and events. One write can cause many
+// thousands of these, so they bypass the general decoder.
+std::optional<int64_t> id_of_plain_events(std::string_view message) {
+  using Field = etcd::fields::WatchResponse;
+  uint64_t value = 0;
+  const auto take = [&](uint32_t number, codec::WireType type) {
+    if (!message.starts_with(static_cast<char>(number << 3 | static_cast<uint32_t>(type))))
+      return false;
+    message.remove_prefix(1);
+    return codec::take_varint(message, value) == codec::VarintParse::kOk;
+  };
+  if (!take(Field::kHeader, codec::WireType::kBytes) || value > message.size()) return std::nullopt;
+  message.remove_prefix(value);
+  const uint64_t id = take(Field::kWatchId, codec::WireType::kVarint) ? value : 0;
+  if (!take(Field::kEvents, codec::WireType::kBytes)) return std::nullopt;
+  return static_cast<int64_t>(id);
+}
+
 struct WatchFrame {
   explicit WatchFrame(std::string_view message) {
     using Field = etcd::fields::WatchResponse;
@@ -84,7 +104,7 @@ CallRecord::CallRecord(Recorder& recorder, const MethodInfo& method, const rpc::
   if (!forwarded.empty()) client_.append(" via ").append(split_address(peer.address).host);
   pending_.port = origin.port;
   user_.append(recorder.user_of(metadata, peer));
-  if (method.shape == MethodInfo::Shape::kWatch) watches_ = std::make_unique<Watches>();
+  if (method.shape == MethodInfo::Shape::kWatch) watches_ = std::make_unique<Watches>(*this);
   if (recorder.options().audit == nullptr) return;
   // A proxy, which is what remembers logins, excuses only its own attempts.
   if (recorder.options().logins == nullptr || peer.alpn.ends_with(etcd::PasswordAttempt::kMark)) {
@@ -124,7 +144,7 @@ void CallRecord::on_request(std::string_view message) {
 }
 
 void CallRecord::on_response(std::string_view message) {
-  if (finished_) return;
+  if (finished_ || (watches_ && add_events(message))) return;
   identify_again();
   pending_.sent_bytes += message.size();
   if (watches_) on_watch_response(message);
@@ -171,13 +191,38 @@ void CallRecord::flush(std::string_view prefix) {
   pending_ = {.port = pending_.port};
 }
 
+// False if the response is anything but events of an open watch.
+bool CallRecord::add_events(std::string_view message) {
+  const std::optional<int64_t> id = id_of_plain_events(message);
+  if (!id) return false;
+  const auto watch = watches_->one_prefix ? watches_->open.begin() : watches_->open.find(*id);
+  if (watch == watches_->open.end()) return false;
+  // The shard stores each name once.
+  if (watch->second.data() != watches_->event_prefix.data()) flush_events();
+  if (watches_->event_bytes == 0) recorder_.executor().at_turn_end(*watches_);
+  watches_->event_prefix = watch->second;
+  watches_->event_bytes += message.size();
+  return true;
+}
+
+void CallRecord::flush_events() {
+  if (watches_->event_bytes == 0) return;
+  recorder_.shard().count(
+      recorder_.now_ms(), names(std::exchange(watches_->event_prefix, {})),
+      {.sent_bytes = std::exchange(watches_->event_bytes, 0), .port = pending_.port});
+}
+
 void CallRecord::on_watch_response(std::string_view message) {
+  flush_events();
   const WatchFrame frame(message);
   if (frame.created && !watches_->requested.empty()) {
     Watches::Requested& watch = watches_->requested.front();
     if (frame.canceled) {
       ++pending_.errors;
     } else if (!watches_->open.contains(frame.id)) {
+      watches_->one_prefix =
+          watches_->open.empty() ||
+          (watches_->one_prefix && watches_->open.begin()->second == watch.prefix);
       watches_->open.emplace(frame.id, recorder_.shard().add_watch(names(watch.prefix)));
     }
     flush(watch.prefix);
@@ -236,6 +281,7 @@ void CallRecord::end(const Status& status) {
   if (pending_.requests > 0 || pending_.errors > 0) flush(prefix_.view());
   if (entry_ && (!watches_ || is_refusal(status))) audit(status);
   if (!watches_) return;
+  flush_events();
   for (const auto& [id, prefix] : watches_->open) recorder_.shard().remove_watch(names(prefix));
 }
 

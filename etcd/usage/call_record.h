@@ -1,7 +1,8 @@
 // CallRecord: the accounting and the audit lines of one call. Private to this directory.
 //
-// A unary call is counted once, when it ends; a stream is counted message by message. A call has
-// one audit line, and a watch stream has one for each watch that it creates.
+// A unary call is counted once, when it ends; a stream is counted message by message, and watch
+// events once per turn. A call has one audit line, and a watch stream has one for each watch that
+// it creates.
 //
 // Thread: the recorder's.
 #pragma once
@@ -53,13 +54,20 @@ class CallRecord {
     char bytes_[kMaxNameBytes];
   };
 
-  struct Watches {
+  struct Watches final : env::TurnEndHook {
+    explicit Watches(CallRecord& owner) : call(owner) {}
+    void on_turn_end() override { call.flush_events(); }
+
     struct Requested {
       std::string prefix;
       RequestDetails details;
     };
     std::list<Requested> requested;                      // creations are answered in order
     std::unordered_map<int64_t, std::string_view> open;  // prefixes by watch ID
+    bool one_prefix = true;                              // all open watches have the same
+    std::string_view event_prefix;  // of an open watch, while there are event_bytes
+    size_t event_bytes = 0;         // sent, but not yet counted
+    CallRecord& call;
   };
 
   TrafficNames names(std::string_view prefix) const {
@@ -67,6 +75,8 @@ class CallRecord {
   }
   void identify_again();
   void flush(std::string_view prefix);
+  bool add_events(std::string_view message);
+  void flush_events();
   void on_watch_response(std::string_view message);
   void read_outcome(std::string_view response);
   bool should_audit(const Status& status) const;

@@ -58,6 +58,7 @@ class Recorder {
   const MethodInfo& method_info(std::string_view path);
   const Options& options() const { return options_; }
   Meter::Shard& shard() { return shard_; }
+  env::Executor& executor() { return executor_; }
   uint64_t now_ms() const { return executor_.now_ms(); }
 
  private:
