@@ -145,6 +145,9 @@ class Txn final : public Unary {
     const auto submit = [this] {
       // Applying takes about as long for a compared key as for this many written bytes.
       constexpr size_t kBytesPerComparedKey = 16;
+      // Its memory is still in the processor's cache, and serves the next request.
+      etcdserverpb::TxnRequest().Swap(&txn_);
+      submitted_ = true;
       propose_write(apply::Kind::kTxn,
                     weight_.rewritten_bytes + weight_.operation_bytes / 4 +
                         static_cast<size_t>(weight_.compared_keys) * kBytesPerComparedKey);
@@ -223,7 +226,7 @@ class Txn final : public Unary {
   }
 
   void on_planned(std::string_view fields, const KvResponse& response) override {
-    if (apply::is_read_only(txn_)) account(Status(), fields, response.rows(), response.size());
+    if (!submitted_) account(Status(), fields, response.rows(), response.size());
   }
 
   void account(const Status& status, std::string_view fields, std::span<const size_t> pending_rows,
@@ -239,12 +242,16 @@ class Txn final : public Unary {
   }
 
   RequestStats stats() const override {
-    return {txn_.success_size() + txn_.failure_size() > 0 ? 1 : 0,
+    etcdserverpb::TxnRequest decoded;
+    if (submitted_) static_cast<void>(rpc::parse_message(request(), decoded));
+    const etcdserverpb::TxnRequest& txn = submitted_ ? decoded : txn_;
+    return {txn.success_size() + txn.failure_size() > 0 ? 1 : 0,
             static_cast<int64_t>(request().size()), 0, static_cast<int64_t>(response_bytes()),
-            apply::describe(txn_)};
+            apply::describe(txn)};
   }
 
-  etcdserverpb::TxnRequest txn_;
+  etcdserverpb::TxnRequest txn_;  // empty once submitted
+  bool submitted_ = false;
   TxnWeight weight_;
   client_memory::Hold operations_;
   uint64_t began_us_ = 0;
