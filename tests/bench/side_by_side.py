@@ -164,7 +164,10 @@ def is_etcd(name: str) -> bool:
 def shipped(options: argparse.Namespace, name: str = "gatehouse-member") -> str:
     """The static program, if --bin has one."""
     static = options.bin / "static" / name
-    return str(static if static.exists() else options.bin / name)
+    if static.exists():
+        return str(static)
+    print(f"Note: {static} does not exist; measuring {options.bin / name}.", file=sys.stderr)
+    return str(options.bin / name)
 
 
 def contestants(options: argparse.Namespace) -> dict[str, str]:
