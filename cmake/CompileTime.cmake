@@ -35,7 +35,7 @@ function(gatehouse_uses_protobuf variable)
 endfunction()
 
 # gatehouse_precompile(target kind LIBRARY...): uses the precompiled header that suits a target with these dependencies.
-# `kind` is "library" (optimized), "gtest" or "grpc" (both -O0).
+# `kind` is "library" (optimized), "compact" (the same with GATEHOUSE_COMPACT), "gtest" or "grpc" (both -O0).
 #
 # The headers are named in angle brackets, because CMake would otherwise write absolute paths, and ccache could not serve
 # another clone. Our own headers stay out, so that editing one does not rebuild everything.
@@ -66,7 +66,9 @@ function(gatehouse_precompile target kind)
     list(TRANSFORM headers REPLACE "(.+)" "<\\1>")
     target_precompile_headers(${shared} PRIVATE ${headers})
     target_link_libraries(${shared} PRIVATE ${generated})
-    if(NOT kind STREQUAL "library")
+    if(kind STREQUAL "compact")
+      target_compile_options(${shared} PRIVATE ${GATEHOUSE_COMPACT})
+    elseif(NOT kind STREQUAL "library")
       target_compile_options(${shared} PRIVATE -O0)
     endif()
     if(kind STREQUAL "gtest")

@@ -1,5 +1,6 @@
 # The two helpers every directory uses, a third for fuzz targets, and the flags they share.
 
+include(CodeSize)
 include(CompileTime)
 include(Hardening)
 include(ProfileGuided)
@@ -73,14 +74,15 @@ function(gatehouse_units variable name)
   set(${variable} ${units} ${others} PARENT_SCOPE)
 endfunction()
 
-# gatehouse_library(name [COLD] SOURCES ... DEPS ... PRIVATE_DEPS ...)
+# gatehouse_library(name [COLD] [EXCEPTIONS] SOURCES ... CATCHING_SOURCES ... DEPS ... PRIVATE_DEPS ...)
 # One static library for one directory. DEPS are visible in its headers, PRIVATE_DEPS only in its sources.
 # COLD: no request runs its code, so it is optimised less, which saves a fifth of the compiler's time. (Not less than
 # -O1: the linker may take this library's copy of an inline function for all.)
+# EXCEPTIONS, CATCHING_SOURCES: all sources, or these, handle another library's exceptions. See CodeSize.cmake.
 function(gatehouse_library name)
-  cmake_parse_arguments(arg "COLD" "" "SOURCES;DEPS;PRIVATE_DEPS" ${ARGN})
+  cmake_parse_arguments(arg "COLD;EXCEPTIONS" "" "SOURCES;CATCHING_SOURCES;DEPS;PRIVATE_DEPS" ${ARGN})
   gatehouse_units(units ${name} ${arg_SOURCES})
-  add_library(${name} STATIC ${units})
+  add_library(${name} STATIC ${units} ${arg_CATCHING_SOURCES})
   if(arg_COLD)
     target_compile_options(${name} PRIVATE -O1)
   endif()
@@ -90,7 +92,14 @@ function(gatehouse_library name)
     PRIVATE ${arg_PRIVATE_DEPS} $<BUILD_INTERFACE:gatehouse_warnings>)
   gatehouse_uses_protobuf(exposes ${arg_DEPS})
   set_property(GLOBAL PROPERTY GATEHOUSE_EXPOSES_PROTOBUF_${name} ${exposes})
-  gatehouse_precompile(${name} library ${arg_DEPS} ${arg_PRIVATE_DEPS})
+  set(kind library)
+  file(RELATIVE_PATH directory ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR})
+  if(GATEHOUSE_COMPACT AND NOT arg_EXCEPTIONS AND NOT directory MATCHES "^tests")
+    set(kind compact)
+    target_compile_options(${name} PRIVATE ${GATEHOUSE_COMPACT})
+    set_source_files_properties(${arg_CATCHING_SOURCES} PROPERTIES COMPILE_OPTIONS -fexceptions SKIP_PRECOMPILE_HEADERS ON)
+  endif()
+  gatehouse_precompile(${name} ${kind} ${arg_DEPS} ${arg_PRIVATE_DEPS})
 endfunction()
 
 # gatehouse_program(name SOURCES ... DEPS ... COMPONENT ...): a binary in build/<preset>/bin, installed by the package of

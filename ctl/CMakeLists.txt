@@ -17,10 +17,11 @@ gatehouse_library(ctl
           commands/table_key_value.cc commands/table_utility.cc commands/txn.cc commands/txn_language.cc commands/user.cc
           commands/utility.cc commands/watch.cc commands/watch_language.cc offline/check_data.cc offline/data_directory.cc
           offline/database_file.cc offline/import_v2.cc offline/migrate.cc offline/migrate_check.cc
-          offline/migrate_directory.cc offline/packed_snapshot.cc offline/restore.cc offline/salvage.cc offline/snapshot_file.cc offline/v2_tree.cc
+          offline/packed_snapshot.cc offline/restore.cc offline/salvage.cc offline/snapshot_file.cc offline/v2_tree.cc
           commands/diagnostics.cc commands/usage.cc doctor/certificates.cc doctor/consistency.cc doctor/diagnosis.cc
           commands/autopilot.cc doctor/doctor.cc doctor/metrics_page.cc doctor/survey.cc doctor/exposure.cc
           cert/commands.cc cert/directory.cc cert/x509.cc client/join_probe.cc
+  CATCHING_SOURCES offline/migrate_directory.cc
   DEPS common_base common_tls etcd_usage_report proto_etcd
   PRIVATE_DEPS common_codec common_decompressor common_env common_httpio common_log common_loop common_net common_rpc etcd_transcode
                etcd_services etcd_v2keys_layout etcd member_apply member_backend member_backup member_membership member_mvcc member_options

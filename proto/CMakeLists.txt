@@ -80,6 +80,10 @@ add_library(proto_internal STATIC ${CMAKE_CURRENT_BINARY_DIR}/internal.cc)
 target_include_directories(proto_internal SYSTEM PUBLIC ${generated_root})
 target_link_libraries(proto_internal PUBLIC proto_etcd)
 
+foreach(generated proto_etcd proto_internal proto_usage)
+  target_compile_options(${generated} PRIVATE ${GATEHOUSE_COMPACT})
+endforeach()
+
 # What is generated is not what the sanitizers are to look at, and takes them longer than all else.
 if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE MATCHES "address")
   foreach(generated proto_etcd proto_internal proto_usage proto_etcd_grpc)

@@ -130,6 +130,7 @@ def clang_commands(build: pathlib.Path) -> dict[pathlib.Path, list[dict[str, str
     for entry in json.loads((build / "compile_commands.json").read_text()):
         # Clang cannot read GCC's precompiled headers. Parsing without them also finds the missing includes that they hide.
         entry["command"] = re.sub(r" -include .*?cmake_pch\.hxx\S*| -fpch-preprocess", "", entry["command"])
+        entry["command"] = re.sub(r" -f(no-exceptions|\w+-sections)", "", entry["command"])  # not every build has these
         entry["command"] += " -Wno-error -Wno-unknown-warning-option -Qunused-arguments -D__clang_analyzer__"
         commands.setdefault(pathlib.Path(entry["directory"], entry["file"]), []).append(entry)
     return commands
