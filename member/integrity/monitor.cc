@@ -40,6 +40,12 @@ bool has_error(const etcdserverpb::StatusResponse& status, std::string_view pref
                      [prefix](const std::string& error) { return error.starts_with(prefix); });
 }
 
+bool is_leaving(const etcdserverpb::StatusResponse& status) {
+  return std::any_of(status.errors().begin(), status.errors().end(), [](const std::string& error) {
+    return error.ends_with(replica::Damage::kLeavingSuffix);
+  });
+}
+
 }  // namespace
 
 Monitor::Monitor(env::Executor& executor, Deps deps, log::Logger logger)
@@ -140,12 +146,15 @@ void Monitor::on_statuses(const std::vector<member::PeerStatus>& statuses) {
     const bool needs_snapshot =
         status.leader() != id &&
         status.raftindex() + 1 < deps_.replica.pump().core().log().first_index();
-    situation.others.push_back(
-        {id, has_error(status, backend::kDamagePrefix), status.leader(), needs_snapshot});
+    situation.others.push_back({id, has_error(status, backend::kDamagePrefix), status.leader(),
+                                needs_snapshot, is_leaving(status)});
   }
   damage_.refuses_clients = !is_only_voter() && !should_serve(situation);
-  if (deps_.replica.progress().is_leader) return hand_over(situation);
-  if (deps_.autopilot && can_leave(situation) && deps_.replaceable()) {
+  const bool leads = deps_.replica.progress().is_leader;
+  const bool leave = !leads && deps_.autopilot && can_leave(situation) && deps_.replaceable();
+  const bool announced = damage_.leaving.exchange(leave);
+  if (leads) return hand_over(situation);
+  if (leave && announced) {
     timer_.cancel();
     deps_.leave(
         Status(StatusCode::kDataLoss, damage_.message.substr(0, damage_.message.rfind(';'))));

@@ -16,9 +16,10 @@ bool can_leave(const Situation& situation) {
     return voter.leader == voter.id && !voter.damaged;
   });
   if (leader == situation.others.end()) return false;
-  // Damaged members leave in the order of their IDs, so that no two rely on each other's vote.
+  // Damaged members leave in the order of their IDs, so that no two wait for each other.
   const auto staying = std::ranges::count_if(situation.others, [&](const Voter& voter) {
-    return voter.leader == leader->id && (!voter.damaged || voter.id > situation.self);
+    return voter.leader == leader->id && !voter.leaving &&
+           (!voter.damaged || voter.id > situation.self);
   });
   return static_cast<size_t>(staying) > situation.voters / 2;
 }

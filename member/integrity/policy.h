@@ -15,6 +15,7 @@ struct Voter {
   bool damaged = false;
   uint64_t leader = 0;          // that it follows
   bool needs_snapshot = false;  // which no damaged member can send
+  bool leaving = false;         // it has announced that it will stop voting
 };
 
 struct Situation {
@@ -26,7 +27,8 @@ struct Situation {
 
 // Whether to serve its intact keys, because clients have no better member to go to.
 bool should_serve(const Situation& situation);
-// Whether it can stop voting in order to be replaced.
+// Whether it can stop voting in order to be replaced. The others may decide the same at the same
+// time, so a member first announces it, and leaves only if a later survey confirms the decision.
 bool can_leave(const Situation& situation);
 
 }  // namespace gatehouse::integrity

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "common/base/status.h"
 
@@ -11,6 +12,9 @@ namespace gatehouse::replica {
 
 // The consequences of a damaged database; see member/integrity/monitor.h.
 struct Damage {
+  // Appended to the message in the member's status while `leaving` is set.
+  static constexpr std::string_view kLeavingSuffix = " (about to rejoin)";
+
   Status error() const { return unavailable(found ? message : "database damaged: see the log"); }
 
   std::string message;  // with the remedy; constant once `found` is set
@@ -18,6 +22,8 @@ struct Damage {
   std::atomic<bool> refuses_clients{false};
   // Applying or committing needed damaged data and has stopped. Never reset.
   std::atomic<bool> stuck{false};
+  // Other damaged members must not rely on this member's vote.
+  std::atomic<bool> leaving{false};
 };
 
 // Each value on its own is right; two read one after the other may be of different moments.

@@ -25,7 +25,9 @@ std::string status_fields(const StatusFacts& facts) {
   if (const Status disk = progress.disk_health(facts.now_ms); !disk.ok()) {
     response.add_errors(disk.message());
   }
-  if (progress.damage.found) response.add_errors(progress.damage.message);
+  if (const Damage& damage = progress.damage; damage.found) {
+    response.add_errors(damage.message + std::string(damage.leaving ? Damage::kLeavingSuffix : ""));
+  }
   for (const alarm::Alarm& each : facts.alarms.list()) {
     response.add_errors(
         "memberID:" + std::to_string(each.member) +

@@ -17,6 +17,8 @@ TEST(DamagePolicy, LeavesOnlyIfAnIntactLeaderHasAQuorumWithoutIt) {
 TEST(DamagePolicy, TwoDamagedMembersDoNotLeaveTogether) {
   EXPECT_TRUE(can_leave({1, 3, {{2, true, 3}, {3, false, 3}}}));
   EXPECT_FALSE(can_leave({2, 3, {{1, true, 3}, {3, false, 3}}}));
+  const Voter earlier{.id = 2, .damaged = true, .leader = 3, .leaving = true};
+  EXPECT_FALSE(can_leave({1, 3, {earlier, {3, false, 3}}})) << "it last saw member 1 intact";
 }
 
 TEST(DamagePolicy, ServesOnlyIfNoOtherVoterIsBetter) {
