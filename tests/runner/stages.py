@@ -83,7 +83,7 @@ PREREQUISITES = {
     "examples/zero-downtime/unpack": r"zero-downtime/unpack",
     "tests/dashboards/build_go": r"dashboards/schema_test",
     "tests/dashboards/unpack": r"tests/dashboards/|promtool|compatibility/end_to_end",
-    "tests/compatibility/previous_release programs": r"previous_and_current|guest/debian",
+    "tests/compatibility/previous_release programs": r"previous_and_current|compatibility/previous_release|guest/debian",
 }
 # Other scripts may start any of the programs without naming it on their command line.
 PROGRAMS = {"gatehouse-member", "gatehouse-proxy", "gatehousectl"}
