@@ -48,6 +48,7 @@ def set_up(hosts: list[Guest]) -> None:
     report = hosts[0].run(doctor)
     assert report and all(line.startswith("ok") for line in report.splitlines()), report
     for host in hosts:
+        host.wait_for("grep existing /etc/systemd/system/gatehouse-member.service.d/started.env")
         host.expect("find /etc/default/gatehouse* /etc/gatehouse/tls/*.key -perm /o=r", "")
         host.expect_failure("runuser -u gatehouse-proxy cat /etc/gatehouse/tls/peer.key", "Permission denied")
 
