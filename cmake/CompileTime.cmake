@@ -20,7 +20,8 @@ add_compile_options(-pipe $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=6000
 find_program(MOLD_PROGRAM mold)
 if(MOLD_PROGRAM AND NOT CMAKE_CROSSCOMPILING AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12.1)
   # mold 1.10 can start the RELRO segment at a .tbss in an unmapped page, and the program then fails to load.
-  set(GATEHOUSE_TEST_LINKER -fuse-ld=mold -Wl,-z,norelro)
+  # A multithreaded link can spin forever, and Ninja keeps the cores busy anyway.
+  set(GATEHOUSE_TEST_LINKER -fuse-ld=mold -Wl,-z,norelro,--no-threads)
 endif()
 
 # gatehouse_uses_protobuf(variable LIBRARY...): whether these libraries, or their public dependencies, have generated messages.
