@@ -81,6 +81,7 @@ Autopilot::Autopilot(env::Executor& executor, Deps deps, log::Logger logger)
                              copies_.is_proven()},
         logger_);
   }
+  deps_.replica.pump().record_commits_promptly();
   deps_.peers.set_autopilot([this](const std::string& body, transport::PeerPortHooks::Reply reply) {
     serve(body, std::move(reply));
   });

@@ -384,6 +384,9 @@ void Pump::handle(raft::Ready ready) {
     progress_.is_learner = core_->is_learner();
   }
   if (ready.persist_sequence != 0) write(ready);
+  if (prompt_commits_ && lazy_state_ && progress_.is_leader && !core_->is_sole_voter()) {
+    write_aside(wal::Batch());
+  }
   if (!ready.committed.empty()) deliver(std::move(ready.committed));
   for (const raft::ReadState& state : ready.read_states) {
     reads_.on_read_state(state, progress_.applied.load(std::memory_order_relaxed));

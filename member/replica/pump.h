@@ -128,6 +128,10 @@ class Pump final : private env::TurnEndHook {
   // senders and does not campaign.
   void hold_sole_voter() { sole_voter_ = SoleVoter::kHeld; }
   void release_sole_voter();
+  // As a leader with peers, hands each commit index to the log before it applies the entries,
+  // without a sync. After a crash it can then tell an acknowledged entry that its peers have lost
+  // from an uncommitted one.
+  void record_commits_promptly() { prompt_commits_ = true; }
   // Sets Progress::forked, and gives up leadership.
   void leave_as_forked();
   void campaign();
@@ -187,6 +191,7 @@ class Pump final : private env::TurnEndHook {
   env::Timer tick_timer_;
   uint64_t next_tick_ms_ = 0;
   bool declines_leadership_ = false;
+  bool prompt_commits_ = false;
   SoleVoter sole_voter_ = SoleVoter::kUnguarded;
   VoteLimits vote_limits_;
   uint64_t doubted_term_ = 0;  // see VoteLimits::copy

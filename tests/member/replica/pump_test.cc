@@ -193,6 +193,25 @@ TEST_F(PumpTest, AMembershipChangeWaitsForADurableCommitIndex) {
   EXPECT_EQ(order_, (Lines{"apply 1", "apply 2"}));
 }
 
+TEST_F(PumpTest, ALeaderCanRecordACommitBeforeItAppliesIt) {
+  start({kSelf, kOther, kSuccessor});
+  pump_->record_commits_promptly();
+  pump_->campaign();
+  receive(raft::MessageType::kVoteResponse, kOther, 2);
+  ASSERT_TRUE(progress_.is_leader);
+  order_.clear();
+  raft::Message stored;
+  stored.type = raft::MessageType::kAppendResponse;
+  stored.from = kOther;
+  stored.to = kSelf;
+  stored.term = 2;
+  stored.index = 1;
+  pump_->step(std::move(stored));
+  executor_.run_until_idle();
+  std::erase_if(order_, [](const std::string& line) { return line.starts_with("send"); });
+  EXPECT_EQ(order_, (Lines{"write state 2", "apply 1"}));
+}
+
 TEST_F(PumpTest, VoteRequestsSpreadTheCommitOfAMembershipChange) {
   store_membership_change();
   receive_commit(raft::MessageType::kPreVote, {.index = 1, .term = 1});  // another entry
