@@ -175,9 +175,15 @@ install_certificates() {
 unit_settings() {
   paths=$(outside_directories | sed 's/%/%%/g; s/.* .*/"&"/' | paste -sd ' ')
   [ -z "$paths" ] || printf '[Unit]\nRequiresMountsFor=%s\n\n[Service]\nReadWritePaths=%s\n' "$paths" "$paths"
-  # --init cannot reach the hosts' settings. ExecStartPost runs when the member is ready, and "+" runs it as root.
-  [ "$(setting ETCD_INITIAL_CLUSTER_STATE)" != new ] || cat <<END
+  # ExecStartPost runs when the member is ready, and "+" runs it as root.
+  forced='^ *ETCD_FORCE_NEW_CLUSTER='
+  cat <<END
 [Service]
+# Forcing a new cluster again at the next start would split the cluster.
+ExecStartPost=-+/bin/sh -c '! grep -q "$forced" $current || sed -i --follow-symlinks "/$forced/s/^/#/" $current'
+END
+  # --init cannot reach the hosts' settings.
+  [ "$(setting ETCD_INITIAL_CLUSTER_STATE)" != new ] || cat <<END
 # Once the member has been in a cluster, it never starts a new one, even if all hosts lose their data.
 EnvironmentFile=-$started
 ExecStartPost=-+/bin/sh -c 'test -s $started || echo ETCD_INITIAL_CLUSTER_STATE=existing >$started'
@@ -186,9 +192,8 @@ END
 
 install_member_settings() {
   started=${drop_in%/*}/started.env
-  rm -f "$drop_in" "$started"
-  unit_settings >"$work/drop-in"
-  [ ! -s "$work/drop-in" ] || write "$drop_in" 644 <"$work/drop-in"
+  rm -f "$started"
+  unit_settings | write "$drop_in" 644
   write "$current" <"$work/gatehouse-member"
 }
 

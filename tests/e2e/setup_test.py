@@ -230,6 +230,14 @@ class LaterChanges(SetupCase):
             self.sh(f"units stop; mv -T {host}/volume {host}/data; units start gatehouse-member", host=host)
         self.assertIn("kept", self.sh(f"cluster/ctl --command-timeout 60s --endpoints {HOSTS[0]}:2379 get key"))
 
+    def test_a_new_cluster_is_forced_only_once(self) -> None:
+        self.bundles()
+        host = HOSTS[0]
+        self.apply(host)
+        settings = f"{host}/default/gatehouse-member"
+        self.sh(f"echo ETCD_FORCE_NEW_CLUSTER=true >> {settings}; units ready; units ready", host=host)
+        self.assertEqual(self.sh(f"grep FORCE {settings}").strip(), "#ETCD_FORCE_NEW_CLUSTER=true")
+
     def test_grow_reconfigure_replace_and_retire(self) -> None:
         first, second, third = HOSTS
         self.sh(f"gatehouse-setup --bundles cluster --backup-to $PWD/backup {first}; cp cluster/{first}.tar stale")

@@ -26,7 +26,7 @@ def production(guest: Guest) -> None:
             host.share_port(bucket.server_port)
         guest.write("s3.env", "".join(f"{name}={value}\n" for name, value in bucket.environment.items() if value))
         guest.run("chmod 600 s3.env")
-        for step in (set_up, users, renew, restore_drill, alerts, lose_a_host):
+        for step in (set_up, users, renew, restore_drill, alerts, lose_a_host, lose_the_majority):
             print(f"  {step.__name__}", flush=True)
             step(hosts)
     purge(guest)
@@ -85,3 +85,10 @@ def lose_a_host(hosts: list[Guest]) -> None:
     hosts[1].cut_power()
     hosts[0].wait_for("cluster/ctl put /app/greeting again")
     hosts[0].expect("cluster/ctl --endpoints https://10.0.0.3:2379 --command-timeout 60s get /app/greeting --print-value-only", "again")
+
+
+def lose_the_majority(hosts: list[Guest]) -> None:
+    hosts[2].cut_power()
+    hosts[0].run("echo ETCD_FORCE_NEW_CLUSTER=true >> /etc/default/gatehouse-member; systemctl restart gatehouse-member")
+    hosts[0].expect("grep FORCE /etc/default/gatehouse-member", "#ETCD_FORCE_NEW_CLUSTER=true")
+    hosts[0].expect("cluster/ctl --command-timeout 60s get /app/greeting --print-value-only", "again")
