@@ -203,6 +203,12 @@ Result<Certificate> Directory::renew(const std::string& name, int days) {
   if (!is_signed_by(chain->front(), signer->certificate)) {
     return error_in(file, "not issued by " + certificate_file(ca) + "; move it elsewhere");
   }
+  // The key may have been handed to its user.
+  if (const Result<Key> key = read_key(key_file(name));
+      key.ok() && !has_key(chain->front(), *key)) {
+    return error_in(key_file(name),
+                    "does not match " + file + "; restore the key, or issue a new certificate");
+  }
   if (name == ca) signer->certificate = nullptr;
   const Result<Certificate> made = reissue(chain->front(), *signer, days);
   if (!made.ok()) return error_in(file, made.status().message());

@@ -74,6 +74,8 @@ class Cert(support.Case):
         self.assertRegex(self.cert("inspect", code=1), "(?s)problem +client-alien.*ok +client-app +user app")
         self.assertTrue(self.verifies("client-app.crt", old_ca))
         self.assertEqual(self.files("*.key"), keys)
+        (self.dir / "client-app.key").write_bytes(keys["ca.key"])
+        self.assertIn("client-app.key: does not match", self.cert("renew", "client-app", code=1))
 
     def test_renewal_keeps_lifetimes_and_needs_the_ca_keys(self) -> None:
         self.cert("create-ca")
