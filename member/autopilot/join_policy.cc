@@ -105,7 +105,10 @@ JoinStep without_cluster(const JoinState& state) {
             "--join if the cluster is really new" +
                 missing};
   }
-  return {Step::kWait, "no member with data answers. Start one, or restore a backup" + missing};
+  return {
+      Step::kWait,
+      "no member with data answers. Start one, mount the volumes and restart, or restore a backup" +
+          missing};
 }
 
 // A member exits only on a peer's word that an operator has removed it.
@@ -129,9 +132,10 @@ JoinStep await_choice_of_history(const PeerView& a, const PeerView& b) {
     return etcd::history_id_text(report.record.history.id) + " (revision " +
            std::to_string(report.revision) + ", " + std::to_string(report.keys) + " keys)";
   };
-  return {Step::kWait, a.url + " and " + b.url +
-                           " have different histories: " + summary(*a.history) + " and " +
-                           summary(*b.history) + ". Stop the cluster that has the wrong data"};
+  return {Step::kWait, a.url + " and " + b.url + " have different histories: " +
+                           summary(*a.history) + " and " + summary(*b.history) +
+                           ". Stop the cluster that has the wrong data. If both are wanted, remove "
+                           "each one's peer URLs from the other's members and flags"};
 }
 
 JoinStep choose_step(const JoinState& state) {

@@ -185,6 +185,9 @@ Result<const Generation*> select_generation(const std::vector<Generation>& catal
     if (!doubt.empty())
       return invalid_argument(doubt +
                               "; choose one with --generation:" + describe_windows(catalog));
+  }
+  for (const Generation& other : catalog) {
+    if (&other == chosen) continue;
     if (other.snapshots.empty() && other.updated_ms() > chosen->updated_ms()) {
       warn("generation " + other.name + " is more recent, but has no complete snapshot");
     }

@@ -107,7 +107,11 @@ void Monitor::on_damage(const Status& damage) {
   const char* advice =
       "replace this member: `gatehousectl member remove`, `member add`, and an empty data "
       "directory";
-  if (deps_.autopilot) advice = "it will rejoin once an intact leader has a quorum without it";
+  if (deps_.autopilot) {
+    advice =
+        "it will rejoin once an intact leader has a quorum without it, unless `gatehousectl "
+        "autopilot status` shows an obstacle";
+  }
   if (is_only_voter()) {
     advice = "restore a backup, or stop this member and run `gatehousectl snapshot salvage`";
   }

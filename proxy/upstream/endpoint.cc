@@ -370,7 +370,8 @@ void Endpoint::set_corrupt(bool corrupt) {
 
 std::string_view Endpoint::fault() const {
   if (corrupt_) return "a CORRUPT alarm names it";
-  return stalled_ ? "its disk is stalled" : "it lags behind the other members";
+  return stalled_ ? "its disk is stalled or its database is damaged"
+                  : "it lags behind the other members";
 }
 
 void Endpoint::report_fault() {
