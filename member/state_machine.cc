@@ -9,6 +9,7 @@
 #include "member/bootstrap/initial_members.h"
 #include "member/bootstrap/open_history.h"
 #include "member/bootstrap/own_database.h"
+#include "member/bootstrap/second_cluster.h"
 #include "member/membership/ids.h"
 #include "member/membership/release.h"
 #include "member/options/version.h"
@@ -117,6 +118,7 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
                                                   static_cast<size_t>(options_.max_learners));
   GATEHOUSE_RETURN_IF_ERROR(cluster->restore(*reader));
   GATEHOUSE_RETURN_IF_ERROR(replica::convert_membership(files_, storage, *cluster, logger_));
+  GATEHOUSE_RETURN_IF_ERROR(check_force_is_intended(files_, options_, *cluster, dialing));
   GATEHOUSE_RETURN_IF_ERROR(check_own_database(files_, env::join_path(options_.data_dir, "member"),
                                                storage, *cluster->members(),
                                                options_.force_new_cluster));
@@ -171,6 +173,9 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
   if (!made.ok()) return made.status();
   store = std::move(*made);
   GATEHOUSE_RETURN_IF_ERROR(load_history());
+  if (options_.autopilot && !options_.force_new_cluster) {
+    GATEHOUSE_RETURN_IF_ERROR(check_not_a_clone(options_, *cluster, dialing));
+  }
   if (options_.gates.initial_corrupt_check && hash_is_stable(*store->view(), 0)) {
     GATEHOUSE_RETURN_IF_ERROR(CorruptionCheck::at_start(
         storage.identity.node_id, [this](int64_t revision) { return store->hash_kv(revision); },

@@ -93,7 +93,18 @@ Joiner::Joiner(loop::EventLoop& loop, Deps deps, Setback setback, log::Logger lo
   status.ok() ? timer_.arm(0) : finish(status);
 }
 
+// Nothing if there is no database, and 0 if it has no seal.
+std::optional<uint64_t> Joiner::data_identity() const {
+  const Result<bool> database = directory_.has_database();
+  if (!database.ok() || !*database) return std::nullopt;
+  const Result<uint64_t> seal =
+      membership::HistoryFile(deps_.disk.files, env::join_path(deps_.options.data_dir, "member"))
+          .read_seal();
+  return seal.ok() ? *seal : 0;
+}
+
 Status Joiner::inspect_directory() {
+  inspected_data_ = data_identity();
   state_.own_urls = member::url_texts(deps_.options.initial_advertise_peer_urls);
   std::ranges::sort(state_.own_urls);
   const auto record = directory_.read_record();
@@ -187,7 +198,7 @@ void Joiner::learn(const std::vector<std::string>& urls, bool required, uint64_t
 
 autopilotpb::Response Joiner::response() const {
   autopilotpb::Response out;
-  out.set_blank(!state_.damaged && state_.removed == 0 && state_.replaces == 0);
+  out.set_blank(!data_arrived_ && !state_.damaged && state_.removed == 0 && state_.replaces == 0);
   if (!applying_) return out;
   const DiskSpace space = deps_.disk.measure(deps_.options.data_dir);
   const uint64_t log_bytes = deps_.options.wal_dir.empty() ? 2 * wal::Options().segment_bytes : 0;
@@ -284,6 +295,14 @@ PeerView Joiner::interpret(const Poll::Answer& answer) {
 }
 
 void Joiner::take(const JoinStep& step) {
+  // The new data may still be incomplete, so only the operator can say when to open it.
+  const std::optional<uint64_t> data = data_identity();
+  data_arrived_ = data && data != inspected_data_;
+  if (data_arrived_) {
+    applying_ = false;
+    return wait("data has appeared in " + deps_.options.data_dir +
+                " since this member started. Restart the member to use it");
+  }
   switch (step.kind) {
     case JoinStep::Kind::kWait:
       applying_ = false;

@@ -72,6 +72,7 @@ class Joiner {
   class Port;
 
   Status inspect_directory();
+  std::optional<uint64_t> data_identity() const;
   Status read_flags();
   Status listen();
   void learn(const std::vector<std::string>& urls, bool required, uint64_t from_cluster = 0);
@@ -106,6 +107,8 @@ class Joiner {
   autopilotpb::Candidate candidate_;
   bool applying_ = false;     // candidate_ is offered to the cluster
   uint64_t applying_to_ = 0;  // its ID
+  std::optional<uint64_t> inspected_data_;  // data_identity() at the start
+  bool data_arrived_ = false;               // other data has appeared since
   bool counted_keys_ = false;
   std::string reason_ = "looking for the cluster";
   std::optional<uint64_t> began_ms_;

@@ -5,12 +5,10 @@
 #include <thread>
 #include <utility>
 
-#include "common/loop/event_loop.h"
-#include "common/net/tcp_dialer.h"
+#include "member/bootstrap/ask_peers.h"
 #include "member/membership/peer_urls.h"
 #include "member/membership/release.h"
 #include "member/options/version.h"
-#include "member/peers/peers.h"
 #include "member/peers/versions.h"
 #include "member/replica/lost_entries.h"
 #include "member/transport/fetch.h"
@@ -38,23 +36,8 @@ std::vector<std::string> other_urls(const membership::InitialCluster& initial,
   return urls;
 }
 
-Result<transport::Fetched> ask(const Options& options, const std::vector<std::string>& urls,
-                               const std::string& path, const tls::ReloadingContext* dialing,
-                               const transport::FetchOptions& limits) {
-  loop::EventLoop loop;
-  net::TcpDialer dialer(loop, peer_dialer_options(options, dialing));
-  Result<transport::Fetched> answer = internal_error("no endpoint was contacted");
-  std::unique_ptr<transport::Fetch> fetch =
-      transport::fetch(loop, dialer, urls, path, limits, [&](Result<transport::Fetched> fetched) {
-        answer = std::move(fetched);
-        fetch.reset();
-        loop.stop();
-      });
-  loop.run();
-  return answer;
-}
-
-// As ask(), but retries until kJoinPatience has passed: the peers may be paused or restarting.
+// As ask_peers(), but retries until kJoinPatience has passed: the peers may be paused or
+// restarting.
 Result<transport::Fetched> ask_patiently(const Options& options,
                                          const std::vector<std::string>& urls,
                                          const std::string& path,
@@ -63,8 +46,8 @@ Result<transport::Fetched> ask_patiently(const Options& options,
   const auto deadline = std::chrono::steady_clock::now() + kJoinPatience;
   for (uint64_t timeout_ms = kFirstAttemptMs;; timeout_ms = kLaterAttemptMs) {
     Result<transport::Fetched> answer =
-        ask(options, urls, path, dialing,
-            {.timeout_ms = timeout_ms, .needs_cluster_id = needs_cluster_id});
+        ask_peers(options, urls, path, dialing,
+                  {.timeout_ms = timeout_ms, .needs_cluster_id = needs_cluster_id});
     if (answer.ok() || urls.empty() || std::chrono::steady_clock::now() >= deadline) return answer;
     LOG_WARN(logger, "failed to get cluster response; retrying",
              {"error", answer.status().message()});
@@ -160,7 +143,7 @@ Status check_not_bootstrapped(const Options& options, const membership::InitialC
   const std::vector<std::string> urls = other_urls(initial, options.name);
   if (urls.empty()) return Status();
   const Result<transport::Fetched> answer =
-      ask(options, urls, "/members", dialing, {.needs_cluster_id = true});
+      ask_peers(options, urls, "/members", dialing, {.needs_cluster_id = true});
   if (!answer.ok()) return Status();
   const Result<std::vector<membership::Member>> running = schema::parse_members(answer->body);
   if (!running.ok()) return Status();

@@ -242,6 +242,11 @@ void translate_cluster(const OptionValues& values, Options* options, config::Mis
   options->new_cluster = values.string("initial-cluster-state") == "new";
   options->initial_cluster_token = values.string("initial-cluster-token");
   options->force_new_cluster = values.boolean("force-new-cluster");
+  if (options->force_new_cluster) {
+    options->warnings.emplace_back(
+        "--force-new-cluster removes all other members at each start; unset it once the member is "
+        "running");
+  }
   translate_discovery(values, &options->discovery, mistakes);
   if (!options->discovery.endpoints.empty()) {
     options->initial_cluster_token = options->discovery.token;

@@ -72,6 +72,24 @@ class Copies(AutopilotCase):
         self.await_member(moved)
         self.assertFalse(consent.exists())
 
+    def test_data_that_arrives_during_the_wait_is_not_set_aside(self) -> None:
+        members = self.cluster()
+        late, *others = members.all
+        identity = self.await_member(late)
+        for member in members.all:
+            member.stop()
+        volume = late.data_dir.rename(members.directory / "volume")
+        late.spawn()
+        await_log(late, "a missing one may have data")
+        volume.rename(late.data_dir)
+        for member in others:
+            member.spawn()
+        self.await_member(others[0])
+        wait_for(lambda: b"data has appeared" in cluster.http_get(late.health_port, "/readyz")[1], "the reason")
+        late.stop()
+        late.start()
+        self.assertEqual(self.await_member(late), identity)
+
     def test_all_members_move_at_once(self) -> None:
         for count in 1, 3:
             members = self.cluster(count=count)
@@ -123,7 +141,12 @@ class SoleVoter(AutopilotCase):
 
         clone = self.newcomer(self.group, "clone", self.founder)
         snapshot_volume(self.founder).rename(clone.data_dir)
+        running = self.founder.alive()
+        if running:
+            self.founder.pause()  # or the clone would not start
         clone.start()
+        if running:
+            self.founder.resume()
         advertise(clone)
         added = self.newcomer(self.group, "second", clone)
         added.spawn()
@@ -161,6 +184,32 @@ class SoleVoter(AutopilotCase):
         wipe(self.founder)
         self.founder.spawn()
         self.await_member(self.founder, former=self.identity)
+
+    def test_a_clone_starts_beside_the_original_only_if_forced(self) -> None:
+        clone = self.newcomer(self.group, "clone", self.founder)
+        shutil.copytree(self.founder.data_dir, clone.data_dir)
+        self.founder.start()
+        clone.spawn()
+        self.assertEqual(clone.process.wait(30), 1)
+        self.assertIn(f"is a copy of the member that is running at {self.founder.peer_url}", clone.log())
+        clone.argv.append("--force-new-cluster")
+        clone.start()
+        clone.stop()
+        clone.argv.pop()
+        clone.start()
+        self.assertEqual(keys(clone), ["canary"])
+
+    def test_a_leftover_force_flag_does_not_split_the_cluster(self) -> None:
+        self.founder.argv.append("--force-new-cluster")
+        added = self.grow()
+        self.founder.stop()
+        self.founder.spawn()
+        self.assertEqual(self.founder.process.wait(30), 1)
+        self.assertIn("is still set from the previous start", self.founder.log())
+        for member in added:
+            member.kill()
+        self.founder.start()
+        self.assertEqual(list(self.listed(self.founder)), [self.founder.name])
 
     def test_a_clone_does_not_stop_the_running_original(self) -> None:
         self.founder.start()

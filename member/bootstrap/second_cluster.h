@@ -1,0 +1,23 @@
+// Refuses a start that would lead alone beside the running cluster, where clients of both would get
+// different answers. Call it before the peer port listens. Blocks.
+#pragma once
+
+#include "common/env/file_system.h"
+#include "common/tls/reloading_context.h"
+#include "member/membership/cluster.h"
+#include "member/options/options.h"
+
+namespace gatehouse::member {
+
+// Fails if --force-new-cluster was also set at the previous start, and enough voters are running
+// for a quorum with this member. Otherwise records whether the flag is set now.
+Status check_force_is_intended(env::FileSystem& files, const Options& options,
+                               const membership::Cluster& cluster,
+                               const tls::ReloadingContext* dialing);
+
+// Fails if this member is the only voter, and a process of its history answers at its
+// registered peer URLs.
+Status check_not_a_clone(const Options& options, const membership::Cluster& cluster,
+                         const tls::ReloadingContext* dialing);
+
+}  // namespace gatehouse::member
