@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 
 #include "ctl/client/methods.h"
@@ -9,6 +10,11 @@
 
 namespace gatehouse::ctl {
 namespace {
+
+// An alarm need not name the member that is wrong.
+constexpr const char* kReplaceWrongMembers =
+    "save a snapshot of each member, compare their keys, and replace those that are wrong: member "
+    "remove, member add";
 
 // The hash of such a store includes the rows that a compaction has yet to remove.
 bool has_no_keys(Client& client, int64_t revision) {
@@ -32,6 +38,20 @@ bool stays_below(Client& client, int64_t revision) {
          response.header().revision() < revision;
 }
 
+// Hashes at the lowest revision cannot show that a member has skipped the latest write.
+std::optional<Finding> find_skipped_write(const std::vector<HashSource>& members,
+                                          const std::string& about) {
+  const auto [lowest, highest] = std::ranges::minmax_element(members, {}, &HashSource::revision);
+  if (lowest->revision == highest->revision || !stays_below(*lowest->client, highest->revision)) {
+    return std::nullopt;
+  }
+  return Finding{Verdict::kProblem, about,
+                 "differs: " + highest->name + " is at revision " +
+                     std::to_string(highest->revision) + ", but " + lowest->name +
+                     " is up to date at " + std::to_string(lowest->revision),
+                 kReplaceWrongMembers};
+}
+
 }  // namespace
 
 Finding compare_hashes(const std::vector<HashSource>& members, const std::string& about,
@@ -52,14 +72,8 @@ Finding compare_hashes(const std::vector<HashSource>& members, const std::string
   for (size_t i = 0; i < members.size(); ++i) {
     if (const Status status = answers[i].status(); !status.ok()) {
       const bool compacted = status.code() == StatusCode::kOutOfRange;
-      const HashSource& lowest = *std::ranges::min_element(members, {}, &HashSource::revision);
-      if (compacted && stays_below(*lowest.client, members[i].revision)) {
-        return {Verdict::kProblem, about,
-                "differs: " + members[i].name + " is at revision " +
-                    std::to_string(members[i].revision) + ", but " + lowest.name +
-                    " is up to date at " + std::to_string(lowest.revision),
-                "replace those that are wrong: member remove, member add"};
-      }
+      if (auto skipped = compacted ? find_skipped_write(members, about) : std::nullopt)
+        return *skipped;
       return {Verdict::kNote, about, members[i].name + " gives no hash: " + status.message(),
               compacted ? "try again after the next write"
                         : "hashes need the root role, and a longer --command-timeout if the "
@@ -73,7 +87,10 @@ Finding compare_hashes(const std::vector<HashSource>& members, const std::string
   if (compactions.size() > 1) {
     return {Verdict::kNote, about, "a compaction is under way" + at, "look again when it is over"};
   }
-  if (names_by_hash.size() == 1) return {Verdict::kOk, about, "the same on " + scope + at};
+  if (names_by_hash.size() == 1) {
+    return find_skipped_write(members, about)
+        .value_or(Finding{Verdict::kOk, about, "the same on " + scope + at});
+  }
   if (*compactions.begin() > 0 && std::ranges::all_of(members, [&](const HashSource& member) {
         return has_no_keys(*member.client, request.revision());
       })) {
@@ -82,8 +99,7 @@ Finding compare_hashes(const std::vector<HashSource>& members, const std::string
   }
   std::string groups;
   for (const auto& [hash, names] : names_by_hash) groups += (groups.empty() ? "" : " | ") + names;
-  return {Verdict::kProblem, about, "differs" + at + ": " + groups,
-          "replace those that are wrong: member remove, member add"};
+  return {Verdict::kProblem, about, "differs" + at + ": " + groups, kReplaceWrongMembers};
 }
 
 void check_alarms(Client& client, std::vector<Finding>& findings) {
@@ -94,12 +110,11 @@ void check_alarms(Client& client, std::vector<Finding>& findings) {
   }
   if (alarms.alarms().empty()) findings.push_back({Verdict::kOk, "alarms", "none"});
   for (const etcdserverpb::AlarmMember& alarm : alarms.alarms()) {
-    findings.push_back(
-        {Verdict::kProblem, "alarms",
-         hex(alarm.memberid()) + ": " + etcdserverpb::AlarmType_Name(alarm.alarm()),
-         alarm.alarm() == etcdserverpb::NOSPACE
-             ? "compact, defrag, then alarm disarm"
-             : "replace that member (member remove, member add), then alarm disarm"});
+    findings.push_back({Verdict::kProblem, "alarms",
+                        hex(alarm.memberid()) + ": " + etcdserverpb::AlarmType_Name(alarm.alarm()),
+                        alarm.alarm() == etcdserverpb::NOSPACE
+                            ? "compact, defrag, then alarm disarm"
+                            : std::string(kReplaceWrongMembers) + "; then alarm disarm"});
   }
 }
 

@@ -182,7 +182,7 @@ bool is_gone(const ClusterState& state, uint64_t id) {
 
 bool is_verified(const MemberState& each) { return each.report && each.report->verified(); }
 
-// The alarm does not identify the culprit: a corrupt leader blames all of its followers. A member
+// The alarm does not identify the culprit: a corrupt leader may blame its followers. A member
 // whose checksums fail has no hash, and leaves by itself.
 Action resolve_corruption(const ClusterState& state) {
   if (!state.hashed) return {Kind::kCompareHashes, 0, ""};

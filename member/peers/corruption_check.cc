@@ -31,6 +31,20 @@ Status check_twice(const CorruptionCheck::Hash& hash, mvcc::HashResult* first) {
                 "found hash mismatch: " + text(*once) + ", then " + text(*again));
 }
 
+// Whether a majority of all members differs from the leader in the same way.
+bool outvote_leader(const std::vector<Mismatch>& found, std::vector<PeerHash> peers) {
+  const auto half = (std::ssize(peers) + 1) / 2;
+  std::erase_if(peers, [&](const PeerHash& peer) {
+    return std::ranges::count(found, peer.member, &Mismatch::member) == 0;
+  });
+  return std::ranges::any_of(peers, [&](const PeerHash& one) {
+    const auto agrees = [&](const PeerHash& other) {
+      return other.status.ok() == one.status.ok() && other.hash.hash == one.hash.hash;
+    };
+    return std::ranges::count_if(peers, agrees) > half;
+  });
+}
+
 }  // namespace
 
 std::vector<Mismatch> compare_states(const OwnHash& leader, int64_t newest, int64_t compacted,
@@ -192,7 +206,13 @@ void CorruptionCheck::judge(Round round, const OwnHash& own, std::vector<PeerHas
           LOG_WARN(logger_, "the corruption check failed", {"error", status.message()});
           return;
         }
-        const std::vector<Mismatch> found = compare_states(own, newest, compacted, peers);
+        std::vector<Mismatch> found = compare_states(own, newest, compacted, peers);
+        // Proxies avoid the members that an alarm names, and operators replace them.
+        if (round == Round::kVerified && outvote_leader(found, peers)) {
+          found = {{options_.self, "the leader differs from a majority; compared with " +
+                                       schema::id_text(found.front().member) + ": " +
+                                       found.front().why}};
+        }
         size_t answered = 0;
         std::set<uint64_t> equal;
         for (const PeerHash& peer : peers) {

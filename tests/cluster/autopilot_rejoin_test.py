@@ -63,7 +63,7 @@ class Rejoin(AutopilotCase):
             self.assertTrue((victim.data_dir / f"set-aside-{number}/member/snap/db").exists())
         members.assert_same()
 
-    def test_a_corrupt_leader_is_outvoted_by_the_followers_it_blames(self):
+    def test_a_corrupt_leader_is_outvoted_by_its_followers(self):
         members = self.cluster()
         victim, *others = members.all
         before = [self.await_member(member) for member in members.all]

@@ -4,6 +4,7 @@
 import shutil
 
 from autopilot_support import await_log, call, without_checksums
+from history_support import tool
 
 import support
 from support import Case, b64, etcdctl, wait_for
@@ -65,6 +66,18 @@ class Corruption(Case):
         follower.kill()
         wait_for(lambda: etcdctl(leader, "member", "remove", identity)[0] == 0, "the removal")
         wait_for(lambda: etcdctl(leader, "put", "k", "v")[0] == 0, "the alarm to be cleared")
+
+    def test_doctor_finds_a_skipped_last_write_although_the_hashes_agree(self):
+        members = self.members(3)
+        leader, follower = members.leader(), members.followers()[0]
+        lease, varint = 2**42 - 1, b"\xff" * 5 + b"\x7f"
+        self.assertNotIn("code", call(follower, "/v3/lease/grant", {"ID": lease, "TTL": 900}))
+        follower.stop()
+        file = follower.data_dir / "member/snap/db"
+        file.write_bytes(without_checksums(file.read_bytes().replace(b"\x08" + varint, b"\x08\xfe" + varint[1:])))
+        follower.start()
+        self.ctl(leader, "put", "k", "v", f"--lease={lease:x}")
+        self.assertIn(f"but {follower.name} is up to date at 1", tool("--endpoints", leader.endpoint, "doctor", code=1))
 
     def test_a_slow_compaction_of_deleted_keys_is_no_mismatch(self):
         members = support.Members(self, [support.MEMBER_BINARY()] * 3, ["--corrupt-check-time=100ms"], start=False)

@@ -197,6 +197,22 @@ TEST_F(CorruptionCheckTest, ALeaderChecksEveryIntervalAndOneAtATime) {
   EXPECT_EQ(peers_asked_.size(), 3U);
 }
 
+TEST_F(CorruptionCheckTest, ALeaderThatDiffersFromAMajorityBlamesItself) {
+  answers_.assign(12, hash(7));
+  start();
+  const auto blamed = [this](const std::vector<PeerHash>& peers) {
+    executor_.advance(1000);
+    for (int round = 0; round < 2; ++round) {
+      hashed();
+      answered(peers);
+    }
+    return std::exchange(raised_, {});
+  };
+  EXPECT_THAT(blamed({peer(2, hash(6)), peer(3, hash(6))}), ElementsAre(kSelf));
+  EXPECT_THAT(blamed({peer(2, hash(7), 6), peer(3, hash(7), 6)}), ElementsAre(kSelf));
+  EXPECT_THAT(blamed({peer(2, hash(5)), peer(3, hash(6))}), ElementsAre(2, 3));
+}
+
 TEST_F(CorruptionCheckTest, AMemberThatFindsItsOwnDamageCausesNoAlarm) {
   answers_.assign(6, hash(7));
   start();
