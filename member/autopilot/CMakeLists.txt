@@ -5,7 +5,7 @@ gatehouse_library(member_autopilot_policy
   PRIVATE_DEPS common_codec member_json member_wal)
 gatehouse_library(member_autopilot
   SOURCES autopilot.cc commands.cc control_store.cc service.cc sole_voter_guard.cc standby.cc vote_guard.cc
-          copy_detector.cc disk_guard.cc joiner.cc journal.cc poll.cc startup.cc
+          copy_detector.cc disk_guard.cc founder_guard.cc joiner.cc journal.cc poll.cc startup.cc
   DEPS common_httpio common_log common_loop common_metrics common_net common_tls member_autopilot_policy member_bootstrap
        member_api member_options member_peers member_replica member_transport proto_usage
   PRIVATE_DEPS common_codec member_json member_snap member_wal proto_etcd)

@@ -70,6 +70,8 @@ Autopilot::Autopilot(env::Executor& executor, Deps deps, log::Logger logger)
                    static_cast<uint64_t>(deps_.options.election_timeout.count()),
                    deps_.state.cluster.history().known()},
                   logger_),
+      founder_guard_(executor, {deps_.options, deps_.replica, deps_.state.cluster, deps_.peers},
+                     logger_),
       rejoin_timer_(executor, [this] {
         deps_.host.on_fatal(Status(StatusCode::kDataLoss, rejoin_reason_));
       }) {
@@ -163,6 +165,7 @@ autopilotpb::MemberReport Autopilot::report() const {
   out.set_unverified_copy(unverified_copy_);
   *out.mutable_control() = control_.durable();
   out.set_verified(!backend.adopted());
+  out.set_damaged(progress.damage.found);
   out.set_stuck(progress.damage.stuck);
   out.set_standby(progress.standby);
   out.set_last_index(deps_.replica.pump().core().log().last_index());

@@ -21,6 +21,7 @@
 #include "common/env/lifetime.h"
 #include "member/autopilot/commands.h"
 #include "member/autopilot/disk_guard.h"
+#include "member/autopilot/founder_guard.h"
 #include "member/autopilot/journal.h"
 #include "member/autopilot/policy.h"
 #include "member/autopilot/poll.h"
@@ -109,6 +110,7 @@ class Autopilot {
   Standby standby_;
   CopyDetector copies_;
   VoteGuard vote_guard_;
+  FounderGuard founder_guard_;
   std::optional<SoleVoterGuard> sole_voter_guard_;
 
   std::map<std::vector<std::string>, uint64_t> candidates_;  // peer URLs, and when they expire

@@ -14,7 +14,7 @@ const char* state_name(const MemberState& each) {
   if (!each.report) return each.unmanaged ? "unmanaged" : "unreachable";
   if (each.report->standby()) return "standby";
   if (each.report->disk_low()) return "low-disk";
-  return each.report->working() ? "healthy" : "unhealthy";
+  return each.report->working() && !each.report->damaged() ? "healthy" : "unhealthy";
 }
 
 gatehousepb::AutopilotStatus status_of(const ClusterState& state) {

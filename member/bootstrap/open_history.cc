@@ -1,6 +1,10 @@
 #include "member/bootstrap/open_history.h"
 
 #include <optional>
+#include <string_view>
+
+#include "common/codec/crc32c.h"
+#include "member/schema/meta.h"
 
 namespace gatehouse::member {
 namespace {
@@ -34,14 +38,34 @@ HistoryRecord current_record(HistoryRecord record, uint64_t seal, const HistoryF
   }
   if (seal == 0) {
     record.restored_revision = 0;
+    record.restored_checksum = 0;
     record.landmarks.clear();
   }
-  if (facts.restored && !record.blank) record.restored_revision = facts.revision;
+  if (facts.restored && !record.blank) {
+    record.restored_revision = facts.revision;
+    record.restored_checksum = facts.restored_checksum;
+  }
   if (facts.token != 0) record.token = facts.token;
   return record;
 }
 
 }  // namespace
+
+uint64_t checksum_users_and_leases(const backend::Reader& database) {
+  using enum backend::Bucket;
+  std::string_view flag;
+  const bool enabled =
+      database.get(kAuth, schema::kAuthEnabled, flag) && flag == schema::kAuthIsEnabled;
+  uint32_t crc = enabled ? 1 : 0;
+  for (const backend::Bucket bucket : {kAuthUsers, kAuthRoles, kLease}) {
+    // Members differ in whether they store a lease's remaining time.
+    database.scan(bucket, "", "", [&](std::string_view key, std::string_view value) {
+      crc = codec::crc32c(bucket == kLease ? key : value, crc);
+      return true;
+    });
+  }
+  return uint64_t{crc} + 1;
+}
 
 Result<HistoryRecord> open_history(const membership::HistoryFile& file, const HistoryFacts& facts,
                                    env::Entropy& entropy, const log::Logger& logger) {

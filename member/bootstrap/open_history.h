@@ -6,6 +6,7 @@
 #include "common/base/result.h"
 #include "common/env/entropy.h"
 #include "common/log/log.h"
+#include "member/backend/backend.h"
 #include "member/membership/history_file.h"
 
 namespace gatehouse::member {
@@ -19,7 +20,11 @@ struct HistoryFacts {
   uint64_t token = 0;  // membership::hash_token()
   uint64_t unix_ms = 0;
   bool restored = false;  // the log is as the restore of any tool leaves it
+  uint64_t restored_checksum = 0;
 };
+
+// For HistoryRecord::restored_checksum. Never 0, and independent of the tool that restored.
+uint64_t checksum_users_and_leases(const backend::Reader& database);
 
 // Returns the record, written and sealed. A full disk is only logged, so that the member can still
 // start. Blocks.

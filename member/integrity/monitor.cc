@@ -109,8 +109,8 @@ void Monitor::on_damage(const Status& damage) {
       "directory";
   if (deps_.autopilot) {
     advice =
-        "it will rejoin once an intact leader has a quorum without it, unless `gatehousectl "
-        "autopilot status` shows an obstacle";
+        "it will rejoin once an intact leader has a quorum without it, unless its log names an "
+        "obstacle";
   }
   if (is_only_voter()) {
     advice = "restore a backup, or stop this member and run `gatehousectl snapshot salvage`";

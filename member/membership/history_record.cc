@@ -24,7 +24,8 @@ struct RecordField {
     kReplaced,
     kUnstarted,
     kRestoredRevision,
-    kLandmarks
+    kLandmarks,
+    kRestoredChecksum
   };
 };
 struct ReportField {
@@ -74,6 +75,7 @@ bool excludes(const HistoryClaim& unnamed, const HistoryClaim& other) {
 bool restore_excludes(const HistoryClaim& restored, const HistoryClaim& other) {
   if (restored.restored_revision == 0 || other.blank) return false;
   if (restored.id != 0 && (restored.id == other.id || restored.id == other.parent.id)) return false;
+  if (etcd::histories_differ(restored.restored_checksum, other.restored_checksum)) return true;
   if (other.restored_revision != 0) return other.restored_revision != restored.restored_revision;
   // It may be a part of this restore that began under etcd, unless it remembers having run with
   // this member, and this member does not.
@@ -107,6 +109,7 @@ std::string encode_record(const HistoryRecord& record) {
     codec::append_uint64_field(out, RecordField::kUnstarted, id);
   codec::append_int64_field(out, RecordField::kRestoredRevision, record.restored_revision);
   codec::append_bytes_field(out, RecordField::kLandmarks, encode_landmarks(record.landmarks));
+  codec::append_uint64_field(out, RecordField::kRestoredChecksum, record.restored_checksum);
   return out;
 }
 
@@ -123,6 +126,7 @@ std::optional<HistoryRecord> decode_record(std::string_view bytes) {
       if (number == RecordField::kReplaced) record.replaced.push_back(fields.uint64());
       if (number == RecordField::kUnstarted) record.unstarted.push_back(fields.uint64());
       if (number == RecordField::kRestoredRevision) record.restored_revision = fields.int64();
+      if (number == RecordField::kRestoredChecksum) record.restored_checksum = fields.uint64();
     } else if (fields.is_bytes() && number == RecordField::kLandmarks) {
       record.landmarks = decode_landmarks(fields.bytes());
     } else if (fields.is_bytes() && number == RecordField::kHistory) {
@@ -179,7 +183,8 @@ HistoryClaim make_claim(const HistoryRecord& record, uint64_t sender, uint64_t r
           record.directory_of(recipient),
           std::ranges::count(record.unstarted, sender) != 0,
           std::ranges::count(record.unstarted, recipient) != 0,
-          record.restored_revision};
+          record.restored_revision,
+          record.restored_checksum};
 }
 
 std::string claim_text(const HistoryClaim& claim) {
@@ -189,22 +194,23 @@ std::string claim_text(const HistoryClaim& claim) {
         static_cast<uint64_t>(claim.parent.revision), static_cast<uint64_t>(claim.blank),
         claim.directory, claim.recipient_directory, static_cast<uint64_t>(claim.sender_unstarted),
         static_cast<uint64_t>(claim.recipient_unstarted),
-        static_cast<uint64_t>(claim.restored_revision)}) {
+        static_cast<uint64_t>(claim.restored_revision), claim.restored_checksum}) {
     text.append(text.empty() ? "" : ".").append(schema::id_text(number));
   }
   return text;
 }
 
 std::optional<HistoryClaim> parse_claim(std::string_view text) {
-  std::array<uint64_t, 11> numbers{};
+  std::array<uint64_t, 12> numbers{};
   for (uint64_t& number : numbers) {
+    if (text.empty() && &number == &numbers.back()) break;  // it is optional
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, 16);
     if (error != std::errc()) return std::nullopt;
     text.remove_prefix(static_cast<size_t>(end - text.data()));
     if (text.starts_with('.')) text.remove_prefix(1);
   }
   const auto [sender, id, origin, parent, revision, blank, directory, recipient, sender_unstarted,
-              recipient_unstarted, restored_revision] = numbers;
+              recipient_unstarted, restored_revision, restored_checksum] = numbers;
   return HistoryClaim{sender,
                       id,
                       static_cast<Origin>(origin),
@@ -214,7 +220,8 @@ std::optional<HistoryClaim> parse_claim(std::string_view text) {
                       recipient,
                       sender_unstarted != 0,
                       recipient_unstarted != 0,
-                      static_cast<int64_t>(restored_revision)};
+                      static_cast<int64_t>(restored_revision),
+                      restored_checksum};
 }
 
 bool in_conflict(const HistoryClaim& a, const HistoryClaim& b) {

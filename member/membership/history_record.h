@@ -38,6 +38,8 @@ struct HistoryRecord {
   // 0 if there was no restore, or if another program has run on the data since.
   int64_t restored_revision = 0;
   Landmarks landmarks;
+  // Of the restored users, roles and leases, which change without a new revision. 0: unknown.
+  uint64_t restored_checksum = 0;
 
   // 0 if the member has announced none.
   uint64_t directory_of(uint64_t member_id) const;
@@ -75,6 +77,7 @@ struct HistoryClaim {
   bool sender_unstarted = false;
   bool recipient_unstarted = false;
   int64_t restored_revision = 0;
+  uint64_t restored_checksum = 0;
 };
 
 HistoryClaim make_claim(const HistoryRecord& record, uint64_t sender, uint64_t recipient);

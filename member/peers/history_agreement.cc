@@ -247,6 +247,7 @@ void HistoryAgreement::seek_id(const std::vector<transport::FanOut::Target>& ask
       record_.directories.insert(theirs.directories.begin(), theirs.directories.end());
       if (record_.token == 0) record_.token = theirs.token;
       if (record_.restored_revision == 0) record_.restored_revision = theirs.restored_revision;
+      if (record_.restored_checksum == 0) record_.restored_checksum = theirs.restored_checksum;
       return publish_record();
     }
     if (basis_ == 0 || report->applied_index < basis_) continue;

@@ -271,10 +271,10 @@ bool Peers::refuses_history(std::string_view claim) {
 
 void Peers::note_caller(const transport::Caller& caller) {
   const auto claim = membership::parse_claim(caller.history_claim);
-  if (claim && claim->id != 0 && claim->id == deps_.cluster.history().id &&
-      callers_.size() < transport::kMaxRemotes) {
-    callers_.insert_or_assign(caller.sender.id, caller);
-  }
+  const uint64_t own = deps_.cluster.history().id;
+  if (!claim || claim->id == 0 || own == 0) return;
+  auto& noted = claim->id == own ? callers_ : rivals_;
+  if (noted.size() < transport::kMaxRemotes) noted.insert_or_assign(caller.sender.id, caller);
 }
 
 membership::HistoryReport Peers::history_report() const {

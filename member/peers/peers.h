@@ -108,6 +108,8 @@ class Peers final : public replica::PeerSender,
 
   // The peers of this member's history that have asked for a stream since the last call, by ID.
   std::map<uint64_t, transport::Caller> take_callers() { return std::exchange(callers_, {}); }
+  // The same for other histories.
+  std::map<uint64_t, transport::Caller> take_rivals() { return std::exchange(rivals_, {}); }
 
   net::Dialer& dialer() { return dialer_; }
   std::string members_json() override;
@@ -192,6 +194,7 @@ class Peers final : public replica::PeerSender,
   std::unique_ptr<PeerHashes> hashes_;
   std::unique_ptr<PeerStatuses> statuses_;
   std::map<uint64_t, transport::Caller> callers_;
+  std::map<uint64_t, transport::Caller> rivals_;
   bool refused_history_ = false;
   uint64_t history_conflict_until_ms_ = 0;
   membership::Landmarks snapshot_landmarks_;

@@ -109,7 +109,16 @@ class PeerPort final : public http::RequestHandler {
   Handler other_history(http::ServerStream& stream) {
     const std::string_view claim = stream.request().headers.get(kHistoryHeader).value_or("");
     if (!shared_.handler.refuses_history(claim)) return nullptr;
+    note_caller(stream.request().headers);
     return refused(stream, 412, "history mismatch");
+  }
+
+  void note_caller(const http::Headers& headers) {
+    std::optional<Sender> sender = sender_of(headers);
+    if (!sender) return;
+    shared_.handler.note_caller({*std::move(sender),
+                                 std::string(headers.get(kHistoryHeader).value_or("")),
+                                 headers.get(kAttachedHeader).has_value()});
   }
 
   Handler history(http::ServerStream& stream) {
@@ -175,12 +184,7 @@ class PeerPort final : public http::RequestHandler {
                        {"remote-peer-id", to_hex(*from)});
       return refused(stream, 410, kRemovedStreamText);
     }
-    const http::Headers& headers = stream.request().headers;
-    if (std::optional<Sender> sender = sender_of(headers)) {
-      shared_.handler.note_caller({*std::move(sender),
-                                   std::string(headers.get(kHistoryHeader).value_or("")),
-                                   headers.get(kAttachedHeader).has_value()});
-    }
+    note_caller(stream.request().headers);
     Peer* peer = shared_.peer(*from);
     if (peer == nullptr) {
       remember_sender(stream);

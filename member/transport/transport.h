@@ -60,7 +60,7 @@ class Handler {
   virtual std::string history_claim(raft::NodeId /*to*/) const { return {}; }
   // Whether to refuse all traffic of a peer with this claim, which is "" if it makes none.
   virtual bool refuses_history(std::string_view /*claim*/) { return false; }
-  // A peer that is neither removed nor of another cluster or history has asked for a stream.
+  // A peer with this cluster's ID has asked for a stream, or was refused for its history.
   virtual void note_caller(const Caller& /*caller*/) {}
   // A member that was part of this cluster and is not any more.
   virtual bool is_removed(raft::NodeId id) const = 0;

@@ -123,6 +123,44 @@ class Histories(HistoryCase):
         answer = call(proxy, "/v3/kv/range", {"key": b64("undone"), "serializable": True})
         self.assertEqual(list(answer), ["header"])
 
+    def test_snapshots_that_differ_only_in_users_are_not_one_restore(self) -> None:
+        members = self.start(self.plain())
+        early, *others = members.all
+        self.save(members)
+        self.ctl(early, "user", "add", "later:pw")
+        saved = members.directory / "saved.db"
+        former = saved.rename(saved.with_name("former.db"))
+        self.save(members)
+        for member in others:
+            self.restore(members, member)
+        former.replace(saved)
+        self.restore(members, early)
+        for member in members.all:
+            member.spawn()
+        self.await_member(others[0])
+        await_log(early, WAITING)
+        self.assertFalse(early.healthy())
+
+    def test_a_wiped_sole_founder_yields_to_the_returning_majority(self) -> None:
+        members = self.cluster(count=1)
+        founder = members[0]
+        added = [self.newcomer(members, name, founder) for name in ("second", "third")]
+        for member in added:
+            member.spawn()
+            self.await_member(member)
+        self.agreed(members)
+        for member in added:
+            member.stop()
+        wipe(founder)
+        founder.start()
+        added[0].spawn()
+        await_log(added[0], WAITING)
+        self.assertIsNone(put(founder, "accident"), "one member of the former cluster is no majority")
+        added[1].spawn()
+        await_log(founder, WAITING)
+        self.assertFalse(founder.healthy())
+        self.assertEqual([keys(member) for member in members.all], [["accident"], ["canary"], ["canary"]])
+
     def test_a_forced_member_does_not_stop_the_others_and_the_printed_command_works(self) -> None:
         members = self.cluster()
         former, forced = self.agreed(members), members[0]
