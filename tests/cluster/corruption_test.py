@@ -70,11 +70,12 @@ class Corruption(Case):
     def test_doctor_finds_a_skipped_last_write_although_the_hashes_agree(self):
         members = self.members(3)
         leader, follower = members.leader(), members.followers()[0]
-        lease, varint = 2**42 - 1, b"\xff" * 5 + b"\x7f"
+        lease = 2**42 - 1  # its row has the ID in the key, and as a varint in the value
         self.assertNotIn("code", call(follower, "/v3/lease/grant", {"ID": lease, "TTL": 900}))
         follower.stop()
         file = follower.data_dir / "member/snap/db"
-        file.write_bytes(without_checksums(file.read_bytes().replace(b"\x08" + varint, b"\x08\xfe" + varint[1:])))
+        content = file.read_bytes().replace(lease.to_bytes(8, "big") + b"\x08\xff", (lease - 1).to_bytes(8, "big") + b"\x08\xfe")
+        file.write_bytes(without_checksums(content))
         follower.start()
         self.ctl(leader, "put", "k", "v", f"--lease={lease:x}")
         self.assertIn(f"but {follower.name} is up to date at 1", tool("--endpoints", leader.endpoint, "doctor", code=1))
