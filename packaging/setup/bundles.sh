@@ -81,6 +81,8 @@ read_more_settings() {
   # Only the number is reported, because the line may hold a secret.
   line=$(grep -anEv '^(#|$|[A-Z_][A-Z0-9_]*=)' "$work/settings" | head -n 1 | cut -d : -f 1)
   [ -z "$line" ] || fail "$more_settings, line $line: expected NAME=value"
+  line=$(grep -anE "^[A-Z0-9_]*=(\"[^\"]*|'[^']*)\$" "$work/settings" | head -n 1 | cut -d : -f 1)
+  [ -z "$line" ] || fail "$more_settings, line $line: the quotation mark is not closed"
   owned='NAME|BACKUP_TO|JOIN|INITIAL_CLUSTER[A-Z_]*|[A-Z_]*(CLIENT|PEER)_URLS|(PEER_)?(CERT_FILE|KEY_FILE|TRUSTED_CA_FILE|CLIENT_CERT_AUTH)'
   line=$(grep -aE "^ETCD_($owned)=" "$work/settings" | head -n 1 | cut -d = -f 1)
   [ -z "$line" ] || fail "$more_settings: remove $line, which gatehouse-setup sets"
@@ -113,6 +115,21 @@ secret() { # NAME: generated on first use
 
 issue() { # KIND NAME [FLAG...]
   [ -e "$dir/pki/$1-$2.crt" ] || gatehousectl cert issue --dir "$dir/pki" "$@" >/dev/null
+  # No bundle needs root's key.
+  [ "$2" = root ] || [ -e "$dir/pki/$1-$2.key" ] || fail "$dir/pki/$1-$2.key is missing; restore it, or delete $1-$2.crt to get a new pair"
+}
+
+# Of the inspected certificates. Peers, proxies and probes connect by address.
+check_covers() { # KIND ADDRESS...
+  file=$1-$address
+  shift
+  covered=$(sed -En "s/^[a-z]+ +$file .*; hosts ([^;]*);.*/\1/p" "$work/report")
+  for needed in "$@"; do
+    case ,$covered, in
+      *",$needed,"*) ;;
+      *) fail "$dir/pki/$file.crt is not valid for $needed. Delete it, and issue it again with that address in --hosts" ;;
+    esac
+  done
 }
 
 member_settings() {
@@ -173,6 +190,9 @@ stage_bundle() {
   gatehousectl cert inspect --dir "$dir/pki" "member-$address" "peer-$address" "proxy-$address" client-prometheus >"$work/report" ||
     fail "the certificates for $address are not usable. If they have expired, run gatehousectl cert renew --dir $dir/pki
 $(grep -v ^ok "$work/report")"
+  check_covers member "$address"
+  check_covers peer "$address"
+  check_covers proxy "$address" "$loopback"
   member_settings >"$stage/gatehouse-member"
   proxy_settings >"$stage/gatehouse-proxy"
   echo "$addresses" >"$stage/addresses"

@@ -66,7 +66,7 @@ check_settings() {
   # The bundle's certificates are not in place yet.
   sed -E "s#=$tls/((member|peer|ca|peer-ca)\.(crt|key))\$#=$work/\1#" "$work/gatehouse-member" >"$work/staged"
   member_accepts "$work/staged" || fail "nothing was installed, because the member refuses the bundle's settings:
-$(cat "$work/errors")
+$(grep -v "'data-dir' was empty" "$work/errors")
 Correct them with --bundles DIR --settings FILE; a line NAME= removes a setting."
 }
 

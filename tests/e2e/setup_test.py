@@ -230,6 +230,18 @@ class LaterChanges(SetupCase):
             self.sh(f"units stop; mv -T {host}/volume {host}/data; units start gatehouse-member", host=host)
         self.assertIn("kept", self.sh(f"cluster/ctl --command-timeout 60s --endpoints {HOSTS[0]}:2379 get key"))
 
+    def test_bundles_refuse_what_would_disable_a_host(self) -> None:
+        self.bundles()
+        host, again = HOSTS[0], "gatehouse-setup --bundles cluster"
+        for kind in "member", "peer", "proxy":
+            remove = f"rm cluster/pki/{kind}-{host}.crt"
+            self.sh(f"{remove}; gatehousectl cert issue {kind} {host} --hosts db.example.com --dir cluster/pki")
+            self.assertIn(f"{kind}-{host}.crt is not valid for {host}", self.sh(again, 1))
+            self.sh(remove)
+        self.sh(again)
+        self.assertIn("line 1: the quotation mark", self.sh(f"""echo 'AWS_REGION="a' > open; {again} --settings open""", 1))
+        self.assertIn(".key is missing", self.sh(f"rm cluster/pki/peer-{host}.key; {again}", 1))
+
     def test_a_new_cluster_is_forced_only_once(self) -> None:
         self.bundles()
         host = HOSTS[0]
