@@ -68,7 +68,7 @@ Autopilot::Autopilot(env::Executor& executor, Deps deps, log::Logger logger)
       vote_guard_(executor,
                   {deps_.replica, copies_, quick_survey(),
                    static_cast<uint64_t>(deps_.options.election_timeout.count()),
-                   deps_.state.cluster.history().known()},
+                   deps_.state.cluster, deps_.peers.dialer()},
                   logger_),
       founder_guard_(executor, {deps_.options, deps_.replica, deps_.state.cluster, deps_.peers},
                      logger_),

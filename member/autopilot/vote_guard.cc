@@ -1,6 +1,7 @@
 #include "member/autopilot/vote_guard.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "member/autopilot/vote_policy.h"
@@ -13,6 +14,7 @@ namespace {
 // because its disk hangs. It then counts as failed, so that it does not stop a healthy majority.
 constexpr uint64_t kVotePatience = 10;
 constexpr uint64_t kSurveysPerTimeout = 4;
+constexpr uint64_t kHistoryTimeoutMs = 1'000;
 // Short, because a member that restarts before it has noticed still counts as a copy.
 constexpr uint64_t kCatchUpPollMs = 10;
 constexpr raft::LogPosition kBeyondAnyLog{UINT64_MAX, UINT64_MAX};
@@ -34,7 +36,33 @@ VoteGuard::VoteGuard(env::Executor& executor, Deps deps, log::Logger logger)
 
 void VoteGuard::tick() {
   if (deps_.replica.progress().published) return;
-  deps_.survey({}, [this](const ClusterState& state) { on_survey(state); });
+  // Both questions are asked at once, so that a silent peer costs only one timeout.
+  struct Round {
+    ClusterState state;
+    int pending = 2;
+  };
+  const auto round = std::make_shared<Round>();
+  deps_.survey({}, [this, round](const ClusterState& state) {
+    round->state = state;
+    if (--round->pending == 0) on_survey(round->state);
+  });
+  member::ask_histories(fan_out_, transport::other_members(deps_.cluster), kHistoryTimeoutMs,
+                        [this, round](const std::vector<member::PeerHistory>& histories) {
+                          find_forced_peer(histories);
+                          if (--round->pending == 0) on_survey(round->state);
+                        });
+}
+
+void VoteGuard::find_forced_peer(const std::vector<member::PeerHistory>& histories) {
+  forced_peer_.clear();
+  for (const member::PeerHistory& peer : histories) {
+    if (!peer.report) continue;
+    const etcd::History& theirs = peer.report->record.history;
+    if (theirs.origin == etcd::History::Origin::kForced &&
+        theirs.find_ancestor(deps_.cluster.history().id) != nullptr) {
+      forced_peer_ = peer.url;
+    }
+  }
 }
 
 void VoteGuard::await_catch_up() {
@@ -91,7 +119,7 @@ std::string VoteGuard::explain_wait(const std::string& awaited) const {
 void VoteGuard::on_survey(const ClusterState& state) {
   if (deps_.replica.progress().published) return;
   obstacle_.clear();
-  if (!deps_.history_known &&
+  if (!history_known_ &&
       majority_lacks(state, committed_at_start_.term, committed_at_start_.index)) {
     return deps_.replica.pump().leave_as_forked();
   }
@@ -124,6 +152,13 @@ void VoteGuard::on_survey(const ClusterState& state) {
   }
   const bool alone = forgotten_term_ && deps_.replica.pump().core().is_sole_voter();
   if ((alone || !awaited.empty()) && leaderless) obstacle_ = explain_wait(awaited);
+  if (!forced_peer_.empty()) {
+    limits.floor = kBeyondAnyLog;
+    obstacle_ = "this member does not vote, because " + forced_peer_ +
+                " has continued without it after --force-new-cluster. To join that cluster, "
+                "restart this member with an empty data directory and --join. To keep this data "
+                "instead, stop that member";
+  }
   for (const MemberState& each : state.members) {
     if (awaits_answer(each)) limits.unheard.push_back(each.member.id);
   }

@@ -7,6 +7,9 @@
 // hold every acknowledged write. An assumed copy also follows no leader until then, and as a sole
 // voter waits for the operator.
 //
+// It also supports nobody while a former peer runs a cluster that was forced from its history: the
+// operator has given this member up, and an election would split the cluster.
+//
 // Thread: the replica's.
 #pragma once
 
@@ -14,9 +17,11 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "member/autopilot/copy_detector.h"
 #include "member/autopilot/survey.h"
+#include "member/peers/history_reports.h"
 #include "member/replica/replica.h"
 
 namespace gatehouse::autopilot {
@@ -29,7 +34,8 @@ class VoteGuard {
     CopyDetector& copies;
     Survey survey;
     uint64_t election_timeout_ms = 0;
-    bool history_known = false;
+    const membership::Cluster& cluster;
+    net::Dialer& dialer;
   };
 
   // Before the replica starts.
@@ -40,6 +46,7 @@ class VoteGuard {
 
  private:
   void tick();
+  void find_forced_peer(const std::vector<member::PeerHistory>& histories);
   void on_survey(const ClusterState& state);
   void update_copy(ClusterState state);
   std::string explain_wait(const std::string& awaited) const;
@@ -49,6 +56,9 @@ class VoteGuard {
   env::Executor& executor_;
   const Deps deps_;
   const log::Logger logger_;
+  const bool history_known_ = deps_.cluster.history().known();  // at the start
+  transport::FanOut fan_out_{executor_, deps_.dialer};
+  std::string forced_peer_;  // its URL
   raft::LogPosition committed_at_start_;
   bool accepted_ = false;                   // by the operator
   std::optional<uint64_t> forgotten_term_;  // see replica::VoteLimits

@@ -161,6 +161,22 @@ class Histories(HistoryCase):
         self.assertFalse(founder.healthy())
         self.assertEqual([keys(member) for member in members.all], [["accident"], ["canary"], ["canary"]])
 
+    def test_a_majority_that_was_given_up_elects_nobody_beside_the_forced_member(self) -> None:
+        members = self.cluster()
+        self.agreed(members)
+        forced, *lost = members.all
+        for member in members.all:
+            member.stop()
+        forced.argv.append("--force-new-cluster")
+        forced.start()
+        for member in lost:
+            member.spawn()
+        for member in lost:
+            await_log(member, f"does not vote, because {forced.peer_url} has continued without it")
+            self.assertFalse(member.healthy())
+        forced.stop()
+        self.await_member(lost[0])
+
     def test_a_forced_member_does_not_stop_the_others_and_the_printed_command_works(self) -> None:
         members = self.cluster()
         former, forced = self.agreed(members), members[0]
