@@ -17,11 +17,10 @@ endif()
 add_compile_options(-pipe $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=600000>)
 
 # With a warm cache, linking the unit tests is most of the build.
-find_program(MOLD_PROGRAM mold)
-if(MOLD_PROGRAM AND NOT CMAKE_CROSSCOMPILING AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12.1)
-  # mold 1.10 can start the RELRO segment at a .tbss in an unmapped page, and the program then fails to load.
-  # A multithreaded link can spin forever, and Ninja keeps the cores busy anyway.
-  set(GATEHOUSE_TEST_LINKER -fuse-ld=mold -Wl,-z,norelro,--no-threads)
+# mold 1.10 is faster still, but loops forever on some of them.
+find_program(GOLD_PROGRAM ld.gold)
+if(GOLD_PROGRAM AND NOT CMAKE_CROSSCOMPILING)
+  set(GATEHOUSE_TEST_LINKER -fuse-ld=gold)
 endif()
 
 # gatehouse_uses_protobuf(variable LIBRARY...): whether these libraries, or their public dependencies, have generated messages.

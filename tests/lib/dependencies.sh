@@ -7,7 +7,7 @@ test_packages=(
   libcli11-dev iproute2 bind9-dnsutils dnsmasq-base git procps groff-base strace systemd zstd
 )
 # Not every release of Debian has these. Tests that need a missing one are skipped.
-optional_test_packages=(clang-format-14 clang-tidy-22 python3-grpcio python3-etcd3 python3-pip mold shellcheck)
+optional_test_packages=(clang-format-14 clang-tidy-22 python3-grpcio python3-etcd3 python3-pip shellcheck)
 fuzz_packages=(clang-14 libclang-rt-14-dev)
 browser_packages=(chromium)
 s3_packages=(python3-botocore)
