@@ -130,7 +130,6 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
 
   void on_can_send() override {
     if (!stream_) return;
-    burst_bytes_ = 0;
     stream_->on_can_send();
     if (std::exchange(reading_paused_, false)) want_next();
   }
@@ -158,13 +157,10 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
       if (!end_unauthorized_->armed()) end_unauthorized_->arm(0);
       return;
     }
+    const bool had_room = call_.can_send();
     call_.send(response);
-    if (call_.can_send()) {
-      burst_bytes_ = 0;
-      return;
-    }
-    if (burst_bytes_ == 0) burst_ends_ms_ = call_.executor().now_ms() + kMaxBurstMs;
-    burst_bytes_ += response.size();
+    burst_bytes_ = (had_room ? 0 : burst_bytes_) + response.size();
+    if (had_room && !call_.can_send()) burst_ends_ms_ = call_.executor().now_ms() + kMaxBurstMs;
   }
 
   // A client that does not read its answers gets no more requests served: they would pile up.
