@@ -105,8 +105,8 @@ class Joiner {
   std::vector<membership::Member> founders_;
   std::map<std::string, PeerView> urls_;  // of peers, with what is known before they answer
   autopilotpb::Candidate candidate_;
-  bool applying_ = false;     // candidate_ is offered to the cluster
-  uint64_t applying_to_ = 0;  // its ID
+  bool applying_ = false;                   // candidate_ is offered to the cluster
+  uint64_t applying_to_ = 0;                // its ID
   std::optional<uint64_t> inspected_data_;  // data_identity() at the start
   bool data_arrived_ = false;               // other data has appeared since
   bool counted_keys_ = false;

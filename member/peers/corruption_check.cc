@@ -84,15 +84,15 @@ std::optional<std::vector<Mismatch>> compare_compactions(uint64_t self, const mv
   std::map<uint32_t, std::vector<uint64_t>> by_hash{{own.hash, {self}}};
   for (const PeerHash& peer : peers) {
     // The compaction before it was another: it hashed other rows.
-    if (!peer.status.ok() || peer.hash.compact_revision != own.compact_revision) return std::nullopt;
+    if (!peer.status.ok() || peer.hash.compact_revision != own.compact_revision)
+      return std::nullopt;
     by_hash[peer.hash.hash].push_back(peer.member);
   }
   std::vector<Mismatch> found;
   if (by_hash.size() == 1) return found;
   const size_t majority = (peers.size() + 1) / 2 + 1;
-  const auto right = std::find_if(by_hash.begin(), by_hash.end(), [&](const auto& each) {
-    return each.second.size() >= majority;
-  });
+  const auto right = std::find_if(by_hash.begin(), by_hash.end(),
+                                  [&](const auto& each) { return each.second.size() >= majority; });
   if (right == by_hash.end()) {
     found.push_back({0, "hashes of the compaction at " + std::to_string(own.revision) +
                             " differ, and no majority agrees"});
@@ -134,8 +134,7 @@ Status CorruptionCheck::at_start(
     uint64_t self, const Hash& hash,
     const std::function<std::vector<PeerHash>(int64_t revision)>& peers, const log::Logger& logger,
     size_t outvoted_by) {
-  LOG_INFO(logger, "starting initial corruption check",
-           {"local-member-id", schema::id_text(self)});
+  LOG_INFO(logger, "starting initial corruption check", {"local-member-id", schema::id_text(self)});
   mvcc::HashResult own;
   Status status = check_twice(hash, &own);
   if (!status.ok()) return status.with_context("the initial corruption check");
@@ -144,8 +143,8 @@ Status CorruptionCheck::at_start(
   for (const PeerHash& peer : peers(own.revision)) {
     if (!peer.status.ok()) {
       LOG_WARN(logger, "cannot fetch hash from remote peer",
-               {"remote-peer-id", schema::id_text(peer.member)},
-               {"revision", own.revision}, {"error", peer.status.message()});
+               {"remote-peer-id", schema::id_text(peer.member)}, {"revision", own.revision},
+               {"error", peer.status.message()});
     } else if (peer.hash.compact_revision != own.compact_revision) {
       LOG_WARN(logger, "found different compact revision values from remote peer",
                {"remote-peer-id", schema::id_text(peer.member)}, {"local", text(own)},
@@ -249,9 +248,8 @@ void CorruptionCheck::begin_compactions() {
   compact_timer_.arm(options_.compact_interval_ms);
   if (compactions_under_way_ || !host_.is_leader()) return;
   std::vector<mvcc::HashResult> own = host_.compactions();
-  std::erase_if(own, [this](const mvcc::HashResult& hash) {
-    return hash.revision <= checked_compaction_;
-  });
+  std::erase_if(
+      own, [this](const mvcc::HashResult& hash) { return hash.revision <= checked_compaction_; });
   compactions_under_way_ = true;
   check_compactions(Round::kFirst, host_.commit_index(), std::move(own), 0);
 }

@@ -118,7 +118,7 @@ TEST_F(SelfSignedTest, HostsAreChecked) {
               HasSubstr("at least one host"));
   for (const char* host : {"", ":2379", "[::1", "[localhost]:1", "two words"}) {
     EXPECT_THAT(make_self_signed(directory_, {host}, 1).status().message(),
-                HasSubstr("\"" + std::string(host) + "\" is not a host"));
+                HasSubstr("\"" + std::string(host) + "\" is not a valid host"));
   }
   EXPECT_FALSE(std::filesystem::exists(directory_));
 }
