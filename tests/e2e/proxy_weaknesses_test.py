@@ -235,7 +235,7 @@ class Weaknesses(BesideEtcd):
 
     def test_a_read_that_a_write_overtakes_is_not_kept(self):
         def check(proxy, member):
-            member.put("k", "the old value")
+            proxy.put("k", "the old value")  # through the proxy, so that its handshake is not held
             self.relay.hold()
             calls = [threading.Thread(target=proxy.range, args=("k",))]
             calls[0].start()
