@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "etcd/errors.h"
+#include "etcd/history.h"
 #include "proxy/upstream/account.h"
 #include "proxy/upstream/call.h"
 
@@ -55,6 +56,7 @@ void Endpoint::leave() {
 }
 
 Endpoint::Rank Endpoint::rank() const {
+  if (foreign_) return Rank::kForeign;
   if (corrupt_) return Rank::kCorrupt;
   if (learner_) return Rank::kLearner;
   switch (connection_.state()) {
@@ -88,7 +90,7 @@ void Endpoint::tell(debug::Part& part) const {
       .add("connections", connection_.connections())
       .add("answers_in_us", static_cast<uint64_t>(answer_time_.mean_us()))
       .add("failures_in_a_row", outlier_.failures_in_a_row());
-  if (impaired() || corrupt_) part.add("fault", fault());
+  if (impaired() || has_wrong_data()) part.add("fault", fault());
   if (!connection_.last_error().ok()) part.add("last_error", connection_.last_error().message());
 }
 
@@ -118,6 +120,7 @@ void Endpoint::on_subchannel_state(rpc::Subchannel&, rpc::ChannelState state, co
     known_ = false;
     own_probe_.reset();
     status_.reset();
+    history_ = {};
     read_probe_.reset();
     upstream_.on_member_lost();
   }
@@ -195,7 +198,7 @@ bool Endpoint::in_same_term(const Call& call) const {
 }
 
 bool Endpoint::should_stay(const Call& call) const {
-  if (!call.is_write() || corrupt_) return false;
+  if (!call.is_write() || has_wrong_data()) return false;
   if (call.first_part_us_) {
     const uint64_t waited_ms = (executor_.now_us() - call.progress_us_) / 1000;
     if (call.paused_ || waited_ms < LagMonitor::kLagMs) return true;
@@ -272,10 +275,14 @@ bool Endpoint::adopt_probe() {
   if (!shared || shared->prober == this || shared->expires_ms < own_probe_->expires_ms)
     return false;
   status_ = shared->status;
-  if (status_) learner_ = status_->learner;
+  if (status_) {
+    learner_ = status_->learner;
+    history_.update(*status_, now);
+  }
   answer_time_.on_answer(shared->took_us, now_us);
   upstream_.export_alarms();
   probe_timer_.arm(shared->expires_ms - now);
+  upstream_.update_history();
   return true;
 }
 
@@ -296,7 +303,7 @@ void Endpoint::probe() {
   probed_us_ = executor_.now_us();
   probed_ms_ = executor_.now_ms();
   if (options_.account != nullptr) options_.account->sign(call);
-  probe_call_ = rpc::call_unary(connection_, kStatusPath, call, /*request=*/"",
+  probe_call_ = rpc::call_unary(connection_, kStatusPath, call, etcd::kStatusRequestWithHistory,
                                 [this](const rpc::CallResult& result, std::string_view response) {
                                   on_probe_answer(result, response);
                                   upstream_.on_probed(*this, result.status);
@@ -348,6 +355,7 @@ void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view r
   known_ = true;
   const MemberStatus status = *status_;
   learner_ = status.learner;
+  history_.update(status, executor_.now_ms());
   note_progress(applied_index_, status.applied_index);
   set_answering(status.leader != 0, "it has no leader");
   set_impairment(lagging_, status.disk_stalled);
@@ -365,10 +373,18 @@ void Endpoint::set_impairment(bool lagging, bool stalled) {
 void Endpoint::set_corrupt(bool corrupt) {
   if (std::exchange(corrupt_, corrupt) == corrupt) return;
   report_fault();
-  if (corrupt) upstream_.on_corrupt(*this);
+  if (corrupt) upstream_.on_wrong_data(*this);
+}
+
+bool Endpoint::set_chosen_history(uint64_t id) {
+  const bool foreign = etcd::histories_differ(history_.id(), id);
+  if (std::exchange(foreign_, foreign) == foreign) return false;
+  report_fault();
+  return foreign;
 }
 
 std::string_view Endpoint::fault() const {
+  if (foreign_) return "its data is from another history; run gatehousectl doctor on all endpoints";
   if (corrupt_) return "a CORRUPT alarm names it";
   return stalled_ ? "its disk is stalled or its database is damaged"
                   : "it lags behind the other members";
@@ -377,7 +393,7 @@ std::string_view Endpoint::fault() const {
 void Endpoint::report_fault() {
   if (!tells_health_) return;
   metrics_.set_healthy(connected() && healthy());
-  if (impaired() || corrupt_) {
+  if (impaired() || has_wrong_data()) {
     LOG_WARN_LIMITED(logger_, "avoiding an impaired member", {"endpoint", address_},
                      {"reason", fault()});
   } else {

@@ -26,6 +26,7 @@
 #include "common/rpc/subchannel.h"
 #include "proxy/upstream/answer_time.h"
 #include "proxy/upstream/call_limits.h"
+#include "proxy/upstream/history_choice.h"
 #include "proxy/upstream/load.h"
 #include "proxy/upstream/metrics.h"
 #include "proxy/upstream/outlier.h"
@@ -68,7 +69,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // Lower is better; calls go to the best there is. kUnknown: connected, and not yet asked whether
   // it serves. A learner refuses nearly everything, so it comes after members that cannot be
   // reached: it is called only when it is all there is. A corrupt member is not even a last resort,
-  // unless all are corrupt.
+  // unless all are corrupt. A foreign one has another history than the chosen one, and is never
+  // used.
   enum class Rank : uint8_t {
     kServing,
     kUnknown,
@@ -80,6 +82,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
     kBroken,
     kLearner,
     kCorrupt,
+    kForeign,
   };
   Rank rank() const;
   // It said so, at most a probe interval ago.
@@ -87,6 +90,9 @@ class Endpoint final : private rpc::Subchannel::Listener {
   uint64_t term() const { return status_ ? status_->term : 0; }
   // The response to the last probe; empty if it failed or was refused.
   const std::optional<MemberStatus>& status() const { return status_; }
+  const ReportedHistory& history() const { return history_; }
+  // Returns true if it has become foreign.
+  bool set_chosen_history(uint64_t id);
 
   // --- For the LagMonitor.
   bool lagging() const { return lagging_; }
@@ -106,7 +112,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   };
   Backlog backlog() const;
   // Moves those calls to other members, or ends them with Unavailable. Writes cannot be repeated,
-  // so they stay while the member is making progress, unless it is corrupt.
+  // so they stay while the member is making progress, unless it has the wrong data.
   void evacuate();
   // The same for calls that this member has forwarded to a leader that was then replaced. etcd
   // neither repeats nor fails those until its own timeout of 7 s.
@@ -162,8 +168,9 @@ class Endpoint final : private rpc::Subchannel::Listener {
   void install(Health health);
   void set_impairment(bool lagging, bool stalled);
   void set_corrupt(bool corrupt);
-  bool healthy() const { return health_ == Health::kGood && !impaired() && !corrupt_; }
-  // Why an impaired or corrupt member is avoided.
+  bool has_wrong_data() const { return corrupt_ || foreign_; }
+  bool healthy() const { return health_ == Health::kGood && !impaired() && !has_wrong_data(); }
+  // Why an impaired, corrupt or foreign member is avoided.
   std::string_view fault() const;
   void report_fault();
   void note_progress(uint64_t& highest, uint64_t seen);
@@ -203,6 +210,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   bool lagging_ = false;
   bool stalled_ = false;
   bool corrupt_ = false;
+  bool foreign_ = false;
+  ReportedHistory history_;
   std::optional<MemberStatus> status_;
   // The highest seen on this connection. The revision is visible even if Status is refused.
   uint64_t applied_index_ = 0;

@@ -90,6 +90,7 @@ void Upstream::set_endpoints(const std::vector<std::string>& addresses) {
   std::vector<uint32_t> priorities;
   for (const auto& endpoint : endpoints_) priorities.push_back(endpoint->priority());
   preference_ = Preference(std::move(priorities));
+  if (history_id_ != 0) history_timer_.arm(0);
   on_attempt_ended();
 }
 
@@ -118,6 +119,7 @@ void Upstream::on_outlier(Endpoint& endpoint, const Status& why) {
 void Upstream::on_probed(Endpoint& endpoint, const Status& status) {
   // Without a token, Status hides alarms, stalls and the leader.
   if (sign_in_ && Account::is_about_token(status.message())) sign_in_->refresh();
+  update_history();
   lag_monitor_.on_status(endpoint);
   export_alarms();
 }
@@ -133,15 +135,30 @@ Alarms Upstream::alarms() const {
   Alarms active;
   for (const auto& endpoint : endpoints_) {
     const std::optional<MemberStatus>& status = endpoint->status();
-    if (!status || endpoint->lagging()) continue;
+    if (!status || endpoint->lagging() || endpoint->rank() == Endpoint::Rank::kForeign) continue;
     active.no_space = active.no_space || status->alarms.no_space;
     active.corrupt = active.corrupt || status->alarms.corrupt;
   }
   return active;
 }
 
-void Upstream::on_corrupt(Endpoint& endpoint) {
-  if (all_corrupt()) return;
+void Upstream::update_history() {
+  std::vector<ReportedHistory> reports;
+  reports.reserve(endpoints_.size());
+  for (const auto& endpoint : endpoints_) reports.push_back(endpoint->history());
+  history_id_ = choose_history(reports, history_id_, executor_.now_ms());
+  // All are marked before a call moves, or it could move to another foreign one.
+  std::vector<Endpoint*> foreign;
+  for (const auto* endpoints : {&endpoints_, &leaving_}) {
+    for (const auto& endpoint : *endpoints) {
+      if (endpoint->set_chosen_history(history_id_)) foreign.push_back(endpoint.get());
+    }
+  }
+  for (Endpoint* endpoint : foreign) on_wrong_data(*endpoint);
+}
+
+void Upstream::on_wrong_data(Endpoint& endpoint) {
+  if (endpoint.rank() == Endpoint::Rank::kCorrupt && all_corrupt()) return;
   // Mirrors may hold what it has sent. This makes them compare their contents with another member.
   for (const auto& each : endpoints_) each->renumber();
   endpoint.evacuate();
@@ -149,7 +166,7 @@ void Upstream::on_corrupt(Endpoint& endpoint) {
 
 bool Upstream::all_corrupt() const {
   return std::all_of(endpoints_.begin(), endpoints_.end(),
-                     [](const auto& e) { return e->rank() == Endpoint::Rank::kCorrupt; });
+                     [](const auto& e) { return e->rank() >= Endpoint::Rank::kCorrupt; });
 }
 
 uint64_t Upstream::next_connection() {
@@ -159,6 +176,7 @@ uint64_t Upstream::next_connection() {
 }
 
 void Upstream::on_member_lost() {
+  if (history_id_ != 0) history_timer_.arm(0);
   // A simple token ends in a log index, and etcd holds a call until it has applied that index.
   // A restored cluster may never get there.
   const bool all_lost = std::none_of(endpoints_.begin(), endpoints_.end(),

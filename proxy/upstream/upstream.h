@@ -113,7 +113,7 @@ class Upstream final : private env::TurnEndHook {
   // Connections are numbered from 1. A new number means that the cluster behind it may have another
   // history than before, as after a restore. A connection that stays open is renumbered when the
   // member behind it may have changed (it may lead through a load balancer), and all are when a
-  // member turns out to be corrupt.
+  // member turns out to be corrupt or of another history.
   uint64_t last_connection() const { return last_connection_; }
   // Called for each new number, before any response arrives on a new connection. It must not start
   // calls. There is one listener; null removes it.
@@ -152,7 +152,9 @@ class Upstream final : private env::TurnEndHook {
   // A Status probe has ended with `status`.
   void on_probed(Endpoint& endpoint, const Status& status);
   void export_alarms();
-  void on_corrupt(Endpoint& endpoint);
+  // Chooses the history anew, and leaves the endpoints that have another.
+  void update_history();
+  void on_wrong_data(Endpoint& endpoint);
   bool all_corrupt() const;
   uint64_t next_connection();
 
@@ -181,6 +183,9 @@ class Upstream final : private env::TurnEndHook {
   std::vector<Load> candidates_;  // scratch of pick
   uint64_t reconnect_from_ms_ = 0;
   uint64_t last_connection_ = 0;
+  uint64_t history_id_ = 0;
+  // Defers update_history(), which moves calls, out of the callbacks of connections and calls.
+  env::Timer history_timer_{executor_, [this] { update_history(); }};
   std::function<void()> connection_listener_;
   LagMonitor lag_monitor_{executor_, endpoints_};
 };

@@ -58,6 +58,7 @@ struct Cluster {
           response.set_islearner(learner == address);
           response.set_raftterm(term);
           response.set_raftappliedindex(applied_index);
+          if (!response.MergeFromString(more_status[address])) return internal_error("more_status");
           ++statuses[address];
           if (errors.contains(address)) response.add_errors(errors[address]);
           if (refuses_status) return invalid_argument("etcdserver: user name is empty");
@@ -140,6 +141,7 @@ struct Cluster {
   std::string without_leader;
   std::string learner;
   std::map<std::string, std::string> errors;  // in Status
+  std::map<std::string, std::string> more_status;  // encoded fields, which take precedence
   bool refuses_status = false;
   etcdserverpb::MemberListResponse member_list;
   std::unique_ptr<Upstream> upstream;

@@ -1,0 +1,97 @@
+// Endpoints that serve different histories.
+#include "proxy/upstream/history_choice.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <array>
+
+#include "etcd/history.h"
+#include "tests/proxy/upstream/cluster.h"
+
+namespace gatehouse::upstream {
+namespace {
+
+struct SplitCluster : ::testing::Test {
+  static constexpr uint64_t kOlder = 9;
+  static constexpr uint64_t kNewer = 8;
+
+  // Each member's history, and whether it has a leader.
+  void report(const std::array<uint64_t, 3>& ids,
+              const std::array<bool, 3>& led = {true, true, true}) {
+    cluster.leader = 0;
+    for (size_t i = 0; i < ids.size(); ++i) {
+      etcdserverpb::StatusResponse status;
+      status.set_leader(led[i] ? 1 : 0);
+      std::string fields = status.SerializeAsString();
+      etcd::History history;
+      history.id = ids[i];
+      history.start_unix_ms = ids[i] == kOlder ? 1000 : 2000;
+      etcd::append_status_history(fields, history);
+      cluster.more_status[testing::kMembers[i]] = fields;
+    }
+    cluster.rig.sim.advance(2100);
+  }
+
+  // The numbers of the members that receive calls.
+  std::string used() {
+    std::string numbers;
+    for (const std::string& member : testing::kMembers) {
+      const int before = cluster.started(member);
+      for (int i = 0; i < 6; ++i) EXPECT_EQ(cluster.call_once(testing::kRead), StatusCode::kOk);
+      if (cluster.started(member) > before) numbers += member[1];
+    }
+    return numbers;
+  }
+
+  testing::Cluster cluster;
+};
+
+TEST_F(SplitCluster, CallsAndStreamsLeaveTheMinority) {
+  report({kOlder, kOlder, kOlder});
+  std::array<testing::Recorder, 3> streams;
+  for (testing::Recorder& stream : streams) {
+    cluster.begin(stream, testing::kStream, "/test.Echo/Chat");
+    stream.call->send("first");
+  }
+  cluster.rig.sim.advance(10);
+  report({kNewer, kOlder, kOlder});
+  EXPECT_EQ(std::ranges::count_if(streams, [](const auto& each) { return each.finished(); }), 1);
+  EXPECT_EQ(used(), "23");
+  report({kNewer, kNewer, kOlder});
+  EXPECT_EQ(used(), "12");
+  report({kNewer, kNewer, kNewer});
+  EXPECT_EQ(used(), "123");
+}
+
+TEST_F(SplitCluster, TheOlderWinsATieAndAnUnknownHistoryIsUsed) {
+  report({kNewer, kOlder, 0});
+  EXPECT_EQ(used(), "23");
+}
+
+TEST_F(SplitCluster, AnElectionDoesNotChangeTheHistory) {
+  report({kNewer, kOlder, kOlder});
+  report({kNewer, kOlder, kOlder}, {true, false, false});
+  EXPECT_EQ(used(), "23");
+  cluster.rig.sim.advance(ReportedHistory::kElectionGraceMs + 2000);
+  EXPECT_EQ(used(), "1");
+}
+
+TEST_F(SplitCluster, AbandonedMembersAreNotALastResort) {
+  report({kNewer, kOlder, kOlder}, {true, false, false});
+  EXPECT_EQ(used(), "1");
+  report({kNewer, kOlder, kOlder}, {false, false, false});
+  cluster.rig.sim.advance(2 * ReportedHistory::kElectionGraceMs);
+  EXPECT_EQ(used(), "1");
+}
+
+TEST_F(SplitCluster, StoppingOneSideChoosesTheOther) {
+  report({kNewer, kOlder, kOlder});
+  cluster.stop("m2:1");
+  cluster.stop("m3:1");
+  cluster.rig.sim.advance(100);
+  EXPECT_EQ(used(), "1");
+}
+
+}  // namespace
+}  // namespace gatehouse::upstream
