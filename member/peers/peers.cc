@@ -148,7 +148,12 @@ void Peers::begin_with(const std::vector<membership::Member>& initial) {
 void Peers::follow_members() {
   const auto members = deps_.cluster.members();
   for (const auto& [id, member] : members->by_id) {
-    if (member.id == deps_.cluster.local_id() || member.peer_urls.empty()) continue;
+    if (member.peer_urls.empty()) continue;
+    if (member.id == deps_.cluster.local_id()) {
+      // Joiners dial these URLs, and another process may listen at the former ones.
+      transport_->update_self(member.peer_urls);
+      continue;
+    }
     if (known_.insert(member.id).second) {
       transport_->add_peer(member.id, member.peer_urls);
       LOG_INFO(logger_, "added member", {"added-peer-id", schema::id_text(member.id)},

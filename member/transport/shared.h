@@ -27,7 +27,7 @@ struct Shared {
   Handler& handler;
   const log::Logger logger;
   const PeerMetricFamilies metrics;
-  const http::Headers request_headers;
+  http::Headers request_headers;
   Reports reports;
   std::map<raft::NodeId, std::unique_ptr<Peer>> peers;
   std::map<raft::NodeId, std::unique_ptr<Remote>> remotes;

@@ -159,6 +159,12 @@ void Transport::update_peer(raft::NodeId id, std::vector<std::string> urls) {
   peer->link().set_urls(std::move(urls));
 }
 
+void Transport::update_self(std::vector<std::string> urls) {
+  Identity self = shared_->self();
+  self.peer_urls = std::move(urls);
+  shared_->request_headers = identify(self);
+}
+
 void Transport::recheck_histories() { ++shared_->history_epoch; }
 
 bool Transport::has_peer(raft::NodeId id) const { return shared_->peer(id) != nullptr; }

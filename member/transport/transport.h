@@ -125,6 +125,8 @@ class Transport {
   // Drops what waits for it. Unknown ids: nothing happens.
   void remove_peer(raft::NodeId id);
   void update_peer(raft::NodeId id, std::vector<std::string> urls);
+  // Changes the URLs that later requests give for this member.
+  void update_self(std::vector<std::string> urls);
 
   // Open streams ask Handler::refuses_history() again before their next message.
   void recheck_histories();
