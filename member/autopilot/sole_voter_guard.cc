@@ -119,10 +119,13 @@ void SoleVoterGuard::judge(const transport::Caller& caller, const member::PeerHi
                   ", which does not answer. Make that URL reachable. " +
                   "To continue from this data instead, restart once with --force-new-cluster";
     } else if (unknown && !clone_runs) {
-      keep_data(caller);
+      // It may just have stopped. Only a call after the failed question shows that it runs.
+      if (!unanswered_.insert(caller.sender.id).second) return keep_data(caller);
+      deps_.peers.take_callers();
     }
     return;
   }
+  unanswered_.erase(caller.sender.id);
 
   const membership::Landmarks own = own_landmarks();
   const membership::Landmarks& theirs = answer.report->record.landmarks;

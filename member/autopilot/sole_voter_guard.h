@@ -52,6 +52,7 @@ class SoleVoterGuard {
   const uint64_t listen_until_ms_;
   bool ended_ = false;
   std::set<uint64_t> descendants_;  // callers whose logs continue from this run
+  std::set<uint64_t> unanswered_;   // callers that did not answer the last question
   std::string obstacle_;
   transport::FanOut fan_out_;
   env::Timer timer_{executor_, [this] { tick(); }};

@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """With --autopilot, a member on a copy of its data votes only when that cannot lose a write."""
 
+import http.client
 import os
 import pathlib
 import shutil
+import socket
 import subprocess
 
 from autopilot_support import AutopilotCase, await_log, call, put, wipe
@@ -210,6 +212,53 @@ class SoleVoter(AutopilotCase):
             member.kill()
         self.founder.start()
         self.assertEqual(list(self.listed(self.founder)), [self.founder.name])
+
+    def listen(self) -> tuple[socket.socket, str]:
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        listener.settimeout(60)
+        return listener, f"http://127.0.0.1:{listener.getsockname()[1]}"
+
+    def first_stream_request(self, listener: socket.socket) -> http.client.HTTPMessage:
+        while True:
+            with listener.accept()[0] as connection, connection.makefile("rb") as request:
+                if request.readline().startswith(b"GET /raft/stream/"):
+                    return http.client.parse_headers(request)
+
+    def test_a_moved_member_does_not_send_joiners_to_its_former_url(self) -> None:
+        self.founder.start()
+        (_, moved), (joiner, url) = self.listen(), self.listen()
+        self.assertNotIn("code", call(self.founder, "/v3/cluster/member/update", {"ID": self.identity, "peerURLs": [moved]}))
+        self.assertNotIn("code", call(self.founder, "/v3/cluster/member/add", {"peerURLs": [url], "isLearner": True}))
+        self.assertEqual(self.first_stream_request(joiner)["X-PeerURLs"], moved)
+
+    def test_a_silent_caller_stops_it_only_by_calling_again(self) -> None:
+        self.founder.start()
+        learner, url = self.listen()
+        self.assertNotIn("code", call(self.founder, "/v3/cluster/member/add", {"peerURLs": [url], "isLearner": True}))
+        headers = {name.lower(): value for name, value in self.first_stream_request(learner).items()}
+
+        def call_without_answering(sender: str) -> None:
+            listener, url = self.listen()
+            connection = http.client.HTTPConnection(self.founder.peer_url.removeprefix("http://"), timeout=60)
+            self.addCleanup(connection.close)
+            listener.settimeout(2)
+
+            def asked() -> bool:
+                connection.request("GET", f"/raft/stream/message/{sender}", headers={
+                    **headers, "x-server-from": sender, "x-raft-to": headers["x-server-from"], "x-peerurls": url})
+                connection.getresponse().read()
+                try:
+                    listener.accept()[0].close()
+                except TimeoutError:
+                    return False
+                return True
+            wait_for(asked, "the question for the caller's history")
+
+        call_without_answering("a")
+        call_without_answering("b")  # by now it has judged the first
+        self.assertIsNone(put(self.founder, "last"))
+        call_without_answering("a")
+        await_log(self.founder, KEEPS_DATA)
 
     def test_a_clone_does_not_stop_the_running_original(self) -> None:
         self.founder.start()
