@@ -194,7 +194,9 @@ Status StateMachine::load_history() {
   // The first leader has term 2.
   facts.blank = log.snapshot == nullptr && (log.entries.empty() || log.entries.back().term <= 1);
   facts.restored = log.snapshot != nullptr && log.snapshot->term == 1 && log.entries.empty();
-  if (facts.restored) facts.restored_checksum = checksum_users_and_leases(*storage.backend->read());
+  if (facts.restored) {
+    facts.restored_checksum = checksum_contents(*storage.backend->read(), *store->view());
+  }
   facts.forced = options_.force_new_cluster && !storage.first_start;
   facts.last_index = (log.snapshot ? log.snapshot->index : 0) + log.entries.size();
   facts.revision = store->view()->revision();

@@ -1,7 +1,10 @@
 #include "member/bootstrap/open_history.h"
 
+#include <algorithm>
 #include <optional>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/codec/crc32c.h"
 #include "member/schema/meta.h"
@@ -49,9 +52,23 @@ HistoryRecord current_record(HistoryRecord record, uint64_t seal, const HistoryF
   return record;
 }
 
+// Covers only live keys, so that the progress of a compaction does not matter.
+uint64_t checksum_keys(const mvcc::ReadTxn& keys) {
+  constexpr int64_t kPageKeys = 4096;
+  const std::string all(1, '\0');
+  uint64_t sum = 0;
+  std::vector<mvcc::Item> page;
+  for (std::string from = all;; from = std::string(page.back().key) + '\0') {
+    page.clear();
+    keys.items(from, all, 0, kPageKeys, page);
+    if (page.empty()) return sum;
+    for (const mvcc::Item& item : page) sum = sum * 31 + item.checksum;
+  }
+}
+
 }  // namespace
 
-uint64_t checksum_users_and_leases(const backend::Reader& database) {
+uint64_t checksum_contents(const backend::Reader& database, const mvcc::ReadTxn& keys) {
   using enum backend::Bucket;
   std::string_view flag;
   const bool enabled =
@@ -64,7 +81,7 @@ uint64_t checksum_users_and_leases(const backend::Reader& database) {
       return true;
     });
   }
-  return uint64_t{crc} + 1;
+  return std::max<uint64_t>(checksum_keys(keys) + crc, 1);
 }
 
 Result<HistoryRecord> open_history(const membership::HistoryFile& file, const HistoryFacts& facts,

@@ -8,6 +8,7 @@
 #include "common/log/log.h"
 #include "member/backend/backend.h"
 #include "member/membership/history_file.h"
+#include "member/mvcc/store.h"
 
 namespace gatehouse::member {
 
@@ -24,7 +25,7 @@ struct HistoryFacts {
 };
 
 // For HistoryRecord::restored_checksum. Never 0, and independent of the tool that restored.
-uint64_t checksum_users_and_leases(const backend::Reader& database);
+uint64_t checksum_contents(const backend::Reader& database, const mvcc::ReadTxn& keys);
 
 // Returns the record, written and sealed. A full disk is only logged, so that the member can still
 // start. Blocks.

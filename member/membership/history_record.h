@@ -38,7 +38,7 @@ struct HistoryRecord {
   // 0 if there was no restore, or if another program has run on the data since.
   int64_t restored_revision = 0;
   Landmarks landmarks;
-  // Of the restored users, roles and leases, which change without a new revision. 0: unknown.
+  // Of the restored keys, users, roles and leases; a revision does not identify them. 0: unknown.
   uint64_t restored_checksum = 0;
 
   // 0 if the member has announced none.

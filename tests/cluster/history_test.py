@@ -125,9 +125,21 @@ class Histories(HistoryCase):
 
     def test_snapshots_that_differ_only_in_users_are_not_one_restore(self) -> None:
         members = self.start(self.plain())
-        early, *others = members.all
         self.save(members)
-        self.ctl(early, "user", "add", "later:pw")
+        self.ctl(members[0], "user", "add", "later:pw")
+        self.check_restores_differ(members)
+
+    def test_snapshots_of_two_clusters_at_one_revision_are_not_one_restore(self) -> None:
+        members, other = self.start(self.plain()), self.cluster(count=1)
+        self.assertIsNone(put(members[0], "last", "ours"))
+        self.assertIsNone(put(other[0], "last", "theirs"))
+        self.save(other)
+        shutil.move(other.directory / "saved.db", members.directory)
+        self.check_restores_differ(members)
+
+    def check_restores_differ(self, members: support.Members) -> None:
+        """Restores one member from the saved snapshot, and the others from a new one."""
+        early, *others = members.all
         saved = members.directory / "saved.db"
         former = saved.rename(saved.with_name("former.db"))
         self.save(members)
@@ -140,6 +152,26 @@ class Histories(HistoryCase):
         self.await_member(others[0])
         await_log(early, WAITING)
         self.assertFalse(early.healthy())
+
+    def test_a_proxy_uses_one_side_of_a_split_cluster(self) -> None:
+        members = self.cluster()
+        self.agreed(members)
+        forced, *majority = members.all
+        program = pathlib.Path(support.MEMBER_BINARY()).with_name("gatehouse-proxy")
+        proxy = self.enterContext(cluster.Proxy([each.endpoint for each in members.all], program))
+        forced.stop()
+        wait_for(lambda: put(proxy, "majority") is None, "a write")
+        forced.argv.append("--force-new-cluster")
+        forced.start()
+        wait_for(lambda: "its data is from another history" in proxy.log(), "the proxy to see the forced member")
+        for _ in range(20):
+            wait_for(lambda: put(proxy, "majority") is None, "a write")
+            self.assertIn("kvs", call(proxy, "/v3/kv/range", {"key": b64("majority")}))
+        self.assertEqual(keys(forced), ["canary"])
+        for member in majority:
+            member.kill()
+        wait_for(lambda: put(proxy, "forced") is None, "the proxy to change sides")
+        self.assertEqual(keys(forced), ["canary", "forced"])
 
     def test_a_wiped_sole_founder_yields_to_the_returning_majority(self) -> None:
         members = self.cluster(count=1)
