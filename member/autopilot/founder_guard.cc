@@ -9,7 +9,7 @@ namespace {
 
 // Well within the time for which SoleVoterGuard holds a restarted member.
 constexpr uint64_t kRivalPollMs = 100;
-constexpr uint64_t kRivalReportMs = 10'000;
+constexpr uint64_t kIdleRivalPollMs = 1'000;
 
 }  // namespace
 
@@ -34,6 +34,7 @@ void FounderGuard::tick() {
   for (const auto& [id, rival] : deps_.peers.take_rivals()) {
     targets.push_back({rival.sender.urls, {deps_.cluster.id(), id}});
   }
+  if (deps_.replica.progress().published && !is_sole_founder()) return timer_.arm(kIdleRivalPollMs);
   if (targets.empty() || !is_sole_founder()) return timer_.arm(kRivalPollMs);
   autopilotpb::Request request;
   request.set_list_members(true);
@@ -53,10 +54,8 @@ void FounderGuard::yield_to(const Poll::Target& rival) {
       return timer_.arm(kRivalPollMs);
     }
     deps_.replica.pump().leave_as_forked();
-    LOG_ERROR(logger_, "this member's data is from another history than its peer's; waiting",
-              {"reason", member::explain_conflict(deps_.options, deps_.peers.history_report(),
-                                                  peer.url, *peer.report)});
-    timer_.arm(kRivalReportMs);
+    member::log_conflict(logger_, deps_.options, deps_.peers.history_report(), peer);
+    timer_.arm(member::kConflictReportMs);
   };
   member::ask_histories(fan_out_, {rival}, timeout_ms_, yield);
 }

@@ -12,7 +12,6 @@ namespace {
 
 constexpr uint64_t kFirstHistoryPauseMs = 25;
 constexpr uint64_t kLongestHistoryPauseMs = 1'000;
-constexpr uint64_t kConflictReportMs = 10'000;
 constexpr size_t kMaxReplacedIds = 64;
 // The tag of the request header. It comes first only in the rare entries about users and members,
 // so that writes need not be parsed again.
@@ -218,11 +217,7 @@ void HistoryAgreement::report_conflict(const std::vector<PeerHistory>& answers) 
     if (!peer.report || !membership::in_conflict({record_, self()}, *peer.report)) continue;
     next_report_ms_ = executor_.now_ms() + kConflictReportMs;
     const membership::HistoryReport own = deps_.peers.history_report();
-    if (replica_->progress().leader == 0) {
-      LOG_ERROR(logger_, "this member's data is from another history than its peer's; waiting",
-                {"reason", explain_conflict(deps_.options, own, peer.url, *peer.report)});
-      return;
-    }
+    if (replica_->progress().leader == 0) return log_conflict(logger_, deps_.options, own, peer);
     LOG_WARN(logger_, "refusing a peer whose data is from another history; see its log",
              {"peer-url", peer.url}, {"peer", describe_report(*peer.report)},
              {"local", describe_report(own)});

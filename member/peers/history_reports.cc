@@ -72,4 +72,11 @@ std::string explain_conflict(const Options& options, const membership::HistoryRe
                                   "`, and start it with --initial-cluster-state=existing");
 }
 
+void log_conflict(const log::Logger& logger, const Options& options,
+                  const membership::HistoryReport& own, const PeerHistory& peer) {
+  CHECK(peer.report.has_value());
+  LOG_ERROR(logger, "this member's data is from another history than its peer's; waiting",
+            {"reason", explain_conflict(options, own, peer.url, *peer.report)});
+}
+
 }  // namespace gatehouse::member

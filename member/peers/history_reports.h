@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "common/log/log.h"
 #include "member/membership/history_record.h"
 #include "member/options/options.h"
 #include "member/transport/fan_out.h"
@@ -31,5 +32,11 @@ std::string describe_report(const membership::HistoryReport& report);
 // Both histories, and the commands that keep either one.
 std::string explain_conflict(const Options& options, const membership::HistoryReport& own,
                              const std::string& peer_url, const membership::HistoryReport& peer);
+
+// How often a member that waits because of a conflict calls log_conflict().
+inline constexpr uint64_t kConflictReportMs = 10'000;
+// `peer` has a report.
+void log_conflict(const log::Logger& logger, const Options& options,
+                  const membership::HistoryReport& own, const PeerHistory& peer);
 
 }  // namespace gatehouse::member
