@@ -65,11 +65,12 @@ Autopilot::Autopilot(env::Executor& executor, Deps deps, log::Logger logger)
                logger_),
       copies_(executor, deps_.background, deps_.disk, deps_.options.data_dir,
               deps_.options.autopilot_assume_copy && may_be_reverted(deps_), logger_),
-      vote_guard_(executor,
-                  {deps_.replica, copies_, quick_survey(),
-                   static_cast<uint64_t>(deps_.options.election_timeout.count()),
-                   deps_.state.cluster, deps_.peers.dialer()},
-                  logger_),
+      vote_guard_(
+          executor,
+          {deps_.replica, copies_, quick_survey(),
+           static_cast<uint64_t>(deps_.options.election_timeout.count()), deps_.state.cluster,
+           deps_.peers.dialer(), deps_.disk.files, deps_.options.data_dir},
+          logger_),
       founder_guard_(executor, {deps_.options, deps_.replica, deps_.state.cluster, deps_.peers},
                      logger_),
       rejoin_timer_(executor, [this] {

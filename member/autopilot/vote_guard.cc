@@ -35,7 +35,8 @@ VoteGuard::VoteGuard(env::Executor& executor, Deps deps, log::Logger logger)
 }
 
 void VoteGuard::tick() {
-  if (deps_.replica.progress().published) return;
+  // A majority has continued this history.
+  if (deps_.replica.progress().published) return abandonment_.set_recorded(false);
   // Both questions are asked at once, so that a silent peer costs only one timeout.
   struct Round {
     ClusterState state;
@@ -117,7 +118,7 @@ std::string VoteGuard::explain_wait(const std::string& awaited) const {
 }
 
 void VoteGuard::on_survey(const ClusterState& state) {
-  if (deps_.replica.progress().published) return;
+  if (deps_.replica.progress().published) return tick();
   obstacle_.clear();
   if (!history_known_ &&
       majority_lacks(state, committed_at_start_.term, committed_at_start_.index)) {
@@ -152,12 +153,15 @@ void VoteGuard::on_survey(const ClusterState& state) {
   }
   const bool alone = forgotten_term_ && deps_.replica.pump().core().is_sole_voter();
   if ((alone || !awaited.empty()) && leaderless) obstacle_ = explain_wait(awaited);
-  if (!forced_peer_.empty()) {
+  if (!forced_peer_.empty()) abandonment_.set_recorded(true);
+  if (!forced_peer_.empty() || abandonment_.is_recorded()) {
     limits.floor = kBeyondAnyLog;
-    obstacle_ = "this member does not vote, because " + forced_peer_ +
+    obstacle_ = "this member does not vote, because " +
+                (forced_peer_.empty() ? "another member" : forced_peer_) +
                 " has continued without it after --force-new-cluster. To join that cluster, "
                 "restart this member with an empty data directory and --join. To keep this data "
-                "instead, stop that member";
+                "instead, stop that member, then delete " +
+                abandonment_.path();
   }
   for (const MemberState& each : state.members) {
     if (awaits_answer(each)) limits.unheard.push_back(each.member.id);

@@ -7,7 +7,7 @@
 // hold every acknowledged write. An assumed copy also follows no leader until then, and as a sole
 // voter waits for the operator.
 //
-// It also supports nobody while a former peer runs a cluster that was forced from its history: the
+// It also supports nobody once a former peer has forced a new cluster from its history: the
 // operator has given this member up, and an election would split the cluster.
 //
 // Thread: the replica's.
@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "member/autopilot/abandonment.h"
 #include "member/autopilot/copy_detector.h"
 #include "member/autopilot/survey.h"
 #include "member/peers/history_reports.h"
@@ -36,6 +37,8 @@ class VoteGuard {
     uint64_t election_timeout_ms = 0;
     const membership::Cluster& cluster;
     net::Dialer& dialer;
+    env::FileSystem& files;
+    std::string data_directory;
   };
 
   // Before the replica starts.
@@ -58,7 +61,8 @@ class VoteGuard {
   const log::Logger logger_;
   const bool history_known_ = deps_.cluster.history().known();  // at the start
   transport::FanOut fan_out_{executor_, deps_.dialer};
-  std::string forced_peer_;  // its URL
+  std::string forced_peer_;  // its URL, while it answers
+  Abandonment abandonment_{deps_.files, deps_.data_directory, deps_.cluster.history().id, logger_};
   raft::LogPosition committed_at_start_;
   bool accepted_ = false;                   // by the operator
   std::optional<uint64_t> forgotten_term_;  // see replica::VoteLimits

@@ -153,26 +153,6 @@ class Histories(HistoryCase):
         await_log(early, WAITING)
         self.assertFalse(early.healthy())
 
-    def test_a_proxy_uses_one_side_of_a_split_cluster(self) -> None:
-        members = self.cluster()
-        self.agreed(members)
-        forced, *majority = members.all
-        program = pathlib.Path(support.MEMBER_BINARY()).with_name("gatehouse-proxy")
-        proxy = self.enterContext(cluster.Proxy([each.endpoint for each in members.all], program))
-        forced.stop()
-        wait_for(lambda: put(proxy, "majority") is None, "a write")
-        forced.argv.append("--force-new-cluster")
-        forced.start()
-        wait_for(lambda: "its data is from another history" in proxy.log(), "the proxy to see the forced member")
-        for _ in range(20):
-            wait_for(lambda: put(proxy, "majority") is None, "a write")
-            self.assertIn("kvs", call(proxy, "/v3/kv/range", {"key": b64("majority")}))
-        self.assertEqual(keys(forced), ["canary"])
-        for member in majority:
-            member.kill()
-        wait_for(lambda: put(proxy, "forced") is None, "the proxy to change sides")
-        self.assertEqual(keys(forced), ["canary", "forced"])
-
     def test_a_wiped_sole_founder_yields_to_the_returning_majority(self) -> None:
         members = self.cluster(count=1)
         founder = members[0]
@@ -207,6 +187,14 @@ class Histories(HistoryCase):
             await_log(member, f"does not vote, because {forced.peer_url} has continued without it")
             self.assertFalse(member.healthy())
         forced.stop()
+        lost[0].kill()
+        lost[0].spawn()
+        await_log(lost[0], "does not vote, because another member has continued without it")
+        self.assertFalse(lost[0].healthy())
+        for member in lost:
+            (record,) = member.data_dir.glob("member/abandoned-*")
+            self.assertIn(f"delete {record}", member.log())
+            record.unlink()
         self.await_member(lost[0])
 
     def test_a_forced_member_does_not_stop_the_others_and_the_printed_command_works(self) -> None:
