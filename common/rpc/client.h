@@ -88,9 +88,11 @@ class CallTarget {
 // A unary call as one function. `done` comes once unless the returned call is destroyed first;
 // `response` is the message's bytes, empty unless the status is OK.
 using UnaryDone = UniqueFunction<void(const CallResult& result, std::string_view response)>;
+// Receives the initial metadata, if any, before `done`.
+using UnaryMetadata = UniqueFunction<void(const Metadata& initial)>;
 std::unique_ptr<ClientCall> call_unary(CallTarget& target, std::string_view path,
                                        const CallOptions& options, std::string_view request,
-                                       UnaryDone done);
+                                       UnaryDone done, UnaryMetadata on_metadata = {});
 
 // The error for a unary call that succeeded with no response or with several.
 Status wrong_response_count(size_t messages);

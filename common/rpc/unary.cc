@@ -9,7 +9,8 @@ namespace {
 
 class UnaryCall final : public ClientCall, private ClientHandler {
  public:
-  explicit UnaryCall(UnaryDone done) : done_(std::move(done)) {}
+  UnaryCall(UnaryDone done, UnaryMetadata on_metadata)
+      : done_(std::move(done)), on_metadata_(std::move(on_metadata)) {}
 
   void begin(CallTarget& target, std::string_view path, const CallOptions& options,
              std::string_view request) {
@@ -25,6 +26,10 @@ class UnaryCall final : public ClientCall, private ClientHandler {
   void want_message() override {}
 
  private:
+  void on_initial_metadata(const Metadata& metadata) override {
+    if (on_metadata_) on_metadata_(metadata);
+  }
+
   void on_message(std::string_view message) override {
     if (++messages_ == 1) response_ = message;
     call_->want_message();  // a second one is an error, which must be seen
@@ -43,6 +48,7 @@ class UnaryCall final : public ClientCall, private ClientHandler {
   }
 
   UnaryDone done_;
+  UnaryMetadata on_metadata_;
   size_t messages_ = 0;
   std::string response_;
   std::unique_ptr<ClientCall> call_;
@@ -52,8 +58,8 @@ class UnaryCall final : public ClientCall, private ClientHandler {
 
 std::unique_ptr<ClientCall> call_unary(CallTarget& target, std::string_view path,
                                        const CallOptions& options, std::string_view request,
-                                       UnaryDone done) {
-  auto call = std::make_unique<UnaryCall>(std::move(done));
+                                       UnaryDone done, UnaryMetadata on_metadata) {
+  auto call = std::make_unique<UnaryCall>(std::move(done), std::move(on_metadata));
   call->begin(target, path, options, request);
   return call;
 }

@@ -8,6 +8,7 @@
 #include "common/rpc/metadata.h"
 #include "common/rpc/typed.h"
 #include "etcd/errors.h"
+#include "etcd/history_metadata.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::api {
@@ -183,11 +184,11 @@ Gate::OnLearner Gate::on_learner(const rpc::Method& method) {
 
 // A member publishes its client URLs through the log, after everything that preceded its start.
 bool Gate::is_joining() {
-  if (cluster_ == nullptr) return false;
+  if (cluster_ == nullptr || joined_) return false;
   const auto members = cluster_->members();
   const membership::Member* const self = members->find(cluster_->local_id());
-  if (self != nullptr && !self->client_urls.empty()) cluster_ = nullptr;
-  return cluster_ != nullptr;
+  joined_ = self != nullptr && !self->client_urls.empty();
+  return !joined_;
 }
 
 bool Gate::lacks_leader(const rpc::ServerCall& call) const {
@@ -253,6 +254,11 @@ std::unique_ptr<rpc::ServerHandler> Gate::admit(rpc::ServerCall& call,
                                                 const rpc::Server::HandlerFactory& factory,
                                                 OnLearner on_learner) {
   const rpc::Method& method = call.method();
+  if (cluster_ != nullptr && rpc::find(call.metadata(), etcd::kAskHistoryKey)) {
+    call.send_initial_metadata(
+        {{std::string(etcd::kHistoryKey), etcd::encode_history(cluster_->history())},
+         {std::string(etcd::kHasLeaderKey), progress_.leader != 0 ? "true" : "false"}});
+  }
   std::unique_ptr<rpc::ServerHandler> handler = factory(call);
   if (progress_.is_learner && on_learner == OnLearner::kServedIfSerializable) {
     return std::make_unique<IfSerializable>(call, std::move(handler));

@@ -30,7 +30,7 @@ namespace gatehouse::api {
 
 class Gate {
  public:
-  // All outlive it. Without `cluster`, the member counts as joined.
+  // All outlive it. Without `cluster`, the member counts as joined and reports no history.
   Gate(replica::Lane& lane, const Callers& callers, uint64_t election_timeout_ms,
        const membership::Cluster* cluster = nullptr)
       : lane_(lane),
@@ -63,7 +63,8 @@ class Gate {
   const replica::Progress& progress_;
   const Callers& callers_;
   const uint64_t election_timeout_ms_;
-  const membership::Cluster* cluster_;  // null once the member has joined
+  const membership::Cluster* const cluster_;
+  bool joined_ = false;
 };
 
 // Every method of `services`, which is served by nobody itself, behind the gate in `server`, but

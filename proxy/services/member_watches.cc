@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "etcd/access/credentials.h"
+#include "etcd/history.h"
+#include "etcd/history_metadata.h"
 #include "proxy/identity/issued_token.h"
 
 namespace gatehouse::services {
@@ -12,6 +14,18 @@ namespace gatehouse::services {
 namespace {
 
 constexpr std::string_view kWatchPath = "/etcdserverpb.Watch/Watch";
+
+// The last revision that `history` has from its ancestor `id`; 0 if that is no ancestor.
+int64_t inherited_revision(const etcd::History& history, uint64_t id) {
+  int64_t last = INT64_MAX;
+  // An adoption only renames the data, which may have grown meanwhile.
+  bool renamed = history.origin == etcd::History::Origin::kAdopted;
+  for (const etcd::History::Ancestor& ancestor : history.ancestors) {
+    if (!std::exchange(renamed, false)) last = std::min(last, ancestor.revision);
+    if (ancestor.id == id) return last;
+  }
+  return 0;
+}
 
 }  // namespace
 
@@ -34,8 +48,10 @@ MemberWatches::MemberWatches(Owner& owner, const rpc::ServerCall& client,
 void MemberWatches::open() {
   if (call_) return;
   resumption_.on_opened();
+  rpc::CallOptions options = onward_options(client_, limits_);
+  options.metadata.emplace_back(etcd::kAskHistoryKey, "true");
   call_ = upstream_.start(kWatchPath, {.stream = true, .repeat = upstream::Repeat::kUntilAnswered},
-                          onward_options(client_, limits_), *this);
+                          std::move(options), *this);
   const std::deque<Creation> unanswered = std::exchange(creations_, {});
   for (const auto& [member_id, watched] : watchers_) {
     creations_.push_back({member_id, watched, true});
@@ -54,6 +70,7 @@ void MemberWatches::close() {
   call_.reset();
   resumption_.cancel();
   cancelling_ = 0;
+  history_id_ = 0;
   metrics_.member_watchers.sub(static_cast<int64_t>(watchers_.size()));
   watchers_.clear();
   creations_.clear();
@@ -116,6 +133,52 @@ void MemberWatches::note_position(Watched& watched, const WatchResponseHead& hea
   watched.next = std::max(watched.next, next);
 }
 
+void MemberWatches::on_initial_metadata(const rpc::Metadata& metadata) {
+  rpc::Metadata for_client;
+  for (const auto& [key, value] : metadata) {
+    if (key == etcd::kHistoryKey) {
+      note_history(value);
+    } else if (key != etcd::kHasLeaderKey) {
+      for_client.emplace_back(key, value);
+    }
+  }
+  if (!for_client.empty()) owner_.on_member_metadata(for_client);
+}
+
+void MemberWatches::note_history(std::string_view encoded) {
+  const etcd::History history = etcd::decode_history(encoded).value_or(etcd::History());
+  // A restored member knows its parent before the history has an ID.
+  if (!history.known() && history.find_ancestor(history_id_) == nullptr) return;
+  const uint64_t former = std::exchange(history_id_, history.id);
+  if (former == 0 || former == history.id) return;
+  const int64_t inherited = inherited_revision(history, former);
+  for (auto& [member_id, watched] : watchers_) {
+    watched.diverged = watched.diverged || watched.next - 1 > inherited;
+  }
+}
+
+void MemberWatches::on_resumed(int64_t member_id, const WatchResponseHead& head,
+                               std::string_view response) {
+  const auto found = watchers_.find(member_id);
+  if (found == watchers_.end()) return;
+  if (head.canceled) return end(member_id, as_end_of(response, found->second.id));
+  if (!found->second.diverged) return;
+  call_->send(encode_cancel(member_id));
+  end(member_id, as_history_change(response, found->second.id));
+}
+
+void MemberWatches::end(int64_t member_id, std::string_view response) {
+  // A pending request to cancel it gets no other answer.
+  if (cancelling_ == member_id) {
+    cancelling_ = 0;
+    asked_ = false;
+  }
+  const int64_t id = watchers_.at(member_id).id;
+  remove(member_id);
+  owner_.on_member_ended(id);
+  owner_.send(response);
+}
+
 void MemberWatches::on_message(std::string_view response) {
   resumption_.on_heard();
   const WatchResponseHead head = parse_watch_response(response);
@@ -127,14 +190,7 @@ void MemberWatches::on_message(std::string_view response) {
     Watched& watched = found->second;
     const int64_t id = watched.id;
     if (head.canceled) {
-      // By the client's request, or by the member just before that came: then it has no other answer.
-      if (cancelling_ == head.watch_id) {
-        cancelling_ = 0;
-        asked_ = false;
-      }
-      remove(head.watch_id);
-      owner_.on_member_ended(id);
-      owner_.send(with_watch_id(response, id));
+      end(head.watch_id, with_watch_id(response, id));
     } else {
       note_position(watched, head, response);
       if (!head.progress() || watched.request.progress_notify) {
@@ -169,12 +225,7 @@ void MemberWatches::on_created(const WatchResponseHead& head, std::string_view r
   if (head.canceled && needs_new_token(creation, head.cancel_reason)) {
     return owner_.on_member_finished({must_reopen(), {}, rpc::Executed::kMaybe});
   }
-  if (creation.quiet) {
-    if (!head.canceled) return;
-    remove(creation.member_id);
-    owner_.on_member_ended(id);
-    return owner_.send(as_end_of(response, id));
-  }
+  if (creation.quiet) return on_resumed(creation.member_id, head, response);
   asked_ = false;
   if (head.canceled) return owner_.send(response);
   const WatchCreate request = creation.watched.request;

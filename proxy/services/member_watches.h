@@ -6,7 +6,8 @@
 // place, with all watchers from where the client has them: it misses nothing and is told nothing
 // twice. It hears of the end when no member takes them for too long (resumption.h), and when a
 // response was under way in fragments, whose rest would have to come from the same member. It also
-// ends when the new member refuses the stream's token, which may have expired long ago.
+// ends when the new member refuses the stream's token, which may have expired long ago. A watcher
+// is canceled if the new member's history lacks revisions that the client has seen.
 //
 // A member answers creations in the order in which they come to it.
 //
@@ -87,6 +88,7 @@ class MemberWatches final : private rpc::ClientHandler {
     WatchCreate request;
     int64_t next = 0;      // the client has all below
     bool partial = false;  // and a part of a response, of which more fragments follow
+    bool diverged = false;  // some of that is not in the current history
   };
   struct Creation {
     int64_t member_id;
@@ -102,12 +104,14 @@ class MemberWatches final : private rpc::ClientHandler {
   void add(int64_t member_id, Watched watched);
   void remove(int64_t member_id);
   bool needs_new_token(const Creation& creation, std::string_view refusal) const;
+  void note_history(std::string_view encoded);
+  void on_resumed(int64_t member_id, const WatchResponseHead& head, std::string_view response);
+  // Sends `response` as the watcher's last.
+  void end(int64_t member_id, std::string_view response);
   void on_created(const WatchResponseHead& head, std::string_view response);
 
   // rpc::ClientHandler
-  void on_initial_metadata(const rpc::Metadata& metadata) override {
-    if (!metadata.empty()) owner_.on_member_metadata(metadata);
-  }
+  void on_initial_metadata(const rpc::Metadata& metadata) override;
   void on_message(std::string_view response) override;
   void on_can_send() override { owner_.on_member_ready(); }
   void on_finish(const rpc::CallResult& result) override;
@@ -124,6 +128,7 @@ class MemberWatches final : private rpc::ClientHandler {
   std::deque<Creation> creations_;       // not answered, in order
   int64_t next_member_id_ = 1;           // 0 would let it choose
   int64_t cancelling_ = 0;
+  uint64_t history_id_ = 0;  // of the watchers' positions; 0: unknown
   bool asked_ = false;
   bool waits_ = false;  // for room towards the client
 };

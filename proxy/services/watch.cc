@@ -24,9 +24,6 @@ using mirror::WatchGroup;
 using mirror::Watcher;
 
 constexpr std::string_view kDuplicate = "mvcc: duplicate watch ID provided on the WatchStream";
-constexpr std::string_view kAnotherCluster =
-    "gatehouse: the history of the cluster has changed, for example by a restore; read the keys "
-    "again";
 
 // The range is kept by the stream, and again by the mirror's index or for the member's stream.
 size_t watcher_bytes(const WatchCreate& request) {

@@ -3,6 +3,7 @@
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
 #include "etcd/response_header.h"
+#include "etcd/watch_frames.h"
 
 namespace gatehouse::services {
 
@@ -173,6 +174,18 @@ std::string with_watch_id(std::string_view response, int64_t watch_id) {
 
 std::string as_end_of(std::string_view response, int64_t watch_id) {
   return rewritten(response, watch_id, /*dropped=*/ResponseField::kCreated);
+}
+
+std::string as_history_change(std::string_view response, int64_t watch_id) {
+  etcd::ResponseHeader header;
+  ProtoFields fields(response);
+  while (fields.next()) {
+    if (fields.number() == ResponseField::kHeader) header = etcd::parse_header(fields.bytes());
+  }
+  return etcd::encode_control(header, {.watch_id = watch_id,
+                                       .canceled = true,
+                                       .compact_revision = header.revision + 1,
+                                       .reason = kAnotherCluster});
 }
 
 int64_t next_revision(std::string_view response) {

@@ -10,6 +10,10 @@
 
 namespace gatehouse::services {
 
+inline constexpr std::string_view kAnotherCluster =
+    "gatehouse: the history of the cluster has changed, for example by a restore; read the keys "
+    "again";
+
 // etcdserverpb.WatchCreateRequest. An empty key is the least one, as members take it.
 struct WatchCreate {
   std::string key;
@@ -56,6 +60,9 @@ WatchResponseHead parse_watch_response(std::string_view bytes);
 std::string with_watch_id(std::string_view response, int64_t watch_id);
 // The refusal of a creation as the end of a watcher that the client has already.
 std::string as_end_of(std::string_view response, int64_t watch_id);
+// The end of a watcher whose history is gone, with the header of `response`. Clients take it for a
+// compaction and list again.
+std::string as_history_change(std::string_view response, int64_t watch_id);
 // After all events of the response; 0: it has none, or others of their last revision follow.
 int64_t next_revision(std::string_view response);
 

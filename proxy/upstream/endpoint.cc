@@ -7,6 +7,7 @@
 
 #include "etcd/errors.h"
 #include "etcd/history.h"
+#include "etcd/history_metadata.h"
 #include "proxy/upstream/account.h"
 #include "proxy/upstream/call.h"
 
@@ -275,10 +276,8 @@ bool Endpoint::adopt_probe() {
   if (!shared || shared->prober == this || shared->expires_ms < own_probe_->expires_ms)
     return false;
   status_ = shared->status;
-  if (status_) {
-    learner_ = status_->learner;
-    history_.update(*status_, now);
-  }
+  if (status_) learner_ = status_->learner;
+  history_ = shared->history;
   answer_time_.on_answer(shared->took_us, now_us);
   upstream_.export_alarms();
   probe_timer_.arm(shared->expires_ms - now);
@@ -303,12 +302,15 @@ void Endpoint::probe() {
   probed_us_ = executor_.now_us();
   probed_ms_ = executor_.now_ms();
   if (options_.account != nullptr) options_.account->sign(call);
-  probe_call_ = rpc::call_unary(connection_, kStatusPath, call, etcd::kStatusRequestWithHistory,
-                                [this](const rpc::CallResult& result, std::string_view response) {
-                                  on_probe_answer(result, response);
-                                  upstream_.on_probed(*this, result.status);
-                                  publish_probe();
-                                });
+  call.metadata.emplace_back(etcd::kAskHistoryKey, "true");
+  probe_call_ = rpc::call_unary(
+      connection_, kStatusPath, call, /*request=*/"",
+      [this](const rpc::CallResult& result, std::string_view response) {
+        on_probe_answer(result, response);
+        upstream_.on_probed(*this, result.status);
+        publish_probe();
+      },
+      [this](const rpc::Metadata& initial) { history_.update(initial, executor_.now_ms()); });
 }
 
 void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view response) {
@@ -339,7 +341,8 @@ void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view r
   answer_time_.on_answer(now_us - probed_us_, now_us);
   own_probe_ = {
       std::nullopt, now_us - probed_us_,
-      executor_.now_ms() + options_.probe_interval_ms + slack_ms(options_.probe_interval_ms), this};
+      executor_.now_ms() + options_.probe_interval_ms + slack_ms(options_.probe_interval_ms), this,
+      history_};
   if (!result.status.ok()) {
     // Refused for want of a token, say: the member answers, and that is what was asked.
     known_ = true;
@@ -355,7 +358,6 @@ void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view r
   known_ = true;
   const MemberStatus status = *status_;
   learner_ = status.learner;
-  history_.update(status, executor_.now_ms());
   note_progress(applied_index_, status.applied_index);
   set_answering(status.leader != 0, "it has no leader");
   set_impairment(lagging_, status.disk_stalled);

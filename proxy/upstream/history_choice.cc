@@ -4,15 +4,21 @@
 #include <tuple>
 
 #include "common/base/check.h"
+#include "etcd/history.h"
+#include "etcd/history_metadata.h"
 
 namespace gatehouse::upstream {
 
-void ReportedHistory::update(const MemberStatus& status, uint64_t now_ms) {
-  if (status.history_id != id_) active_until_ms_ = 0;
-  id_ = status.history_id;
-  start_unix_ms_ = status.history_start_unix_ms;
+void ReportedHistory::update(const rpc::Metadata& response, uint64_t now_ms) {
+  const etcd::History history =
+      etcd::decode_history(rpc::find(response, etcd::kHistoryKey).value_or(""))
+          .value_or(etcd::History());
+  if (history.id != id_) active_until_ms_ = 0;
+  id_ = history.id;
+  start_unix_ms_ = history.start_unix_ms;
+  const bool has_leader = rpc::find(response, etcd::kHasLeaderKey) == "true";
   active_until_ms_ =
-      status.leader != 0 ? UINT64_MAX : std::min(active_until_ms_, now_ms + kElectionGraceMs);
+      has_leader ? UINT64_MAX : std::min(active_until_ms_, now_ms + kElectionGraceMs);
 }
 
 uint64_t choose_history(std::span<const ReportedHistory> endpoints, uint64_t current,

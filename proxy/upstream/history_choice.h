@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <span>
 
-#include "proxy/upstream/member_status.h"
+#include "common/rpc/metadata.h"
 
 namespace gatehouse::upstream {
 
@@ -16,7 +16,8 @@ class ReportedHistory {
   // An election must not send clients to another history and back.
   static constexpr uint64_t kElectionGraceMs = 10'000;
 
-  void update(const MemberStatus& status, uint64_t now_ms);
+  // See etcd/history_metadata.h.
+  void update(const rpc::Metadata& response, uint64_t now_ms);
 
   uint64_t id() const { return id_; }  // 0: unknown
   uint64_t start_unix_ms() const { return start_unix_ms_; }

@@ -3,7 +3,6 @@
 #include <string>
 
 #include "common/rpc/typed.h"
-#include "etcd/history.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::upstream {
@@ -17,10 +16,6 @@ std::optional<MemberStatus> read_member_status(std::string_view response) {
   status.term = message.raftterm();
   status.applied_index = message.raftappliedindex();
   status.learner = message.islearner();
-  if (const std::optional<etcd::History> history = etcd::history_of_status(response)) {
-    status.history_id = history->id;
-    status.history_start_unix_ms = history->start_unix_ms;
-  }
   for (std::string line : message.errors()) {
     if (line.starts_with("disk stalled") || line.starts_with("database damaged")) {
       status.disk_stalled = true;

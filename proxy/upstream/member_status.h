@@ -18,8 +18,6 @@ struct MemberStatus {
   uint64_t leader = 0;  // 0: it has none
   uint64_t term = 0;
   uint64_t applied_index = 0;
-  uint64_t history_id = 0;  // 0: unknown, as with etcd
-  uint64_t history_start_unix_ms = 0;
   bool learner = false;
   bool disk_stalled = false;  // only Gatehouse members report this
   bool corrupt = false;       // a CORRUPT alarm names this member

@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "common/base/mutex.h"
+#include "proxy/upstream/history_choice.h"
 #include "proxy/upstream/member_status.h"
 
 namespace gatehouse::upstream {
@@ -29,6 +30,7 @@ class SharedProbes {
     uint64_t took_us = 0;
     uint64_t expires_ms = 0;       // by then the next result is overdue
     const void* prober = nullptr;  // only compared
+    ReportedHistory history;
   };
 
   void publish(const Key& key, const Probe& probe, uint64_t now_ms) {

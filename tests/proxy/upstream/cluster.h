@@ -51,14 +51,15 @@ struct Cluster {
     Host& host = rig.host(address);
     rpc::add_unary<etcdserverpb::StatusRequest, etcdserverpb::StatusResponse>(
         host.server, "etcdserverpb.Maintenance", "Status",
-        [this, address](rpc::ServerCall&, const etcdserverpb::StatusRequest&,
+        [this, address](rpc::ServerCall& call, const etcdserverpb::StatusRequest&,
                         etcdserverpb::StatusResponse& response) {
           response.mutable_header()->set_member_id(static_cast<uint64_t>(address[1] - '0'));
           response.set_leader(without_leader == address ? 0 : leader);
           response.set_islearner(learner == address);
           response.set_raftterm(term);
           response.set_raftappliedindex(applied_index);
-          if (!response.MergeFromString(more_status[address])) return internal_error("more_status");
+          if (status_metadata.contains(address))
+            call.send_initial_metadata(status_metadata[address]);
           ++statuses[address];
           if (errors.contains(address)) response.add_errors(errors[address]);
           if (refuses_status) return invalid_argument("etcdserver: user name is empty");
@@ -141,7 +142,7 @@ struct Cluster {
   std::string without_leader;
   std::string learner;
   std::map<std::string, std::string> errors;  // in Status
-  std::map<std::string, std::string> more_status;  // encoded fields, which take precedence
+  std::map<std::string, rpc::Metadata> status_metadata;
   bool refuses_status = false;
   etcdserverpb::MemberListResponse member_list;
   std::unique_ptr<Upstream> upstream;

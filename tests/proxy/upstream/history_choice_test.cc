@@ -7,6 +7,7 @@
 #include <array>
 
 #include "etcd/history.h"
+#include "etcd/history_metadata.h"
 #include "tests/proxy/upstream/cluster.h"
 
 namespace gatehouse::upstream {
@@ -19,16 +20,13 @@ struct SplitCluster : ::testing::Test {
   // Each member's history, and whether it has a leader.
   void report(const std::array<uint64_t, 3>& ids,
               const std::array<bool, 3>& led = {true, true, true}) {
-    cluster.leader = 0;
     for (size_t i = 0; i < ids.size(); ++i) {
-      etcdserverpb::StatusResponse status;
-      status.set_leader(led[i] ? 1 : 0);
-      std::string fields = status.SerializeAsString();
       etcd::History history;
       history.id = ids[i];
       history.start_unix_ms = ids[i] == kOlder ? 1000 : 2000;
-      etcd::append_status_history(fields, history);
-      cluster.more_status[testing::kMembers[i]] = fields;
+      cluster.status_metadata[testing::kMembers[i]] = {
+          {std::string(etcd::kHistoryKey), etcd::encode_history(history)},
+          {std::string(etcd::kHasLeaderKey), led[i] ? "true" : "false"}};
     }
     cluster.rig.sim.advance(2100);
   }
@@ -66,6 +64,12 @@ TEST_F(SplitCluster, CallsAndStreamsLeaveTheMinority) {
 
 TEST_F(SplitCluster, TheOlderWinsATieAndAnUnknownHistoryIsUsed) {
   report({kNewer, kOlder, 0});
+  EXPECT_EQ(used(), "23");
+}
+
+TEST_F(SplitCluster, ARefusedProbeStillShowsTheHistory) {
+  cluster.refuses_status = true;
+  report({kNewer, kOlder, kOlder});
   EXPECT_EQ(used(), "23");
 }
 

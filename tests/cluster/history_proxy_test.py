@@ -1,0 +1,80 @@
+#!/usr/bin/env python3
+"""A proxy whose endpoints have different histories does not mix them."""
+
+import http.client
+import json
+import pathlib
+
+from autopilot_support import call, put
+from history_support import HistoryCase, keys
+
+import support
+from support import b64, cluster, wait_for
+
+
+class SplitCluster(HistoryCase):
+    def setUp(self) -> None:
+        super().setUp()
+        members = self.cluster()
+        self.agreed(members)
+        self.forced, *self.majority = members.all
+        program = pathlib.Path(support.MEMBER_BINARY()).with_name("gatehouse-proxy")
+        self.proxy = self.enterContext(cluster.Proxy([each.endpoint for each in members.all], program))
+
+    def force(self) -> None:
+        self.forced.stop()
+        self.forced.argv.append("--force-new-cluster")
+        self.forced.start()
+        wait_for(lambda: "its data is from another history" in self.proxy.log(), "the proxy to see the forced member")
+
+    def write(self, key: str) -> None:
+        wait_for(lambda: put(self.proxy, key) is None, "a write")
+
+    def change_sides(self) -> None:
+        for member in self.majority:
+            member.kill()
+        self.write("forced")
+
+    def watch(self) -> http.client.HTTPResponse:
+        connection = http.client.HTTPConnection(self.proxy.endpoint, timeout=60)
+        self.addCleanup(connection.close)
+        connection.request("POST", "/v3/watch", json.dumps({"create_request": {"key": b64("a"), "range_end": b64("z")}}))
+        stream = connection.getresponse()
+        self.assertIn("created", json.loads(stream.readline())["result"])
+        return stream
+
+    def test_requests_go_to_one_side(self) -> None:
+        self.force()
+        for _ in range(20):
+            self.write("majority")
+            answer = wait_for(lambda: call(self.proxy, "/v3/kv/range", {"key": b64("majority")}).get("header"), "a read")
+            self.assertGreater(int(answer["revision"]), 2)
+        self.change_sides()
+        self.assertEqual(keys(self.forced), ["canary", "forced"])
+
+    def test_the_history_is_seen_without_a_token(self) -> None:
+        self.ctl(self.forced, "user", "add", "root:pw")
+        self.ctl(self.forced, "auth", "enable")
+        self.force()
+        self.assertRegex(self.proxy.log(), rf"{self.forced.endpoint}.*another history")
+
+    def test_a_watch_that_saw_lost_revisions_is_canceled(self) -> None:
+        self.force()
+        stream = self.watch()
+        self.write("majority")
+        self.assertIn("events", json.loads(stream.readline())["result"])
+        self.change_sides()
+        while "events" in (result := json.loads(stream.readline())["result"]):
+            self.assertEqual(result["events"][0]["kv"]["key"], b64("majority"))
+        self.assertIn("history of the cluster has changed", result["cancel_reason"])
+        self.assertGreater(int(result["compact_revision"]), 0)
+
+    def test_a_watch_that_saw_only_common_revisions_continues(self) -> None:
+        self.force()
+        stream = self.watch()
+        self.change_sides()
+        self.assertEqual(json.loads(stream.readline())["result"]["events"][0]["kv"]["key"], b64("forced"))
+
+
+if __name__ == "__main__":
+    support.main()
