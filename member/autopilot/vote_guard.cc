@@ -153,6 +153,11 @@ void VoteGuard::on_survey(const ClusterState& state) {
   }
   const bool alone = forgotten_term_ && deps_.replica.pump().core().is_sole_voter();
   if ((alone || !awaited.empty()) && leaderless) obstacle_ = explain_wait(awaited);
+  // A voter that has never stopped may have acknowledged writes since the force.
+  const bool continued = std::ranges::any_of(state.members, [](const MemberState& each) {
+    return !each.member.is_learner && each.report && each.report->caught_up();
+  });
+  if (continued) forced_peer_.clear();
   if (!forced_peer_.empty()) abandonment_.set_recorded(true);
   if (!forced_peer_.empty() || abandonment_.is_recorded()) {
     limits.floor = kBeyondAnyLog;

@@ -32,8 +32,7 @@ uint64_t choose_history(std::span<const ReportedHistory> endpoints, uint64_t cur
   const auto best = std::ranges::min_element(endpoints, {}, [&](const ReportedHistory& each) {
     return std::tuple(-support(each), each.start_unix_ms(), each.id());
   });
-  if (support(*best) > 0) return best->id();
-  return std::ranges::count(endpoints, current, &ReportedHistory::id) > 0 ? current : 0;
+  return support(*best) > 0 ? best->id() : current;
 }
 
 }  // namespace gatehouse::upstream

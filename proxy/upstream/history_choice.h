@@ -31,7 +31,7 @@ class ReportedHistory {
 };
 
 // The history with the most active endpoints, and the oldest of those. If none is active, it is
-// `current` for as long as an endpoint reports that, and otherwise 0.
+// `current`: abandoned members must not stand in while the real ones restart.
 uint64_t choose_history(std::span<const ReportedHistory> endpoints, uint64_t current,
                         uint64_t now_ms);
 

@@ -54,7 +54,9 @@ std::unique_ptr<rpc::ClientCall> Upstream::start(std::string_view path, CallKind
     return std::make_unique<Call>(*this, *first, path, kind, for_leader, std::move(options),
                                   handler);
   }
-  if (kind.max_connection != kAnyConnection || options_.call_limits == nullptr) {
+  const bool any_full = std::ranges::any_of(endpoints_, [](const auto& e) { return e->full(); });
+  if (kind.max_connection != kAnyConnection || options_.call_limits == nullptr ||
+      (!any_full && all_corrupt())) {
     return std::make_unique<RefusedCall>(
         executor_, unavailable("gatehouse-proxy: no verified connection to a member is available"),
         handler);

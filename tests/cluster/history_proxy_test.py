@@ -52,6 +52,15 @@ class SplitCluster(HistoryCase):
         self.change_sides()
         self.assertEqual(keys(self.forced), ["canary", "forced"])
 
+    def test_the_majority_survives_a_restart_beside_the_forced_member(self) -> None:
+        self.force()
+        self.write("majority")
+        restarted, other = self.majority
+        restarted.stop()
+        wait_for(lambda: "leader" not in call(other, "/v3/maintenance/status", {}), "the loss of the leader")
+        restarted.start()
+        self.assertEqual(keys(restarted), ["canary", "majority"])
+
     def test_the_history_is_seen_without_a_token(self) -> None:
         self.ctl(self.forced, "user", "add", "root:pw")
         self.ctl(self.forced, "auth", "enable")

@@ -87,6 +87,9 @@ TEST_F(SplitCluster, AbandonedMembersAreNotALastResort) {
   report({kNewer, kOlder, kOlder}, {false, false, false});
   cluster.rig.sim.advance(2 * ReportedHistory::kElectionGraceMs);
   EXPECT_EQ(used(), "1");
+  cluster.stop("m1:1");
+  cluster.rig.sim.advance(100);
+  EXPECT_EQ(cluster.call_once(testing::kRead), StatusCode::kUnavailable);
 }
 
 TEST_F(SplitCluster, StoppingOneSideChoosesTheOther) {
