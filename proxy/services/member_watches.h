@@ -86,8 +86,8 @@ class MemberWatches final : private rpc::ClientHandler {
   struct Watched {
     int64_t id;
     WatchCreate request;
-    int64_t next = 0;      // the client has all below
-    bool partial = false;  // and a part of a response, of which more fragments follow
+    int64_t next = 0;       // the client has all below
+    bool partial = false;   // and a part of a response, of which more fragments follow
     bool diverged = false;  // some of that is not in the current history
   };
   struct Creation {
