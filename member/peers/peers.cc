@@ -70,7 +70,7 @@ Answer hash_answer(const mvcc::HashResult& hash, int64_t newest) {
 }  // namespace
 
 net::TcpDialerOptions peer_dialer_options(const Options& options,
-                                          const tls::ReloadingContext* tls) {
+                                           const tls::ReloadingContext* tls) {
   net::TcpDialerOptions out;
   out.timeout_ms = 1000 + static_cast<uint64_t>(options.election_timeout.count());
   out.reloading_tls = tls;
@@ -95,8 +95,8 @@ Peers::Peers(loop::EventLoop& loop, const Options& options, const Deps& deps,
       autopilot_enabled_(options.autopilot) {
   const transport::Options transport = transport_options(options, deps.cluster);
   transport::Handler& handler = *this;
-  transport_ =
-      std::make_unique<transport::Transport>(loop, dialer_, transport, handler, &registry, logger_);
+  transport_ = std::make_unique<transport::Transport>(loop, dialer_, transport, handler, &registry,
+                                                      logger_);
   httpio::HttpServerOptions server;
   server.listener.essential = true;
   server.connection = transport::peer_connection_options(transport);

@@ -20,6 +20,16 @@ class SplitCluster(HistoryCase):
         self.forced, *self.majority = members.all
         program = pathlib.Path(support.MEMBER_BINARY()).with_name("gatehouse-proxy")
         self.proxy = self.enterContext(cluster.Proxy([each.endpoint for each in members.all], program))
+        # Stopping a member can cause an election, which must not be the first thing that the proxy sees.
+        for _ in range(4):
+            for member in members.all:
+                self.await_routing_to(member)
+
+    def await_routing_to(self, member: cluster.Member) -> None:
+        def responder(server: cluster.Member | cluster.Proxy) -> object:
+            return call(server, "/v3/maintenance/status", {}).get("header", {}).get("member_id")
+        identity = wait_for(lambda: responder(member), "the member's ID")
+        wait_for(lambda: responder(self.proxy) == identity, f"the proxy to use {member.name}")
 
     def force(self) -> None:
         self.forced.stop()
