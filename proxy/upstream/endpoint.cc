@@ -62,6 +62,8 @@ Endpoint::Rank Endpoint::rank() const {
   if (learner_) return Rank::kLearner;
   switch (connection_.state()) {
     case rpc::ChannelState::kReady:
+      // It may have been restarted with other data, so even a member without a leader is safer.
+      if (!history_.current() && upstream_.history_.id() != 0) return Rank::kConnecting;
       if (health_ == Health::kSilent) return Rank::kSilent;
       if (impaired()) return Rank::kImpaired;
       if (health_ == Health::kEjected) return Rank::kEjected;
@@ -103,6 +105,9 @@ void Endpoint::on_subchannel_state(rpc::Subchannel&, rpc::ChannelState state, co
     LOG_WARN_LIMITED(logger_, "lost the connection to a member", {"endpoint", address_},
                      {"last_error", connection_.last_error().message()});
   }
+  if (state == rpc::ChannelState::kTransientFailure && std::exchange(awaits_first_probe_, false)) {
+    upstream_.history_timer_.arm(0);
+  }
   const bool ready = state == rpc::ChannelState::kReady;
   if (std::exchange(was_ready_, ready) == ready) return;
   // Probes need a connection, so none of them reports a member that has crashed.
@@ -121,7 +126,7 @@ void Endpoint::on_subchannel_state(rpc::Subchannel&, rpc::ChannelState state, co
     known_ = false;
     own_probe_.reset();
     status_.reset();
-    history_ = {};
+    history_.on_disconnected();
     read_probe_.reset();
     upstream_.on_member_lost();
   }
@@ -316,10 +321,12 @@ void Endpoint::probe() {
 void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view response) {
   probe_timer_.arm(options_.probe_interval_ms);
   status_.reset();
+  awaits_first_probe_ = false;
   if (result.executed != rpc::Executed::kYes || result.status.code() == StatusCode::kUnavailable) {
     drop_number();
   } else {
     on_response();
+    if (!history_.current()) history_.update({}, executor_.now_ms());  // it keeps no history
   }
   // The token may be from before a restore; see Upstream::on_member_lost().
   if (!known_ && options_.account != nullptr &&
@@ -379,7 +386,9 @@ void Endpoint::set_corrupt(bool corrupt) {
 }
 
 bool Endpoint::set_chosen_history(uint64_t id) {
-  const bool foreign = etcd::histories_differ(history_.id(), id);
+  // Without a current report it is neither accused nor cleared.
+  const bool foreign =
+      (history_.current() || foreign_) && etcd::histories_differ(history_.id(), id);
   if (std::exchange(foreign_, foreign) == foreign) return false;
   report_fault();
   return foreign;

@@ -91,6 +91,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // The response to the last probe; empty if it failed or was refused.
   const std::optional<MemberStatus>& status() const { return status_; }
   const ReportedHistory& history() const { return history_; }
+  // It has neither answered nor failed yet.
+  bool awaits_first_probe() const { return awaits_first_probe_; }
   // Returns true if it has become foreign.
   bool set_chosen_history(uint64_t id);
 
@@ -188,6 +190,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   EndpointMetrics metrics_;
   bool tells_health_;
   bool was_ready_ = false;
+  bool awaits_first_probe_ = true;
   rpc::Subchannel connection_;
   TokenRefresher tokens_{executor_, connection_};
   uint64_t number_ = kAnyConnection;

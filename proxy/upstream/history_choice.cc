@@ -8,12 +8,25 @@
 #include "etcd/history_metadata.h"
 
 namespace gatehouse::upstream {
+namespace {
+
+template <typename Predicate>
+int64_t count_in_history(std::span<const ReportedHistory> endpoints, uint64_t id,
+                         Predicate counts) {
+  return std::ranges::count_if(
+      endpoints, [&](const ReportedHistory& each) { return each.id() == id && counts(each); });
+}
+
+}  // namespace
 
 void ReportedHistory::update(const rpc::Metadata& response, uint64_t now_ms) {
   const etcd::History history =
       etcd::decode_history(rpc::find(response, etcd::kHistoryKey).value_or(""))
           .value_or(etcd::History());
-  if (history.id != id_) active_until_ms_ = 0;
+  if (history.id != id_) first_seen_ms_ = now_ms;
+  if (history.id != id_ || !current_) active_until_ms_ = 0;
+  current_ = true;
+  last_seen_ms_ = now_ms;
   id_ = history.id;
   start_unix_ms_ = history.start_unix_ms;
   const bool has_leader = rpc::find(response, etcd::kHasLeaderKey) == "true";
@@ -21,18 +34,43 @@ void ReportedHistory::update(const rpc::Metadata& response, uint64_t now_ms) {
       has_leader ? UINT64_MAX : std::min(active_until_ms_, now_ms + kElectionGraceMs);
 }
 
-uint64_t choose_history(std::span<const ReportedHistory> endpoints, uint64_t current,
-                        uint64_t now_ms) {
+void HistoryChoice::update(std::span<const ReportedHistory> endpoints, uint64_t now_ms) {
   CHECK(!endpoints.empty());
-  const auto support = [&](const ReportedHistory& history) {
-    return std::ranges::count_if(endpoints, [&](const ReportedHistory& each) {
-      return each.id() == history.id() && each.active(now_ms);
-    });
+  const auto active = [&](const ReportedHistory& each) { return each.active(now_ms); };
+  const auto possible = [&](const ReportedHistory& each) { return each.may_be_active(now_ms); };
+  // Lower is better.
+  const auto order = [&](const ReportedHistory& history, const auto& counts) {
+    return std::tuple(-count_in_history(endpoints, history.id(), counts), history.start_unix_ms(),
+                      history.id());
   };
-  const auto best = std::ranges::min_element(endpoints, {}, [&](const ReportedHistory& each) {
-    return std::tuple(-support(each), each.start_unix_ms(), each.id());
-  });
-  return support(*best) > 0 ? best->id() : current;
+  const ReportedHistory& best = *std::ranges::min_element(
+      endpoints, {}, [&](const ReportedHistory& each) { return order(each, active); });
+  const int64_t needed =
+      is_rival(best.id()) ? std::ranges::count(endpoints, id_, &ReportedHistory::id) + 1 : 1;
+  if (best.id() != id_ && count_in_history(endpoints, best.id(), active) >= needed) {
+    const bool contested = std::ranges::any_of(endpoints, [&](const ReportedHistory& each) {
+      return each.id() != best.id() && order(each, possible) < order(best, active);
+    });
+    if (!contested) {
+      id_ = best.id();
+      rivals_.clear();
+    } else if (id_ == 0) {
+      id_ = kUndecided;
+    }
+  }
+  note_rivals(endpoints, now_ms);
 }
+
+void HistoryChoice::note_rivals(std::span<const ReportedHistory> endpoints, uint64_t now_ms) {
+  for (const ReportedHistory& other : endpoints) {
+    if (other.id() == id_ || !other.active(now_ms) || is_rival(other.id())) continue;
+    // Older reports prove nothing: the majority may have been lost before the other was forced.
+    const int64_t led = count_in_history(
+        endpoints, id_, [&](const ReportedHistory& each) { return each.led_beside(other); });
+    if (2 * led > std::ssize(endpoints)) rivals_.push_back(other.id());
+  }
+}
+
+bool HistoryChoice::is_rival(uint64_t id) const { return std::ranges::count(rivals_, id) > 0; }
 
 }  // namespace gatehouse::upstream

@@ -9,6 +9,7 @@
 #include "etcd/rpcs.h"
 #include "proxy/upstream/call.h"
 #include "proxy/upstream/endpoint.h"
+#include "proxy/upstream/held_call.h"
 #include "proxy/upstream/outlier.h"
 #include "proxy/upstream/own_call.h"
 #include "proxy/upstream/refused_call.h"
@@ -27,11 +28,13 @@ Upstream::Upstream(env::Executor& executor, env::Entropy& entropy, DialerFor dia
       picker_(options_.balancer, entropy.next()),
       slow_start_(options_.slow_start_ms, entropy.next()) {
   if (options_.account != nullptr) sign_in_ = std::make_unique<SignIn>(*this, *options_.account);
+  if (options_.endpoints.size() > 1) hold_timer_.arm(kFirstReportsMs);
   set_endpoints(options_.endpoints);
 }
 
 Upstream::~Upstream() {
   sign_in_.reset();
+  CHECK_MSG(held_.empty(), "calls outlive their upstream");
   for (const auto* endpoints : {&endpoints_, &leaving_}) {
     for (const auto& endpoint : *endpoints) {
       CHECK_MSG(!endpoint->busy(), "calls outlive their upstream");
@@ -48,6 +51,15 @@ std::unique_ptr<rpc::ClientCall> Upstream::start(std::string_view path, CallKind
     }
     options_.account->sign(options);
   }
+  if (hold_timer_.armed()) {
+    return std::make_unique<HeldCall>(*this, path, kind, std::move(options), handler);
+  }
+  return dispatch(path, kind, std::move(options), handler);
+}
+
+std::unique_ptr<rpc::ClientCall> Upstream::dispatch(std::string_view path, CallKind kind,
+                                                    rpc::CallOptions options,
+                                                    rpc::ClientHandler& handler) {
   const etcd::Rpc* const rpc = etcd::find_rpc(path);
   const bool for_leader = !kind.stream && rpc != nullptr && rpc->for_leader;
   if (Endpoint* first = pick(kind, for_leader, {})) {
@@ -56,7 +68,7 @@ std::unique_ptr<rpc::ClientCall> Upstream::start(std::string_view path, CallKind
   }
   const bool any_full = std::ranges::any_of(endpoints_, [](const auto& e) { return e->full(); });
   if (kind.max_connection != kAnyConnection || options_.call_limits == nullptr ||
-      (!any_full && all_corrupt())) {
+      (!any_full && all_have_wrong_data())) {
     return std::make_unique<RefusedCall>(
         executor_, unavailable("gatehouse-proxy: no verified connection to a member is available"),
         handler);
@@ -92,7 +104,7 @@ void Upstream::set_endpoints(const std::vector<std::string>& addresses) {
   std::vector<uint32_t> priorities;
   for (const auto& endpoint : endpoints_) priorities.push_back(endpoint->priority());
   preference_ = Preference(std::move(priorities));
-  if (history_id_ != 0) history_timer_.arm(0);
+  if (history_.id() != 0) history_timer_.arm(0);
   on_attempt_ended();
 }
 
@@ -144,29 +156,52 @@ Alarms Upstream::alarms() const {
   return active;
 }
 
+bool Upstream::has_first_reports() const {
+  const auto pending = [](const auto& e) { return e->awaits_first_probe(); };
+  const auto decisive = [&](const auto& e) {
+    if (!e->history().current()) return false;
+    const auto same = std::ranges::count_if(
+        endpoints_, [&](const auto& other) { return other->history().id() == e->history().id(); });
+    return e->history().id() == 0 || 2 * same > std::ssize(endpoints_);
+  };
+  return std::ranges::none_of(endpoints_, pending) || std::ranges::any_of(endpoints_, decisive);
+}
+
+void Upstream::stop_holding() {
+  update_history();
+  for (HeldCall* call : held_) call->release();
+}
+
 void Upstream::update_history() {
+  if (hold_timer_.armed()) {
+    if (has_first_reports()) hold_timer_.arm(0);
+    return;
+  }
   std::vector<ReportedHistory> reports;
   reports.reserve(endpoints_.size());
   for (const auto& endpoint : endpoints_) reports.push_back(endpoint->history());
-  history_id_ = choose_history(reports, history_id_, executor_.now_ms());
+  history_.update(reports, executor_.now_ms());
   // All are marked before a call moves, or it could move to another foreign one.
   std::vector<Endpoint*> foreign;
   for (const auto* endpoints : {&endpoints_, &leaving_}) {
     for (const auto& endpoint : *endpoints) {
-      if (endpoint->set_chosen_history(history_id_)) foreign.push_back(endpoint.get());
+      if (endpoint->set_chosen_history(history_.id())) foreign.push_back(endpoint.get());
     }
   }
   for (Endpoint* endpoint : foreign) on_wrong_data(*endpoint);
+  if (foreign.empty()) return;
+  // Fresh reports show whether the chosen history is still running beside the other.
+  for (const auto& endpoint : endpoints_) endpoint->probe_soon();
 }
 
 void Upstream::on_wrong_data(Endpoint& endpoint) {
-  if (endpoint.rank() == Endpoint::Rank::kCorrupt && all_corrupt()) return;
+  if (endpoint.rank() == Endpoint::Rank::kCorrupt && all_have_wrong_data()) return;
   // Mirrors may hold what it has sent. This makes them compare their contents with another member.
   for (const auto& each : endpoints_) each->renumber();
   endpoint.evacuate();
 }
 
-bool Upstream::all_corrupt() const {
+bool Upstream::all_have_wrong_data() const {
   return std::all_of(endpoints_.begin(), endpoints_.end(),
                      [](const auto& e) { return e->rank() >= Endpoint::Rank::kCorrupt; });
 }
@@ -178,7 +213,7 @@ uint64_t Upstream::next_connection() {
 }
 
 void Upstream::on_member_lost() {
-  if (history_id_ != 0) history_timer_.arm(0);
+  if (history_.id() != 0) history_timer_.arm(0);
   // A simple token ends in a log index, and etcd holds a call until it has applied that index.
   // A restored cluster may never get there.
   const bool all_lost = std::none_of(endpoints_.begin(), endpoints_.end(),
@@ -235,7 +270,7 @@ Endpoint* Upstream::pick(CallKind kind, bool for_leader,
     if (std::find(tried.begin(), tried.end(), &endpoint) != tried.end()) continue;
     if (endpoint.connection_number() > kind.max_connection) continue;
     const Endpoint::Rank rank = endpoint.rank();
-    if (rank > best || (rank == Endpoint::Rank::kCorrupt && !all_corrupt())) continue;
+    if (rank > best || (rank == Endpoint::Rank::kCorrupt && !all_have_wrong_data())) continue;
     if (rank < best) {
       best = rank;
       candidates_.clear();

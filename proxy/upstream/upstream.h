@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -19,6 +20,7 @@
 #include "common/rpc/client.h"
 #include "common/rpc/subchannel.h"
 #include "proxy/upstream/call_limits.h"
+#include "proxy/upstream/history_choice.h"
 #include "proxy/upstream/lag_monitor.h"
 #include "proxy/upstream/load.h"
 #include "proxy/upstream/member_status.h"
@@ -32,6 +34,7 @@ namespace gatehouse::upstream {
 
 class Account;
 class Endpoint;
+class HeldCall;
 class SharedProbes;
 class SignIn;
 
@@ -81,6 +84,9 @@ class Upstream final : private env::TurnEndHook {
 
   // Members in a pause between attempts are tried out of turn at most this often.
   static constexpr uint64_t kReconnectEveryMs = 100;
+
+  // After the start, calls wait at most this long for the members to report their histories.
+  static constexpr uint64_t kFirstReportsMs = 1000;
 
   // A dialer that speaks TLS or clear text, as the address and the flags say.
   using DialerFor = std::function<net::Dialer&(const std::string& address)>;
@@ -137,6 +143,11 @@ class Upstream final : private env::TurnEndHook {
  private:
   friend class Call;
   friend class Endpoint;
+  friend class HeldCall;
+
+  // Starts a signed call at the best endpoint, or refuses it.
+  std::unique_ptr<rpc::ClientCall> dispatch(std::string_view path, CallKind kind,
+                                            rpc::CallOptions options, rpc::ClientHandler& handler);
 
   // Drops the leavers whose last call has ended: at the end of a turn, when none of their callbacks
   // is running.
@@ -155,7 +166,10 @@ class Upstream final : private env::TurnEndHook {
   // Chooses the history anew, and leaves the endpoints that have another.
   void update_history();
   void on_wrong_data(Endpoint& endpoint);
-  bool all_corrupt() const;
+  bool all_have_wrong_data() const;
+  // The reports that are still missing cannot change the first choice of a history.
+  bool has_first_reports() const;
+  void stop_holding();
   uint64_t next_connection();
 
   // The best endpoint that is not among `tried`; null when all are, or have no room for a call.
@@ -183,7 +197,9 @@ class Upstream final : private env::TurnEndHook {
   std::vector<Load> candidates_;  // scratch of pick
   uint64_t reconnect_from_ms_ = 0;
   uint64_t last_connection_ = 0;
-  uint64_t history_id_ = 0;
+  HistoryChoice history_;
+  std::list<HeldCall*> held_;
+  env::Timer hold_timer_{executor_, [this] { stop_holding(); }};  // armed while calls are held
   // Defers update_history(), which moves calls, out of the callbacks of connections and calls.
   env::Timer history_timer_{executor_, [this] { update_history(); }};
   std::function<void()> connection_listener_;

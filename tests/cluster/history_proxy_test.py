@@ -4,6 +4,8 @@
 import http.client
 import json
 import pathlib
+import shutil
+import time
 
 from autopilot_support import call, put
 from history_support import HistoryCase, keys
@@ -20,16 +22,6 @@ class SplitCluster(HistoryCase):
         self.forced, *self.majority = members.all
         program = pathlib.Path(support.MEMBER_BINARY()).with_name("gatehouse-proxy")
         self.proxy = self.enterContext(cluster.Proxy([each.endpoint for each in members.all], program))
-        # Stopping a member can cause an election, which must not be the first thing that the proxy sees.
-        for _ in range(4):
-            for member in members.all:
-                self.await_routing_to(member)
-
-    def await_routing_to(self, member: cluster.Member) -> None:
-        def responder(server: cluster.Member | cluster.Proxy) -> object:
-            return call(server, "/v3/maintenance/status", {}).get("header", {}).get("member_id")
-        identity = wait_for(lambda: responder(member), "the member's ID")
-        wait_for(lambda: responder(self.proxy) == identity, f"the proxy to use {member.name}")
 
     def force(self) -> None:
         self.forced.stop()
@@ -43,6 +35,10 @@ class SplitCluster(HistoryCase):
     def change_sides(self) -> None:
         for member in self.majority:
             member.kill()
+        joiner = self.majority[0]
+        shutil.rmtree(joiner.data_dir)
+        joiner.argv.append(f"--join={self.forced.peer_url}")
+        joiner.start()
         self.write("forced")
 
     def watch(self) -> http.client.HTTPResponse:
@@ -61,6 +57,18 @@ class SplitCluster(HistoryCase):
             self.assertGreater(int(answer["revision"]), 2)
         self.change_sides()
         self.assertEqual(keys(self.forced), ["canary", "forced"])
+
+    def test_writes_fail_while_only_the_forced_member_runs(self) -> None:
+        self.force()
+        for _ in range(20):
+            self.write("majority")
+        time.sleep(5)  # every loop of the proxy has probed both sides
+        for member in self.majority:
+            member.kill()
+        for _ in range(20):
+            self.assertIsNotNone(put(self.proxy, "lost"))
+            time.sleep(0.1)
+        self.assertEqual(keys(self.forced), ["canary"])
 
     def test_the_majority_survives_a_restart_beside_the_forced_member(self) -> None:
         self.force()

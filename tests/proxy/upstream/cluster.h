@@ -41,10 +41,14 @@ struct Cluster {
       connection.backoff.max_ms = 1000;
       return connection;
     };
+    connect(options);
+    rig.sim.advance(10);
+  }
+
+  void connect(const Options& options) {
     upstream = std::make_unique<Upstream>(
         rig.sim, rig.entropy, [this](const std::string&) -> net::Dialer& { return *rig.dialer; },
         options, log.logger(), metrics);
-    rig.sim.advance(10);
   }
 
   Host& start(const std::string& address) {

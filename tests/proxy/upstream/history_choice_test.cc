@@ -42,6 +42,12 @@ struct SplitCluster : ::testing::Test {
     return numbers;
   }
 
+  void restart_proxy() {
+    const Options options = cluster.upstream->options();
+    cluster.upstream.reset();
+    cluster.connect(options);
+  }
+
   testing::Cluster cluster;
 };
 
@@ -74,7 +80,7 @@ TEST_F(SplitCluster, ARefusedProbeStillShowsTheHistory) {
 }
 
 TEST_F(SplitCluster, AnElectionDoesNotChangeTheHistory) {
-  report({kNewer, kOlder, kOlder});
+  report({kOlder, kOlder, kOlder});
   report({kNewer, kOlder, kOlder}, {true, false, false});
   EXPECT_EQ(used(), "23");
   cluster.rig.sim.advance(ReportedHistory::kElectionGraceMs + 2000);
@@ -83,6 +89,8 @@ TEST_F(SplitCluster, AnElectionDoesNotChangeTheHistory) {
 
 TEST_F(SplitCluster, AbandonedMembersAreNotALastResort) {
   report({kNewer, kOlder, kOlder}, {true, false, false});
+  restart_proxy();
+  cluster.rig.sim.advance(ReportedHistory::kElectionGraceMs + 2100);
   EXPECT_EQ(used(), "1");
   report({kNewer, kOlder, kOlder}, {false, false, false});
   cluster.rig.sim.advance(2 * ReportedHistory::kElectionGraceMs);
@@ -92,12 +100,57 @@ TEST_F(SplitCluster, AbandonedMembersAreNotALastResort) {
   EXPECT_EQ(cluster.call_once(testing::kRead), StatusCode::kUnavailable);
 }
 
-TEST_F(SplitCluster, StoppingOneSideChoosesTheOther) {
-  report({kNewer, kOlder, kOlder});
+TEST_F(SplitCluster, AMemberForcedAfterTheLossOfTheMajorityIsUsed) {
+  report({kOlder, kOlder, kOlder});
   cluster.stop("m2:1");
   cluster.stop("m3:1");
-  cluster.rig.sim.advance(100);
+  report({kNewer, kOlder, kOlder});
   EXPECT_EQ(used(), "1");
+}
+
+TEST_F(SplitCluster, ARivalDoesNotStandInForTheMajority) {
+  report({kOlder, kOlder, kOlder});
+  report({kNewer, kOlder, kOlder});
+  report({kNewer, kOlder, kOlder}, {true, false, false});
+  cluster.rig.sim.advance(2 * ReportedHistory::kElectionGraceMs);
+  EXPECT_EQ(used(), "23");
+  cluster.stop("m2:1");
+  cluster.stop("m3:1");
+  cluster.rig.sim.advance(2 * ReportedHistory::kElectionGraceMs);
+  EXPECT_EQ(cluster.call_once(testing::kWrite), StatusCode::kUnavailable);
+  cluster.rig.network.reset_all("m1:1");
+  for (int i = 0; i < 500; ++i) {
+    EXPECT_EQ(cluster.call_once(testing::kWrite), StatusCode::kUnavailable);
+    cluster.rig.sim.advance(1);
+  }
+  restart_proxy();
+  cluster.rig.sim.advance(10);
+  EXPECT_EQ(used(), "1");
+}
+
+TEST_F(SplitCluster, TheFirstChoiceWaitsForAnElection) {
+  report({kNewer, kOlder, kOlder}, {true, false, false});
+  restart_proxy();
+  cluster.rig.sim.advance(10);
+  EXPECT_EQ(cluster.call_once(testing::kWrite), StatusCode::kUnavailable);
+  report({kNewer, kOlder, kOlder});
+  EXPECT_EQ(used(), "23");
+}
+
+TEST_F(SplitCluster, CallsBeforeTheFirstReportsGoToTheMajority) {
+  report({kNewer, kOlder, kOlder});
+  restart_proxy();
+  std::array<testing::Recorder, 9> writes;
+  for (testing::Recorder& write : writes) {
+    cluster.begin(write, testing::kWrite, "/test.Echo/Unary");
+    write.call->send("hello");
+    write.call->half_close();
+  }
+  writes[0].call.reset();
+  cluster.rig.sim.advance(10);
+  for (size_t i = 1; i < writes.size(); ++i) EXPECT_EQ(writes[i].code(), StatusCode::kOk);
+  EXPECT_EQ(cluster.started(), 8);
+  EXPECT_EQ(cluster.started("m1:1"), 0);
 }
 
 }  // namespace
