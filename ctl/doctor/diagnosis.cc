@@ -312,6 +312,10 @@ class Diagnosis {
       problem("backup", "another cluster writes to the same target",
               "give each cluster its own --backup-to");
     }
+    if (!restorable && leader_of(survey_) == nullptr) {
+      return note("backup", "its state is unknown without a leader",
+                  "run backup list; the backup may have writes that the running members lack");
+    }
     const std::string text = restorable ? "the last restorable point is " + time_text(age) + " old"
                                         : "nothing is restorable yet";
     const char* const remedy = "look for \"backup failed\" in the members' logs";

@@ -4,7 +4,7 @@ gatehouse_library(member_autopilot_policy
   DEPS common_base common_env member_membership proto_internal
   PRIVATE_DEPS common_codec member_json member_wal)
 gatehouse_library(member_autopilot
-  SOURCES abandonment.cc autopilot.cc commands.cc control_store.cc service.cc sole_voter_guard.cc standby.cc vote_guard.cc
+  SOURCES autopilot.cc commands.cc control_store.cc service.cc sole_voter_guard.cc standby.cc vote_guard.cc
           copy_detector.cc disk_guard.cc founder_guard.cc joiner.cc journal.cc poll.cc startup.cc
   DEPS common_httpio common_log common_loop common_metrics common_net common_tls member_autopilot_policy member_bootstrap
        member_api member_options member_peers member_replica member_transport proto_usage

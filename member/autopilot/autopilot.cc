@@ -68,8 +68,7 @@ Autopilot::Autopilot(env::Executor& executor, Deps deps, log::Logger logger)
       vote_guard_(
           executor,
           {deps_.replica, copies_, quick_survey(),
-           static_cast<uint64_t>(deps_.options.election_timeout.count()), deps_.state.cluster,
-           deps_.peers.dialer(), deps_.disk.files, deps_.options.data_dir},
+           static_cast<uint64_t>(deps_.options.election_timeout.count()), deps_.state.cluster},
           logger_),
       founder_guard_(executor, {deps_.options, deps_.replica, deps_.state.cluster, deps_.peers},
                      logger_),
@@ -327,6 +326,7 @@ void Autopilot::on_survey(const std::vector<Poll::Answer>& answers, bool confirm
     return end_survey(deps_.replica.progress().left_raft_error().message());
   }
   if (!confirmed) {
+    if (!deps_.peers.forks().obstacle.empty()) return end_survey(deps_.peers.forks().obstacle);
     if (deps_.peers.in_history_conflict()) {
       return end_survey(
           "this member has no leader, and its data is from another history than a peer's. The "

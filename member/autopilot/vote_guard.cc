@@ -1,7 +1,6 @@
 #include "member/autopilot/vote_guard.h"
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 
 #include "member/autopilot/vote_policy.h"
@@ -14,7 +13,6 @@ namespace {
 // because its disk hangs. It then counts as failed, so that it does not stop a healthy majority.
 constexpr uint64_t kVotePatience = 10;
 constexpr uint64_t kSurveysPerTimeout = 4;
-constexpr uint64_t kHistoryTimeoutMs = 1'000;
 // Short, because a member that restarts before it has noticed still counts as a copy.
 constexpr uint64_t kCatchUpPollMs = 10;
 constexpr raft::LogPosition kBeyondAnyLog{UINT64_MAX, UINT64_MAX};
@@ -35,35 +33,8 @@ VoteGuard::VoteGuard(env::Executor& executor, Deps deps, log::Logger logger)
 }
 
 void VoteGuard::tick() {
-  // A majority has continued this history.
-  if (deps_.replica.progress().published) return abandonment_.set_recorded(false);
-  // Both questions are asked at once, so that a silent peer costs only one timeout.
-  struct Round {
-    ClusterState state;
-    int pending = 2;
-  };
-  const auto round = std::make_shared<Round>();
-  deps_.survey({}, [this, round](const ClusterState& state) {
-    round->state = state;
-    if (--round->pending == 0) on_survey(round->state);
-  });
-  member::ask_histories(fan_out_, transport::other_members(deps_.cluster), kHistoryTimeoutMs,
-                        [this, round](const std::vector<member::PeerHistory>& histories) {
-                          find_forced_peer(histories);
-                          if (--round->pending == 0) on_survey(round->state);
-                        });
-}
-
-void VoteGuard::find_forced_peer(const std::vector<member::PeerHistory>& histories) {
-  forced_peer_.clear();
-  for (const member::PeerHistory& peer : histories) {
-    if (!peer.report) continue;
-    const etcd::History& theirs = peer.report->record.history;
-    if (theirs.origin == etcd::History::Origin::kForced &&
-        theirs.find_ancestor(deps_.cluster.history().id) != nullptr) {
-      forced_peer_ = peer.url;
-    }
-  }
+  if (deps_.replica.progress().published) return;
+  deps_.survey({}, [this](const ClusterState& state) { on_survey(state); });
 }
 
 void VoteGuard::await_catch_up() {
@@ -118,7 +89,7 @@ std::string VoteGuard::explain_wait(const std::string& awaited) const {
 }
 
 void VoteGuard::on_survey(const ClusterState& state) {
-  if (deps_.replica.progress().published) return tick();
+  if (deps_.replica.progress().published) return;
   obstacle_.clear();
   if (!history_known_ &&
       majority_lacks(state, committed_at_start_.term, committed_at_start_.index)) {
@@ -153,21 +124,6 @@ void VoteGuard::on_survey(const ClusterState& state) {
   }
   const bool alone = forgotten_term_ && deps_.replica.pump().core().is_sole_voter();
   if ((alone || !awaited.empty()) && leaderless) obstacle_ = explain_wait(awaited);
-  // A voter that has never stopped may have acknowledged writes since the force.
-  const bool continued = std::ranges::any_of(state.members, [](const MemberState& each) {
-    return !each.member.is_learner && each.report && each.report->caught_up();
-  });
-  if (continued) forced_peer_.clear();
-  if (!forced_peer_.empty()) abandonment_.set_recorded(true);
-  if (!forced_peer_.empty() || abandonment_.is_recorded()) {
-    limits.floor = kBeyondAnyLog;
-    obstacle_ = "this member does not vote, because " +
-                (forced_peer_.empty() ? "another member" : forced_peer_) +
-                " has continued without it after --force-new-cluster. To join that cluster, "
-                "restart this member with an empty data directory and --join. To keep this data "
-                "instead, stop that member, then delete " +
-                abandonment_.path();
-  }
   for (const MemberState& each : state.members) {
     if (awaits_answer(each)) limits.unheard.push_back(each.member.id);
   }

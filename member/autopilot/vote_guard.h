@@ -7,9 +7,6 @@
 // hold every acknowledged write. An assumed copy also follows no leader until then, and as a sole
 // voter waits for the operator.
 //
-// It also supports nobody once a former peer has forced a new cluster from its history: the
-// operator has given this member up, and an election would split the cluster.
-//
 // Thread: the replica's.
 #pragma once
 
@@ -17,12 +14,9 @@
 #include <map>
 #include <optional>
 #include <string>
-#include <vector>
 
-#include "member/autopilot/abandonment.h"
 #include "member/autopilot/copy_detector.h"
 #include "member/autopilot/survey.h"
-#include "member/peers/history_reports.h"
 #include "member/replica/replica.h"
 
 namespace gatehouse::autopilot {
@@ -36,9 +30,6 @@ class VoteGuard {
     Survey survey;
     uint64_t election_timeout_ms = 0;
     const membership::Cluster& cluster;
-    net::Dialer& dialer;
-    env::FileSystem& files;
-    std::string data_directory;
   };
 
   // Before the replica starts.
@@ -49,7 +40,6 @@ class VoteGuard {
 
  private:
   void tick();
-  void find_forced_peer(const std::vector<member::PeerHistory>& histories);
   void on_survey(const ClusterState& state);
   void update_copy(ClusterState state);
   std::string explain_wait(const std::string& awaited) const;
@@ -60,9 +50,6 @@ class VoteGuard {
   const Deps deps_;
   const log::Logger logger_;
   const bool history_known_ = deps_.cluster.history().known();  // at the start
-  transport::FanOut fan_out_{executor_, deps_.dialer};
-  std::string forced_peer_;  // its URL, while it answers
-  Abandonment abandonment_{deps_.files, deps_.data_directory, deps_.cluster.history().id, logger_};
   raft::LogPosition committed_at_start_;
   bool accepted_ = false;                   // by the operator
   std::optional<uint64_t> forgotten_term_;  // see replica::VoteLimits

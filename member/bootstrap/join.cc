@@ -50,7 +50,9 @@ Result<transport::Fetched> ask_patiently(const Options& options,
                   {.timeout_ms = timeout_ms, .needs_cluster_id = needs_cluster_id});
     if (answer.ok() || urls.empty() || std::chrono::steady_clock::now() >= deadline) return answer;
     LOG_WARN(logger, "failed to get cluster response; retrying",
-             {"error", answer.status().message()});
+             {"error", answer.status().message()},
+             {"reason",
+              options.data_dir + " has no data, so this member can only join a running cluster"});
     std::this_thread::sleep_for(kJoinRetryPause);
   }
 }

@@ -29,7 +29,7 @@ struct RecordField {
   };
 };
 struct ReportField {
-  enum : uint32_t { kMemberId = 32, kAppliedIndex, kRevision, kKeys };
+  enum : uint32_t { kMemberId = 32, kAppliedIndex, kRevision, kKeys, kContinuedBeside };
 };
 struct AnnouncementField {
   enum : uint32_t { kMemberId = 1, kDirectory = 1000, kProposal, kAdopting };
@@ -152,6 +152,8 @@ std::string encode_report(const HistoryReport& report) {
   codec::append_uint64_field(out, ReportField::kAppliedIndex, report.applied_index);
   codec::append_int64_field(out, ReportField::kRevision, report.revision);
   codec::append_int64_field(out, ReportField::kKeys, report.keys);
+  for (const uint64_t id : report.continued_beside)
+    codec::append_uint64_field(out, ReportField::kContinuedBeside, id);
   return out;
 }
 
@@ -166,6 +168,8 @@ std::optional<HistoryReport> decode_report(std::string_view bytes) {
     if (fields.number() == ReportField::kAppliedIndex) report.applied_index = fields.uint64();
     if (fields.number() == ReportField::kRevision) report.revision = fields.int64();
     if (fields.number() == ReportField::kKeys) report.keys = fields.int64();
+    if (fields.number() == ReportField::kContinuedBeside && fields.uint64() != 0)
+      report.continued_beside.push_back(fields.uint64());
   }
   if (report.member_id == 0) return std::nullopt;
   return report;

@@ -60,6 +60,8 @@ struct HistoryReport {
   uint64_t applied_index = 0;
   int64_t revision = 0;  // 0: the database cannot be read
   int64_t keys = 0;
+  // The forced histories that this one does not yield to.
+  std::vector<uint64_t> continued_beside;
 };
 
 std::string encode_report(const HistoryReport& report);

@@ -67,6 +67,10 @@ std::string HistoryAgreement::announcement() {
 
 void HistoryAgreement::start(replica::Replica& replica) {
   replica_ = &replica;
+  fork_guard_.emplace(
+      executor_,
+      ForkGuard::Deps{deps_.options, deps_.cluster, replica, deps_.peers, deps_.host, deps_.files},
+      logger_);
   timer_.arm(kLongestHistoryPauseMs);
 }
 
@@ -75,6 +79,7 @@ void HistoryAgreement::stop() {
   lifetime_.cancel();
   timer_.cancel();
   fan_out_.reset();
+  fork_guard_.reset();
 }
 
 void HistoryAgreement::flush() {
@@ -212,7 +217,8 @@ void HistoryAgreement::tick() {
 }
 
 void HistoryAgreement::report_conflict(const std::vector<PeerHistory>& answers) {
-  if (executor_.now_ms() < next_report_ms_) return;
+  // The ForkGuard logs the remedy for an abandoned member.
+  if (executor_.now_ms() < next_report_ms_ || !deps_.peers.forks().obstacle.empty()) return;
   for (const PeerHistory& peer : answers) {
     if (!peer.report || !membership::in_conflict({record_, self()}, *peer.report)) continue;
     next_report_ms_ = executor_.now_ms() + kConflictReportMs;

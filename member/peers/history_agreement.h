@@ -20,6 +20,7 @@
 
 #include "common/env/lifetime.h"
 #include "member/membership/history_file.h"
+#include "member/peers/fork_guard.h"
 #include "member/peers/history_reports.h"
 #include "member/peers/peers.h"
 
@@ -89,6 +90,7 @@ class HistoryAgreement {
   uint64_t next_report_ms_ = 0;
   bool asking_ = false;
   std::optional<transport::FanOut> fan_out_;
+  std::optional<ForkGuard> fork_guard_;  // between start() and stop()
   env::Timer timer_{executor_, [this] { tick(); }};
   env::Lifetime lifetime_;
 };

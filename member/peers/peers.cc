@@ -285,9 +285,12 @@ void Peers::note_caller(const transport::Caller& caller) {
 membership::HistoryReport Peers::history_report() const {
   const std::string all(1, '\0');
   const auto view = deps_.store.view();
-  return {*deps_.cluster.history_record(), deps_.cluster.local_id(),
-          replica_ != nullptr ? replica_->progress().applied.load() : 0, view->revision(),
-          view->count(all, all, 0)};
+  return {*deps_.cluster.history_record(),
+          deps_.cluster.local_id(),
+          replica_ != nullptr ? replica_->progress().applied.load() : 0,
+          view->revision(),
+          view->count(all, all, 0),
+          forks_.continued_beside};
 }
 
 Answer Peers::history() { return protobuf(membership::encode_report(history_report())); }

@@ -98,6 +98,12 @@ class Peers final : public replica::PeerSender,
   }
 
   membership::HistoryReport history_report() const;
+  // Kept up to date by the ForkGuard.
+  struct Forks {
+    std::vector<uint64_t> continued_beside;
+    std::string obstacle;  // why this member does not vote, with the remedy; or empty
+  };
+  Forks& forks() { return forks_; }
   void on_history_changed() { transport_->recheck_histories(); }
   // Whether a peer was refused for its history since the last call.
   bool take_history_refusal() { return std::exchange(refused_history_, false); }
@@ -187,6 +193,7 @@ class Peers final : public replica::PeerSender,
   std::set<uint64_t> known_;
   std::map<uint64_t, std::vector<std::string>> urls_;  // of those, as the transport has them
   replica::Replica* replica_ = nullptr;
+  Forks forks_;
   std::unique_ptr<LeaderCalls> leader_;
   std::unique_ptr<PeerVersions> versions_;
   const usage::Meter* meter_ = nullptr;

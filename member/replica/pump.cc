@@ -210,6 +210,10 @@ bool Pump::proves_fork(const raft::Message& message) const {
 
 bool Pump::below_vote_floor(const raft::Message& message) const {
   using enum raft::MessageType;
+  if (abstains_) {
+    return is_vote_request(message) || message.type == kVoteResponse ||
+           message.type == kPreVoteResponse || message.type == kTimeoutNow;
+  }
   if (progress_.published) return false;
   const std::pair floor(vote_limits_.floor.term, vote_limits_.floor.index);
   const bool unheard = std::ranges::count(vote_limits_.unheard, message.from) != 0;
@@ -257,6 +261,13 @@ void Pump::leave_as_forked() {
     core_->step_down();
     turn();
   }
+}
+
+void Pump::abstain(bool abstains) {
+  abstains_ = abstains;
+  if (!abstains || core_->role() != raft::Role::kLeader || core_->is_sole_voter()) return;
+  core_->step_down();
+  turn();
 }
 
 void Pump::set_standby(bool standby) {

@@ -124,6 +124,8 @@ class Pump final : private env::TurnEndHook {
   // the leader.
   void set_standby(bool standby);
   void restrict_votes(VoteLimits limits) { vote_limits_ = std::move(limits); }
+  // While it abstains, a member with other voters neither leads nor takes part in elections.
+  void abstain(bool abstains);
   // After either call, a sole voter ignores unknown senders. While it is held, it ignores all
   // senders and does not campaign.
   void hold_sole_voter() { sole_voter_ = SoleVoter::kHeld; }
@@ -194,6 +196,7 @@ class Pump final : private env::TurnEndHook {
   bool prompt_commits_ = false;
   SoleVoter sole_voter_ = SoleVoter::kUnguarded;
   VoteLimits vote_limits_;
+  bool abstains_ = false;
   uint64_t doubted_term_ = 0;  // see VoteLimits::copy
   uint64_t doubted_until_ms_ = 0;
   bool halted_ = false;  // see PumpHandler::on_log_truncated()

@@ -1,6 +1,7 @@
 #include "proxy/upstream/history_choice.h"
 
 #include <algorithm>
+#include <functional>
 #include <tuple>
 
 #include "common/base/check.h"
@@ -29,9 +30,9 @@ void ReportedHistory::update(const rpc::Metadata& response, uint64_t now_ms) {
   last_seen_ms_ = now_ms;
   id_ = history.id;
   start_unix_ms_ = history.start_unix_ms;
-  const bool has_leader = rpc::find(response, etcd::kHasLeaderKey) == "true";
-  active_until_ms_ =
-      has_leader ? UINT64_MAX : std::min(active_until_ms_, now_ms + kElectionGraceMs);
+  forced_ = history.origin == etcd::History::Origin::kForced;
+  const bool led = rpc::find(response, etcd::kHasLeaderKey) == "true";
+  active_until_ms_ = led ? UINT64_MAX : std::min(active_until_ms_, now_ms + kElectionGraceMs);
 }
 
 void HistoryChoice::update(std::span<const ReportedHistory> endpoints, uint64_t now_ms) {
@@ -47,13 +48,15 @@ void HistoryChoice::update(std::span<const ReportedHistory> endpoints, uint64_t 
       endpoints, {}, [&](const ReportedHistory& each) { return order(each, active); });
   const int64_t needed =
       is_rival(best.id()) ? std::ranges::count(endpoints, id_, &ReportedHistory::id) + 1 : 1;
-  if (best.id() != id_ && count_in_history(endpoints, best.id(), active) >= needed) {
+  const bool yields = expect_to_yield(endpoints, best, now_ms);
+  if (best.id() != id_ && !yields && count_in_history(endpoints, best.id(), active) >= needed) {
     const bool contested = std::ranges::any_of(endpoints, [&](const ReportedHistory& each) {
       return each.id() != best.id() && order(each, possible) < order(best, active);
     });
     if (!contested) {
       id_ = best.id();
       rivals_.clear();
+      yield_by_ms_ = UINT64_MAX;
     } else if (id_ == 0) {
       id_ = kUndecided;
     }
@@ -69,6 +72,19 @@ void HistoryChoice::note_rivals(std::span<const ReportedHistory> endpoints, uint
         endpoints, id_, [&](const ReportedHistory& each) { return each.led_beside(other); });
     if (2 * led > std::ssize(endpoints)) rivals_.push_back(other.id());
   }
+}
+
+bool HistoryChoice::expect_to_yield(std::span<const ReportedHistory> endpoints,
+                                    const ReportedHistory& other, uint64_t now_ms) {
+  const auto own = std::ranges::find(endpoints, id_, &ReportedHistory::id);
+  const bool replaced =
+      own != endpoints.end() && own->forced() && other.start_unix_ms() < own->start_unix_ms();
+  const auto led = [&](uint64_t id) {
+    return count_in_history(endpoints, id, std::mem_fn(&ReportedHistory::has_leader)) > 0;
+  };
+  const bool split = replaced && !is_rival(other.id()) && led(id_) && led(other.id());
+  yield_by_ms_ = split ? std::min(yield_by_ms_, now_ms + kYieldMs) : UINT64_MAX;
+  return replaced && now_ms < yield_by_ms_;
 }
 
 bool HistoryChoice::is_rival(uint64_t id) const { return std::ranges::count(rivals_, id) > 0; }

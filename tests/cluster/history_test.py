@@ -191,11 +191,51 @@ class Histories(HistoryCase):
         lost[0].spawn()
         await_log(lost[0], "does not vote, because another member has continued without it")
         self.assertFalse(lost[0].healthy())
-        for member in lost:
-            (record,) = member.data_dir.glob("member/abandoned-*")
-            self.assertIn(f"delete {record}", member.log())
-            record.unlink()
+        (record,) = lost[0].data_dir.glob("member/abandoned-*")
+        self.assertIn(f"delete {record}", lost[0].log())
+        record.unlink()
         self.await_member(lost[0])
+        forced.start()
+        self.check_joint_restart(lost)
+
+    def check_joint_restart(self, majority: list[cluster.Member]) -> None:
+        for member in majority:
+            member.kill()
+        for member in majority:
+            member.spawn()
+        wait_for(lambda: put(majority[0], "restarted") is None, "the majority to write")
+        self.assertEqual([path for each in majority for path in each.data_dir.glob("member/abandoned-*")], [])
+
+    def test_a_majority_that_returned_while_the_forced_member_was_down_yields_to_it(self) -> None:
+        members = self.start(self.plain())
+        self.agreed(members)
+        forced, *lost = members.all
+        for member in members.all:
+            member.stop()
+        forced.argv.append("--force-new-cluster")
+        forced.start()
+        forced.stop()
+        for member in lost:
+            member.spawn()
+        wait_for(lambda: put(lost[0], "unaware") is None, "the former majority to write")
+        forced.start()
+        for member in lost:
+            await_log(member, "does not vote")
+        wait_for(lambda: not any(member.healthy() for member in lost), "the former majority to stop")
+        self.assertIsNone(put(forced, "forced"))
+        self.assertEqual(keys(lost[0]), ["canary", "unaware"])
+
+    def test_a_majority_that_outlived_a_force_remembers_it(self) -> None:
+        members = self.cluster()
+        self.agreed(members)
+        forced, *majority = members.all
+        forced.stop()
+        forced.argv.append("--force-new-cluster")
+        forced.start()
+        wait_for(lambda: any(majority[0].data_dir.glob("member/fork-*")), "the majority to see the forced member")
+        forced.stop()
+        forced.start()
+        self.check_joint_restart(majority)
 
     def test_a_forced_member_does_not_stop_the_others_and_the_printed_command_works(self) -> None:
         members = self.cluster()

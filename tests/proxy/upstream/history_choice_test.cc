@@ -24,6 +24,7 @@ struct SplitCluster : ::testing::Test {
       etcd::History history;
       history.id = ids[i];
       history.start_unix_ms = ids[i] == kOlder ? 1000 : 2000;
+      if (ids[i] == kNewer) history.origin = newer_origin;
       cluster.status_metadata[testing::kMembers[i]] = {
           {std::string(etcd::kHistoryKey), etcd::encode_history(history)},
           {std::string(etcd::kHasLeaderKey), led[i] ? "true" : "false"}};
@@ -48,6 +49,7 @@ struct SplitCluster : ::testing::Test {
     cluster.connect(options);
   }
 
+  etcd::History::Origin newer_origin = etcd::History::Origin::kRestored;
   testing::Cluster cluster;
 };
 
@@ -106,6 +108,27 @@ TEST_F(SplitCluster, AMemberForcedAfterTheLossOfTheMajorityIsUsed) {
   cluster.stop("m3:1");
   report({kNewer, kOlder, kOlder});
   EXPECT_EQ(used(), "1");
+}
+
+TEST_F(SplitCluster, AForcedHistoryIsLeftOnlyIfTheOlderOneDoesNotYield) {
+  newer_origin = etcd::History::Origin::kForced;
+  report({kNewer, 0, 0});
+  report({kNewer, kOlder, kOlder});
+  EXPECT_EQ(cluster.call_once(testing::kWrite), StatusCode::kUnavailable);
+  report({kNewer, kOlder, kOlder}, {true, false, false});
+  EXPECT_EQ(used(), "1");
+  report({kNewer, kOlder, kOlder});
+  cluster.rig.sim.advance(HistoryChoice::kYieldMs + 2000);
+  EXPECT_EQ(used(), "23");
+}
+
+TEST_F(SplitCluster, TheOlderHistoryDoesNotStandInForAForcedMember) {
+  newer_origin = etcd::History::Origin::kForced;
+  report({kNewer, 0, 0});
+  cluster.stop("m1:1");
+  report({kNewer, kOlder, kOlder});
+  cluster.rig.sim.advance(2 * HistoryChoice::kYieldMs);
+  EXPECT_EQ(cluster.call_once(testing::kRead), StatusCode::kUnavailable);
 }
 
 TEST_F(SplitCluster, ARivalDoesNotStandInForTheMajority) {

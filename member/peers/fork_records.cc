@@ -1,0 +1,73 @@
+#include "member/peers/fork_records.h"
+
+#include <charconv>
+#include <utility>
+
+#include "etcd/history.h"
+
+namespace gatehouse::member {
+
+ForkRecords::ForkRecords(env::FileSystem& files, const std::string& data_directory,
+                         uint64_t history_id, log::Logger logger)
+    : files_(files),
+      directory_(env::join_path(data_directory, "member")),
+      history_id_(history_id),
+      logger_(std::move(logger)) {
+  reload();
+}
+
+// The ID keeps a record from applying to a history that this member forces later.
+std::string ForkRecords::prefix(std::string_view kind) const {
+  return std::string(kind) + "-" + etcd::history_id_text(history_id_) + "-";
+}
+
+std::string ForkRecords::abandoned_path(uint64_t fork) const {
+  return env::join_path(directory_, prefix("abandoned") + etcd::history_id_text(fork));
+}
+
+void ForkRecords::reload() {
+  const auto entries = files_.list(directory_);
+  if (!entries.ok()) {
+    LOG_WARN_LIMITED(logger_, "failed to read the records of forced peers",
+                     {"error", entries.status().message()});
+    return;
+  }
+  for (const auto& [start, verdict] : {std::pair(prefix("fork"), Verdict::kContinued),
+                                       std::pair(prefix("abandoned"), Verdict::kAbandoned)}) {
+    for (const env::DirectoryEntry& entry : *entries) {
+      const std::string& name = entry.name;
+      if (!name.starts_with(start)) continue;
+      const char* const end = name.data() + name.size();
+      uint64_t fork = 0;
+      if (std::from_chars(name.data() + start.size(), end, fork, 16).ptr == end && fork != 0) {
+        verdicts_[fork] = verdict;
+      }
+    }
+  }
+}
+
+void ForkRecords::record(uint64_t fork, Verdict verdict) {
+  if (verdicts_.contains(fork) && verdicts_.at(fork) == verdict) return;
+  const Status status = save(fork, verdict);
+  verdicts_[fork] = verdict;
+  if (!status.ok())
+    LOG_WARN(logger_, "failed to record a forced peer", {"error", status.message()});
+}
+
+Status ForkRecords::save(uint64_t fork, Verdict verdict) {
+  const auto create = [this](const std::string& path) {
+    const Result<bool> exists = files_.exists(path);
+    GATEHOUSE_RETURN_IF_ERROR(exists.status());
+    if (!*exists) GATEHOUSE_RETURN_IF_ERROR(files_.open(path, env::OpenMode::kCreate).status());
+    return files_.sync_directory(directory_);
+  };
+  // In this order, so that a crash cannot turn one verdict into the other.
+  if (verdict == Verdict::kAbandoned) {
+    GATEHOUSE_RETURN_IF_ERROR(create(abandoned_path(fork)));
+  } else if (verdicts_.contains(fork)) {
+    GATEHOUSE_RETURN_IF_ERROR(files_.remove_file(abandoned_path(fork)));
+  }
+  return create(env::join_path(directory_, prefix("fork") + etcd::history_id_text(fork)));
+}
+
+}  // namespace gatehouse::member
