@@ -53,7 +53,11 @@ void HistoryChoice::update(std::span<const ReportedHistory> endpoints, uint64_t 
     const bool contested = std::ranges::any_of(endpoints, [&](const ReportedHistory& each) {
       return each.id() != best.id() && order(each, possible) < order(best, active);
     });
-    if (!contested) {
+    // After a reboot, the proxy may be up before the majority is.
+    const bool premature =
+        (id_ == 0 || id_ == kUndecided) && best.forced() && best.is_new(now_ms) &&
+        2 * std::ranges::count_if(endpoints, &ReportedHistory::current) < std::ssize(endpoints);
+    if (!contested && !premature) {
       id_ = best.id();
       rivals_.clear();
       yield_by_ms_ = UINT64_MAX;

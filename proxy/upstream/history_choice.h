@@ -28,9 +28,10 @@ class ReportedHistory {
   bool current() const { return current_; }
   // It has a leader, or lost it less than kElectionGraceMs ago.
   bool active(uint64_t now_ms) const { return current_ && id_ != 0 && now_ms < active_until_ms_; }
+  bool is_new(uint64_t now_ms) const { return now_ms < first_seen_ms_ + kElectionGraceMs; }
   // It is active, or was first seen so recently that an election may be in progress.
   bool may_be_active(uint64_t now_ms) const {
-    return active(now_ms) || (current_ && id_ != 0 && now_ms < first_seen_ms_ + kElectionGraceMs);
+    return active(now_ms) || (current_ && id_ != 0 && is_new(now_ms));
   }
   bool has_leader() const { return current_ && active_until_ms_ == UINT64_MAX; }
   // It has reported a leader since `other` first reported its history.

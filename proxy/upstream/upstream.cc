@@ -66,6 +66,14 @@ std::unique_ptr<rpc::ClientCall> Upstream::dispatch(std::string_view path, CallK
     return std::make_unique<Call>(*this, *first, path, kind, for_leader, std::move(options),
                                   handler);
   }
+  if (std::ranges::all_of(endpoints_,
+                          [](const auto& e) { return e->rank() == Endpoint::Rank::kForeign; })) {
+    return std::make_unique<RefusedCall>(
+        executor_,
+        unavailable("gatehouse-proxy: the members have different histories; run gatehousectl "
+                    "doctor on all endpoints"),
+        handler);
+  }
   const bool any_full = std::ranges::any_of(endpoints_, [](const auto& e) { return e->full(); });
   if (kind.max_connection != kAnyConnection || options_.call_limits == nullptr ||
       (!any_full && all_have_wrong_data())) {

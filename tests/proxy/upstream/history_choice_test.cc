@@ -160,6 +160,18 @@ TEST_F(SplitCluster, TheFirstChoiceWaitsForAnElection) {
   EXPECT_EQ(used(), "23");
 }
 
+TEST_F(SplitCluster, TheFirstChoiceOfALoneForcedMemberWaitsForTheOthers) {
+  newer_origin = etcd::History::Origin::kForced;
+  report({kNewer, kOlder, kOlder});
+  cluster.stop("m2:1");
+  cluster.stop("m3:1");
+  restart_proxy();
+  cluster.rig.sim.advance(3000);
+  EXPECT_EQ(cluster.call_once(testing::kWrite), StatusCode::kUnavailable);
+  cluster.rig.sim.advance(ReportedHistory::kElectionGraceMs);
+  EXPECT_EQ(used(), "1");
+}
+
 TEST_F(SplitCluster, CallsBeforeTheFirstReportsGoToTheMajority) {
   report({kNewer, kOlder, kOlder});
   restart_proxy();
