@@ -76,9 +76,10 @@ class Diagnosis {
 
   void check_endpoints() {
     for (const std::string& pair : survey_.strangers) {
-      problem("endpoints", pair + " belong to different clusters; only the first is checked below",
-              "correct --endpoints. If they should be one cluster, run doctor on each, and stop "
-              "the members that have the wrong data");
+      problem(
+          "endpoints", pair + " belong to different clusters; only the first is checked below",
+          "if they should be one cluster, run doctor on each to see which was forced or "
+          "restored, and stop the members that have the wrong data. Otherwise correct --endpoints");
     }
     for (const Survey::Failure& failure : survey_.failures) {
       if (failure.joining) {

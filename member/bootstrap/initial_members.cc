@@ -27,6 +27,13 @@ Result<InitialMembers> choose_initial_members(const Options& options,
   if (!options.new_cluster) {
     GATEHOUSE_RETURN_IF_ERROR(membership::check_existing_cluster(*initial, options.name));
     Result<RunningCluster> running = find_running_cluster(options, *initial, dialing, logger);
+    if (!running.ok() && options.force_new_cluster) {
+      return Status(running.status().code(),
+                    "--force-new-cluster: " + options.data_dir +
+                        " has no data. Remove the flag here, and set it on a member that has "
+                        "data. Joining failed too: " +
+                        running.status().message());
+    }
     if (!running.ok()) return running.status();
     return InitialMembers{std::move(running->members), running->id};
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "etcd/access/credentials.h"
 #include "etcd/history.h"
@@ -42,7 +43,7 @@ MemberWatches::MemberWatches(Owner& owner, const rpc::ServerCall& client,
           [this] { open(); },
           [this](const rpc::CallResult& result) {
             call_.reset();
-            owner_.on_member_finished(result);
+            finish(result);
           }) {}
 
 void MemberWatches::open() {
@@ -179,6 +180,19 @@ void MemberWatches::end(int64_t member_id, std::string_view response) {
   owner_.send(response);
 }
 
+void MemberWatches::finish(const rpc::CallResult& result, std::string_view last_response) {
+  // The client would resume these by itself, at revisions that now have other events.
+  std::vector<std::pair<int64_t, std::string>> ends;
+  for (const auto& [member_id, watched] : watchers_) {
+    if (watched.diverged)
+      ends.emplace_back(member_id, as_history_change(last_response, watched.id));
+  }
+  for (const auto& [member_id, response] : ends) {
+    if (watchers_.contains(member_id)) end(member_id, response);
+  }
+  owner_.on_member_finished(result);
+}
+
 void MemberWatches::on_message(std::string_view response) {
   resumption_.on_heard();
   const WatchResponseHead head = parse_watch_response(response);
@@ -223,7 +237,7 @@ void MemberWatches::on_created(const WatchResponseHead& head, std::string_view r
   creations_.pop_front();
   const int64_t id = creation.watched.id;
   if (head.canceled && needs_new_token(creation, head.cancel_reason)) {
-    return owner_.on_member_finished({must_reopen(), {}, rpc::Executed::kMaybe});
+    return finish({must_reopen(), {}, rpc::Executed::kMaybe}, response);
   }
   if (creation.quiet) return on_resumed(creation.member_id, head, response);
   asked_ = false;
@@ -247,7 +261,7 @@ void MemberWatches::on_finish(const rpc::CallResult& result) {
   call_.reset();
   waits_ = false;
   if (watchers_.empty() || in_fragments() || !resumption_.on_end(kept)) {
-    return owner_.on_member_finished(kept);
+    return finish(kept);
   }
   metrics_.resumes.add();
 }

@@ -100,6 +100,8 @@ class MemberWatches final : private rpc::ClientHandler {
   // Creates anew what was on the stream before.
   void open();
   bool in_fragments() const;
+  // Ends the client's stream. `last_response` provides the header for cancellations.
+  void finish(const rpc::CallResult& result, std::string_view last_response = {});
   void note_position(Watched& watched, const WatchResponseHead& head, std::string_view response);
   void add(int64_t member_id, Watched watched);
   void remove(int64_t member_id);

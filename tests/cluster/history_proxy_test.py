@@ -41,10 +41,11 @@ class SplitCluster(HistoryCase):
         joiner.start()
         self.write("forced")
 
-    def watch(self) -> http.client.HTTPResponse:
+    def watch(self, token: str = "") -> http.client.HTTPResponse:
         connection = http.client.HTTPConnection(self.proxy.endpoint, timeout=60)
         self.addCleanup(connection.close)
-        connection.request("POST", "/v3/watch", json.dumps({"create_request": {"key": b64("a"), "range_end": b64("z")}}))
+        connection.request("POST", "/v3/watch", json.dumps({"create_request": {"key": b64("a"), "range_end": b64("z")}}),
+                           {"Authorization": token} if token else {})
         stream = connection.getresponse()
         self.assertIn("created", json.loads(stream.readline())["result"])
         return stream
@@ -95,6 +96,20 @@ class SplitCluster(HistoryCase):
             self.assertEqual(result["events"][0]["kv"]["key"], b64("majority"))
         self.assertIn("history of the cluster has changed", result["cancel_reason"])
         self.assertGreater(int(result["compact_revision"]), 0)
+
+    def test_a_watch_is_canceled_although_the_forced_member_refuses_its_token(self) -> None:
+        self.ctl(self.forced, "user", "add", "root:pw")
+        self.ctl(self.forced, "auth", "enable")
+        self.forced.stop()
+        login = {"name": "root", "password": "pw"}
+        stream = self.watch(wait_for(lambda: call(self.proxy, "/v3/auth/authenticate", login).get("token"), "a token"))
+        self.ctl(self.majority[0], "--user=root:pw", "put", "lost", "")
+        self.assertIn("events", json.loads(stream.readline())["result"])
+        for member in self.majority:
+            member.kill()
+        self.forced.argv.append("--force-new-cluster")
+        self.forced.start()
+        self.assertIn(b"history of the cluster has changed", stream.readline())
 
     def test_a_watch_that_saw_only_common_revisions_continues(self) -> None:
         self.force()

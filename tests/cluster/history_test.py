@@ -225,6 +225,13 @@ class Histories(HistoryCase):
         self.assertIsNone(put(forced, "forced"))
         self.assertEqual(keys(lost[0]), ["canary", "unaware"])
 
+    def test_forcing_an_empty_member_names_the_mistake(self) -> None:
+        empty = self.start(self.plain())[0]
+        wipe(empty)
+        empty.argv += ["--force-new-cluster", "--initial-cluster-state=existing"]
+        empty.spawn()
+        await_log(empty, f"--force-new-cluster: {empty.data_dir} has no data")
+
     def test_a_majority_that_outlived_a_force_remembers_it(self) -> None:
         members = self.cluster()
         self.agreed(members)

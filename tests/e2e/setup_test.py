@@ -228,6 +228,7 @@ class LaterChanges(SetupCase):
         wait_for(lambda: reason in self.sh("cluster/ctl --command-timeout 1s get key", 1), "the reason")
         for host in HOSTS[1:]:
             self.sh(f"units stop; mv -T {host}/volume {host}/data; units start gatehouse-member", host=host)
+        self.await_finding("3 of 3 voters")  # the first host rejoins as a learner, which refuses this read
         self.assertIn("kept", self.sh(f"cluster/ctl --command-timeout 60s --endpoints {HOSTS[0]}:2379 get key"))
 
     def test_bundles_refuse_what_would_disable_a_host(self) -> None:

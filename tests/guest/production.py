@@ -72,6 +72,10 @@ def renew(hosts: list[Guest]) -> None:
 def restore_drill(hosts: list[Guest]) -> None:
     output = follow(hosts[0], "Restore drill")
     assert "/app/greeting\nhello" in output, output
+    (block,) = manual.blocks(PAGE, "Restore drill")
+    for mistake in (block.replace("backups/prod", "backups/gone"), block.replace("/app/greeting", "/app/absent")):
+        code, output = hosts[0].attempt(mistake)
+        assert code != 0 and "hello" not in output, output
     hosts[0].run("systemctl is-active gatehouse-backup-verify.timer; systemctl start gatehouse-backup-verify.service")
 
 
