@@ -1,5 +1,6 @@
 // backup list and backup restore.
 #include <algorithm>
+#include <cstdio>
 
 #include "common/codec/json_writer.h"
 #include "ctl/cli/invocation.h"
@@ -187,6 +188,12 @@ Exit run_backup_restore(Invocation& in) {
     limit += " --bump-revision " + std::to_string(bump);
   in.out.line("Restored " + backup::describe(point) + ". The cluster starts at revision " +
               std::to_string(first_revision) + ".");
+  if (!in.flags.given("initial-cluster")) {
+    std::fputs(
+        "Note: this is a cluster of a single member. For several members, restore each with "
+        "--name, --initial-cluster and --initial-advertise-peer-urls.\n",
+        stderr);
+  }
   in.out.line("Restore all other members to the same point: --generation " + (*generation)->name +
               limit);
   return {};

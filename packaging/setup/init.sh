@@ -26,6 +26,9 @@ has_backup() {
 create_users() {
   # Without a password, nobody can log in as root through a proxy.
   ensure user add root --no-password
+  if grep -q 'already exists' "$work/output"; then
+    warn "the user root already existed and was kept. If it has a password, that password gives root access, also through the proxies"
+  fi
   ensure role add proxy
   ensure role grant-permission proxy readwrite --prefix /skydns/
   ensure role grant-permission proxy readwrite --prefix /skydns-status/
@@ -46,6 +49,10 @@ The cluster has not started. Install the bundle on every host, open ports 2379 a
 Then run --init again."
   if grep -q 'Status: true' "$work/output"; then
     echo "authentication is already enabled; users and roles were not changed"
+    if ! ctl user get proxy && grep -q 'not found' "$work/output"; then
+      warn "the user proxy is missing, so the proxies cannot log in. To create it again:
+$dir/ctl user add proxy --interactive=false < $dir/state/proxy-password && $dir/ctl user grant-role proxy proxy"
+    fi
   else
     create_users
     echo "created the users root and proxy, and enabled authentication"

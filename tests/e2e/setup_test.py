@@ -256,6 +256,9 @@ class LaterChanges(SetupCase):
         self.sh(f"gatehouse-setup --bundles cluster --backup-to $PWD/backup {first}; cp cluster/{first}.tar stale")
         self.apply(first)
         self.sh(f"gatehouse-setup --init cluster; cluster/ctl put key kept; gatehouse-setup --bundles cluster {' '.join(HOSTS)}")
+        advice = self.sh("cluster/ctl user delete proxy; gatehouse-setup --init cluster").partition("To create it again:\n")[2]
+        self.assertIn("Roles: proxy", self.sh(f"{advice.splitlines()[0]}; cluster/ctl user get proxy"))
+        self.assertIn("single member", self.sh("gatehousectl backup restore $PWD/backup --data-dir alone"))
         for host in HOSTS:
             self.apply(host)
         self.assertEqual(self.settings("member")["ETCD_JOIN"], f"https://{second}:2380,https://{third}:2380")
@@ -346,7 +349,7 @@ class Running(SetupCase):
         self.serving(support.PROXY, environment=self.settings("proxy"))
         self.sh("cluster/ctl --command-timeout=60s user add root --no-password; cluster/ctl role add proxy")  # an interrupted --init
         self.assertIsNone(self.served(23790, ""))
-        self.sh("gatehouse-setup --init cluster")
+        self.assertIn("root already existed", self.sh("gatehouse-setup --init cluster"))
         self.assertIn("already enabled", self.sh("gatehouse-setup --init cluster"))
         self.assertEqual([each for each in json.loads(self.sh("cluster/ctl doctor -w json")) if each["verdict"] != "ok"], [])
         self.page("Users")
