@@ -2,9 +2,11 @@
 
 #include <chrono>
 #include <future>
+#include <string>
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/utf8.h"
 #include "member/backup/directory_target.h"
 #include "member/settings.h"
 #include "proto/rpc.pb.h"
@@ -95,7 +97,10 @@ void RaftSide::start_backup() {
   const int64_t minimum_ttl =
       lease::minimum_ttl(static_cast<uint64_t>(options_.election_ticks()),
                          static_cast<uint64_t>(options_.heartbeat_interval.count()));
-  backup_->start({loop(), *replica_, state_.parts(), quota_bytes(options_), minimum_ttl});
+  std::string description = options_.name;
+  for (const std::string& url : url_texts(options_.advertise_client_urls)) description += " " + url;
+  backup_->start({loop(), *replica_, state_.parts(), quota_bytes(options_), minimum_ttl,
+                  replace_invalid_utf8(description)});
 }
 
 void RaftSide::start_autopilot() {

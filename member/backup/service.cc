@@ -218,11 +218,6 @@ class ThreadedService final : public Service, private Source {
     std::vector<uint64_t> ids;
     ids.reserve(members->by_id.size());
     for (const auto& each : members->by_id) ids.push_back(each.first);
-    std::string description;
-    if (self != members->by_id.end() && self->first == cluster.local_id()) {
-      description = self->second.name;
-      for (const std::string& url : self->second.client_urls) description += " " + url;
-    }
     const uint64_t confirmed = confirmed_ms(now_ms());  // before the applied index is read
     return {.cluster_id = cluster.id(),
             .member_id = cluster.local_id(),
@@ -235,7 +230,7 @@ class ThreadedService final : public Service, private Source {
             .corrupt_index = corrupt_index_,
             .member_ids = std::move(ids),
             .history = cluster.history(),
-            .description = std::move(description),
+            .description = deps_->description,
             .confirmed_ms = confirmed};
   }
 

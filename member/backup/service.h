@@ -9,6 +9,7 @@
 
 #include <functional>
 #include <memory>
+#include <string>
 
 #include "common/base/result.h"
 #include "common/env/executor.h"
@@ -34,6 +35,9 @@ class Service {
     apply::State state;
     uint64_t quota_bytes = 0;
     int64_t minimum_lease_ttl = 0;
+    // The configured name and client URLs. At first, the stored ones may be those of a copied
+    // member.
+    std::string description;
   };
 
   using OpenTarget = std::function<Result<std::unique_ptr<Target>>(const TargetOptions&)>;
