@@ -5,6 +5,7 @@ its calls do, and tell each event once.    frozen_members_test.py [--proxy PROGR
 import itertools
 import sys
 import threading
+import time
 
 import support
 from support import Case, b64, wait_for
@@ -21,6 +22,7 @@ except ImportError as missing:
 # The proxy's probes find a silent member within two intervals; the rest is for elections, on a busy machine.
 PROBES = "--health-check-interval=500ms"
 PATIENCE_S = 20.0
+LEADERLESS_S = 3.0  # after which the proxy ends a stream that requires a leader
 KEEP_ALIVE = "/etcdserverpb.Lease/LeaseKeepAlive"
 OBSERVE = "/v3electionpb.Election/Observe"
 HAS_LEADER = [("hasleader", "true")]
@@ -28,6 +30,11 @@ HAS_LEADER = [("hasleader", "true")]
 
 def port_of(endpoint):
     return int(endpoint.rpartition(":")[2])
+
+
+def leads(member):
+    _, status = support.rest(port_of(member.endpoint), "/v3/maintenance/status", {}, PATIENCE_S)
+    return status.get("leader") == status["header"]["member_id"]
 
 
 def write_once(endpoints, key):
@@ -148,11 +155,20 @@ class Streams:
         lease = client.grant(300)
         streams = [client.stream(KEEP_ALIVE), client.stream(KEEP_ALIVE, HAS_LEADER)]
         for member in [None, *self.etcd.members]:
+            led, began = member and leads(member), time.monotonic()
             if member:
                 member.pause()
+            long_election = False
             for stream in streams:
                 stream.send(etcd_grpc.message(f1=lease))
                 answer = stream.receive(PATIENCE_S)
+                if stream is streams[0]:
+                    long_election = led and time.monotonic() - began >= LEADERLESS_S
+                elif long_election and answer is None:  # split votes: this stream asked to be told
+                    self.assertIn("etcdserver: no leader", str(stream.error))
+                    streams[1] = client.stream(KEEP_ALIVE, HAS_LEADER)
+                    streams[1].send(etcd_grpc.message(f1=lease))
+                    answer = streams[1].receive(PATIENCE_S)
                 self.assertIsNotNone(answer, (member and member.name, stream.error))
                 self.assertEqual(etcd_grpc.one(etcd_grpc.fields(answer), 3), 300)
             if member:

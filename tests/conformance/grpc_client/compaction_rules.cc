@@ -1,7 +1,30 @@
 // What a compaction leaves: every revision around it is read and watched.
+#include <chrono>
+#include <thread>
+
 #include "tests/conformance/grpc_client/watch_stream.h"
 
 namespace gatehouse::conformance {
+namespace {
+
+// A physical compaction waits for one member only, but a proxy spreads calls over all. While a
+// member is compacting, its hash at `revision` names that revision instead of the previous one.
+void await_compaction_everywhere(pb::Maintenance::Stub& maintenance, int64_t revision) {
+  constexpr int kAnswersInARow = 20;
+  const auto deadline = std::chrono::system_clock::now() + std::chrono::seconds(10);
+  pb::HashKVRequest request;
+  request.set_revision(revision);
+  for (int done = 0; done < kAnswersInARow;) {
+    grpc::ClientContext context;
+    context.set_deadline(deadline);
+    pb::HashKVResponse response;
+    if (!maintenance.HashKV(&context, request, &response).ok()) return;
+    done = response.compact_revision() == revision ? 0 : done + 1;
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+}
+
+}  // namespace
 
 void run_compaction_rules(Session& session) {
   auto kv = pb::KV::NewStub(session.channel());
@@ -37,6 +60,7 @@ void run_compaction_rules(Session& session) {
     request.set_physical(physical);
     session.call("compact at " + std::to_string(revision - first), *kv, &pb::KV::Stub::Compact,
                  request);
+    if (physical) await_compaction_everywhere(*maintenance, revision);
   };
   read_all("before");
   compact(first + 2, true);
