@@ -1,6 +1,5 @@
 // service add, list, drain, resume, remove, pass, fail: the services of this host, by the local API
 // of its proxy (proxy/local_services/api.h), and the list of the whole cluster.
-#include <google/protobuf/struct.pb.h>
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
@@ -12,6 +11,7 @@
 #include "common/base/duration.h"
 #include "common/base/prefix.h"
 #include "common/codec/json_writer.h"
+#include "common/codec/proto_struct.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/client/http_get.h"
 #include "ctl/client/methods.h"

@@ -1,11 +1,11 @@
 #include "etcd/ui/member_urls.h"
 
-#include <google/protobuf/struct.pb.h>
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
 #include <charconv>
 
+#include "common/codec/proto_struct.h"
 #include "common/http/fields.h"
 #include "proto/rpc.pb.h"
 

@@ -1,6 +1,5 @@
 #include "member/auth/web_tokens.h"
 
-#include <google/protobuf/struct.pb.h>
 #include <google/protobuf/util/json_util.h>
 
 #include <cmath>
@@ -8,6 +7,7 @@
 #include <utility>
 
 #include "common/codec/base64.h"
+#include "common/codec/proto_struct.h"
 #include "etcd/web_token.h"
 
 namespace gatehouse::auth {

@@ -1,6 +1,5 @@
 #include "member/backup/s3_profile.h"
 
-#include <google/protobuf/struct.pb.h>
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
@@ -9,6 +8,7 @@
 #include "common/base/ascii.h"
 #include "common/base/saved_text.h"
 #include "common/base/trim.h"
+#include "common/codec/proto_struct.h"
 #include "common/env/whole_file.h"
 #include "member/backup/clock.h"
 

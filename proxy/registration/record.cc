@@ -1,9 +1,9 @@
 #include "proxy/registration/record.h"
 
-#include <google/protobuf/struct.pb.h>
 #include <google/protobuf/util/json_util.h>
 
 #include "common/base/saved_text.h"
+#include "common/codec/proto_struct.h"
 #include "etcd/transcode/envelope.h"
 
 namespace gatehouse::registration {

@@ -1,6 +1,5 @@
 #include "tests/conformance/grpc_client/session.h"
 
-#include <google/protobuf/struct.pb.h>
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
@@ -9,6 +8,8 @@
 #include <iterator>
 #include <map>
 #include <thread>
+
+#include "common/codec/proto_struct.h"
 
 namespace gatehouse::conformance {
 
