@@ -4,10 +4,9 @@
 import http.client
 import json
 import pathlib
-import shutil
 import time
 
-from autopilot_support import call, put
+from autopilot_support import call, put, wipe
 from history_support import HistoryCase, keys
 
 import support
@@ -36,7 +35,7 @@ class SplitCluster(HistoryCase):
         for member in self.majority:
             member.kill()
         joiner = self.majority[0]
-        shutil.rmtree(joiner.data_dir)
+        wipe(joiner)
         joiner.argv.append(f"--join={self.forced.peer_url}")
         joiner.start()
         self.write("forced")

@@ -173,14 +173,17 @@ class Histories(HistoryCase):
         self.assertFalse(founder.healthy())
         self.assertEqual([keys(member) for member in members.all], [["accident"], ["canary"], ["canary"]])
 
-    def test_a_majority_that_was_given_up_elects_nobody_beside_the_forced_member(self) -> None:
-        members = self.cluster()
+    def stop_all_and_force(self, members: support.Members) -> tuple[cluster.Member, list[cluster.Member]]:
         self.agreed(members)
         forced, *lost = members.all
         for member in members.all:
             member.stop()
         forced.argv.append("--force-new-cluster")
         forced.start()
+        return forced, lost
+
+    def test_a_majority_that_was_given_up_elects_nobody_beside_the_forced_member(self) -> None:
+        forced, lost = self.stop_all_and_force(self.cluster())
         for member in lost:
             member.spawn()
         for member in lost:
@@ -191,9 +194,10 @@ class Histories(HistoryCase):
         lost[0].spawn()
         await_log(lost[0], "does not vote, because another member has continued without it")
         self.assertFalse(lost[0].healthy())
-        (record,) = lost[0].data_dir.glob("member/abandoned-*")
-        self.assertIn(f"delete {record}", lost[0].log())
-        record.unlink()
+        for member in lost:
+            (record,) = member.data_dir.glob("member/abandoned-*")
+            self.assertIn(f"delete {record}", member.log())
+        next(lost[0].data_dir.glob("member/abandoned-*")).unlink()
         self.await_member(lost[0])
         forced.start()
         self.check_joint_restart(lost)
@@ -207,13 +211,7 @@ class Histories(HistoryCase):
         self.assertEqual([path for each in majority for path in each.data_dir.glob("member/abandoned-*")], [])
 
     def test_a_majority_that_returned_while_the_forced_member_was_down_yields_to_it(self) -> None:
-        members = self.start(self.plain())
-        self.agreed(members)
-        forced, *lost = members.all
-        for member in members.all:
-            member.stop()
-        forced.argv.append("--force-new-cluster")
-        forced.start()
+        forced, lost = self.stop_all_and_force(self.start(self.plain()))
         forced.stop()
         for member in lost:
             member.spawn()
