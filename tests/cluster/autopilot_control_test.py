@@ -20,6 +20,16 @@ def autopilot(member: Any, *words: str) -> subprocess.CompletedProcess[str]:
                           check=False, timeout=30)
 
 
+def damage_canary(member: Any) -> None:
+    """Repeats until the member notices, because a commit can move the value just before it is overwritten."""
+    def overwrite() -> bool:
+        with (member.data_dir / "member/snap/db").open("r+b") as database:
+            for found in re.finditer(CANARY.encode(), database.read(1 << 20)):
+                os.pwrite(database.fileno(), b"X", found.start())
+        return "the database is damaged" in member.log()
+    wait_for(overwrite, f"{member.name} to find the damage")
+
+
 class Control(AutopilotCase):
     def command(self, member: Any, word: str) -> dict[str, Any]:
         return json.loads(wait_for(lambda: autopilot(member, word, "-w", "json").stdout, f"autopilot {word}"))
@@ -51,9 +61,7 @@ class Control(AutopilotCase):
         self.command(victim, "pause")
         victim.stop()  # the value is then read from the file
         victim.start()
-        with (victim.data_dir / "member/snap/db").open("r+b") as database:
-            for found in re.finditer(CANARY.encode(), database.read()):
-                os.pwrite(database.fileno(), b"X", found.start())
+        damage_canary(victim)
         await_log(victim, "keeps its vote, because the autopilot is paused")
         absent.stop()
         wait_for(lambda: put(intact, "meanwhile") is None, "a write")

@@ -42,7 +42,7 @@ class Retention(backup_support.Case):
         member = self.member(*SHORT, "--backup-never-delete", "--backup-keep-daily=2")
         wait_for(lambda: self.generations()[0]["archive"], "a daily snapshot")
         first = self.files()
-        wait_for(lambda: put(member, "k") and len(self.generations()[0]["snapshots"]) > 3, "more snapshots")
+        self.write_until_a_snapshot_can_expire(member)
         member.stop()
         before = self.files()
         self.assertLess(first, before)

@@ -98,6 +98,13 @@ class Case(support.Case):
     def generations(self):
         return json.loads(self.tool("backup", "list", self.target, "-w", "json"))
 
+    def write_until_a_snapshot_can_expire(self, member, *prune_flags):
+        """Counting snapshots is not enough: a later manifest must have recorded the age of the second one."""
+        def can_expire():
+            put(member, "k")
+            return "delete: snapshots: 0," not in self.tool("backup", "prune", self.target, *prune_flags)
+        wait_for(can_expire, "a snapshot that can expire")
+
     def restore(self, member, *flags, command="backup", source=None, code=0):
         """Destroys the member and restores its directory."""
         member.kill()

@@ -103,7 +103,7 @@ class Backup(backup_support.Case):
 
     def test_reports_a_stale_backup_and_losses_at_either_end(self):
         member = self.member("--backup-snapshot-interval=500ms")
-        wait_for(lambda: put(member, "k") and len(self.files("snapshots/*")) >= 3, "three snapshots")
+        self.write_until_a_snapshot_can_expire(member, "--retention=1ms")
         member.stop()
         self.tool("backup", "verify", self.target, "--max-age=1h")
         self.assertIn("exceeds --max-age", self.tool("backup", "verify", self.target, "--max-age=1ms", code=1))
