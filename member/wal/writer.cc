@@ -30,10 +30,11 @@ Status write_together(Log& log, std::span<const Batch> batches) {
 }  // namespace
 
 ThreadWriter::ThreadWriter(std::unique_ptr<Log> log, WriterCallbacks callbacks,
-                           std::function<bool()> disk_is_busy)
+                           std::function<bool()> disk_is_busy, Clock clock)
     : log_(std::move(log)),
       callbacks_(std::move(callbacks)),
-      disk_is_busy_(std::move(disk_is_busy)) {
+      disk_is_busy_(std::move(disk_is_busy)),
+      clock_(std::move(clock)) {
   CHECK(log_ != nullptr);
   thread_ = std::thread([this] { run(); });
 }
@@ -85,9 +86,9 @@ bool ThreadWriter::may_write_directly(const Batch& batch) const {
 }
 
 Status ThreadWriter::write(std::span<const Batch> batches) {
-  const auto begun = std::chrono::steady_clock::now();
+  const auto begun = clock_();
   const Status status = write_together(*log_, batches);
-  const auto took = std::chrono::steady_clock::now() - begun;
+  const auto took = clock_() - begun;
   const auto whole_us = std::chrono::duration_cast<std::chrono::microseconds>(took).count();
   const int64_t us = std::max<int64_t>(1, whole_us);
   const int64_t usual = usual_sync_us_.load(std::memory_order_relaxed);

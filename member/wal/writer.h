@@ -11,6 +11,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -67,9 +68,13 @@ class ThreadWriter final : public LogWriter {
   static constexpr size_t kDirectBytes = 16 * 1024;
   static constexpr int64_t kDirectSyncUs = 500;
 
+  // Times the syncs. Called on both threads, but never concurrently.
+  using Clock = std::function<std::chrono::steady_clock::time_point()>;
+
   // `disk_is_busy` is asked in append(): while it is, no batch is written there.
   ThreadWriter(std::unique_ptr<Log> log, WriterCallbacks callbacks,
-               std::function<bool()> disk_is_busy = nullptr);
+               std::function<bool()> disk_is_busy = nullptr,
+               Clock clock = std::chrono::steady_clock::now);
   // Writes what waits, then ends; callbacks may still come until it returns.
   ~ThreadWriter() override;
 
@@ -84,6 +89,7 @@ class ThreadWriter final : public LogWriter {
   const std::unique_ptr<Log> log_;  // the thread's while it is busy, else the owner's
   const WriterCallbacks callbacks_;
   const std::function<bool()> disk_is_busy_;
+  const Clock clock_;
 
   Mutex mutex_;
   std::vector<Batch> waiting_ GUARDED_BY(mutex_);

@@ -107,11 +107,29 @@ TEST(ThreadWriter, OneAtATime) {
   }
 }
 
+ThreadWriter::Clock syncs_take(int64_t us) {
+  return [us, now = std::chrono::steady_clock::time_point()]() mutable {
+    return now += std::chrono::microseconds(us);
+  };
+}
+
+TEST(ThreadWriter, AppendDoesNotWaitForASlowDisk) {
+  auto disk = small_disk();
+  Told told;
+  ThreadWriter writer(new_log(*disk, small_options(1 << 20)), told.callbacks(), nullptr,
+                      syncs_take(ThreadWriter::kDirectSyncUs + 1));
+  for (uint64_t i = 1; i <= 200; ++i) {
+    EXPECT_FALSE(told.append(writer, batch_of(i), i));
+    told.wait_for(i);
+  }
+}
+
 TEST(ThreadWriter, ALoneSmallBatchIsDurableWhenItIsAppended) {
   auto disk = small_disk();
   Told told;
   {
-    ThreadWriter writer(new_log(*disk, small_options(1 << 20)), told.callbacks());
+    ThreadWriter writer(new_log(*disk, small_options(1 << 20)), told.callbacks(), nullptr,
+                        syncs_take(ThreadWriter::kDirectSyncUs));
     // The first ones tell how fast the disk is. The thread is idle a moment after it told.
     uint64_t last = 0;
     while (!told.append(writer, batch_of(last + 1), last + 1)) {
@@ -148,8 +166,9 @@ TEST(ThreadWriter, NobodyWaitsInAppendForADiskThatOthersKeepBusy) {
   auto disk = small_disk();
   Told told;
   bool busy = true;
-  ThreadWriter writer(new_log(*disk, small_options(1 << 20)), told.callbacks(),
-                      [&busy] { return busy; });
+  ThreadWriter writer(
+      new_log(*disk, small_options(1 << 20)), told.callbacks(), [&busy] { return busy; },
+      syncs_take(ThreadWriter::kDirectSyncUs));
   uint64_t last = 0;
   const auto durable_at_once = [&] {
     ++last;
