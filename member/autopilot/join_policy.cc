@@ -79,9 +79,10 @@ JoinStep without_majority(const JoinState& state) {
             "empty data directory"};
   }
   return {Step::kWait,
-          "the cluster has no majority, so nothing is changed. Start the members that are down. If "
-          "a majority has lost its data, restart the member with the highest revision once with "
-          "--force-new-cluster, and the others with empty data directories and --join"};
+          "the cluster has no majority, so nothing is changed. Start the members that are down. "
+          "After a restore, restore this member too. If a majority has lost its data, restart the "
+          "member with the highest revision once with --force-new-cluster, and the others with "
+          "empty data directories and --join"};
 }
 
 JoinStep without_cluster(const JoinState& state) {
@@ -127,6 +128,15 @@ bool histories_conflict(const PeerView& a, const PeerView& b) {
   return a.history && b.history && membership::in_conflict(*a.history, *b.history);
 }
 
+// Whether the cluster of `peer` kept serving after `forced` had left it with --force-new-cluster.
+bool has_outlived(const PeerView& peer, const PeerView& forced) {
+  if (!peer.history || !forced.history) return false;
+  const etcd::History& theirs = forced.history->record.history;
+  return std::ranges::any_of(peer.history->continued_beside, [&theirs](uint64_t fork) {
+    return fork == theirs.id || theirs.find_ancestor(fork) != nullptr;
+  });
+}
+
 JoinStep await_choice_of_history(const PeerView& a, const PeerView& b) {
   const auto summary = [](const membership::HistoryReport& report) {
     return etcd::history_id_text(report.record.history.id) + " (revision " +
@@ -158,10 +168,12 @@ JoinStep choose_step(const JoinState& state) {
   }
   if (best != nullptr && best->confirmed) {
     JoinStep step = with_majority(state, *best);
-    // The side that still lists this member may have the right data, even without a leader.
+    // Even without a leader, a side may have the right data if it has outlived a force or still
+    // lists this member.
     for (const PeerView& peer : state.peers) {
-      if (step.kind == Step::kGiveUp && histories_conflict(*best, peer) &&
-          own_entry(state, peer) != nullptr) {
+      if (!histories_conflict(*best, peer)) continue;
+      if (has_outlived(peer, *best) ||
+          (step.kind == Step::kGiveUp && own_entry(state, peer) != nullptr)) {
         return await_choice_of_history(*best, peer);
       }
     }

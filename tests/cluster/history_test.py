@@ -242,6 +242,13 @@ class Histories(HistoryCase):
         forced.start()
         self.check_joint_restart(majority)
 
+        survivor, replaced = majority
+        wipe(replaced)
+        replaced.argv.append(f"--join={forced.peer_url},{survivor.peer_url}")
+        replaced.spawn()
+        await_log(replaced, "have different histories")
+        self.assertEqual(list(self.listed(forced)), [forced.name])
+
     def test_a_forced_member_does_not_stop_the_others_and_the_printed_command_works(self) -> None:
         members = self.cluster()
         former, forced = self.agreed(members), members[0]

@@ -112,6 +112,26 @@ TEST_F(JoinPolicyTest, KeepsEvenDamagedDataOfAnotherHistory) {
   EXPECT_EQ(next(), Step::kKeepData);
 }
 
+TEST_F(JoinPolicyTest, DoesNotJoinAForcedMemberBesideAClusterThatOutlivedIt) {
+  state_.may_join = true;
+  run(b_, true);
+  run(c_, true);
+  state_.initial_cluster_id = b_.cluster_id;
+  b_.confirmed = true;
+  b_.members = {{2, {"b"}}};
+  membership::HistoryReport& original = c_.history.emplace();
+  original.record.history.id = 7;
+  etcd::History& forced = b_.history.emplace().record.history;
+  forced = {.id = 8, .origin = etcd::History::Origin::kForced, .ancestors = {{7}}};
+  EXPECT_EQ(next(), Step::kApply);
+  original.continued_beside = {8};
+  EXPECT_EQ(next(), Step::kWait);
+  forced = {.id = 9, .origin = etcd::History::Origin::kForced, .ancestors = {{8}, {7}}};
+  EXPECT_EQ(next(), Step::kWait);
+  c_ = {.url = "c"};
+  EXPECT_EQ(next(), Step::kApply);
+}
+
 TEST_F(JoinPolicyTest, IgnoresAClusterThatKnowsTheAddressByAnotherName) {
   run(b_, true);
   b_.confirmed = true;
