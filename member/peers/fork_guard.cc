@@ -6,7 +6,7 @@
 namespace gatehouse::member {
 namespace {
 
-constexpr uint64_t kForkQuestionMs = 1'000;
+constexpr uint64_t kMinForkQuestionMs = 1'000;
 // In election timeouts: how long a running member waits for an election or a peer's verdict.
 constexpr uint64_t kForkPatience = 5;
 
@@ -56,7 +56,7 @@ void ForkGuard::tick() {
     });
   }
   if (targets.empty()) return on_answers({});
-  ask_histories(fan_out_, std::move(targets), kForkQuestionMs,
+  ask_histories(fan_out_, std::move(targets), std::max(kMinForkQuestionMs, interval_ms_),
                 [this](const std::vector<PeerHistory>& answers) { on_answers(answers); });
 }
 
@@ -117,7 +117,7 @@ void ForkGuard::enforce() {
     LOG_ERROR(logger_, "this member's data is from another history than a forced peer's; waiting",
               {"reason", forks.obstacle}, {"local", describe_report(deps_.peers.history_report())});
   } else if (was_abandoned && !abandoned) {
-    LOG_WARN(logger_, "this member votes again; erase the data of the forced member");
+    LOG_WARN(logger_, "this member votes again; move the data of the forced member aside");
   }
 }
 

@@ -1,9 +1,9 @@
 #include "member/peers/fork_records.h"
 
-#include <charconv>
 #include <utility>
 
 #include "etcd/history.h"
+#include "member/transport/identity.h"
 
 namespace gatehouse::member {
 
@@ -37,11 +37,8 @@ void ForkRecords::reload() {
     for (const env::DirectoryEntry& entry : *entries) {
       const std::string& name = entry.name;
       if (!name.starts_with(start)) continue;
-      const char* const end = name.data() + name.size();
-      uint64_t fork = 0;
-      if (std::from_chars(name.data() + start.size(), end, fork, 16).ptr == end && fork != 0) {
-        verdicts_[fork] = verdict;
-      }
+      const uint64_t fork = transport::parse_hex(name.substr(start.size())).value_or(0);
+      if (fork != 0) verdicts_[fork] = verdict;
     }
   }
 }
