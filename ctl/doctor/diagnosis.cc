@@ -146,8 +146,8 @@ class Diagnosis {
       if (!member.status) {
         if (member.error.empty()) continue;
         problem("members", member.name + " does not answer: " + member.error,
-                "check its process and log. If it is lost: member remove " + hex(member.id) +
-                    ", then member add");
+                "check its process and log. If it is lost and a quorum remains: member remove " +
+                    hex(member.id) + ", then member add");
         continue;
       }
       versions.insert(member.status->version());

@@ -246,6 +246,9 @@ void translate_cluster(const OptionValues& values, Options* options, config::Mis
     options->warnings.emplace_back(
         "--force-new-cluster removes all other members at each start; unset it once the member is "
         "running");
+    options->warnings.emplace_back(
+        "--force-new-cluster reuses the revisions that this member lacks; restart the clients that "
+        "watch or cache keys");
   }
   translate_discovery(values, &options->discovery, mistakes);
   if (!options->discovery.endpoints.empty()) {
