@@ -78,6 +78,15 @@ Endpoint::Rank Endpoint::rank() const {
   return Rank::kBroken;
 }
 
+void Endpoint::redial_if_reachable() {
+  if (rank() != Rank::kBroken || options_.shared_probes == nullptr) return;
+  const auto probe = options_.shared_probes->find_sent_after(address_, failed_ms_);
+  if (!probe || etcd::histories_differ(probe->history.id(), upstream_.history_.id())) return;
+  failed_ms_ = executor_.now_ms();
+  connection_.drain();  // clears the failure, because of which calls would not wait
+  connection_.connect_now();
+}
+
 void Endpoint::tell(debug::Part& part) const {
   if (!part.item()) return;
   part.add("endpoint", address_)
@@ -98,6 +107,7 @@ void Endpoint::tell(debug::Part& part) const {
 }
 
 void Endpoint::on_subchannel_state(rpc::Subchannel&, rpc::ChannelState state, const Status& why) {
+  if (state == rpc::ChannelState::kTransientFailure) failed_ms_ = executor_.now_ms();
   if (tells_health_ && state == rpc::ChannelState::kTransientFailure) {
     LOG_WARN_LIMITED(logger_, "cannot connect to a member", {"endpoint", address_},
                      {"error", why.message()});
@@ -347,9 +357,12 @@ void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view r
   const uint64_t now_us = executor_.now_us();
   answer_time_.on_answer(now_us - probed_us_, now_us);
   own_probe_ = {
-      std::nullopt, now_us - probed_us_,
-      executor_.now_ms() + options_.probe_interval_ms + slack_ms(options_.probe_interval_ms), this,
-      history_};
+      std::nullopt,
+      now_us - probed_us_,
+      executor_.now_ms() + options_.probe_interval_ms + slack_ms(options_.probe_interval_ms),
+      this,
+      history_,
+      probed_ms_};
   if (!result.status.ok()) {
     // Refused for want of a token, say: the member answers, and that is what was asked.
     known_ = true;

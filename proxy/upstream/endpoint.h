@@ -85,6 +85,9 @@ class Endpoint final : private rpc::Subchannel::Listener {
     kForeign,
   };
   Rank rank() const;
+  // If it is broken, but has answered another loop since it failed, this skips the backoff and lets
+  // calls wait for the new connection.
+  void redial_if_reachable();
   // It said so, at most a probe interval ago.
   bool leads() const { return status_ && status_->leads(); }
   uint64_t term() const { return status_ ? status_->term : 0; }
@@ -190,6 +193,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   EndpointMetrics metrics_;
   bool tells_health_;
   bool was_ready_ = false;
+  uint64_t failed_ms_ = 0;  // when the connection last became broken
   bool awaits_first_probe_ = true;
   rpc::Subchannel connection_;
   TokenRefresher tokens_{executor_, connection_};

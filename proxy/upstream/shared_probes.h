@@ -31,6 +31,7 @@ class SharedProbes {
     uint64_t expires_ms = 0;       // by then the next result is overdue
     const void* prober = nullptr;  // only compared
     ReportedHistory history;
+    uint64_t sent_ms = 0;
   };
 
   void publish(const Key& key, const Probe& probe, uint64_t now_ms) {
@@ -44,6 +45,15 @@ class SharedProbes {
     const auto found = probes_.find(key);
     if (found == probes_.end() || found->second.expires_ms <= now_ms) return std::nullopt;
     return found->second;
+  }
+
+  // A probe of any member at `address` that was sent later than `after_ms`.
+  std::optional<Probe> find_sent_after(const std::string& address, uint64_t after_ms) const {
+    const MutexLock lock(mutex_);
+    for (const auto& [key, probe] : probes_) {
+      if (key.first == address && probe.sent_ms > after_ms) return probe;
+    }
+    return std::nullopt;
   }
 
  private:

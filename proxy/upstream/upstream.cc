@@ -62,7 +62,13 @@ std::unique_ptr<rpc::ClientCall> Upstream::dispatch(std::string_view path, CallK
                                                     rpc::ClientHandler& handler) {
   const etcd::Rpc* const rpc = etcd::find_rpc(path);
   const bool for_leader = !kind.stream && rpc != nullptr && rpc->for_leader;
-  if (Endpoint* first = pick(kind, for_leader, {})) {
+  Endpoint* first = pick(kind, for_leader, {});
+  if (first != nullptr && first->rank() == Endpoint::Rank::kBroken) {
+    // Another loop may already have reported that the proxy is ready again.
+    for (const auto& endpoint : endpoints_) endpoint->redial_if_reachable();
+    first = pick(kind, for_leader, {});
+  }
+  if (first != nullptr) {
     return std::make_unique<Call>(*this, *first, path, kind, for_leader, std::move(options),
                                   handler);
   }

@@ -27,6 +27,16 @@ class SharedProbesTest : public ::testing::Test {
 
   void pass_intervals(uint64_t count) { cluster_.rig.sim.advance(count * kIntervalMs); }
 
+  size_t loops_that_serve() {
+    size_t count = 0;
+    for (auto& loop : loops_) {
+      loop.swap(cluster_.upstream);
+      if (cluster_.put_once() == StatusCode::kOk) ++count;
+      loop.swap(cluster_.upstream);
+    }
+    return count;
+  }
+
   SharedProbes probes_;
   Cluster cluster_;
   std::unique_ptr<Upstream> loops_[8];
@@ -44,6 +54,19 @@ TEST_F(SharedProbesTest, SharesReadProbesWhenStatusIsRefused) {
   cluster_.ranges.clear();
   pass_intervals(10);
   EXPECT_EQ(cluster_.ranges["m1:1"], 10);
+}
+
+TEST_F(SharedProbesTest, EveryLoopServesOnceOneHasReconnected) {
+  for (const std::string& member : kMembers) cluster_.stop(member);
+  pass_intervals(3);
+  EXPECT_EQ(loops_that_serve(), 0U);
+  cluster_.statuses.clear();
+  cluster_.rig.hosts.at("m2:1")->listen();
+  for (uint64_t ms = 0; cluster_.statuses.empty(); ++ms) {
+    ASSERT_LT(ms, kIntervalMs);
+    cluster_.rig.sim.advance(1);
+  }
+  EXPECT_EQ(loops_that_serve(), std::size(loops_));
 }
 
 TEST_F(SharedProbesTest, EveryLoopSeesAnAlarm) {
