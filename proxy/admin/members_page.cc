@@ -42,6 +42,7 @@ class Statuses final : public http::StreamHandler {
     if (status.code() == StatusCode::kUnauthenticated) {
       return web::send(stream_, gateway::error_answer(status), web::Cors::none());
     }
+    if (etcd::credentials_of(stream_).kind == etcd::Credentials::Kind::kPassword) login_ = status;
     member_list_ = list;  // empty after other errors: the statuses are useful without URLs
     all_ = ask(parts_.upstream.preferred_address(),
                {.method = "GET", .path = std::string(ui::kMembersPath)}, kAllMs,
@@ -106,6 +107,10 @@ class Statuses final : public http::StreamHandler {
   }
 
   void pass_on(httpio::Response response) {
+    // The token could not be renewed, which says nothing about the password.
+    if (!login_.ok() && response.status != 200 && etcd::is_token_error(response.body)) {
+      return send(gateway::error_answer(login_));
+    }
     web::Answer answer;
     answer.status = response.status;
     answer.content_type = response.content_type;
@@ -116,6 +121,7 @@ class Statuses final : public http::StreamHandler {
   http::ServerStream& stream_;
   const Context& parts_;
   etcd::HttpCaller caller_;
+  Status login_;  // of the call that exchanges the caller's password, if there is one
   std::string member_list_;
   std::unique_ptr<httpio::OneRequest> all_;
   std::vector<std::unique_ptr<httpio::OneRequest>> each_;

@@ -72,7 +72,7 @@ class Basic(RestCase):
         for kind in (cluster.OURS, cluster.ETCD_34):
             admin = self.users(kind=kind, enabled=False)
             admin.put("/k", "v")
-            proxy = self.proxy(admin.etcd.endpoints, "--threads=1")  # each event loop reconnects separately
+            proxy = self.proxy(admin.etcd.endpoints)
             servers = [proxy, admin.member] if kind == cluster.OURS else [proxy]
             self.expect_all(200, servers, basic("nobody"))
             admin.switch(True)
@@ -83,6 +83,15 @@ class Basic(RestCase):
             self.expect_all(200, servers, basic("app"), READS[::-1])
             admin.switch(False)
             self.expect_all(200, servers, basic("app"))
+
+    def test_a_reconnecting_proxy_does_not_reject_a_valid_password(self):
+        admin = self.users()
+        proxy = self.proxy(admin.etcd.endpoints)
+        for _ in range(5):
+            self.expect_all(200, [proxy], basic("app"), [("GET", "/ui/members")] * 4)
+            admin.restart()
+            self.assertIn(request(proxy, "GET", "/ui/members", None, basic("app")).status, (200, 503))
+            wait_for(lambda: request(proxy, "GET", "/readyz").status == 200, "the proxy to reconnect")
 
     def test_serializable_reads_follow_a_password_change_within_a_second(self):
         admin, reads = self.users(), [("GET", "/cluster/services")] * 4
