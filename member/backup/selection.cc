@@ -198,7 +198,7 @@ Result<const Generation*> select_generation(const std::vector<Generation>& catal
                other.updated_ms() + kLongestSilenceMs > started_ms(*chosen)) {
       // A prompt restore after a crash leaves the same objects, so this cannot be an error.
       warn("the cluster of generation " + other.name + " may still have been running when " +
-           chosen->name + " began; if the latter is a drill or a mistake, use --generation " +
+           chosen->name + " began; if the latter is a restore drill, use --generation " +
            other.name);
     }
     if (goal.revision != INT64_MAX) {
