@@ -95,6 +95,12 @@ Status convert_membership(env::FileSystem& files, Storage& storage, membership::
   // its rows and would not announce either again.
   if (members.version.empty()) members.version = rows->version;
   members.downgrade = rows->downgrade;
+  // The dump of a restore by etcd's tools has no names either. Without them, the members would not
+  // count as unstarted initial members, and would accept a directory from before the restore.
+  for (auto& [id, member] : members.by_id) {
+    const membership::Member* row = rows->find(id);
+    if (member.name.empty() && row != nullptr) member.name = row->name;
+  }
   backend::Writer& writer = storage.backend->writer();
   cluster.replace(writer, std::move(members));
   for (const raft::Entry& entry : storage.restored.entries) {

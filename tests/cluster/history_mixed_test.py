@@ -102,6 +102,24 @@ class MixedHistories(HistoryCase):
         third.start()
         self.agreed(members)
 
+    def test_a_restored_snapshot_of_etcd_34_refuses_the_former_data(self) -> None:
+        etcd = cluster.server_binary(cluster.ETCD_34)
+        members = self.start(support.Members(self, [etcd] * 3, start=False))
+        restored, former, _ = members.all
+        self.save(members)
+        self.ctl(former, "put", "later", "v")
+        for member in members.all:
+            member.stop()
+            member.argv[0] = str(support.MEMBER_BINARY())
+        former.spawn()
+        for program in cluster.oracle_go_bin() / "etcdutl", pathlib.Path(etcd).with_name("etcdctl"), None:
+            self.restore(members, restored, program=program)
+            restored.spawn()
+            await_log(restored, WAITING)
+            self.assertIn("(revision 2, 1 keys), and", restored.log())
+            self.assertFalse(restored.healthy())
+            self.assertEqual(keys(former), ["canary", "later"])
+
     def test_a_late_member_joins_a_restore_that_began_under_etcd(self) -> None:
         members = self.start(self.plain())
         late, *early = members.all
