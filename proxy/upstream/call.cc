@@ -121,7 +121,7 @@ void Call::on_part(std::string_view bytes, size_t remaining) {
 }
 
 void Call::on_finish(const rpc::CallResult& result) {
-  const rpc::CallResult kept = result;  // it may belong to the attempt
+  rpc::CallResult kept = result;  // it may belong to the attempt
   // Behind a load balancer, the end of a stream is all that shows that a member has restarted.
   if (kind_.stream && kind_.max_connection != kAnyConnection &&
       !etcd::errors::kNoLeader.matches(kept.status)) {
@@ -129,6 +129,11 @@ void Call::on_finish(const rpc::CallResult& result) {
     endpoint_->probe_soon();
   }
   end_attempt(&kept);
+  // The client did not choose the learner, so its refusal is final only if it is the only endpoint.
+  if (etcd::errors::kNotForLearner.matches(kept.status) && upstream_.endpoints_.size() > 1) {
+    kept.status = unavailable(kept.status.message());
+    kept.executed = rpc::Executed::kNo;
+  }
   if (!may_repeat(kept) || !spend_retry() || !repeat()) handler_.on_finish(kept);
 }
 

@@ -12,6 +12,7 @@
 #include "common/log/capture.h"
 #include "common/metrics/metrics.h"
 #include "common/rpc/typed.h"
+#include "etcd/errors.h"
 #include "proto/rpc.pb.h"
 #include "proxy/upstream/upstream.h"
 #include "tests/common/rpc/rig.h"
@@ -73,6 +74,7 @@ struct Cluster {
         host.server, "etcdserverpb.KV", "Put",
         [this, address](rpc::ServerCall&, const etcdserverpb::PutRequest&,
                         etcdserverpb::PutResponse& response) {
+          if (learner == address) return etcd::errors::kNotForLearner.status();
           response.mutable_header()->set_revision(++revision);
           ++puts[address];
           return Status();

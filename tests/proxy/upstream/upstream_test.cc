@@ -132,6 +132,18 @@ TEST(Upstream, ADeadMemberIsLeftWithinOneFailedCallAndComesBack) {
   EXPECT_EQ(cluster.started("m1:1"), before + 10);
 }
 
+TEST(Upstream, ALearnersRefusalIsFinalOnlyWithoutOtherEndpoints) {
+  Cluster cluster;
+  cluster.learner = "m1:1";  // no probe has shown this yet
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(cluster.put_once(), StatusCode::kOk);
+  cluster.stop("m2:1");
+  cluster.stop("m3:1");
+  cluster.rig.sim.advance(2500);
+  EXPECT_EQ(cluster.put_once(), StatusCode::kUnavailable);
+  cluster.upstream->set_endpoints({"m1:1"});
+  EXPECT_EQ(cluster.put_once(), StatusCode::kFailedPrecondition);
+}
+
 TEST(Upstream, MembersThatAreBackAreTriedWhenAnotherGoes) {
   Cluster cluster;
   cluster.stop("m1:1");
