@@ -1,5 +1,6 @@
 """What both tools are told, by family of commands. Each part cleans up nothing: the next works on what is there."""
 
+import base64
 import re
 import shutil
 
@@ -213,10 +214,13 @@ def lease(pair):
         pair("lease", "revoke", "{lease}", "-w", name)
 
 
-def concurrency(pair):
-    def session(text):
-        return re.sub(r"/[0-9a-f]{12,16}|\d{15,20}|\"(?:[A-Za-z0-9+/]{20,})=*\"", "<session>", text)
+def session(text):
+    """Masks a session's lease ID by its position, because the number of its digits depends on the member's ID."""
+    text = re.sub(r'(?<="key":")[^"]+', lambda key: base64.b64decode(key[0]).decode(), text)
+    return re.sub(r'(door/|chair/|"lease":|"Lease" : )[0-9a-f]{2,}', r"\1<session>", text)
 
+
+def concurrency(pair):
     for name in ("simple", "json", "fields"):
         pair.hold("lock", "door", "-w", name, until=lambda output: "\n" in output and len(output) > 15, tidy=session)
         pair.hold("elect", "chair", "me", "-w", name, until=lambda output: "\n" in output and len(output) > 15, tidy=session)
