@@ -80,9 +80,10 @@ JoinStep without_majority(const JoinState& state) {
   }
   return {Step::kWait,
           "the cluster has no majority, so nothing is changed. Start the members that are down. "
-          "After a restore, restore this member too. If a majority has lost its data, restart the "
-          "member with the highest revision once with --force-new-cluster, and the others with "
-          "empty data directories and --join"};
+          "After a restore, restore this member too. If a majority has lost its data, restore a "
+          "backup or a survivor's snapshot with --bump-revision and --mark-compacted. If you can "
+          "restart all clients, you can instead restart the member with the highest revision once "
+          "with --force-new-cluster, and the others with empty data directories and --join"};
 }
 
 JoinStep without_cluster(const JoinState& state) {
