@@ -1,5 +1,6 @@
 #include "proxy/upstream/call.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "etcd/errors.h"
@@ -129,12 +130,18 @@ void Call::on_finish(const rpc::CallResult& result) {
     endpoint_->probe_soon();
   }
   end_attempt(&kept);
-  // The client did not choose the learner, so its refusal is final only if it is the only endpoint.
-  if (etcd::errors::kNotForLearner.matches(kept.status) && upstream_.endpoints_.size() > 1) {
+  // The client did not choose the learner, so its refusal is final only if there is no voter.
+  if (etcd::errors::kNotForLearner.matches(kept.status) && other_endpoint_may_vote()) {
     kept.status = unavailable(kept.status.message());
     kept.executed = rpc::Executed::kNo;
   }
   if (!may_repeat(kept) || !spend_retry() || !repeat()) handler_.on_finish(kept);
+}
+
+bool Call::other_endpoint_may_vote() const {
+  return std::ranges::any_of(upstream_.endpoints_, [this](const auto& other) {
+    return other.get() != endpoint_ && other->rank() != Endpoint::Rank::kLearner;
+  });
 }
 
 bool Call::repeat() {

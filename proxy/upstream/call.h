@@ -51,6 +51,8 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
 
   void start_attempt(Endpoint& endpoint);
   void end_attempt(const rpc::CallResult* result);
+  // Whether an endpoint besides the last attempt's is not known to be a learner.
+  bool other_endpoint_may_vote() const;
   bool may_repeat(const rpc::CallResult& result) const;
   bool spend_retry();
   // Starts an attempt at another member; false if there is none.

@@ -60,7 +60,7 @@ struct Cluster {
                         etcdserverpb::StatusResponse& response) {
           response.mutable_header()->set_member_id(static_cast<uint64_t>(address[1] - '0'));
           response.set_leader(without_leader == address ? 0 : leader);
-          response.set_islearner(learner == address);
+          response.set_islearner(learners.contains(address));
           response.set_raftterm(term);
           response.set_raftappliedindex(applied_index);
           if (status_metadata.contains(address))
@@ -74,7 +74,7 @@ struct Cluster {
         host.server, "etcdserverpb.KV", "Put",
         [this, address](rpc::ServerCall&, const etcdserverpb::PutRequest&,
                         etcdserverpb::PutResponse& response) {
-          if (learner == address) return etcd::errors::kNotForLearner.status();
+          if (learners.contains(address)) return etcd::errors::kNotForLearner.status();
           response.mutable_header()->set_revision(++revision);
           ++puts[address];
           return Status();
@@ -146,7 +146,7 @@ struct Cluster {
   std::map<std::string, int> statuses;
   std::set<std::string> failing;  // their ranges end with Internal
   std::string without_leader;
-  std::string learner;
+  std::set<std::string> learners;
   std::map<std::string, std::string> errors;  // in Status
   std::map<std::string, rpc::Metadata> status_metadata;
   bool refuses_status = false;

@@ -132,15 +132,22 @@ TEST(Upstream, ADeadMemberIsLeftWithinOneFailedCallAndComesBack) {
   EXPECT_EQ(cluster.started("m1:1"), before + 10);
 }
 
-TEST(Upstream, ALearnersRefusalIsFinalOnlyWithoutOtherEndpoints) {
+TEST(Upstream, ALearnersRefusalIsNotFinalWhileAnotherEndpointMayVote) {
   Cluster cluster;
-  cluster.learner = "m1:1";  // no probe has shown this yet
+  cluster.learners = {"m1:1"};  // no probe has shown this yet
   for (int i = 0; i < 3; ++i) EXPECT_EQ(cluster.put_once(), StatusCode::kOk);
   cluster.stop("m2:1");
   cluster.stop("m3:1");
   cluster.rig.sim.advance(2500);
   EXPECT_EQ(cluster.put_once(), StatusCode::kUnavailable);
   cluster.upstream->set_endpoints({"m1:1"});
+  EXPECT_EQ(cluster.put_once(), StatusCode::kFailedPrecondition);
+}
+
+TEST(Upstream, ALearnersRefusalIsFinalIfAllEndpointsAreLearners) {
+  Cluster cluster;
+  cluster.learners = {"m1:1", "m2:1", "m3:1"};
+  cluster.rig.sim.advance(2500);
   EXPECT_EQ(cluster.put_once(), StatusCode::kFailedPrecondition);
 }
 
@@ -173,7 +180,7 @@ TEST(Upstream, AMemberWithoutLeaderIsLeftOutUntilItHasOne) {
 
 TEST(Upstream, ALearnerGetsNoCalls) {
   Cluster cluster;
-  cluster.learner = "m3:1";
+  cluster.learners = {"m3:1"};
   cluster.rig.sim.advance(2500);
   for (int i = 0; i < 30; ++i) ASSERT_EQ(cluster.call_once(kRead), StatusCode::kOk);
   EXPECT_EQ(cluster.started("m3:1"), 0);
