@@ -19,6 +19,14 @@ class Sample(unittest.TestCase):
             with self.subTest(number): self.assertEqual(number, 0)
 unittest.main()
 """
+BESIDE_ETCD = """
+import unittest
+class Sample(unittest.TestCase):
+    def test_parts(self):
+        for name in ("ours", "etcd"):
+            with self.subTest(proxy=name): self.assertNotEqual(name, "{failing}")
+unittest.main()
+"""
 
 
 def failures_of(script: str) -> list[Difference]:
@@ -41,6 +49,10 @@ class Differences(unittest.TestCase):
     def test_each_failed_subtest_is_a_difference(self):
         self.assertCountEqual([(each.name, each.detail.strip().rpartition(": ")[2]) for each in failures_of(SCRIPT)],
                               [("sample/test_raises", "gone"), ("sample/test_parts", "1 != 0"), ("sample/test_parts", "2 != 0")])
+
+    def test_a_subtest_of_etcd_alone_is_no_difference(self):
+        for proxy, expected in (("ours", ["sample/test_parts"]), ("etcd", [])):
+            self.assertEqual([each.name for each in failures_of(BESIDE_ETCD.format(failing=proxy))], expected)
 
     def test_a_script_that_runs_no_test_is_a_difference(self):
         for script in ("pass", "raise OSError", "import unittest; unittest.main()"):
