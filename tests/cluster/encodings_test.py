@@ -69,6 +69,16 @@ def send(client, name, request):
     return comparable(json_format.MessageToDict(response))
 
 
+def unless_timed_out(call, *arguments, **options):
+    """The result of the call, or None if the server reports a timeout, which leaves the outcome open."""
+    try:
+        return call(*arguments, **options)
+    except grpc.RpcError as error:
+        if error.details() != "etcdserver: request timed out":
+            raise
+        return None
+
+
 class Encodings(Case):
     maxDiff = None
 
@@ -268,8 +278,10 @@ class Encodings(Case):
             txn = message(f2=message(f2=message(f1="deep", f2=str(depth))))
             for _ in range(depth - 1):
                 txn = message(f2=message(f4=txn))
-            etcd.call(etcd_grpc.TXN, txn, timeout_s=120)
-            self.assertEqual(self.direct[1].value("deep"), etcd.value("deep"))
+            # etcd 3.6 needs seconds of CPU time for the deepest one, and still applies it after its own 7-second timeout.
+            unless_timed_out(etcd.call, etcd_grpc.TXN, txn, timeout_s=120)
+            stored = wait_for(lambda: unless_timed_out(etcd.value, "deep", timeout_s=120), "etcd to apply the Txn", timeout_s=120)
+            self.assertEqual([stored, self.direct[1].value("deep")], [b"%d" % depth] * 2)
         for lease, unknown in enumerate(unknown_fields, 1):
             for method, request in (
                     ("LeaseGrant", message(f1=600, f2=lease)), ("Put", message(f1="a", f3=lease)), ("Put", message(f1="b")),
