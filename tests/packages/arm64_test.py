@@ -26,6 +26,8 @@ class Arm64(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         containers.require(QEMU, "aarch64-linux-gnu-g++")
+        # The programs sign every return address, and emulating the architecture's cipher for that would take most of the time.
+        os.environ["QEMU_CPU"] = "max,pauth-impdef=on"
         cls.work = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="gatehouse-arm64-")))
         given = os.environ.get("GATEHOUSE_ARM64_BUILD")
         cls.build = pathlib.Path(given or cluster.ROOT / "build/arm64").resolve()
