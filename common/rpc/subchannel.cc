@@ -75,7 +75,7 @@ class Subchannel::Impl final : public HttpCall::Owner,
   struct Connection {
     std::unique_ptr<ClientConnection> link;
     bool was_ready = false;
-    bool given_up = false;  // draining or lost, and seen to
+    bool given_up = false;  // canceled, draining or lost, and already handled
     uint64_t ready_at_ms = 0;
   };
 
@@ -178,7 +178,7 @@ std::unique_ptr<ClientCall> Subchannel::Impl::start(std::string_view path,
 
 bool Subchannel::Impl::try_open(HttpCall& call, std::string_view path, const Metadata& metadata) {
   for (Connection& connection : connections_) {
-    if (!connection.link->can_open()) continue;
+    if (connection.given_up || !connection.link->can_open()) continue;
     http::Headers& headers = head_.headers;
     head_.path = path;
     headers.clear();
@@ -235,9 +235,9 @@ size_t Subchannel::Impl::usable() const {
 }
 
 size_t Subchannel::Impl::count(ClientConnection::State state) const {
-  return static_cast<size_t>(
-      std::count_if(connections_.begin(), connections_.end(),
-                    [state](const Connection& c) { return c.link->state() == state; }));
+  return static_cast<size_t>(std::count_if(
+      connections_.begin(), connections_.end(),
+      [state](const Connection& c) { return !c.given_up && c.link->state() == state; }));
 }
 
 void Subchannel::Impl::connect() {
@@ -275,7 +275,12 @@ void Subchannel::Impl::drain() {
   wanted_ = false;
   failing_ = false;
   backoff_timer_.cancel();
-  for (Connection& connection : connections_) connection.link->drain();
+  for (Connection& connection : connections_) {
+    // A canceled attempt closes only at the end of the turn. It must neither delay a new attempt
+    // nor fail the calls that wait for one.
+    if (!connection.was_ready) connection.given_up = true;
+    connection.link->drain();
+  }
   update_state();
 }
 

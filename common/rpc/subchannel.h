@@ -90,7 +90,8 @@ class Subchannel final : public CallTarget {
   // The next delay is the first again, as after a success.
   void reset_backoff();
 
-  // Takes no new calls into its connections, lets those under way finish, then goes idle.
+  // Takes no new calls into its connections, lets those under way finish, then goes idle. A pending
+  // connection attempt is canceled, which does not count as a failure.
   void drain();
 
   // Ends the connections on which nothing has come since `since_ms`, and with them the calls there:

@@ -446,6 +446,30 @@ TEST(Subchannel, DrainLetsCallsFinishAndGoesIdle) {
   EXPECT_EQ(states.log, Log({"connecting", "ready", "idle"}));
 }
 
+TEST(Subchannel, AnAttemptThatDrainCancelsIsNoFailure) {
+  for (const bool connect_first : {false, true}) {
+    SCOPED_TRACE(connect_first);
+    Rig rig;
+    States states;
+    auto subchannel = rig.subchannel("server:1", {}, &states);
+    subchannel->connect_now();
+    rig.sim.run_until_idle();
+    ASSERT_EQ(subchannel->state(), ChannelState::kTransientFailure);
+    states.log.clear();
+
+    rig.host("server:1");
+    subchannel->connect_now();
+    subchannel->drain();
+    EXPECT_EQ(subchannel->state(), ChannelState::kIdle);
+    if (connect_first) subchannel->connect_now();
+    Recorder recorder;
+    rig.unary(*subchannel, recorder, "x");
+    EXPECT_EQ(recorder.status(), "OK");
+    EXPECT_EQ(states.log, Log({"connecting", "ready"}));
+    EXPECT_EQ(subchannel->connections(), 1U);
+  }
+}
+
 // ---- handlers that do what handlers do
 
 // Destroys its call in the callback that is chosen.
