@@ -10,17 +10,13 @@
 #include "common/codec/base64.h"
 #include "common/codec/json_writer.h"
 #include "common/codec/proto_fields.h"
-#include "common/codec/rapidjson.h"
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
 #include "common/web/parameters.h"
 #include "etcd/fields.h"
+#include "etcd/transcode/json_cursor.h"
 #include "etcd/transcode/json_input.h"
 #include "proto/rpc.pb.h"
-
-// After its configuration in common/codec/rapidjson.h.
-#include <rapidjson/memorystream.h>
-#include <rapidjson/reader.h>
 
 namespace gatehouse::gateway {
 namespace {
@@ -85,40 +81,25 @@ bool sets_field(std::string_view message, uint32_t number) {
   return false;
 }
 
-// Stops at the first name that is not a field. Writes have no nested messages.
-struct FieldNameChecker : rapidjson::BaseReaderHandler<> {
-  explicit FieldNameChecker(const google::protobuf::Descriptor& message) : type(message) {}
-
-  // NOLINTNEXTLINE(bugprone-derived-method-shadowing-base-method): how RapidJSON's handlers work
-  bool Key(const char* text, rapidjson::SizeType length, bool /*copy*/) {
-    name.assign(text, length);
-    if (name == "base64" && std::exchange(after_bytes_field, false)) return true;  // encoding=text
-    for (int i = 0; i < type.field_count(); ++i) {
-      const FieldDescriptor& field = *type.field(i);
-      after_bytes_field = field.type() == FieldDescriptor::TYPE_BYTES;
-      if (name == field.name() || name == field.json_name()) return true;
-    }
-    return false;
-  }
-
-  const google::protobuf::Descriptor& type;
-  std::string name;
-  bool after_bytes_field = false;
-};
-
 // The transcoder skips unknown fields, as etcd does, so a document that was meant as the value
-// would be stored as an empty one.
+// would be stored as an empty one. It has validated the values of the known fields.
 Status check_body_fields(const google::protobuf::Descriptor& type, std::string_view json) {
-  if (json.find_first_not_of(" \t\r\n") == std::string_view::npos) return Status();
-  rapidjson::MemoryStream body(json.data(), json.size());
-  FieldNameChecker checker(type);
-  const rapidjson::ParseResult parsed =
-      rapidjson::Reader().Parse<rapidjson::kParseIterativeFlag>(body, checker);
-  if (parsed.Code() == rapidjson::kParseErrorTermination) {
-    return invalid_argument(checker.name + ": not a field of " + type.name() +
-                            "; to store a document, use PUT /v3/key");
+  transcode::JsonCursor cursor(json);
+  if (cursor.peek() == transcode::JsonCursor::kEnd) return Status();
+  if (cursor.take('{')) {
+    transcode::JsonString quoted;
+    std::string scratch;
+    for (bool first = true; cursor.next_member(first, quoted);) {
+      const std::string_view name = quoted.text(scratch);
+      if (transcode::find_field(type, name) == nullptr) {
+        return invalid_argument(std::string(name) + ": not a field of " + type.name() +
+                                "; to store a document, use PUT /v3/key");
+      }
+      if (!cursor.skip_value(1)) break;
+    }
   }
-  return parsed.IsError() ? invalid_argument("the body is not one JSON object") : Status();
+  const bool complete = !cursor.failed() && cursor.peek() == transcode::JsonCursor::kEnd;
+  return complete ? Status() : invalid_argument("the body is not one JSON object");
 }
 
 }  // namespace

@@ -20,14 +20,6 @@ using google::protobuf::FieldDescriptor;
 // The contract's largest message has 13 fields: what was seen of an object fits one word.
 constexpr int kMaxFields = 64;
 
-const FieldDescriptor* find_field(const Descriptor& type, std::string_view name) {
-  for (int i = 0; i < type.field_count(); ++i) {
-    const FieldDescriptor* field = type.field(i);
-    if (name == field->name() || name == field->json_name()) return field;
-  }
-  return nullptr;
-}
-
 // What is misspelt in one of these would leave a write without its condition.
 bool holds_conditions(const Descriptor& type) {
   return type.name() == "TxnRequest" || type.name() == "Compare";
@@ -251,6 +243,14 @@ class Reader {
 };
 
 }  // namespace
+
+const FieldDescriptor* find_field(const Descriptor& type, std::string_view name) {
+  for (int i = 0; i < type.field_count(); ++i) {
+    const FieldDescriptor* field = type.field(i);
+    if (name == field->name() || name == field->json_name()) return field;
+  }
+  return nullptr;
+}
 
 Status append_proto(const Descriptor& type, std::string_view text, std::string& out,
                     BytesAs bytes) {

@@ -12,6 +12,10 @@
 
 namespace gatehouse::transcode {
 
+// The field that a JSON member with this name sets, in either spelling. Null if there is none.
+const google::protobuf::FieldDescriptor* find_field(const google::protobuf::Descriptor& type,
+                                                    std::string_view name);
+
 // Appends the message that the first value of `text`, an object, stands for. InvalidArgument, with
 // the offset in `text`, where there is none; what `out` has got by then is of no use.
 Status append_proto(const google::protobuf::Descriptor& type, std::string_view text,

@@ -123,6 +123,14 @@ class Parameters(RestCase):
             self.post(server, "/v3/kv/put?key=k&encoding=text", {"value": {"base64": "/w=="}})
             self.assertEqual(self.post(server, "/v3/kv/deleterange?key=k&from_key")["deleted"], "1")
 
+    def test_extreme_numbers_in_the_body_of_a_write_addressed_by_its_url(self):
+        admin = self.users(enabled=False)
+        for server in self.servers(admin):
+            for number in ("0." + "0" * 400 + "1e-2147483639", "0." + "1" * 400 + "e-400", "1e-99999999999", "1" + "0" * 400):
+                for body in (f'{{"lease":{number}}}', f'{{"x":{number}}}', number):
+                    self.expect(400, server, "POST", "/v3/kv/put?key=k", body)
+            self.post(server, "/v3/kv/put?key=k", '{"lease":0.' + "0" * 400 + "e-2147483639}")
+
     def test_unusable_parameters_beside_a_complete_body_are_ignored(self):
         admin = self.users(enabled=False)
         admin.put("k2", "v")
