@@ -301,7 +301,6 @@ void ServerStreamCall::finish(const Status& status, const Metadata& trailing) {
   }
   state_ = State::kFinished;
   if (deadline_timer_) deadline_timer_->cancel();
-  request_.set(0);
   compression_.reset();
   if (inbound_.has_backlog()) stream_.consumed(inbound_.drop_backlog());
   observe_finish(status.code());
@@ -318,7 +317,10 @@ void ServerStreamCall::on_writable() {
 
 void ServerStreamCall::on_turn_end() {
   if (state_ == State::kFinished) {
+    // The handler has kept its copy of the request until now. One turn can decompress and answer
+    // hundreds of requests, so they must count for as long as they exist.
     handler_.reset();
+    request_.set(0);
     return;
   }
   pump({});

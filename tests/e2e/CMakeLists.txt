@@ -60,6 +60,10 @@ foreach(name e2e/client_memory e2e/heavy_requests)
   endif()
 endforeach()
 
+if(TEST e2e/heavy_requests)
+  set_property(TEST e2e/heavy_requests APPEND PROPERTY ENVIRONMENT GATEHOUSE_SLOW_SYNC=$<TARGET_FILE:slow_sync>)
+endif()
+
 if(TEST e2e/watch_resume)
   add_test(NAME e2e/watch_resume-soak
     COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/watch_resume_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)

@@ -39,9 +39,10 @@ def request(stream, method="GET", path="/livez", more=(), end=True):
     return frame(HEADERS, END_HEADERS | (END_STREAM if end else 0), stream, header_block(fields))
 
 
-def grpc_request(stream, path, message, end=True):
-    head = request(stream, "POST", path, [("content-type", "application/grpc"), ("te", "trailers")], end=False)
-    body = b"\0" + struct.pack(">I", len(message)) + message
+def grpc_request(stream, path, message, end=True, gzipped=False):
+    encoding = [("grpc-encoding", "gzip")] if gzipped else []
+    head = request(stream, "POST", path, [("content-type", "application/grpc"), ("te", "trailers"), *encoding], end=False)
+    body = bytes([gzipped]) + struct.pack(">I", len(message)) + message
     return head + frame(DATA, END_STREAM if end else 0, stream, body)
 
 

@@ -6,10 +6,13 @@
 
 import concurrent.futures
 import contextlib
+import gzip
 import http.client
 import json
+import os
 
 import grpc
+import h2
 from large_responses_test import LIST, MB, metric
 from small_servers import HEAP_BYTES, SmallServers
 
@@ -19,6 +22,7 @@ import cluster
 from etcd_grpc import RANGE, TXN, WATCH, WatchAnswer, message
 
 PUT = "/etcdserverpb.KV/Put"
+SLOW_SYNC = os.environ.get("GATEHOUSE_SLOW_SYNC", cluster.ROOT / "build/release/bin/slow_sync")
 
 
 def put(key, **options):
@@ -90,6 +94,27 @@ class HeavyRequests(SmallServers):
             call, request = self.client(server.endpoint).channel.unary_unary(PUT), message(f1="k", f2=bytes(1_400_000))
             calls = [call.future(request, 120, compression=grpc.Compression.Gzip) for _ in range(500)]
             self.assertIn(grpc.StatusCode.OK, [call.code() for call in calls])
+
+    def send_compressed_at_once(self, server, key):
+        """500 puts of 1.4 MB that arrive in one turn of the server's event loop. Returns when all are answered."""
+        request = gzip.compress(message(f1=key, f2=bytes(1_400_000)))
+        with support.connect(int(server.endpoint.rpartition(":")[2]), 120) as sock:
+            connection = h2.Connection(sock)
+            connection.read_until(h2.SETTINGS)
+            connection.send(b"".join(h2.grpc_request(2 * i + 1, PUT, request, gzipped=True) for i in range(500)))
+            answered = 0
+            while answered < 500:
+                answered += connection.read_until(h2.HEADERS)[1] & h2.END_STREAM
+
+    def test_compressed_requests_that_fail_at_once_are_counted(self):
+        for server in self.servers([]):
+            self.send_compressed_at_once(server, "")
+            self.assertLess(cluster.memory(server, "VmHWM"), HEAP_BYTES)
+
+    def test_compressed_requests_are_counted_on_a_slow_disk(self):
+        member = self.small(self.start_member, SLOW_SYNC, "50000")
+        self.send_compressed_at_once(member, "k")
+        self.assertEqual(self.client(member.endpoint).range("k").count, 1)
 
     def test_a_burst_of_medium_lists_is_served(self):
         member, proxy = self.servers([1_000] * 200, proxy_flag="--mirror=/k/")

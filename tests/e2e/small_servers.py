@@ -1,7 +1,10 @@
 """A member and a proxy that are sized for little memory, and must stay within it."""
 
+import collections
+import contextlib
 import random
 import resource
+import threading
 
 from auth_support import AuthCase
 
@@ -12,13 +15,34 @@ FORWARDING = "--mirror-by-use=false"
 
 
 class SmallServers(AuthCase):
-    def small(self, start):
+    def small(self, start, *launcher):
         """Starts a server that sizes itself for HEAP_BYTES, and checks its peak at the end."""
-        with cluster.sized_for(HEAP_BYTES):
+        with cluster.sized_for(HEAP_BYTES, *launcher):
             server = start()
         # The limit also counts address space that is not in use.
         resource.prlimit(server.process.pid, resource.RLIMIT_DATA, resource.getrlimit(resource.RLIMIT_DATA))
-        self.addCleanup(lambda: self.assertLess(cluster.memory(server, "VmHWM") - cluster.memory(server, "RssFile"), HEAP_BYTES))
+        peaks, done = collections.Counter(), threading.Event()
+
+        def sample():
+            for field in ("RssAnon", "RssFile"):
+                peaks[field] = max(peaks[field], cluster.memory(server, field))
+
+        def follow():
+            with contextlib.suppress(OSError, IndexError):  # the server has exited
+                while not done.wait(0.1):
+                    sample()
+
+        def check():
+            done.set()
+            follower.join()
+            sample()
+            self.assertLess(peaks["RssAnon"], HEAP_BYTES)
+            # Samples miss short peaks. VmHWM has them, but includes mapped files, which the kernel may have evicted since.
+            self.assertLess(cluster.memory(server, "VmHWM") - peaks["RssFile"], HEAP_BYTES)
+
+        follower = threading.Thread(target=follow, daemon=True)
+        follower.start()
+        self.addCleanup(check)
         return server
 
     def start_member(self, *flags):

@@ -81,9 +81,10 @@ def memory(daemon: "Daemon", field: str = "VmRSS") -> int:
 
 
 @contextlib.contextmanager
-def sized_for(memory_bytes):
-    """Servers started within it derive their budgets from this much memory, through a soft RLIMIT_DATA."""
-    _launcher[:] = ["prlimit", f"--data={memory_bytes}:", "--"]
+def sized_for(memory_bytes, *launcher):
+    """Servers started within it derive their budgets from this much memory, through a soft RLIMIT_DATA. The words of
+    `launcher` precede their commands."""
+    _launcher[:] = ["prlimit", f"--data={memory_bytes}:", "--", *launcher]
     try:
         yield
     finally:
