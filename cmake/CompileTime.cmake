@@ -7,7 +7,8 @@ if(CCACHE_PROGRAM)
   set(launcher ${CCACHE_PROGRAM})
   if(GATEHOUSE_PCH)
     # ccache needs the first two for precompiled headers, and the others to accept one that was written a moment ago.
-    list(PREPEND launcher env CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime)
+    list(PREPEND launcher env CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime
+                             CCACHE_INODECACHE=1)  # or each compilation would hash over 100 MB again
   endif()
   set(CMAKE_C_COMPILER_LAUNCHER ${launcher})
   set(CMAKE_CXX_COMPILER_LAUNCHER ${launcher})
@@ -38,14 +39,15 @@ endfunction()
 # `kind` is "library" (optimized), "compact" (the same with GATEHOUSE_COMPACT), "gtest" or "grpc" (both -O0).
 #
 # The headers are named in angle brackets, because CMake would otherwise write absolute paths, and ccache could not serve
-# another clone. Our own headers stay out, so that editing one does not rebuild everything.
+# another clone. Of our own headers, only those belong here whose change would rebuild nearly everything anyway.
 function(gatehouse_precompile target kind)
   if(NOT GATEHOUSE_PCH OR NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     return()
   endif()
   set(shared pch_${kind})
   set(headers algorithm array atomic charconv chrono condition_variable cstring deque functional list map memory
-              mutex optional set span string string_view thread unordered_map utility variant vector)
+              mutex optional random set shared_mutex span sstream string string_view thread unordered_map utility variant vector
+              common/base/mutex.h common/base/result.h common/base/unique_function.h)
   set(generated)
   gatehouse_uses_protobuf(protobuf ${ARGN})
   if(kind STREQUAL "grpc")
@@ -53,8 +55,8 @@ function(gatehouse_precompile target kind)
     set(generated proto_etcd_grpc)
   elseif(protobuf)
     string(APPEND shared _protobuf)
-    list(APPEND headers proto/rpc.pb.h)
-    set(generated proto_etcd)
+    list(APPEND headers proto/rpc.pb.h proto/raft.pb.h)
+    set(generated proto_internal)
   endif()
   if(kind STREQUAL "gtest")
     list(APPEND headers gmock/gmock.h gtest/gtest.h)
@@ -65,6 +67,7 @@ function(gatehouse_precompile target kind)
     add_library(${shared} OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/empty.cc)
     list(TRANSFORM headers REPLACE "(.+)" "<\\1>")
     target_precompile_headers(${shared} PRIVATE ${headers})
+    target_include_directories(${shared} PRIVATE ${CMAKE_SOURCE_DIR})
     target_link_libraries(${shared} PRIVATE ${generated})
     if(kind STREQUAL "compact")
       target_compile_options(${shared} PRIVATE ${GATEHOUSE_COMPACT})

@@ -39,8 +39,8 @@ target_compile_options(gatehouse_warnings INTERFACE
   # GCC takes the sources that a unit includes for headers, where a type of an unnamed namespace would be a mistake.
   $<$<AND:$<BOOL:${GATEHOUSE_UNITY}>,$<CXX_COMPILER_ID:GNU>>:-Wno-subobject-linkage>)
 
-# gatehouse_units(variable name SOURCE...): what a target compiles. With GATEHOUSE_UNITY up to a dozen sources are one
-# unit: most of a source is headers after preprocessing, so that takes a third to a fifth of the time. (CMake's own unity
+# gatehouse_units(variable name SOURCE...): what a target compiles. With GATEHOUSE_UNITY up to 30 sources are one
+# unit, because most of the compiler's time goes to templates that all of them instantiate. (CMake's own unity
 # builds write absolute paths, which keeps a compiler cache from serving a second clone.)
 function(gatehouse_units variable name)
   set(sources ${ARGN})
@@ -52,7 +52,7 @@ function(gatehouse_units variable name)
   list(FILTER sources INCLUDE REGEX "^[a-z].*\\.cc$")
   list(FILTER others EXCLUDE REGEX "^[a-z].*\\.cc$")
   list(LENGTH sources count)
-  math(EXPR units "(${count} + 11) / 12")
+  math(EXPR units "(${count} + 29) / 30")
   if(units GREATER 0)
     math(EXPR size "(${count} + ${units} - 1) / ${units}")
   endif()
@@ -76,15 +76,15 @@ endfunction()
 
 # gatehouse_library(name [COLD] [EXCEPTIONS] SOURCES ... CATCHING_SOURCES ... DEPS ... PRIVATE_DEPS ...)
 # One static library for one directory. DEPS are visible in its headers, PRIVATE_DEPS only in its sources.
-# COLD: no request runs its code, so it is optimised less, which saves a fifth of the compiler's time. (Not less than
-# -O1: the linker may take this library's copy of an inline function for all.)
+# COLD: reads, writes and watches spend next to no time in its code, so it is optimized less, which saves a quarter of the
+# compiler's time. (Not less than -O1: the linker may take this library's copy of an inline function for all.)
 # EXCEPTIONS, CATCHING_SOURCES: all sources, or these, handle another library's exceptions. See CodeSize.cmake.
 function(gatehouse_library name)
   cmake_parse_arguments(arg "COLD;EXCEPTIONS" "" "SOURCES;CATCHING_SOURCES;DEPS;PRIVATE_DEPS" ${ARGN})
   gatehouse_units(units ${name} ${arg_SOURCES})
   add_library(${name} STATIC ${units} ${arg_CATCHING_SOURCES})
   if(arg_COLD)
-    target_compile_options(${name} PRIVATE -O1)
+    target_compile_options(${name} PRIVATE ${GATEHOUSE_COLD_FLAGS})
   endif()
   set_target_properties(${name} PROPERTIES GATEHOUSE_SOURCES "${arg_SOURCES}")
   target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR})

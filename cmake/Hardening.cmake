@@ -21,4 +21,8 @@ foreach(option -fstack-clash-protection -ftrivial-auto-var-init=zero -fstrict-fl
   endif()
 endforeach()
 
+# The test reads the options of each source from the program. Spelled with -f, this option would make ccache hash the whole
+# command line, and miss in every other clone.
+add_compile_options($<$<CXX_COMPILER_ID:GNU>:--record-gcc-switches>)
+
 add_link_options(-pie LINKER:-z,relro,-z,now,-z,noexecstack)

@@ -28,10 +28,21 @@ is_installed() {
   [[ $(dpkg-query -W -f='${db:Status-Status}' "$1" 2>/dev/null) == installed ]]
 }
 
-has_candidate() {
-  local policy
-  policy=$(LC_ALL=C apt-cache policy "$1" 2>/dev/null)
-  [[ $policy == *Candidate:* && $policy != *'Candidate: (none)'* ]]
+# installable PACKAGE...: prints those that the package lists offer. A call can take over a second, so ask for all at once.
+installable() {
+  LC_ALL=C apt-cache policy "$@" 2>/dev/null |
+    awk '/^[^ ]/ { name = $1; sub(/:$/, "", name) } $1 == "Candidate:" && $2 != "(none)" { print name }'
+}
+
+has_candidate() { [[ -n $(installable "$1") ]]; }
+
+# without_unavailable PACKAGE...: prints them, except for optional ones that this release does not have.
+without_unavailable() {
+  local package offered
+  offered=" $(installable "$@" | xargs) "
+  for package in "$@"; do
+    if [[ $offered == *" $package "* || " ${optional_packages[*]} " != *" $package "* ]]; then echo "$package"; fi
+  done
 }
 
 has_package_lists() { [[ -n $(apt-get indextargets 'Identifier: Packages') ]]; }
@@ -64,7 +75,7 @@ quietly() {
 install_dependencies() {
   local wanted=() missing=() package group
   for group in "$@"; do
-    if [[ ! -v ${group}_packages ]]; then say "install_dependencies: unknown group $group" && return 2; fi
+    if ! declare -p "${group}_packages" &>/dev/null; then say "install_dependencies: unknown group $group" && return 2; fi
     group="${group}_packages[@]"
     wanted+=("${!group}")
   done
@@ -73,11 +84,10 @@ install_dependencies() {
     return 0
   fi
   for package in "${wanted[@]}"; do
-    if is_installed "$package"; then continue; fi
-    # Do not ask for sudo on every run for a package that this release does not have.
-    if [[ " ${optional_packages[*]} " == *" $package "* ]] && ! has_candidate "$package" && has_package_lists; then continue; fi
-    missing+=("$package")
+    is_installed "$package" || missing+=("$package")
   done
+  # Do not ask for sudo on every run for a package that this release does not have.
+  if ((${#missing[@]} > 0)) && has_package_lists; then mapfile -t missing < <(without_unavailable "${missing[@]}"); fi
   if ((${#missing[@]} == 0)); then return 0; fi
 
   local apt=(env DEBIAN_FRONTEND=noninteractive apt-get -qq -o Acquire::Retries=3 -o DPkg::Lock::Timeout=300)
@@ -91,17 +101,11 @@ install_dependencies() {
     done
     return 0
   fi
-  for package in "${missing[@]}"; do
-    if ! has_candidate "$package"; then
-      quietly "apt-get update" as_root "${apt[@]}" update || return 1
-      break
-    fi
-  done
-  local available=()
-  for package in "${missing[@]}"; do
-    if [[ " ${optional_packages[*]} " == *" $package "* ]] && ! has_candidate "$package"; then continue; fi
-    available+=("$package")
-  done
+  local available=("${missing[@]}")
+  if (($(installable "${missing[@]}" | wc -l) < ${#missing[@]})); then
+    quietly "apt-get update" as_root "${apt[@]}" update || return 1
+    mapfile -t available < <(without_unavailable "${missing[@]}")
+  fi
   if ((${#available[@]} == 0)); then return 0; fi
   say "Installing ${#available[@]} packages: ${available[*]}"
   # A stale package list names files that the archive no longer has: update and try once more before giving up.

@@ -23,7 +23,7 @@ add_subdirectory(integrity)
 add_subdirectory(bootstrap)
 add_subdirectory(autopilot)
 
-gatehouse_library(member_run
+gatehouse_library(member_run COLD
   SOURCES client_side.cc cluster_status.cc debug_pages.cc listeners.cc metrics.cc node.cc operations.cc process.cc raft_side.cc
           settings.cc state_machine.cc waiting_ports.cc worker.cc
   DEPS common_base common_debug common_env etcd_gateway common_httpio common_log common_loop common_metrics common_net common_otlp common_rpc

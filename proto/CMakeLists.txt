@@ -83,6 +83,7 @@ target_link_libraries(proto_internal PUBLIC proto_etcd)
 foreach(generated proto_etcd proto_internal proto_usage)
   target_compile_options(${generated} PRIVATE ${GATEHOUSE_COMPACT})
 endforeach()
+target_compile_options(proto_usage PRIVATE ${GATEHOUSE_COLD_FLAGS})
 
 # What is generated is not what the sanitizers are to look at, and takes them longer than all else.
 if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE MATCHES "address")

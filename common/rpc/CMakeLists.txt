@@ -5,7 +5,7 @@ gatehouse_library(common_rpc
   PRIVATE_DEPS common_codec ZLIB::ZLIB)
 
 # Apart, so that common_rpc does not link protobuf.
-gatehouse_library(common_rpc_services
+gatehouse_library(common_rpc_services COLD
   SOURCES health.cc reflection.cc
   DEPS common_rpc
   PRIVATE_DEPS proto_etcd)

@@ -1,5 +1,5 @@
 # What both engines share. Web tokens and --auto-tls certificates are made with mbed TLS in either build.
-gatehouse_library(common_tls_shared
+gatehouse_library(common_tls_shared COLD
   SOURCES certificate_writer.cc cipher_suites.cc context.cc credentials.cc error_text.cc faults.cc files.cc names.cc
           random.cc reloading_context.cc self_signed.cc session.cc verifier.cc web_signature.cc
   DEPS common_base

@@ -14,7 +14,7 @@ namespace {
 
 namespace pb = etcdserverpb;
 
-Look look_of(const pb::AlarmResponse& response) {
+Look look_of_alarms(const pb::AlarmResponse& response) {
   return {.simple =
               [&response](Output& out) {
                 for (const pb::AlarmMember& alarm : response.alarms()) {
@@ -63,7 +63,7 @@ Exit run_alarm_list(Invocation& in) {
   CTL_RETURN_IF_FAILED(in.connect());
   pb::AlarmResponse response;
   CTL_RETURN_IF_ERROR(in.client().call(rpc::kAlarm, {}, &response));
-  return emit(in.out, response, look_of(response));
+  return emit(in.out, response, look_of_alarms(response));
 }
 
 // One after the other, each by its member; the answer is those, without a header.
@@ -82,7 +82,7 @@ Exit run_alarm_disarm(Invocation& in) {
     CTL_RETURN_IF_ERROR(in.client().call(rpc::kAlarm, request, &response));
     disarmed.mutable_alarms()->MergeFrom(response.alarms());
   }
-  return emit(in.out, disarmed, look_of(disarmed));
+  return emit(in.out, disarmed, look_of_alarms(disarmed));
 }
 
 Exit run_defrag(Invocation& in) {

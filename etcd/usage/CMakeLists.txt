@@ -1,5 +1,5 @@
 # Reports and their JSON form, which gatehousectl shares with the servers.
-gatehouse_library(etcd_usage_report
+gatehouse_library(etcd_usage_report COLD
   SOURCES names.cc report.cc traffic_table.cc
   DEPS common_base proto_usage
   PRIVATE_DEPS common_codec)

@@ -1,5 +1,5 @@
 # Continuous backup: the member writes it, gatehousectl reads it.
-gatehouse_library(member_backup
+gatehouse_library(member_backup COLD
   SOURCES ages.cc catalog.cc chain_checker.cc clock.cc database.cc format.cc log_buffer.cc
           log_merger.cc log_reader.cc log_shipper.cc maintainer.cc metadata.cc metrics.cc replayer.cc retention.cc
           s3_client.cc s3_config.cc s3_credentials.cc s3_profile.cc s3_protocol.cc s3_target.cc s3_transport.cc

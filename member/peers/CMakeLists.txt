@@ -1,5 +1,5 @@
 # What a member says to the others beside Raft's messages, and asks them.
-gatehouse_library(member_peers
+gatehouse_library(member_peers COLD
   SOURCES certificate_names.cc corruption_check.cc fork_guard.cc fork_records.cc hashes.cc history_agreement.cc history_reports.cc
           leader_calls.cc metrics.cc peers.cc snapshot_port.cc statuses.cc versions.cc
   DEPS common_base common_env common_httpio common_log common_loop common_metrics common_net common_tls etcd_transcode

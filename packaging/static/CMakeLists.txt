@@ -14,7 +14,7 @@ endfunction()
 sources_of(log_sources common_log)
 add_library(static_support OBJECT EXCLUDE_FROM_ALL no_host_modules.cc ${log_sources})
 target_compile_definitions(static_support PRIVATE FMT_HEADER_ONLY)
-target_compile_options(static_support PRIVATE -ffunction-sections -fdata-sections)
+target_compile_options(static_support PRIVATE ${GATEHOUSE_COLD_FLAGS} -ffunction-sections -fdata-sections)
 target_link_libraries(static_support PRIVATE common_base spdlog::spdlog_header_only PkgConfig::openssl)
 
 add_custom_target(static-programs)

@@ -6,7 +6,7 @@ gatehouse_library(proxy_local_services_declared COLD
   PRIVATE_DEPS common_http common_net common_tls proxy_dns_message)
 
 # Their checks, and their records in the cluster.
-gatehouse_library(proxy_local_services
+gatehouse_library(proxy_local_services COLD
   SOURCES agent.cc api.cc bare_line_feeds.cc check.cc health.cc host_address.cc instance.cc leased_records.cc
           local_services.cc monitor.cc record.cc tls_dialers.cc
   DEPS common_base common_debug common_env common_log common_loop common_metrics common_net common_rpc

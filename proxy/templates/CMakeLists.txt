@@ -1,11 +1,11 @@
 # From a template to a text.
-gatehouse_library(proxy_templates_render
+gatehouse_library(proxy_templates_render COLD
   SOURCES input.cc nested_instances.cc render.cc
   DEPS common_base proxy_local_services_declared
   PRIVATE_DEPS common_env common_net mustache proxy_dns_records)
 
 # Files of this host that follow keys and services.
-gatehouse_library(proxy_templates
+gatehouse_library(proxy_templates COLD
   SOURCES destination.cc input_feed.cc rendered_file.cc templates.cc
   DEPS common_base common_debug common_env common_log common_loop common_metrics proxy_templates_render proxy_upstream
   PRIVATE_DEPS proxy_local_services)

@@ -29,9 +29,10 @@ class Hardening(unittest.TestCase):
 
     def test_every_source_was_compiled_with_the_options(self):
         for program in PROGRAMS:
-            strings = readelf("--string-dump=.debug_str", program)
-            # The system's libraries are compiled without -g1.
-            producers = [line.split() for line in re.findall(r"GNU C.* -g1 .*", strings)]
+            # The system's libraries do not record their options there. After link-time optimization, only the debugging
+            # information has those of the sources, and the system's libraries are compiled without -g1.
+            producers = [line.split() for line in (re.findall(r"GNU C.*", readelf("--string-dump=.GCC.command.line", program)) +
+                                                   re.findall(r"GNU C.* -g1 .*", readelf("--string-dump=.debug_str", program)))]
             self.assertTrue(producers, program)
             for words in producers:
                 self.assertEqual(OPTIONS - set(words), set(), program)

@@ -51,6 +51,23 @@ TEST(Result, CarriesAValueOrTheReason) {
   EXPECT_EQ(half(7).status(), invalid_argument("odd"));
 }
 
+TEST(Result, OwnsItsValueThroughCopiesMovesAndAssignments) {
+  const auto token = std::make_shared<int>(1);
+  {
+    Result<std::shared_ptr<int>> first = token;
+    Result<std::shared_ptr<int>> second = first;
+    EXPECT_EQ(token.use_count(), 3);
+    second = unavailable("lost");
+    EXPECT_EQ(token.use_count(), 2);
+    second = second.status().with_context("again");
+    EXPECT_EQ(second.status(), unavailable("again: lost"));
+    second = std::move(first);
+    EXPECT_EQ(*second, token);
+  }
+  EXPECT_EQ(token.use_count(), 1);
+  static_assert(!std::is_copy_constructible_v<Result<std::unique_ptr<int>>>);
+}
+
 TEST(ResultDeathTest, ValueOfAnErrorEndsTheProcessWithItsMessage) {
   EXPECT_DEATH((void)half(7).value(), "odd");
 }

@@ -4,8 +4,6 @@ namespace gatehouse::conformance {
 
 namespace {
 
-const std::string kZero(1, '\0');
-
 pb::PutRequest put(std::string key, std::string value) {
   pb::PutRequest request;
   request.set_key(std::move(key));

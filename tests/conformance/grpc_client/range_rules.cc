@@ -5,8 +5,6 @@ namespace gatehouse::conformance {
 
 namespace {
 
-const std::string kZero(1, '\0');
-
 struct Interval {
   std::string key, end;
 };

@@ -22,6 +22,8 @@ namespace pb = etcdserverpb;
 constexpr std::chrono::seconds kCallTimeout{20};
 // Above the largest answer of the session, 3 MiB of previous values.
 constexpr int kMaxReceiveBytes = 64 << 20;
+// NOLINTNEXTLINE(bugprone-throwing-static-initialization): one byte needs no allocation.
+inline const std::string kZero(1, '\0');
 
 using Setup = std::function<void(grpc::ClientContext&)>;
 

@@ -11,8 +11,6 @@ namespace {
 
 using Ops = google::protobuf::RepeatedPtrField<pb::RequestOp>;
 
-const std::string kZero(1, '\0');
-
 void put(Ops& ops, const std::string& key, const std::string& value = "v") {
   auto& request = *ops.Add()->mutable_request_put();
   request.set_key(key);

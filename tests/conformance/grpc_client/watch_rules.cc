@@ -6,8 +6,6 @@ namespace gatehouse::conformance {
 
 namespace {
 
-const std::string kZero(1, '\0');
-
 void ids(Session& session, Writer& writer) {
   WatchStream watch(session, "ids");
   const auto create = [&](int64_t id, std::string_view step) {
