@@ -96,7 +96,7 @@ EventLoop::~EventLoop() {
                   std::string("a handle outlives its loop: ") + uv_handle_type_name(handle->type));
       },
       nullptr);
-  // Close callbacks, and the ends of lookups that were given up.
+  // Runs the close callbacks.
   uv_run(&uv.loop, UV_RUN_DEFAULT);
   check_uv(uv_loop_close(&uv.loop), "uv_loop_close");
 }

@@ -15,6 +15,22 @@
 
 namespace gatehouse::loop {
 
+namespace {
+
+// Probes keep a quiet connection in the tables of firewalls and NAT, and end it after 150 s if the
+// peer has vanished. The values are Go's defaults.
+void enable_keepalive(int fd) {
+  const auto set = [fd](int level, int option, int value) {
+    setsockopt(fd, level, option, &value, sizeof value);
+  };
+  set(IPPROTO_TCP, TCP_KEEPIDLE, 15);
+  set(IPPROTO_TCP, TCP_KEEPINTVL, 15);
+  set(IPPROTO_TCP, TCP_KEEPCNT, 9);
+  set(SOL_SOCKET, SO_KEEPALIVE, 1);
+}
+
+}  // namespace
+
 struct Socket::Handle {
   union {
     uv_handle_t any;
@@ -53,6 +69,7 @@ Result<std::unique_ptr<Socket>> Socket::adopt(EventLoop& loop, UniqueFd fd) {
     // Each write is a whole batch already: waiting for more would only delay it. Fails when the
     // peer has reset the connection, which the first read tells better.
     if (result == 0) uv_tcp_nodelay(&handle->tcp, 1);
+    enable_keepalive(fd.get());
   }
   handle->any.data = handle;
   if (result != 0) {

@@ -21,8 +21,9 @@ namespace gatehouse::loop {
 
 class Socket final : public env::ByteStream {
  public:
-  // Takes over a connected stream socket; the loop runs it from here. TCP gets TCP_NODELAY.
-  // Unavailable when the peer is gone already ("transport endpoint is not connected").
+  // Takes over a connected stream socket; the loop runs it from here. TCP gets TCP_NODELAY and
+  // keepalive probes. Unavailable when the peer is gone already ("transport endpoint is not
+  // connected").
   static Result<std::unique_ptr<Socket>> adopt(EventLoop& loop, UniqueFd fd);
   ~Socket() override;
 

@@ -69,28 +69,33 @@ uint16_t SocketAddress::port() const {
   return ntohs(reinterpret_cast<const sockaddr_in*>(&storage_)->sin_port);
 }
 
-std::string SocketAddress::to_string() const {
+std::string SocketAddress::host() const {
   char text[INET6_ADDRSTRLEN] = {};
+  if (family() == AF_INET) {
+    return inet_ntop(AF_INET, &reinterpret_cast<const sockaddr_in*>(&storage_)->sin_addr, text,
+                     sizeof(text));
+  }
+  if (family() != AF_INET6) return "";
+  const auto* v6 = reinterpret_cast<const sockaddr_in6*>(&storage_);
+  // An IPv4 peer of a dual-stack socket is an IPv4 peer.
+  if (IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr)) {
+    return inet_ntop(AF_INET, v6->sin6_addr.s6_addr + 12, text, sizeof(text));
+  }
+  std::string address = inet_ntop(AF_INET6, &v6->sin6_addr, text, sizeof(text));
+  char zone[IF_NAMESIZE];
+  if (v6->sin6_scope_id != 0 && if_indextoname(v6->sin6_scope_id, zone) != nullptr) {
+    address.append("%").append(zone);
+  }
+  return address;
+}
+
+std::string SocketAddress::to_string() const {
   switch (family()) {
-    case AF_INET: {
-      const auto* v4 = reinterpret_cast<const sockaddr_in*>(&storage_);
-      inet_ntop(AF_INET, &v4->sin_addr, text, sizeof(text));
-      return std::string(text) + ":" + std::to_string(port());
-    }
+    case AF_INET:
     case AF_INET6: {
-      const auto* v6 = reinterpret_cast<const sockaddr_in6*>(&storage_);
-      // An IPv4 peer of a dual-stack socket is an IPv4 peer.
-      if (IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr)) {
-        inet_ntop(AF_INET, v6->sin6_addr.s6_addr + 12, text, sizeof(text));
-        return std::string(text) + ":" + std::to_string(port());
-      }
-      inet_ntop(AF_INET6, &v6->sin6_addr, text, sizeof(text));
-      std::string zone;
-      char name[IF_NAMESIZE];
-      if (v6->sin6_scope_id != 0 && if_indextoname(v6->sin6_scope_id, name) != nullptr) {
-        zone = std::string("%") + name;
-      }
-      return "[" + std::string(text) + zone + "]:" + std::to_string(port());
+      const std::string ip = host();
+      return (ip.find(':') == std::string::npos ? ip : "[" + ip + "]") + ":" +
+             std::to_string(port());
     }
     case AF_UNIX: {
       if (size_ <= kUnixPathOffset) return "@";

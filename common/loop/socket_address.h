@@ -26,6 +26,9 @@ class SocketAddress {
   int family() const { return storage_.ss_family; }
   uint16_t port() const;  // 0 for a Unix socket
 
+  // The IP address as ip() takes it; empty for a Unix socket.
+  std::string host() const;
+
   // "127.0.0.1:2379", "[::1]:2379", "unix:/run/x.sock", "@" for an unnamed Unix socket.
   std::string to_string() const;
 

@@ -8,7 +8,7 @@
 
 #include "common/base/result.h"
 #include "common/base/unique_function.h"
-#include "common/loop/connect.h"
+#include "common/loop/attempt.h"
 #include "common/loop/event_loop.h"
 
 namespace gatehouse::loop {

@@ -1,8 +1,13 @@
 #include "common/net/local_addresses.h"
 
-#include <algorithm>
+#include <sys/socket.h>
 
-#include "common/loop/connect.h"
+#include <algorithm>
+#include <cerrno>
+#include <system_error>
+
+#include "common/loop/resolver.h"
+#include "common/loop/unique_fd.h"
 
 namespace gatehouse::net {
 
@@ -32,6 +37,28 @@ Result<std::vector<loop::SocketAddress>> local_addresses(const Address& address)
     return candidate.family() == AF_INET;
   });
   return Addresses{found->front()};
+}
+
+Result<std::string> address_towards(const loop::SocketAddress& peer) {
+  const auto failure = [&] {
+    return unavailable("no way to " + peer.to_string() + ": " +
+                       std::system_category().message(errno));
+  };
+  // Connecting a datagram socket chooses its route and sends nothing.
+  const loop::UniqueFd socket(::socket(peer.family(), SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  if (!socket.valid()) return failure();
+  if (connect(socket.get(), peer.get(), peer.size()) != 0) return failure();
+  sockaddr_storage storage{};
+  socklen_t size = sizeof(storage);
+  auto* const own = reinterpret_cast<sockaddr*>(&storage);
+  if (getsockname(socket.get(), own, &size) != 0) return failure();
+  return loop::SocketAddress(own, size).host();
+}
+
+Result<std::string> default_route_address() {
+  // These addresses are reserved for documentation, so normally only a default route covers them.
+  Result<std::string> ipv4 = address_towards(*loop::SocketAddress::ip("198.51.100.1", 1));
+  return ipv4.ok() ? ipv4 : address_towards(*loop::SocketAddress::ip("2001:db8::1", 1));
 }
 
 }  // namespace gatehouse::net

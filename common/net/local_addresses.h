@@ -1,6 +1,7 @@
-// From an address as users write it to what a socket that listens is bound to.
+// This host's own addresses: those to listen on, and those that it connects from.
 #pragma once
 
+#include <string>
 #include <vector>
 
 #include "common/base/result.h"
@@ -15,5 +16,10 @@ bool is_wildcard(const Address& address);
 // At least one, to be tried in order: a kernel without IPv6 has one wildcard only. A host name is
 // looked up, blocking; IPv4 is preferred, as Go's listeners do. Errors name the address.
 Result<std::vector<loop::SocketAddress>> local_addresses(const Address& address);
+
+// The IP address from which this host would connect to `peer`. Sends nothing.
+Result<std::string> address_towards(const loop::SocketAddress& peer);
+// The same for the default route, preferring IPv4.
+Result<std::string> default_route_address();
 
 }  // namespace gatehouse::net

@@ -6,6 +6,7 @@
 
 #include "common/base/check.h"
 #include "common/loop/connect.h"
+#include "common/loop/resolver.h"
 #include "common/loop/socket.h"
 #include "common/net/address.h"
 #include "common/net/tls_stream.h"
@@ -22,6 +23,7 @@ class TcpDial final : public Dial {
           Dialer::Done done)
       : loop_(loop),
         deadline_ms_(loop.now_ms() + options.timeout_ms),
+        source_(options.source),
         context_("dial " + text),
         done_(std::move(done)),
         timer_(loop, [this] { on_timer(); }) {
@@ -89,11 +91,13 @@ class TcpDial final : public Dial {
   }
 
   void connect(std::vector<loop::SocketAddress> addresses) {
-    attempt_ =
-        loop::connect(loop_, std::move(addresses), left_ms(), [this](Result<loop::UniqueFd> fd) {
+    attempt_ = loop::connect(
+        loop_, std::move(addresses), left_ms(),
+        [this](Result<loop::UniqueFd> fd) {
           if (!fd.ok()) return finish(fd.status());
           on_connected(*std::move(fd));
-        });
+        },
+        source_);
   }
 
   void on_connected(loop::UniqueFd fd) {
@@ -131,6 +135,7 @@ class TcpDial final : public Dial {
 
   loop::EventLoop& loop_;
   const uint64_t deadline_ms_;
+  const loop::SocketAddress source_;
   std::string context_;
   Dialer::Done done_;
   std::function<Result<std::unique_ptr<tls::Engine>>(const std::string&)> make_tls_;  // null: clear

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "common/loop/event_loop.h"
+#include "common/loop/socket_address.h"
 #include "common/net/dialer.h"
 #include "common/tls/context.h"
 #include "common/tls/engine.h"
@@ -28,6 +29,8 @@ struct TcpDialerOptions {
   std::string server_name;
   // Only https:// and unixs:// use TLS; unix:// is plain text even if there is a context.
   bool tls_by_scheme_only = false;
+  // The local address to connect from, with port 0. By default the kernel chooses.
+  loop::SocketAddress source;
 };
 
 // Addresses are those of parse_address(). With a TLS context everything but http:// goes over TLS.

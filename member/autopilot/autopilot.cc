@@ -50,10 +50,10 @@ Autopilot::Autopilot(env::Executor& executor, Deps deps, log::Logger logger)
       deps_(std::move(deps)),
       logger_(std::move(logger)),
       replay_index_(deps_.replica.progress().committed),
-      poll_(executor, deps_.peers.dialer(),
+      poll_(executor, deps_.peers.pool(),
             1'000 + static_cast<uint64_t>(deps_.options.election_timeout.count())),
       quick_poll_(
-          executor, deps_.peers.dialer(),
+          executor, deps_.peers.pool(),
           std::max<uint64_t>(1'000, static_cast<uint64_t>(deps_.options.election_timeout.count()))),
       disk_guard_(executor, deps_.urgent, deps_.disk, deps_.options, deps_.state.backend,
                   [this] { standby_.on_disk_sample(); }),

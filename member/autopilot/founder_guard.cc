@@ -17,8 +17,8 @@ FounderGuard::FounderGuard(env::Executor& executor, const Deps& deps, log::Logge
     : deps_(deps),
       logger_(std::move(logger)),
       timeout_ms_(member::peer_dialer_options(deps.options, nullptr).timeout_ms),
-      poll_(executor, deps.peers.dialer(), timeout_ms_),
-      fan_out_(executor, deps.peers.dialer()),
+      poll_(executor, deps.peers.pool(), timeout_ms_),
+      fan_out_(executor, deps.peers.pool()),
       timer_(executor, [this] { tick(); }) {
   timer_.arm(kRivalPollMs);
 }

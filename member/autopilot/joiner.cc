@@ -83,8 +83,8 @@ Joiner::Joiner(loop::EventLoop& loop, Deps deps, Setback setback, log::Logger lo
       done_(std::move(done)),
       directory_(deps_.disk.files, deps_.options.data_dir, deps_.options.wal_dir),
       dialer_(loop, member::peer_dialer_options(deps_.options, deps_.dialing)),
-      poll_(std::in_place, loop, dialer_, dial_timeout_ms(deps_.options)),
-      certificate_names_(loop, deps_.background),
+      poll_(std::in_place, loop, pool_, dial_timeout_ms(deps_.options)),
+      certificate_names_(member::CertificateNames::system_dns(loop)),
       connection_log_(logger_, "peer") {
   Status status = inspect_directory();
   if (status.ok()) status = read_flags();

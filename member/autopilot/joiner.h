@@ -51,7 +51,6 @@ class Joiner {
   struct Deps {
     const member::Options& options;
     Disk disk;
-    env::BackgroundPool& background;
     tls::ReloadingContext* listening = nullptr;
     const tls::ReloadingContext* dialing = nullptr;
   };
@@ -95,8 +94,9 @@ class Joiner {
   Done done_;  // null once finished
   const DataDirectory directory_;
   net::TcpDialer dialer_;
+  transport::ConnectionPool pool_{loop_, dialer_};
   std::optional<Poll> poll_;
-  std::optional<transport::FanOut> fan_out_{std::in_place, loop_, dialer_};
+  std::optional<transport::FanOut> fan_out_{std::in_place, loop_, pool_};
   member::CertificateNames certificate_names_;
   httpio::ConnectionLog connection_log_;
   std::optional<httpio::HttpServer> server_;

@@ -30,8 +30,8 @@ Status decode_answer(const FanOut::Answer& raw, Poll::Answer& answer) {
 
 }  // namespace
 
-Poll::Poll(env::Executor& executor, net::Dialer& dialer, uint64_t timeout_ms)
-    : timeout_ms_(timeout_ms), fan_out_(executor, dialer) {}
+Poll::Poll(env::Executor& executor, transport::ConnectionPool& pool, uint64_t timeout_ms)
+    : timeout_ms_(timeout_ms), fan_out_(executor, pool) {}
 
 void Poll::start(std::vector<Target> targets, const autopilotpb::Request& request, Done done) {
   const auto list_members = [this, wanted = request.list_members()](

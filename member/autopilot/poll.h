@@ -24,7 +24,7 @@ class Poll {
   };
   using Done = UniqueFunction<void(std::vector<Answer>)>;
 
-  Poll(env::Executor& executor, net::Dialer& dialer, uint64_t timeout_ms);
+  Poll(env::Executor& executor, transport::ConnectionPool& pool, uint64_t timeout_ms);
 
   // `done` runs as that of FanOut::ask() does.
   void start(std::vector<Target> targets, const autopilotpb::Request& request, Done done);

@@ -30,7 +30,7 @@ SoleVoterGuard::SoleVoterGuard(env::Executor& executor, const Deps& deps, log::L
       // A known copy also waits for peers whose last connection attempt went unanswered.
       listen_until_ms_(executor.now_ms() + kListenForCallersMs +
                        (deps.known_copy ? deps.dial_timeout_ms : 0)),
-      fan_out_(executor, deps.peers.dialer()) {
+      fan_out_(executor, deps.peers.pool()) {
   deps_.replica.pump().hold_sole_voter();
   timer_.arm(kCallerPollMs);
 }

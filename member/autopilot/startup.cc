@@ -20,8 +20,7 @@ Result<std::optional<member::InitialMembers>> prepare_start(
   bool canceled = false;
   {
     loop::EventLoop loop;
-    env::BackgroundThreads background;
-    Joiner joiner(loop, {options, disk, background, listening, dialing}, setback, logger,
+    Joiner joiner(loop, {options, disk, listening, dialing}, setback, logger,
                   [&](Result<member::InitialMembers> result) {
                     initial = std::move(result);
                     loop.stop();
@@ -33,7 +32,6 @@ Result<std::optional<member::InitialMembers>> prepare_start(
           joiner.cancel();
         },
         joiner.reason());
-    background.wait();
   }
   if (canceled) return Status(StatusCode::kCanceled, "interrupted");
   GATEHOUSE_RETURN_IF_ERROR(initial.status());

@@ -14,9 +14,10 @@ Result<transport::Fetched> ask_peers(const Options& options, const std::vector<s
                                      const transport::FetchOptions& limits) {
   loop::EventLoop loop;
   net::TcpDialer dialer(loop, peer_dialer_options(options, dialing));
+  transport::ConnectionPool pool(loop, dialer);
   Result<transport::Fetched> answer = internal_error("no endpoint was contacted");
   std::unique_ptr<transport::Fetch> fetch =
-      transport::fetch(loop, dialer, urls, path, limits, [&](Result<transport::Fetched> fetched) {
+      transport::fetch(loop, pool, urls, path, limits, [&](Result<transport::Fetched> fetched) {
         answer = std::move(fetched);
         fetch.reset();
         loop.stop();

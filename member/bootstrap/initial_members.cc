@@ -37,8 +37,14 @@ Result<InitialMembers> choose_initial_members(const Options& options,
     if (!running.ok()) return running.status();
     return InitialMembers{std::move(running->members), running->id};
   }
-  GATEHOUSE_RETURN_IF_ERROR(membership::check_new_cluster(
-      *initial, options.name, url_texts(options.initial_advertise_peer_urls), resolve_url));
+  const auto check = [&](const std::vector<std::string>& advertised) {
+    return membership::check_new_cluster(*initial, options.name, advertised, resolve_url);
+  };
+  const Status checked = check(url_texts(options.initial_advertise_peer_urls));
+  // The member's name in --initial-cluster may be an alias of localhost.
+  if (!checked.ok() && !(options.advertises_default_route && check({kDefaultPeerUrl}).ok())) {
+    return checked;
+  }
   const uint64_t id =
       membership::member_id(initial->at(options.name), options.initial_cluster_token);
   GATEHOUSE_RETURN_IF_ERROR(check_not_bootstrapped(options, *initial, id, dialing));

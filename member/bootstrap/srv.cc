@@ -1,9 +1,8 @@
 #include "member/bootstrap/srv.h"
 
-#include <netdb.h>
+#include <algorithm>
 
-#include <memory>
-
+#include "common/loop/resolver.h"
 #include "common/net/address.h"
 
 namespace gatehouse::member {
@@ -21,32 +20,14 @@ std::string_view place_of(std::string_view url) {
 }  // namespace
 
 std::string resolve_url(const std::string& url) {
-  const std::string_view place = place_of(url);
-  const size_t colon = place.rfind(':');
-  if (colon == std::string_view::npos) return url;
-  std::string host(place.substr(0, colon));
-  const std::string port(place.substr(colon + 1));
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-
-  addrinfo hints = {};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  if (getaddrinfo(host.c_str(), port.c_str(), &hints, &found) != 0) return url;
-  const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owned(found, &freeaddrinfo);
-  // As Go has it, which etcd's own members resolve by: IPv4 first.
-  for (const int family : {AF_INET, AF_INET6}) {
-    for (const addrinfo* each = found; each != nullptr; each = each->ai_next) {
-      if (each->ai_family != family) continue;
-      char text[NI_MAXHOST];
-      if (getnameinfo(each->ai_addr, each->ai_addrlen, text, sizeof text, nullptr, 0,
-                      NI_NUMERICHOST) != 0) {
-        continue;
-      }
-      const std::string address = family == AF_INET6 ? "[" + std::string(text) + "]" : text;
-      return std::string(scheme_of(url)) + "://" + address + ":" + port;
-    }
-  }
-  return url;
+  const Result<net::Address> address = net::parse_address(url);
+  if (!address.ok() || address->kind != net::Address::Kind::kTcp) return url;
+  const auto found = loop::resolve_blocking(address->host, address->port);
+  if (!found.ok()) return url;
+  // etcd prefers IPv4.
+  const auto ipv4 = std::ranges::find(*found, AF_INET, &loop::SocketAddress::family);
+  return std::string(scheme_of(url)) + "://" +
+         (ipv4 != found->end() ? *ipv4 : found->front()).to_string();
 }
 
 Result<membership::InitialCluster> cluster_of(const std::vector<SrvMembers>& found,

@@ -30,7 +30,6 @@ constexpr GateNotEffective kGatesNotYetEffective[] = {
     {&FeatureGates::fast_lease_keep_alive, "lease renewals do not use ReadIndex"},
     {&FeatureGates::txn_mode_write_with_shared_buffer, "transactions never copy the buffer"},
     {&FeatureGates::priority_request, "requests are served in the order of their arrival"},
-    {&FeatureGates::set_member_local_addr, "the system chooses the address to connect from"},
 };
 
 // Every option's default as text.

@@ -45,6 +45,8 @@ inline constexpr uint64_t kRecommendedMaxRequestBytes = 10 * 1024 * 1024;
 
 // Timer durations are rounded up to milliseconds; warning thresholds are exact. Nothing is negative
 // unless a comment says so.
+inline constexpr const char* kDefaultPeerUrl = "http://localhost:2380";
+
 struct Options {
   // -- the member
   std::string name = "default";
@@ -74,6 +76,7 @@ struct Options {
 
   // -- what it tells others; hosts are not empty
   std::vector<Url> initial_advertise_peer_urls;  // at least one
+  bool advertises_default_route = false;         // instead of the flag's default, localhost
   std::vector<Url> advertise_client_urls;        // at least one
 
   // -- the cluster it starts in

@@ -8,6 +8,7 @@
 #include "common/base/version.h"
 #include "common/config/values.h"
 #include "common/net/address.h"
+#include "common/net/local_addresses.h"
 #include "common/otlp/options.h"
 
 namespace gatehouse::member {
@@ -17,7 +18,6 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::nanoseconds;
 
-constexpr const char* kDefaultPeerUrl = "http://localhost:2380";
 constexpr milliseconds kMinRaftTimeout{5000};
 
 Result<std::vector<Url>> unique_urls(std::vector<std::string> texts, const char* standard) {
@@ -174,6 +174,25 @@ void translate_auto_compaction(const OptionValues& values, Options::AutoCompacti
   }
 }
 
+// Like etcd, a member that listens on 0.0.0.0 and advertises no peer URL advertises the address of
+// its default route. Unlike etcd, it does so only where --initial-cluster contradicts localhost:
+// other configurations have always started with that URL, and their IDs are derived from it.
+void advertise_default_route(Options* options) {
+  std::vector<Url>& advertised = options->initial_advertise_peer_urls;
+  const auto own = options->initial_members.find(options->name);
+  if (url_texts(advertised) != std::vector<std::string>{kDefaultPeerUrl} ||
+      options->listen_peer_urls.empty() || options->listen_peer_urls.front().host != "0.0.0.0" ||
+      own == options->initial_members.end() ||
+      std::ranges::any_of(own->second, &Url::is_loopback)) {
+    return;
+  }
+  const Result<std::string> address = net::default_route_address();
+  if (!address.ok()) return;
+  advertised.front().host = *address;
+  advertised.front().port = options->listen_peer_urls.front().port;
+  options->advertises_default_route = true;
+}
+
 template <typename T>
 T number_or(T value, T standard) {
   return value == 0 ? standard : value;
@@ -278,6 +297,7 @@ void translate_cluster(const OptionValues& values, Options* options, config::Mis
   auto members = parse_initial_cluster(options->initial_cluster);
   if (members.ok()) {
     options->initial_members = *std::move(members);
+    advertise_default_route(options);
   } else {
     mistakes->add("initial-cluster", members.status());
   }

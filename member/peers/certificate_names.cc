@@ -1,63 +1,29 @@
 #include "member/peers/certificate_names.h"
 
-#include <netdb.h>
-
 #include <algorithm>
-#include <memory>
 #include <utility>
 
-#include "common/loop/connect.h"
+#include "common/base/ascii.h"
+#include "common/loop/resolver.h"
 
 namespace gatehouse::member {
 
 namespace {
 
-std::vector<std::string> addresses_of(const std::string& host) {
-  std::vector<std::string> texts;
-  const Result<std::vector<loop::SocketAddress>> found = loop::resolve_blocking(host, 0);
-  if (!found.ok()) return texts;
-  for (const loop::SocketAddress& address : *found) {
-    texts.emplace_back(env::PeerInfo{.address = address.to_string()}.ip());
-  }
-  return texts;
-}
-
-std::vector<std::string> names_of(const std::string& ip) {
-  addrinfo hints = {};
-  hints.ai_flags = AI_NUMERICHOST;
-  addrinfo* found = nullptr;
-  if (getaddrinfo(ip.c_str(), nullptr, &hints, &found) != 0) return {};
-  const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owned(found, &freeaddrinfo);
-  char name[NI_MAXHOST];
-  if (getnameinfo(found->ai_addr, found->ai_addrlen, name, sizeof name, nullptr, 0, NI_NAMEREQD) !=
-      0) {
-    return {};
-  }
-  return {name};
-}
-
 bool contains(const std::vector<std::string>& texts, const std::string& text) {
   return std::find(texts.begin(), texts.end(), text) != texts.end();
 }
 
-bool is_host_of(const std::string& ip, const std::vector<std::string>& dns_names,
-                const CertificateNames::Dns& dns) {
-  std::vector<std::string> endings;
-  for (const std::string& name : dns_names) {
-    if (name.starts_with("*.")) {
-      endings.push_back(name.substr(1));
-    } else if (contains(dns.addresses(name), ip)) {
-      return true;
-    }
-  }
-  if (endings.empty()) return false;
-  for (std::string name : dns.names(ip)) {
-    if (name.ends_with('.')) name.pop_back();
-    for (const std::string& ending : endings) {
-      if (name.ends_with(ending)) return true;
-    }
-  }
-  return false;
+bool is_wildcard_name(std::string_view name) { return name.starts_with("*."); }
+
+bool matches_any(std::string_view host, const std::vector<std::string>& patterns) {
+  if (host.ends_with('.')) host.remove_suffix(1);
+  return std::ranges::any_of(patterns, [host](std::string_view pattern) {
+    if (!is_wildcard_name(pattern)) return ascii::equals_ignoring_case(host, pattern);
+    const std::string_view ending = pattern.substr(1);
+    return host.size() >= ending.size() &&
+           ascii::equals_ignoring_case(host.substr(host.size() - ending.size()), ending);
+  });
 }
 
 Status mismatch(const std::string& ip, const std::vector<std::string>& names) {
@@ -69,10 +35,27 @@ Status mismatch(const std::string& ip, const std::vector<std::string>& names) {
 
 }  // namespace
 
-CertificateNames::Dns CertificateNames::system_dns() { return {addresses_of, names_of}; }
-
-CertificateNames::CertificateNames(loop::EventLoop& loop, env::BackgroundPool& background, Dns dns)
-    : loop_(loop), background_(background), dns_(std::move(dns)) {}
+CertificateNames::Dns CertificateNames::system_dns(loop::EventLoop& loop) {
+  using Texts = std::vector<std::string>;
+  const auto addresses = [&loop](const std::string& host, Found done) {
+    return loop::resolve(
+        loop, host, 0,
+        [done = std::move(done)](const Result<std::vector<loop::SocketAddress>>& found) mutable {
+          Texts texts;
+          if (found.ok()) {
+            for (const loop::SocketAddress& address : *found) texts.push_back(address.host());
+          }
+          done(texts);
+        });
+  };
+  const auto names = [&loop](const std::string& ip, Found done) {
+    return loop::resolve_names(loop, ip,
+                               [done = std::move(done)](const Result<Texts>& found) mutable {
+                                 done(found.ok() ? *found : Texts());
+                               });
+  };
+  return {addresses, names};
+}
 
 void CertificateNames::check(const env::PeerInfo& peer, const tls::PeerCertificate& certificate,
                              UniqueFunction<void(const Status&)> done) {
@@ -84,19 +67,25 @@ void CertificateNames::check(const env::PeerInfo& peer, const tls::PeerCertifica
     return done(Status());
   }
   if (names.empty()) return done(mismatch(ip, addresses));
-  struct Question {
-    std::string ip;
-    std::vector<std::string> names;
-    UniqueFunction<void(const Status&)> done;
-    bool known = false;
-  };
-  const auto question = std::make_shared<Question>(Question{ip, names, std::move(done)});
-  background_.run(
-      loop_,
-      [this, question] { question->known = is_host_of(question->ip, question->names, dns_); },
-      [question] {
-        question->done(question->known ? Status() : mismatch(question->ip, question->names));
-      });
+  const auto check = checks_.insert(checks_.end(), {ip, names, std::move(done)});
+  for (const std::string& name : names) {
+    if (is_wildcard_name(name)) continue;
+    check->lookups.push_back(dns_.addresses(
+        name, [this, check](const auto& found) { on_answer(check, contains(found, check->ip)); }));
+  }
+  check->lookups.push_back(dns_.names(ip, [this, check](const auto& found) {
+    on_answer(check, std::ranges::any_of(found, [check](const std::string& host) {
+                return matches_any(host, check->names);
+              }));
+  }));
+}
+
+void CertificateNames::on_answer(std::list<Check>::iterator check, bool matches) {
+  if (!matches && ++check->answered < check->lookups.size()) return;
+  const Status status = matches ? Status() : mismatch(check->ip, check->names);
+  UniqueFunction<void(const Status&)> done = std::move(check->done);
+  checks_.erase(check);
+  done(status);
 }
 
 }  // namespace gatehouse::member

@@ -54,7 +54,7 @@ class ForkGuard {
   std::optional<ForkRecords> records_;       // once the history is known
   std::map<uint64_t, uint64_t> verdict_ms_;  // by fork: when the wait for evidence ends
   std::map<uint64_t, std::string> urls_;     // by fork: a member of it in the last answers
-  transport::FanOut fan_out_{executor_, deps_.peers.dialer()};
+  transport::FanOut fan_out_{executor_, deps_.peers.pool()};
   env::Timer timer_{executor_, [this] { tick(); }};
 };
 

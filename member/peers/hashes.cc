@@ -50,11 +50,12 @@ Result<PeerHash> parse_hash_answer(const transcode::Transcoder& transcoder, std:
   return out;
 }
 
-PeerHashes::PeerHashes(env::Executor& executor, net::Dialer& dialer, membership::Cluster& cluster)
+PeerHashes::PeerHashes(env::Executor& executor, transport::ConnectionPool& pool,
+                       membership::Cluster& cluster)
     : cluster_(cluster),
       transcoder_(transport::FetchOptions().max_body_bytes),
-      fan_out_(executor, dialer),
-      statuses_(executor, dialer, cluster) {}
+      fan_out_(executor, pool),
+      statuses_(executor, pool, cluster) {}
 
 void PeerHashes::ask(int64_t revision, Done done) {
   statuses_.ask([this, revision, done = std::move(done)](const std::vector<PeerStatus>& statuses) {
@@ -113,7 +114,8 @@ std::vector<PeerHash> ask_peer_hashes(const Options& options, const tls::Reloadi
   loop::EventLoop loop;
   net::TcpDialer dialer(loop, peer_dialer_options(options, dialing));
   std::vector<PeerHash> answers;
-  PeerHashes hashes(loop, dialer, cluster);
+  transport::ConnectionPool pool(loop, dialer);
+  PeerHashes hashes(loop, pool, cluster);
   hashes.ask(revision, [&](std::vector<PeerHash> all) {
     answers = std::move(all);
     loop.stop();

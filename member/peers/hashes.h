@@ -13,7 +13,6 @@
 
 #include "common/base/result.h"
 #include "common/env/executor.h"
-#include "common/net/dialer.h"
 #include "etcd/transcode/transcoder.h"
 #include "member/membership/cluster.h"
 #include "member/mvcc/store.h"
@@ -48,7 +47,8 @@ Result<PeerHash> parse_hash_answer(const transcode::Transcoder& transcoder, std:
 class PeerHashes {
  public:
   // All outlive it. Destroying it cancels the callbacks.
-  PeerHashes(env::Executor& executor, net::Dialer& dialer, membership::Cluster& cluster);
+  PeerHashes(env::Executor& executor, transport::ConnectionPool& pool,
+             membership::Cluster& cluster);
 
   // Of all other members, in the order of their ids; `done` from a later turn.
   using Done = std::function<void(std::vector<PeerHash>)>;

@@ -40,7 +40,7 @@ HistoryAgreement::HistoryAgreement(env::Executor& executor, const Deps& deps,
       observed_at_start_(log.hard_state.commit),
       sampler_(log.snapshot ? log.snapshot->term : 0),
       pause_ms_(kFirstHistoryPauseMs),
-      fan_out_(std::in_place, executor, deps.peers.dialer()) {
+      fan_out_(std::in_place, executor, deps.peers.pool()) {
   witness_ = !record_.history.known() &&
              record_.history.origin != etcd::History::Origin::kAdopted &&
              (log.snapshot ? log.snapshot->index : 0) == record_.start_index;

@@ -15,9 +15,14 @@ constexpr uint64_t kAttemptMs = 2'000;
 // Questions under way; clients that ask more wait for nothing.
 constexpr size_t kMaxCalls = 4096;
 
+// As many connections as etcd keeps to a peer.
+constexpr int kMaxAttempts = 1024;
+constexpr size_t kMinDials = 16;
+
 size_t attempts_allowed() {
   const loop::DescriptorCeilings ceilings = loop::descriptor_ceilings();
-  return static_cast<size_t>(std::max(1, (ceilings.sockets - ceilings.overflow) / 8));
+  return static_cast<size_t>(
+      std::clamp((ceilings.sockets - ceilings.overflow) / 8, 1, kMaxAttempts));
 }
 
 }  // namespace
@@ -39,10 +44,10 @@ struct LeaderCalls::Call {
   std::unique_ptr<transport::Fetch> fetch;
 };
 
-LeaderCalls::LeaderCalls(env::Executor& executor, net::Dialer& dialer, membership::Cluster& cluster,
-                         const replica::Progress& progress)
+LeaderCalls::LeaderCalls(env::Executor& executor, transport::ConnectionPool& pool,
+                         membership::Cluster& cluster, const replica::Progress& progress)
     : executor_(executor),
-      dialer_(dialer),
+      pool_(pool),
       cluster_(cluster),
       progress_(progress),
       max_attempts_(attempts_allowed()) {}
@@ -53,6 +58,24 @@ void LeaderCalls::ask(transport::Question question, uint64_t timeout_ms, Done do
   const uint64_t deadline = executor_.now_ms() + (calls_.size() < kMaxCalls ? timeout_ms : 0);
   calls_.push_back(std::make_unique<Call>(*this, std::move(question), deadline, std::move(done)));
   calls_.back()->timer.arm(0);
+}
+
+bool LeaderCalls::has_idle_connection(uint64_t member_id) const {
+  const auto members = cluster_.members();
+  const membership::Member* const member = members->find(member_id);
+  return member != nullptr &&
+         std::ranges::any_of(member->peer_urls,
+                             [this](const std::string& url) { return pool_.has_idle(url); });
+}
+
+// A burst must not open a connection for each call. On a fast network, the first few connections
+// serve it before many more are ready; on a slow one, their number grows until it suffices.
+bool LeaderCalls::may_attempt() const {
+  if (attempts_ >= max_attempts_) return false;
+  const uint64_t leader = progress_.leader;
+  const auto dials = dialing_.find(leader);
+  return dials == dialing_.end() || dials->second < std::max(kMinDials, attempts_ / 4) ||
+         has_idle_connection(leader);
 }
 
 void LeaderCalls::attempt(Call& call) {
@@ -70,9 +93,12 @@ void LeaderCalls::attempt(Call& call) {
   options.timeout_ms = std::min(call.deadline_ms - now, kAttemptMs);
   call.question.to = {cluster_.id(), leader, cluster_.history_claim(leader)};
   ++attempts_;
-  call.fetch = transport::fetch(executor_, dialer_, member->peer_urls, call.question, options,
-                                [this, &call](Result<transport::Fetched> fetched) {
+  const bool dials = !has_idle_connection(leader);
+  if (dials) ++dialing_[leader];
+  call.fetch = transport::fetch(executor_, pool_, member->peer_urls, call.question, options,
+                                [this, &call, leader, dials](Result<transport::Fetched> fetched) {
                                   --attempts_;
+                                  if (dials && --dialing_.at(leader) == 0) dialing_.erase(leader);
                                   start_queued();
                                   if (!fetched.ok()) return again(call);
                                   finish(call, std::move(fetched));
@@ -80,7 +106,7 @@ void LeaderCalls::attempt(Call& call) {
 }
 
 void LeaderCalls::start_queued() {
-  while (!queued_.empty() && attempts_ < max_attempts_) {
+  while (!queued_.empty() && may_attempt()) {
     Call& call = *queued_.front();
     queued_.pop_front();
     attempt(call);

@@ -8,13 +8,13 @@
 #include <deque>
 #include <functional>
 #include <list>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "common/base/result.h"
 #include "common/env/executor.h"
-#include "common/net/dialer.h"
 #include "member/membership/cluster.h"
 #include "member/replica/progress.h"
 #include "member/transport/fetch.h"
@@ -24,8 +24,8 @@ namespace gatehouse::member {
 class LeaderCalls {
  public:
   // All outlive it.
-  LeaderCalls(env::Executor& executor, net::Dialer& dialer, membership::Cluster& cluster,
-              const replica::Progress& progress);
+  LeaderCalls(env::Executor& executor, transport::ConnectionPool& pool,
+              membership::Cluster& cluster, const replica::Progress& progress);
   ~LeaderCalls();  // nobody hears anything any more
 
   // Until `timeout_ms` from now, whoever leads then; `done` from a later turn. kAborted: this
@@ -37,19 +37,22 @@ class LeaderCalls {
   struct Call;
   using Calls = std::list<std::unique_ptr<Call>>;
 
+  bool has_idle_connection(uint64_t member_id) const;
+  bool may_attempt() const;
   void attempt(Call& call);
   void again(Call& call);
   void start_queued();
   void finish(Call& call, Result<transport::Fetched> result);
 
   env::Executor& executor_;
-  net::Dialer& dialer_;
+  transport::ConnectionPool& pool_;
   membership::Cluster& cluster_;
   const replica::Progress& progress_;
   Calls calls_;
   // Each attempt takes a descriptor here and at the leader, out of the range for peers.
   const size_t max_attempts_;
   size_t attempts_ = 0;
+  std::map<uint64_t, size_t> dialing_;  // attempts that had to open a connection, by leader
   std::deque<Call*> queued_;
 };
 

@@ -3,6 +3,7 @@
 #include <charconv>
 #include <utility>
 
+#include "common/net/local_addresses.h"
 #include "common/rpc/typed.h"
 #include "member/options/version.h"
 #include "member/replica/lease_renewal.h"
@@ -32,6 +33,15 @@ transport::Options transport_options(const Options& options, const membership::C
                            : url_texts(options.initial_advertise_peer_urls);
   out.dial_timeout_ms = 1000 + static_cast<uint64_t>(options.election_timeout.count());
   return out;
+}
+
+// As in etcd, the first advertised IP address that other hosts can use. Names do not count.
+loop::SocketAddress advertised_address(const Options& options) {
+  for (const Url& url : options.initial_advertise_peer_urls) {
+    const Result<loop::SocketAddress> address = loop::SocketAddress::ip(url.host, 0);
+    if (address.ok() && !url.is_loopback() && !net::is_wildcard(url.address())) return *address;
+  }
+  return {};
 }
 
 Answer text(int status, std::string body) {
@@ -77,6 +87,7 @@ net::TcpDialerOptions peer_dialer_options(const Options& options,
   out.tls_by_scheme_only = true;
   // Any public authority vouches for hosts of their own; only the domain says whose they are.
   if (options.peer_dialing.ca_file.empty()) out.server_name = options.discovery_srv;
+  if (options.gates.set_member_local_addr) out.source = advertised_address(options);
   return out;
 }
 
@@ -91,7 +102,7 @@ Peers::Peers(loop::EventLoop& loop, const Options& options, const Deps& deps,
       dialer_(loop, peer_dialer_options(options, tls_dialing)),
       snapshots_(loop, deps.replication, deps.files, deps.backend, deps.snap_directory, metrics),
       heartbeats_(static_cast<uint64_t>(options.heartbeat_interval.count())),
-      certificate_names_(loop, deps.replication),
+      certificate_names_(CertificateNames::system_dns(loop)),
       autopilot_enabled_(options.autopilot) {
   const transport::Options transport = transport_options(options, deps.cluster);
   transport::Handler& handler = *this;
@@ -119,13 +130,13 @@ void Peers::set_replica(replica::Replica* replica) {
   hashes_.reset();
   statuses_.reset();
   if (replica == nullptr) return;
-  leader_ = std::make_unique<LeaderCalls>(loop_, dialer_, deps_.cluster, replica->progress());
-  versions_ = std::make_unique<PeerVersions>(loop_, dialer_, deps_.cluster,
+  leader_ = std::make_unique<LeaderCalls>(loop_, pool_, deps_.cluster, replica->progress());
+  versions_ = std::make_unique<PeerVersions>(loop_, pool_, deps_.cluster,
                                              *membership::parse_release(kEtcdVersion),
                                              [replica] { replica->check_version(); });
-  traffic_.emplace(loop_, dialer_, deps_.cluster);
-  hashes_ = std::make_unique<PeerHashes>(loop_, dialer_, deps_.cluster);
-  statuses_ = std::make_unique<PeerStatuses>(loop_, dialer_, deps_.cluster);
+  traffic_.emplace(loop_, pool_, deps_.cluster);
+  hashes_ = std::make_unique<PeerHashes>(loop_, pool_, deps_.cluster);
+  statuses_ = std::make_unique<PeerStatuses>(loop_, pool_, deps_.cluster);
 }
 
 Status Peers::listen(const std::vector<Url>& urls, tls::ReloadingContext* tls) {

@@ -117,7 +117,7 @@ class Peers final : public replica::PeerSender,
   // The same for other histories.
   std::map<uint64_t, transport::Caller> take_rivals() { return std::exchange(rivals_, {}); }
 
-  net::Dialer& dialer() { return dialer_; }
+  transport::ConnectionPool& pool() { return pool_; }
   std::string members_json() override;
 
   // Serves /autopilot until it is set to null.
@@ -184,6 +184,7 @@ class Peers final : public replica::PeerSender,
   const log::Logger logger_;
   httpio::ConnectionLog connection_log_;
   net::TcpDialer dialer_;
+  transport::ConnectionPool pool_{loop_, dialer_};
   const transcode::Transcoder transcoder_;
   SnapshotPort snapshots_;
   HeartbeatWatch heartbeats_;

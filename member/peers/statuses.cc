@@ -25,9 +25,9 @@ Result<std::string> status_in(const transcode::Transcoder& transcoder,
 
 }  // namespace
 
-PeerStatuses::PeerStatuses(env::Executor& executor, net::Dialer& dialer,
+PeerStatuses::PeerStatuses(env::Executor& executor, transport::ConnectionPool& pool,
                            const membership::Cluster& cluster)
-    : cluster_(cluster), fan_out_(executor, dialer) {}
+    : cluster_(cluster), fan_out_(executor, pool) {}
 
 void PeerStatuses::ask(Done done, bool any_id) {
   std::vector<FanOut::Target> targets = transport::other_members(cluster_);

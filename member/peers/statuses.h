@@ -12,7 +12,6 @@
 
 #include "common/base/result.h"
 #include "common/env/executor.h"
-#include "common/net/dialer.h"
 #include "etcd/transcode/transcoder.h"
 #include "member/membership/cluster.h"
 #include "member/transport/fan_out.h"
@@ -28,7 +27,8 @@ struct PeerStatus {
 class PeerStatuses {
  public:
   // All outlive it. Destroying it cancels the callbacks.
-  PeerStatuses(env::Executor& executor, net::Dialer& dialer, const membership::Cluster& cluster);
+  PeerStatuses(env::Executor& executor, transport::ConnectionPool& pool,
+               const membership::Cluster& cluster);
 
   // Of all other members, in the order of their ids; `done` from a later turn, after about two
   // seconds at most. With `any_id`, a member that has replaced another at its URL answers for it.

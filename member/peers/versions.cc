@@ -40,14 +40,14 @@ Result<std::string> parse_cluster_version(std::string_view json) {
   return text_of(json, "etcdcluster");
 }
 
-PeerVersions::PeerVersions(env::Executor& executor, net::Dialer& dialer,
+PeerVersions::PeerVersions(env::Executor& executor, transport::ConnectionPool& pool,
                            membership::Cluster& cluster, membership::Release own,
                            std::function<void()> on_known)
     : executor_(executor),
       cluster_(cluster),
       own_(own),
       on_known_(std::move(on_known)),
-      fan_out_(executor, dialer) {}
+      fan_out_(executor, pool) {}
 
 std::string PeerVersions::lowest() {
   if (asking_) return "";

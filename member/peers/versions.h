@@ -11,7 +11,6 @@
 
 #include "common/base/result.h"
 #include "common/env/executor.h"
-#include "common/net/dialer.h"
 #include "member/membership/cluster.h"
 #include "member/membership/release.h"
 #include "member/transport/fan_out.h"
@@ -25,8 +24,9 @@ Result<std::string> parse_cluster_version(std::string_view json);
 class PeerVersions {
  public:
   // `on_known`: a round of questions is over, lowest() has its result. All outlive it.
-  PeerVersions(env::Executor& executor, net::Dialer& dialer, membership::Cluster& cluster,
-               membership::Release own, std::function<void()> on_known);
+  PeerVersions(env::Executor& executor, transport::ConnectionPool& pool,
+               membership::Cluster& cluster, membership::Release own,
+               std::function<void()> on_known);
 
   // As of the round that has just ended: the lowest version of all members as a cluster's, "3.7.0";
   // where not all answered, "3.0.0" if the cluster has none yet (as etcd begins), else "". At any

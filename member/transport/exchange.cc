@@ -19,13 +19,17 @@ constexpr size_t kMaxUnsentBytes = 64 * 1024;
 }  // namespace
 
 Exchange::Exchange(env::Executor& executor, net::Dialer& dialer, Limits limits, User& user)
-    : executor_(executor),
-      dialer_(dialer),
-      limits_(limits),
-      user_(user),
-      timer_(executor, [this] { on_timer(); }) {}
+    : executor_(executor), dialer_(dialer), limits_(limits), user_(&user), timer_(executor, [this] {
+        on_timer();
+      }) {}
 
 Exchange::~Exchange() { stop(); }
+
+void Exchange::reassign(Limits limits, User& user) {
+  CHECK(!busy_);
+  limits_ = limits;
+  user_ = &user;
+}
 
 void Exchange::start(const std::string& url, http::RequestHead head, std::string body, Body kind) {
   CHECK_MSG(!busy_, "one request at a time");
@@ -73,7 +77,7 @@ void Exchange::open() {
   moved();
   set_quiet_limit(quiet_ms_);
   if (kind_ == Body::kStreamed) {
-    user_.on_opened();
+    user_->on_opened();
   } else if (!no_body) {
     stream_->send_body(body_);
     stream_->send_end();
@@ -134,16 +138,16 @@ void Exchange::on_connection_state(httpio::ClientConnection& connection,
 
 void Exchange::on_head(int status, const http::Headers& headers) {
   moved();
-  user_.on_head(status, headers);
+  user_->on_head(status, headers);
 }
 
 void Exchange::on_body(std::string_view bytes) {
   moved();
   stream_->consumed(bytes.size());
-  user_.on_body(bytes);
+  user_->on_body(bytes);
 }
 
-void Exchange::on_writable() { user_.on_writable(); }
+void Exchange::on_writable() { user_->on_writable(); }
 
 void Exchange::on_end(const http::Headers&) {
   stream_ = nullptr;
@@ -154,7 +158,7 @@ void Exchange::on_end(const http::Headers&) {
     timer_.cancel();
     release();
   }
-  user_.on_done();
+  user_->on_done();
 }
 
 void Exchange::on_abort(const http::Abort& abort) {
@@ -166,7 +170,7 @@ void Exchange::fail(const Status& why) {
   if (!busy_) return;
   const Status reason = why;  // it may be the connection's own
   stop();
-  user_.on_failed(reason);
+  user_->on_failed(reason);
 }
 
 }  // namespace gatehouse::transport

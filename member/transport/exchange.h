@@ -45,6 +45,9 @@ class Exchange final : private httpio::ClientConnection::Listener,
     uint64_t idle_ms = 0;
   };
 
+  // Peers close a connection that has been idle for five seconds.
+  static constexpr uint64_t kMaxIdleMs = 4'000;
+
   enum class Body : uint8_t { kWhole, kStreamed };
 
   Exchange(env::Executor& executor, net::Dialer& dialer, Limits limits, User& user);
@@ -52,6 +55,10 @@ class Exchange final : private httpio::ClientConnection::Listener,
   ~Exchange();
 
   bool busy() const { return busy_; }
+  // Whether a connection is open and waits for the next request.
+  bool reusable() const { return !busy_ && connection_ != nullptr && connection_->can_open(); }
+  // Applies to the following requests. Not while busy().
+  void reassign(Limits limits, User& user);
   // Not while busy(). `url` as in net::parse_address; its host becomes the authority.
   void start(const std::string& url, http::RequestHead head, std::string body = {},
              Body kind = Body::kWhole);
@@ -85,8 +92,8 @@ class Exchange final : private httpio::ClientConnection::Listener,
 
   env::Executor& executor_;
   net::Dialer& dialer_;
-  const Limits limits_;
-  User& user_;
+  Limits limits_;
+  User* user_;  // called only during a request
   std::unique_ptr<httpio::ClientConnection> connection_;
   http::ClientStream* stream_ = nullptr;
   http::RequestHead head_;

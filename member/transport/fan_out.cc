@@ -17,8 +17,7 @@ struct FanOut::Round {
   std::optional<env::Timer> finish;
 };
 
-FanOut::FanOut(env::Executor& executor, net::Dialer& dialer)
-    : executor_(executor), dialer_(dialer) {}
+FanOut::FanOut(env::Executor& executor, ConnectionPool& pool) : executor_(executor), pool_(pool) {}
 
 FanOut::~FanOut() = default;
 
@@ -57,7 +56,7 @@ void FanOut::send(Round& round, size_t index, Request request) {
     if (--round.pending == 0) round.finish->arm(0);
   };
   ++round.pending;
-  round.fetches.push_back(fetch(executor_, dialer_, std::move(request.urls),
+  round.fetches.push_back(fetch(executor_, pool_, std::move(request.urls),
                                 std::move(request.question), request.options, on_answer));
 }
 

@@ -38,7 +38,7 @@ class FanOut {
   using Fallback = UniqueFunction<std::optional<Request>(const Target&, const Fetched&)>;
 
   // Both arguments outlive it.
-  FanOut(env::Executor& executor, net::Dialer& dialer);
+  FanOut(env::Executor& executor, ConnectionPool& pool);
   ~FanOut();  // cancels all rounds without calling back
 
   // Starts a round; rounds may overlap. `done` runs once, in a later turn even without targets,
@@ -53,7 +53,7 @@ class FanOut {
   void send(Round& round, size_t index, Request request);
 
   env::Executor& executor_;
-  net::Dialer& dialer_;
+  ConnectionPool& pool_;
   std::list<Round> rounds_;
 };
 

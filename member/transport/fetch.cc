@@ -9,32 +9,33 @@
 namespace gatehouse::transport {
 namespace {
 
-// Lives until its exchange has nothing more to say, which may be later than its Fetch.
-class Asking final : private Exchange::User {
+class Asking final : public Fetch, private Exchange::User {
  public:
-  Asking(env::Executor& executor, net::Dialer& dialer, std::vector<std::string> urls,
+  Asking(env::Executor& executor, ConnectionPool& pool, std::vector<std::string> urls,
          Question question, const FetchOptions& options, UniqueFunction<void(Result<Fetched>)> done)
-      : urls_(std::move(urls)),
+      : pool_(pool),
+        urls_(std::move(urls)),
         question_(std::move(question)),
         options_(options),
         done_(std::move(done)),
-        exchange_(executor, dialer,
-                  {.dial_ms = options.timeout_ms, .quiet_ms = options.timeout_ms}, *this),
-        timer_(executor, [this] { timed_out(); }) {
-    timer_.arm(0);  // begins in a later turn
+        timer_(executor, [this] { on_timer(); }) {
+    if (urls_.empty()) {
+      timer_.arm(0);
+      return;
+    }
+    std::stable_partition(urls_.begin(), urls_.end(),
+                          [&](const std::string& url) { return pool.has_idle(url); });
+    ask_next();
   }
 
-  void stop() {
-    done_ = nullptr;
-    timer_.cancel();
-    exchange_.stop();
-  }
+  ~Asking() override { release(); }
 
  private:
-  void timed_out() {
-    if (!exchange_.busy()) return ask_next();
-    exchange_.stop();
-    failed(unavailable(asked(urls_[next_ - 1]) + ": no answer in time"));
+  void release() { pool_.put_back(fetched_.url, std::move(exchange_)); }
+
+  void on_timer() {
+    if (exchange_ == nullptr) return ask_next();
+    failed(unavailable(asked(fetched_.url) + ": no answer in time"));
   }
 
   void ask_next() {
@@ -42,6 +43,8 @@ class Asking final : private Exchange::User {
     status_ = 0;
     fetched_ = Fetched{.url = urls_[next_++]};
     timer_.arm(options_.timeout_ms);
+    exchange_ = pool_.take(fetched_.url, options_.timeout_ms, *this);
+    reused_ = exchange_->reusable();
     http::RequestHead head;
     head.method = question_.method;
     head.path = question_.path;
@@ -52,7 +55,7 @@ class Asking final : private Exchange::User {
     if (!to.history_claim.empty()) head.headers.add(kHistoryHeader, to.history_claim);
     if (!question_.authorization.empty())
       head.headers.add("authorization", question_.authorization);
-    exchange_.start(fetched_.url, std::move(head), question_.body);
+    exchange_->start(fetched_.url, std::move(head), question_.body);
   }
 
   void on_head(int status, const http::Headers& headers) override {
@@ -62,7 +65,6 @@ class Asking final : private Exchange::User {
 
   void on_body(std::string_view bytes) override {
     if (fetched_.body.size() + bytes.size() > options_.max_body_bytes) {
-      exchange_.stop();
       failed(unavailable(asked(fetched_.url) + ": the response is too large"));
       return;
     }
@@ -70,6 +72,7 @@ class Asking final : private Exchange::User {
   }
 
   void on_done() override {
+    release();
     fetched_.status = status_;
     const uint64_t wanted = question_.to.cluster_id;
     const bool answers = status_ == 200 || std::count(question_.answers.begin(),
@@ -87,13 +90,21 @@ class Asking final : private Exchange::User {
     }
   }
 
-  void on_failed(const Status& why) override { failed(why); }
+  void on_failed(const Status& why) override {
+    // The peer may have closed the idle connection, or restarted, as the request was sent. Only a
+    // GET is certain to be harmless if it arrives twice.
+    if (reused_ && status_ == 0 && question_.method == "GET" && !std::exchange(repeated_, true)) {
+      --next_;
+    }
+    failed(why);
+  }
 
   std::string asked(const std::string& url) const {
     return question_.method + " " + url + question_.path;
   }
 
   void failed(const Status& why) {
+    release();
     why_ = why;
     timer_.arm(0);  // the next one, from a clean stack
   }
@@ -103,11 +114,14 @@ class Asking final : private Exchange::User {
     if (done_) std::exchange(done_, nullptr)(std::move(result));
   }
 
-  const std::vector<std::string> urls_;
+  ConnectionPool& pool_;
+  std::vector<std::string> urls_;
   const Question question_;
   const FetchOptions options_;
   UniqueFunction<void(Result<Fetched>)> done_;
-  Exchange exchange_;
+  std::unique_ptr<Exchange> exchange_;  // while a request is in flight
+  bool reused_ = false;
+  bool repeated_ = false;
   env::Timer timer_;  // begins the next attempt, or ends the one under way
   size_t next_ = 0;
   int status_ = 0;
@@ -115,29 +129,14 @@ class Asking final : private Exchange::User {
   Status why_ = unavailable("no URL to ask");
 };
 
-class FetchOfAsking final : public Fetch {
- public:
-  FetchOfAsking(env::Executor& executor, std::unique_ptr<Asking> asking)
-      : executor_(executor), asking_(std::move(asking)) {}
-  ~FetchOfAsking() override {
-    asking_->stop();
-    executor_.destroy_later(std::move(asking_));
-  }
-
- private:
-  env::Executor& executor_;
-  std::unique_ptr<Asking> asking_;
-};
-
 }  // namespace
 
-std::unique_ptr<Fetch> fetch(env::Executor& executor, net::Dialer& dialer,
+std::unique_ptr<Fetch> fetch(env::Executor& executor, ConnectionPool& pool,
                              std::vector<std::string> urls, Question question,
                              const FetchOptions& options,
                              UniqueFunction<void(Result<Fetched>)> done) {
-  return std::make_unique<FetchOfAsking>(
-      executor, std::make_unique<Asking>(executor, dialer, std::move(urls), std::move(question),
-                                         options, std::move(done)));
+  return std::make_unique<Asking>(executor, pool, std::move(urls), std::move(question), options,
+                                  std::move(done));
 }
 
 }  // namespace gatehouse::transport

@@ -12,7 +12,7 @@
 #include "common/base/result.h"
 #include "common/base/unique_function.h"
 #include "common/env/executor.h"
-#include "common/net/dialer.h"
+#include "member/transport/connection_pool.h"
 
 namespace gatehouse::transport {
 
@@ -57,20 +57,21 @@ class Fetch {
   virtual ~Fetch() = default;
 };
 
-// Asks one URL after another until one answers. `done` comes once, from a later turn, unless
-// the Fetch is destroyed first, which may be inside `done`. kUnavailable: none answered; the text
-// says why the last did not. Several Fetches may be under way; executor and dialer outlive them.
-std::unique_ptr<Fetch> fetch(env::Executor& executor, net::Dialer& dialer,
+// Asks one URL after another until one answers, beginning with those that have an open connection.
+// `done` runs once, in a later turn, unless the Fetch is destroyed first, which may be inside
+// `done`. Unavailable if none answered; the text says why the last one did not. Several Fetches may
+// run at once; the executor and the pool outlive them.
+std::unique_ptr<Fetch> fetch(env::Executor& executor, ConnectionPool& pool,
                              std::vector<std::string> urls, Question question,
                              const FetchOptions& options,
                              UniqueFunction<void(Result<Fetched>)> done);
 
 // A GET.
-inline std::unique_ptr<Fetch> fetch(env::Executor& executor, net::Dialer& dialer,
+inline std::unique_ptr<Fetch> fetch(env::Executor& executor, ConnectionPool& pool,
                                     std::vector<std::string> urls, std::string path,
                                     const FetchOptions& options,
                                     UniqueFunction<void(Result<Fetched>)> done) {
-  return fetch(executor, dialer, std::move(urls), Question{.path = std::move(path)}, options,
+  return fetch(executor, pool, std::move(urls), Question{.path = std::move(path)}, options,
                std::move(done));
 }
 

@@ -9,9 +9,6 @@
 namespace gatehouse::transport {
 namespace {
 
-// Less than the 5 s after which etcd closes a connection that waits.
-constexpr uint64_t kIdleMs = 4'000;
-
 // Of an answer; the rest is dropped.
 constexpr size_t kMaxAnswerBytes = 1024;
 
@@ -39,7 +36,7 @@ class Pipeline::Post final : private Exchange::User {
         exchange_(pipeline.link_.shared().executor, pipeline.link_.shared().dialer,
                   {.dial_ms = pipeline.link_.shared().options.dial_timeout_ms,
                    .quiet_ms = pipeline.link_.shared().options.io_timeout_ms,
-                   .idle_ms = kIdleMs},
+                   .idle_ms = Exchange::kMaxIdleMs},
                   *this) {}
 
   bool busy() const { return exchange_.busy(); }

@@ -25,8 +25,9 @@ class ClusterTraffic {
   using Done = std::function<void(std::vector<Report>)>;
 
   // All arguments outlive it. Destroying it cancels the callbacks.
-  ClusterTraffic(env::Executor& executor, net::Dialer& dialer, const membership::Cluster& cluster)
-      : cluster_(cluster), fan_out_(executor, dialer) {}
+  ClusterTraffic(env::Executor& executor, transport::ConnectionPool& pool,
+                 const membership::Cluster& cluster)
+      : cluster_(cluster), fan_out_(executor, pool) {}
 
   // `request` is encoded. `done` runs in a later turn.
   void collect(const std::string& request, Done done);

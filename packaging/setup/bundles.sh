@@ -147,8 +147,11 @@ ETCD_PEER_KEY_FILE=$tls/peer.key
 ETCD_PEER_TRUSTED_CA_FILE=$tls/peer-ca.crt
 ETCD_PEER_CLIENT_CERT_AUTH=true
 ETCD_BACKUP_TO=$backup_to
-$extra
 END
+  # Peers check the source address against the certificate, and a host may have several addresses.
+  gate=SetMemberLocalAddr
+  printf '%s\n' "$extra" | grep -q '^ETCD_FEATURE_GATES=' || echo "ETCD_FEATURE_GATES=$gate=true"
+  printf '%s\n' "$extra" | sed -E "/$gate/!s/^ETCD_FEATURE_GATES=[\"']?/&$gate=true,/"
 }
 
 # The proxy requires certificates even on loopback. Otherwise any local user would administer the cluster until --init has run.

@@ -13,14 +13,10 @@
 
 #include "common/base/result.h"
 #include "common/env/executor.h"
-#include "common/loop/connect.h"
+#include "common/loop/attempt.h"
 #include "common/loop/event_loop.h"
-#include "common/loop/socket_address.h"
 
 namespace gatehouse::local_services {
-
-// Without its port. Unavailable where there is no way to `peer`.
-Result<std::string> address_towards(const loop::SocketAddress& peer);
 
 class HostAddress {
  public:

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/loop/acceptor.h"
+#include "common/loop/resolver.h"
 #include "tests/common/loop/support.h"
 
 namespace gatehouse::loop {
@@ -97,6 +98,50 @@ TEST(Connect, GoesOnToTheNextAddress) {
   EXPECT_TRUE(result->ok()) << result->status().to_string();
 }
 
+Result<UniqueFd> connect_and_wait(EventLoop& loop, std::vector<SocketAddress> addresses,
+                                  const SocketAddress& source = {}) {
+  std::optional<Result<UniqueFd>> result;
+  const auto attempt = connect(
+      loop, std::move(addresses), 1'900, [&](Result<UniqueFd> fd) { result = std::move(fd); },
+      source);
+  CHECK(run_until(loop, [&] { return result.has_value(); }));
+  return *std::move(result);
+}
+
+TEST(Connect, ASilentAddressDoesNotUseUpTheTime) {
+  EventLoop loop;
+  const Listening server(loop);
+  const SilentPort silent;
+  EXPECT_EQ(connect_and_wait(loop, {silent.address(), server.acceptor->local_address()}).status(),
+            Status());
+}
+
+TEST(Connect, FamiliesAlternate) {
+  EventLoop loop;
+  const std::string name = "@gatehouse-connect-test-" + std::to_string(getpid());
+  const auto server = *Acceptor::listen(
+      loop, *SocketAddress::unix_path(name), {}, [](UniqueFd) {}, [](const Status&) {});
+  const SilentPort silent;
+  std::vector<SocketAddress> addresses(20, silent.address());
+  addresses.push_back(*SocketAddress::unix_path(name));
+  EXPECT_EQ(connect_and_wait(loop, addresses).status(), Status());
+}
+
+TEST(Connect, UsesTheSourceAddressIfItIsLocal) {
+  EventLoop loop;
+  const Listening server(loop);
+  const auto own_address = [&](const char* source) {
+    const Result<UniqueFd> fd =
+        connect_and_wait(loop, {server.acceptor->local_address()}, *SocketAddress::ip(source, 0));
+    sockaddr_in own{};
+    socklen_t bytes = sizeof(own);
+    CHECK(getsockname(fd->get(), reinterpret_cast<sockaddr*>(&own), &bytes) == 0);
+    return SocketAddress(reinterpret_cast<sockaddr*>(&own), bytes).host();
+  };
+  EXPECT_EQ(own_address("127.0.0.7"), "127.0.0.7");
+  EXPECT_EQ(own_address("::1"), "127.0.0.1");
+}
+
 TEST(Connect, TheTimeLimitHolds) {
   EventLoop loop;
   SilentPort silent;
@@ -144,7 +189,7 @@ TEST(Connect, TheAttemptMayGoInItsCallback) {
 
 TEST(Resolve, FindsLocalhostAndNumbers) {
   EventLoop loop;
-  for (const std::string host : {"localhost", "127.0.0.1"}) {
+  for (const std::string host : {"localhost", "127.0.0.1", "127.1"}) {
     std::optional<Result<std::vector<SocketAddress>>> result;
     auto attempt = resolve(loop, host, 2379, [&](Result<std::vector<SocketAddress>> found) {
       result = std::move(found);

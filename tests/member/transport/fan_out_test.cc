@@ -20,7 +20,8 @@ class FanOutTest : public ::testing::Test {
   testing::Member member{net, 1};
   const FanOut::Target peer{{testing::url_of(1)}, {testing::kCluster, 1}};
   std::unique_ptr<net::Dialer> dialer = net.network.dialer("asker", net.sim);
-  std::optional<FanOut> fan_out{std::in_place, net.sim, *dialer};
+  ConnectionPool pool{net.sim, *dialer};
+  std::optional<FanOut> fan_out{std::in_place, net.sim, pool};
   std::vector<Answers> rounds;
 };
 

@@ -12,24 +12,39 @@ namespace {
 using ::testing::HasSubstr;
 using namespace testing;  // NOLINT: the rig
 
+class CountingDialer final : public net::Dialer {
+ public:
+  explicit CountingDialer(net::Dialer& dialer) : dialer_(dialer) {}
+  std::unique_ptr<net::Dial> dial(const std::string& address, Done done) override {
+    ++dials;
+    return dialer_.dial(address, std::move(done));
+  }
+  int dials = 0;
+
+ private:
+  net::Dialer& dialer_;
+};
+
 class FetchTest : public ::testing::Test {
  protected:
   FetchTest() : member(net, 1), dialer(net.network.dialer("joiner", net.sim)) {}
 
   std::optional<Result<Fetched>> ask(std::vector<std::string> urls, const std::string& path,
-                                     const FetchOptions& options = {}) {
+                                     const FetchOptions& options = {}, uint64_t wait_ms = 10'000) {
     std::optional<Result<Fetched>> result;
     const auto under_way =
-        fetch(net.sim, *dialer, std::move(urls), path, options,
+        fetch(net.sim, pool, std::move(urls), path, options,
               [&](Result<Fetched> fetched) { result.emplace(std::move(fetched)); });
     EXPECT_FALSE(result.has_value()) << "from a later turn";
-    net.sim.advance(10'000);
+    net.sim.advance(wait_ms);
     return result;
   }
 
   Net net;
   Member member;
   std::unique_ptr<net::Dialer> dialer;
+  CountingDialer counted{*dialer};
+  ConnectionPool pool{net.sim, counted};
   std::vector<std::unique_ptr<env::ByteStream>> mute;
 };
 
@@ -45,6 +60,18 @@ TEST_F(FetchTest, TheFirstThatAnswers) {
   EXPECT_EQ((*result)->body, "[{\"id\":1}]\n");
   EXPECT_EQ((*ask({url_of(1)}, "/version"))->body, R"({"etcdserver":"3.7.1"})");
   EXPECT_EQ((*ask({url_of(1)}, "/downgrade/enabled"))->body, "false");
+}
+
+TEST_F(FetchTest, RequestsShareAConnectionUntilItHasBeenIdle) {
+  for (int i = 0; i < 20; ++i) EXPECT_TRUE(ask({url_of(1)}, "/version", {}, 1'000)->ok());
+  EXPECT_EQ(counted.dials, 1);
+  // The URL with a connection comes first.
+  EXPECT_TRUE(
+      ask({"http://nobody:1", url_of(1)}, "/members", {}, Exchange::kMaxIdleMs + 500)->ok());
+  EXPECT_EQ(counted.dials, 1);
+  EXPECT_FALSE(pool.has_idle(url_of(1)));
+  EXPECT_TRUE(ask({url_of(1)}, "/version")->ok());
+  EXPECT_EQ(counted.dials, 2);
 }
 
 TEST_F(FetchTest, NobodyAnswers) {
@@ -63,11 +90,10 @@ TEST_F(FetchTest, NobodyAnswers) {
 
 // Another cluster may have come to listen where the member was.
 TEST_F(FetchTest, WhoIsNotMeantDoesNotAnswer) {
-  const auto ask_for = [this](Addressee to, const std::string& path) {
+  const auto ask_for = [this](const Addressee& to, const std::string& path) {
     std::optional<Result<Fetched>> result;
-    const auto under_way =
-        fetch(net.sim, *dialer, {url_of(1)}, Question{.path = path, .to = to}, {},
-              [&](const Result<Fetched>& fetched) { result.emplace(fetched); });
+    const auto under_way = fetch(net.sim, pool, {url_of(1)}, Question{.path = path, .to = to}, {},
+                                 [&](const Result<Fetched>& fetched) { result.emplace(fetched); });
     net.sim.advance(10'000);
     return result->ok() ? "" : result->status().message();
   };
@@ -81,7 +107,7 @@ TEST_F(FetchTest, WhoIsNotMeantDoesNotAnswer) {
 TEST_F(FetchTest, GivenUpItSaysNothing) {
   net.network.set_link({.delay_ms = 5});
   for (const uint64_t after_ms : {0, 1, 7, 12}) {  // not begun, dialling, asked, ...
-    auto under_way = fetch(net.sim, *dialer, {url_of(1)}, "/members", {},
+    auto under_way = fetch(net.sim, pool, {url_of(1)}, "/members", {},
                            [](Result<Fetched>) { ADD_FAILURE() << "it was given up"; });
     if (after_ms > 0) net.sim.advance(after_ms);
     under_way.reset();
@@ -90,7 +116,7 @@ TEST_F(FetchTest, GivenUpItSaysNothing) {
   // And inside its own callback.
   std::unique_ptr<Fetch> itself;
   int calls = 0;
-  itself = fetch(net.sim, *dialer, {url_of(1)}, "/members", {}, [&](Result<Fetched>) {
+  itself = fetch(net.sim, pool, {url_of(1)}, "/members", {}, [&](const Result<Fetched>&) {
     ++calls;
     itself.reset();
   });

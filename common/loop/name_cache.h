@@ -1,0 +1,55 @@
+// NameCache: runs blocking name lookups for event loops, and remembers their last good answers.
+//
+// Every request starts a lookup, or joins the one that is running for that name, so a changed
+// record is seen at once. Each lookup has its own thread, which nobody waits for: one name never
+// delays another, or the end of the process. A lookup outlives the requests that wait for it, and
+// its answer is kept for later ones.
+//
+//   the lookup                        the request gets
+//   succeeds within kPatienceMs       its answer
+//   is slower, or fails               the last good answer; without one, the lookup's result
+//   says NotFound                     that error, and the last good answer is forgotten
+//
+// Thread: any. An Attempt belongs to the thread of its loop.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "common/base/result.h"
+#include "common/base/unique_function.h"
+#include "common/loop/attempt.h"
+#include "common/loop/event_loop.h"
+
+namespace gatehouse::loop {
+
+class NameCache {
+ public:
+  static constexpr uint64_t kPatienceMs = 200;
+  // Beyond this, the least recently requested name is forgotten. If all are being looked up, a
+  // request for another one fails.
+  static constexpr size_t kMaxNames = 1024;
+
+  using Answer = Result<std::vector<std::string>>;
+  using Done = UniqueFunction<void(Answer)>;
+  // Blocks. Runs on several threads at once, possibly after the cache has been destroyed.
+  using Source = std::function<Answer(const std::string& name)>;
+
+  explicit NameCache(Source source);
+
+  // `done` runs once, in a later turn of `loop`.
+  std::unique_ptr<Attempt> find(EventLoop& loop, const std::string& name, Done done);
+  // Looks the name up on the calling thread, however long that takes.
+  Answer find_blocking(const std::string& name);
+
+ private:
+  struct State;
+  class Request;
+  const std::shared_ptr<State> state_;
+};
+
+}  // namespace gatehouse::loop

@@ -1,0 +1,60 @@
+#include "member/transport/connection_pool.h"
+
+#include <utility>
+
+namespace gatehouse::transport {
+
+ConnectionPool::~ConnectionPool() {
+  for (auto& [url, exchanges] : idle_) {
+    for (std::unique_ptr<Exchange>& exchange : exchanges) discard(std::move(exchange));
+  }
+}
+
+bool ConnectionPool::has_idle(const std::string& url) {
+  const auto found = idle_.find(url);
+  if (found == idle_.end()) return false;
+  std::vector<std::unique_ptr<Exchange>>& exchanges = found->second;
+  while (!exchanges.empty() && !exchanges.back()->reusable()) {
+    discard(std::move(exchanges.back()));
+    exchanges.pop_back();
+  }
+  return !exchanges.empty();
+}
+
+std::unique_ptr<Exchange> ConnectionPool::take(const std::string& url, uint64_t timeout_ms,
+                                               Exchange::User& user) {
+  const Exchange::Limits limits{
+      .dial_ms = timeout_ms, .quiet_ms = timeout_ms, .idle_ms = Exchange::kMaxIdleMs};
+  if (!has_idle(url)) return std::make_unique<Exchange>(executor_, dialer_, limits, user);
+  std::vector<std::unique_ptr<Exchange>>& exchanges = idle_.at(url);
+  std::unique_ptr<Exchange> exchange = std::move(exchanges.back());
+  exchanges.pop_back();
+  exchange->reassign(limits, user);
+  return exchange;
+}
+
+void ConnectionPool::put_back(const std::string& url, std::unique_ptr<Exchange> exchange) {
+  if (exchange == nullptr) return;
+  if (!exchange->reusable()) return discard(std::move(exchange));
+  idle_[url].push_back(std::move(exchange));
+  if (!sweep_.armed()) sweep_.arm(Exchange::kMaxIdleMs);
+}
+
+// An exchange listens to its connection, which lives until the end of the turn.
+void ConnectionPool::discard(std::unique_ptr<Exchange> exchange) {
+  exchange->stop();
+  executor_.destroy_later(std::move(exchange));
+}
+
+void ConnectionPool::discard_closed() {
+  for (auto& [url, exchanges] : idle_) {
+    for (std::unique_ptr<Exchange>& exchange : exchanges) {
+      if (!exchange->reusable()) discard(std::move(exchange));
+    }
+    std::erase(exchanges, nullptr);
+  }
+  std::erase_if(idle_, [](const auto& pair) { return pair.second.empty(); });
+  if (!idle_.empty()) sweep_.arm(Exchange::kMaxIdleMs);
+}
+
+}  // namespace gatehouse::transport

@@ -1,0 +1,49 @@
+// ConnectionPool: keeps connections to peers open between requests.
+//
+// A connection per request would use up the local ports: outside loopback, Linux keeps each closed
+// connection's port for a minute. With TLS, it would also cost a handshake.
+//
+// Thread: that of its executor.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "common/env/executor.h"
+#include "common/net/dialer.h"
+#include "member/transport/exchange.h"
+
+namespace gatehouse::transport {
+
+class ConnectionPool {
+ public:
+  // Both arguments outlive it.
+  ConnectionPool(env::Executor& executor, net::Dialer& dialer)
+      : executor_(executor), dialer_(dialer) {}
+  ~ConnectionPool();
+  ConnectionPool(const ConnectionPool&) = delete;
+  ConnectionPool& operator=(const ConnectionPool&) = delete;
+
+  // Whether take() would return an open connection.
+  bool has_idle(const std::string& url);
+  // An exchange for `user` that is not busy: the most recently used one that is connected to `url`,
+  // or else a new one. `timeout_ms` limits dialing and silence.
+  std::unique_ptr<Exchange> take(const std::string& url, uint64_t timeout_ms, Exchange::User& user);
+  // Takes back an exchange in any state, also from inside its callbacks. A request in progress is
+  // canceled. Null is ignored.
+  void put_back(const std::string& url, std::unique_ptr<Exchange> exchange);
+
+ private:
+  void discard(std::unique_ptr<Exchange> exchange);
+  void discard_closed();
+
+  env::Executor& executor_;
+  net::Dialer& dialer_;
+  std::map<std::string, std::vector<std::unique_ptr<Exchange>>> idle_;  // most recently used last
+  env::Timer sweep_{executor_, [this] { discard_closed(); }};
+};
+
+}  // namespace gatehouse::transport
