@@ -64,7 +64,8 @@ const char* FloodGuard::on_window_update(uint64_t now_ms) {
   return window_updates_.take(now_ms) ? nullptr : "too many WINDOW_UPDATE frames";
 }
 
-const char* FloodGuard::on_reset(uint64_t now_ms) {
+const char* FloodGuard::on_reset(uint64_t now_ms, uint64_t opened_ms) {
+  if (now_ms - opened_ms >= kRapidResetMs) return nullptr;
   return resets_.take(now_ms) ? nullptr : "too many streams reset";
 }
 

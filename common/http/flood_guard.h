@@ -33,7 +33,7 @@ class FloodGuard {
   const char* on_empty_data(uint64_t now_ms);
   const char* on_window_update(uint64_t now_ms);
   // An exchange the peer broke off, by RST_STREAM or by a frame that made us send one.
-  const char* on_reset(uint64_t now_ms);
+  const char* on_reset(uint64_t now_ms, uint64_t opened_ms);
 
   void sent_headers() { ping_forgiven_ = true; }
   void sent_data() {
@@ -44,6 +44,7 @@ class FloodGuard {
 
  private:
   static constexpr uint64_t kWindowUpdatesEarned = 10;
+  static constexpr uint64_t kRapidResetMs = 1000;
   static constexpr int kMaxPingStrikes = 2;
   static constexpr uint64_t kIdlePingIntervalMs = 2 * 60 * 60 * 1000;
 

@@ -45,9 +45,10 @@ struct FloodBudgets {
   // PING that neither follows HEADERS or DATA of ours (gRPC's bandwidth estimators ping after data)
   // nor acknowledges ours (CVE-2019-9512).
   RateBudget pings{100, 10};
-  // RST_STREAM for an exchange under way: opening and cancelling costs the peer 2 frames and us a
-  // handler (rapid reset, CVE-2023-44487). A proxy may pass on the cancels of a whole host,
-  // thousands at once when it restarts; at a few microseconds each the rate is 1 % of a core.
+  // RST_STREAM for an unanswered request that is less than a second old: opening and canceling
+  // costs the peer 2 frames and us a handler (rapid reset, CVE-2023-44487). A proxy passes on the
+  // cancellations of all its clients, so this GOAWAY only refuses new streams, and the open ones
+  // continue. At a few microseconds each, the rate is 1 % of a core.
   RateBudget resets{10000, 1000};
   // DATA without bytes or end (CVE-2019-9518). No client we know sends any.
   RateBudget empty_data{100, 10};

@@ -98,6 +98,8 @@ Http2Stream* Http2Core::find(int32_t id) {
 void Http2Core::on_begin_headers(const nghttp2_frame& frame) {
   const int32_t id = frame.hd.stream_id;
   if (frame.headers.cat == NGHTTP2_HCAT_REQUEST) {
+    // nghttp2 refuses the streams beyond a GOAWAY only once it has sent that frame.
+    if (goaway_submitted_) return;
     floods_.stream_opened();
     nghttp2_session_set_stream_user_data(session(), id, &activate(id));
   } else if (Http2Stream* stream = find(id)) {
@@ -175,6 +177,7 @@ void Http2Core::on_invalid_frame(const nghttp2_frame& frame) const {
 
 void Http2Core::on_data(int32_t id, std::string_view bytes) {
   Http2Stream* stream = find(id);
+  if (stream == nullptr) connection_consumed_ += bytes.size();
   if (stream == nullptr || rejected_) return;
   stream->unconsumed_ += bytes.size();
   if (!stream->on_body(bytes)) stream->give_back(bytes.size());
@@ -256,7 +259,9 @@ void Http2Core::on_stream_close(int32_t id, ErrorCode code) {
     stream->on_closed(nullptr);
   } else {
     // Broken off by RST_STREAM, or by a frame that made us send one: what rapid reset is made of.
-    if (options_.side == Side::kServer) charge(floods_.on_reset(host_.now_ms()));
+    if (options_.side == Side::kServer) {
+      refuse_new_streams(floods_.on_reset(host_.now_ms(), stream->opened_ms_));
+    }
     const Abort abort = abort_for(*stream, code);
     stream->on_closed(&abort);
   }

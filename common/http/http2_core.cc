@@ -212,6 +212,7 @@ Http2Stream& Http2Core::activate(int32_t id) {
     idle_.pop_back();
   }
   stream->id_ = id;
+  stream->opened_ms_ = last_received_ms_;
   stream->position_ = active_.size();
   active_.push_back(std::move(stream));
   recent_ = active_.back().get();
@@ -316,14 +317,27 @@ void Http2Core::charge(const char* spent) {
   if (spent != nullptr) reject(ErrorCode::kEnhanceYourCalm, spent);
 }
 
-void Http2Core::reject(ErrorCode code, std::string_view text) {
-  if (finished_ || std::exchange(rejected_, true)) return;
+void Http2Core::refuse_new_streams(const char* spent) {
+  if (spent == nullptr || finished_ || rejected_ || std::exchange(goaway_submitted_, true)) return;
+  const std::string_view text = spent;
+  blame_peer(ErrorCode::kEnhanceYourCalm, text);
+  check_submitted(nghttp2_submit_goaway(
+      session_.get(), NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(session_.get()),
+      NGHTTP2_ENHANCE_YOUR_CALM, reinterpret_cast<const uint8_t*>(text.data()), text.size()));
+}
+
+void Http2Core::blame_peer(ErrorCode code, std::string_view text) {
   if (code == ErrorCode::kEnhanceYourCalm && options_.side == Side::kServer) {
     count_reached(Limit::kFrames);
   }
   own_verdict_ =
       unavailable("connection ended because of the " + std::string(peer_name()) + ": GOAWAY " +
                   error_code_name(code) + " \"" + std::string(text) + "\"");
+}
+
+void Http2Core::reject(ErrorCode code, std::string_view text) {
+  if (finished_ || std::exchange(rejected_, true)) return;
+  blame_peer(code, text);
   goodbye_ = goaway_frame(nghttp2_session_get_last_proc_stream_id(session_.get()), code, text);
 }
 

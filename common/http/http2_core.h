@@ -134,6 +134,10 @@ class Http2Core {
   // ---- the end
 
   void charge(const char* spent);
+  // Like charge(), but the open streams may finish.
+  void refuse_new_streams(const char* spent);
+  // Records that the peer's behavior ends the connection.
+  void blame_peer(ErrorCode code, std::string_view text);
   // Ends the connection because of the peer: GOAWAY with the text is the last that is sent.
   void reject(ErrorCode code, std::string_view text);
   void after_library_error(int error);

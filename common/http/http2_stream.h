@@ -84,6 +84,7 @@ class Http2Stream {
   size_t unconsumed_ = 0;       // received, not yet given back
   size_t consumed_unsaid_ = 0;  // given back, not yet told to nghttp2
   uint64_t window_updated_ms_ = 0;
+  uint64_t opened_ms_ = 0;  // on a server
 
   BodyQueue out_;
   uint64_t data_end_offset_ = 0;  // of its last DATA frame in the connection's output

@@ -140,6 +140,35 @@ TEST(Http2Flood, RapidResetInOneRead) {
   EXPECT_EQ(peer.requests.alive(), 0u);
 }
 
+TEST(Http2Flood, RapidResetLeavesTheOpenStreamsAlone) {
+  FloodingPeer peer({.floods = {.resets = {.burst = 2, .per_second = 1}}});
+  peer.requests.on_end = nullptr;
+  std::string frames = headers(1, get_fields());
+  for (uint32_t stream = 3; stream < 20; stream += 2) {
+    frames += headers(stream, get_fields()) + rst_stream(stream, 8);
+  }
+  EXPECT_EQ(peer.say(frames), "GOAWAY last 7 ENHANCE_YOUR_CALM \"too many streams reset\"\n");
+  EXPECT_FALSE(peer.session->finished());
+  ASSERT_EQ(peer.requests.alive(), 1U);
+  peer.requests.served[0]->stream->send_head(200, {});
+  peer.requests.served[0]->stream->send_end();
+  EXPECT_NE(peer.say("").find("HEADERS"), std::string::npos);
+  EXPECT_TRUE(peer.session->finished());
+}
+
+TEST(Http2Flood, OldStreamsMayBeResetAtOnce) {
+  FloodingPeer peer({.floods = {.resets = {.burst = 2, .per_second = 1}}});
+  peer.requests.on_end = nullptr;
+  std::string resets;
+  for (uint32_t stream = 1; stream < 200; stream += 2) {
+    peer.say(headers(stream, get_fields()));
+    resets += rst_stream(stream, 8);
+  }
+  peer.host.now += 1000;
+  EXPECT_EQ(peer.say(resets), "");
+  EXPECT_FALSE(peer.session->finished());
+}
+
 TEST(Http2Flood, AnsweredRequestsMayBeResetAtWill) {
   FloodingPeer peer({.floods = {.resets = {.burst = 2, .per_second = 1}}});
   for (uint32_t stream = 1; stream < 200; stream += 2) {
