@@ -14,6 +14,12 @@ namespace {
 constexpr int kGoOn = 0;
 constexpr int kSkipBody = 1;
 
+// What a head may have beyond its target and fields: the method, separators, blanks and empty
+// lines. A chunked body may have as much in sizes and extensions, and more in proportion to its
+// data.
+constexpr size_t kFramingBytes = size_t{16} * 1024;
+constexpr size_t kFramingPerBodyByte = 8;
+
 }  // namespace
 
 size_t LineGuard::scan(std::string_view bytes, bool& broken) {
@@ -65,7 +71,9 @@ struct Http1Parser::Callbacks {
   static int value_complete(llhttp_t* parser) { return of(parser).on_field_complete(); }
   static int head_complete(llhttp_t* parser) { return of(parser).on_head_complete(); }
   static int body_piece(llhttp_t* parser, const char* at, size_t size) {
-    of(parser).sink_.on_message_body({at, size});
+    Http1Parser& self = of(parser);
+    self.room_ += size * (1 + kFramingPerBodyByte);
+    self.sink_.on_message_body({at, size});
     return kGoOn;
   }
   static int chunk_header(llhttp_t* parser) {
@@ -94,13 +102,18 @@ struct Http1Parser::Callbacks {
 };
 
 Http1Parser::Http1Parser(Kind kind, const Http1Options& options, Sink& sink)
-    : kind_(kind), options_(options), sink_(sink) {
+    : kind_(kind), options_(options), sink_(sink), room_(room_for_head()) {
   static const llhttp_settings_t settings = Callbacks::make();
   llhttp_init(&parser_, kind == Kind::kRequest ? HTTP_REQUEST : HTTP_RESPONSE, &settings);
   parser_.data = this;
 }
 
+size_t Http1Parser::room_for_head() const {
+  return options_.max_target_bytes + options_.max_header_bytes + kFramingBytes;
+}
+
 void Http1Parser::next() {
+  room_ = room_for_head();
   llhttp_reset(&parser_);
   guard_.reset();
   head_complete_ = false;
@@ -118,10 +131,15 @@ void Http1Parser::next() {
 size_t Http1Parser::read(std::string_view bytes) {
   const size_t given = bytes.size();
   while (!bytes.empty() && !message_complete_ && error_.status == 0) {
-    std::string_view part = bytes;
-    bool broken = false;
     const bool guarded = !head_complete_ || in_trailers_;
-    if (guarded) part = bytes.substr(0, guard_.scan(bytes, broken));
+    if (room_ == 0) {
+      guarded ? fail(431, "too many blanks or empty lines")
+              : fail(400, "chunk sizes and extensions are too long");
+      break;
+    }
+    std::string_view part = bytes.substr(0, room_);
+    bool broken = false;
+    if (guarded) part = part.substr(0, guard_.scan(part, broken));
     const llhttp_errno_t result = llhttp_execute(&parser_, part.data(), part.size());
     size_t read = part.size();
     if (result == HPE_PAUSED) {
@@ -139,6 +157,9 @@ size_t Http1Parser::read(std::string_view bytes) {
       fail(400, "malformed message");  // llhttp sees another end than we do
     }
     bytes.remove_prefix(read);
+    room_ -= read;
+    // The body and the trailers each begin with a new allowance.
+    if (guarded != (!head_complete_ || in_trailers_)) room_ = room_for_head();
   }
   return given - bytes.size();
 }

@@ -95,6 +95,7 @@ class Http1Parser {
  private:
   struct Callbacks;
 
+  size_t room_for_head() const;
   void fail(int status, std::string text);
   void fail_as_llhttp_did();
   int check_head();
@@ -109,6 +110,7 @@ class Http1Parser {
   Sink& sink_;
   llhttp_t parser_;
   LineGuard guard_;
+  size_t room_;  // bytes that may still be read; data in the body adds to it
 
   bool head_complete_ = false;
   bool in_trailers_ = false;

@@ -1,12 +1,12 @@
 #include "common/web/answer.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
 #include <string>
 #include <system_error>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/codec/percent.h"
 
 namespace gatehouse::web {
@@ -102,10 +102,7 @@ std::string html_escaped(std::string_view text) {
 
 // Whether the body is of a length that is read to its end in any case.
 bool is_short(const http::RequestHead& head) {
-  const std::string_view text = head.headers.get("content-length").value_or("");
-  size_t length = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), length);
-  return error == std::errc() && length <= kMaxDroppedBytes;
+  return declared_body_bytes(head).value_or(UINT64_MAX) <= kMaxDroppedBytes;
 }
 
 // On HTTP/2 an answer that overtakes its request is none to many a client. curl 7.88 breaks the
@@ -206,6 +203,10 @@ Answer text_error(int status, std::string_view text) {
   answer.body.append(text).push_back('\n');
   answer.headers.add("x-content-type-options", "nosniff");
   return answer;
+}
+
+std::optional<uint64_t> declared_body_bytes(const http::RequestHead& head) {
+  return ascii::parse_integer<uint64_t>(head.headers.get("content-length").value_or(""));
 }
 
 std::unique_ptr<http::StreamHandler> answer_now(http::ServerStream& stream, const Answer& answer,

@@ -48,6 +48,9 @@ void send(http::ServerStream& stream, const Answer& answer, const Cors& cors = C
 // As http.Error in Go, which etcd's HTTP endpoints use: text and a line feed, and no sniffing.
 Answer text_error(int status, std::string_view text);
 
+// The request's Content-Length, if it has one.
+std::optional<uint64_t> declared_body_bytes(const http::RequestHead& head);
+
 // For requests whose answer does not depend on their body, which is read and dropped. A client that
 // goes on sending more than kMaxDroppedBytes is cut off.
 inline constexpr size_t kMaxDroppedBytes = 8 * 1024 * 1024;

@@ -19,6 +19,12 @@ constexpr size_t kKeptBytes = 16 * 1024;
 
 uint8_t byte(char c) { return static_cast<uint8_t>(c); }
 
+// RFC 6455 section 7.4 and IANA's registry. 1004 is reserved; 1005, 1006 and 1015 are for APIs.
+bool may_be_sent(uint16_t close_code) {
+  return (close_code >= 1000 && close_code <= 1003) || (close_code >= 1007 && close_code <= 1014) ||
+         (close_code >= 3000 && close_code <= 4999);
+}
+
 }  // namespace
 
 void append_frame(std::string& out, Opcode opcode, std::string_view payload) {
@@ -147,6 +153,10 @@ FrameReader::Event FrameReader::end_frame() {
     case Opcode::kClose:
       if (control_.size() == 1) {
         fail(CloseCode::kProtocolError, "a close code has two bytes");
+        return Event::kBroken;
+      }
+      if (!control_.empty() && !may_be_sent(codec::load_big_endian<uint16_t>(control_.data()))) {
+        fail(CloseCode::kProtocolError, "invalid close code");
         return Event::kBroken;
       }
       return Event::kClose;

@@ -56,6 +56,7 @@ class KeyResource final : public http::StreamHandler {
     Result<KeyRequest> request = parse_key_request(context_.stream.request());
     if (request.ok()) {
       request_ = *std::move(request);
+      accept_size(web::declared_body_bytes(context_.stream.request()).value_or(0));
       return;
     }
     const bool bad_method = request.status().code() == StatusCode::kUnimplemented;
@@ -68,8 +69,7 @@ class KeyResource final : public http::StreamHandler {
   void on_body(std::string_view bytes) override {
     if (refusal_) return refusal_->on_body(bytes);
     context_.stream.consumed(bytes.size());
-    const size_t limit = context_.limits.max_body_bytes;
-    if (value_.size() + bytes.size() > limit) return respond(key_error(body_too_large(limit)));
+    if (!accept_size(value_.size() + bytes.size())) return;
     value_.append(bytes);
     memory_.set(value_.size());
   }
@@ -89,6 +89,13 @@ class KeyResource final : public http::StreamHandler {
   void on_abort(const http::Abort&) override { call_.reset(); }
 
  private:
+  // Answers the request if a value of this size is too large.
+  bool accept_size(uint64_t bytes) {
+    const size_t limit = context_.limits.max_body_bytes;
+    if (bytes > limit) respond(key_error(body_too_large(limit)));
+    return bytes <= limit;
+  }
+
   template <typename Response, typename Request>
   void call(std::string_view method, const Request& request,
             void (KeyResource::*next)(const Response&)) {

@@ -24,19 +24,14 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
   explicit Unary(Context context)
       : context_(std::move(context)), started_us_(context_.executor.now_us()) {
     context_.info.in_flight.add();
+    accept_size(web::declared_body_bytes(context_.stream.request()).value_or(0));
   }
   ~Unary() override { context_.info.in_flight.sub(); }
 
   void on_body(std::string_view bytes) override {
     if (rest_) return rest_->on_body(bytes);
     context_.stream.consumed(bytes.size());
-    if (body_.size() + bytes.size() > context_.limits.max_body_bytes) {
-      const Status status = body_too_large(context_.limits.max_body_bytes);
-      rest_ = web::answer_now(context_.stream, error_answer(status, transcode::error_body(status)),
-                              context_.cors);
-      count(transcode::http_status(status.code()));
-      return;
-    }
+    if (!accept_size(body_.size() + bytes.size())) return;
     body_.append(bytes);
     if (body_.size() > kIdleBufferBytes) body_memory_.set(body_.capacity());
   }
@@ -75,6 +70,16 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
   }
 
  private:
+  // Answers the request if a body of this size is too large.
+  bool accept_size(uint64_t bytes) {
+    if (bytes <= context_.limits.max_body_bytes) return true;
+    const Status status = body_too_large(context_.limits.max_body_bytes);
+    rest_ = web::answer_now(context_.stream, error_answer(status, transcode::error_body(status)),
+                            context_.cors);
+    count(transcode::http_status(status.code()));
+    return false;
+  }
+
   const google::protobuf::Descriptor* streamed_type() const {
     return transcode::streamed_response_type(context_.info.route.grpc_path);
   }

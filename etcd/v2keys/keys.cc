@@ -33,18 +33,14 @@ bool has_form(const http::RequestHead& head) {
 class Keys final : public http::StreamHandler {
  public:
   Keys(Service& service, http::ServerStream& stream, Method method, std::string path)
-      : service_(service), stream_(stream), method_(method), path_(std::move(path)) {}
+      : service_(service), stream_(stream), method_(method), path_(std::move(path)) {
+    accept_size(web::declared_body_bytes(stream.request()).value_or(0));
+  }
 
   void on_body(std::string_view bytes) override {
     if (rest_) return rest_->on_body(bytes);
     stream_.consumed(bytes.size());
-    if (form_.size() + bytes.size() > Service::kMaxBodyBytes) {
-      count_reached(Limit::kRequestBytes);
-      const Response error =
-          error_response({ErrorCode::kInvalidForm, "http: POST too large"}, /*index=*/0);
-      rest_ = web::answer_now(stream_, service_.answer_of(error), service_.cors());
-      return;
-    }
+    if (!accept_size(form_.size() + bytes.size())) return;
     form_.append(bytes);
     incomplete_.set(form_.size());
   }
@@ -74,6 +70,16 @@ class Keys final : public http::StreamHandler {
   }
 
  private:
+  // Answers the request if a body of this size is too large.
+  bool accept_size(uint64_t bytes) {
+    if (bytes <= Service::kMaxBodyBytes) return true;
+    count_reached(Limit::kRequestBytes);
+    const Response error =
+        error_response({ErrorCode::kInvalidForm, "http: POST too large"}, /*index=*/0);
+    rest_ = web::answer_now(stream_, service_.answer_of(error), service_.cors());
+    return false;
+  }
+
   void go_on(Step step) {
     if (const Response* response = std::get_if<Response>(&step)) return answer(*response);
     const Call& call = std::get<Call>(step);

@@ -357,7 +357,19 @@ class LookUp {
 Response look_up(const Query& query, const Zones& zones, const mirror::View& view,
                  const SecondsLeft& seconds_left, const log::Logger& logger,
                  const Vicinity& vicinity) {
-  return LookUp(zones, view, seconds_left, logger, vicinity).run(query);
+  const auto run = [&](const Query& asked) {
+    return LookUp(zones, view, seconds_left, logger, vicinity).run(asked);
+  };
+  if (query.question->type != Type::kAny) return run(query);
+  // One of the name's record sets answers ANY (RFC 8482 section 4.1).
+  Query specific = query;
+  Response response;
+  for (const Type type : {Type::kA, Type::kAaaa, Type::kPtr, Type::kSrv, Type::kTxt, Type::kSoa}) {
+    specific.question->type = type;
+    response = run(specific);
+    if (!response.answers.empty() || response.rcode != Rcode::kNoError) break;
+  }
+  return response;
 }
 
 }  // namespace gatehouse::dns

@@ -140,6 +140,7 @@ std::string_view type_name(Type type) {
     case Type::kSrv:
       return "SRV";
     case Type::kOpt:
+    case Type::kAny:
       break;
   }
   return "other";
@@ -178,7 +179,13 @@ std::optional<Query> parse_query(std::string_view message) {
   }
   query.opcode = flags >> kOpcodeShift & 0xf;
   query.recursion_desired = (flags & kRecursionDesired) != 0;
+  const size_t all_records = size_t{records[0]} + records[1] + records[2];
   if (query.opcode != 0) {
+    // Even this response must have an OPT record if the query has one (RFC 6891 section 7).
+    constexpr size_t kTypeAndClassBytes = 4;
+    Name name;
+    while (questions > 0 && reader.read(name) && reader.skip(kTypeAndClassBytes)) --questions;
+    if (questions == 0) read_edns(reader, all_records, query.edns);
     query.fault = Rcode::kNotImp;
     return query;
   }
@@ -191,7 +198,7 @@ std::optional<Query> parse_query(std::string_view message) {
   }
   question.type = static_cast<Type>(type);
   query.question = std::move(question);
-  query.fault = read_edns(reader, size_t{records[0]} + records[1] + records[2], query.edns);
+  query.fault = read_edns(reader, all_records, query.edns);
   return query;
 }
 

@@ -24,7 +24,8 @@ enum class Type : uint16_t {
   kTxt = 16,
   kAaaa = 28,
   kSrv = 33,
-  kOpt = 41,  // EDNS, no record
+  kOpt = 41,   // EDNS, no record
+  kAny = 255,  // only in questions
 };
 std::string_view type_name(Type type);  // "AAAA"; "other" for what is not above
 

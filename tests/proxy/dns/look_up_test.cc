@@ -138,6 +138,15 @@ TEST_F(LookUp, TheTargetOfAnAddressMayBeShorterThanItsKey) {
   EXPECT_THAT(told.additional, ElementsAre("db.cluster.local. 300 A 10.0.0.1"));
 }
 
+TEST_F(LookUp, OneRecordSetAnswersAny) {
+  serve({{"/skydns/local/cluster/db/x1", R"({"host":"10.0.0.1"})"},
+         {"/skydns/local/cluster/note", R"({"text":"hello"})"}});
+  EXPECT_THAT(ask("db.cluster.local", Type::kAny).answers,
+              ::testing::ElementsAre("db.cluster.local. 300 A 10.0.0.1"));
+  EXPECT_THAT(ask("note.cluster.local", Type::kAny).answers,
+              ::testing::ElementsAre(::testing::HasSubstr("TXT")));
+}
+
 TEST_F(LookUp, WhatIsNotThereIsToldApartFromWhatHasNoSuchRecord) {
   serve({{"/skydns/local/cluster/db/x1", R"({"host":"10.0.0.1"})"},
          {"/skydns/local/cluster/broken", "no JSON"}});
@@ -153,7 +162,8 @@ TEST_F(LookUp, WhatIsNotThereIsToldApartFromWhatHasNoSuchRecord) {
       {"db.cluster.local", Type::kAaaa, kOk},
       {"db.cluster.local", Type::kTxt, kOk},
       {"db.cluster.local", Type::kNs, kOk},
-      {"db.cluster.local", static_cast<Type>(255), kOk},  // ANY: RFC 8482
+      {"broken.cluster.local", Type::kAny, kOk},
+      {"nothing.cluster.local", Type::kAny, kNxDomain},
       {"broken.cluster.local", Type::kA, kOk},
       {"cluster.local", Type::kAaaa, kOk},
   };
