@@ -7,6 +7,7 @@
 #include "common/base/version.h"
 #include "common/env/command_line.h"
 #include "common/env/init_process.h"
+#include "common/env/thread_support.h"
 #include "ctl/cli/dispatch.h"
 #include "ctl/cli/exit.h"
 #include "ctl/commands/command_table.h"
@@ -24,6 +25,7 @@ int print_version() {
 }  // namespace
 
 int main(int argc, char** argv) {
+  gatehouse::env::ensure_thread_support();
   gatehouse::env::act_as_init();
   const std::vector<std::string> words = gatehouse::env::CommandLine(argc, argv).words();
   std::string_view program = words.empty() ? "gatehousectl" : std::string_view(words[0]);

@@ -11,6 +11,7 @@
 #include "common/env/init_process.h"
 #include "common/env/mapping_fault.h"
 #include "common/env/service.h"
+#include "common/env/thread_support.h"
 #include "common/log/log.h"
 #include "common/log/nonblocking.h"
 #include "member/options/options.h"
@@ -20,6 +21,7 @@
 
 int main(int argc, char** argv) {
   using namespace gatehouse;
+  env::ensure_thread_support();
   env::act_as_init();
   // Nothing needs this signal, but logrotate and certificate renewal scripts customarily send it.
   std::signal(SIGHUP, SIG_IGN);

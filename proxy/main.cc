@@ -13,6 +13,7 @@
 #include "common/env/command_line.h"
 #include "common/env/init_process.h"
 #include "common/env/service.h"
+#include "common/env/thread_support.h"
 #include "common/log/log.h"
 #include "common/log/nonblocking.h"
 #include "proxy/dry_run.h"
@@ -68,6 +69,7 @@ int serve(const std::variant<Options, config::Exit>& parsed, std::string_view st
 }  // namespace
 
 int main(int argc, char** argv) {
+  env::ensure_thread_support();
   env::act_as_init();
   std::signal(SIGHUP, SIG_IGN);  // except while a reload is possible
   const env::CommandLine command(argc, argv);

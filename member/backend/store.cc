@@ -42,6 +42,8 @@ Result<std::shared_ptr<env::Mapping>> map_file(const env::File& file, uint64_t b
   uint64_t size = std::bit_ceil(std::max(bytes, kSmallest));
   if (size > kStep) size = (bytes + kStep - 1) / kStep * kStep;
   Result<std::unique_ptr<env::Mapping>> mapping = file.map(std::max<uint64_t>(size, initial));
+  // The reserve only saves later mappings, and the address space may be limited.
+  if (!mapping.ok() && initial > size) mapping = file.map(size);
   GATEHOUSE_RETURN_IF_ERROR(mapping.status());
   return std::shared_ptr<env::Mapping>(std::move(*mapping));
 }
