@@ -11,10 +11,10 @@ def question(name, kind=A, identity=1):
     return struct.pack("!6H", identity, 0x0100, 1, 0, 0, 0) + labels + struct.pack("!BHH", 0, kind, 1)
 
 
-def ask(port, message, timeout_s=10.0):
-    """The answer to these bytes by UDP, on loopback."""
+def ask(port, message, timeout_s=10.0, address="127.0.0.1"):
+    """The answer to these bytes by UDP."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
         client.settimeout(timeout_s)
-        client.connect(("127.0.0.1", port))
+        client.connect((address, port))
         client.send(message)
         return client.recv(65535)

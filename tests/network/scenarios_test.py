@@ -1,0 +1,245 @@
+#!/usr/bin/python3
+"""Runs each scenario on Gatehouse and on etcd 3.7, and fails if Gatehouse does worse than etcd or than expected.
+
+A scenario yields observations: a description, a result of which more is better, and the result expected of Gatehouse.
+"""
+
+import argparse
+import os
+import pathlib
+import queue
+import sys
+import tempfile
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+
+from deployment import Deployment, Product, eventually
+from hosts import DOMAIN, NAMESERVER, SILENT_NAMESERVER, Lan
+
+import cluster
+import network
+
+
+def renewals_with_few_local_ports(site):
+    """Outside loopback, a closed connection keeps its port for a minute."""
+    for host in site.hosts:
+        host.sysctl("net.ipv4.ip_local_port_range", "40000 40999")
+    yield "the cluster forms", site.start(), True
+    yield "leases kept through a follower", site.leases_kept(site.followers()[:1], 600), 600
+
+
+def compose_file_without_advertised_peer_urls(site):
+    for host in site.hosts:
+        site.start_member(host, "--listen-peer-urls=http://0.0.0.0:2380",
+                          "--initial-cluster=" + ",".join(f"m{i}=http://m{i}:2380" for i in (1, 2, 3)))
+    yield "the cluster forms, with names from the search domain", site.all_write(), True
+
+
+def dropped_ipv6(site):
+    site.lan.serve_names({host.name: [host.address, f"fd80::{host.number}"] for host in site.hosts})
+    for host in site.hosts:
+        host.filter_input("meta nfproto ipv6 tcp dport { 2379, 2380 } drop")
+    yield "the cluster forms", site.start(), True
+    yield "the tool writes", site.tool_writes(site.members[0]), True
+
+
+def dead_first_address(site):
+    site.lan.serve_names({})
+    for host in site.hosts:
+        host.write("hosts", "".join(f"{each.address} {each.name}\n10.80.0.{100 + each.number} {each.name}\n" for each in site.hosts))
+        host.ip(f"addr add 10.80.0.{100 + host.number}/24 dev eth0")
+        host.filter_input(f"ip daddr {host.address} tcp dport 2380 drop")
+    yield "the cluster forms", site.start(), True
+
+
+def silent_first_nameserver(site):
+    for host in site.lan.hosts:
+        host.use_nameservers(SILENT_NAMESERVER, NAMESERVER)
+    yield "the cluster forms", site.start(), True
+    yield "leases kept through a follower", site.leases_kept(site.followers()[:1], 10), 10
+    yield "the tool writes", site.tool_writes(site.members[0]), True
+    for member in site.members:
+        member.kill()
+    for member in site.members:
+        member.spawn()
+    yield "a quorum after a restart", site.all_write(), True
+
+
+def silent_first_nameserver_through_nss(site):
+    """The C library resolves names for the dynamically linked programs if other sources are configured."""
+    for host in site.lan.hosts:
+        host.use_nameservers(SILENT_NAMESERVER, NAMESERVER)
+        host.write("nsswitch.conf", "hosts: files mdns4_minimal [NOTFOUND=return] dns\n")
+    yield "the cluster forms", site.start(), True
+    yield "leases kept through a follower", site.leases_kept(site.followers()[:1], 10), 10
+
+
+def lost_member_whose_name_gets_no_answer(site):
+    yield "the cluster forms", site.start(), True
+    follower, lost = site.followers()
+    lost.kill()
+    site.lan.serve_names({host.name: [host.address] for host in site.hosts if host is not lost.host},
+                         f"--server=/{lost.host.name}/{SILENT_NAMESERVER}")
+    follower.kill()
+    follower.spawn()
+    yield "a quorum after a restart", site.all_write(), True
+    yield "leases kept through a follower", site.leases_kept(site.followers(), 10), 10
+    yield "the tool writes", site.tool_writes(lost, lost, lost, follower), True
+    proxy = site.start_proxy()
+    yield "leases kept through a proxy", site.leases_kept([proxy], 10), 10
+    proxy.process.terminate()
+    yield "the proxy stops before the lookup ends", eventually(lambda: not proxy.alive(), 4), True
+
+
+def dns_outage(site):
+    yield "the cluster forms", site.start(), True
+    for host in site.lan.hosts:
+        host.use_nameservers(SILENT_NAMESERVER)
+    site.lan.dnsmasq.kill()
+    site.leader().kill()
+    yield "the others elect a leader", site.all_write(), True
+    yield "leases kept through a follower", site.leases_kept(site.followers(), 10), 10
+
+
+def wildcard_certificate_and_second_ptr_record(site):
+    site.lan.serve_names({}, *(option for host in site.hosts for option in (
+        f"--address=/{host.name}/{host.address}",
+        *(f"--ptr-record={host.number}.0.80.10.in-addr.arpa,{name}" for name in ("a.other.test", host.name, "z.other.test")))))
+    yield "the cluster forms", site.start(certified=lambda _: f"DNS:*.{DOMAIN}"), True
+
+
+def wildcard_certificate_and_hosts_alias(site):
+    site.lan.serve_names({})
+    for host in site.hosts:
+        host.write("hosts", "".join(f"{each.address} machine{each.number}\n{each.address} vm {each.name}\n" for each in site.hosts))
+    yield "the cluster forms", site.start(certified=lambda _: f"DNS:*.{DOMAIN}"), True
+
+
+def cluster_on_second_addresses(site):
+    def second(host):
+        return f"10.80.0.{100 + host.number}"
+    for host in site.hosts:
+        host.ip(f"addr add {second(host)}/24 dev eth0")
+    yield "the cluster forms", site.start("--feature-gates=SetMemberLocalAddr=true", peer_host=second,
+                                          certified=lambda host: f"IP:{second(host)}"), True
+
+
+def member_returns_at_a_new_address(site):
+    yield "the cluster forms", site.start(), True
+    member = site.followers()[0]
+    member.kill()
+    host, old = member.host, member.host.address
+    host.address = f"10.80.0.{100 + host.number}"
+    host.ip(f"addr del {old}/24 dev eth0", f"addr add {host.address}/24 dev eth0")
+    site.lan.serve_names({each.name: [each.address] for each in site.hosts})
+    member.spawn()
+    yield "it writes", eventually(member.writes), True
+
+
+def leader_vanishes(site):
+    yield "the cluster forms", site.start(), True
+    yield "leases kept before", site.leases_kept(site.followers(), 10), 10
+    leader = site.leader()
+    leader.host.unplug()
+    leader.kill()
+    yield "the others elect a leader", site.all_write(), True
+    yield "leases kept afterwards", site.leases_kept(site.followers(), 10), 10
+
+
+def packet_loss(site):
+    yield "the cluster forms", site.start(), True
+    for host in site.hosts:
+        host.filter_input(f"ip saddr != {NAMESERVER} numgen random mod 100 < 3 drop")
+    yield "leases kept through the followers", site.leases_kept(site.followers(), 20, ttl_s=12), 20
+    yield "every member writes", site.all_write(), True
+
+
+def firewall_forgets_quiet_flows(site):
+    for host in site.lan.hosts:
+        host.filter_input("tcp dport 2379 ct state invalid drop")
+        host.sysctl("net.netfilter.nf_conntrack_tcp_loose", 0)
+        host.sysctl("net.netfilter.nf_conntrack_tcp_timeout_established", 40)
+    yield "the cluster forms", site.start(), True
+    watches = {"member": site.client(site.members[0]).watch(), "proxy": site.client(site.start_proxy()).watch()}
+    for watch in watches.values():
+        watch.create("quiet")
+    time.sleep(50)
+    # The first event leaves the host in any case; the second shows that acknowledgements still enter.
+    for value in ("x" * 100_000, "y"):
+        site.client(site.members[1]).put("quiet", value)
+    for name, watch in watches.items():
+        try:
+            events = len(watch.events(2, timeout_s=10))
+        except queue.Empty:
+            events = 0
+        yield f"events at the {name}", events, 2
+
+
+def ten_thousand_leases(site):
+    yield "the cluster forms", site.start(), True
+    yield "leases kept through followers and a proxy", site.leases_kept([*site.followers(), site.start_proxy()], 10_000, 30), 10_000
+
+
+GROUPS = {
+    "brief": (renewals_with_few_local_ports, compose_file_without_advertised_peer_urls, dropped_ipv6, cluster_on_second_addresses,
+              wildcard_certificate_and_second_ptr_record),
+    "names": (silent_first_nameserver, silent_first_nameserver_through_nss, lost_member_whose_name_gets_no_answer, dns_outage,
+              dead_first_address, wildcard_certificate_and_hosts_alias),
+    "failures": (member_returns_at_a_new_address, leader_vanishes, packet_loss, firewall_forgets_quiet_flows),
+    "leases": (ten_thousand_leases,),
+}
+SCENARIOS = {scenario.__name__: scenario for group in GROUPS.values() for scenario in group}
+
+
+def observe(scenario, product):
+    """{description: (result, expected)}, and the servers' logs. A scenario ends early if its cluster does not form."""
+    observations = {}
+    with tempfile.TemporaryDirectory(prefix="gatehouse-network-") as directory, \
+            Lan(4, pathlib.Path(directory)) as lan, Deployment(product, lan) as site:
+        try:
+            for description, result, expected in scenario(site):
+                observations[description] = result, expected
+                if description == "the cluster forms" and not result:
+                    break
+        except (cluster.StartError, TimeoutError) as error:
+            observations[f"the scenario ends without the error {str(error).splitlines()[0]!r}"] = False, True
+        return observations, "".join(f"==== {server.name}\n{cluster.tail(server.log())}\n" for server in site.servers)
+
+
+def passes(scenario, ours, etcd):
+    found, logs = observe(scenario, ours)
+    reference, _ = observe(scenario, etcd)
+    failed = False
+    print(scenario.__name__)
+    for description, (result, expected) in found.items():
+        theirs = reference.get(description, (0,))[0]
+        worse = result < max(expected, theirs)
+        failed |= worse
+        print(f"  {'FAILED' if worse else 'ok':7}{description}: {result}; etcd: {theirs if description in reference else 'not reached'}")
+    print(logs if failed else "", end="", flush=True)
+    return not failed
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    for option, program in (("member", "gatehouse-member"), ("proxy", "gatehouse-proxy"), ("tool", "gatehousectl")):
+        parser.add_argument(f"--{option}", type=os.path.abspath, default=cluster.ROOT / "build/release/bin" / program)
+    parser.add_argument("names", nargs="+", choices=[*GROUPS, *SCENARIOS], metavar="NAME", help="a scenario, or a group of them")
+    options = parser.parse_args()
+    try:
+        oracle = cluster.oracle_go_bin()
+        network.enter()
+    except cluster.NotHere as missing:
+        print(f"skipped: {missing}")
+        return cluster.SKIPPED
+    for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
+        del os.environ[name]
+    ours = Product("Gatehouse", options.member, options.proxy, options.tool)
+    etcd = Product("etcd", oracle / "etcd", oracle / "etcd", oracle / "etcdctl")
+    results = [passes(scenario, ours, etcd) for name in options.names for scenario in GROUPS.get(name) or [SCENARIOS[name]]]
+    return 0 if all(results) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
