@@ -10,6 +10,8 @@ import time
 import support
 from support import MEMBER_BINARY, Case, cluster, wait_for
 
+from go_cases import needs_go
+
 try:
     import grpc
 
@@ -80,6 +82,7 @@ class GracefulStop(Case):
         for number in range(ROUNDS):
             self.stop_leader_under_writes(members, members[number % 3])
 
+    @needs_go
     def test_a_stopping_leader_fails_no_write_of_etcd_followers(self):
         members = support.Members(self, [MEMBER_BINARY(), support.stock_37(), support.stock_37()], DEFAULT_TIMING)
         for _ in range(ROUNDS // 2):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Histories in clusters and files that are shared with etcd and with the previous release."""
+"""Histories in clusters and files that are shared with etcd and with the last release before histories."""
 
 import pathlib
 import subprocess
@@ -12,10 +12,10 @@ from support import cluster, wait_for
 
 
 def previous_member() -> pathlib.Path:
-    done = subprocess.run([cluster.ROOT / "tests/compatibility/previous_release", "programs"],
+    done = subprocess.run([cluster.ROOT / "tests/compatibility/previous_release", "programs", "5d0c108"],
                           stdout=subprocess.PIPE, text=True, check=False)
     if done.returncode == cluster.SKIPPED:
-        raise cluster.NotHere("the previous release cannot be built")
+        raise cluster.NotHere("the Git history does not reach back to 5d0c108")
     done.check_returncode()
     return pathlib.Path(done.stdout.strip()) / "gatehouse-member"
 

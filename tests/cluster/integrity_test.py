@@ -15,6 +15,7 @@ import support
 from support import b64, cluster, wait_for
 
 import etcd_grpc
+from go_cases import needs_go
 
 PAGE = 4096
 DATA = {f"k{n:03}": f"value-{n:03}-" * 20 for n in range(120)}
@@ -219,6 +220,7 @@ class Integrity(AutopilotCase):
         members[2].spawn()
         wait_for(lambda: get(members[0], "k010") == b64(DATA["k010"]), "an intact key")
 
+    @needs_go
     def test_a_file_that_etcd_wrote_in_between_is_adopted(self) -> None:
         member = fill(self.members(1))[0]
         self.assertEqual(self.metric(member, "gatehouse_database_adopted"), 0)

@@ -9,6 +9,8 @@ import time
 import support
 from support import Case, cluster, wait_for
 
+from go_cases import needs_go
+
 
 def set_flag(member, flag, value):
     member.argv[member.argv.index(flag) + 1] = value
@@ -32,9 +34,11 @@ class Replaced(Case):
     def test_only_the_removed_member_stops(self):
         self.readded_on_its_old_directory([support.MEMBER_BINARY()] * 3)
 
+    @needs_go
     def test_only_the_removed_member_stops_among_etcd(self):
         self.readded_on_its_old_directory([support.stock_37()] * 2 + [support.MEMBER_BINARY()])
 
+    @needs_go
     def test_only_the_removed_etcd_stops(self):
         self.readded_on_its_old_directory([support.MEMBER_BINARY()] * 2 + [support.stock_37()])
 

@@ -19,6 +19,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 
 import cluster  # noqa: E402
+import go_cases
 from cluster import wait_for  # noqa: E402
 
 MEMBER = cluster.OURS
@@ -38,7 +39,7 @@ def main():
         MEMBER = str(pathlib.Path(arguments[1]).resolve())
         del arguments[:2]
     try:
-        unittest.main(module="__main__", argv=[sys.argv[0], "-v", *arguments], warnings="ignore")
+        unittest.main(module="__main__", argv=[sys.argv[0], "-v", *arguments], warnings="ignore", testLoader=go_cases.Loader())
     except cluster.NotHere as missing:
         print(f"skipped: {missing}")
         sys.exit(cluster.SKIPPED)

@@ -10,6 +10,7 @@ import support
 from support import b64, cluster, wait_for
 
 import certificates
+from go_cases import needs_go
 
 KEY = {"key": b64("/v2/k")}
 
@@ -57,8 +58,15 @@ class Certificates(AuthCase):
                 with self.subTest(path=path, header=name):
                     self.assertEqual(fetch(proxy.endpoint, path, {name: "bad"}, body, certificate=root)[0], 401)
 
-    def test_certificate_users_in_front_of_every_release(self):
-        for kind in cluster.KINDS:
+    def test_certificate_users_in_front_of_gatehouse_and_etcd_34(self):
+        self.check_certificate_users(cluster.OURS, cluster.ETCD_34)
+
+    @needs_go
+    def test_certificate_users_in_front_of_later_releases_of_etcd(self):
+        self.check_certificate_users(cluster.ETCD_36, cluster.ETCD_37)
+
+    def check_certificate_users(self, *kinds):
+        for kind in kinds:
             with self.subTest(kind):
                 admin = self.signing(kind=kind)
                 admin.put("/v2/k", "value")

@@ -8,6 +8,7 @@ from auth_support import PASSWORD, AuthCase, Code, RpcError, etcd_grpc
 import support
 from support import b64, cluster, wait_for
 
+from go_cases import needs_go
 from relay import Relay
 
 
@@ -119,6 +120,7 @@ class TokensOfEtcd34(Tokens, AuthCase):
     KIND = cluster.ETCD_34
 
 
+@needs_go
 class TokensOfEtcd37(Tokens, AuthCase):
     KIND = cluster.ETCD_37
 

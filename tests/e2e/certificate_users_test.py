@@ -6,7 +6,6 @@
 
 import http.client
 import json
-import os
 import subprocess
 
 import support
@@ -14,8 +13,8 @@ from support import Case, b64, etcdctl, wait_for
 
 import certificates
 import cluster
+from go_cases import needs_go
 
-KINDS = (os.environ.get("GATEHOUSE_MEMBER", cluster.OURS), cluster.ETCD_37)
 FLAGS = ("--bcrypt-cost=4", "--unsafe-no-fsync")
 
 
@@ -61,16 +60,22 @@ class CertificateUsers(Case):
         return status
 
     def test_a_certificate_is_its_user(self):
-        for kind in KINDS:
-            for mirror in ((), ("--mirror=*", "--user=root:secret")):
-                with self.subTest(kind=str(kind), mirror=mirror):
-                    signed = f"--auth-token=jwt,sign-method=RS256,pub-key={self.directory}/public,priv-key={self.directory}/private"
-                    with cluster.EtcdCluster(1, self.scratch(), [*FLAGS, signed], kind=kind) as etcd:
-                        self.lock(etcd.endpoints[0])
-                        proxy = self.proxy(etcd.endpoints, f"--cert-file={self.server.cert}", f"--key-file={self.server.key}",
-                                           f"--trusted-ca-file={self.server.ca}", f"--user-token-key={self.directory}/private", *mirror)
-                        self.check(proxy, etcd.endpoints[0])
-                        proxy.kill()
+        self.check_in_front_of(cluster.OURS)
+
+    @needs_go
+    def test_a_certificate_is_its_user_in_front_of_etcd(self):
+        self.check_in_front_of(cluster.ETCD_37)
+
+    def check_in_front_of(self, kind):
+        for mirror in ((), ("--mirror=*", "--user=root:secret")):
+            with self.subTest(mirror=mirror):
+                signed = f"--auth-token=jwt,sign-method=RS256,pub-key={self.directory}/public,priv-key={self.directory}/private"
+                with cluster.EtcdCluster(1, self.scratch(), [*FLAGS, signed], kind=kind) as etcd:
+                    self.lock(etcd.endpoints[0])
+                    proxy = self.proxy(etcd.endpoints, f"--cert-file={self.server.cert}", f"--key-file={self.server.key}",
+                                       f"--trusted-ca-file={self.server.ca}", f"--user-token-key={self.directory}/private", *mirror)
+                    self.check(proxy, etcd.endpoints[0])
+                    proxy.kill()
 
     def check(self, proxy, member):
         wait_for(lambda: self.through(proxy, "app", "get", "a")[:2] == (0, "a\nvalue of a\n"), "the user of the certificate to read")

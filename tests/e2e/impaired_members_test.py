@@ -11,6 +11,7 @@ import support
 from support import Case, wait_for
 
 import cluster
+from go_cases import needs_go
 
 try:
     import grpc
@@ -164,6 +165,7 @@ class Etcd34(Impaired, Case):
     kind = cluster.ETCD_34
 
 
+@needs_go
 class Etcd37(Impaired, Case):
     kind = cluster.ETCD_37
 

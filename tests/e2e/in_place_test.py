@@ -15,6 +15,7 @@ from support import Case, curl, etcdctl, wait_for
 
 import certificates
 import cluster
+from go_cases import needs_go
 
 
 def urls(client, peer, peer_scheme="http"):
@@ -115,6 +116,7 @@ class InPlace(Case):
             refused = self.discovers(cluster.OURS, 1, 1, endpoint, "closed", "--discovery-user=root", "--discovery-password=wrong")
             self.assert_logs(refused, "authentication failed")
 
+    @needs_go
     def test_one_of_both_kinds_is_found_too(self):
         try:
             cluster.oracle_go_bin()

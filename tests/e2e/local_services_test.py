@@ -19,6 +19,7 @@ from support import Case, b64, rest, wait_for
 
 import cluster
 from dns_message import ask, question
+from go_cases import needs_go
 
 NAME_ERROR = 3
 LINGER_S = 3
@@ -210,11 +211,19 @@ class LocalServices(Case):
         self.assertEqual(dig(dns, "_near.web.cluster.local", "SRV"), f"30 100 {self.port} a.web.cluster.local.")
         self.assertEqual(dig(dns, "web.cluster.local", "TXT"), r'"a \"b\"; c"')
         self.assertEqual(dig(dns, "-x", "127.0.0.1"), "a.web.cluster.local.")
+        self.assertEqual([dig(dns, f"{name}.cluster.local", "ANY") for name in ("web", "v6")], ["127.0.0.1", "::1"])
+        self.assertRegex(dig(dns, "web.cluster.local", "+opcode=status", "+edns", "+noshort", "+comments"), r"(?s)NOTIMP.*EDNS: version: 0")
         _, found = rest(self.member, "/v3/kv/range", {"key": b64("/skydns/local/cluster/web/a")})
         since = found["kvs"][0]["mod_revision"]
         _, events = cluster.http_get(proxy.port,
                                      f"/v3/watch?key=/skydns/local/cluster/web/&prefix&encoding=text&start_revision={since}")
         self.assertIn(f"127.0.0.1:{self.port}", str(events))
+
+    @needs_go
+    def test_found_by_the_resolver_of_the_go_client(self) -> None:
+        proxy = self.host_proxy()
+        service(proxy, "add", "web", "--instance=a", f"--port={self.port}")
+        wait_for(lambda: self.has("web"), "the service")
         code, directory, _ = support.command(cluster.ROOT / "tests/clients/build_go", timeout_s=200)
         if code == cluster.SKIPPED:
             self.skipTest("no Go for etcd's gRPC naming")

@@ -13,6 +13,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import support  # noqa: E402
 from support import Case, cluster, wait_for  # noqa: E402
 
+from go_cases import needs_go
+
 try:
     import etcd_grpc
     import grpc
@@ -284,6 +286,7 @@ class WithEtcd34(MirrorAuth, Case):
     KIND = cluster.ETCD_34
 
 
+@needs_go
 class WithEtcd37(MirrorAuth, Case):
     KIND = cluster.ETCD_37
 

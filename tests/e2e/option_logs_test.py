@@ -6,6 +6,7 @@ import json
 import support
 
 import cluster
+from go_cases import needs_go
 
 
 def lines(member: cluster.Member, message: str) -> list[dict]:
@@ -59,6 +60,7 @@ class OptionLogs(support.Case):
             self.member(f"--listen-metrics-urls=https://127.0.0.1:{cluster.free_port()}")
 
 
+@needs_go
 class TheSameOfEtcd(OptionLogs):
     kind = cluster.ETCD_37
 

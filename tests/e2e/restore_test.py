@@ -13,6 +13,7 @@ from support import Case, wait_for
 
 import cluster
 import dns_message
+from go_cases import needs_go
 from relay import Relay
 
 try:
@@ -207,6 +208,7 @@ class Etcd34(Restores, Case):
     kind = cluster.ETCD_34
 
 
+@needs_go
 class Etcd37(Restores, Case):
     kind = cluster.ETCD_37
 

@@ -23,6 +23,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 
 import cluster  # noqa: E402
+import go_cases
 from cluster import wait_for  # noqa: E402,F401
 
 CALL_TIMEOUT_S = 20.0
@@ -37,7 +38,7 @@ def main():
         PROXY = str(pathlib.Path(arguments[1]).resolve())
         del arguments[:2]
     try:
-        unittest.main(module="__main__", argv=[sys.argv[0], "-v", *arguments], warnings="ignore")
+        unittest.main(module="__main__", argv=[sys.argv[0], "-v", *arguments], warnings="ignore", testLoader=go_cases.Loader())
     finally:
         shutil.rmtree(WORK, ignore_errors=True)
 

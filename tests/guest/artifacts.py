@@ -9,6 +9,8 @@ import tempfile
 from disk import cluster, run
 
 PROGRAMS = {"member": "gatehouse-member", "proxy": "gatehouse-proxy", "tools": "gatehousectl"}
+# apt upgrades only from a lower version, and the latest release has the version of the current packages.
+UPGRADED_RELEASE = "5d0c108"
 
 
 def build(tree: pathlib.Path, static_programs: pathlib.Path, output: pathlib.Path) -> None:
@@ -25,7 +27,8 @@ def dependencies(directory: pathlib.Path) -> set[str]:
 
 
 def previous_release(what: str) -> pathlib.Path:
-    done = subprocess.run([cluster.ROOT / "tests/compatibility/previous_release", what], stdout=subprocess.PIPE, text=True, check=False)
+    done = subprocess.run([cluster.ROOT / "tests/compatibility/previous_release", what, UPGRADED_RELEASE],
+                          stdout=subprocess.PIPE, text=True, check=False)
     if done.returncode == cluster.SKIPPED:
         raise cluster.NotHere("the previous release needs a full Git clone")
     done.check_returncode()

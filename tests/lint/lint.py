@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""What is newer than release 0.1.0 is written as the project's tools want it. Older lines change where work takes one.
+"""Checks every line that is newer than the latest release. Scripts written since the linters were introduced are checked whole.
 
-    lint.py format [--all]       the lines of C++ in files changed since TIDIED, or in all, by clang-format
-    lint.py tidy [--all]         the lines of C++ since TIDIED, or all, which takes half an hour, by clang-tidy
-    lint.py python               new files of Python, by ruff and mypy
-    lint.py javascript           the web page and new JavaScript files, by ESLint
-    lint.py shell                new shell scripts, by shellcheck
-    lint.py includes             the direction of includes between directories
+    lint.py format       C++, by clang-format
+    lint.py tidy         C++, by clang-tidy
+    lint.py python       Python, by ruff and mypy
+    lint.py javascript   JavaScript, by ESLint
+    lint.py shell        shell scripts, by shellcheck
+    lint.py includes     the direction of includes between directories, in the whole tree
 """
 
 import argparse
@@ -19,17 +19,17 @@ import re
 import shutil
 import subprocess
 import sys
+from collections.abc import Callable, Sequence
 
 from tidy_cache import TidyCache
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-RELEASE = "ea38c88"
+# The lines of the latest release have passed. This baseline moves only with a release.
+RELEASE = (ROOT / "tests/lib/latest_release").read_text(encoding="utf-8").strip()
+BEFORE_LINTERS = "ea38c88"  # 0.1.0; its files are not required to pass as a whole
 CLANG_FORMAT = 14  # other versions lay out code differently
 CLANG_TIDY = 22  # skips the system headers, which took older versions three quarters of their time
 SKIPPED = 77
-# A fixed baseline: the lines from RELEASE up to this commit have passed clang-format and clang-tidy. Do not advance it.
-# Results for later lines are cached by content (tidy_cache.py).
-TIDIED = "17d0ce8"
 SOURCES = ("*.cc", "*.h")
 # What each directory may include. The first entry that a path begins with applies.
 LAYERS = {
@@ -55,7 +55,7 @@ def tool(name: str, version: int) -> str:
 
 
 def git(*words: str) -> str:
-    return subprocess.run(["git", "-C", ROOT, *words], capture_output=True, text=True, check=True).stdout
+    return subprocess.run(["git", "-C", ROOT, *words], capture_output=True, text=True, errors="replace", check=True).stdout
 
 
 def check_history(commit: str) -> None:
@@ -66,33 +66,24 @@ def check_history(commit: str) -> None:
         raise NotHereError(f"the Git history does not reach back to {commit}")
 
 
-def changes(everything: bool) -> str:
-    """The diff since RELEASE. Unless `everything`, without the files that are unchanged since TIDIED."""
-    diff = git("diff", "-U0", "-M", "-l0", RELEASE, "--", *SOURCES)
-    if everything:
-        return diff
-    check_history(TIDIED)
-    recent = set(git("diff", "--name-only", TIDIED).split())
-    return "".join(part for part in re.split(r"(?m)^(?=diff --git )", diff) if part.partition("\n")[0].partition(" b/")[2] in recent)
-
-
-def format_lines(everything: bool) -> int:
+def format_lines() -> int:
     command = [tool("clang-format-diff", CLANG_FORMAT), "-p1", "-style=file", "-binary", tool("clang-format", CLANG_FORMAT)]
-    done = subprocess.run(command, input=changes(everything), capture_output=True, text=True, cwd=ROOT, check=True)
+    diff = git("diff", "-U0", "-M", "-l0", RELEASE, "--", *SOURCES)
+    done = subprocess.run(command, input=diff, capture_output=True, text=True, cwd=ROOT, check=True)
     print(done.stdout)
     if done.stdout:
-        print("Mend it: git diff -U0 " + RELEASE + " -- '*.cc' '*.h' | " + f"clang-format-diff-{CLANG_FORMAT} -p1 -i")
+        print(f"To fix this, run: git diff -U0 {RELEASE} -- '*.cc' '*.h' | clang-format-diff-{CLANG_FORMAT} -p1 -i")
     return 1 if done.stdout else 0
 
 
-def new_lines(since: str) -> dict[str, list[list[int]]]:
+def new_lines(since: str, patterns: Sequence[str] = SOURCES) -> dict[str, list[list[int]]]:
     """{file: [[first, last], ...]}, without moved lines, includes, comments and blank lines."""
     check_history(since)
     # Git reports moved lines only by color. Here, the lines that are really new are the only green ones.
     colors = {"new": "green", "newMoved": "blue", "meta": "normal", "frag": "normal"}
     diff = git(*(word for slot, color in colors.items() for word in ("-c", f"color.diff.{slot}={color}")),
                "diff", "-U0", "-M", "-l0", "--color=always", "--color-moved=blocks", "--color-moved-ws=ignore-all-space",
-               since, "--", *SOURCES)
+               since, "--", *patterns)
     lines: dict[str, list[list[int]]] = {}
     path, number = "", 0
     for colored in diff.split("\n"):
@@ -129,7 +120,7 @@ def clang_commands(build: pathlib.Path) -> dict[pathlib.Path, list[dict[str, str
     commands: dict[pathlib.Path, list[dict[str, str]]] = {}
     for entry in json.loads((build / "compile_commands.json").read_text()):
         # Clang cannot read GCC's precompiled headers. Parsing without them also finds the missing includes that they hide.
-        entry["command"] = re.sub(r" -include .*?cmake_pch\.hxx\S*| -fpch-preprocess", "", entry["command"])
+        entry["command"] = re.sub(r" -include .*?cmake_pch\.hxx\S*| -fpch-preprocess| --record-gcc-switches", "", entry["command"])
         entry["command"] = re.sub(r" -f(no-exceptions|\w+-sections)", "", entry["command"])  # not every build has these
         entry["command"] += " -Wno-error -Wno-unknown-warning-option -Qunused-arguments -D__clang_analyzer__"
         commands.setdefault(pathlib.Path(entry["directory"], entry["file"]), []).append(entry)
@@ -160,10 +151,10 @@ def units_to_check(names: set[str], sources: dict[pathlib.Path, set[str]],
     return chosen
 
 
-def tidy(build: pathlib.Path, everything: bool) -> int:
+def tidy(build: pathlib.Path) -> int:
     """Sources that one unit has together are looked at together."""
     program = tool("clang-tidy", CLANG_TIDY)
-    lines = new_lines(RELEASE if everything else TIDIED)
+    lines = new_lines(RELEASE)
     sources, commands, cache = sources_by_unit(build), clang_commands(build), TidyCache(program, ROOT)
     database = build / "tidy/compile_commands.json"
     database.parent.mkdir(exist_ok=True)
@@ -204,6 +195,32 @@ def wrong_includes() -> list[str]:
     return problems
 
 
+def new_files(*patterns: str) -> list[str]:
+    return git("diff", "--diff-filter=A", "-M", "-l0", "--name-only", "-z", BEFORE_LINTERS, "--", *patterns).split("\0")[:-1]
+
+
+def check_scripts(whole: list[str], changed: dict[str, list[list[int]]], linter: Callable[[list[str]], list[str]]) -> int:
+    """Reports all findings in `whole`, and those on the new lines of `changed`. `linter` returns them as FILE:LINE:TEXT."""
+    def counts(finding: str) -> bool:
+        place = re.match(r"([^:]+):(\d+):", finding)
+        if place is None or place[1] in whole or place[1] not in changed:
+            return True
+        return any(first <= int(place[2]) <= last for first, last in changed[place[1]])
+
+    files = sorted({*whole, *changed})
+    findings = list(filter(counts, linter(files))) if files else []
+    print(*findings, sep="\n")
+    return 1 if findings else 0
+
+
+def output_of(*command: str | pathlib.Path, **environment: str) -> str:
+    """What a linter prints. All of ours exit with 1 for findings, and with more if they could not check."""
+    done = subprocess.run(command, cwd=ROOT, env=os.environ | environment, stdout=subprocess.PIPE, text=True, check=False)
+    if done.returncode != 1 or not done.stdout:
+        done.check_returncode()
+    return done.stdout
+
+
 def python() -> int:
     tools = ROOT / "build/lint"
     if not (tools / "bin/ruff").exists():
@@ -215,8 +232,9 @@ def python() -> int:
             raise NotHereError(f"ruff and mypy cannot be installed: {done.stderr.strip()[-200:]}")
         shutil.rmtree(tools, ignore_errors=True)
         stage.rename(tools)
-    files = git("diff", "--diff-filter=A", "--name-only", RELEASE, "--", "*.py").split()
-    result = subprocess.run([tools / "bin/ruff", "check", "--output-format=concise", *files], cwd=ROOT, check=False).returncode
+    files = new_files("*.py")
+    result = check_scripts(files, new_lines(RELEASE, ["*.py"]), lambda names: output_of(
+        tools / "bin/ruff", "check", "--quiet", "--output-format=concise", *names).splitlines())
     # A room at a time: each has a support.py of its own.
     for room in sorted({str(pathlib.Path(file).parent) for file in files}):
         mine = [file for file in files if str(pathlib.Path(file).parent) == room]
@@ -227,49 +245,48 @@ def python() -> int:
     return 1 if result else 0
 
 
-def new_files(*patterns: str) -> list[str]:
-    return git("diff", "--diff-filter=A", "-M", "-l0", "--name-only", "-z", RELEASE, "--", *patterns).split("\0")[:-1]
-
-
 def javascript() -> int:
     done = subprocess.run([ROOT / "tests/lint/eslint/install"], stdout=subprocess.PIPE, text=True, check=False)
     if done.returncode == SKIPPED:
         raise NotHereError("ESLint cannot be installed")
     done.check_returncode()
-    modules = done.stdout.strip()
-    return subprocess.run([f"{modules}/.bin/eslint", "--config=tests/lint/eslint/config.cjs", "--max-warnings=0",
-                           "etcd/ui", *new_files("*.js", "*.cjs", "*.mjs")], cwd=ROOT, env=os.environ | {"NODE_PATH": modules},
-                          check=False).returncode
+    modules, patterns = done.stdout.strip(), ["*.js", "*.cjs", "*.mjs"]
+
+    def eslint(names: list[str]) -> list[str]:
+        report = output_of(f"{modules}/.bin/eslint", "--config=tests/lint/eslint/config.cjs", "--format=json", *names, NODE_PATH=modules)
+        return [f"{os.path.relpath(file['filePath'], ROOT)}:{finding.get('line', 1)}: {finding['message']} ({finding['ruleId']})"
+                for file in json.loads(report) for finding in file["messages"]]
+    return check_scripts([*git("ls-files", "etcd/ui/*.js").split(), *new_files(*patterns)], new_lines(RELEASE, patterns), eslint)
 
 
 def shell() -> int:
     if shutil.which("shellcheck") is None:
         raise NotHereError("shellcheck is not installed")
-    scripts = [name for name in new_files() if (ROOT / name).is_file() and re.match(rb"#!.*\b(ba|da)?sh\b", (ROOT / name).read_bytes())]
-    libraries = [name for name in new_files("*.sh") if name not in scripts]
-    command = ["shellcheck", "--format=gcc", "--external-sources", "--source-path=SCRIPTDIR:tests/lib"]
-    # A library's variables are used by the scripts that source it (SC2034).
-    return max(subprocess.run([*command, *flags, *names], cwd=ROOT, check=False).returncode
-               for flags, names in (([], scripts), (["--shell=bash", "--exclude=SC2034"], libraries)) if names)
+
+    def shellcheck(names: list[str]) -> list[str]:
+        scripts = [name for name in names if (ROOT / name).is_file() and re.match(rb"#!.*\b(ba|da)?sh\b", (ROOT / name).read_bytes())]
+        libraries = [name for name in names if name.endswith(".sh") and name not in scripts]
+        command = ["shellcheck", "--format=gcc", "--external-sources", "--source-path=SCRIPTDIR:tests/lib"]
+        # A library's variables are used by the scripts that source it (SC2034).
+        return [finding for flags, group in (([], scripts), (["--shell=bash", "--exclude=SC2034"], libraries)) if group
+                for finding in output_of(*command, *flags, *group).splitlines()]
+    return check_scripts(new_files(), new_lines(RELEASE, ["."]), shellcheck)
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", choices=("format", "tidy", "python", "javascript", "shell", "includes"))
     parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build/release", help="where compile_commands.json is")
-    parser.add_argument("--all", action="store_true")
     options = parser.parse_args()
     if options.what == "includes":
         problems = wrong_includes()
         print(*problems, sep="\n")
         return 1 if problems else 0
     try:
-        check_history(RELEASE)
-        if options.what == "format":
-            return format_lines(options.all)
+        check_history(BEFORE_LINTERS)
         if options.what == "tidy":
-            return tidy(options.build.resolve(), options.all)
-        return {"python": python, "javascript": javascript, "shell": shell}[options.what]()
+            return tidy(options.build.resolve())
+        return {"format": format_lines, "python": python, "javascript": javascript, "shell": shell}[options.what]()
     except NotHereError as why:
         print(f"skipped: {why}")
         return SKIPPED

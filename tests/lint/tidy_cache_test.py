@@ -26,7 +26,7 @@ class Cache(unittest.TestCase):
     def setUp(self):
         self.scratch = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
         self.enterContext(mock.patch.dict(os.environ, XDG_CACHE_HOME=str(self.scratch / "cache")))
-        self.enterContext(mock.patch.multiple(lint, ROOT=self.scratch / "tree", TIDIED="HEAD"))
+        self.enterContext(mock.patch.multiple(lint, ROOT=self.scratch / "tree", RELEASE="HEAD"))
         (lint.ROOT / "build").mkdir(parents=True)
         for name, text in {"a.cc": "", "types.h": '#include "result.inc"\n', "result.inc": "using Result = RESULT;\n",
                            ".clang-tidy": CONFIGURATION}.items():
@@ -48,7 +48,7 @@ class Cache(unittest.TestCase):
         self.write("build/compile_commands.json", json.dumps([
             {"directory": str(build), "file": str(source), "command": f"/usr/bin/c++ -DRESULT={result} -o a.o -c {source}"}]))
         with contextlib.redirect_stdout(io.StringIO()) as output:
-            return lint.tidy(build, everything=False), output.getvalue().splitlines()[-1].removeprefix("Units: ")
+            return lint.tidy(build), output.getvalue().splitlines()[-1].removeprefix("Units: ")
 
     def test_another_work_tree_with_an_unrelated_change_reuses_the_result(self):
         lint.ROOT = lint.ROOT.rename(self.scratch / "other")

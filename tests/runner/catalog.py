@@ -33,6 +33,16 @@ class Test:
     def scripts(self) -> list[pathlib.Path]:
         return [pathlib.Path(path) for path in re.findall(r'"(/[^"]+\.py)"', self.definition)]
 
+    def renamed(self, suffix: str) -> "Test":
+        definition = re.sub(rf'(?m)^(\w+\((?:\[=+\[|"){re.escape(self.name)})', rf"\1{suffix}", self.definition)
+        return dataclasses.replace(self, name=self.name + suffix, definition=definition)
+
+    def with_environment(self, **variables: str) -> "Test":
+        """CTest adds these to the test's variables, and to those of earlier calls."""
+        changes = ";".join(f"{name}=set:{value}" for name, value in variables.items())
+        line = f'set_tests_properties("{self.name}" PROPERTIES ENVIRONMENT_MODIFICATION "{changes}")\n'
+        return dataclasses.replace(self, definition=self.definition + line)
+
     def matches(self, pattern: str) -> bool:
         """Whether `ctest -R pattern` may select it. GoogleTest cases are looked up in the sources."""
         if not self.is_gtest:

@@ -47,7 +47,7 @@ class Runner:
         preset, include, exclude = STAGES[name].preset, self.options.include, self.options.exclude
         if preset not in self.catalogs:
             shell("configure_preset", preset, "-DGATEHOUSE_TESTS=ON")
-            self.catalogs[preset] = catalog.read(ROOT / "build" / preset)
+            self.catalogs[preset] = [part for test in catalog.read(ROOT / "build" / preset) for part in stages.split_go_cases(test)]
         tests = [test for test in self.catalogs[preset] if stages.stage_of(test, preset) == name]
         if preset == "release" and not self.options.dynamic:
             tests = [variant for test in tests for variant in programs.shipped(test)]
@@ -72,20 +72,22 @@ class Runner:
         if not self.options.include:
             targets += stage.targets
         if self.options.list:
-            print(*(test.name for test in tests), f"Builds in {stage.preset}: {' '.join(targets)}", sep="\n")
+            print(*(test.name for test in tests), f"Builds in {stage.preset}: {' '.join(targets)}",
+                  *(f"Needs: {command}" for command in stage.needs), sep="\n")
             return
         shell("install_dependencies", *stage.packages)
-        self.fetch_prerequisites(tests)
+        self.fetch_prerequisites(stage)
         if targets:
             shell("build_preset", stage.preset, "--", *targets)
         built = time.monotonic()
         self.run_ctest(name, tests)
         self.times.append(f"Stage {name}: {built - began:.0f} s to build, {time.monotonic() - built:.0f} s to test")
 
-    def fetch_prerequisites(self, tests: list[Test]) -> None:
+    def fetch_prerequisites(self, stage: stages.Stage) -> None:
+        os.environ["GATEHOUSE_STAGE_NEEDS"] = ":".join(stage.needs)  # for require_declared in lib/dependencies.sh
         if "GATEHOUSE_ORACLE" not in os.environ:
             subprocess.run(["tests/oracle/unpack"], stdout=subprocess.DEVNULL, check=True)
-        for command in stages.prerequisites_of(tests):
+        for command in stage.needs:
             print(f"Running {command}", flush=True)
             done = subprocess.run(shlex.split(command), capture_output=True, text=True, check=False)
             if done.returncode == SKIPPED:

@@ -39,8 +39,10 @@ def tls_arguments(test: Test) -> list[str] | None:
     script = test.scripts()[0]
     text = script.read_text(encoding="utf-8")
     lines = {number for number, line in enumerate(text.split("\n"), 1) if SETS_UP_TLS.search(line)}
-    if not lines or not script.name.endswith("_test.py") or re.search(stages.WITH_BOTH_TLS_ENGINES, text):
+    if not lines or not script.name.endswith("_test.py") or re.fullmatch(stages.WITH_BOTH_TLS_ENGINES, test.name):
         return None
+    if test.name.endswith("-go"):
+        return []  # its few cases may be other ones than those that set up TLS themselves
     arguments = []
     for node in ast.walk(ast.parse(text)):
         if isinstance(node, ast.FunctionDef) and node.name.startswith("test_") and node.col_offset > 0:
@@ -54,17 +56,15 @@ def redirected(test: Test, directory: str, names: str) -> Test:
     """Takes the programs that match `names` from bin/DIRECTORY."""
     old = f"{test.build}/bin"
     # For scripts that start a program without naming it in their command. GATEHOUSE_PROXY would also replace etcd's proxy.
-    defaults = f"GATEHOUSE_MEMBER=set:{old}/gatehouse-member;GATEHOUSECTL=set:{old}/gatehousectl"
-    definition = f'{test.definition}set_tests_properties("{test.name}" PROPERTIES ENVIRONMENT_MODIFICATION "{defaults}")\n'
+    definition = test.with_environment(GATEHOUSE_MEMBER=f"{old}/gatehouse-member", GATEHOUSECTL=f"{old}/gatehousectl").definition
     definition = re.sub(rf'{re.escape(old)}(?=(/({names}))?[";])', lambda _: f"{old}/{directory}", definition)
     return dataclasses.replace(test, definition=definition)
 
 
 def with_mbedtls(test: Test, arguments: list[str]) -> Test:
-    name = f"{test.name}-mbedtls"
-    definition = re.sub(rf'(?m)^(\w+\((?:\[=+\[|"){re.escape(test.name)})', r"\1-mbedtls", test.definition)
-    definition = definition.replace(")\n", "".join(f' "{word}"' for word in arguments) + ")\n", 1)
-    return redirected(dataclasses.replace(test, name=name, definition=definition), "mbedtls", SERVERS)
+    variant = test.renamed("-mbedtls")
+    definition = variant.definition.replace(")\n", "".join(f' "{word}"' for word in arguments) + ")\n", 1)
+    return redirected(dataclasses.replace(variant, definition=definition), "mbedtls", SERVERS)
 
 
 def shipped(test: Test) -> list[Test]:

@@ -1,7 +1,7 @@
 """Which stage runs which test, and what the tests need besides the build.
 
 A test belongs to the first stage of its preset with a pattern that matches its whole name. Any other test of the release
-build belongs to the default stage, so a new test needs no entry here.
+build belongs to the default stage, so a new test needs no entry here unless it needs more than that stage declares.
 """
 
 import dataclasses
@@ -16,20 +16,43 @@ class Stage:
     patterns: tuple[str, ...] = ()
     preset: str = "release"
     packages: tuple[str, ...] = ()  # groups of tests/lib/dependencies.sh
+    needs: tuple[str, ...] = ()  # prerequisites; see below
     targets: tuple[str, ...] = ()  # built with the whole stage although no test runs them
     jobs_per_core: float = 1.5  # tests of whole programs mostly wait for timers
 
 
+# Prerequisites: commands that fetch or compile other programs. Tests call them too; running them first keeps that time out of
+# the tests' limits. Those that need Go, the Git history or a client's registry fail in a stage that does not declare them.
+ETCD_37 = "tests/oracle/build_go 3.7"
+ETCD_36 = "tests/oracle/build_go 3.6"
+GO_CLIENT = "tests/clients/build_go"
+DRIVERS = tuple(f"tests/clients/install_driver {language}" for language in ("go", "python", "node", "java"))
+HISTORY_CHECKER = "tests/crash/build_go"
+DASHBOARD_VALIDATOR = "tests/dashboards/build_go"
+NGINX_HAPROXY_PROMETHEUS = "examples/zero-downtime/unpack"
+S3_SERVERS = ("tests/oracle/seaweedfs", "tests/oracle/minio")
+LATEST_RELEASE = "tests/compatibility/previous_release programs"
+RELEASE_5D0C108 = "tests/compatibility/previous_release programs 5d0c108"  # the last one without histories and checksums
+
 STAGES = {
-    "default": Stage("unit tests, lint, simulator seeds and the main tests of whole programs", jobs_per_core=2),
+    "default": Stage("unit tests, simulator seeds, released data and the main tests of whole programs",
+                     needs=(NGINX_HAPROXY_PROMETHEUS,), jobs_per_core=2),
+    "lint": Stage("formatters, linters and the type checker on the lines since the latest release", (r"lint/(?!includes$).*",),
+                  packages=("lint", "node"), jobs_per_core=1),
+    "heavy": Stage("the benchmark tool, and the tests of whole programs that take the most CPU",
+                   (r"bench_.*", r"bench/(paired|side_by_side)", r"hardening", r"e2e/(client_memory|setup)", r"cluster/overload"),
+                   jobs_per_core=2),
     "etcd": Stage("comparisons with etcd 3.7", (
         r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)", r"e2e/(backup|doctor)_etcd",
         r"conformance/(auth-matrix|odd-values|member-metrics|slow-log|old-data)",
         r"ctl/differential-member", r"cluster/(autopilot_)?mixed", r"clients/go-member", r"crash/cluster-five", r"e2e/certificate_table",
-        r"cluster/encodings", r"clients/scenarios-brief",
-    ), packages=("clients",), jobs_per_core=2),
+        r"cluster/encodings", r"clients/scenarios-brief", r"network/brief", r".*-go",
+    ), packages=("clients", "node", "network"), needs=(ETCD_37, ETCD_36, GO_CLIENT, *DRIVERS, HISTORY_CHECKER), jobs_per_core=2),
+    "releases": Stage("the latest release's flags, defaults, routes and metrics; clusters shared with an older release",
+                      (r"compatibility/(flags|routes|metrics)", r"cluster/history_mixed"),
+                      needs=(LATEST_RELEASE, RELEASE_5D0C108, ETCD_37), jobs_per_core=2),
     "asan": Stage("unit tests and a cluster with faults under AddressSanitizer and UndefinedBehaviorSanitizer",
-                  (r"asan/cluster",), preset="asan-ubsan", jobs_per_core=1),
+                  (r"asan/cluster",), preset="asan-ubsan", needs=(HISTORY_CHECKER,), jobs_per_core=1),
     "extended": Stage("the remaining conformance, cluster, crash and end-to-end tests, examples and dashboards", (
         r"conformance/(oracles|cluster|namespace|mirror-part)-.*", r"conformance/(etcdctl|rest|grpc)-(3|1-tls)",
         r"conformance/mirror-((etcdctl|random|rest)-.*|grpc-etcd-3\.7)", r"conformance/v2-(etcd-.*|proxy-.*|cluster)",
@@ -41,54 +64,47 @@ STAGES = {
         r"e2e/(client_limits|range_stream|serializable_ordering|tracing|compaction|balancing|mirrors_by_use|gone_clients)",
         r"e2e/(frozen_members|mirror_truth|odd_requests|memory|deadlines|rolling|faults)",
         r"examples/.*", r"dashboards/.*", r"bench/operations", r"e2e/(openapi|backup_faults)",
-    ), targets=("all",)),
+    ), packages=("node",), needs=(ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER, DASHBOARD_VALIDATOR, NGINX_HAPROXY_PROMETHEUS),
+        targets=("all",)),
     "clients": Stage("Go, Python, Node.js and Java clients during faults and beside demanding readers",
-                     (r"clients/(scenarios|endurance)",), packages=("clients",)),
-    "compatibility": Stage("the previous release's tests, flags, routes and metrics; a rolling upgrade and rollback",
-                           (r"compatibility/(?!differences$).*",), jobs_per_core=1),
+                     (r"clients/(scenarios|endurance)",), packages=("clients", "node"), needs=DRIVERS),
+    "network": Stage("clusters of Gatehouse and of etcd with DNS names, firewalls and failing hosts, in network namespaces",
+                     (r"network/.*",), packages=("network",), needs=(ETCD_37,)),
+    "compatibility": Stage("the latest release's end-to-end tests; a rolling upgrade and rollback",
+                           (r"compatibility/(?!differences$).*",), packages=("s3",), jobs_per_core=1, needs=(
+                               LATEST_RELEASE, ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER, NGINX_HAPROXY_PROMETHEUS, *S3_SERVERS)),
     "soak": Stage("long runs of the simulator, of crashes and of mixed clusters", (
         r".*soak.*", r"sim/planted-bugs", r"cluster/(mixed_for_long|stops)", r"crash/kill(-few-writers)?",
-    )),
-    "asan-soak": Stage("the cluster of the asan stage for five minutes", (r"asan/.*",), preset="asan-ubsan"),
+    ), needs=(ETCD_37, ETCD_36)),
+    "asan-soak": Stage("the cluster of the asan stage for five minutes", (r"asan/.*",), preset="asan-ubsan",
+                       needs=(HISTORY_CHECKER,)),
     "tsan": Stage("unit tests with threads and a cluster with faults under ThreadSanitizer", (r"tsan/.*",),
-                  preset="tsan", jobs_per_core=1),
+                  preset="tsan", needs=(HISTORY_CHECKER,), jobs_per_core=1),
     "fuzz": Stage("every fuzz target, briefly", (r"fuzz/.*",),
                   preset="fuzz", packages=("fuzz",), targets=("fuzz-targets",), jobs_per_core=1),
-    "s3": Stage("backup and restore with SeaweedFS and MinIO", (r"e2e/backup_s3",), packages=("s3",)),
-    "browser": Stage("the web page in Chromium", (r"ui/.*",), packages=("browser",)),
+    "s3": Stage("backup and restore with SeaweedFS and MinIO", (r"e2e/backup_s3",), packages=("s3",), needs=S3_SERVERS),
+    "browser": Stage("the web page in Chromium", (r"ui/.*",), packages=("browser",),
+                     needs=(ETCD_37, NGINX_HAPROXY_PROMETHEUS)),
     "bare": Stage("the quickstart on freshly installed Debian 12 and 13", (r"packages/quickstart-.*",), packages=("chroot",)),
     "arm64": Stage("the arm64 archive, cross-compiled and run under qemu-user", (r"packages/arm64",), packages=("arm64",)),
     "packages": Stage("the archive, the image, packages, source installs and Kubernetes", (r"packages/(?!manuals$).*",),
                       packages=("chroot", "image")),
     "guest": Stage("the packages, the image and the manual's procedures in Debian guests under qemu", (r"guest/.*",),
-                   packages=("chroot", "guest")),
+                   packages=("chroot", "guest"), needs=(RELEASE_5D0C108,)),
 }
-CI_STAGES = ("default", "etcd", "asan")
+CI_STAGES = ("default", "lint", "heavy", "etcd", "releases", "asan")
 # Tests of a minute or more start first, so that no stage ends with one of them alone. CTest knows durations only from an
 # earlier run in the same directory.
 LONG = (r"lint/tidy|asan/cluster|tsan/cluster|conformance/(cluster-.*grpc|cluster-mirror-rest|auth-matrix)|cluster/snapshot|"
         r"e2e/(mirror_auth|broken_responses|auth_changes|impaired_members)|examples/(takeover|zero-downtime|three-hosts)")
 
-# Scripts that fetch or compile other projects' programs, each with a pattern for the text of the tests that use it. Tests
-# call these scripts themselves; running them first keeps the time out of the tests' limits.
-PREREQUISITES = {
-    "tests/oracle/build_go": r"etcd-3\.7|ETCD_37|oracle_go_bin\(\)|compatibility/end_to_end",
-    "tests/oracle/build_go 3.6": r"etcd-3\.6|ETCD_36",
-    "tests/oracle/seaweedfs": r"oracle/seaweedfs",
-    "tests/oracle/minio": r"oracle/minio",
-    "tests/clients/build_go": r"clients/(build_go|go_test)",
-    **{f"tests/clients/install_driver {language}": r"clients/(scenarios|endurance)_test"
-       for language in ("go", "python", "node", "java")},
-    "tests/crash/build_go": r"crash/(build_go|cluster_test|sanitized_test)",
-    "examples/zero-downtime/unpack": r"zero-downtime/unpack",
-    "tests/dashboards/build_go": r"dashboards/schema_test",
-    "tests/dashboards/unpack": r"tests/dashboards/|promtool|compatibility/end_to_end",
-    "tests/compatibility/previous_release programs": r"previous_and_current|compatibility/previous_release|guest/debian",
-}
+# Scripts of the default stage with cases that are marked @needs_go (lib/go_cases.py). Those run as NAME-go in the etcd stage.
+WITH_GO_CASES = (r"e2e/(auth_callers|auth_streams|certificate_users|impaired_members|in_place|local_services|mirror_auth|"
+                 r"option_logs|restore)|cluster/(graceful_stop|integrity|replaced)")
 # Other scripts may start any of the programs without naming it on their command line.
 PROGRAMS = {"gatehouse-member", "gatehouse-proxy", "gatehousectl"}
 WITHOUT_PROGRAMS = r"lint/.*|runner/.*|pages|compatibility/differences|conformance/transcript|bench/(paired|side_by_side)"
-WITH_BOTH_TLS_ENGINES = r"(import|from) pki\b|tests/e2e/\*_test"  # in the text of a script
+WITH_BOTH_TLS_ENGINES = r"e2e/(cert_command|certificate_reload|certificate_table|setup)|compatibility/end_to_end"
 WITH_ALL_INSTALLED_PROGRAMS = r"packages/(deb|release|source_install)|guest/.*|e2e/lifecycle|compatibility/end_to_end"
 
 
@@ -100,6 +116,12 @@ def stage_of(test: Test, preset: str) -> str | None:
     if preset == "asan-ubsan":
         return "asan" if test.is_gtest and test.suite in ("common", "etcd", "member", "proxy") else None
     return "default" if preset == "release" else None
+
+
+def split_go_cases(test: Test) -> list[Test]:
+    if not re.fullmatch(WITH_GO_CASES, test.name):
+        return [test]
+    return [test.with_environment(GATEHOUSE_GO_CASES="none"), test.renamed("-go").with_environment(GATEHOUSE_GO_CASES="only")]
 
 
 def runs_programs(test: Test) -> bool:
@@ -119,17 +141,10 @@ def targets_of(test: Test, outputs: dict[str, str]) -> set[str]:
         return targets
     if re.fullmatch(WITH_ALL_INSTALLED_PROGRAMS, test.name):
         targets.add("programs")
-    if test.name.endswith("-mbedtls") or any(
-            re.search(WITH_BOTH_TLS_ENGINES, script.read_text(encoding="utf-8")) for script in test.scripts()):
+    if test.name.endswith("-mbedtls") or re.fullmatch(WITH_BOTH_TLS_ENGINES, test.name):
         targets |= {f"gatehouse-{server}-{engine}" for server in ("member", "proxy") for engine in ("mbedtls", "openssl")}
     if test.suite in ("packages", "guest"):
         targets.add("gatehouse-manuals")
     if any(path.startswith("bin/static/") for path in targets):
         targets.add("static-programs")
     return targets | PROGRAMS if runs_programs(test) else targets
-
-
-def prerequisites_of(tests: list[Test]) -> list[str]:
-    text = "".join(test.definition + script.read_text(encoding="utf-8")
-                   for test in tests if runs_programs(test) for script in test.scripts())
-    return [command for command, pattern in PREREQUISITES.items() if re.search(pattern, text)]

@@ -2,6 +2,7 @@
 """The test runner, the lint script and CMake's check of dependencies, each on a small project."""
 
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -39,6 +40,18 @@ class Sample:
     def test_plain(self): pass
     def test_secure(self): certificates.make()
 print("got", os.environ["GATEHOUSE_MEMBER"], *sys.argv[1:])
+"""
+GO_SAMPLE = f"""
+import sys, unittest
+sys.path.insert(0, "{catalog.ROOT}/tests/lib")
+import go_cases
+class Mixed(unittest.TestCase):
+    def test_plain(self): pass
+    @go_cases.needs_go
+    def test_with_go(self): pass
+@go_cases.needs_go
+class Marked(Mixed): pass
+unittest.main(argv=["sample", "-v"], testLoader=go_cases.Loader())
 """
 
 
@@ -89,6 +102,29 @@ class Tools(unittest.TestCase):
         self.assertEqual(programs.tls_arguments(test), [])
         self.write("sample_test.py", SAMPLE.replace("certificates.make()", "pass"))
         self.assertIsNone(programs.tls_arguments(test))
+
+    def test_cases_that_need_go_run_once_and_only_in_the_etcd_stage(self):
+        self.write("sample_test.py", GO_SAMPLE)
+        self.configure(SCRIPTS.replace("e2e/sample", "e2e/restore"))
+        parts = stages.split_go_cases(catalog.read(self.root / "build")[-2])
+        self.assertEqual([stages.stage_of(part, "release") for part in parts], ["default", "etcd"])
+        self.write("stage/CTestTestfile.cmake", "".join(programs.shipped(part)[0].definition for part in parts))
+        for part, expected in zip(parts, (["Mixed.test_plain"], ["Marked.test_plain", "Marked.test_with_go", "Mixed.test_with_go"])):
+            output = self.command("ctest", "--test-dir", "stage", "-V", "-R", f"^{part.name}$").stdout
+            self.assertEqual(re.findall(r"__main__\.([\w.]+)\) \.\.\. ok", output), expected)
+
+    def test_a_prerequisite_fails_in_a_stage_that_does_not_declare_it(self):
+        needs = "GATEHOUSE_STAGE_NEEDS=" + ":".join(stages.STAGES["default"].needs)
+        for command in (stages.ETCD_37, stages.ETCD_36, stages.GO_CLIENT, *stages.DRIVERS, stages.HISTORY_CHECKER,
+                        stages.DASHBOARD_VALIDATOR, stages.LATEST_RELEASE, stages.RELEASE_5D0C108):
+            done = self.command("env", needs, *f"{catalog.ROOT}/{command}".rsplit(" ", command.count(" ")), check=False)
+            self.assertEqual(done.returncode, 1)
+            self.assertIn(f"does not list '{command}' in its needs", done.stderr)
+
+    def test_older_scripts_are_checked_on_their_new_lines(self):
+        def check(finding):
+            return lint.check_scripts(["new.py"], {"old.py": [[3, 4]], "new.py": [[1, 1]]}, lambda _: [finding])
+        self.assertEqual([check(f"{place}: text") for place in ("old.py:2", "old.py:3", "old.py:5", "new.py:9")], [0, 1, 0, 1])
 
     def test_skips_are_explained_and_fail_only_a_strict_run(self):
         self.configure()

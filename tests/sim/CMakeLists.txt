@@ -67,6 +67,9 @@ add_custom_command(
   COMMAND ${Python3_EXECUTABLE} ${plant} ${bugs} --table ${CMAKE_CURRENT_BINARY_DIR}/planted_bugs.inc
   DEPENDS ${bugs} ${plant}
   VERBATIM)
+# In a target of their own, the generated files do not wait for the libraries. lint/tidy needs only these files.
+add_custom_target(sim_planted_sources DEPENDS ${copies} planted_bugs.inc)
+add_dependencies(sim_planted sim_planted_sources)
 add_executable(gatehouse-sim-planted planted.cc ${CMAKE_CURRENT_BINARY_DIR}/planted_bugs.inc)
 target_include_directories(gatehouse-sim-planted PRIVATE ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_BINARY_DIR})
 target_link_libraries(gatehouse-sim-planted PRIVATE sim_seams sim_planted sim_life sim_system server_allocator gatehouse_warnings)
