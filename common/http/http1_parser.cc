@@ -15,8 +15,8 @@ constexpr int kGoOn = 0;
 constexpr int kSkipBody = 1;
 
 // What a head may have beyond its target and fields: the method, separators, blanks and empty
-// lines. A chunked body may have as much in sizes and extensions, and more in proportion to its
-// data.
+// lines. The sizes and extensions of a chunked body may take as much as a whole head, and more in
+// proportion to its data.
 constexpr size_t kFramingBytes = size_t{16} * 1024;
 constexpr size_t kFramingPerBodyByte = 8;
 
