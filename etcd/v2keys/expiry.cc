@@ -48,12 +48,15 @@ void Expiry::read(const std::string& key, int64_t revision) {
   range.set_key(key);
   range.set_range_end(layout_.end());
   range.set_revision(revision);
-  range.set_limit(kKeysAtOnce);
-  range.set_keys_only(true);
+  // Not keys_only, with which etcd 3.7 omits the leases.
+  range.set_limit(page_keys_);
   range.set_serializable(true);
   reading_ =
       rpc::call_unary(store_, kRange, call_options(), rpc::serialize_message(range),
                       [this, revision](const rpc::CallResult& result, std::string_view message) {
+                        if (result.status.code() == StatusCode::kResourceExhausted) {
+                          page_keys_ = std::max<int64_t>(page_keys_ / 4, 1);
+                        }
                         if (!result.status.ok()) return begin_timer_.arm(kRetryMs);
                         on_read(message, revision);
                       });

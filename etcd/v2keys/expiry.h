@@ -38,7 +38,6 @@ class Expiry final : private StoreWatch::Reader {
 
  private:
   static constexpr uint64_t kMaxDelayMs = 400;  // etcd looks twice a second
-  static constexpr int64_t kKeysAtOnce = 1000;
   static constexpr size_t kEndsAtOnce = 64;
   static constexpr uint64_t kRetryMs = 1000;
 
@@ -67,6 +66,7 @@ class Expiry final : private StoreWatch::Reader {
   rpc::CallTarget& watches_;
   const Layout layout_;
   const uint64_t delay_ms_;
+  int64_t page_keys_ = 256;  // reduced if a page is too large
 
   // By their keys in v3.
   std::map<std::string, Ending> nodes_;

@@ -28,9 +28,9 @@ Call Write::commit(TxnRequest message, std::string_view action, std::string_view
   record.set_key(layout_.record());
   record.set_value(std::string(action) + " " + std::string(path));
   add_range(*message.add_failure(), layout_.file(looked_at));
+  // Not keys_only, with which etcd 3.7 omits the directory's lease.
   add_range(*message.add_failure(), layout_.directory(looked_at), layout_.behind(looked_at),
-            /*limit=*/2)
-      .set_keys_only(true);
+            /*limit=*/2);
   return txn(message,
              [done = std::move(done),
               otherwise = std::move(otherwise)](const TxnResponse& answer) -> Step {

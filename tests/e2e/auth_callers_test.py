@@ -163,6 +163,16 @@ class Members(AuthCase):
         # The leases alone would take 13 s and leave the child.
         wait_for(lambda: all(fetch(endpoint, f"/v2/keys/{path}", basic("app"))[0] == 404 for path in ("file", "dir/child")), "expiry", 7)
 
+    def test_v2_nodes_expire_on_time_after_a_restart(self):
+        admin = self.users("--enable-v2")
+        endpoint = admin.member.endpoint
+        for path in ("dir?dir=true&ttl=3", "dir/child?value=v", "deleted?dir=true&ttl=100"):
+            self.assertEqual(fetch(endpoint, f"/v2/keys/{path}", basic("app"), method="PUT")[0], 201)
+        admin.restart()
+        self.assertIn("expiration", json.loads(fetch(endpoint, "/v2/keys/deleted?dir=true", basic("app"), method="DELETE")[1])["prevNode"])
+        # The directory's lease does not remove the child.
+        wait_for(lambda: fetch(endpoint, "/v2/keys/dir/child", basic("app"))[0] == 404, "expiry")
+
     def test_every_rpc_enforces_the_permission_of_its_row(self):
         table = (cluster.ROOT / "etcd/rpcs.cc").read_text()
         rows = re.findall(r'\.path = "([^"]+)",\s+\.permission = Permission::k(\w+)', table)
