@@ -8,7 +8,7 @@
 // take_output(), a head with nothing but an end is a single HEADERS frame.
 //
 // A server sends large bodies in turns of one frame, so they delay neither each other nor small
-// responses. See also bulk_pacer.h.
+// responses. See also bulk_pacer.h. A client sends large bodies in order, and small ones first.
 //
 // Thread: a session and its streams belong to one thread. A session must not be destroyed from
 // inside a callback of one of its handlers. Destroying it ends its exchanges without callbacks:
@@ -62,7 +62,8 @@ struct Http2ServerOptions {
   // too; this is high enough for any client that keeps a stream for each watch.
   uint32_t max_concurrent_streams = 10000;
   // Bounds what a peer can make one handler, and one connection, hold unread. 256 KiB fills a
-  // 1 Gbit/s path of 2 ms; a connection of four such streams.
+  // 1 Gbit/s path of 2 ms; a connection of four such streams. Both are widened for a distant client
+  // that sends in bulk (link_gauge.h).
   uint32_t stream_window_bytes = 256 * 1024;
   uint32_t connection_window_bytes = 1024 * 1024;
   // Of a frame we accept, 16384 to 2^24-1. gRPC peers never send more than the smallest.

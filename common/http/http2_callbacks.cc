@@ -153,7 +153,9 @@ void Http2Core::on_frame_received(const nghttp2_frame& frame) {
       if (Http2Stream* stream = find(frame.hd.stream_id)) stream->reset_by_peer_ = true;
       return;
     case NGHTTP2_SETTINGS:
-      if ((frame.hd.flags & NGHTTP2_FLAG_ACK) != 0) return measure_round_trip(created_ms_);
+      if ((frame.hd.flags & NGHTTP2_FLAG_ACK) != 0) {
+        return link_.on_answer(host_.now_ms() - created_ms_);
+      }
       return charge(floods_.on_settings(host_.now_ms()));
     case NGHTTP2_PING:
       return on_ping_received(frame.ping);
@@ -179,6 +181,8 @@ void Http2Core::on_data(int32_t id, std::string_view bytes) {
   Http2Stream* stream = find(id);
   if (stream == nullptr) connection_consumed_ += bytes.size();
   if (stream == nullptr || rejected_) return;
+  link_.on_body_received(bytes.size(), last_received_ms_);
+  if (options_.side == Side::kServer && link_.carries_bulk()) widen_request_windows();
   stream->unconsumed_ += bytes.size();
   if (!stream->on_body(bytes)) stream->give_back(bytes.size());
 }
@@ -216,16 +220,9 @@ void Http2Core::on_frame_sent(const nghttp2_frame& frame) {
 }
 
 void Http2Core::on_request_sent(int32_t id) {
-  // A narrow window would cost a response of medium size another round trip.
-  constexpr int32_t kDistantWindowBytes = 256 * 1024;
-  constexpr size_t kMaxDistantStreams = 128;
   last_sent_id_ = id;
-  const bool distant = round_trip_ms_ > 1 && round_trip_ms_ != UINT64_MAX;
-  if (distant && options_.stream_window_bytes < kDistantWindowBytes &&
-      active_.size() <= kMaxDistantStreams) {
-    check_submitted(nghttp2_session_set_local_window_size(session(), NGHTTP2_FLAG_NONE, id,
-                                                          kDistantWindowBytes));
-  }
+  if (!link_.distant()) return;
+  if (Http2Stream* stream = find(id)) widen_response_window(*stream);
 }
 
 void Http2Core::on_frame_not_sent(const nghttp2_frame& frame, int error) {

@@ -22,7 +22,7 @@ class Http2ClientStream final : public Http2Stream, public ClientStream {
   size_t unsent() const override { return waiting(); }
   void consumed(size_t bytes) override { give_back(bytes); }
   void widen_window(size_t bytes) override;
-  uint64_t round_trip_ms() const override { return core_.round_trip_ms_; }
+  uint64_t round_trip_ms() const override { return core_.link_.round_trip_ms(); }
   void cancel(ErrorCode code) override;
 
  protected:
@@ -33,7 +33,7 @@ class Http2ClientStream final : public Http2Stream, public ClientStream {
   void on_writable() override;
   void on_closed(const Abort* abort) override;
   bool over() const override { return handler_ == nullptr; }
-  void submit() override { submit_body(); }
+  void submit() override;
   void recycle() override;
 
  private:
@@ -109,9 +109,9 @@ void Http2ClientStream::send_end() {
 }
 
 void Http2ClientStream::widen_window(size_t bytes) {
-  if (closed_ || bytes <= core_.options_.stream_window_bytes) return;
-  core_.check_submitted(nghttp2_session_set_local_window_size(core_.session(), NGHTTP2_FLAG_NONE,
-                                                              id_, static_cast<int32_t>(bytes)));
+  // nghttp2 knows the stream only once its head has been sent.
+  if (closed_ || id_ > core_.last_sent_id_) return;
+  core_.widen_window(*this, bytes);
   core_.wake();
 }
 
@@ -139,7 +139,7 @@ void Http2ClientStream::on_fields_end(bool) {
     return;
   }
   head_told_ = true;
-  core_.measure_round_trip(started_ms_);
+  core_.link_.on_answer(core_.host_.now_ms() - started_ms_);
   fields_ = &trailers_in_;
   handler_->on_head(status_, head_in_);
 }
@@ -163,6 +163,11 @@ void Http2ClientStream::on_writable() {
 
 void Http2ClientStream::on_closed(const Abort* abort) {
   if (handler_ != nullptr && abort != nullptr) std::exchange(handler_, nullptr)->on_abort(*abort);
+}
+
+void Http2ClientStream::submit() {
+  if (!end_sent_ && !has_large_body()) core_.small_bodies_first_ = true;
+  submit_body();
 }
 
 void Http2ClientStream::recycle() {

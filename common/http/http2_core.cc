@@ -97,7 +97,7 @@ void Http2Core::feed_bytes(std::string_view bytes) {
   settle();
   inside_ = false;
   if (!queued_.empty() || !goodbye_.empty() || window_update_due() || can_resume_held() ||
-      nghttp2_session_want_write(session_.get()) != 0) {
+      small_bodies_first_ || nghttp2_session_want_write(session_.get()) != 0) {
     wake();
   }
 }
@@ -123,6 +123,9 @@ void Http2Core::take_bytes(std::string& out, size_t budget) {
         out.append(reinterpret_cast<const char*>(bytes), static_cast<size_t>(taken));
       }
       if (taken < 0) after_library_error(static_cast<int>(taken));
+      if (out.size() < budget && nghttp2_session_get_remote_window_size(session_.get()) > 0) {
+        small_bodies_first_ = false;  // all that could be sent has been
+      }
       if (queued_.empty() && !can_resume_held()) break;
     }
     settle();
@@ -148,9 +151,14 @@ void Http2Core::pace(size_t sent_bytes) {
   check_submitted(nghttp2_submit_ping(session_.get(), NGHTTP2_FLAG_NONE, kPacingPing));
 }
 
-bool Http2Core::hold_if_paced(Http2Stream& stream) {
-  if (!pacer_.full()) return false;
-  held_.insert(stream.turn_unused_ ? held_.begin() : held_.end(), stream.id_);
+// Responses take turns. Requests stay in order, because a server must keep every incomplete one.
+bool Http2Core::hold_large_body(Http2Stream& stream) {
+  if (!large_bodies_wait()) return false;
+  if (options_.side == Side::kClient) {
+    held_.insert(std::ranges::lower_bound(held_, stream.id_), stream.id_);
+  } else {
+    held_.insert(stream.turn_unused_ ? held_.begin() : held_.end(), stream.id_);
+  }
   return true;
 }
 
@@ -183,26 +191,6 @@ void Http2Core::flush_queued() {
   queued_.clear();
 }
 
-void Http2Core::update_window(Http2Stream& stream) {
-  constexpr uint64_t kProgressIntervalMs = 100;
-  const size_t consumed = std::exchange(stream.consumed_unsaid_, 0);
-  check_submitted(nghttp2_session_consume_stream(session_.get(), stream.id_, consumed));
-  // nghttp2 waits for half a window, by which time the server may take a slow reader for stalled.
-  if (options_.side == Side::kServer || consumed < options_.stream_window_bytes / 8) return;
-  if (host_.now_ms() - stream.window_updated_ms_ < kProgressIntervalMs) return;
-  stream.window_updated_ms_ = host_.now_ms();
-  const int32_t withheld =
-      nghttp2_session_get_stream_effective_recv_data_length(session_.get(), stream.id_) -
-      static_cast<int32_t>(stream.unconsumed_);
-  if (withheld <= 0) return;
-  check_submitted(
-      nghttp2_submit_window_update(session_.get(), NGHTTP2_FLAG_NONE, stream.id_, withheld));
-}
-
-void Http2Core::measure_round_trip(uint64_t sent_ms) {
-  round_trip_ms_ = std::min(round_trip_ms_, host_.now_ms() - sent_ms);
-}
-
 Http2Stream& Http2Core::activate(int32_t id) {
   std::unique_ptr<Http2Stream> stream;
   if (idle_.empty()) {
@@ -224,6 +212,7 @@ void Http2Core::release(Http2Stream& stream) {
   if (stream.has_large_body()) held_.remove(stream.id_);
   if (stream.queue_position_ != Http2Stream::kNowhere) queued_[stream.queue_position_] = nullptr;
   stream.queue_position_ = Http2Stream::kNowhere;
+  stream.wide_window_.reset();
   const size_t position = stream.position_;
   std::unique_ptr<Http2Stream> owned = std::move(active_[position]);
   if (position + 1 != active_.size()) {

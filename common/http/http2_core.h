@@ -15,6 +15,7 @@
 #include "common/http/flood_guard.h"
 #include "common/http/http2.h"
 #include "common/http/http2_stream.h"
+#include "common/http/link_gauge.h"
 #include "common/http/nghttp2_api.h"
 
 namespace gatehouse::http {
@@ -102,10 +103,9 @@ class Http2Core {
   bool window_update_due() const {
     return connection_consumed_ >= options_.connection_window_bytes / 8;
   }
-  // True if the stream's large body has to wait for the pacer; resume_held() continues it.
-  bool hold_if_paced(Http2Stream& stream);
-  // The peer has answered what was sent at `sent_ms`.
-  void measure_round_trip(uint64_t sent_ms);
+  // True if the stream's large body has to wait, for the pacer or for small bodies. resume_held()
+  // continues it.
+  bool hold_large_body(Http2Stream& stream);
   // Out of memory is the one way a submit can fail.
   void check_submitted(int result);
 
@@ -128,8 +128,17 @@ class Http2Core {
   // ---- pacing
 
   void pace(size_t sent_bytes);
-  bool can_resume_held() const { return !held_.empty() && !pacer_.full(); }
+  bool large_bodies_wait() const { return small_bodies_first_ || pacer_.full(); }
+  bool can_resume_held() const { return !held_.empty() && !large_bodies_wait(); }
   void resume_held();
+
+  // ---- receive windows
+
+  void update_window(Http2Stream& stream);
+  // Does nothing if the stream's window is that wide already.
+  void widen_window(const Http2Stream& stream, size_t bytes);
+  void widen_request_windows();
+  void widen_response_window(Http2Stream& stream);
 
   // ---- the end
 
@@ -142,7 +151,6 @@ class Http2Core {
   void reject(ErrorCode code, std::string_view text);
   void after_library_error(int error);
   void flush_queued();
-  void update_window(Http2Stream& stream);
   void settle();
   void finish(Status why);
   Abort abort_for(const Http2Stream& stream, ErrorCode code) const;
@@ -156,7 +164,11 @@ class Http2Core {
   ng::SessionPtr session_;
   FloodGuard floods_;
   BulkPacer pacer_;
-  std::list<int32_t> held_;  // streams that wait for the pacer, in turn
+  LinkGauge link_;
+  std::list<int32_t> held_;  // streams whose large bodies wait, in the order in which they resume
+  // A client has a small body to send. nghttp2 would first complete those of all older requests.
+  bool small_bodies_first_ = false;
+  bool wide_request_windows_ = false;
 
   std::vector<std::unique_ptr<Http2Stream>> active_;
   std::vector<std::unique_ptr<Http2Stream>> idle_;
@@ -170,7 +182,6 @@ class Http2Core {
   uint64_t last_received_ms_;
   uint64_t output_bytes_ = 0;     // taken so far; during take_bytes, the offset of *out_
   uint64_t data_end_offset_ = 0;  // of the last DATA frame in the output
-  uint64_t round_trip_ms_ = UINT64_MAX;
   const uint64_t created_ms_ = last_received_ms_;
   std::string* out_ = nullptr;  // during take_bytes
   size_t budget_ = 0;

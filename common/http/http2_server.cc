@@ -33,7 +33,10 @@ class Http2ServerStream final : public Http2Stream,
   void send_end(const Headers& trailers) override;
   size_t unsent() const override { return overflowed_ ? kUnsentAfterOverflow : waiting(); }
   bool notify_when_sent() override;
-  void consumed(size_t bytes) override { give_back(bytes); }
+  void consumed(size_t bytes) override {
+    give_back(bytes);
+    unread_.set(std::min(unread_.bytes(), unconsumed_));
+  }
   void abort(ErrorCode code) override {
     if (!ended_) reset_silently(code);
   }
@@ -80,6 +83,7 @@ class Http2ServerStream final : public Http2Stream,
   uint64_t idle_ms_ = 0;
   client_memory::StandingHold memory_;
   client_memory::Hold short_body_;  // what BodyQueue does not count
+  client_memory::Hold unread_;      // of the request, once the windows are too wide to bound it
 };
 
 class Http2ServerSession final : public Http2SessionOf<Http2Server> {
@@ -204,11 +208,14 @@ void Http2ServerStream::check_response_memory() {
 
 void Http2ServerStream::check_request_memory() {
   if (!session_.enforces_memory_ || !listening()) return;
+  if (core_.wide_request_windows_) unread_.set(unconsumed_);
   const size_t bytes = handler_->incomplete_request_bytes();
-  if (bytes == 0) return;
-  idle_ms_ = 0;
-  session_.may_have_backlog_ = true;
-  if (bytes > client_memory::kSmallBytes && !client_memory::has_room_for_requests()) {
+  if (bytes > 0) {
+    idle_ms_ = 0;
+    session_.may_have_backlog_ = true;
+  }
+  if (bytes + unread_.bytes() > client_memory::kSmallBytes &&
+      !client_memory::has_room_for_requests()) {
     cancel_exchange(client_memory::refusal());
   }
 }
@@ -234,6 +241,7 @@ void Http2ServerStream::cancel_exchange(const Status& why) {
   if (handler_ == nullptr) return;
   drop_body();
   short_body_.set(0);
+  unread_.set(0);
   overflowed_ = false;
   if (!silent_ && !handler_->end_with_error(why)) {
     if (head_submitted_) {
@@ -322,6 +330,7 @@ void Http2ServerStream::on_writable() {
 }
 
 void Http2ServerStream::on_closed(const Abort* abort) {
+  unread_.set(0);
   if (handler_ == nullptr) return;
   if (abort != nullptr) handler_->on_abort(*abort);
   handler_.reset();

@@ -132,7 +132,7 @@ ng::ssize Http2Stream::read_body(nghttp2_session*, int32_t, uint8_t*, size_t roo
     stream.data_deferred_ = true;
     return NGHTTP2_ERR_DEFERRED;
   }
-  if (stream.has_large_body() && stream.core_.hold_if_paced(stream)) return NGHTTP2_ERR_DEFERRED;
+  if (stream.has_large_body() && stream.core_.hold_large_body(stream)) return NGHTTP2_ERR_DEFERRED;
   *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
   const size_t bytes = std::min(waiting, room);
   if (bytes == waiting && stream.ended_) {

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/client_memory.h"
 #include "common/http/body_queue.h"
 #include "common/http/exchange.h"
 #include "common/http/nghttp2_api.h"
@@ -84,7 +85,8 @@ class Http2Stream {
   size_t unconsumed_ = 0;       // received, not yet given back
   size_t consumed_unsaid_ = 0;  // given back, not yet told to nghttp2
   uint64_t window_updated_ms_ = 0;
-  uint64_t opened_ms_ = 0;  // on a server
+  client_memory::OptionalHold wide_window_;  // on a client
+  uint64_t opened_ms_ = 0;                   // on a server
 
   BodyQueue out_;
   uint64_t data_end_offset_ = 0;  // of its last DATA frame in the connection's output

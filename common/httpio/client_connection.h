@@ -37,8 +37,8 @@ struct ClientConnectionOptions {
   uint64_t connect_timeout_ms = 20'000;
 
   // Bytes the socket has not taken, above which the session keeps its output: bounds what a peer
-  // that does not read costs beside the streams' own bounds.
-  size_t max_unsent_bytes = 1024 * 1024;
+  // that does not read costs beside the streams' own bounds. A small request cannot overtake them.
+  size_t max_unsent_bytes = size_t{64} * 1024;
 
   // HTTP/2 keepalive (gRPC proposal A8): a PING after this long without a byte from the peer, the
   // end of the connection when none comes for keepalive_timeout_ms after it. 0: never.
