@@ -29,7 +29,7 @@ bool waits_for_other_clients(std::string_view path) {
 
 net::TcpDialerOptions dialer_options(const RouteOptions& options,
                                      const tls::ReloadingContext* context) {
-  net::TcpDialerOptions dialer;
+  net::TcpDialerOptions dialer{.proxy_variable = net::ProxyVariable::kHttps};
   dialer.timeout_ms = options.connect_timeout_ms;
   dialer.reloading_tls = context;
   dialer.server_name = options.tls_server_name;

@@ -54,6 +54,11 @@ Result<Address> parse_host_port(std::string_view whole, std::string_view rest, A
 
 }  // namespace
 
+bool is_loopback(std::string_view host) {
+  const bool numeric = host.find_first_not_of("0123456789.") == std::string_view::npos;
+  return host == "localhost" || host == "::1" || (numeric && host.starts_with("127."));
+}
+
 Result<Address> parse_address(std::string_view text) {
   std::string_view rest = text;
   Address address;

@@ -38,6 +38,9 @@ struct Address {
   friend bool operator==(const Address&, const Address&) = default;
 };
 
+// Whether a host is "localhost" or a loopback address. No name is looked up.
+bool is_loopback(std::string_view host);
+
 // InvalidArgument names the text and what is wrong: `address "localhost": missing port`.
 Result<Address> parse_address(std::string_view text);
 

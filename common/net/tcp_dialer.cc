@@ -1,5 +1,6 @@
 #include "common/net/tcp_dialer.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -10,84 +11,92 @@
 #include "common/loop/socket.h"
 #include "common/net/address.h"
 #include "common/net/tls_stream.h"
+#include "common/net/tunnel.h"
 #include "common/tls/session.h"
 
 namespace gatehouse::net {
 namespace {
 
 using StreamResult = Result<std::unique_ptr<env::ByteStream>>;
+using MakeTls = std::function<Result<std::unique_ptr<tls::Engine>>(const std::string&)>;
 
-class TcpDial final : public Dial {
- public:
-  TcpDial(loop::EventLoop& loop, const TcpDialerOptions& options, const std::string& text,
-          Dialer::Done done)
-      : loop_(loop),
-        deadline_ms_(loop.now_ms() + options.timeout_ms),
-        source_(options.source),
-        context_("dial " + text),
-        done_(std::move(done)),
-        timer_(loop, [this] { on_timer(); }) {
-    timer_.arm(options.timeout_ms);
-    begin(options, text);
+constexpr uint64_t kDirectHeadStartMs = 300;
+// The kernel would take megabytes of an upload, which no later request could overtake.
+constexpr int kMaxKernelUnsentBytes = 128 * 1024;
+
+// What the ways to one server have in common.
+struct DialTarget {
+  Address address;
+  MakeTls make_tls;  // null: clear text
+  std::string server_name;
+  loop::SocketAddress source;
+  uint64_t deadline_ms = 0;
+};
+
+// Null if the address is reached in clear text.
+Result<MakeTls> choose_tls(const TcpDialerOptions& options, const Address& address) {
+  if (address.security == Address::Security::kClear ||
+      (address.security == Address::Security::kUnstated && options.tls_by_scheme_only)) {
+    return MakeTls();
   }
+  std::shared_ptr<const tls::Context> context = options.tls;
+  if (options.reloading_tls != nullptr) {
+    Result<std::shared_ptr<const tls::Context>> fresh = options.reloading_tls->fresh();
+    if (!fresh.ok()) return fresh.status();
+    context = *std::move(fresh);
+  }
+  if (context != nullptr) {
+    return MakeTls([context](const std::string& name) -> Result<std::unique_ptr<tls::Engine>> {
+      Result<std::unique_ptr<tls::Session>> session = tls::Session::create(context, name);
+      if (!session.ok()) return session.status();
+      return std::unique_ptr<tls::Engine>(*std::move(session));
+    });
+  }
+  if (!options.make_tls && address.tls()) {
+    return unavailable("the address requires TLS, which is not configured");
+  }
+  return options.make_tls;
+}
 
-  ~TcpDial() override = default;
+// One way to the server, directly or through a proxy: lookup, connection, tunnel and handshake.
+// `on_over` must not destroy it, and may run inside start().
+class DialPath {
+ public:
+  DialPath(loop::EventLoop& loop, const DialTarget& target, std::function<void()> on_over)
+      : loop_(loop), target_(target), on_over_(std::move(on_over)) {}
 
- private:
-  void begin(const TcpDialerOptions& options, const std::string& text) {
-    const Result<Address> address = parse_address(text);
-    if (!address.ok()) return finish(unavailable(address.status().message()));
-    context_ = "dial " + address->to_string();
-    if (!choose_tls(options, *address)) return;
-
-    if (address->kind == Address::Kind::kUnix) {
-      Result<loop::SocketAddress> path = loop::SocketAddress::unix_path(address->path);
-      if (!path.ok()) return finish(unavailable(path.status().message()));
-      return connect({*path});
+  void start(std::optional<HttpProxy> proxy = std::nullopt) {
+    proxy_ = std::move(proxy);
+    const Address& hop = proxy_ ? proxy_->address : target_.address;
+    if (hop.kind == Address::Kind::kUnix) {
+      const Result<loop::SocketAddress> path = loop::SocketAddress::unix_path(hop.path);
+      return path.ok() ? connect({*path}) : finish(path.status());
     }
-    const std::string host = address->host.empty() ? "localhost" : address->host;
-    if (Result<loop::SocketAddress> ip = loop::SocketAddress::ip(host, address->port); ip.ok()) {
+    const std::string host = hop.host.empty() ? "localhost" : hop.host;
+    if (Result<loop::SocketAddress> ip = loop::SocketAddress::ip(host, hop.port); ip.ok()) {
       return connect({*ip});
     }
-    attempt_ = loop::resolve(loop_, host, address->port,
+    attempt_ = loop::resolve(loop_, host, hop.port,
                              [this](Result<std::vector<loop::SocketAddress>> addresses) {
                                if (!addresses.ok()) return finish(addresses.status());
                                connect(*std::move(addresses));
                              });
   }
 
-  bool choose_tls(const TcpDialerOptions& options, const Address& address) {
-    if (address.security == Address::Security::kClear) return true;
-    if (address.security == Address::Security::kUnstated && options.tls_by_scheme_only) return true;
-    make_tls_ = options.make_tls;
-    std::shared_ptr<const tls::Context> context = options.tls;
-    if (options.reloading_tls != nullptr) {
-      Result<std::shared_ptr<const tls::Context>> fresh = options.reloading_tls->fresh();
-      if (!fresh.ok()) {
-        finish(unavailable(fresh.status().message()));
-        return false;
-      }
-      context = *std::move(fresh);
-    }
-    if (context != nullptr) {
-      make_tls_ = [context](const std::string& name) -> Result<std::unique_ptr<tls::Engine>> {
-        Result<std::unique_ptr<tls::Session>> session = tls::Session::create(context, name);
-        if (!session.ok()) return session.status();
-        return std::unique_ptr<tls::Engine>(*std::move(session));
-      };
-    }
-    if (!make_tls_) {
-      if (!address.tls()) return true;
-      finish(unavailable("the address requires TLS, which is not configured"));
-      return false;
-    }
-    server_name_ = options.server_name.empty() ? address.host : options.server_name;
-    return true;
+  void finish(const Status& status) {
+    outcome_ = status;
+    on_over_();
   }
 
+  bool succeeded() const { return outcome_ && outcome_->ok(); }
+  bool failed() const { return outcome_ && !outcome_->ok(); }
+  std::string error() const { return outcome_ ? outcome_->message() : "i/o timeout"; }
+  std::unique_ptr<env::ByteStream> take_stream() { return std::move(stream_); }
+
+ private:
   uint64_t left_ms() const {
     const uint64_t now = loop_.now_ms();
-    return deadline_ms_ > now ? deadline_ms_ - now : 0;
+    return target_.deadline_ms > now ? target_.deadline_ms - now : 0;
   }
 
   void connect(std::vector<loop::SocketAddress> addresses) {
@@ -97,53 +106,113 @@ class TcpDial final : public Dial {
           if (!fd.ok()) return finish(fd.status());
           on_connected(*std::move(fd));
         },
-        source_);
+        target_.source);
   }
 
   void on_connected(loop::UniqueFd fd) {
     Result<std::unique_ptr<loop::Socket>> socket = loop::Socket::adopt(loop_, std::move(fd));
     if (!socket.ok()) return finish(socket.status());
-    if (!make_tls_) return finish(std::unique_ptr<env::ByteStream>(*std::move(socket)));
-    Result<std::unique_ptr<tls::Engine>> session = make_tls_(server_name_);
+    (*socket)->limit_kernel_unsent(kMaxKernelUnsentBytes);
+    stream_ = *std::move(socket);
+    if (!proxy_) return secure();
+    stream_ = std::make_unique<Tunnel>(
+        loop_, std::move(stream_), target_.address, proxy_->authorization,
+        [this](const Status& status) { status.ok() ? secure() : finish(status); });
+  }
+
+  void secure() {
+    if (!target_.make_tls) return finish(Status());
+    Result<std::unique_ptr<tls::Engine>> session = target_.make_tls(target_.server_name);
     if (!session.ok()) return finish(session.status());
-    stream_ = std::make_unique<TlsStream>(loop_, *std::move(socket), *std::move(session));
-    stream_->handshake(left_ms(), [this](const Status& status) {
-      if (status.ok()) return finish(std::unique_ptr<env::ByteStream>(std::move(stream_)));
-      loop_.destroy_later(std::move(stream_));
-      finish(status);
-    });
+    auto secured = std::make_unique<TlsStream>(loop_, std::move(stream_), *std::move(session));
+    secured->handshake(left_ms(), [this](const Status& status) { finish(status); });
+    stream_ = std::move(secured);
   }
 
-  // Told by the timer: never from inside dial(), nor from a callback of the stream that is handed
-  // over, which its new owner may want to destroy.
-  void finish(StreamResult result) {
-    result_ = std::move(result);
-    timer_.arm(0);
-  }
+  loop::EventLoop& loop_;
+  const DialTarget& target_;
+  const std::function<void()> on_over_;
+  std::optional<HttpProxy> proxy_;
+  std::unique_ptr<loop::Attempt> attempt_;
+  std::unique_ptr<env::ByteStream> stream_;
+  std::optional<Status> outcome_;
+};
 
-  void on_timer() {
-    attempt_.reset();
-    stream_.reset();
-    if (!result_.has_value()) result_ = unavailable("i/o timeout");
-    if (!result_->ok()) {
-      result_ = unavailable(context_ + ": " + result_->status().message());
+class TcpDial final : public Dial {
+ public:
+  TcpDial(loop::EventLoop& loop, const TcpDialerOptions& options, const std::string& text,
+          Dialer::Done done)
+      : loop_(loop),
+        context_("dial " + text),
+        done_(std::move(done)),
+        timer_(loop, [this] { advance(); }) {
+    target_.source = options.source;
+    target_.deadline_ms = loop.now_ms() + options.timeout_ms;
+    direct_.emplace(loop, target_, [this] { timer_.arm(0); });
+    if (const Status prepared = prepare(options, text); !prepared.ok()) {
+      direct_->finish(prepared);
+      return;
     }
-    StreamResult result = *std::move(result_);
+    timer_.arm(proxy_ ? std::min(kDirectHeadStartMs, options.timeout_ms) : options.timeout_ms);
+    direct_->start();
+  }
+
+ private:
+  Status prepare(const TcpDialerOptions& options, const std::string& text) {
+    Result<Address> address = parse_address(text);
+    GATEHOUSE_RETURN_IF_ERROR(address.status());
+    context_ = "dial " + address->to_string();
+    Result<MakeTls> make_tls = choose_tls(options, *address);
+    GATEHOUSE_RETURN_IF_ERROR(make_tls.status());
+    target_.address = *std::move(address);
+    target_.make_tls = *std::move(make_tls);
+    target_.server_name = options.server_name.empty() ? target_.address.host : options.server_name;
+    if (options.proxy_variable != ProxyVariable::kNone) {
+      const bool https = options.proxy_variable == ProxyVariable::kHttps || target_.make_tls;
+      proxy_ = options.proxy_settings->proxy_for(target_.address, https);
+    }
+    return Status();
+  }
+
+  // Runs from the timer: never inside dial(), nor in a callback of a stream that is handed over or
+  // destroyed here.
+  void advance() {
+    if (direct_->succeeded()) return finish(direct_->take_stream());
+    if (tunneled_ && tunneled_->succeeded()) return finish(tunneled_->take_stream());
+    const bool has_proxy = proxy_ && proxy_->ok();
+    const bool all_failed = direct_->failed() && (!has_proxy || (tunneled_ && tunneled_->failed()));
+    const uint64_t now = loop_.now_ms();
+    if (all_failed || now >= target_.deadline_ms) return finish(failure());
+    timer_.arm(target_.deadline_ms - now);
+    if (has_proxy && !tunneled_) {
+      tunneled_.emplace(loop_, target_, [this] { timer_.arm(0); }).start(**proxy_);
+    }
+  }
+
+  Status failure() const {
+    std::string text = context_ + ": " + direct_->error();
+    if (proxy_ && !proxy_->ok()) text += "; " + proxy_->status().message();
+    if (tunneled_) {
+      text += "; through HTTP proxy " + (*proxy_)->address.to_string() + ": " + tunneled_->error();
+    }
+    return unavailable(text);
+  }
+
+  void finish(StreamResult result) {
+    direct_.reset();
+    tunneled_.reset();
     Dialer::Done done = std::move(done_);
     done(std::move(result));
   }
 
   loop::EventLoop& loop_;
-  const uint64_t deadline_ms_;
-  const loop::SocketAddress source_;
   std::string context_;
   Dialer::Done done_;
-  std::function<Result<std::unique_ptr<tls::Engine>>(const std::string&)> make_tls_;  // null: clear
-  std::string server_name_;
-  std::unique_ptr<loop::Attempt> attempt_;
-  std::unique_ptr<TlsStream> stream_;
-  std::optional<StreamResult> result_;
+  DialTarget target_;
+  std::optional<Result<HttpProxy>> proxy_;
   env::Timer timer_;
+  std::optional<DialPath> direct_;
+  std::optional<DialPath> tunneled_;
 };
 
 }  // namespace

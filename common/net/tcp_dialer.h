@@ -1,4 +1,8 @@
 // TcpDialer: connects to TCP and Unix addresses, with TLS where asked.
+//
+// Where the environment names an HTTP proxy, a direct connection is still tried first: release
+// 0.2.0 ignored these variables, and its installations must keep working. The proxy is asked for a
+// tunnel if that attempt fails or is not complete after 300 ms, and the first to succeed wins.
 #pragma once
 
 #include <cstdint>
@@ -9,11 +13,19 @@
 #include "common/loop/event_loop.h"
 #include "common/loop/socket_address.h"
 #include "common/net/dialer.h"
+#include "common/net/proxy_settings.h"
 #include "common/tls/context.h"
 #include "common/tls/engine.h"
 #include "common/tls/reloading_context.h"
 
 namespace gatehouse::net {
+
+// Which variable names the HTTP proxy. The choices are those of etcd's gRPC and HTTP clients.
+enum class ProxyVariable : uint8_t {
+  kNone,
+  kHttps,     // HTTPS_PROXY, with or without TLS
+  kByScheme,  // HTTPS_PROXY with TLS, otherwise HTTP_PROXY
+};
 
 struct TcpDialerOptions {
   // For the whole dial: name, connection and handshake.
@@ -31,6 +43,8 @@ struct TcpDialerOptions {
   bool tls_by_scheme_only = false;
   // The local address to connect from, with port 0. By default the kernel chooses.
   loop::SocketAddress source;
+  ProxyVariable proxy_variable = ProxyVariable::kNone;
+  const ProxySettings* proxy_settings = &ProxySettings::from_environment();
 };
 
 // Addresses are those of parse_address(). With a TLS context everything but http:// goes over TLS.

@@ -214,7 +214,7 @@ Connections::Loop::Endpoint Connections::Loop::make_endpoint(const std::string& 
   Endpoint endpoint;
   endpoint.text = text;
   endpoint.tls = takes_tls(text, options_.tls);
-  net::TcpDialerOptions dialing;
+  net::TcpDialerOptions dialing{.proxy_variable = net::ProxyVariable::kHttps};
   dialing.timeout_ms = dial_ms_;
   if (endpoint.tls) {
     dialing.make_tls = [this, text, again = std::make_shared<bool>()](const std::string& /*host*/) {
@@ -279,7 +279,7 @@ void Connections::Loop::try_other_way(Endpoint& endpoint) {
   for (const std::string_view known : {"certificate", "remote error", "refused", "lookup"}) {
     if (why.find(known) != std::string::npos) return;
   }
-  net::TcpDialerOptions dialing;
+  net::TcpDialerOptions dialing{.proxy_variable = net::ProxyVariable::kHttps};
   dialing.timeout_ms = dial_ms_;
   std::string address(without_scheme(endpoint.text));
   if (!endpoint.tls) {

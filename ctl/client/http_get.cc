@@ -26,7 +26,7 @@ Result<httpio::Response> http_get(const std::string& endpoint, const Credentials
 
 Result<httpio::Response> http_ask(const std::string& endpoint, const Credentials& tls,
                                   httpio::OneRequest::Content content) {
-  net::TcpDialerOptions dialing;
+  net::TcpDialerOptions dialing{.proxy_variable = net::ProxyVariable::kHttps};
   dialing.timeout_ms = kHttpTimeoutMs;
   if (takes_tls(endpoint, tls)) {
     const auto context = make_tls_context(tls, "http/1.1");

@@ -13,7 +13,7 @@ JoinProbe::JoinProbe(const gatehouse::rpc::Subchannel& channel, const Credential
       uses_tls_(takes_tls(channel.address(), tls)),
       timeout_ms_(timeout_ms),
       timer_(network_loop(), [this] { poll(); }) {
-  net::TcpDialerOptions dialing;
+  net::TcpDialerOptions dialing{.proxy_variable = net::ProxyVariable::kHttps};
   dialing.timeout_ms = timeout_ms;
   if (uses_tls_) {
     dialing.make_tls = [tls, address = channel.address()](

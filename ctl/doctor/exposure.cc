@@ -11,10 +11,7 @@ namespace {
 bool is_networked(const std::string& url) {
   const Result<net::Address> address = net::parse_address(url);
   if (!address.ok() || address->kind != net::Address::Kind::kTcp) return false;
-  const std::string& host = address->host;
-  const bool numeric = host.find_first_not_of("0123456789.") == std::string::npos;
-  return !(numeric && host.starts_with("127.")) && host != "::1" && host != "localhost" &&
-         !host.ends_with(".localhost");
+  return !net::is_loopback(address->host) && !address->host.ends_with(".localhost");
 }
 
 // False if that is unknown, as with etcd.

@@ -90,7 +90,9 @@ class PooledS3Transport final : public S3Transport {
         return invalid_argument("CA certificates for S3 (see AWS_CA_BUNDLE): " +
                                 context.status().message());
       }
-      tls_dialer_.emplace(thread_[0], net::TcpDialerOptions{.tls = *context});
+      tls_dialer_.emplace(
+          thread_[0],
+          net::TcpDialerOptions{.tls = *context, .proxy_variable = net::ProxyVariable::kByScheme});
     }
     return &*tls_dialer_;
   }
@@ -142,7 +144,7 @@ class PooledS3Transport final : public S3Transport {
   Waiter waiter_;
   loop::LoopThreads thread_{"backup-s3", 1};
   // Used only on that thread.
-  net::TcpDialer plain_dialer_{thread_[0], {}};
+  net::TcpDialer plain_dialer_{thread_[0], {.proxy_variable = net::ProxyVariable::kByScheme}};
   std::optional<net::TcpDialer> tls_dialer_;
   std::list<Connection> busy_;
   std::list<Connection> idle_;  // most recently used first

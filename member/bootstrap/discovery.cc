@@ -70,7 +70,8 @@ class Service {
       : options_(options),
         tls_(std::move(tls)),
         dialer_(loop_, {.timeout_ms = static_cast<uint64_t>(options.dial_timeout.count()),
-                        .reloading_tls = tls_.get()}) {
+                        .reloading_tls = tls_.get(),
+                        .proxy_variable = net::ProxyVariable::kHttps}) {
     connect_to_next();
   }
 

@@ -13,15 +13,11 @@ namespace {
 
 using Then = NotEffective::Then;
 
-constexpr std::string_view kPeerTimeouts = "peer connections use their own timeouts";
-
 constexpr NotEffective kNotYetEffective[] = {
     {"enable-pprof", "", Then::kTell, "use perf to profile this process"},
     {"downgrade-check-time", "", Then::kTell,
      "a downgrade ends when a member of the older release leads, or when it is cancelled"},
     {"socket-reuse-port", "", Then::kTellOfPart, "it applies only to client listeners"},
-    {"raft-read-timeout", "", Then::kTell, kPeerTimeouts},
-    {"raft-write-timeout", "", Then::kTell, kPeerTimeouts},
     {"backend-bbolt-freelist-type", "", Then::kTell, "the backend is not bbolt"},
 };
 

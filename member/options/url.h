@@ -26,10 +26,7 @@ struct Url {
 
   bool tls() const { return scheme == Scheme::kHttps || scheme == Scheme::kUnixs; }
   bool is_unix() const { return scheme == Scheme::kUnix || scheme == Scheme::kUnixs; }
-  // By its text; no name is looked up.
-  bool is_loopback() const {
-    return host == "localhost" || host == "::1" || host.starts_with("127.");
-  }
+  bool is_loopback() const { return net::is_loopback(host); }
 
   // As it is written, advertised and compared: "http://[::1]:2380", "unix:///run/e".
   std::string to_string() const;

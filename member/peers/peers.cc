@@ -32,6 +32,8 @@ transport::Options transport_options(const Options& options, const membership::C
                            ? self->peer_urls
                            : url_texts(options.initial_advertise_peer_urls);
   out.dial_timeout_ms = 1000 + static_cast<uint64_t>(options.election_timeout.count());
+  out.io_timeout_ms = static_cast<uint64_t>(
+      std::max(options.raft_read_timeout, options.raft_write_timeout).count());
   return out;
 }
 
@@ -81,7 +83,7 @@ Answer hash_answer(const mvcc::HashResult& hash, int64_t newest) {
 
 net::TcpDialerOptions peer_dialer_options(const Options& options,
                                            const tls::ReloadingContext* tls) {
-  net::TcpDialerOptions out;
+  net::TcpDialerOptions out{.proxy_variable = net::ProxyVariable::kByScheme};
   out.timeout_ms = 1000 + static_cast<uint64_t>(options.election_timeout.count());
   out.reloading_tls = tls;
   out.tls_by_scheme_only = true;

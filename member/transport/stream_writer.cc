@@ -1,5 +1,6 @@
 #include "member/transport/stream_writer.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "member/transport/shared.h"
@@ -7,8 +8,10 @@
 namespace gatehouse::transport {
 namespace {
 
-// etcd's: three in the time after which a silent connection is given up.
-constexpr uint64_t kHeartbeatsPerTimeout = 3;
+// Three per timeout, as in etcd. A timeout that is raised here may not be raised on the peer yet.
+uint64_t link_heartbeat_ms(const Options& options) {
+  return std::min(options.io_timeout_ms, Options().io_timeout_ms) / 3;
+}
 
 constexpr size_t kKeptScratch = 256 * 1024;
 
@@ -57,7 +60,7 @@ std::unique_ptr<http::StreamHandler> StreamWriter::attach(http::ServerStream& st
                         {"x-gatehouse-level", "1"}};
   link_.shared().add_history_claim(headers, link_.id());
   stream.send_head(200, headers);
-  heartbeat_.arm(link_.shared().options.io_timeout_ms / kHeartbeatsPerTimeout);
+  heartbeat_.arm(link_heartbeat_ms(link_.shared().options));
   link_.reached(stream_name(kind_));
   return attached;
 }
@@ -120,7 +123,7 @@ void StreamWriter::beat() {
     heartbeat.type = raft::MessageType::kHeartbeat;
     write(heartbeat);
   }
-  heartbeat_.arm(shared.options.io_timeout_ms / kHeartbeatsPerTimeout);
+  heartbeat_.arm(link_heartbeat_ms(shared.options));
 }
 
 void StreamWriter::stop() { cut(); }

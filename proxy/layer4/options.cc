@@ -130,13 +130,10 @@ Result<net::Address> tcp_address(const char* flag, const std::string& text) {
 // Connections to itself would make further ones, until there are no descriptors left.
 bool is_itself(const net::Address& endpoint, const net::Address& listen) {
   if (endpoint.port != listen.port) return false;
-  const auto local = [](const std::string& host) {
-    return host == "localhost" || host == "::1" || host.starts_with("127.");
-  };
   const bool everywhere = listen.host.empty() || listen.host == "0.0.0.0" || listen.host == "::";
-  return endpoint.host == listen.host || (local(endpoint.host) && everywhere) ||
-         (endpoint.host == "localhost" && local(listen.host)) ||
-         (listen.host == "localhost" && local(endpoint.host));
+  return endpoint.host == listen.host || (net::is_loopback(endpoint.host) && everywhere) ||
+         (endpoint.host == "localhost" && net::is_loopback(listen.host)) ||
+         (listen.host == "localhost" && net::is_loopback(endpoint.host));
 }
 
 Options translate(const Settings& settings, config::Mistakes* mistakes) {
