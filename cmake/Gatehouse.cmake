@@ -143,10 +143,10 @@ function(gatehouse_test name)
     PROPERTIES TIMEOUT ${arg_TIMEOUT} LABELS "${arg_LABELS}")
 endfunction()
 
-# gatehouse_fuzz(name SOURCES ... DEPS ... CORPUS dir SECONDS n): a libFuzzer target, run briefly by CTest in the fuzz
-# preset. Seeds live in CORPUS and are read, never written; what a run finds goes to the build directory.
+# gatehouse_fuzz(name SOURCES ... DEPS ... CORPUS dir SECONDS n OPTIONS ...): a libFuzzer target, run by CTest in the
+# fuzz preset. Seeds live in CORPUS and are read, never written; what a run finds goes to the build directory.
 function(gatehouse_fuzz name)
-  cmake_parse_arguments(arg "" "CORPUS;SECONDS" "SOURCES;DEPS" ${ARGN})
+  cmake_parse_arguments(arg "" "CORPUS;SECONDS" "SOURCES;DEPS;OPTIONS" ${ARGN})
   if(NOT GATEHOUSE_FUZZ)
     return()
   endif()
@@ -166,7 +166,7 @@ function(gatehouse_fuzz name)
   file(MAKE_DIRECTORY ${work})
   add_test(NAME fuzz/${name}
     COMMAND ${name} -max_total_time=${arg_SECONDS} -timeout=10 -rss_limit_mb=2048 -print_final_stats=1
-            -artifact_prefix=${work}/ ${work} ${arg_CORPUS})
+            ${arg_OPTIONS} -artifact_prefix=${work}/ ${work} ${arg_CORPUS})
   math(EXPR limit "${arg_SECONDS} + 60")
   set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT ${limit} LABELS fuzz)
 endfunction()

@@ -68,7 +68,7 @@ STAGES = {
         targets=("all",)),
     "clients": Stage("Go, Python, Node.js and Java clients during faults and beside demanding readers",
                      (r"clients/(scenarios|endurance)",), packages=("clients", "node"), needs=DRIVERS),
-    "network": Stage("clusters of Gatehouse and of etcd with DNS names, firewalls and failing hosts, in network namespaces",
+    "network": Stage("clusters of Gatehouse and of etcd with DNS names, firewalls, delay and failing hosts, in network namespaces",
                      (r"network/.*",), packages=("network",), needs=(ETCD_37,)),
     "compatibility": Stage("the latest release's end-to-end tests; a rolling upgrade and rollback",
                            (r"compatibility/(?!differences$).*",), packages=("s3",), jobs_per_core=1, needs=(
@@ -80,7 +80,7 @@ STAGES = {
                        needs=(HISTORY_CHECKER,)),
     "tsan": Stage("unit tests with threads and a cluster with faults under ThreadSanitizer", (r"tsan/.*",),
                   preset="tsan", needs=(HISTORY_CHECKER,), jobs_per_core=1),
-    "fuzz": Stage("every fuzz target, briefly", (r"fuzz/.*",),
+    "fuzz": Stage("every fuzz target: ten minutes for each program's client port, the parsers briefly", (r"fuzz/.*",),
                   preset="fuzz", packages=("fuzz",), targets=("fuzz-targets",), jobs_per_core=1),
     "s3": Stage("backup and restore with SeaweedFS and MinIO", (r"e2e/backup_s3",), packages=("s3",), needs=S3_SERVERS),
     "browser": Stage("the web page in Chromium", (r"ui/.*",), packages=("browser",),
@@ -114,7 +114,7 @@ def stage_of(test: Test, preset: str) -> str | None:
         if stage.preset == preset and any(re.fullmatch(pattern, test.name) for pattern in stage.patterns):
             return name
     if preset == "asan-ubsan":
-        return "asan" if test.is_gtest and test.suite in ("common", "etcd", "member", "proxy") else None
+        return "asan" if test.is_gtest and test.suite in ("common", "etcd", "member", "proxy", "fuzz") else None
     return "default" if preset == "release" else None
 
 

@@ -10,6 +10,9 @@ gatehouse_library(sim_process
   DEPS common_base common_env common_log common_sim member_alarm member_lease member_membership member_mvcc member_replica
   PRIVATE_DEPS member_wal)
 
+# The port fuzzers use its hosts.
+add_subdirectory(system)
+
 if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE)
   return()
 endif()
@@ -18,8 +21,6 @@ gatehouse_library(sim_life
   SOURCES checks.cc clients.cc faults.cc life.cc machine.cc network.cc
   DEPS common_base common_env common_log common_sim member_apply member_membership member_raft member_wal sim_history sim_process
   PRIVATE_DEPS member_json member_schema proto_etcd)
-
-add_subdirectory(system)
 
 add_executable(gatehouse-sim main.cc)
 target_include_directories(gatehouse-sim PRIVATE ${CMAKE_SOURCE_DIR})

@@ -14,11 +14,20 @@ thread_local Kernel* current_kernel = nullptr;
 }  // namespace
 
 Kernel::Kernel(uint64_t seed, bool verbose) : entropy_(seed), verbose_(verbose), trace_(verbose) {
+  enter();
+}
+
+Kernel::~Kernel() { leave(); }
+
+void Kernel::enter() {
   CHECK(current_kernel == nullptr);
   current_kernel = this;
 }
 
-Kernel::~Kernel() { current_kernel = nullptr; }
+void Kernel::leave() {
+  CHECK(current_kernel == this);
+  current_kernel = nullptr;
+}
 
 Kernel* Kernel::current() { return current_kernel; }
 

@@ -28,6 +28,9 @@ class Kernel {
   ~Kernel();
   // Null outside a simulation and on other threads.
   static Kernel* current();
+  // Between these calls the scenario has the real clock, and must not touch the simulation.
+  void leave();
+  void enter();
 
   uint64_t now_ms() const { return scheduler_.now_ms(); }
   uint64_t unix_ms() const { return wall_offset_ms_ + now_ms(); }

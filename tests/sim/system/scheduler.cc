@@ -1,5 +1,7 @@
 #include "tests/sim/system/scheduler.h"
 
+#include <sanitizer/common_interface_defs.h>
+#include <sanitizer/lsan_interface.h>
 #include <sys/mman.h>
 #include <ucontext.h>
 
@@ -8,6 +10,11 @@
 #include <utility>
 
 #include "common/base/check.h"
+
+// Null unless the program is built with AddressSanitizer, which has to know every stack.
+#pragma weak __sanitizer_start_switch_fiber
+#pragma weak __sanitizer_finish_switch_fiber
+#pragma weak __lsan_register_root_region
 
 namespace gatehouse::system_sim {
 namespace {
@@ -34,6 +41,7 @@ void* take_stack() {
   CHECK(stack != MAP_FAILED);
   const int guarded = mprotect(stack, kGuardBytes, PROT_NONE);
   CHECK(guarded == 0);
+  if (__lsan_register_root_region != nullptr) __lsan_register_root_region(stack, kStackBytes);
   return stack;
 }
 
@@ -41,7 +49,18 @@ struct Context {
   void* registers[5] = {};  // of __builtin_setjmp()
   bool suspended = false;
   ucontext_t full{};
+  const void* stack_bottom = nullptr;
+  size_t stack_bytes = 0;
 };
+
+Context* previous_context = nullptr;
+
+// Runs first on a stack after every switch to it. This is how the scenario's stack becomes known.
+void finish_switch(void* fake_stack) {
+  if (__sanitizer_finish_switch_fiber == nullptr) return;
+  __sanitizer_finish_switch_fiber(fake_stack, &previous_context->stack_bottom,
+                                  &previous_context->stack_bytes);
+}
 
 #ifdef __x86_64__
 // swapcontext() makes a system call, which would take an eighth of a simulation's time.
@@ -50,13 +69,23 @@ struct Context {
   __builtin_longjmp(to.registers, 1);
 }
 
-[[gnu::noinline]] void switch_context(Context& from, Context& to) {
+[[gnu::noinline]] void jump(Context& from, Context& to) {
   from.suspended = true;
   if (__builtin_setjmp(from.registers) == 0) resume(to);
 }
 #else
-void switch_context(Context& from, Context& to) { swapcontext(&from.full, &to.full); }
+void jump(Context& from, Context& to) { swapcontext(&from.full, &to.full); }
 #endif
+
+void switch_context(Context& from, Context& to) {
+  void* fake_stack = nullptr;
+  previous_context = &from;
+  if (__sanitizer_start_switch_fiber != nullptr) {
+    __sanitizer_start_switch_fiber(&fake_stack, to.stack_bottom, to.stack_bytes);
+  }
+  jump(from, to);
+  finish_switch(fake_stack);
+}
 
 }  // namespace
 
@@ -101,6 +130,8 @@ Scheduler::ThreadId Scheduler::spawn(UniqueFunction<void()> body) {
   thread.killed = running_->killed;
   thread.body = std::move(body);
   thread.stack = take_stack();
+  thread.context.stack_bottom = thread.stack;
+  thread.context.stack_bytes = kStackBytes;
   ucontext_t& context = thread.context.full;
   getcontext(&context);
   // A crash must reach the handler that names the seed.
@@ -112,6 +143,7 @@ Scheduler::ThreadId Scheduler::spawn(UniqueFunction<void()> body) {
 }
 
 void Scheduler::enter() {
+  finish_switch(nullptr);
   Thread& thread = *active_scheduler->running_;
   std::exchange(thread.body, nullptr)();
   thread.ended = true;

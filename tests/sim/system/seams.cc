@@ -127,6 +127,7 @@ Status env::notify_supervisor(std::string_view) { return Status(); }
 void upgrade::Upgrader::open() {}
 
 void local_services::Catalog::open(DeclaredFiles::OnChange on_change) {
+  on_change_ = on_change;
   system_sim::ProxyHost::follow_declarations(executor_, std::move(on_change));
 }
 

@@ -3,6 +3,7 @@
 #include <deque>
 #include <list>
 
+#include "common/base/ascii.h"
 #include "common/base/check.h"
 #include "common/net/address.h"
 
@@ -200,11 +201,14 @@ void Sockets::close_ports(HostId host) {
 
 std::unique_ptr<net::Dial> Sockets::dial(env::Executor& executor, const std::string& address,
                                          uint64_t timeout_ms, net::Dialer::Done done) {
+  std::pair<HostId, uint16_t> server{0, 0};  // nobody listens there
   const Result<net::Address> parsed = net::parse_address(address);
-  CHECK_MSG(parsed.ok() && parsed->host.starts_with(kSubnet), address);
-  const auto host = static_cast<HostId>(std::stoul(parsed->host.substr(kSubnet.size())));
-  return std::make_unique<Dial>(*this, executor, scheduler_.host(), std::pair(host, parsed->port),
-                                timeout_ms, std::move(done));
+  if (parsed.ok() && parsed->host.starts_with(kSubnet)) {
+    server = {ascii::parse_integer<HostId>(parsed->host.substr(kSubnet.size())).value_or(0),
+              parsed->port};
+  }
+  return std::make_unique<Dial>(*this, executor, scheduler_.host(), server, timeout_ms,
+                                std::move(done));
 }
 
 void Sockets::heal() {
