@@ -4,11 +4,11 @@ if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE OR NOT TARGET gatehousectl)
   return()
 endif()
 
-foreach(group brief names failures leases)
+foreach(group brief names failures proxies delay leases)
   add_test(NAME network/${group}
     COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/scenarios_test.py --member $<TARGET_FILE:gatehouse-member>
             --proxy $<TARGET_FILE:gatehouse-proxy> --tool $<TARGET_FILE:gatehousectl> ${group})
   set_tests_properties(network/${group} PROPERTIES TIMEOUT 900 LABELS network SKIP_RETURN_CODE 77)
 endforeach()
-# It keeps two cores busy.
-set_tests_properties(network/leases PROPERTIES RUN_SERIAL ON)
+# One keeps two cores busy, and busy cores would lengthen the other's round trips.
+set_tests_properties(network/leases network/delay PROPERTIES RUN_SERIAL ON)

@@ -1,14 +1,18 @@
-"""Three members with peer TLS and DNS names on the first hosts of a Lan, a proxy on the fourth, and their clients."""
+"""Members with peer TLS and DNS names on the first hosts of a Lan, a proxy on the last, and their clients."""
 
+import argparse
 import contextlib
 import dataclasses
+import json
+import os
 import pathlib
 import subprocess
+import sys
 import time
 from collections.abc import Callable
 
 import grpc
-from hosts import DOMAIN, Host, Lan
+from hosts import DOMAIN, Host, Lan, run
 
 import certificates
 import cluster
@@ -27,6 +31,25 @@ class Product:
     tool: pathlib.Path
 
 
+def add_program_options(parser: argparse.ArgumentParser, directory: str = "build/release/bin") -> None:
+    for option, program in (("member", "gatehouse-member"), ("proxy", "gatehouse-proxy"), ("tool", "gatehousectl")):
+        parser.add_argument(f"--{option}", type=os.path.abspath, default=cluster.ROOT / directory / program)
+
+
+def enter_lab(options: argparse.Namespace) -> tuple[Product, Product]:
+    """Enters a network namespace, and returns Gatehouse and etcd. Exits as skipped where either step is impossible."""
+    try:
+        oracle = cluster.oracle_go_bin()
+        network.enter()
+    except cluster.NotHere as missing:
+        print(f"skipped: {missing}")
+        sys.exit(cluster.SKIPPED)
+    for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
+        del os.environ[name]
+    return (Product("Gatehouse", options.member, options.proxy, options.tool),
+            Product("etcd", oracle / "etcd", oracle / "etcd", oracle / "etcdctl"))
+
+
 def eventually(condition: Callable[[], object], timeout_s: float = PATIENCE_S) -> bool:
     with contextlib.suppress(TimeoutError):
         return bool(cluster.wait_for(condition, "", timeout_s))
@@ -34,30 +57,35 @@ def eventually(condition: Callable[[], object], timeout_s: float = PATIENCE_S) -
 
 
 class Server(network.Member):
-    """A member or a proxy. Clients reach it without TLS, at port 2379 of its host."""
+    """A member or a proxy. Clients reach it without TLS."""
 
-    def __init__(self, name: str, host: Host, argv: list[object]) -> None:
+    def __init__(self, name: str, host: Host, argv: list[object], port: int) -> None:
         cluster.Daemon.__init__(self, name, [*host.launcher, *argv], host.directory)
-        self.host, self.headers = host, {}
+        self.host, self.port, self.headers = host, port, {}
 
     @property
     def endpoint(self) -> str:  # type: ignore[override]
-        return f"{self.host.address}:2379"
+        return f"{self.host.address}:{self.port}"
 
     def writes(self) -> bool:
         return self.check_alive() and self.get("/v3/kv/put", b'{"key":"aw=="}', timeout_s=3) is not None
 
+    def latency(self, client: Host, *cases: str) -> dict[str, float]:
+        """Milliseconds for cases of latency.py, as a client on that host sees them."""
+        script = pathlib.Path(__file__).with_name("latency.py")
+        return dict(json.loads(run(*client.launcher, sys.executable, "-B", script, self.endpoint, *cases)))
+
 
 class Deployment(contextlib.ExitStack):
-    def __init__(self, product: Product, lan: Lan) -> None:
+    def __init__(self, product: Product, lan: Lan, size: int = 3) -> None:
         super().__init__()
         self.product, self.lan = product, lan
-        self.hosts = lan.hosts[:3]
+        self.hosts = lan.hosts[:size]
         self.members: list[Server] = []
         self.servers: list[Server] = []
 
-    def launch(self, name: str, host: Host, *argv: object) -> Server:
-        server = Server(name, host, list(argv))
+    def launch(self, name: str, host: Host, *argv: object, port: int = 2379) -> Server:
+        server = Server(name, host, list(argv), port)
         self.servers.append(server)
         self.callback(server.kill)
         server.spawn()
@@ -81,10 +109,10 @@ class Deployment(contextlib.ExitStack):
             f"m{host.number}", host, self.product.member, f"--name=m{host.number}", f"--data-dir={host.directory}/data",
             "--listen-client-urls=http://0.0.0.0:2379", f"--advertise-client-urls=http://{host.name}:2379", "--unsafe-no-fsync", *flags))
 
-    def start_proxy(self) -> Server:
-        proxy = self.launch("proxy", self.lan.hosts[3], self.product.proxy, "grpc-proxy", "start", "--listen-addr=0.0.0.0:2379",
+    def start_proxy(self, *flags: str, host: Host | None = None, port: int = 2379) -> Server:
+        proxy = self.launch("proxy", host or self.lan.hosts[-1], self.product.proxy, "grpc-proxy", "start", f"--listen-addr=0.0.0.0:{port}",
                             "--advertise-client-url=", f"--data-dir={self.lan.directory}/proxy",
-                            "--endpoints=" + ",".join(f"m{host.number}.{DOMAIN}:2379" for host in self.hosts))
+                            "--endpoints=" + ",".join(f"m{each.number}.{DOMAIN}:2379" for each in self.hosts), *flags, port=port)
         eventually(lambda: proxy.get("/v3/kv/range", b'{"key":"aw=="}') or "started gRPC proxy" in proxy.log())
         return proxy
 
@@ -98,11 +126,14 @@ class Deployment(contextlib.ExitStack):
         leader = self.leader()
         return [member for member in self.members if member is not leader and member.alive()]
 
-    def tool_writes(self, *members: Server) -> bool:
-        """Whether the command-line tool, on the proxy's host, writes through these members by their names."""
+    def tool(self, members: list[Server], *arguments: object) -> subprocess.CompletedProcess[str]:
+        """Runs the command-line tool on the proxy's host, with the names of these members."""
         endpoints = ",".join(f"{member.host.name}:2379" for member in members)
-        return subprocess.run([*self.lan.hosts[3].launcher, self.product.tool, f"--endpoints={endpoints}", "put", "k", "v"],
-                              stdin=subprocess.DEVNULL, capture_output=True, timeout=PATIENCE_S, check=False).returncode == 0
+        return subprocess.run([*self.lan.hosts[-1].launcher, self.product.tool, f"--endpoints={endpoints}", *map(str, arguments)],
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+
+    def tool_writes(self, *members: Server) -> bool:
+        return self.tool(list(members), "put", "k", "v").returncode == 0
 
     def client(self, server: Server) -> etcd_grpc.Client:
         return self.enter_context(contextlib.closing(etcd_grpc.Client(server.endpoint)))

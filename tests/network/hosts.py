@@ -10,6 +10,7 @@ import contextlib
 import pathlib
 import socket
 import subprocess
+import sys
 
 import cluster
 import dns_message
@@ -32,6 +33,8 @@ class Host:
         self.name = f"m{number}.{DOMAIN}"
         self.directory = directory / f"host{number}"
         self.directory.mkdir()
+        self.uplink = f"port{number}"  # the device on the switch
+        self.slow_link: subprocess.Popen[bytes] | None = None
         self.write("hosts", "127.0.0.1 localhost\n")
         self.write("nsswitch.conf", "hosts: files dns\n")
         self.use_nameservers(NAMESERVER)
@@ -64,12 +67,32 @@ class Host:
         chain = "chain input { type filter hook input priority 0; " + "".join(f"{rule}; " for rule in rules) + "}"
         run(*self.launcher, "nft", "--file", "-", given=f"flush ruleset\ntable inet test {{\n{chain}\n}}\n")
 
+    def slow_down(self, one_way_ms: float, *megabits_per_second: float) -> None:
+        """Delays each direction of the host's link, and optionally limits its rate. Call it once."""
+        near, far, bridge = (f"{name}{self.number}" for name in ("near", "far", "site"))
+        script = pathlib.Path(__file__).with_name("slow_link.py")
+        self.slow_link = subprocess.Popen(
+            [*cluster.DIE_WITH_PARENT, sys.executable, script, near, far, *map(str, (one_way_ms, *megabits_per_second))],
+            stdout=subprocess.PIPE)
+        assert self.slow_link.stdout is not None and self.slow_link.stdout.readline() == b"\n"
+        run("ip", "-batch", "-", given=f"link add {bridge} up type bridge\nlink set {self.uplink} master {bridge}\n"
+                                       f"link set {near} master {bridge} up\nlink set {far} master switch up\n")
+        self.uplink = far
+
+    def set_environment(self, **variables: str) -> None:
+        """For commands that start on this host from now on."""
+        self.launcher = [*self.launcher, "env", *(f"{name}={value}" for name, value in variables.items())]
+
     def unplug(self) -> None:
         """The host vanishes without closing its connections."""
-        run("ip", "link", "set", f"port{self.number}", "nomaster")
+        run("ip", "link", "set", self.uplink, "nomaster")
 
     def close(self) -> None:
         run("ip", "link", "del", f"port{self.number}")
+        if self.slow_link:
+            self.slow_link.kill()
+            self.slow_link.communicate()
+            run("ip", "link", "del", f"site{self.number}")
         self.holder.kill()
         self.holder.communicate()
 

@@ -5,7 +5,6 @@ A scenario yields observations: a description, a result of which more is better,
 """
 
 import argparse
-import os
 import pathlib
 import queue
 import sys
@@ -14,11 +13,11 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 
-from deployment import Deployment, Product, eventually
+import http_proxy
+from deployment import Deployment, add_program_options, enter_lab, eventually
 from hosts import DOMAIN, NAMESERVER, SILENT_NAMESERVER, Lan
 
 import cluster
-import network
 
 
 def renewals_with_few_local_ports(site):
@@ -147,6 +146,18 @@ def leader_vanishes(site):
     yield "leases kept afterwards", site.leases_kept(site.followers(), 10), 10
 
 
+def raised_peer_timeout_outlasts_an_outage(site):
+    yield "the cluster forms", site.start("--raft-read-timeout=30s", "--raft-write-timeout=30s"), True
+    member = site.followers()[0]
+    time.sleep(2)
+    before = member.log().count("peer became inactive")
+    member.host.filter_input("meta l4proto tcp drop")
+    time.sleep(8)
+    member.host.filter_input()
+    yield "it writes again", eventually(member.writes), True
+    yield "its peer connections have survived", member.log().count("peer became inactive") == before, True
+
+
 def packet_loss(site):
     yield "the cluster forms", site.start(), True
     for host in site.hosts:
@@ -181,12 +192,100 @@ def ten_thousand_leases(site):
     yield "leases kept through followers and a proxy", site.leases_kept([*site.followers(), site.start_proxy()], 10_000, 30), 10_000
 
 
+def only_an_http_proxy_connects_the_hosts(site):
+    address = http_proxy.serve(site)
+    for host in site.lan.hosts:
+        host.filter_input(f"ip saddr != {{ {NAMESERVER}, {host.address} }} tcp dport {{ 2379, 2380 }} drop")
+        host.set_environment(HTTPS_PROXY=f"http://{http_proxy.USER.replace('@', '%40')}@{address}",
+                             NO_PROXY="0.0.0.0")  # etcd's JSON gateway dials its listen address
+    yield "the cluster forms", site.start("--peer-skip-client-san-verification"), True
+    yield "the tool writes", site.tool_writes(site.members[0]), True
+    yield "leases kept through a follower and a proxy", site.leases_kept([site.followers()[0], site.start_proxy()], 10), 10
+    site.lan.hosts[-1].set_environment(NO_PROXY=DOMAIN)
+    yield "NO_PROXY keeps the tool away from it", not site.tool_writes(site.members[0]), True
+
+
+def http_proxy_that_refuses_everything(site):
+    """Release 0.2.0 ignored the variables, so a host may have them set for other programs."""
+    address = http_proxy.serve(site)
+    for host in site.lan.hosts:
+        host.set_environment(https_proxy=address, http_proxy=address)
+    yield "the cluster forms", site.start(), True
+    member = site.followers()[0]
+    member.kill()
+    yield "the others write without a member", site.all_write(), True
+    member.spawn()
+    yield "the tool writes at it after its restart", site.all_write() and site.tool_writes(member), True
+
+
+def distant_client_with_large_values(site):
+    far, round_trip_ms = site.lan.hosts[-1], 200
+    far.slow_down(round_trip_ms / 2)
+    yield "the cluster forms", site.start(), True
+    proxy = site.start_proxy()
+    for name, server in (("a member", site.leader()), ("the proxy", proxy)):
+        for case, ms in server.latency(far, "large put", "large get").items():
+            yield f"a {case} at {name} takes fewer than two round trips", ms < 2 * round_trip_ms, True
+    case = "get behind 30 uploads"
+    yield f"a {case} takes fewer than five round trips", proxy.latency(far, case)[case] < 5 * round_trip_ms, True
+    yield "the proxy keeps using every member", "calls go to others" not in proxy.log(), True
+
+
+def uploads_on_a_narrow_link(site):
+    far = site.lan.hosts[-1]
+    far.slow_down(15, 10)
+    yield "the cluster forms", site.start(), True
+    proxy, case = site.start_proxy(), "get behind 8 uploads"
+    yield f"a {case} does not wait for them", proxy.latency(far, case)[case] < 2000, True
+    yield "the proxy keeps using every member", "calls go to others" not in proxy.log(), True
+
+
+def members_on_different_continents(site):
+    for host in site.hosts:
+        host.slow_down(150 / 4)
+    yield "the cluster forms", site.start(), True
+    yield "leases kept through followers and a proxy", site.leases_kept([*site.followers(), site.start_proxy()], 20, ttl_s=9), 20
+    leader = site.leader()
+    leader.latency(leader.host, "get behind 30 uploads")
+    yield "large puts cause no election", site.leader() is leader, True
+    leader.host.unplug()
+    leader.kill()
+    yield "the others elect a leader", site.all_write(), True
+
+
+def remote_learner_outlives_the_voters(site):
+    far, voters = site.lan.hosts[-1], site.members
+    far.slow_down(150 / 2)
+    flags = {host: ["--listen-peer-urls=http://0.0.0.0:2380", f"--initial-advertise-peer-urls=http://{host.name}:2380"]
+             for host in site.lan.hosts}
+    peers = [f"m{host.number}=http://{host.name}:2380" for host in site.lan.hosts]
+    for host in site.hosts:
+        site.start_member(host, *flags[host], "--initial-cluster=" + ",".join(peers[:-1]))
+    yield "the cluster forms", site.all_write(), True
+    add = ("member", "add", "m4", "--learner", f"--peer-urls=http://{far.name}:2380")
+    yield "the learner is added", eventually(lambda: site.tool(voters, *add).returncode == 0), True
+    site.client(site.leader()).put("k", "the last write")
+    site.start_member(far, *flags[far], "--initial-cluster=" + ",".join(peers), "--initial-cluster-state=existing")
+    learner = site.members.pop()
+    yield "it catches up", eventually(lambda: "the last write" in site.tool([learner], "get", "k", "--consistency=s").stdout), True
+    for voter in voters:
+        voter.host.unplug()
+        voter.kill()
+    snapshot = site.lan.directory / "backup.db"
+    site.tool([learner], "snapshot", "save", snapshot)
+    yield "its snapshot has the last write", snapshot.exists() and b"the last write" in snapshot.read_bytes(), True
+
+
 GROUPS = {
     "brief": (renewals_with_few_local_ports, compose_file_without_advertised_peer_urls, dropped_ipv6, cluster_on_second_addresses,
               wildcard_certificate_and_second_ptr_record),
     "names": (silent_first_nameserver, silent_first_nameserver_through_nss, lost_member_whose_name_gets_no_answer, dns_outage,
               dead_first_address, wildcard_certificate_and_hosts_alias),
-    "failures": (member_returns_at_a_new_address, leader_vanishes, packet_loss, firewall_forgets_quiet_flows),
+    "failures": (member_returns_at_a_new_address, leader_vanishes, packet_loss, firewall_forgets_quiet_flows,
+                 raised_peer_timeout_outlasts_an_outage),
+    "proxies": (only_an_http_proxy_connects_the_hosts, http_proxy_that_refuses_everything),
+    "delay": (distant_client_with_large_values, uploads_on_a_narrow_link, members_on_different_continents,
+              remote_learner_outlives_the_voters),
     "leases": (ten_thousand_leases,),
 }
 SCENARIOS = {scenario.__name__: scenario for group in GROUPS.values() for scenario in group}
@@ -202,8 +301,8 @@ def observe(scenario, product):
                 observations[description] = result, expected
                 if description == "the cluster forms" and not result:
                     break
-        except (cluster.StartError, TimeoutError) as error:
-            observations[f"the scenario ends without the error {str(error).splitlines()[0]!r}"] = False, True
+        except (cluster.StartError, TimeoutError, RuntimeError) as error:
+            observations[f"the scenario ends without the error {str(error).splitlines()[0][:200]!r}"] = False, True
         return observations, "".join(f"==== {server.name}\n{cluster.tail(server.log())}\n" for server in site.servers)
 
 
@@ -223,20 +322,10 @@ def passes(scenario, ours, etcd):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    for option, program in (("member", "gatehouse-member"), ("proxy", "gatehouse-proxy"), ("tool", "gatehousectl")):
-        parser.add_argument(f"--{option}", type=os.path.abspath, default=cluster.ROOT / "build/release/bin" / program)
+    add_program_options(parser)
     parser.add_argument("names", nargs="+", choices=[*GROUPS, *SCENARIOS], metavar="NAME", help="a scenario, or a group of them")
     options = parser.parse_args()
-    try:
-        oracle = cluster.oracle_go_bin()
-        network.enter()
-    except cluster.NotHere as missing:
-        print(f"skipped: {missing}")
-        return cluster.SKIPPED
-    for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
-        del os.environ[name]
-    ours = Product("Gatehouse", options.member, options.proxy, options.tool)
-    etcd = Product("etcd", oracle / "etcd", oracle / "etcd", oracle / "etcdctl")
+    ours, etcd = enter_lab(options)
     results = [passes(scenario, ours, etcd) for name in options.names for scenario in GROUPS.get(name) or [SCENARIOS[name]]]
     return 0 if all(results) else 1
 
