@@ -14,6 +14,11 @@ constexpr size_t kLengthBytes = 3;
 // How long the last output (a GOAWAY) of a finished session may wait for a peer that does not read.
 constexpr uint64_t kLingerMs = 2'000;
 
+// A socket that takes nothing for this long is stuck, not slow: it is 100 kbit/s.
+constexpr uint64_t kMaxBlockedMs = 5'000;
+// The kernel and the link hold up to this many writes.
+constexpr uint64_t kWritesInTransit = 4;
+
 }  // namespace
 
 ClientConnection::ClientConnection(env::Executor& executor, net::Dialer& dialer,
@@ -106,6 +111,12 @@ uint64_t ClientConnection::heard_ms() const {
   return paused ? executor_.now_ms() : heard_ms_;
 }
 
+bool ClientConnection::uploading() const {
+  const uint64_t now = executor_.now_ms();
+  return now < in_transit_until_ms_ ||
+         (blocked_since_ms_ && now < *blocked_since_ms_ + kMaxBlockedMs);
+}
+
 void ClientConnection::drain() {
   if (state_ == State::kClosed) return;
   if (state_ == State::kConnecting) {
@@ -145,7 +156,13 @@ void ClientConnection::on_end() {
   executor_.at_turn_end(*this);
 }
 
-void ClientConnection::on_drained() { executor_.at_turn_end(*this); }
+void ClientConnection::on_drained() {
+  const uint64_t now = executor_.now_ms();
+  const uint64_t took_ms = now - std::exchange(blocked_since_ms_, std::nullopt).value_or(now);
+  in_transit_until_ms_ =
+      std::max(in_transit_until_ms_, now + kWritesInTransit * std::min(took_ms, kMaxBlockedMs));
+  executor_.at_turn_end(*this);
+}
 
 void ClientConnection::on_broken(const Status& why) { end(lost(why.message())); }
 
@@ -160,6 +177,7 @@ void ClientConnection::flush() {
     if (!output.empty()) stream_->write(output);
     if (output.size() < budget) break;
   }
+  if (stream_->unsent() > 0 && !blocked_since_ms_) blocked_since_ms_ = executor_.now_ms();
   if (!session_->wants_pause()) stream_->resume_reading();
 }
 

@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "common/base/status.h"
@@ -91,6 +92,8 @@ class ClientConnection final : private http::SessionHost,
   size_t active_streams() const;
   // Executor::now_ms() of the last bytes from the peer; while nothing is read, of this moment.
   uint64_t heard_ms() const;
+  // The link is still carrying earlier requests, so a late answer says nothing about the peer.
+  bool uploading() const;
 
   // Lets what is under way finish, then closes.
   void drain();
@@ -139,6 +142,8 @@ class ClientConnection final : private http::SessionHost,
   size_t preface_have_ = 0;  // bytes received while kConnecting
   size_t preface_need_ = 9;  // a frame head, then that frame
   uint64_t heard_ms_ = 0;
+  std::optional<uint64_t> blocked_since_ms_;  // while the socket does not take the output
+  uint64_t in_transit_until_ms_ = 0;          // for what it has taken
   uint64_t ping_sent_ms_ = 0;  // while a keepalive PING is unanswered
   bool writing_finished_ = false;
   bool peer_ended_ = false;

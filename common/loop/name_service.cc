@@ -50,15 +50,36 @@ void add_once(Texts& texts, std::string text) {
   if (std::ranges::find(texts, text) == texts.end()) texts.push_back(std::move(text));
 }
 
+// What /etc/resolv.conf and /etc/nsswitch.conf say.
+struct SearchRules {
+  std::string sources;  // in order: 'f' for the hosts file, 'b' for DNS
+  Texts domains;
+  int ndots = 1;
+
+  Texts absolute_names(const std::string& host) const {
+    if (host.ends_with('.')) return {host};
+    Texts names;
+    for (const std::string& domain : domains) {
+      if (domain != ".") add_once(names, host + "." + domain + (domain.ends_with('.') ? "" : "."));
+    }
+    names.insert(std::ranges::count(host, '.') >= ndots ? names.begin() : names.end(), host + ".");
+    return names;
+  }
+};
+
 // One query on a channel of its own.
 class AresQuery {
  public:
-  AresQuery() {
+  // With a `source` of SearchRules, only that is used, and without search domains.
+  explicit AresQuery(char source = 0) {
     [[maybe_unused]] static const int library = ares_library_init(ARES_LIB_INIT_ALL);
+    std::string lookups(1, source);
     ares_options options{};
     options.timeout = 500;  // ms; doubled in each round over the servers
-    options.tries = 3;
-    if (ares_init_options(&channel_, &options, ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES) != 0) {
+    options.tries = 4;
+    options.lookups = lookups.data();
+    const int only = source != 0 ? ARES_OPT_LOOKUPS | ARES_OPT_DOMAINS : 0;
+    if (ares_init_options(&channel_, &options, ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | only) != 0) {
       channel_ = nullptr;
     }
   }
@@ -67,6 +88,19 @@ class AresQuery {
   }
   AresQuery(const AresQuery&) = delete;
   AresQuery& operator=(const AresQuery&) = delete;
+
+  std::optional<SearchRules> rules() {
+    ares_options options{};
+    int given = 0;
+    if (channel_ == nullptr || ares_save_options(channel_, &options, &given) != 0) {
+      return std::nullopt;
+    }
+    const SearchRules found{options.lookups != nullptr ? options.lookups : "fb",
+                            Texts(options.domains, options.domains + options.ndomains),
+                            options.ndots};
+    ares_destroy_options(&options);
+    return found;
+  }
 
   // Both return nothing unless the answer is definite.
   std::optional<Result<Texts>> addresses(const std::string& host) {
@@ -88,6 +122,8 @@ class AresQuery {
     }
     return wait();
   }
+
+  const char* failure() const { return failure_ == ARES_ETIMEOUT ? "no answer" : "server failure"; }
 
  private:
   static void on_addresses(void* data, int status, int timeouts, ares_addrinfo* found) {
@@ -116,6 +152,7 @@ class AresQuery {
     finished_ = true;
     // After a timeout, a public server may have denied a name that a slow private one knows.
     denied_ = (status == ARES_ENOTFOUND || status == ARES_ENODATA) && timeouts == 0;
+    failure_ = timeouts > 0 ? ARES_ETIMEOUT : status;
   }
 
   std::optional<Result<Texts>> wait() {
@@ -152,7 +189,23 @@ class AresQuery {
   Texts found_;
   bool finished_ = false;
   bool denied_ = false;
+  int failure_ = ARES_SUCCESS;
 };
+
+// c-ares and the C library abandon the search at a domain that is refused or gets no answer. Go
+// continues with the next one.
+Result<Texts> search(const std::string& host, const SearchRules& rules) {
+  Status failure = not_found("no such host");
+  for (const char source : rules.sources) {
+    for (const std::string& name : source == 'f' ? Texts{host} : rules.absolute_names(host)) {
+      AresQuery query(source);
+      const std::optional<Result<Texts>> answer = query.addresses(name);
+      if (answer && answer->ok()) return *answer;
+      if (!answer && source != 'f') failure = unavailable(query.failure() + (" for " + name));
+    }
+  }
+  return failure;
+}
 
 Status libc_error(int error) {
   return error == EAI_NONAME || error == EAI_NODATA ? not_found("no such host")
@@ -193,9 +246,7 @@ Result<Texts> query_addresses(const std::string& host) {
   if (Result<Texts> numeric = libc_addresses(host, AI_NUMERICHOST); numeric.ok()) return numeric;
   // Versions of c-ares differ in which addresses they give localhost.
   if (!ascii::equals_ignoring_case(host, "localhost") && !has_other_name_sources()) {
-    if (std::optional<Result<Texts>> answer = AresQuery().addresses(host)) {
-      return *std::move(answer);
-    }
+    if (const std::optional<SearchRules> rules = AresQuery().rules()) return search(host, *rules);
   }
   return libc_addresses(host, 0);
 }

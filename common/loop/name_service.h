@@ -3,8 +3,7 @@
 //
 // c-ares does the lookup, because it turns to the next nameserver after half a second where the C
 // library waits five. The C library does it instead if /etc/nsswitch.conf names other sources than
-// `files` and `dns`, and repeats it if c-ares fails without a definite answer. Every lookup reads
-// the current configuration files.
+// `files` and `dns`. Every lookup reads the current configuration files.
 //
 // Thread: any.
 #pragma once

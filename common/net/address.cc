@@ -48,11 +48,21 @@ Result<Address> parse_host_port(std::string_view whole, std::string_view rest, A
     return bad(whole, "the port must be a number from 0 to 65535");
   }
   address.kind = Address::Kind::kTcp;
-  address.host = std::string(host);
+  address.host = without_zone_escape(host);
   return address;
 }
 
 }  // namespace
+
+std::string without_zone_escape(std::string_view host) {
+  std::string plain(host);
+  const size_t zone = plain.find("%25");
+  // "%25" alone, or with further digits, is the number of an interface.
+  if (zone != std::string::npos && plain.find_first_not_of("0123456789", zone + 1) != plain.npos) {
+    plain.erase(zone + 1, 2);
+  }
+  return plain;
+}
 
 bool is_loopback(std::string_view host) {
   const bool numeric = host.find_first_not_of("0123456789.") == std::string_view::npos;

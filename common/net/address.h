@@ -41,6 +41,9 @@ struct Address {
 // Whether a host is "localhost" or a loopback address. No name is looked up.
 bool is_loopback(std::string_view host);
 
+// A URL writes the zone of "fe80::1%eth0" as "%25eth0" (RFC 6874).
+std::string without_zone_escape(std::string_view host);
+
 // InvalidArgument names the text and what is wrong: `address "localhost": missing port`.
 Result<Address> parse_address(std::string_view text);
 

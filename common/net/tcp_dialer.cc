@@ -1,15 +1,18 @@
 #include "common/net/tcp_dialer.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/base/mutex.h"
 #include "common/loop/connect.h"
 #include "common/loop/resolver.h"
 #include "common/loop/socket.h"
 #include "common/net/address.h"
+#include "common/net/proxy_settings.h"
 #include "common/net/tls_stream.h"
 #include "common/net/tunnel.h"
 #include "common/tls/session.h"
@@ -20,9 +23,37 @@ namespace {
 using StreamResult = Result<std::unique_ptr<env::ByteStream>>;
 using MakeTls = std::function<Result<std::unique_ptr<tls::Engine>>(const std::string&)>;
 
-constexpr uint64_t kDirectHeadStartMs = 300;
+constexpr uint64_t kDirectHeadStartMs = 700;
 // The kernel would take megabytes of an upload, which no later request could overtake.
-constexpr int kMaxKernelUnsentBytes = 128 * 1024;
+constexpr int kMaxKernelUnsentBytes = 64 * 1024;
+
+// How this process has reached the addresses for which an HTTP proxy is configured. While a server
+// restarts, the proxy must not stand in: it may know another server by that name.
+class KnownWays {
+ public:
+  enum class Way : uint8_t { kUnknown, kTunneled, kDirect };
+
+  static KnownWays& instance() {
+    static auto* const ways = new KnownWays;  // threads may dial while the process exits
+    return *ways;
+  }
+  Way of(const Address& address) {
+    const MutexLock lock(mutex_);
+    const auto found = ways_.find(address.to_string());
+    return found == ways_.end() ? Way::kUnknown : found->second;
+  }
+  void note(const Address& address, Way way) {
+    constexpr size_t kMaxAddresses = 10'000;
+    const MutexLock lock(mutex_);
+    if (ways_.size() == kMaxAddresses) ways_.clear();
+    Way& known = ways_[address.to_string()];
+    known = std::max(known, way);
+  }
+
+ private:
+  Mutex mutex_;
+  std::map<std::string, Way> ways_ GUARDED_BY(mutex_);
+};
 
 // What the ways to one server have in common.
 struct DialTarget {
@@ -31,6 +62,8 @@ struct DialTarget {
   std::string server_name;
   loop::SocketAddress source;
   uint64_t deadline_ms = 0;
+  uint64_t min_handshake_ms = 0;
+  std::string ip;  // the first that the name has resolved to here
 };
 
 // Null if the address is reached in clear text.
@@ -62,7 +95,7 @@ Result<MakeTls> choose_tls(const TcpDialerOptions& options, const Address& addre
 // `on_over` must not destroy it, and may run inside start().
 class DialPath {
  public:
-  DialPath(loop::EventLoop& loop, const DialTarget& target, std::function<void()> on_over)
+  DialPath(loop::EventLoop& loop, DialTarget& target, std::function<void()> on_over)
       : loop_(loop), target_(target), on_over_(std::move(on_over)) {}
 
   void start(std::optional<HttpProxy> proxy = std::nullopt) {
@@ -88,6 +121,7 @@ class DialPath {
     on_over_();
   }
 
+  bool connected() const { return stream_ != nullptr; }
   bool succeeded() const { return outcome_ && outcome_->ok(); }
   bool failed() const { return outcome_ && !outcome_->ok(); }
   std::string error() const { return outcome_ ? outcome_->message() : "i/o timeout"; }
@@ -100,6 +134,7 @@ class DialPath {
   }
 
   void connect(std::vector<loop::SocketAddress> addresses) {
+    if (!proxy_) target_.ip = addresses.front().host();
     attempt_ = loop::connect(
         loop_, std::move(addresses), left_ms(),
         [this](Result<loop::UniqueFd> fd) {
@@ -115,8 +150,11 @@ class DialPath {
     (*socket)->limit_kernel_unsent(kMaxKernelUnsentBytes);
     stream_ = *std::move(socket);
     if (!proxy_) return secure();
+    // Without a certificate, nothing would show that the name means another server to the proxy.
+    Address server = target_.address;
+    if (!target_.make_tls && !target_.ip.empty()) server.host = target_.ip;
     stream_ = std::make_unique<Tunnel>(
-        loop_, std::move(stream_), target_.address, proxy_->authorization,
+        loop_, std::move(stream_), server, proxy_->authorization,
         [this](const Status& status) { status.ok() ? secure() : finish(status); });
   }
 
@@ -124,13 +162,14 @@ class DialPath {
     if (!target_.make_tls) return finish(Status());
     Result<std::unique_ptr<tls::Engine>> session = target_.make_tls(target_.server_name);
     if (!session.ok()) return finish(session.status());
+    target_.deadline_ms = std::max(target_.deadline_ms, loop_.now_ms() + target_.min_handshake_ms);
     auto secured = std::make_unique<TlsStream>(loop_, std::move(stream_), *std::move(session));
     secured->handshake(left_ms(), [this](const Status& status) { finish(status); });
     stream_ = std::move(secured);
   }
 
   loop::EventLoop& loop_;
-  const DialTarget& target_;
+  DialTarget& target_;
   const std::function<void()> on_over_;
   std::optional<HttpProxy> proxy_;
   std::unique_ptr<loop::Attempt> attempt_;
@@ -148,16 +187,22 @@ class TcpDial final : public Dial {
         timer_(loop, [this] { advance(); }) {
     target_.source = options.source;
     target_.deadline_ms = loop.now_ms() + options.timeout_ms;
+    target_.min_handshake_ms = options.min_handshake_ms;
     direct_.emplace(loop, target_, [this] { timer_.arm(0); });
     if (const Status prepared = prepare(options, text); !prepared.ok()) {
       direct_->finish(prepared);
       return;
     }
-    timer_.arm(proxy_ ? std::min(kDirectHeadStartMs, options.timeout_ms) : options.timeout_ms);
+    const Way known = proxy_ ? KnownWays::instance().of(target_.address) : Way::kDirect;
+    may_tunnel_ = known != Way::kDirect;
+    const uint64_t head_start_ms = known == Way::kTunneled ? 0 : kDirectHeadStartMs;
+    timer_.arm(may_tunnel_ ? std::min(head_start_ms, options.timeout_ms / 2) : options.timeout_ms);
     direct_->start();
   }
 
  private:
+  using Way = KnownWays::Way;
+
   Status prepare(const TcpDialerOptions& options, const std::string& text) {
     Result<Address> address = parse_address(text);
     GATEHOUSE_RETURN_IF_ERROR(address.status());
@@ -169,7 +214,7 @@ class TcpDial final : public Dial {
     target_.server_name = options.server_name.empty() ? target_.address.host : options.server_name;
     if (options.proxy_variable != ProxyVariable::kNone) {
       const bool https = options.proxy_variable == ProxyVariable::kHttps || target_.make_tls;
-      proxy_ = options.proxy_settings->proxy_for(target_.address, https);
+      proxy_ = ProxySettings::from_environment().proxy_for(target_.address, https);
     }
     return Status();
   }
@@ -177,9 +222,18 @@ class TcpDial final : public Dial {
   // Runs from the timer: never inside dial(), nor in a callback of a stream that is handed over or
   // destroyed here.
   void advance() {
-    if (direct_->succeeded()) return finish(direct_->take_stream());
-    if (tunneled_ && tunneled_->succeeded()) return finish(tunneled_->take_stream());
-    const bool has_proxy = proxy_ && proxy_->ok();
+    if (direct_->succeeded()) {
+      if (proxy_) KnownWays::instance().note(target_.address, Way::kDirect);
+      return finish(direct_->take_stream());
+    }
+    if (tunneled_ && tunneled_->succeeded()) {
+      // Only a direct attempt that gets no answer is not worth waiting for again.
+      if (!direct_->failed() && !direct_->connected()) {
+        KnownWays::instance().note(target_.address, Way::kTunneled);
+      }
+      return finish(tunneled_->take_stream());
+    }
+    const bool has_proxy = may_tunnel_ && proxy_ && proxy_->ok() && !is_loopback(target_.ip);
     const bool all_failed = direct_->failed() && (!has_proxy || (tunneled_ && tunneled_->failed()));
     const uint64_t now = loop_.now_ms();
     if (all_failed || now >= target_.deadline_ms) return finish(failure());
@@ -210,6 +264,7 @@ class TcpDial final : public Dial {
   Dialer::Done done_;
   DialTarget target_;
   std::optional<Result<HttpProxy>> proxy_;
+  bool may_tunnel_ = false;
   env::Timer timer_;
   std::optional<DialPath> direct_;
   std::optional<DialPath> tunneled_;

@@ -2,7 +2,8 @@
 //
 // Where the environment names an HTTP proxy, a direct connection is still tried first: release
 // 0.2.0 ignored these variables, and its installations must keep working. The proxy is asked for a
-// tunnel if that attempt fails or is not complete after 300 ms, and the first to succeed wins.
+// tunnel if that attempt fails or is slow, unless this process has ever reached the address
+// directly.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +14,6 @@
 #include "common/loop/event_loop.h"
 #include "common/loop/socket_address.h"
 #include "common/net/dialer.h"
-#include "common/net/proxy_settings.h"
 #include "common/tls/context.h"
 #include "common/tls/engine.h"
 #include "common/tls/reloading_context.h"
@@ -30,6 +30,8 @@ enum class ProxyVariable : uint8_t {
 struct TcpDialerOptions {
   // For the whole dial: name, connection and handshake.
   uint64_t timeout_ms = 5'000;
+  // A TLS handshake has at least this long, even beyond that limit.
+  uint64_t min_handshake_ms = 0;
   // A client's context, whose files are looked at before each dial with TLS; null: no TLS, and an
   // https:// address is refused. Must outlive the dialer.
   const tls::ReloadingContext* reloading_tls = nullptr;
@@ -44,7 +46,6 @@ struct TcpDialerOptions {
   // The local address to connect from, with port 0. By default the kernel chooses.
   loop::SocketAddress source;
   ProxyVariable proxy_variable = ProxyVariable::kNone;
-  const ProxySettings* proxy_settings = &ProxySettings::from_environment();
 };
 
 // Addresses are those of parse_address(). With a TLS context everything but http:// goes over TLS.

@@ -62,6 +62,10 @@ class Subchannel::Impl final : public HttpCall::Owner,
   void connect_now();
   void drain();
   size_t end_silent(uint64_t since_ms, const Status& why);
+  bool uploading() const {
+    return std::any_of(connections_.begin(), connections_.end(),
+                       [](const Connection& each) { return each.link->uploading(); });
+  }
 
   void reset_backoff() { backoff_.reset(); }
   ChannelState state() const { return state_; }
@@ -402,6 +406,7 @@ void Subchannel::drain() { impl_->drain(); }
 size_t Subchannel::end_silent(uint64_t since_ms, const Status& why) {
   return impl_->end_silent(since_ms, why);
 }
+bool Subchannel::uploading() const { return impl_->uploading(); }
 ChannelState Subchannel::state() const { return impl_->state(); }
 const Status& Subchannel::last_error() const { return impl_->last_error(); }
 const std::string& Subchannel::address() const { return impl_->address(); }

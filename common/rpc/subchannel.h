@@ -97,6 +97,8 @@ class Subchannel final : public CallTarget {
   // Ends the connections on which nothing has come since `since_ms`, and with them the calls there:
   // for a peer that was asked something then and does not answer. Returns how many.
   size_t end_silent(uint64_t since_ms, const Status& why);
+  // See httpio::ClientConnection::uploading().
+  bool uploading() const;
 
   ChannelState state() const;
   const Status& last_error() const;  // of the last failed attempt or lost connection; OK before

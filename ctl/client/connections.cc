@@ -18,6 +18,9 @@ namespace {
 
 constexpr uint64_t kDefaultDialMs = 2'000;
 constexpr uint64_t kRetryMs = 25;
+// --dial-timeout ends with the TCP connection. On a long link, TLS and HTTP/2 take longer than
+// that.
+constexpr uint64_t kHandshakesMs = 10'000;
 constexpr size_t kReadAhead = 16;  // messages
 // Servers refuse more pings than one in ten seconds; Go's library has that minimum built in.
 constexpr uint64_t kMinKeepaliveMs = 10'000;
@@ -176,6 +179,10 @@ class Connections::Loop::Running final : private wire::ClientHandler {
     }
     route();
     if (inner_) return;
+    for (Endpoint& endpoint : loop_.endpoints_) {
+      const bool silent = endpoint.channel->state() == wire::ChannelState::kConnecting;
+      if (silent && endpoint.other == nullptr) loop_.try_other_way(endpoint);
+    }
     if (!give_up_ms_) loop_.warn();
     wait(loop_.dial_ms_);
   }
@@ -216,6 +223,7 @@ Connections::Loop::Endpoint Connections::Loop::make_endpoint(const std::string& 
   endpoint.tls = takes_tls(text, options_.tls);
   net::TcpDialerOptions dialing{.proxy_variable = net::ProxyVariable::kHttps};
   dialing.timeout_ms = dial_ms_;
+  dialing.min_handshake_ms = kHandshakesMs;
   if (endpoint.tls) {
     dialing.make_tls = [this, text, again = std::make_shared<bool>()](const std::string& /*host*/) {
       if (std::exchange(*again, true)) renew_certificate();
@@ -241,7 +249,7 @@ std::unique_ptr<wire::Subchannel> Connections::Loop::connect(const std::string& 
   wire::SubchannelOptions options;
   options.user_agent = "gatehousectl";
   options.backoff = {.first_ms = 100, .max_ms = 1'000};
-  options.connection.connect_timeout_ms = dial_ms_;
+  options.connection.connect_timeout_ms = dial_ms_ + kHandshakesMs;
   if (options_.keepalive_time.count() > 0) {
     options.connection.keepalive_time_ms =
         std::max(to_ms(options_.keepalive_time), kMinKeepaliveMs);

@@ -84,7 +84,7 @@ net::Address Url::address() const {
   return net::Address{
       .kind = is_unix() ? net::Address::Kind::kUnix : net::Address::Kind::kTcp,
       .security = tls() ? net::Address::Security::kTls : net::Address::Security::kClear,
-      .host = host,
+      .host = net::without_zone_escape(host),
       .port = port,
       .path = path};
 }

@@ -19,6 +19,7 @@ using Answer = transport::PeerPortHooks::Answer;
 
 // Longer than the pause between the dials of a refused peer.
 constexpr uint64_t kHistoryConflictMs = 5'000;
+constexpr uint64_t kPeerHandshakeMs = 10'000;  // as in etcd
 
 transport::Options transport_options(const Options& options, const membership::Cluster& cluster) {
   transport::Options out;
@@ -31,7 +32,8 @@ transport::Options transport_options(const Options& options, const membership::C
   out.self.peer_urls = self != nullptr && !self->peer_urls.empty()
                            ? self->peer_urls
                            : url_texts(options.initial_advertise_peer_urls);
-  out.dial_timeout_ms = 1000 + static_cast<uint64_t>(options.election_timeout.count());
+  // The dialer has the shorter limit for the TCP connection.
+  out.dial_timeout_ms = peer_dialer_options(options, nullptr).timeout_ms + kPeerHandshakeMs;
   out.io_timeout_ms = static_cast<uint64_t>(
       std::max(options.raft_read_timeout, options.raft_write_timeout).count());
   return out;
@@ -85,6 +87,7 @@ net::TcpDialerOptions peer_dialer_options(const Options& options,
                                            const tls::ReloadingContext* tls) {
   net::TcpDialerOptions out{.proxy_variable = net::ProxyVariable::kByScheme};
   out.timeout_ms = 1000 + static_cast<uint64_t>(options.election_timeout.count());
+  out.min_handshake_ms = kPeerHandshakeMs;
   out.reloading_tls = tls;
   out.tls_by_scheme_only = true;
   // Any public authority vouches for hosts of their own; only the domain says whose they are.

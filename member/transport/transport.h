@@ -81,7 +81,7 @@ class Handler {
 
 struct Options {
   Identity self;
-  // 1 s + the election timeout.
+  // Including the TLS handshake.
   uint64_t dial_timeout_ms = 2'000;
   // A connection on which nothing moves for so long is given up, at either end.
   uint64_t io_timeout_ms = 5'000;

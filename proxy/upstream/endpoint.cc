@@ -330,6 +330,7 @@ void Endpoint::probe() {
 
 void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view response) {
   probe_timer_.arm(options_.probe_interval_ms);
+  if (result.status.code() == StatusCode::kDeadlineExceeded && connection_.uploading()) return;
   status_.reset();
   awaits_first_probe_ = false;
   if (result.executed != rpc::Executed::kYes || result.status.code() == StatusCode::kUnavailable) {

@@ -3,22 +3,25 @@
 import base64
 import contextlib
 import http.server
+import re
 import socket
 import threading
 
 from hosts import DOMAIN, NAMESERVER
 
 USER = "ops:p@ss"
+REQUESTED: list[str] = []
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_CONNECT(self) -> None:
         host, port = self.path.rsplit(":", 1)
+        REQUESTED.append(self.path)
         if self.headers.get("Proxy-Authorization") != "Basic " + base64.b64encode(USER.encode()).decode():
             return self.send_error(407)
         try:
-            server = socket.create_connection((f"10.80.0.{int(host.removesuffix('.' + DOMAIN)[1:])}", int(port)))
-        except (OSError, ValueError):
+            server = socket.create_connection((re.sub(rf"m(\d+)\.{DOMAIN}", r"10.80.0.\1", host), int(port)))
+        except OSError:
             return self.send_error(502)
         with server:
             self.wfile.write(b"HTTP/1.1 200 OK\r\n\r\n")

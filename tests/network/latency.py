@@ -51,6 +51,7 @@ def main() -> None:
         "large get": lambda: median_ms(lambda: client.range("large", timeout_s=TIMEOUT_S), 5),
         "get behind 30 uploads": lambda: get_behind_uploads(client, endpoint, 30),
         "get behind 8 uploads": lambda: get_behind_uploads(client, endpoint, 8),
+        "get behind 1 upload": lambda: get_behind_uploads(client, endpoint, 1),
     }
     print(json.dumps({name: cases[name]() for name in names}))
 

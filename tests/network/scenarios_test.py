@@ -91,6 +91,22 @@ def lost_member_whose_name_gets_no_answer(site):
     yield "the proxy stops before the lookup ends", eventually(lambda: not proxy.alive(), 4), True
 
 
+def first_search_domain_is_refused(site):
+    site.lan.serve_names({host.name: [host.address] for host in site.hosts}, "--server=/corp.test/#")
+    for host in site.lan.hosts:
+        host.write("resolv.conf", f"nameserver {NAMESERVER}\nsearch corp.test {DOMAIN}\n")
+    yield "the cluster forms", site.start(peer_host=lambda host: f"m{host.number}", certified=lambda host: f"DNS:m{host.number}"), True
+
+
+def link_local_addresses_with_a_zone(site):
+    urls = {host: f"http://[fe80::{host.number}%25eth0]:2380" for host in site.hosts}
+    for host, url in urls.items():
+        host.ip(f"addr add fe80::{host.number}/64 dev eth0 nodad")
+        site.start_member(host, "--listen-peer-urls=http://[::]:2380", f"--initial-advertise-peer-urls={url}",
+                          "--initial-cluster=" + ",".join(f"m{each.number}={its}" for each, its in urls.items()))
+    yield "the cluster forms", site.all_write(), True
+
+
 def dns_outage(site):
     yield "the cluster forms", site.start(), True
     for host in site.lan.hosts:
@@ -212,8 +228,11 @@ def http_proxy_that_refuses_everything(site):
         host.set_environment(https_proxy=address, http_proxy=address)
     yield "the cluster forms", site.start(), True
     member = site.followers()[0]
+    http_proxy.REQUESTED.clear()
     member.kill()
     yield "the others write without a member", site.all_write(), True
+    time.sleep(1)
+    yield "they do not look for it through the HTTP proxy", not http_proxy.REQUESTED, True
     member.spawn()
     yield "the tool writes at it after its restart", site.all_write() and site.tool_writes(member), True
 
@@ -238,6 +257,22 @@ def uploads_on_a_narrow_link(site):
     proxy, case = site.start_proxy(), "get behind 8 uploads"
     yield f"a {case} does not wait for them", proxy.latency(far, case)[case] < 2000, True
     yield "the proxy keeps using every member", "calls go to others" not in proxy.log(), True
+
+
+def upload_on_a_very_narrow_link(site):
+    far = site.lan.hosts[-1]
+    far.slow_down(25, 0.5)
+    yield "the cluster forms", site.start(), True
+    yield "the upload and the gets beside it succeed", bool(site.start_proxy().latency(far, "get behind 1 upload")), True
+
+
+def tool_on_a_satellite_link(site):
+    yield "the cluster forms", site.start(), True
+    site.tool_writes(site.members[0])  # ARP would take another round trip
+    far = site.lan.hosts[-1]
+    far.write("hosts", "".join(f"{host.address} {host.name}\n" for host in site.hosts))
+    far.slow_down(550)
+    yield "the tool writes", site.tool_writes(site.members[0]), True
 
 
 def members_on_different_continents(site):
@@ -280,12 +315,12 @@ GROUPS = {
     "brief": (renewals_with_few_local_ports, compose_file_without_advertised_peer_urls, dropped_ipv6, cluster_on_second_addresses,
               wildcard_certificate_and_second_ptr_record),
     "names": (silent_first_nameserver, silent_first_nameserver_through_nss, lost_member_whose_name_gets_no_answer, dns_outage,
-              dead_first_address, wildcard_certificate_and_hosts_alias),
+              dead_first_address, wildcard_certificate_and_hosts_alias, first_search_domain_is_refused, link_local_addresses_with_a_zone),
     "failures": (member_returns_at_a_new_address, leader_vanishes, packet_loss, firewall_forgets_quiet_flows,
                  raised_peer_timeout_outlasts_an_outage),
     "proxies": (only_an_http_proxy_connects_the_hosts, http_proxy_that_refuses_everything),
     "delay": (distant_client_with_large_values, uploads_on_a_narrow_link, members_on_different_continents,
-              remote_learner_outlives_the_voters),
+              remote_learner_outlives_the_voters, upload_on_a_very_narrow_link, tool_on_a_satellite_link),
     "leases": (ten_thousand_leases,),
 }
 SCENARIOS = {scenario.__name__: scenario for group in GROUPS.values() for scenario in group}
@@ -293,7 +328,7 @@ SCENARIOS = {scenario.__name__: scenario for group in GROUPS.values() for scenar
 
 def observe(scenario, product):
     """{description: (result, expected)}, and the servers' logs. A scenario ends early if its cluster does not form."""
-    observations = {}
+    observations, details = {}, ""
     with tempfile.TemporaryDirectory(prefix="gatehouse-network-") as directory, \
             Lan(4, pathlib.Path(directory)) as lan, Deployment(product, lan) as site:
         try:
@@ -303,7 +338,8 @@ def observe(scenario, product):
                     break
         except (cluster.StartError, TimeoutError, RuntimeError) as error:
             observations[f"the scenario ends without the error {str(error).splitlines()[0][:200]!r}"] = False, True
-        return observations, "".join(f"==== {server.name}\n{cluster.tail(server.log())}\n" for server in site.servers)
+            details = f"{error}\n"
+        return observations, details + "".join(f"==== {server.name}\n{cluster.tail(server.log())}\n" for server in site.servers)
 
 
 def passes(scenario, ours, etcd):
