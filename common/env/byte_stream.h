@@ -53,6 +53,8 @@ class ByteStream {
   // on_broken. The caller bounds what it queues by looking at unsent().
   virtual void write(std::string_view bytes) = 0;
   virtual size_t unsent() const = 0;
+  // A backlog of output is on its way, and the peer's host acknowledges it. False if unknown.
+  virtual bool delivering() const { return false; }
 
   // Back-pressure towards the peer. Reading starts unpaused. A few bytes already read may still
   // arrive after a pause.

@@ -14,11 +14,6 @@ constexpr size_t kLengthBytes = 3;
 // How long the last output (a GOAWAY) of a finished session may wait for a peer that does not read.
 constexpr uint64_t kLingerMs = 2'000;
 
-// A socket that takes nothing for this long is stuck, not slow: it is 100 kbit/s.
-constexpr uint64_t kMaxBlockedMs = 5'000;
-// The kernel and the link hold up to this many writes.
-constexpr uint64_t kWritesInTransit = 4;
-
 }  // namespace
 
 ClientConnection::ClientConnection(env::Executor& executor, net::Dialer& dialer,
@@ -111,10 +106,13 @@ uint64_t ClientConnection::heard_ms() const {
   return paused ? executor_.now_ms() : heard_ms_;
 }
 
-bool ClientConnection::uploading() const {
-  const uint64_t now = executor_.now_ms();
-  return now < in_transit_until_ms_ ||
-         (blocked_since_ms_ && now < *blocked_since_ms_ + kMaxBlockedMs);
+bool ClientConnection::uploading() {
+  // The peer needs some time to answer what has just arrived.
+  constexpr uint64_t kAnswerMs = 1'000;
+  if (stream_ != nullptr && stream_->delivering()) {
+    uploading_until_ms_ = executor_.now_ms() + kAnswerMs;
+  }
+  return executor_.now_ms() < uploading_until_ms_;
 }
 
 void ClientConnection::drain() {
@@ -156,13 +154,7 @@ void ClientConnection::on_end() {
   executor_.at_turn_end(*this);
 }
 
-void ClientConnection::on_drained() {
-  const uint64_t now = executor_.now_ms();
-  const uint64_t took_ms = now - std::exchange(blocked_since_ms_, std::nullopt).value_or(now);
-  in_transit_until_ms_ =
-      std::max(in_transit_until_ms_, now + kWritesInTransit * std::min(took_ms, kMaxBlockedMs));
-  executor_.at_turn_end(*this);
-}
+void ClientConnection::on_drained() { executor_.at_turn_end(*this); }
 
 void ClientConnection::on_broken(const Status& why) { end(lost(why.message())); }
 
@@ -177,7 +169,6 @@ void ClientConnection::flush() {
     if (!output.empty()) stream_->write(output);
     if (output.size() < budget) break;
   }
-  if (stream_->unsent() > 0 && !blocked_since_ms_) blocked_since_ms_ = executor_.now_ms();
   if (!session_->wants_pause()) stream_->resume_reading();
 }
 

@@ -12,7 +12,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <string>
 
 #include "common/base/status.h"
@@ -92,8 +91,9 @@ class ClientConnection final : private http::SessionHost,
   size_t active_streams() const;
   // Executor::now_ms() of the last bytes from the peer; while nothing is read, of this moment.
   uint64_t heard_ms() const;
-  // The link is still carrying earlier requests, so a late answer says nothing about the peer.
-  bool uploading() const;
+  // The link is carrying earlier requests, or was a moment ago when this was last called. A late
+  // answer then says nothing about the peer.
+  bool uploading();
 
   // Lets what is under way finish, then closes.
   void drain();
@@ -142,8 +142,7 @@ class ClientConnection final : private http::SessionHost,
   size_t preface_have_ = 0;  // bytes received while kConnecting
   size_t preface_need_ = 9;  // a frame head, then that frame
   uint64_t heard_ms_ = 0;
-  std::optional<uint64_t> blocked_since_ms_;  // while the socket does not take the output
-  uint64_t in_transit_until_ms_ = 0;          // for what it has taken
+  uint64_t uploading_until_ms_ = 0;
   uint64_t ping_sent_ms_ = 0;  // while a keepalive PING is unanswered
   bool writing_finished_ = false;
   bool peer_ended_ = false;

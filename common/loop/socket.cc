@@ -226,6 +226,18 @@ size_t Socket::unacknowledged_bytes() const {
   return ::ioctl(fd, SIOCOUTQ, &bytes) == 0 ? static_cast<size_t>(bytes) : 0;
 }
 
+bool Socket::delivering() const {
+  constexpr size_t kMinBacklog = 4096;       // more than a few small requests
+  constexpr uint32_t kMaxSilenceMs = 3'000;  // a full queue on the path drops retransmissions, too
+  uv_os_fd_t fd = -1;
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  // Nothing is in flight to a process that has stopped reading, because its window is closed.
+  return uv_fileno(&handle_->any, &fd) == 0 &&
+         ::getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 && info.tcpi_unacked > 0 &&
+         info.tcpi_last_ack_recv < kMaxSilenceMs && unacknowledged_bytes() >= kMinBacklog;
+}
+
 void Socket::limit_kernel_unsent(int bytes) {
   uv_os_fd_t fd = -1;
   check_uv(uv_fileno(&handle_->any, &fd), "uv_fileno");

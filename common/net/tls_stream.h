@@ -39,6 +39,7 @@ class TlsStream final : public env::ByteStream, private env::ByteStream::Sink {
   // Encrypted at the call, a record at least: gather small pieces first.
   void write(std::string_view bytes) override;
   size_t unsent() const override;
+  bool delivering() const override { return lower_->delivering(); }
   void pause_reading() override;
   void resume_reading() override;
   void finish_writing() override;

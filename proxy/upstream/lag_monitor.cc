@@ -39,8 +39,8 @@ void LagMonitor::run_round() {
     if (any_hung && probe.succeeded()) endpoint->end_orphaned_calls();
     probe.end_round(current != nullptr);
     if (current != nullptr) {
-      if (probe.rounds_lost() >= kRoundsToLose && probe.waited_ms() >= kLagMs &&
-          !endpoint->connection().uploading()) {
+      if (probe.rounds_lost() >= kRoundsToLose && !endpoint->connection().uploading() &&
+          probe.waited_ms() >= kLagMs) {
         endpoint->set_lagging(true);
       }
       // A leader with a stalled disk that keeps leading has found no better member, and every
