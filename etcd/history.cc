@@ -14,7 +14,7 @@ struct HistoryField {
   enum : uint32_t { kId = 1, kStart, kOrigin, kAncestor, kInStatus = 1000 };
 };
 struct AncestorField {
-  enum : uint32_t { kId = 1, kRevision };
+  enum : uint32_t { kId = 1, kRevision, kTerm };
 };
 
 bool decode_ancestor(std::string_view bytes, History::Ancestor& ancestor) {
@@ -23,6 +23,7 @@ bool decode_ancestor(std::string_view bytes, History::Ancestor& ancestor) {
     if (!fields.is_varint()) continue;
     if (fields.number() == AncestorField::kId) ancestor.id = fields.uint64();
     if (fields.number() == AncestorField::kRevision) ancestor.revision = fields.int64();
+    if (fields.number() == AncestorField::kTerm) ancestor.term = fields.uint64();
   }
   return fields.ok();
 }
@@ -59,6 +60,7 @@ std::string encode_history(const History& history) {
     std::string bytes;
     codec::append_uint64_field(bytes, AncestorField::kId, ancestor.id);
     codec::append_int64_field(bytes, AncestorField::kRevision, ancestor.revision);
+    if (ancestor.term != 0) codec::append_uint64_field(bytes, AncestorField::kTerm, ancestor.term);
     codec::append_bytes_field(out, HistoryField::kAncestor, bytes);
   }
   return out;

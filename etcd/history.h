@@ -4,7 +4,7 @@
 //
 //   message History  { uint64 id = 1; uint64 start_unix_ms = 2; Origin origin = 3;
 //                      repeated Ancestor ancestors = 4; }
-//   message Ancestor { uint64 id = 1; int64 revision = 2; }
+//   message Ancestor { uint64 id = 1; int64 revision = 2; uint64 term = 3; }
 #pragma once
 
 #include <cstddef>
@@ -28,6 +28,7 @@ struct History {
   struct Ancestor {
     uint64_t id = 0;       // 0: unknown
     int64_t revision = 0;  // at which it was left
+    uint64_t term = 0;     // if it was left by a force: its latest term known to precede that
     friend bool operator==(const Ancestor&, const Ancestor&) = default;
   };
 

@@ -12,5 +12,11 @@ inline constexpr std::string_view kAskHistoryKey = "gatehouse-ask-history";
 inline constexpr std::string_view kHistoryKey = "gatehouse-history-bin";
 // Likewise: "true" or "false".
 inline constexpr std::string_view kHasLeaderKey = "gatehouse-has-leader";
+// Likewise, for Maintenance.Status only: the cause of the condition that has stopped the member.
+inline constexpr std::string_view kStoppedByKey = "gatehouse-stopped-by";
+
+// In a request: history_id_text() of the history that the proxy uses. A member of another one
+// refuses the call. The proxy sends it to members that have not reported that history.
+inline constexpr std::string_view kExpectHistoryKey = "gatehouse-expect-history";
 
 }  // namespace gatehouse::etcd

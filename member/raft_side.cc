@@ -61,11 +61,15 @@ Status RaftSide::open_replica(size_t lanes) {
   peers_ = std::make_unique<Peers>(loop(), options_, deps, node_.tls.dialing.get(), node_.registry,
                                    node_.cluster_metrics, logger_);
   history_.emplace(loop(),
-                   HistoryAgreement::Deps{options_, *state_.cluster, *state_.store, *peers_, *this,
-                                          node_.disk.files, replication_},
+                   history::Agreement::Deps{options_, *state_.cluster, *state_.store, *peers_,
+                                            *this, node_.disk.files, replication_},
                    state_.storage.restored, logger_);
   replica::ReplicaOptions options = replica_options(options_);
   options.metrics = node_.replica_metrics;
+  options.file_number = [identify = node_.disk.identify](const std::string& path) {
+    const Result<autopilot::FileIdentity> identity = identify(path);
+    return identity.ok() ? std::optional(identity->inode) : std::nullopt;
+  };
   auto made = replica::Replica::create(loop(), node_.disk.files, options, state_.storage,
                                        *log_writer_, *peers_, replication_, state_.parts(), lanes,
                                        static_cast<replica::Host&>(*this), logger_);
@@ -84,8 +88,13 @@ void RaftSide::start() {
   CHECK(replica_ != nullptr);
   thread_->run_on(0, [this] {
     history_->start(*replica_);
+    participant_.emplace(
+        loop(),
+        history::Survey::Deps{options_, *state_.cluster, *replica_, *peers_, node_.disk.files},
+        node_.registry, logger_);
     if (backup_) start_backup();
     if (options_.autopilot) start_autopilot();
+    participant_->start(autopilot_ ? std::optional(autopilot_->copies()) : std::nullopt);
     replica_->start();
     check_for_corruption();
     monitor_integrity();
@@ -106,8 +115,8 @@ void RaftSide::start_backup() {
 void RaftSide::start_autopilot() {
   autopilot_.emplace(loop(),
                      autopilot::Autopilot::Deps{
-                         options_, *replica_, state_.parts(), *this, *peers_, node_.background,
-                         replication_, node_.disk, node_.journal,
+                         options_, *replica_, state_.parts(), *this, *peers_, *participant_,
+                         node_.background, replication_, node_.disk, node_.journal,
                          operations_->guard_space(state_.alarms), state_.storage.first_start},
                      logger_);
 }
@@ -212,6 +221,7 @@ void RaftSide::stop() {
       corruption_check_.reset();
       integrity_.reset();
       autopilot_.reset();
+      participant_.reset();
       history_->stop();
       peers_->set_replica(nullptr);
       if (replica_) replica_->stop();

@@ -14,11 +14,12 @@
 #include "common/loop/loop_threads.h"
 #include "member/autopilot/autopilot.h"
 #include "member/backup/service.h"
+#include "member/history/agreement.h"
+#include "member/history/participant.h"
 #include "member/integrity/monitor.h"
 #include "member/node_state.h"
 #include "member/operations.h"
 #include "member/peers/corruption_check.h"
-#include "member/peers/history_agreement.h"
 
 namespace gatehouse::member {
 
@@ -68,6 +69,7 @@ class RaftSide final : private replica::Host, private CorruptionCheck::Host {
   // replica::Host
   void on_ready() override {
     history_->on_published();
+    if (participant_) participant_->on_published();
     owner_.on_accepted();
   }
   std::string announcement() override { return history_->announcement(); }
@@ -118,7 +120,7 @@ class RaftSide final : private replica::Host, private CorruptionCheck::Host {
   env::BackgroundThreads replication_{"replication", env::BackgroundThreads::kMaxThreads,
                                       env::BackgroundThreads::Priority::kNormal};
   std::unique_ptr<Peers> peers_;
-  std::optional<HistoryAgreement> history_;
+  std::optional<history::Agreement> history_;
   std::unique_ptr<replica::Replica> replica_;
   std::atomic<replica::Replica*> replica_seen_{nullptr};  // for threads that outlive a start
   std::unique_ptr<wal::LogWriter> log_writer_;
@@ -127,6 +129,7 @@ class RaftSide final : private replica::Host, private CorruptionCheck::Host {
   std::unique_ptr<CorruptionCheck> corruption_check_;
   std::optional<integrity::Monitor> integrity_;
   std::optional<autopilot::Autopilot> autopilot_;
+  std::optional<history::Participant> participant_;
   std::unique_ptr<ReplicaPages> replica_pages_;
 };
 

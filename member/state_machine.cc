@@ -1,5 +1,6 @@
 #include "member/state_machine.h"
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <string>
@@ -7,9 +8,9 @@
 
 #include "member/backend/history_mark.h"
 #include "member/bootstrap/initial_members.h"
-#include "member/bootstrap/open_history.h"
 #include "member/bootstrap/own_database.h"
-#include "member/bootstrap/second_cluster.h"
+#include "member/history/open_history.h"
+#include "member/history/second_cluster.h"
 #include "member/membership/ids.h"
 #include "member/membership/release.h"
 #include "member/options/version.h"
@@ -36,6 +37,11 @@ uint64_t steady_ms() {
   return static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(
                                    std::chrono::steady_clock::now().time_since_epoch())
                                    .count());
+}
+
+uint64_t last_term(const raft::Restored& log) {
+  if (!log.entries.empty()) return log.entries.back().term;
+  return log.snapshot ? log.snapshot->term : 0;
 }
 
 membership::HistoryFile history_file(env::FileSystem& files, const Options& options) {
@@ -118,7 +124,7 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
                                                   static_cast<size_t>(options_.max_learners));
   GATEHOUSE_RETURN_IF_ERROR(cluster->restore(*reader));
   GATEHOUSE_RETURN_IF_ERROR(replica::convert_membership(files_, storage, *cluster, logger_));
-  GATEHOUSE_RETURN_IF_ERROR(check_force_is_intended(files_, options_, *cluster, dialing));
+  GATEHOUSE_RETURN_IF_ERROR(history::check_force_is_intended(files_, options_, *cluster, dialing));
   GATEHOUSE_RETURN_IF_ERROR(check_own_database(files_, env::join_path(options_.data_dir, "member"),
                                                storage, *cluster->members(),
                                                options_.force_new_cluster));
@@ -133,7 +139,10 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
       membership::check_not_newer("storage", storage.storage_version, kEtcdVersion));
   membership::align_storage_version(storage.backend->writer(), *cluster->members());
   replica::set_configuration(storage, *cluster->members());
+  uint64_t term_before_force = 0;
   if (options_.force_new_cluster && !storage.first_start) {
+    term_before_force = std::max(last_term(storage.restored),
+                                 history::term_of_running_cluster(options_, *cluster, dialing));
     // After a crash from here on, the data does not pass for its former history.
     GATEHOUSE_RETURN_IF_ERROR(history_file(files_, options_).unseal());
     GATEHOUSE_RETURN_IF_ERROR(replica::force_new_cluster(storage, *cluster->members(), logger_));
@@ -172,9 +181,9 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
   Result<std::unique_ptr<mvcc::Store>> made = mvcc::Store::open(*storage.backend, rules);
   if (!made.ok()) return made.status();
   store = std::move(*made);
-  GATEHOUSE_RETURN_IF_ERROR(load_history());
+  GATEHOUSE_RETURN_IF_ERROR(load_history(term_before_force));
   if (options_.autopilot && !options_.force_new_cluster) {
-    GATEHOUSE_RETURN_IF_ERROR(check_not_a_clone(options_, *cluster, dialing));
+    GATEHOUSE_RETURN_IF_ERROR(history::check_not_a_clone(options_, *cluster, dialing));
   }
   if (options_.gates.initial_corrupt_check && hash_is_stable(*store->view(), 0)) {
     GATEHOUSE_RETURN_IF_ERROR(CorruptionCheck::at_start(
@@ -188,21 +197,22 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
   return Status();
 }
 
-Status StateMachine::load_history() {
+Status StateMachine::load_history(uint64_t term_before_force) {
   const raft::Restored& log = storage.restored;
-  HistoryFacts facts;
+  history::HistoryFacts facts{.term_before_force = term_before_force};
   // The first leader has term 2.
   facts.blank = log.snapshot == nullptr && (log.entries.empty() || log.entries.back().term <= 1);
   facts.restored = log.snapshot != nullptr && log.snapshot->term == 1 && log.entries.empty();
   if (facts.restored) {
-    facts.restored_checksum = checksum_contents(*storage.backend->read(), *store->view());
+    facts.restored_checksum = history::checksum_contents(*storage.backend->read(), *store->view());
   }
   facts.forced = options_.force_new_cluster && !storage.first_start;
   facts.last_index = (log.snapshot ? log.snapshot->index : 0) + log.entries.size();
   facts.revision = store->view()->revision();
   facts.token = membership::hash_token(options_.initial_cluster_token);
   facts.unix_ms = static_cast<uint64_t>(unix_seconds() * 1000);
-  const auto record = open_history(history_file(files_, options_), facts, entropy_, logger_);
+  const auto record =
+      history::open_history(history_file(files_, options_), facts, entropy_, logger_);
   GATEHOUSE_RETURN_IF_ERROR(record.status());
   cluster->set_history_record(*record);
   // `cluster` is destroyed after `storage`.

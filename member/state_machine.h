@@ -76,7 +76,7 @@ class StateMachine {
   void observe(replica::StorageOptions& with);
   void log_version(const std::string& version, bool from_store);
   Status open_web_tokens();
-  Status load_history();
+  Status load_history(uint64_t term_before_force);
 
   const Options& options_;
   env::FileSystem& files_;

@@ -9,6 +9,7 @@
 #include "common/rpc/typed.h"
 #include "etcd/errors.h"
 #include "etcd/history_metadata.h"
+#include "member/membership/history_record.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::api {
@@ -23,6 +24,31 @@ bool is_stream(const rpc::ServerCall& call) {
 bool is_administrative(const rpc::Method& method) {
   return method.service == "etcdserverpb.Maintenance" || method.service == "etcdserverpb.Cluster" ||
          method.name == "Authenticate";
+}
+
+bool expects_other_history(const rpc::ServerCall& call, const membership::Cluster& cluster) {
+  const std::optional<std::string_view> expected =
+      rpc::find(call.metadata(), etcd::kExpectHistoryKey);
+  if (!expected) return false;
+  const auto record = cluster.history_record();
+  // A founder learns its new ID a moment after it begins to serve.
+  if (!record->history.known())
+    return record->history.origin == etcd::History::Origin::kFounded &&
+           cluster.members()->by_id.size() == 1;
+  return *expected != etcd::history_id_text(record->history.id);
+}
+
+rpc::Metadata history_metadata(const rpc::Method& method, const membership::Cluster& cluster,
+                               const replica::Progress& progress) {
+  rpc::Metadata metadata = {
+      {std::string(etcd::kHistoryKey), etcd::encode_history(cluster.history())},
+      {std::string(etcd::kHasLeaderKey), progress.leader != 0 ? "true" : "false"}};
+  // Proxies of release 0.2.0 would pass an unknown key of a watch on to their clients.
+  if (method.name != "Status") return metadata;
+  for (const etcd::Condition& each : progress.conditions.all()) {
+    if (each.stops_member) metadata.emplace_back(etcd::kStoppedByKey, each.cause);
+  }
+  return metadata;
 }
 
 class Refused final : public rpc::ServerHandler {
@@ -254,10 +280,16 @@ std::unique_ptr<rpc::ServerHandler> Gate::admit(rpc::ServerCall& call,
                                                 const rpc::Server::HandlerFactory& factory,
                                                 OnLearner on_learner) {
   const rpc::Method& method = call.method();
-  if (cluster_ != nullptr && rpc::find(call.metadata(), etcd::kAskHistoryKey)) {
-    call.send_initial_metadata(
-        {{std::string(etcd::kHistoryKey), etcd::encode_history(cluster_->history())},
-         {std::string(etcd::kHasLeaderKey), progress_.leader != 0 ? "true" : "false"}});
+  if (cluster_ != nullptr && !call.metadata().empty()) {
+    if (expects_other_history(call, *cluster_)) {
+      call.finish(unavailable(
+          "this member's data is from another history than the one that the proxy uses; run "
+          "gatehousectl doctor on all endpoints"));
+      return std::make_unique<Refused>();
+    }
+    if (rpc::find(call.metadata(), etcd::kAskHistoryKey)) {
+      call.send_initial_metadata(history_metadata(method, *cluster_, progress_));
+    }
   }
   std::unique_ptr<rpc::ServerHandler> handler = factory(call);
   if (progress_.is_learner && on_learner == OnLearner::kServedIfSerializable) {

@@ -46,6 +46,7 @@ class GetStatus final : public Unary {
          context().limits.quota_bytes, context().version, context().lane.executor().now_ms()});
     if (request() == etcd::kStatusRequestWithHistory) {
       etcd::append_status_history(fields, context().cluster.history());
+      etcd::append_status_conditions(fields, context().lane.progress().conditions.all());
     }
     answer(context().views.get()->revision(), fields);
   }

@@ -1,11 +1,11 @@
 # --autopilot and --join: the policies, and the code that gathers their input and executes their decisions.
 gatehouse_library(member_autopilot_policy COLD
-  SOURCES control.cc directory.cc file_identity.cc join_identity.cc join_policy.cc policy.cc vote_policy.cc
+  SOURCES control.cc directory.cc file_identity.cc join_identity.cc join_policy.cc policy.cc
   DEPS common_base common_env member_membership proto_internal
   PRIVATE_DEPS common_codec member_json member_wal)
 gatehouse_library(member_autopilot COLD
-  SOURCES autopilot.cc commands.cc control_store.cc service.cc sole_voter_guard.cc standby.cc vote_guard.cc
-          copy_detector.cc disk_guard.cc founder_guard.cc joiner.cc journal.cc poll.cc startup.cc
+  SOURCES autopilot.cc commands.cc control_store.cc disk_guard.cc joiner.cc journal.cc poll.cc service.cc standby.cc
+          startup.cc
   DEPS common_httpio common_log common_loop common_metrics common_net common_tls member_autopilot_policy member_bootstrap
-       member_api member_options member_peers member_replica member_transport proto_usage
+       member_api member_history member_options member_peers member_replica member_transport proto_usage
   PRIVATE_DEPS common_codec member_json member_snap member_wal proto_etcd)

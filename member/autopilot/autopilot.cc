@@ -60,29 +60,15 @@ Autopilot::Autopilot(env::Executor& executor, Deps deps, log::Logger logger)
       control_(executor, deps_.urgent, deps_.disk.files, deps_.options.data_dir, logger_),
       commands_(executor, quick_survey(), control_),
       standby_(executor,
-               {deps_.replica, deps_.state.cluster, deps_.state.backend, disk_guard_,
-                quick_survey(), [this](bool refuse) { refuse_writes(refuse); }},
+               {deps_.replica, deps_.participant, deps_.state.cluster, deps_.state.backend,
+                disk_guard_, quick_survey(), [this](bool refuse) { refuse_writes(refuse); }},
                logger_),
-      copies_(executor, deps_.background, deps_.disk, deps_.options.data_dir,
-              deps_.options.autopilot_assume_copy && may_be_reverted(deps_), logger_),
-      vote_guard_(
-          executor,
-          {deps_.replica, copies_, quick_survey(),
-           static_cast<uint64_t>(deps_.options.election_timeout.count()), deps_.state.cluster},
-          logger_),
-      founder_guard_(executor, {deps_.options, deps_.replica, deps_.state.cluster, deps_.peers},
-                     logger_),
+      copies_(executor, deps_.background, {deps_.disk.files, deps_.disk.identify},
+              deps_.options.data_dir, deps_.options.autopilot_assume_copy && may_be_reverted(deps_),
+              logger_),
       rejoin_timer_(executor, [this] {
         deps_.host.on_fatal(Status(StatusCode::kDataLoss, rejoin_reason_));
       }) {
-  if (may_be_reverted(deps_) && deps_.state.cluster.history().known()) {
-    sole_voter_guard_.emplace(
-        executor,
-        SoleVoterGuard::Deps{deps_.replica, deps_.state.cluster, deps_.peers,
-                             member::peer_dialer_options(deps_.options, nullptr).timeout_ms,
-                             copies_.is_proven()},
-        logger_);
-  }
   deps_.replica.pump().record_commits_promptly();
   deps_.peers.set_autopilot([this](const std::string& body, transport::PeerPortHooks::Reply reply) {
     serve(body, std::move(reply));
@@ -91,6 +77,27 @@ Autopilot::Autopilot(env::Executor& executor, Deps deps, log::Logger logger)
 }
 
 Autopilot::~Autopilot() { deps_.peers.set_autopilot(nullptr); }
+
+// Members that were started on each other's volumes answer at each other's URLs, one of which may
+// be this member's own.
+history::Survey::Copies Autopilot::copies() {
+  const auto ask_voters = [this](std::function<void(const ClusterState&)> done) {
+    std::vector<Poll::Target> targets = transport::other_members(deps_.state.cluster);
+    const auto members = deps_.state.cluster.members();
+    const membership::Member* own = members->find(self());
+    if (own != nullptr && !targets.empty() &&
+        own->peer_urls != member::url_texts(deps_.options.initial_advertise_peer_urls)) {
+      targets.push_back({own->peer_urls, targets.front().addressee});
+      targets.back().addressee.member_id = self();
+    }
+    for (Poll::Target& target : targets) target.addressee.any_member = true;
+    ask(quick_poll_, std::move(targets),
+        [this, done = std::move(done)](const std::vector<Poll::Answer>& answers) {
+          done(assemble(answers));
+        });
+  };
+  return {copies_, ask_voters, may_be_reverted(deps_)};
+}
 
 Autopilot::Position Autopilot::position() const {
   const auto view = deps_.state.store.view();
@@ -287,11 +294,16 @@ ClusterState Autopilot::assemble(const std::vector<Poll::Answer>& answers) const
     MemberState& each = state.members.emplace_back();
     each.member = member;
     each.connected = id == self() || deps_.peers.active_since(id).has_value();
-    if (id == self()) each.report = report();
+    if (id == self()) {
+      each.report = report();
+      continue;
+    }
     for (const Poll::Answer& answer : answers) {
-      if (answer.target.addressee.member_id != id) continue;
-      each.unmanaged = answer.unmanaged;
-      if (answer.response.report().id() == id) each.report = answer.response.report();
+      const transport::Addressee& asked = answer.target.addressee;
+      if (asked.member_id == id) each.unmanaged = answer.unmanaged;
+      if ((asked.member_id == id || asked.any_member) && answer.response.report().id() == id) {
+        each.report = answer.response.report();
+      }
     }
   }
   for (const Poll::Answer& answer : answers) {
@@ -322,20 +334,11 @@ void Autopilot::on_survey(const std::vector<Poll::Answer>& answers, bool confirm
   state_ = assemble(answers);
   copies_.observe(state_);
   const std::optional<Position> settled = std::exchange(previous_, std::nullopt);
-  if (deps_.replica.progress().left_raft()) {
-    return end_survey(deps_.replica.progress().left_raft_error().message());
+  const std::string& obstacle = deps_.participant.obstacle();
+  if (deps_.replica.progress().left_raft() || (!confirmed && !obstacle.empty())) {
+    return end_survey(obstacle);
   }
   if (!confirmed) {
-    if (!deps_.peers.forks().obstacle.empty()) return end_survey(deps_.peers.forks().obstacle);
-    if (deps_.peers.in_history_conflict()) {
-      return end_survey(
-          "this member has no leader, and its data is from another history than a peer's. The "
-          "others may have a majority. Its log has the commands that keep either history");
-    }
-    if (sole_voter_guard_ && !sole_voter_guard_->obstacle().empty()) {
-      return end_survey(sole_voter_guard_->obstacle());
-    }
-    if (!vote_guard_.obstacle().empty()) return end_survey(vote_guard_.obstacle());
     // A member that is still receiving its data cannot judge the cluster.
     const auto members = deps_.state.cluster.members();
     const membership::Member* own = members->find(self());

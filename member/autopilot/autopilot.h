@@ -21,13 +21,11 @@
 #include "common/env/lifetime.h"
 #include "member/autopilot/commands.h"
 #include "member/autopilot/disk_guard.h"
-#include "member/autopilot/founder_guard.h"
 #include "member/autopilot/journal.h"
 #include "member/autopilot/policy.h"
 #include "member/autopilot/poll.h"
-#include "member/autopilot/sole_voter_guard.h"
 #include "member/autopilot/standby.h"
-#include "member/autopilot/vote_guard.h"
+#include "member/history/participant.h"
 #include "member/peers/peers.h"
 #include "member/replica/replica.h"
 
@@ -42,6 +40,7 @@ class Autopilot {
     replica::Replica::State state;
     replica::Host& host;  // on_fatal() with kDataLoss makes the member rejoin
     member::Peers& peers;
+    history::Participant& participant;
     env::BackgroundPool& background;
     env::BackgroundPool& urgent;  // does not queue behind the work of clients
     Disk disk;
@@ -59,6 +58,8 @@ class Autopilot {
   // Why this member could not be replaced if it left now; or empty.
   std::string rejoin_obstacle() const { return obstacle_to_rejoin(assemble({})); }
 
+  // For the participant.
+  history::Survey::Copies copies();
   Commands& commands() { return commands_; }
 
  private:
@@ -108,10 +109,7 @@ class Autopilot {
   ControlStore control_;
   Commands commands_;
   Standby standby_;
-  CopyDetector copies_;
-  VoteGuard vote_guard_;
-  FounderGuard founder_guard_;
-  std::optional<SoleVoterGuard> sole_voter_guard_;
+  history::CopyDetector copies_;
 
   std::map<std::vector<std::string>, uint64_t> candidates_;  // peer URLs, and when they expire
   ClusterState state_;                                       // of the current survey

@@ -230,20 +230,20 @@ void Joiner::poll() {
     for (const PeerView& peer : state_.peers) {
       if (peer.kind == PeerView::Kind::kMember) members.push_back({{peer.url}});
     }
-    member::ask_histories(*fan_out_, std::move(members), dial_timeout_ms(deps_.options),
-                          [this](const std::vector<member::PeerHistory>& histories) {
-                            add_histories(histories);
-                            drop_strangers(state_);
-                            take(next_step(state_));
-                          });
+    history::ask_histories(*fan_out_, std::move(members), dial_timeout_ms(deps_.options),
+                           [this](const std::vector<history::PeerHistory>& histories) {
+                             add_histories(histories);
+                             drop_strangers(state_);
+                             take(next_step(state_));
+                           });
   });
 }
 
-void Joiner::add_histories(const std::vector<member::PeerHistory>& histories) {
+void Joiner::add_histories(const std::vector<history::PeerHistory>& histories) {
   auto next = histories.begin();
   for (PeerView& peer : state_.peers) {
     if (peer.kind != PeerView::Kind::kMember) continue;
-    const member::PeerHistory& answer = *next++;
+    const history::PeerHistory& answer = *next++;
     peer.history = answer.report;
     if (answer.status.ok()) continue;
     peer = urls_.at(peer.url);
@@ -267,8 +267,9 @@ std::string Joiner::explain_kept_data(const PeerView& source) {
   }
   return candidate_.reason() +
          ", but its data may be from another history, so nothing is changed. " +
-         member::explain_conflict(deps_.options, state_.data, source.url,
-                                  source.history.value_or(membership::HistoryReport()));
+         history::explain_conflict(deps_.options, state_.data,
+                                   {.url = source.url, .report = source.history})
+             .text();
 }
 
 PeerView Joiner::interpret(const Poll::Answer& answer) {

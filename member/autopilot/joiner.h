@@ -23,8 +23,8 @@
 #include "member/autopilot/join_policy.h"
 #include "member/autopilot/poll.h"
 #include "member/bootstrap/initial_members.h"
+#include "member/history/reports.h"
 #include "member/peers/certificate_names.h"
-#include "member/peers/history_reports.h"
 
 namespace gatehouse::autopilot {
 
@@ -79,7 +79,7 @@ class Joiner {
 
   void poll();
   PeerView interpret(const Poll::Answer& answer);
-  void add_histories(const std::vector<member::PeerHistory>& histories);
+  void add_histories(const std::vector<history::PeerHistory>& histories);
   std::string explain_kept_data(const PeerView& source);
   void take(const JoinStep& step);
   Status ask_to_replace(const membership::Member& former);

@@ -15,13 +15,11 @@ constexpr uint64_t kTransferRetryMs = 3'000;
 Standby::Standby(env::Executor& executor, Deps deps, log::Logger logger)
     : executor_(executor), deps_(std::move(deps)), logger_(std::move(logger)) {}
 
-bool Standby::active() const { return deps_.replica.progress().standby; }
-
 bool Standby::leads() const { return deps_.replica.pump().core().role() == raft::Role::kLeader; }
 
 void Standby::set_active(bool wanted) {
-  if (wanted == active()) return;
-  deps_.replica.pump().set_standby(wanted);
+  if (std::exchange(active_, wanted) == wanted) return;
+  deps_.participant.set_disk_low(wanted);
   if (wanted) {
     LOG_WARN(logger_, "autopilot put this member on standby", {"reason", deps_.disk.shortage()});
   } else {
@@ -45,7 +43,7 @@ void Standby::on_disk_sample() {
   if (used > *decided_at_bytes_ + deps_.disk.data().reserve_bytes() / 4) {
     leads() ? deps_.refuse_writes(true) : set_active(true);
   }
-  if ((!low && !active()) || executor_.now_ms() < next_survey_ms_) return;
+  if ((!low && !active_) || executor_.now_ms() < next_survey_ms_) return;
   next_survey_ms_ = UINT64_MAX;
   deps_.survey({}, [this, had_leader = progress.leader != 0](const ClusterState& state) {
     next_survey_ms_ = executor_.now_ms() + kStandbySurveyMs;

@@ -13,6 +13,7 @@
 
 #include "member/autopilot/disk_guard.h"
 #include "member/autopilot/survey.h"
+#include "member/history/participant.h"
 #include "member/replica/replica.h"
 
 namespace gatehouse::autopilot {
@@ -21,6 +22,7 @@ class Standby {
  public:
   struct Deps {
     replica::Replica& replica;
+    history::Participant& participant;
     const membership::Cluster& cluster;
     const backend::Backend& backend;
     const DiskGuard& disk;
@@ -34,7 +36,6 @@ class Standby {
   void on_disk_sample();
 
  private:
-  bool active() const;
   bool leads() const;
   void set_active(bool wanted);
   void on_survey(const ClusterState& state, bool had_leader);
@@ -43,6 +44,7 @@ class Standby {
   env::Executor& executor_;
   const Deps deps_;
   const log::Logger logger_;
+  bool active_ = false;
   bool decided_ = false;                      // the role for the current shortage is in effect
   std::optional<uint64_t> decided_at_bytes_;  // the database's size when no decision was pending
   uint64_t next_survey_ms_ = 0;

@@ -29,7 +29,17 @@ struct RecordField {
   };
 };
 struct ReportField {
-  enum : uint32_t { kMemberId = 32, kAppliedIndex, kRevision, kKeys, kContinuedBeside };
+  enum : uint32_t {
+    kMemberId = 32,
+    kAppliedIndex,
+    kRevision,
+    kKeys,
+    kContinuedBeside,
+    kVoter,
+    kTerm,
+    kHasLeader,
+    kLedSinceTerm
+  };
 };
 struct AnnouncementField {
   enum : uint32_t { kMemberId = 1, kDirectory = 1000, kProposal, kAdopting };
@@ -154,6 +164,10 @@ std::string encode_report(const HistoryReport& report) {
   codec::append_int64_field(out, ReportField::kKeys, report.keys);
   for (const uint64_t id : report.continued_beside)
     codec::append_uint64_field(out, ReportField::kContinuedBeside, id);
+  for (const uint64_t id : report.voters) codec::append_uint64_field(out, ReportField::kVoter, id);
+  codec::append_uint64_field(out, ReportField::kTerm, report.term);
+  codec::append_bool_field(out, ReportField::kHasLeader, report.has_leader);
+  codec::append_uint64_field(out, ReportField::kLedSinceTerm, report.led_since_term);
   return out;
 }
 
@@ -170,6 +184,11 @@ std::optional<HistoryReport> decode_report(std::string_view bytes) {
     if (fields.number() == ReportField::kKeys) report.keys = fields.int64();
     if (fields.number() == ReportField::kContinuedBeside && fields.uint64() != 0)
       report.continued_beside.push_back(fields.uint64());
+    if (fields.number() == ReportField::kVoter && fields.uint64() != 0)
+      report.voters.push_back(fields.uint64());
+    if (fields.number() == ReportField::kTerm) report.term = fields.uint64();
+    if (fields.number() == ReportField::kHasLeader) report.has_leader = fields.boolean();
+    if (fields.number() == ReportField::kLedSinceTerm) report.led_since_term = fields.uint64();
   }
   if (report.member_id == 0) return std::nullopt;
   return report;

@@ -62,6 +62,12 @@ struct HistoryReport {
   int64_t keys = 0;
   // The forced histories that this one does not yield to.
   std::vector<uint64_t> continued_beside;
+  // Release 0.2.0 does not report the following.
+  std::vector<uint64_t> voters;
+  uint64_t term = 0;
+  bool has_leader = false;
+  // The cluster has had a leader since this term, without a long gap; 0: unknown.
+  uint64_t led_since_term = 0;
 };
 
 std::string encode_report(const HistoryReport& report);

@@ -240,7 +240,8 @@ void Peers::open_snapshot(raft::Message message,
 Result<std::unique_ptr<transport::SnapshotSink>> Peers::accept_snapshot(
     const raft::Message& message) {
   const auto on_fork = [this] {
-    if (replica_ != nullptr && !replica_->progress().is_leader) replica_->pump().leave_as_forked();
+    if (replica_ != nullptr && !replica_->progress().is_leader)
+      replica_->pump().report_contradiction();
   };
   membership::Landmarks own = deps_.cluster.history_record()->landmarks;
   if (replica_ != nullptr) {
@@ -285,7 +286,6 @@ bool Peers::refuses_history(std::string_view claim) {
   // they were removed.
   const bool doubtful_removal = own.id == 0 && theirs->id != 0 && is_removed(theirs->sender);
   const bool refused = doubtful_removal || membership::in_conflict(own, *theirs);
-  refused_history_ = refused_history_ || refused;
   if (refused) history_conflict_until_ms_ = loop_.now_ms() + kHistoryConflictMs;
   return refused;
 }
@@ -296,17 +296,26 @@ void Peers::note_caller(const transport::Caller& caller) {
   if (!claim || claim->id == 0 || own == 0) return;
   auto& noted = claim->id == own ? callers_ : rivals_;
   if (noted.size() < transport::kMaxRemotes) noted.insert_or_assign(caller.sender.id, caller);
+  if (on_caller_) on_caller_();
 }
 
 membership::HistoryReport Peers::history_report() const {
   const std::string all(1, '\0');
   const auto view = deps_.store.view();
-  return {*deps_.cluster.history_record(),
-          deps_.cluster.local_id(),
-          replica_ != nullptr ? replica_->progress().applied.load() : 0,
-          view->revision(),
-          view->count(all, all, 0),
-          forks_.continued_beside};
+  const raftpb::ConfState configuration = deps_.cluster.members()->conf_state();
+  membership::HistoryReport report{
+      .record = *deps_.cluster.history_record(),
+      .member_id = deps_.cluster.local_id(),
+      .revision = view->revision(),
+      .keys = view->count(all, all, 0),
+      .continued_beside = standing_.continued_beside,
+      .voters = {configuration.voters().begin(), configuration.voters().end()},
+      .led_since_term = standing_.led_since_term};
+  if (replica_ == nullptr) return report;
+  report.applied_index = replica_->progress().applied;
+  report.term = replica_->progress().term;
+  report.has_leader = replica_->progress().leader != 0;
+  return report;
 }
 
 Answer Peers::history() { return protobuf(membership::encode_report(history_report())); }

@@ -3,6 +3,7 @@
 // Thread: that of the replica's loop.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -98,24 +99,24 @@ class Peers final : public replica::PeerSender,
   }
 
   membership::HistoryReport history_report() const;
-  // Kept up to date by the ForkGuard.
-  struct Forks {
+  // The parts of that report that history::Survey keeps up to date.
+  struct Standing {
     std::vector<uint64_t> continued_beside;
-    std::string obstacle;  // why this member does not vote, with the remedy; or empty
+    uint64_t led_since_term = 0;
   };
-  Forks& forks() { return forks_; }
+  Standing& standing() { return standing_; }
   void on_history_changed() { transport_->recheck_histories(); }
-  // Whether a peer was refused for its history since the last call.
-  bool take_history_refusal() { return std::exchange(refused_history_, false); }
-  // Whether one was refused in the last few seconds.
+  // Whether a peer was refused for its history in the last few seconds.
   bool in_history_conflict() const { return loop_.now_ms() < history_conflict_until_ms_; }
   // Those of the sender of the latest snapshot.
   const membership::Landmarks& snapshot_landmarks() const { return snapshot_landmarks_; }
 
   // The peers of this member's history that have asked for a stream since the last call, by ID.
   std::map<uint64_t, transport::Caller> take_callers() { return std::exchange(callers_, {}); }
-  // The same for other histories.
-  std::map<uint64_t, transport::Caller> take_rivals() { return std::exchange(rivals_, {}); }
+  // All peers of other histories that have ever called.
+  const std::map<uint64_t, transport::Caller>& rivals() const { return rivals_; }
+  // Runs after each call of either kind, until it is set to null.
+  void on_caller(std::function<void()> listener) { on_caller_ = std::move(listener); }
 
   transport::ConnectionPool& pool() { return pool_; }
   std::string members_json() override;
@@ -194,7 +195,7 @@ class Peers final : public replica::PeerSender,
   std::set<uint64_t> known_;
   std::map<uint64_t, std::vector<std::string>> urls_;  // of those, as the transport has them
   replica::Replica* replica_ = nullptr;
-  Forks forks_;
+  Standing standing_;
   std::unique_ptr<LeaderCalls> leader_;
   std::unique_ptr<PeerVersions> versions_;
   const usage::Meter* meter_ = nullptr;
@@ -203,7 +204,7 @@ class Peers final : public replica::PeerSender,
   std::unique_ptr<PeerStatuses> statuses_;
   std::map<uint64_t, transport::Caller> callers_;
   std::map<uint64_t, transport::Caller> rivals_;
-  bool refused_history_ = false;
+  std::function<void()> on_caller_;
   uint64_t history_conflict_until_ms_ = 0;
   membership::Landmarks snapshot_landmarks_;
   const bool autopilot_enabled_;

@@ -15,7 +15,8 @@ void DiskMonitor::tick(Pump& pump, uint64_t now_ms) {
 
   const Status health = progress_.disk_health(now_ms);
   const bool was_stalled = std::exchange(stalled_, !health.ok());
-  if (stalled_ && !was_stalled) {
+  // The other causes have their own messages.
+  if (stalled_ && !was_stalled && !progress_.left_raft() && !progress_.files_deleted) {
     LOG_WARN_LIMITED(logger_, "disk stalled for an election timeout", {"error", health.message()});
   } else if (was_stalled && !stalled_) {
     LOG_INFO_LIMITED(logger_, "disk is no longer stalled");

@@ -36,15 +36,18 @@ FileMonitor::FileMonitor(env::Executor& executor, env::BackgroundPool& backgroun
       progress_(progress),
       logger_(std::move(logger)) {}
 
-FileMonitor::Action FileMonitor::tick(env::FileSystem& files, int64_t revision,
-                                      uint64_t snapshot_index) {
+FileMonitor::Action FileMonitor::tick(env::FileSystem& files, const FileNumber& file_number,
+                                      int64_t revision, uint64_t snapshot_index) {
   // The index is read after the listing, so it accounts for every segment that was purged.
+  const bool judged = listing_.has_value();
   if (listing_) judge(*std::exchange(listing_, std::nullopt), snapshot_index);
-  if (settled_revision_) return revision > *settled_revision_ ? Action::kExit : Action::kNone;
-  if (executor_.now_ms() < next_ms_) return Action::kNone;
-  if (!progress_.files_deleted) {
-    check(files);
-    return Action::kNone;
+  if (executor_.now_ms() >= next_ms_) check(files, file_number);
+  if (!progress_.files_deleted || executor_.now_ms() < settled_ms_) return Action::kNone;
+  if (settled_revision_) {
+    // A peer may have seen its files return first, so only a later listing counts.
+    const bool exits = judged && advanced_;
+    if (judged) advanced_ = revision > *settled_revision_;
+    return exits ? Action::kExit : Action::kNone;
   }
   // A sole voter's revision advances only through its own writes, however slow they are.
   if (progress_.leads_alone || !progress_.caught_up()) return Action::kNone;
@@ -52,29 +55,42 @@ FileMonitor::Action FileMonitor::tick(env::FileSystem& files, int64_t revision,
   return Action::kStepDown;
 }
 
-void FileMonitor::check(env::FileSystem& files) {
+void FileMonitor::check(env::FileSystem& files, const FileNumber& file_number) {
   next_ms_ = Progress::kNever;
   const auto listing = std::make_shared<Listing>();
   background_.run(
       executor_,
-      [&files, listing, log = progress_.log_directory,
+      [&files, file_number, listing, log = progress_.log_directory,
        database = env::join_path(progress_.database_directory, "db")] {
         listing->deleted = is_deleted(files, log) || is_deleted(files, database);
         if (auto names = wal::list_segments(files, log); names.ok())
           listing->segments = *std::move(names);
+        if (!file_number || !listing->segments || listing->segments->empty()) return;
+        listing->open_files = {
+            file_number(database),
+            file_number(env::join_path(log, wal::to_string(listing->segments->back())))};
       },
       lifetime_.guard([this, listing] { listing_ = std::move(*listing); }));
 }
 
 void FileMonitor::judge(Listing listing, uint64_t snapshot_index) {
-  if (listing.segments) {
+  next_ms_ = executor_.now_ms() + kFileCheckIntervalMs;
+  if (listing.segments)
     listing.deleted |= lost_segment(segments_, *listing.segments, snapshot_index);
+  if (progress_.files_deleted) {
+    if (listing.deleted || open_files_.empty() || listing.open_files != open_files_) return;
+    LOG_WARN(logger_, "the data files are back in place; accepting writes again");
+    settled_revision_.reset();
+    advanced_ = false;
+    progress_.files_deleted = false;
+  } else if (listing.deleted) {
+    settled_ms_ = executor_.now_ms() + kSettleAfterDeletionMs;
+    progress_.files_deleted = true;
+    LOG_ERROR(logger_, "refusing writes", {"error", progress_.files_deleted_error().message()});
+  } else if (listing.segments) {
     segments_ = *std::move(listing.segments);
+    open_files_ = std::move(listing.open_files);
   }
-  next_ms_ = executor_.now_ms() + (listing.deleted ? kSettleAfterDeletionMs : kFileCheckIntervalMs);
-  if (!listing.deleted) return;
-  progress_.files_deleted = true;
-  LOG_ERROR(logger_, "refusing writes", {"error", progress_.files_deleted_error().message()});
 }
 
 }  // namespace gatehouse::replica

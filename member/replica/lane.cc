@@ -67,8 +67,8 @@ uint64_t Lane::propose(apply::Request request, Done done) {
     refuse_later(id, progress_.damage.error());
     return id;
   }
-  if (progress_.left_raft()) {
-    refuse_later(id, progress_.left_raft_error());
+  if (progress_.stopped()) {
+    refuse_later(id, progress_.stopped_error());
     return id;
   }
   const uint64_t applied = progress_.applied.load(std::memory_order_relaxed);
@@ -101,8 +101,8 @@ bool Lane::readable_now() const {
 }
 
 uint64_t Lane::read_index(ReadDone done) {
-  if (progress_.left_raft()) {
-    done = interruptible([this] { return std::optional(progress_.left_raft_error()); },
+  if (progress_.stopped()) {
+    done = interruptible([why = progress_.stopped_error()] { return std::optional(why); },
                          std::move(done));
   }
   const uint64_t id = next_read_++;

@@ -5,8 +5,11 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "common/base/mutex.h"
 #include "common/base/status.h"
+#include "etcd/condition.h"
 
 namespace gatehouse::replica {
 
@@ -24,6 +27,27 @@ struct Damage {
   std::atomic<bool> stuck{false};
   // Other damaged members must not rely on this member's vote.
   std::atomic<bool> leaving{false};
+};
+
+// What member/history has last reported.
+class Conditions {
+ public:
+  void set(std::vector<etcd::Condition> conditions) {
+    const MutexLock lock(mutex_);
+    conditions_ = std::move(conditions);
+    stopped_ = !conditions_.empty() && conditions_.front().stops_member;
+  }
+  std::vector<etcd::Condition> all() const {
+    const MutexLock lock(mutex_);
+    return conditions_;
+  }
+  // Whether the first one stops the member.
+  bool stopped() const { return stopped_.load(std::memory_order_relaxed); }
+
+ private:
+  mutable Mutex mutex_;
+  std::vector<etcd::Condition> conditions_ GUARDED_BY(mutex_);
+  std::atomic<bool> stopped_{false};
 };
 
 // Each value on its own is right; two read one after the other may be of different moments.
@@ -48,37 +72,36 @@ struct Progress {
   static constexpr uint64_t kNever = UINT64_MAX;
   std::atomic<uint64_t> log_stalls_at_ms{kNever};
   std::atomic<uint64_t> database_stalls_at_ms{kNever};
-  // The log or the database was deleted under the running member. Never reset.
+  // The log or the database was deleted under the running member.
   std::atomic<bool> files_deleted{false};
   Damage damage;
-  // It takes no part in Raft because its disk is low; see Pump::set_standby().
+  // It takes no part in Raft: Participation::Mode::kStandby and kLeave.
   std::atomic<bool> standby{false};
-  // It takes no part in Raft because the leader lacks entries that are committed here. Never reset.
   std::atomic<bool> forked{false};
+  Conditions conditions;
   // For messages; set before other threads look.
   std::string log_directory;
   std::string database_directory;
 
-  // Proxies avoid a member whose status has an error that starts with "disk stalled".
   Status files_deleted_error() const {
-    return unavailable("disk stalled: data files were deleted from " + log_directory + " or " +
-                       database_directory + "; save a snapshot before stopping this member");
+    return unavailable("data files were deleted from " + log_directory + " or " +
+                       database_directory +
+                       "; move them back, or save a snapshot before stopping this member");
   }
 
   bool left_raft() const { return standby || forked; }
-  Status left_raft_error() const {
-    return unavailable(
-        forked ? "disk stalled: " + log_directory +
-                     " has committed writes that the leader lacks; save a snapshot of this member "
-                     "before replacing it"
-               : "disk stalled: this member is on standby until there is more free space for " +
-                     database_directory + " and " + log_directory);
+  // It cannot serve writes or linearizable reads until an operator acts.
+  bool stopped() const { return left_raft() || (conditions.stopped() && leader == 0); }
+  Status stopped_error() const {
+    const std::vector<etcd::Condition> all = conditions.all();
+    const bool explained = !all.empty() && all.front().stops_member;
+    return unavailable(explained ? all.front().text() : "this member has left Raft; see its log");
   }
 
-  // Unavailable, "disk stalled: ..." with the directory, while a disk is stalled.
+  // Unavailable, with the cause, while its files cannot take the cluster's writes.
   Status disk_health(uint64_t now_ms) const {
     if (files_deleted) return files_deleted_error();
-    if (left_raft()) return left_raft_error();
+    if (left_raft()) return stopped_error();
     if (now_ms >= log_stalls_at_ms) {
       return unavailable("disk stalled: waiting for the write-ahead log in " + log_directory);
     }

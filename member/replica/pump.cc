@@ -83,18 +83,12 @@ void Pump::campaign_if_alone() {
 
 bool Pump::held_alone() const {
   return !progress_.published && core_->is_sole_voter() &&
-         (sole_voter_ == SoleVoter::kHeld || vote_limits_.forgotten_term.has_value());
+         (participation_.alone == Alone::kHold || vote_limits_.forgotten_term.has_value());
 }
 
 bool Pump::ignored_alone(const raft::Message& message) const {
-  return held_alone() || (sole_voter_ != SoleVoter::kUnguarded && core_->is_sole_voter() &&
+  return held_alone() || (participation_.alone != Alone::kLead && core_->is_sole_voter() &&
                           core_->tracker().find(message.from) == nullptr);
-}
-
-void Pump::release_sole_voter() {
-  if (std::exchange(sole_voter_, SoleVoter::kReleased) != SoleVoter::kHeld) return;
-  campaign_if_alone();
-  turn();
 }
 
 void Pump::turn() { executor_.at_turn_end(*this); }
@@ -210,7 +204,7 @@ bool Pump::proves_fork(const raft::Message& message) const {
 
 bool Pump::below_vote_floor(const raft::Message& message) const {
   using enum raft::MessageType;
-  if (abstains_) {
+  if (participation_.mode == Mode::kAbstain) {
     return is_vote_request(message) || message.type == kVoteResponse ||
            message.type == kPreVoteResponse || message.type == kTimeoutNow;
   }
@@ -251,28 +245,27 @@ bool Pump::may_be_deposed(const raft::Message& message) {
   return message.term < doubted_term_ || executor_.now_ms() < doubted_until_ms_;
 }
 
-void Pump::leave_as_forked() {
-  if (progress_.forked.exchange(true)) return;
-  LOG_ERROR(logger_,
-            "the cluster has lost writes that this member has; it no longer follows the leader",
-            {"error", progress_.left_raft_error().message()});
-  // No loss of a quorum would depose it.
-  if (core_->is_sole_voter()) {
+void Pump::participate(Participation participation) {
+  if (progress_.forked) return;
+  const bool was_held = held_alone();
+  participation_ = std::move(participation);
+  const Mode mode = participation_.mode;
+  progress_.forked = mode == Mode::kLeave;
+  progress_.standby = mode == Mode::kStandby;
+  // A leader that has left steps down for lack of a quorum, unless it is its own.
+  if (core_->is_sole_voter() ? mode == Mode::kLeave
+                             : mode == Mode::kAbstain && core_->role() == raft::Role::kLeader) {
     core_->step_down();
+    turn();
+  } else if (was_held && !held_alone() && next_tick_ms_ != 0) {
+    campaign_if_alone();
     turn();
   }
 }
 
-void Pump::abstain(bool abstains) {
-  abstains_ = abstains;
-  if (!abstains || core_->role() != raft::Role::kLeader || core_->is_sole_voter()) return;
-  core_->step_down();
-  turn();
-}
-
-void Pump::set_standby(bool standby) {
-  CHECK(!standby || core_->role() != raft::Role::kLeader);
-  progress_.standby = standby;
+void Pump::report_contradiction() {
+  contradicted_ = contradicted_ || !progress_.forked;
+  participate({.mode = Mode::kLeave});
 }
 
 void Pump::step(raft::Message message) {
@@ -287,7 +280,7 @@ void Pump::step(raft::Message message) {
   if (ignored_alone(message)) return;
   // A snapshot is already on the disk, and installing it frees the old database.
   if (progress_.standby && message.type != raft::MessageType::kSnapshot) return;
-  if (proves_fork(message)) return leave_as_forked();
+  if (proves_fork(message)) return report_contradiction();
   if (proves_truncation(message)) {
     halted_ = true;
     return handler_.on_log_truncated(message.commit);

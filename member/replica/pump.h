@@ -23,6 +23,7 @@
 #include "common/log/log.h"
 #include "member/raft/core.h"
 #include "member/replica/lane.h"
+#include "member/replica/participation.h"
 #include "member/replica/progress.h"
 #include "member/replica/reads.h"
 #include "member/wal/writer.h"
@@ -61,20 +62,6 @@ class PumpHandler : public ReadHandler {
 
  protected:
   ~PumpHandler() = default;
-};
-
-// Restrictions on a member that may have lost entries. They end with Progress::published.
-struct VoteLimits {
-  // It helps to elect no candidate whose log ends before this.
-  raft::LogPosition floor;
-  // It may have forgotten a later term, so it follows a leader of a term before the floor's only
-  // once that leader has kept a quorum without it.
-  bool copy = false;
-  // It neither votes for these members nor counts their votes.
-  std::vector<raft::NodeId> unheard;
-  // Set if no timeout may lift the limits: the latest term in which it may have cast a forgotten
-  // vote. It follows no leader of an earlier term, votes only in later ones, and never leads alone.
-  std::optional<uint64_t> forgotten_term;
 };
 
 class Pump final : private env::TurnEndHook {
@@ -120,22 +107,15 @@ class Pump final : private env::TurnEndHook {
   void transfer_leader(raft::NodeId to);
   // From here on a leader that asks this member to lead is not heard: it is about to end.
   void decline_leadership() { declines_leadership_ = true; }
-  // On standby a member behaves as if it were partitioned, so that its files stop growing. Not on
-  // the leader.
-  void set_standby(bool standby);
-  void restrict_votes(VoteLimits limits) { vote_limits_ = std::move(limits); }
-  // While it abstains, a member with other voters neither leads nor takes part in elections.
-  void abstain(bool abstains);
-  // After either call, a sole voter ignores unknown senders. While it is held, it ignores all
-  // senders and does not campaign.
-  void hold_sole_voter() { sole_voter_ = SoleVoter::kHeld; }
-  void release_sole_voter();
+  void participate(Participation participation);
+  // The leader lacks an entry that is committed here. The pump leaves Raft without waiting for
+  // participate(). It finds this in appends by itself.
+  void report_contradiction();
+  bool contradicted() const { return contradicted_; }
   // As a leader with peers, hands each commit index to the log before it applies the entries,
   // without a sync. After a crash it can then tell an acknowledged entry that its peers have lost
   // from an uncommitted one.
   void record_commits_promptly() { prompt_commits_ = true; }
-  // Sets Progress::forked, and gives up leadership.
-  void leave_as_forked();
   void campaign();
   void report_unreachable(raft::NodeId id);
   void report_snapshot(raft::NodeId id, bool arrived);
@@ -148,7 +128,8 @@ class Pump final : private env::TurnEndHook {
   size_t held_proposals() const { return held_count_; }
 
  private:
-  enum class SoleVoter : uint8_t { kUnguarded, kHeld, kReleased };
+  using Mode = Participation::Mode;
+  using Alone = Participation::Alone;
   struct Unsent {  // what goes when a write is durable
     uint64_t sequence;
     std::vector<raft::Message> messages;
@@ -194,9 +175,9 @@ class Pump final : private env::TurnEndHook {
   uint64_t next_tick_ms_ = 0;
   bool declines_leadership_ = false;
   bool prompt_commits_ = false;
-  SoleVoter sole_voter_ = SoleVoter::kUnguarded;
-  VoteLimits vote_limits_;
-  bool abstains_ = false;
+  Participation participation_;
+  const VoteLimits& vote_limits_ = participation_.votes;
+  bool contradicted_ = false;
   uint64_t doubted_term_ = 0;  // see VoteLimits::copy
   uint64_t doubted_until_ms_ = 0;
   bool halted_ = false;  // see PumpHandler::on_log_truncated()

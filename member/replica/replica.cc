@@ -332,7 +332,8 @@ void Replica::on_log_truncated(uint64_t acknowledged) {
 void Replica::check_files() {
   const raft::Log& log = pump_->core().log();
   const uint64_t snapshot_index = log.snapshot() ? log.snapshot()->index : log.first_index() - 1;
-  const FileMonitor::Action action = file_monitor_.tick(*files_, revision(), snapshot_index);
+  const FileMonitor::Action action =
+      file_monitor_.tick(*files_, options_.file_number, revision(), snapshot_index);
   if (action == FileMonitor::Action::kStepDown && is_leader()) {
     disk_monitor_.transfer_leadership(*pump_);
   } else if (action == FileMonitor::Action::kExit && !std::exchange(failed_, true)) {

@@ -52,6 +52,7 @@ struct ReplicaOptions {
   std::chrono::nanoseconds warn_apply = std::chrono::milliseconds(100);
   bool durable_checkpoints = false;  // the LeaseCheckpointPersist feature
   bool monitor_files = false;        // see FileMonitor
+  FileMonitor::FileNumber file_number;
   Metrics metrics;
 };
 
@@ -93,6 +94,9 @@ class Replica final : private ApplyHandler,
   const Progress& progress() const { return progress_; }
   Damage& damage() { return progress_.damage; }
   RequestIds& ids() { return ids_; }
+  void set_conditions(std::vector<etcd::Condition> all) {
+    progress_.conditions.set(std::move(all));
+  }
   Pump& pump() { return *pump_; }
   // On the pump's thread, as all that follows.
   void end_removed(std::string_view reason);

@@ -22,7 +22,12 @@ std::string status_fields(const StatusFacts& facts) {
   response.mutable_downgradeinfo()->set_enabled(members->downgrade.enabled);
   response.mutable_downgradeinfo()->set_targetversion(members->downgrade.target);
   if (progress.leader == 0) response.add_errors(std::string(etcd::errors::kNoLeader.text));
-  if (const Status disk = progress.disk_health(facts.now_ms); !disk.ok()) {
+  if (progress.stopped()) response.add_errors(progress.stopped_error().message());
+  if (progress.files_deleted) response.add_errors(progress.files_deleted_error().message());
+  if (progress.left_raft() || progress.files_deleted) {
+    // Proxies and peers avoid a member that has an error with this beginning.
+    response.add_errors("disk stalled (as reported to proxies; the cause is in the other error)");
+  } else if (const Status disk = progress.disk_health(facts.now_ms); !disk.ok()) {
     response.add_errors(disk.message());
   }
   if (const Damage& damage = progress.damage; damage.found) {

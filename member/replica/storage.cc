@@ -199,7 +199,8 @@ class Opener {
               ", but the log begins after the snapshot at " + std::to_string(start.index) +
               "; failed to find database snapshot file (snap: snapshot file doesn't exist): " +
               snap::database_path(storage_.snap_directory, start.index) +
-              "; replace this member or restore a backup");
+              "; replace this member or, if no other has the data, restore a backup or run "
+              "`gatehousectl snapshot salvage`");
     }
     std::string_view version;
     const auto reader = storage_.backend->read();

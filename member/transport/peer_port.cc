@@ -1,8 +1,10 @@
 #include "member/transport/peer_port.h"
 
+#include <functional>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "member/transport/answers.h"
 #include "member/transport/message_codec.h"
@@ -21,8 +23,6 @@ constexpr size_t kMaxPostBytes = 64 * 1024 * 1024;
 // Of requests about leases and hashes, as in etcd 3.6.14 and 3.7.1.
 constexpr size_t kMaxSmallBodyBytes = 64 * 1024;
 
-constexpr std::string_view kPromotePrefix = "/members/promote/";
-
 class PeerPort final : public http::RequestHandler {
  public:
   PeerPort(Shared& shared, PeerPortHooks& hooks)
@@ -39,29 +39,87 @@ class PeerPort final : public http::RequestHandler {
     if (shared_.stopped) return refused(stream, 503, "the member is stopping");
     std::string_view path = stream.request().path;
     path = path.substr(0, path.find('?'));
-    if (path == "/raft") return pipeline(stream);
-    if (path == "/raft/probing") return probing(stream);
-    if (path == "/raft/snapshot") return snapshot(stream);
-    if (path.starts_with("/raft/stream/")) return open_stream(stream, path);
-    if (path == "/members") return members(stream);
-    if (path == "/members/traffic") return traffic(stream);  // ours, not etcd's
-    if (path.starts_with(kPromotePrefix)) return promote(stream, path);
-    if (path == "/members/hashkv") return hash_kv(stream);
-    if (path == kVerifyPath)
-      return command(stream, [](auto& hooks, auto reply) { hooks.verify(std::move(reply)); });
-    if (path == kConfirmPath)
-      return command(stream, [](auto& hooks, auto reply) { hooks.confirm(std::move(reply)); });
-    if (path == "/members/status") return status(stream);  // ours, not etcd's
-    if (path == "/leases" || path == "/leases/internal") return lease(stream, path);
-    if (path == "/downgrade/enabled") return downgrade(stream);
-    if (path == "/version") return version(stream);
-    if (path == kHistoryPath) return history(stream);
-    if (path == kAutopilotPath) return autopilot(stream);
+    for (const Route& route : routes()) {
+      if (route.path.ends_with('/') ? !path.starts_with(route.path) : path != route.path) continue;
+      if (Handler done = check(stream, route)) return done;
+      return route.start(*this, stream, path.substr(route.path.size()));
+    }
     return refused(stream, 404, "404 page not found", "");
   }
 
  private:
   using Handler = std::unique_ptr<http::StreamHandler>;
+  using Reply = PeerPortHooks::Reply;
+
+  enum class Senders : uint8_t {
+    kAnyone,
+    kOwnCluster,  // or one that does not say whom it means
+    kRaftPeers,   // of this cluster and history, and of a compatible version
+  };
+  struct Route {
+    std::string_view path;    // a final slash makes it a prefix
+    std::string_view method;  // empty: any
+    Senders senders;
+    // `rest` is what follows a prefix.
+    std::function<Handler(PeerPort&, http::ServerStream&, std::string_view rest)> start;
+  };
+
+  static const std::vector<Route>& routes() {
+    using enum Senders;
+    // The hook answers at once. Some of etcd's answers do not name the cluster.
+    const auto at_once = [](auto make, bool names_cluster = true) {
+      return [=](PeerPort& port, http::ServerStream& stream, std::string_view) {
+        answer(stream, make(port), names_cluster ? port.cluster_id_ : "");
+        return nothing_more();
+      };
+    };
+    // The hook gets a small body, and replies later.
+    const auto with_request = [](auto call, bool names_cluster = true) {
+      return [=](PeerPort& port, http::ServerStream& stream, std::string_view) {
+        return with_body(stream, kMaxSmallBodyBytes, 413, names_cluster ? port.cluster_id_ : "",
+                         [&hooks = port.hooks_, call](std::string body, Reply reply) {
+                           std::invoke(call, hooks, std::move(body), std::move(reply));
+                         });
+      };
+    };
+    const auto command = [with_request](void (PeerPortHooks::*hook)(Reply)) {
+      return with_request([hook](PeerPortHooks& hooks, const std::string&, Reply reply) {
+        (hooks.*hook)(std::move(reply));
+      });
+    };
+    static const std::vector<Route> table = {
+        {"/raft", "POST", kRaftPeers, &PeerPort::pipeline},
+        {"/raft/probing", "", kAnyone, at_once(std::mem_fn(&PeerPort::probing), false)},
+        {"/raft/snapshot", "POST", kRaftPeers, &PeerPort::snapshot},
+        {"/raft/stream/", "GET", kRaftPeers, &PeerPort::open_stream},
+        {"/members", "GET", kAnyone, at_once(std::mem_fn(&PeerPort::members))},
+        {"/members/promote/", "POST", kOwnCluster, &PeerPort::promote},
+        {"/members/hashkv", "GET", kOwnCluster, with_request(&PeerPortHooks::hash_kv)},
+        {"/leases", "POST", kOwnCluster, with_request(&PeerPortHooks::renew_lease, false)},
+        {"/leases/internal", "POST", kOwnCluster,
+         with_request(&PeerPortHooks::lease_time_to_live, false)},
+        {"/downgrade/enabled", "GET", kOwnCluster, command(&PeerPortHooks::downgrade_enabled)},
+        {"/version", "GET", kOwnCluster, at_once(std::mem_fn(&PeerPort::version), false)},
+        // etcd does not have the following.
+        {"/members/status", "GET", kOwnCluster, at_once(std::mem_fn(&PeerPort::status))},
+        {"/members/traffic", "POST", kOwnCluster, with_request(&PeerPortHooks::traffic)},
+        {kVerifyPath, "POST", kOwnCluster, command(&PeerPortHooks::verify)},
+        {kConfirmPath, "POST", kOwnCluster, command(&PeerPortHooks::confirm)},
+        {kHistoryPath, "GET", kAnyone, at_once(std::mem_fn(&PeerPort::history))},
+        {kAutopilotPath, "POST", kOwnCluster, with_request(&PeerPortHooks::autopilot)},
+    };
+    return table;
+  }
+
+  // Null if the request may pass; otherwise it has been answered.
+  Handler check(http::ServerStream& stream, const Route& route) {
+    if (!route.method.empty() && stream.request().method != route.method) {
+      refuse(stream, 405, "Method Not Allowed", "", route.method);
+      return nothing_more();
+    }
+    if (route.senders == Senders::kAnyone) return nullptr;
+    return route.senders == Senders::kRaftPeers ? incompatible(stream) : not_for_us(stream);
+  }
 
   Handler refused(http::ServerStream& stream, int status, std::string_view text) {
     return refused(stream, status, text, cluster_id_);
@@ -72,14 +130,6 @@ class PeerPort final : public http::RequestHandler {
     return nothing_more();
   }
 
-  // Null, or the request is answered.
-  Handler wrong_method(http::ServerStream& stream, std::string_view method) {
-    if (stream.request().method == method) return nullptr;
-    refuse(stream, 405, "Method Not Allowed", "", method);
-    return nothing_more();
-  }
-
-  // The same for a request of another cluster, or of a version that does not go with ours.
   Handler incompatible(http::ServerStream& stream) {
     const http::Headers& headers = stream.request().headers;
     const char* why = incompatibility(headers, shared_.self());
@@ -92,7 +142,6 @@ class PeerPort final : public http::RequestHandler {
     return refused(stream, 412, why);
   }
 
-  // The same for a question, which need not say whom it is meant for.
   Handler not_for_us(http::ServerStream& stream) {
     const http::Headers& headers = stream.request().headers;
     const std::string_view cluster = headers.get("x-etcd-cluster-id").value_or("");
@@ -121,20 +170,12 @@ class PeerPort final : public http::RequestHandler {
                                  headers.get(kAttachedHeader).has_value()});
   }
 
-  Handler history(http::ServerStream& stream) {
-    if (Handler done = wrong_method(stream, "GET")) return done;
-    answer(stream, hooks_.history(), cluster_id_);
-    return nothing_more();
-  }
-
   void remember_sender(http::ServerStream& stream) {
     std::optional<Sender> sender = sender_of(stream.request().headers);
     if (sender) shared_.add_remote(sender->id, std::move(sender->urls));
   }
 
-  Handler pipeline(http::ServerStream& stream) {
-    if (Handler done = wrong_method(stream, "POST")) return done;
-    if (Handler done = incompatible(stream)) return done;
+  Handler pipeline(http::ServerStream& stream, std::string_view) {
     remember_sender(stream);
     return with_body(stream, kMaxPostBytes, 400, cluster_id_,
                      [this](std::string body, PeerPortHooks::Reply reply) {
@@ -156,24 +197,15 @@ class PeerPort final : public http::RequestHandler {
     return refusal(verdict).value_or(PeerPortHooks::Answer{.status = 204});
   }
 
-  Handler probing(http::ServerStream& stream) {
-    answer(stream,
-           {.content_type = "application/json", .body = probe_answer(shared_.wall_now())}, "");
-    return nothing_more();
-  }
-
-  Handler snapshot(http::ServerStream& stream) {
-    if (Handler done = wrong_method(stream, "POST")) return done;
-    if (Handler done = incompatible(stream)) return done;
+  Handler snapshot(http::ServerStream& stream, std::string_view) {
     remember_sender(stream);
     return receive_snapshot(shared_, stream);
   }
 
-  Handler open_stream(http::ServerStream& stream, std::string_view path) {
-    if (Handler done = wrong_method(stream, "GET")) return done;
-    if (Handler done = incompatible(stream)) return done;
+  Handler open_stream(http::ServerStream& stream, std::string_view rest) {
+    const std::string path = "/raft/stream/" + std::string(rest);
     const size_t slash = path.rfind('/');
-    const std::string_view parent = path.substr(0, slash);
+    const std::string parent = path.substr(0, slash);
     if (parent != kAppendStreamPath && parent != kGeneralStreamPath) {
       return refused(stream, 404, "invalid path");
     }
@@ -202,95 +234,23 @@ class PeerPort final : public http::RequestHandler {
         parent == kAppendStreamPath ? StreamKind::kAppend : StreamKind::kGeneral, stream);
   }
 
-  Handler members(http::ServerStream& stream) {
-    if (Handler done = wrong_method(stream, "GET")) return done;
-    answer(stream, {.content_type = "application/json", .body = hooks_.members_json() + "\n"},
-           cluster_id_);
-    return nothing_more();
-  }
-
-  Handler status(http::ServerStream& stream) {
-    if (Handler done = wrong_method(stream, "GET")) return done;
-    if (Handler done = not_for_us(stream)) return done;
-    answer(stream, {.content_type = "application/protobuf", .body = hooks_.status()}, cluster_id_);
-    return nothing_more();
-  }
-
-  Handler promote(http::ServerStream& stream, std::string_view path) {
-    if (Handler done = wrong_method(stream, "POST")) return done;
-    if (Handler done = not_for_us(stream)) return done;
+  Handler promote(http::ServerStream& stream, std::string_view member_id) {
+    const std::string token(stream.request().headers.get("authorization").value_or(""));
     return with_body(stream, kMaxSmallBodyBytes, 413, cluster_id_,
-                     [this, id = std::string(path.substr(kPromotePrefix.size())),
-                      token = std::string(stream.request().headers.get("authorization").value_or(
-                          ""))](std::string, PeerPortHooks::Reply reply) {
+                     [this, id = std::string(member_id), token](const std::string&, Reply reply) {
                        hooks_.promote(id, token, std::move(reply));
                      });
   }
 
-  Handler traffic(http::ServerStream& stream) {
-    if (Handler done = wrong_method(stream, "POST")) return done;
-    if (Handler done = not_for_us(stream)) return done;
-    return with_body(stream, kMaxSmallBodyBytes, 413, cluster_id_,
-                     [this](const std::string& body, PeerPortHooks::Reply reply) {
-                       hooks_.traffic(body, std::move(reply));
-                     });
+  static PeerPortHooks::Answer json(std::string body) {
+    return {.content_type = "application/json", .body = std::move(body)};
   }
-
-  Handler hash_kv(http::ServerStream& stream) {
-    if (Handler done = wrong_method(stream, "GET")) return done;
-    if (Handler done = not_for_us(stream)) return done;
-    return with_body(stream, kMaxSmallBodyBytes, 413, cluster_id_,
-                     [this](std::string body, PeerPortHooks::Reply reply) {
-                       hooks_.hash_kv(std::move(body), std::move(reply));
-                     });
-  }
-
-  Handler lease(http::ServerStream& stream, std::string_view path) {
-    if (Handler done = wrong_method(stream, "POST")) return done;
-    if (Handler done = not_for_us(stream)) return done;
-    return with_body(stream, kMaxSmallBodyBytes, 413, "",
-                     [this, renew = path == "/leases"](std::string body,
-                                                       PeerPortHooks::Reply reply) {
-                       if (renew) {
-                         hooks_.renew_lease(std::move(body), std::move(reply));
-                       } else {
-                         hooks_.lease_time_to_live(std::move(body), std::move(reply));
-                       }
-                     });
-  }
-
-  Handler downgrade(http::ServerStream& stream) {
-    if (Handler done = wrong_method(stream, "GET")) return done;
-    if (Handler done = not_for_us(stream)) return done;
-    return with_body(stream, kMaxSmallBodyBytes, 413, cluster_id_,
-                     [this](std::string, PeerPortHooks::Reply reply) {
-                       hooks_.downgrade_enabled(std::move(reply));
-                     });
-  }
-
-  Handler command(http::ServerStream& stream, void (*hook)(PeerPortHooks&, PeerPortHooks::Reply)) {
-    if (Handler done = wrong_method(stream, "POST")) return done;
-    if (Handler done = not_for_us(stream)) return done;
-    return with_body(stream, kMaxSmallBodyBytes, 413, cluster_id_,
-                     [this, hook](const std::string&, PeerPortHooks::Reply reply) {
-                       hook(hooks_, std::move(reply));
-                     });
-  }
-
-  Handler autopilot(http::ServerStream& stream) {
-    if (Handler done = wrong_method(stream, "POST")) return done;
-    if (Handler done = not_for_us(stream)) return done;
-    return with_body(stream, kMaxSmallBodyBytes, 413, cluster_id_,
-                     [this](const std::string& body, PeerPortHooks::Reply reply) {
-                       hooks_.autopilot(body, std::move(reply));
-                     });
-  }
-
-  Handler version(http::ServerStream& stream) {
-    if (Handler done = wrong_method(stream, "GET")) return done;
-    if (Handler done = not_for_us(stream)) return done;
-    answer(stream, {.content_type = "application/json", .body = hooks_.version_json()}, "");
-    return nothing_more();
+  PeerPortHooks::Answer probing() { return json(probe_answer(shared_.wall_now())); }
+  PeerPortHooks::Answer members() { return json(hooks_.members_json() + "\n"); }
+  PeerPortHooks::Answer version() { return json(hooks_.version_json()); }
+  PeerPortHooks::Answer history() { return hooks_.history(); }
+  PeerPortHooks::Answer status() {
+    return {.content_type = "application/protobuf", .body = hooks_.status()};
   }
 
   Shared& shared_;

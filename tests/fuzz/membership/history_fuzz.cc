@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "common/base/check.h"
+#include "etcd/condition.h"
 #include "member/membership/history_file.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -22,6 +23,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   CHECK(find_fork(landmarks, landmarks) == 0);
   static_cast<void>(find_announcement(bytes));
   static_cast<void>(etcd::history_of_status(bytes));
+  std::string status;
+  etcd::append_status_conditions(status, etcd::conditions_of_status(bytes));
+  CHECK(etcd::conditions_of_status(status) == etcd::conditions_of_status(bytes));
   std::string head = std::string(3072, '\0').append(bytes);
   head.resize(kSnapshotHeadBytes);
   static_cast<void>(history_of_snapshot(head));

@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "common/sim/file_system.h"
-#include "member/bootstrap/open_history.h"
+#include "member/history/open_history.h"
 
 namespace gatehouse::membership {
 namespace {
@@ -12,8 +12,8 @@ class HistoryTest : public testing::Test {
  protected:
   HistoryTest() { EXPECT_TRUE(disk_.create_directories("member/snap").ok()); }
 
-  HistoryRecord open(const member::HistoryFacts& facts = {.last_index = 9, .revision = 5}) {
-    return member::open_history(file_, facts, entropy_, {}).value();
+  HistoryRecord open(const history::HistoryFacts& facts = {.last_index = 9, .revision = 5}) {
+    return history::open_history(file_, facts, entropy_, {}).value();
   }
   HistoryRecord found() {
     HistoryRecord record = open({.blank = true, .last_index = 3});

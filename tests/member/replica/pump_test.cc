@@ -231,7 +231,7 @@ TEST_F(PumpTest, VoteRequestsSpreadTheCommitOfAMembershipChange) {
 
 TEST_F(PumpTest, ACopyFollowsOnlyALeaderThatLastsWithoutIt) {
   start({kSelf, kOther, kSuccessor});
-  pump_->restrict_votes({.floor = {UINT64_MAX, UINT64_MAX}, .copy = true});
+  pump_->participate({.votes = {.floor = {UINT64_MAX, UINT64_MAX}, .copy = true}});
   receive(raft::MessageType::kHeartbeat, kOther, 20);
   EXPECT_EQ(progress_.leader, 0U);
   executor_.advance(3'000);
@@ -241,7 +241,7 @@ TEST_F(PumpTest, ACopyFollowsOnlyALeaderThatLastsWithoutIt) {
 
 TEST_F(PumpTest, AnAssumedCopyNeverFollowsALeaderThatItMayHaveDeposed) {
   start({kSelf, kOther, kSuccessor});
-  pump_->restrict_votes({.copy = true, .forgotten_term = 21});
+  pump_->participate({.votes = {.copy = true, .forgotten_term = 21}});
   receive(raft::MessageType::kHeartbeat, kOther, 20);
   executor_.advance(5'000);
   receive(raft::MessageType::kHeartbeat, kOther, 20);
@@ -252,7 +252,7 @@ TEST_F(PumpTest, AnAssumedCopyNeverFollowsALeaderThatItMayHaveDeposed) {
 
 TEST_F(PumpTest, AnAssumedCopyDoesNotVoteTwiceInATerm) {
   start({kSelf, kOther, kSuccessor});
-  pump_->restrict_votes({.copy = true, .forgotten_term = 21});
+  pump_->participate({.votes = {.copy = true, .forgotten_term = 21}});
   receive(raft::MessageType::kVote, kOther, 21);
   EXPECT_EQ(pump_->core().hard_state().vote, raft::kNoNode);
   receive(raft::MessageType::kVote, kOther, 22);
@@ -261,7 +261,7 @@ TEST_F(PumpTest, AnAssumedCopyDoesNotVoteTwiceInATerm) {
 
 TEST_F(PumpTest, AForkedSoleVoterStopsLeading) {
   become_leader_of_one();
-  pump_->leave_as_forked();
+  pump_->report_contradiction();
   executor_.advance(5'000);
   finish_writes();
   EXPECT_FALSE(progress_.is_leader);

@@ -1,14 +1,16 @@
-#include "member/autopilot/copy_detector.h"
+#include "member/history/copy_detector.h"
 
 #include <memory>
 #include <span>
 #include <utility>
 
-namespace gatehouse::autopilot {
+namespace gatehouse::history {
 
 namespace {
 
+using autopilot::FileIdentity;
 using autopilotpb::Provenance;
+using Disk = CopyDetector::Disk;
 
 constexpr std::string_view kProvenanceFile = "provenance";
 constexpr size_t kMaxProvenanceBytes = size_t{16} << 10;
@@ -55,6 +57,7 @@ CopyDetector::CopyDetector(env::Executor& executor, env::BackgroundPool& backgro
       background_(background),
       disk_(std::move(disk)),
       directory_(env::join_path(data_directory, "member")),
+      consent_path_(consent_path(data_directory)),
       logger_(std::move(logger)),
       assumed_(assumed) {
   const auto stored = read_provenance(disk_, env::join_path(directory_, kProvenanceFile));
@@ -76,9 +79,9 @@ void CopyDetector::set_copy(bool copy) {
   save();
 }
 
-void CopyDetector::observe(const ClusterState& state) {
+void CopyDetector::observe(const autopilot::ClusterState& state) {
   google::protobuf::RepeatedPtrField<autopilotpb::Sighting> sightings;
-  for (const MemberState& each : state.members) {
+  for (const autopilot::MemberState& each : state.members) {
     if (each.member.id == state.self) continue;
     autopilotpb::Sighting& sighting = *sightings.Add();
     sighting.set_id(each.member.id);
@@ -98,11 +101,13 @@ void CopyDetector::fill(autopilotpb::MemberReport& report) const {
   *report.mutable_sightings() = record_.sightings();
 }
 
-std::string CopyDetector::consent_path() const { return env::join_path(directory_, "accept-copy"); }
+std::string CopyDetector::consent_path(const std::string& data_directory) {
+  return env::join_path(data_directory, "member/accept-copy");
+}
 
 bool CopyDetector::take_consent() {
-  const Result<bool> exists = disk_.files.exists(consent_path());
-  return exists.ok() && *exists && disk_.files.remove_file(consent_path()).ok();
+  const Result<bool> exists = disk_.files.exists(consent_path_);
+  return exists.ok() && *exists && disk_.files.remove_file(consent_path_).ok();
 }
 
 void CopyDetector::save() {
@@ -124,4 +129,4 @@ void CopyDetector::on_saved(const Status& status) {
   LOG_WARN_LIMITED(logger_, "cannot save the autopilot's state", {"error", status.message()});
 }
 
-}  // namespace gatehouse::autopilot
+}  // namespace gatehouse::history

@@ -1,4 +1,4 @@
-// What a survey says about the logs of the voters, for VoteGuard. Pure; any thread.
+// What a survey says about the logs of the voters. Pure; any thread.
 #pragma once
 
 #include <cstdint>
@@ -6,7 +6,7 @@
 
 #include "member/autopilot/policy.h"
 
-namespace gatehouse::autopilot {
+namespace gatehouse::history {
 
 struct Electorate {
   // The most recent log among the voters that answered.
@@ -20,13 +20,13 @@ struct Electorate {
   std::string silent_members;  // comma-separated
 };
 
-Electorate assess_voters(const ClusterState& state);
+Electorate assess_voters(const autopilot::ClusterState& state);
 
 // The member says so itself, or its log ends before an entry that another has seen it apply.
-bool runs_on_copy(const ClusterState& state, const MemberState& member);
+bool runs_on_copy(const autopilot::ClusterState& state, const autopilot::MemberState& member);
 
 // A majority of the voters is intact and cannot have this entry, so it was not committed in their
 // history.
-bool majority_lacks(const ClusterState& state, uint64_t term, uint64_t index);
+bool majority_lacks(const autopilot::ClusterState& state, uint64_t term, uint64_t index);
 
-}  // namespace gatehouse::autopilot
+}  // namespace gatehouse::history

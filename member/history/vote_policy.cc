@@ -1,20 +1,21 @@
-#include "member/autopilot/vote_policy.h"
+#include "member/history/vote_policy.h"
 
 #include <algorithm>
 #include <utility>
 
-namespace gatehouse::autopilot {
+namespace gatehouse::history {
 
-Electorate assess_voters(const ClusterState& state) {
+Electorate assess_voters(const autopilot::ClusterState& state) {
   Electorate result;
   size_t total = 0;
   size_t silent = 0;
   size_t copies = 0;
-  for (const MemberState& each : state.members) {
+  for (const autopilot::MemberState& each : state.members) {
     if (each.member.is_learner) continue;
     ++total;
     if (!each.report && !each.unmanaged) {
-      result.silent_members.append(silent++ == 0 ? "" : ", ").append(display_name(each.member));
+      result.silent_members.append(silent++ == 0 ? "" : ", ")
+          .append(autopilot::display_name(each.member));
     }
     if (!each.report) continue;
     if (runs_on_copy(state, each)) ++copies;
@@ -23,7 +24,7 @@ Electorate assess_voters(const ClusterState& state) {
         std::pair(result.newest_term, result.newest_index)) {
       result.newest_term = each.report->last_term();
       result.newest_index = each.report->last_index();
-      result.newest_member = display_name(each.member);
+      result.newest_member = autopilot::display_name(each.member);
     }
   }
   result.has_majority = total - silent > total / 2;
@@ -32,11 +33,11 @@ Electorate assess_voters(const ClusterState& state) {
   return result;
 }
 
-bool runs_on_copy(const ClusterState& state, const MemberState& member) {
+bool runs_on_copy(const autopilot::ClusterState& state, const autopilot::MemberState& member) {
   if (!member.report || member.report->caught_up()) return false;
   // Gatehouse 0.1 does not report the end of its log.
   if (!member.report->has_control()) return false;
-  for (const MemberState& witness : state.members) {
+  for (const autopilot::MemberState& witness : state.members) {
     if (!witness.report) continue;
     for (const autopilotpb::Sighting& seen : witness.report->sightings()) {
       // An entry is applied only when it is committed and durable, so no log ever drops it.
@@ -48,10 +49,10 @@ bool runs_on_copy(const ClusterState& state, const MemberState& member) {
   return member.report->copy();
 }
 
-bool majority_lacks(const ClusterState& state, uint64_t term, uint64_t index) {
+bool majority_lacks(const autopilot::ClusterState& state, uint64_t term, uint64_t index) {
   size_t total = 0;
   size_t lacking = 0;
-  for (const MemberState& each : state.members) {
+  for (const autopilot::MemberState& each : state.members) {
     if (each.member.is_learner) continue;
     ++total;
     // The first leader has term 2. A log without its entries belongs to no history yet.
@@ -61,4 +62,4 @@ bool majority_lacks(const ClusterState& state, uint64_t term, uint64_t index) {
   return lacking > total / 2;
 }
 
-}  // namespace gatehouse::autopilot
+}  // namespace gatehouse::history

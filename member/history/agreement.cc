@@ -1,4 +1,4 @@
-#include "member/peers/history_agreement.h"
+#include "member/history/agreement.h"
 
 #include <algorithm>
 #include <memory>
@@ -7,7 +7,7 @@
 #include "common/base/check.h"
 #include "proto/membership.pb.h"
 
-namespace gatehouse::member {
+namespace gatehouse::history {
 namespace {
 
 constexpr uint64_t kFirstHistoryPauseMs = 25;
@@ -29,8 +29,8 @@ std::vector<uint64_t> unstarted_members(const membership::Cluster& cluster) {
 
 }  // namespace
 
-HistoryAgreement::HistoryAgreement(env::Executor& executor, const Deps& deps,
-                                   const raft::Restored& log, log::Logger logger)
+Agreement::Agreement(env::Executor& executor, const Deps& deps, const raft::Restored& log,
+                     log::Logger logger)
     : executor_(executor),
       deps_(deps),
       logger_(std::move(logger)),
@@ -53,36 +53,31 @@ HistoryAgreement::HistoryAgreement(env::Executor& executor, const Deps& deps,
   publish_record();
 }
 
-etcd::History HistoryAgreement::new_history() {
+etcd::History Agreement::new_history() {
   etcd::History history = record_.history;
   history.id = deps_.host.entropy() | 1;
   history.start_unix_ms = deps_.host.unix_ms();
   return history;
 }
 
-std::string HistoryAgreement::announcement() {
+std::string Agreement::announcement() {
   return membership::encode_announcement(
       {self(), record_.directory, witness_ ? new_history() : etcd::History()});
 }
 
-void HistoryAgreement::start(replica::Replica& replica) {
+void Agreement::start(replica::Replica& replica) {
   replica_ = &replica;
-  fork_guard_.emplace(
-      executor_,
-      ForkGuard::Deps{deps_.options, deps_.cluster, replica, deps_.peers, deps_.host, deps_.files},
-      logger_);
   timer_.arm(kLongestHistoryPauseMs);
 }
 
-void HistoryAgreement::stop() {
+void Agreement::stop() {
   replica_ = nullptr;
   lifetime_.cancel();
   timer_.cancel();
   fan_out_.reset();
-  fork_guard_.reset();
 }
 
-void HistoryAgreement::flush() {
+void Agreement::flush() {
   if (!saving_ && record_ == saved_) return;
   const Status status = file_.write(record_);
   if (!status.ok()) LOG_WARN(logger_, "failed to save the history", {"error", status.message()});
@@ -90,7 +85,7 @@ void HistoryAgreement::flush() {
 
 // --- The log
 
-void HistoryAgreement::on_entry_applied(const raft::Entry& entry) {
+void Agreement::on_entry_applied(const raft::Entry& entry) {
   if (entry.index > observed_at_start_) return observe(entry);
   // --force-new-cluster keeps committed entries that were not in the database yet.
   etcd::History& history = record_.history;
@@ -101,7 +96,7 @@ void HistoryAgreement::on_entry_applied(const raft::Entry& entry) {
   }
 }
 
-void HistoryAgreement::observe(const raft::Entry& entry) {
+void Agreement::observe(const raft::Entry& entry) {
   const std::string_view bytes = entry.data.view();
   if (sampler_.observe(entry.index, entry.term, bytes, record_.landmarks)) publish_record();
   if (entry.type == raft::EntryType::kConfChange) {
@@ -126,7 +121,7 @@ void HistoryAgreement::observe(const raft::Entry& entry) {
   }
 }
 
-void HistoryAgreement::observe(const membership::Announcement& announcement) {
+void Agreement::observe(const membership::Announcement& announcement) {
   record_.directories[announcement.member_id] = announcement.directory;
   if (announcement.proposal.known() && !record_.history.known()) {
     if (announcement.adopting ? announcement.proposal.id == proposed_id_ : witness_) {
@@ -138,7 +133,7 @@ void HistoryAgreement::observe(const membership::Announcement& announcement) {
   publish_record();
 }
 
-void HistoryAgreement::on_snapshot() {
+void Agreement::on_snapshot() {
   witness_ = false;
   basis_ = proposed_id_ = 0;
   sampler_ = membership::LandmarkSampler();
@@ -146,7 +141,7 @@ void HistoryAgreement::on_snapshot() {
   publish_record();
 }
 
-void HistoryAgreement::on_published() {
+void Agreement::on_published() {
   published_ = true;
   record_.blank = false;
   if (!record_.history.known() && transport::other_members(deps_.cluster).empty())
@@ -158,21 +153,21 @@ void HistoryAgreement::on_published() {
 
 // --- The record
 
-void HistoryAgreement::accept(const etcd::History& history) {
+void Agreement::accept(const etcd::History& history) {
   CHECK(history.known() && !record_.history.known());
   record_.history = history;
   LOG_INFO(logger_, "identified the cluster's history",
            {"history", etcd::describe_history(history, deps_.host.unix_ms())});
 }
 
-void HistoryAgreement::publish_record() {
+void Agreement::publish_record() {
   record_.unstarted = unstarted_members(deps_.cluster);
   deps_.cluster.set_history_record(record_);
   deps_.peers.on_history_changed();
   save();
 }
 
-void HistoryAgreement::save() {
+void Agreement::save() {
   if (replica_ == nullptr || record_ == saved_ || std::exchange(saving_, true)) return;
   const auto record = deps_.cluster.history_record();
   const auto status = std::make_shared<Status>();
@@ -190,48 +185,24 @@ void HistoryAgreement::save() {
 
 // --- The peers
 
-void HistoryAgreement::tick() {
+void Agreement::tick() {
   if (record_.unstarted != unstarted_members(deps_.cluster)) publish_record();
   save();
-  const bool seeking = published_ && !record_.history.known() && !announcing_;
-  const bool suspicious = deps_.peers.take_history_refusal() || replica_->progress().leader == 0;
   pause_ms_ = std::min(2 * pause_ms_, kLongestHistoryPauseMs);
-  auto targets = transport::other_members(deps_.cluster);
-  // A peer that has forced a new cluster dials nobody, so it only appears to be down.
-  if (!seeking && !suspicious) {
-    std::erase_if(targets, [this](const transport::FanOut::Target& target) {
-      return deps_.peers.active_since(target.addressee.member_id).has_value();
-    });
-  }
-  if (!seeking && (targets.empty() || executor_.now_ms() < next_report_ms_))
-    return timer_.arm(pause_ms_);
-  if (seeking && basis_ == 0) basis_ = replica_->progress().applied;
+  if (!published_ || record_.history.known() || announcing_) return timer_.arm(pause_ms_);
+  if (basis_ == 0) basis_ = replica_->progress().applied;
   asking_ = true;
-  ask_histories(*fan_out_, targets, peer_dialer_options(deps_.options, nullptr).timeout_ms,
-                [this, targets, seeking](const std::vector<PeerHistory>& answers) {
+  const auto targets = transport::other_members(deps_.cluster);
+  ask_histories(*fan_out_, targets, member::peer_dialer_options(deps_.options, nullptr).timeout_ms,
+                [this, targets](const std::vector<PeerHistory>& answers) {
                   asking_ = false;
                   timer_.arm(pause_ms_);
-                  report_conflict(answers);
-                  if (seeking && !record_.history.known()) seek_id(targets, answers);
+                  if (!record_.history.known()) seek_id(targets, answers);
                 });
 }
 
-void HistoryAgreement::report_conflict(const std::vector<PeerHistory>& answers) {
-  // The ForkGuard logs the remedy for an abandoned member.
-  if (executor_.now_ms() < next_report_ms_ || !deps_.peers.forks().obstacle.empty()) return;
-  for (const PeerHistory& peer : answers) {
-    if (!peer.report || !membership::in_conflict({record_, self()}, *peer.report)) continue;
-    next_report_ms_ = executor_.now_ms() + kConflictReportMs;
-    const membership::HistoryReport own = deps_.peers.history_report();
-    if (replica_->progress().leader == 0) return log_conflict(logger_, deps_.options, own, peer);
-    LOG_WARN(logger_, "refusing a peer whose data is from another history; see its log",
-             {"peer-url", peer.url}, {"peer", describe_report(*peer.report)},
-             {"local", describe_report(own)});
-  }
-}
-
-void HistoryAgreement::seek_id(const std::vector<transport::FanOut::Target>& asked,
-                               const std::vector<PeerHistory>& answers) {
+void Agreement::seek_id(const std::vector<transport::FanOut::Target>& asked,
+                        const std::vector<PeerHistory>& answers) {
   size_t without_id = 0;
   bool missed_announcement = false;
   for (size_t i = 0; i < answers.size(); ++i) {
@@ -265,7 +236,7 @@ void HistoryAgreement::seek_id(const std::vector<transport::FanOut::Target>& ask
   }
 }
 
-void HistoryAgreement::announce(const etcd::History& proposal) {
+void Agreement::announce(const etcd::History& proposal) {
   const auto members = deps_.cluster.members();
   const membership::Member* own = members->find(self());
   if (own == nullptr) return;
@@ -288,4 +259,4 @@ void HistoryAgreement::announce(const etcd::History& proposal) {
   }));
 }
 
-}  // namespace gatehouse::member
+}  // namespace gatehouse::history

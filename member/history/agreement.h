@@ -1,5 +1,5 @@
-// HistoryAgreement: gives this member the history ID that its cluster has, keeps the record up to
-// date, and reports peers of another history. There are three ways to get the ID:
+// Agreement: gives this member the history ID that its cluster has, and keeps the record up to
+// date. There are three ways to get the ID:
 //
 //   witness  After a founding or restore, every member proposes one in its announcement. A member
 //            that has seen the whole log takes the first.
@@ -19,28 +19,27 @@
 #include <vector>
 
 #include "common/env/lifetime.h"
+#include "member/history/reports.h"
 #include "member/membership/history_file.h"
-#include "member/peers/fork_guard.h"
-#include "member/peers/history_reports.h"
 #include "member/peers/peers.h"
 
-namespace gatehouse::member {
+namespace gatehouse::history {
 
-class HistoryAgreement {
+class Agreement {
  public:
   // All outlive it. The cluster has a history record.
   struct Deps {
-    const Options& options;
+    const member::Options& options;
     membership::Cluster& cluster;
     mvcc::Store& store;
-    Peers& peers;
+    member::Peers& peers;
     replica::Host& host;
     env::FileSystem& files;
     env::BackgroundPool& background;
   };
 
-  HistoryAgreement(env::Executor& executor, const Deps& deps, const raft::Restored& log,
-                   log::Logger logger);
+  Agreement(env::Executor& executor, const Deps& deps, const raft::Restored& log,
+            log::Logger logger);
 
   // For the entry by which the member publishes itself.
   std::string announcement();
@@ -65,7 +64,6 @@ class HistoryAgreement {
   void save();
 
   void tick();
-  void report_conflict(const std::vector<PeerHistory>& answers);
   void seek_id(const std::vector<transport::FanOut::Target>& asked,
                const std::vector<PeerHistory>& answers);
   void announce(const etcd::History& proposal);
@@ -87,12 +85,10 @@ class HistoryAgreement {
   uint64_t basis_ = 0;        // the index of the rule "adopt"; 0 after a proposal or a snapshot
   uint64_t proposed_id_ = 0;  // on that basis
   uint64_t pause_ms_;
-  uint64_t next_report_ms_ = 0;
   bool asking_ = false;
   std::optional<transport::FanOut> fan_out_;
-  std::optional<ForkGuard> fork_guard_;  // between start() and stop()
   env::Timer timer_{executor_, [this] { tick(); }};
   env::Lifetime lifetime_;
 };
 
-}  // namespace gatehouse::member
+}  // namespace gatehouse::history

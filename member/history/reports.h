@@ -7,12 +7,12 @@
 #include <string>
 #include <vector>
 
-#include "common/log/log.h"
+#include "etcd/condition.h"
 #include "member/membership/history_record.h"
 #include "member/options/options.h"
 #include "member/transport/fan_out.h"
 
-namespace gatehouse::member {
+namespace gatehouse::history {
 
 struct PeerHistory {
   Status status;
@@ -29,14 +29,19 @@ void ask_histories(transport::FanOut& fan_out, std::vector<transport::FanOut::Ta
 // "history 1f0c…, founded 3 days ago (revision 1200, 87 keys)".
 std::string describe_report(const membership::HistoryReport& report);
 
-// Both histories, and the commands that keep either one.
-std::string explain_conflict(const Options& options, const membership::HistoryReport& own,
-                             const std::string& peer_url, const membership::HistoryReport& peer);
+// Quoted for a shell, if necessary.
+std::string shell_word(const std::string& text);
 
-// How often a member that waits because of a conflict calls log_conflict().
+// "run `mkdir ...` and start it with ...": how a stopped member gives its data up and joins the
+// cluster at `peer_url`, which may be empty. `listed`: that cluster has an entry for this member.
+std::string replacement_steps(const member::Options& options, const membership::HistoryReport& own,
+                              const std::string& peer_url, bool listed = true);
+
+// Both histories, and how to keep either one. The last remedy keeps this member's.
+etcd::Condition explain_conflict(const member::Options& options,
+                                 const membership::HistoryReport& own, const PeerHistory& peer);
+
+// How often a member that waits logs the reason.
 inline constexpr uint64_t kConflictReportMs = 10'000;
-// `peer` has a report.
-void log_conflict(const log::Logger& logger, const Options& options,
-                  const membership::HistoryReport& own, const PeerHistory& peer);
 
-}  // namespace gatehouse::member
+}  // namespace gatehouse::history

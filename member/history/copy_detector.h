@@ -8,16 +8,25 @@
 // Thread: that of its executor. The constructor blocks; later writes run in the background.
 #pragma once
 
+#include <functional>
 #include <string>
 
+#include "common/env/background_pool.h"
+#include "common/env/file_system.h"
+#include "common/env/lifetime.h"
 #include "common/log/log.h"
-#include "member/autopilot/disk_guard.h"
+#include "member/autopilot/file_identity.h"
 #include "member/autopilot/policy.h"
 
-namespace gatehouse::autopilot {
+namespace gatehouse::history {
 
 class CopyDetector {
  public:
+  struct Disk {
+    env::FileSystem& files;
+    std::function<Result<autopilot::FileIdentity>(const std::string& path)> identify;
+  };
+
   // The disk's files outlive the background work.
   CopyDetector(env::Executor& executor, env::BackgroundPool& background, Disk disk,
                const std::string& data_directory, bool assumed, log::Logger logger);
@@ -32,11 +41,11 @@ class CopyDetector {
   void set_copy(bool copy);
 
   // Remembers how far the other members are.
-  void observe(const ClusterState& state);
+  void observe(const autopilot::ClusterState& state);
   void fill(autopilotpb::MemberReport& report) const;
 
   // The file by which an operator lets a copy vote.
-  std::string consent_path() const;
+  static std::string consent_path(const std::string& data_directory);
   // Whether that file existed. Deletes it, so that no later copy includes it. Blocks.
   bool take_consent();
 
@@ -48,6 +57,7 @@ class CopyDetector {
   env::BackgroundPool& background_;
   const Disk disk_;
   const std::string directory_;
+  const std::string consent_path_;
   const log::Logger logger_;
   autopilotpb::Provenance record_;
   bool assumed_;
@@ -57,4 +67,4 @@ class CopyDetector {
   env::Timer timer_{executor_, [this] { save(); }};
 };
 
-}  // namespace gatehouse::autopilot
+}  // namespace gatehouse::history

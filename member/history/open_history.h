@@ -10,7 +10,7 @@
 #include "member/membership/history_file.h"
 #include "member/mvcc/store.h"
 
-namespace gatehouse::member {
+namespace gatehouse::history {
 
 // Of the opened storage.
 struct HistoryFacts {
@@ -22,6 +22,7 @@ struct HistoryFacts {
   uint64_t unix_ms = 0;
   bool restored = false;  // the log is as the restore of any tool leaves it
   uint64_t restored_checksum = 0;
+  uint64_t term_before_force = 0;
 };
 
 // For HistoryRecord::restored_checksum. Never 0, and independent of the tool that restored.
@@ -33,4 +34,4 @@ Result<membership::HistoryRecord> open_history(const membership::HistoryFile& fi
                                                const HistoryFacts& facts, env::Entropy& entropy,
                                                const log::Logger& logger);
 
-}  // namespace gatehouse::member
+}  // namespace gatehouse::history

@@ -1,4 +1,4 @@
-#include "member/autopilot/vote_policy.h"
+#include "member/history/vote_policy.h"
 
 #include <gtest/gtest.h>
 
@@ -6,8 +6,12 @@
 
 #include "member/autopilot/file_identity.h"
 
-namespace gatehouse::autopilot {
+namespace gatehouse::history {
 namespace {
+
+using autopilot::ClusterState;
+using autopilot::is_same_file;
+using autopilot::MemberState;
 
 // One letter per member: intact, copy, silent, or a silent learner. All logs end at 10 in term 3.
 ClusterState surveyed(std::string_view kinds) {
@@ -60,4 +64,4 @@ TEST(FileIdentityTest, TheBirthTimeOutranksTheInode) {
 }
 
 }  // namespace
-}  // namespace gatehouse::autopilot
+}  // namespace gatehouse::history

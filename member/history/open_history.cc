@@ -1,4 +1,4 @@
-#include "member/bootstrap/open_history.h"
+#include "member/history/open_history.h"
 
 #include <algorithm>
 #include <optional>
@@ -9,7 +9,7 @@
 #include "common/codec/crc32c.h"
 #include "member/schema/meta.h"
 
-namespace gatehouse::member {
+namespace gatehouse::history {
 namespace {
 
 using membership::HistoryRecord;
@@ -29,6 +29,7 @@ HistoryRecord current_record(HistoryRecord record, uint64_t seal, const HistoryF
   const bool just_restored = record.directory == 0 && record.start_index == facts.last_index;
   if (facts.forced) {
     record.history = record.history.child(Origin::kForced, facts.revision);
+    record.history.ancestors.front().term = facts.term_before_force;
     record.start_index = facts.last_index;
     record.blank = false;
   } else if (seal == 0 && !facts.blank && !just_restored) {
@@ -115,4 +116,4 @@ Result<HistoryRecord> open_history(const membership::HistoryFile& file, const Hi
   return record;
 }
 
-}  // namespace gatehouse::member
+}  // namespace gatehouse::history

@@ -1,11 +1,11 @@
-#include "member/peers/fork_records.h"
+#include "member/history/fork_records.h"
 
 #include <utility>
 
 #include "etcd/history.h"
 #include "member/transport/identity.h"
 
-namespace gatehouse::member {
+namespace gatehouse::history {
 
 ForkRecords::ForkRecords(env::FileSystem& files, const std::string& data_directory,
                          uint64_t history_id, log::Logger logger)
@@ -43,6 +43,14 @@ void ForkRecords::reload() {
   }
 }
 
+std::vector<uint64_t> ForkRecords::with(Verdict verdict) const {
+  std::vector<uint64_t> forks;
+  for (const auto& [fork, own] : verdicts_) {
+    if (own == verdict) forks.push_back(fork);
+  }
+  return forks;
+}
+
 void ForkRecords::record(uint64_t fork, Verdict verdict) {
   if (verdicts_.contains(fork) && verdicts_.at(fork) == verdict) return;
   const Status status = save(fork, verdict);
@@ -67,4 +75,4 @@ Status ForkRecords::save(uint64_t fork, Verdict verdict) {
   return create(env::join_path(directory_, prefix("fork") + etcd::history_id_text(fork)));
 }
 
-}  // namespace gatehouse::member
+}  // namespace gatehouse::history

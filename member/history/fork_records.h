@@ -1,4 +1,4 @@
-// ForkRecords: what a member has decided about each fork of its history (fork_guard.h), as empty
+// ForkRecords: what a member has decided about each fork of its history (decision.h), as empty
 // files. The operator deletes abandoned-* to keep the history after all; fork-* then remains, so
 // that the same fork is not judged again.
 //
@@ -9,25 +9,23 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/env/file_system.h"
 #include "common/log/log.h"
+#include "member/history/decision.h"
 
-namespace gatehouse::member {
+namespace gatehouse::history {
 
 class ForkRecords {
  public:
-  enum class Verdict : uint8_t {
-    kAbandoned,  // the fork replaces this history
-    kContinued,  // this history continues beside the fork
-  };
-
   // `files` outlives it.
   ForkRecords(env::FileSystem& files, const std::string& data_directory, uint64_t history_id,
               log::Logger logger);
 
   // By the ID of the fork.
   const std::map<uint64_t, Verdict>& verdicts() const { return verdicts_; }
+  std::vector<uint64_t> with(Verdict verdict) const;
   void record(uint64_t fork, Verdict verdict);
   // Notices the operator's deletions. A verdict that could not be saved stays.
   void reload();
@@ -44,4 +42,4 @@ class ForkRecords {
   std::map<uint64_t, Verdict> verdicts_;
 };
 
-}  // namespace gatehouse::member
+}  // namespace gatehouse::history

@@ -1,0 +1,1 @@
+gatehouse_test(test_member_history SOURCES decision_test.cc vote_policy_test.cc DEPS member_history)
