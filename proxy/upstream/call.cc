@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "etcd/errors.h"
+#include "etcd/history_metadata.h"
 #include "etcd/response_header.h"
 #include "proxy/upstream/endpoint.h"
 
@@ -30,7 +31,17 @@ void Call::start_attempt(Endpoint& endpoint) {
   endpoint_->on_call_started(*this);
   if (!kind_.stream) upstream_.lag_monitor_.schedule_round();
   started_us_ = upstream_.executor().now_us();
-  attempt_ = endpoint_->connection().start(path_, options_, *this);
+  // The member may have been restarted on other data, and the call would arrive before the probe.
+  const ReportedHistory& reported = endpoint.history();
+  const uint64_t expected =
+      reported.current() ? upstream_.history_.id() : upstream_.history_.expected_id();
+  if (expected == 0 || (reported.current() && reported.id() == expected)) {
+    attempt_ = endpoint.connection().start(path_, options_, *this);
+  } else {
+    rpc::CallOptions checked = options_;
+    checked.metadata.emplace_back(etcd::kExpectHistoryKey, etcd::history_id_text(expected));
+    attempt_ = endpoint.connection().start(path_, checked, *this);
+  }
   for (const std::string& message : sent_) attempt_->send(message);
   if (half_closed_) attempt_->half_close();
 }

@@ -63,7 +63,7 @@ Endpoint::Rank Endpoint::rank() const {
   switch (connection_.state()) {
     case rpc::ChannelState::kReady:
       // It may have been restarted with other data, so even a member without a leader is safer.
-      if (!history_.current() && upstream_.history_.id() != 0) return Rank::kConnecting;
+      if (!history_.current() && upstream_.history_.expected_id() != 0) return Rank::kConnecting;
       if (health_ == Health::kSilent) return Rank::kSilent;
       if (impaired()) return Rank::kImpaired;
       if (health_ == Health::kEjected) return Rank::kEjected;

@@ -2,9 +2,10 @@
 
 #include <algorithm>
 #include <functional>
-#include <tuple>
+#include <utility>
 
 #include "common/base/check.h"
+#include "etcd/condition.h"
 #include "etcd/history.h"
 #include "etcd/history_metadata.h"
 
@@ -18,77 +19,107 @@ int64_t count_in_history(std::span<const ReportedHistory> endpoints, uint64_t id
       endpoints, [&](const ReportedHistory& each) { return each.id() == id && counts(each); });
 }
 
+// Lower is better. A history has fewer ancestors than its descendants.
+template <typename Predicate>
+auto standing(std::span<const ReportedHistory> endpoints, const ReportedHistory& of,
+              Predicate counts) {
+  return std::pair(-count_in_history(endpoints, of.id(), counts), of.history().ancestors.size());
+}
+
 }  // namespace
 
 void ReportedHistory::update(const rpc::Metadata& response, uint64_t now_ms) {
-  const etcd::History history =
-      etcd::decode_history(rpc::find(response, etcd::kHistoryKey).value_or(""))
-          .value_or(etcd::History());
-  if (history.id != id_) first_seen_ms_ = now_ms;
-  if (history.id != id_ || !current_) active_until_ms_ = 0;
+  const uint64_t before = id();
+  history_ = etcd::decode_history(rpc::find(response, etcd::kHistoryKey).value_or(""))
+                 .value_or(etcd::History());
+  if (id() != before) first_seen_ms_ = now_ms;
+  disowned_ = rpc::find(response, etcd::kStoppedByKey) == etcd::kSecondFounding;
+  if (id() != before || !current_) started_ms_ = now_ms;
+  if (id() != before || !current_ || disowned_) active_until_ms_ = 0;
   current_ = true;
   last_seen_ms_ = now_ms;
-  id_ = history.id;
-  start_unix_ms_ = history.start_unix_ms;
-  forced_ = history.origin == etcd::History::Origin::kForced;
   const bool led = rpc::find(response, etcd::kHasLeaderKey) == "true";
   active_until_ms_ = led ? UINT64_MAX : std::min(active_until_ms_, now_ms + kElectionGraceMs);
+}
+
+Choice choose(const ChoiceFacts& f) {
+  if (!f.active) return Choice::kStay;
+  if (f.first) return f.contested || f.lone_force ? Choice::kUseNone : Choice::kChange;
+  if (f.outvoted_rival) return Choice::kStay;
+  if (f.may_yield) return f.both_lead ? Choice::kUseNone : Choice::kStay;
+  if (f.founded_anew && !f.replaces_all) return Choice::kStay;
+  return f.contested ? Choice::kStay : Choice::kChange;
 }
 
 void HistoryChoice::update(std::span<const ReportedHistory> endpoints, uint64_t now_ms) {
   CHECK(!endpoints.empty());
   const auto active = [&](const ReportedHistory& each) { return each.active(now_ms); };
-  const auto possible = [&](const ReportedHistory& each) { return each.may_be_active(now_ms); };
-  // Lower is better.
-  const auto order = [&](const ReportedHistory& history, const auto& counts) {
-    return std::tuple(-count_in_history(endpoints, history.id(), counts), history.start_unix_ms(),
-                      history.id());
-  };
-  const ReportedHistory& best = *std::ranges::min_element(
-      endpoints, {}, [&](const ReportedHistory& each) { return order(each, active); });
-  const int64_t needed =
-      is_rival(best.id()) ? std::ranges::count(endpoints, id_, &ReportedHistory::id) + 1 : 1;
-  const bool yields = expect_to_yield(endpoints, best, now_ms);
-  if (best.id() != id_ && !yields && count_in_history(endpoints, best.id(), active) >= needed) {
-    const bool contested = std::ranges::any_of(endpoints, [&](const ReportedHistory& each) {
-      return each.id() != best.id() && order(each, possible) < order(best, active);
-    });
-    // After a reboot, the proxy may be up before the majority is.
-    const bool premature =
-        (id_ == 0 || id_ == kUndecided) && best.forced() && best.is_new(now_ms) &&
-        2 * std::ranges::count_if(endpoints, &ReportedHistory::current) < std::ssize(endpoints);
-    if (!contested && !premature) {
-      id_ = best.id();
-      rivals_.clear();
-      yield_by_ms_ = UINT64_MAX;
-    } else if (id_ == 0) {
-      id_ = kUndecided;
-    }
+  const ReportedHistory& candidate =
+      *std::ranges::min_element(endpoints, {}, [&](const ReportedHistory& each) {
+        return std::pair(standing(endpoints, each, active), each.id() != chosen_.id);
+      });
+  const ChoiceFacts facts = gather(endpoints, candidate, now_ms);
+  const Choice choice = choose(facts);
+  // Before the first choice, a doubt lasts until a history is chosen.
+  uses_none_ = choice == Choice::kUseNone || (uses_none_ && facts.first && choice == Choice::kStay);
+  if (choice == Choice::kChange) {
+    chosen_ = candidate.history();
+    rivals_.clear();
+    yield_by_ms_ = UINT64_MAX;
   }
+  any_known_ = std::ranges::any_of(endpoints, &ReportedHistory::id);
   note_rivals(endpoints, now_ms);
 }
 
-void HistoryChoice::note_rivals(std::span<const ReportedHistory> endpoints, uint64_t now_ms) {
-  for (const ReportedHistory& other : endpoints) {
-    if (other.id() == id_ || !other.active(now_ms) || is_rival(other.id())) continue;
-    // Older reports prove nothing: the majority may have been lost before the other was forced.
-    const int64_t led = count_in_history(
-        endpoints, id_, [&](const ReportedHistory& each) { return each.led_beside(other); });
-    if (2 * led > std::ssize(endpoints)) rivals_.push_back(other.id());
-  }
-}
-
-bool HistoryChoice::expect_to_yield(std::span<const ReportedHistory> endpoints,
-                                    const ReportedHistory& other, uint64_t now_ms) {
-  const auto own = std::ranges::find(endpoints, id_, &ReportedHistory::id);
-  const bool replaced =
-      own != endpoints.end() && own->forced() && other.start_unix_ms() < own->start_unix_ms();
-  const auto led = [&](uint64_t id) {
+ChoiceFacts HistoryChoice::gather(std::span<const ReportedHistory> endpoints,
+                                  const ReportedHistory& candidate, uint64_t now_ms) {
+  using Origin = etcd::History::Origin;
+  const auto active = [&](const ReportedHistory& each) { return each.active(now_ms); };
+  const auto possible = [&](const ReportedHistory& each) { return each.may_be_active(now_ms); };
+  const auto answered = [&](const ReportedHistory& each) {
+    return each.answered_beside(candidate);
+  };
+  const auto leads = [&](uint64_t id) {
     return count_in_history(endpoints, id, std::mem_fn(&ReportedHistory::has_leader)) > 0;
   };
-  const bool split = replaced && !is_rival(other.id()) && led(id_) && led(other.id());
-  yield_by_ms_ = split ? std::min(yield_by_ms_, now_ms + kYieldMs) : UINT64_MAX;
-  return replaced && now_ms < yield_by_ms_;
+  const int64_t votes = count_in_history(endpoints, candidate.id(), active);
+  const int64_t own = count_in_history(
+      endpoints, chosen_.id, [](const ReportedHistory& each) { return !each.disowned(); });
+  const bool precedes = chosen_.find_ancestor(candidate.id()) != nullptr;
+  const bool forced_from_it = chosen_.origin == Origin::kForced && precedes && own > 0;
+  const bool both_lead =
+      forced_from_it && !is_rival(candidate.id()) && leads(chosen_.id) && leads(candidate.id());
+  yield_by_ms_ = both_lead ? std::min(yield_by_ms_, now_ms + kYieldMs) : UINT64_MAX;
+  return {
+      .active = votes > 0 && candidate.id() != chosen_.id,
+      .first = !chosen_.known(),
+      .may_yield = forced_from_it && now_ms < yield_by_ms_,
+      .both_lead = both_lead,
+      .outvoted_rival = is_rival(candidate.id()) && votes <= own,
+      .founded_anew = candidate.history().ancestors.empty() && !precedes,
+      .replaces_all = own == 0 && 2 * votes > std::ssize(endpoints),
+      .contested = std::ranges::any_of(endpoints,
+                                       [&](const ReportedHistory& each) {
+                                         return each.id() != candidate.id() &&
+                                                standing(endpoints, each, possible) <=
+                                                    standing(endpoints, candidate, active);
+                                       }),
+      // After a reboot, the proxy may be up before the majority is.
+      .lone_force = candidate.history().origin == Origin::kForced && candidate.is_new(now_ms) &&
+                    2 * std::ranges::count_if(endpoints, answered) < std::ssize(endpoints),
+  };
+}
+
+void HistoryChoice::note_rivals(std::span<const ReportedHistory> endpoints, uint64_t now_ms) {
+  const bool has_majority =
+      2 * std::ranges::count(endpoints, chosen_.id, &ReportedHistory::id) > std::ssize(endpoints);
+  for (const ReportedHistory& other : endpoints) {
+    if (other.id() == chosen_.id || !other.active(now_ms) || is_rival(other.id())) continue;
+    // Older reports prove nothing: the majority may have been lost before the other was forced.
+    const int64_t led = count_in_history(
+        endpoints, chosen_.id, [&](const ReportedHistory& each) { return each.led_beside(other); });
+    if (led > 0 && has_majority) rivals_.push_back(other.id());
+  }
 }
 
 bool HistoryChoice::is_rival(uint64_t id) const { return std::ranges::count(rivals_, id) > 0; }

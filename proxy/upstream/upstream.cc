@@ -68,17 +68,15 @@ std::unique_ptr<rpc::ClientCall> Upstream::dispatch(std::string_view path, CallK
     for (const auto& endpoint : endpoints_) endpoint->redial_if_reachable();
     first = pick(kind, for_leader, {});
   }
+  // "connection refused" would hide that a member is running, and why it is not used.
+  if (first == nullptr || first->rank() == Endpoint::Rank::kBroken) {
+    if (const Status conflict = history_conflict(); !conflict.ok()) {
+      return std::make_unique<RefusedCall>(executor_, conflict, handler);
+    }
+  }
   if (first != nullptr) {
     return std::make_unique<Call>(*this, *first, path, kind, for_leader, std::move(options),
                                   handler);
-  }
-  if (std::ranges::all_of(endpoints_,
-                          [](const auto& e) { return e->rank() == Endpoint::Rank::kForeign; })) {
-    return std::make_unique<RefusedCall>(
-        executor_,
-        unavailable("gatehouse-proxy: the members have different histories; run gatehousectl "
-                    "doctor on all endpoints"),
-        handler);
   }
   const bool any_full = std::ranges::any_of(endpoints_, [](const auto& e) { return e->full(); });
   if (kind.max_connection != kAnyConnection || options_.call_limits == nullptr ||
@@ -94,6 +92,26 @@ std::unique_ptr<rpc::ClientCall> Upstream::dispatch(std::string_view path, CallK
                          std::to_string(options_.call_limits->most()) +
                          " under way that --max-requests-per-member allows"),
       handler);
+}
+
+Status Upstream::history_conflict() const {
+  std::string foreign;
+  for (const auto& endpoint : endpoints_) {
+    if (endpoint->rank() < Endpoint::Rank::kBroken) return Status();
+    if (endpoint->rank() != Endpoint::Rank::kForeign || !endpoint->connected()) continue;
+    foreign += (foreign.empty() ? "" : ", ") + endpoint->address() + " has history " +
+               etcd::history_id_text(endpoint->history().id());
+  }
+  const auto is_foreign = [](const auto& e) { return e->rank() == Endpoint::Rank::kForeign; };
+  if (foreign.empty() && !std::ranges::all_of(endpoints_, is_foreign)) return Status();
+  const std::string own = history_.id() == HistoryChoice::kUndecided
+                              ? "it is not clear yet which one will remain"
+                              : "no member of history " + etcd::history_id_text(history_.id()) +
+                                    ", which this proxy uses, can be reached";
+  return unavailable("gatehouse-proxy: the members have different histories: " + own +
+                     (foreign.empty() ? "" : "; " + foreign) +
+                     ". Run gatehousectl doctor on all endpoints. To use the other history, "
+                     "restart the proxy");
 }
 
 void Upstream::set_endpoints(const std::vector<std::string>& addresses) {

@@ -165,6 +165,8 @@ class Upstream final : private env::TurnEndHook {
   void export_alarms();
   // Chooses the history anew, and leaves the endpoints that have another.
   void update_history();
+  // An error if only members of other histories can be reached.
+  Status history_conflict() const;
   void on_wrong_data(Endpoint& endpoint);
   bool all_have_wrong_data() const;
   // The reports that are still missing cannot change the first choice of a history.

@@ -13,6 +13,24 @@
 namespace gatehouse::upstream {
 namespace {
 
+TEST(Choose, ChangesOnlyWhenNothingSpeaksAgainstIt) {
+  constexpr std::array kFlags = {
+      &ChoiceFacts::active,       &ChoiceFacts::first,          &ChoiceFacts::may_yield,
+      &ChoiceFacts::both_lead,    &ChoiceFacts::outvoted_rival, &ChoiceFacts::founded_anew,
+      &ChoiceFacts::replaces_all, &ChoiceFacts::contested,      &ChoiceFacts::lone_force};
+  for (unsigned bits = 0; bits < 1U << kFlags.size(); ++bits) {
+    ChoiceFacts f;
+    for (size_t i = 0; i < kFlags.size(); ++i) f.*kFlags[i] = ((bits >> i) & 1U) != 0;
+    const bool keeps_its_own =
+        f.outvoted_rival || f.may_yield || (f.founded_anew && !f.replaces_all);
+    const bool doubtful = f.contested || (f.first ? f.lone_force : keeps_its_own);
+    EXPECT_EQ(choose(f) == Choice::kChange, f.active && !doubtful) << bits;
+    const bool two_leaders = f.may_yield && f.both_lead && !f.outvoted_rival;
+    EXPECT_EQ(choose(f) == Choice::kUseNone, f.active && (f.first ? doubtful : two_leaders))
+        << bits;
+  }
+}
+
 struct SplitCluster : ::testing::Test {
   static constexpr uint64_t kOlder = 9;
   static constexpr uint64_t kNewer = 8;
@@ -23,8 +41,10 @@ struct SplitCluster : ::testing::Test {
     for (size_t i = 0; i < ids.size(); ++i) {
       etcd::History history;
       history.id = ids[i];
-      history.start_unix_ms = ids[i] == kOlder ? 1000 : 2000;
       if (ids[i] == kNewer) history.origin = newer_origin;
+      if (ids[i] == kNewer && newer_origin != etcd::History::Origin::kFounded) {
+        history.ancestors = {{kOlder, 1}};
+      }
       cluster.status_metadata[testing::kMembers[i]] = {
           {std::string(etcd::kHistoryKey), etcd::encode_history(history)},
           {std::string(etcd::kHasLeaderKey), led[i] ? "true" : "false"}};
