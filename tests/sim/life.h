@@ -15,6 +15,7 @@ struct LifeOptions {
   bool print = false;  // each event, on standard error
   log::Logger logger;  // of the members
   bool autopilot = false;  // system simulation: for this seed too, not only for every fifth
+  bool histories = false;  // every seed runs one of system/history_incidents.h
 };
 
 struct Life {

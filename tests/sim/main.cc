@@ -7,6 +7,7 @@
 //   ... --keep-going                          report every failing seed, not only the first
 //   ... --raft                                the Raft simulation instead of the system simulation
 //   ... --autopilot                           members run with --autopilot in every seed
+//   ... --histories                           only incidents about forces, copies and wrong volumes
 //   ... --known-faults NAME                   an expected failure, or `all`: some seed must show it
 //
 // Exit codes: 0 all is well; 2 usage; 3 crash (a CHECK, a signal); 4 a progress check failed;
@@ -44,6 +45,7 @@ struct Arguments {
   bool keep_going = false;
   bool raft = false;
   bool autopilot = false;
+  bool histories = false;
   std::string_view known_faults;
 };
 
@@ -75,6 +77,8 @@ std::optional<Arguments> parse(int argc, char** argv) {
       out.raft = true;
     } else if (flag == "--autopilot") {
       out.autopilot = true;
+    } else if (flag == "--histories") {
+      out.histories = true;
     } else if (value == nullptr) {  // NOLINT(bugprone-branch-clone): the rest need a value
       return std::nullopt;
     } else if (flag == "--known-faults") {
@@ -181,6 +185,7 @@ int run(const Arguments& arguments) {
     LifeOptions options;
     options.seed = seed;
     options.autopilot = arguments.autopilot;
+    options.histories = arguments.histories;
     options.print = arguments.verbose;
     if (arguments.verbose) options.logger = stderr_logger();
     const Life life = simulate(options);
@@ -218,10 +223,11 @@ int run(const Arguments& arguments) {
 int main(int argc, char** argv) {
   const std::optional<Arguments> arguments = parse(argc, argv);
   if (!arguments) {
-    std::fprintf(stderr,
-                 "usage: %s --seed N [--verbose] | --seeds A..B | --minutes M [--seeds A..] "
-                 "[--twice] [--keep-going] [--raft | --autopilot | --known-faults NAME]\n",
-                 argv[0]);
+    std::fprintf(
+        stderr,
+        "usage: %s --seed N [--verbose] | --seeds A..B | --minutes M [--seeds A..] "
+        "[--twice] [--keep-going] [--raft | --autopilot | --histories | --known-faults NAME]\n",
+        argv[0]);
     return kUsage;
   }
   for (const int signal : {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL}) std::signal(signal, on_crash);

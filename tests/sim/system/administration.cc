@@ -47,11 +47,13 @@ void Deployment::remove_and_add(const MemberHost& member, uint64_t id) {
   wait(300);
 }
 
-void Deployment::restore(const std::string& backup, int64_t revision, bool new_token) {
+void Deployment::restore(const std::string& backup, int64_t revision, bool new_token,
+                         int64_t bump) {
   kernel_.note("restore", 0, static_cast<uint64_t>(revision), new_token);
   if (new_token) token_ += "+";
   for (MemberHost& member : world_.members) {
-    member.replace_disk(restore_backup(backup, member.name(), initial_cluster_, token_));
+    member.replace_disk(restore_backup(backup, member.name(), initial_cluster_, token_,
+                                       bump != 0 ? revision + bump : 0));
     if (kernel_.one_in(3)) continue;  // by etcdutl, which writes no record
     membership::HistoryRecord record;
     record.history = etcd::History().child(etcd::History::Origin::kRestored, revision);
@@ -59,14 +61,42 @@ void Deployment::restore(const std::string& backup, int64_t revision, bool new_t
     const Status written = membership::HistoryFile(member.disk(), "/data/member").write(record);
     CHECK(written.ok());
   }
-  world_.ledger.restore(revision);
-  world_.acknowledged = revision;
-
+  if (bump != 0) {
+    // No watcher is restarted: the bump must cancel them all.
+    world_.ledger.restore(revision, bump);
+    world_.acknowledged = revision + bump;
+    return;
+  }
   std::set<HostId> mirrored;
   for (const ProxyHost& proxy : world_.proxies) {
     if (proxy.mirror_watchers() == watchers_[proxy.host()]) mirrored.insert(proxy.host());
   }
+  begin_epoch(revision, mirrored);
+}
+
+void Deployment::begin_epoch(int64_t revision, const std::set<HostId>& mirrored) {
+  world_.ledger.restore(revision);
+  world_.acknowledged = revision;
   for (const auto& client : clients_) client->on_restore(mirrored);
+}
+
+void Deployment::grow_from(const MemberHost& first) {
+  for (MemberHost* member : others(first)) {
+    kill(*member);
+    member->replace_disk(empty_disk());
+    world_.strangers.erase(member->host());
+  }
+  std::string list = "--initial-cluster=" + first.name() + "=" + url_of(first.host(), kPeerPort);
+  for (MemberHost* member : others(first)) {
+    etcdserverpb::MemberAddRequest add;
+    add.add_peerurls(url_of(member->host(), kPeerPort));
+    administer<etcdserverpb::MemberAddResponse>("/etcdserverpb.Cluster/MemberAdd", add,
+                                                "Peer URLs already exists", &first);
+    wait(300);
+    list += "," + member->name() + "=" + add.peerurls(0);
+    start(*member, /*join=*/true, {list});
+    require(member->name() + " to join", [&] { return member->ready(); });
+  }
 }
 
 void Deployment::create_users() {

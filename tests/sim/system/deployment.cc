@@ -17,18 +17,28 @@ constexpr uint64_t kPollMs = 20;
 Deployment::Deployment(World& world, const Options& options)
     : world_(world), kernel_(world.kernel), options_(options), sync_ms_(kernel_.between(1, 8)) {
   kernel_.sockets().set_max_delay(kernel_.one_in(3) ? kernel_.between(2, 10) : 1);
-  const HostId members = kernel_.one_in(12) ? 5 : 3;
+  const HostId usual = kernel_.one_in(12) ? 5 : 3;
+  const HostId members = options.members != 0 ? options.members : usual;
   description_ = std::to_string(members) + " members";
   for (HostId host = 1; host <= members; ++host) {
     const MemberHost& member = world_.members.emplace_back(kernel_, host, world_.bucket);
     initial_cluster_ += (host == 1 ? "" : ",") + member.name() + "=" + url_of(host, kPeerPort);
     operator_sessions_.emplace_back(world_, host, "root");
+    if (options.wrong_clocks) kernel_.set_clock_ahead(host, kernel_.between(0, 4) * 10'000);
   }
   member_flags_ = {"--initial-cluster=" + initial_cluster_, "--bcrypt-cost=4",
                    "--strict-reconfig-check=false", "--enable-grpc-gateway=false"};
   // Rare commits are cheaper, and leave more of the WAL to replay after a crash.
   if (!kernel_.one_in(8)) member_flags_.emplace_back("--backend-batch-interval=3s");
   add_features();
+  if (options.grown) {
+    MemberHost& founder = world_.members.front();
+    start(founder);
+    require("the founder to know its history", [&] { return founder.ready(); });
+    wait(200);
+    first_copy_ = founder.copy_disk();
+    grow_from(founder);
+  }
   add_proxy(kFirstProxy, options);
   if (kernel_.one_in(10)) add_proxy(kFirstProxy + 1, options);
   repair();
@@ -42,6 +52,8 @@ void Deployment::add_features() {
     add_member_flags(flags);
   };
   add(options_.autopilot, "autopilot", {"--autopilot"});
+  add(options_.assume_copy, "assume-copy", {"--autopilot-assume-copy"});
+  add(options_.grown, "growth from one member", {});
   add(options_.short_log, "frequent snapshots",
       {"--snapshot-count=30", "--snapshot-catchup-entries=5"});
   add(options_.compaction, "compaction",
@@ -189,6 +201,20 @@ void Deployment::await_recovery() {
   world_.promised_from_ms = kernel_.now_ms();
 }
 
+void Deployment::await_clients() {
+  const uint64_t since_ms = kernel_.now_ms();
+  for (const auto& client : clients_) {
+    require(client->describe() + " to recover", [&] { return client->recovered(since_ms); });
+  }
+}
+
+void Deployment::finish() {
+  repair();
+  await_recovery();
+  wait(500);
+  compare_members();
+}
+
 void Deployment::check_history_ids() {
   const auto knows = [](const MemberHost& each) {
     return each.running() && each.history_id() != 0;
@@ -247,6 +273,21 @@ MemberHost& Deployment::any_member() {
   return world_.members[kernel_.entropy().below(world_.members.size())];
 }
 
+std::vector<MemberHost*> Deployment::others(const MemberHost& member) {
+  std::vector<MemberHost*> all;
+  for (MemberHost& each : world_.members) {
+    if (&each != &member) all.push_back(&each);
+  }
+  return all;
+}
+
+void Deployment::isolate(const MemberHost& member) {
+  kernel_.note("partition from members", member.host());
+  for (const MemberHost* other : others(member)) {
+    kernel_.sockets().partition(member.host(), other->host());
+  }
+}
+
 MemberHost& Deployment::victim() {
   for (MemberHost& member : world_.members) {
     if (member.running() && member.progress().is_leader && kernel_.one_in(4)) return member;
@@ -258,7 +299,11 @@ void Deployment::start(MemberHost& member, bool join, const Flags& extra) {
   if (member.alive() || kernel_.failure()) return;
   Flags flags = member_flags_;
   flags.insert(flags.begin(), "--initial-cluster-token=" + token_);
-  if (join) flags.emplace_back("--initial-cluster-state=existing");
+  if (join || (options_.grown && member.host() != 1)) {
+    flags.emplace_back("--initial-cluster-state=existing");
+  } else if (options_.grown) {
+    flags.push_back("--initial-cluster=m1=" + url_of(1, kPeerPort));
+  }
   flags.insert(flags.end(), extra.begin(), extra.end());
   member.start(flags);
   require(member.name() + " to start",

@@ -28,6 +28,10 @@ class Deployment {
     bool backup = false;
     uint64_t backup_interval_s = 2;
     uint64_t backup_retention_s = 4;
+    HostId members = 0;  // 0: three or five
+    bool grown = false;  // from m1, whose --initial-cluster names only itself
+    bool assume_copy = false;
+    bool wrong_clocks = false;
   };
 
   // Chooses sizes and flags from the seed, and starts everything.
@@ -58,12 +62,21 @@ class Deployment {
   void repair();
   // Requires all members and clients to recover within a bound, then promises progress.
   void await_recovery();
+  // The same for the clients alone, without the promise.
+  void await_clients();
+  // Repairs the deployment, and requires that it recovers with the right data on every member.
+  void finish();
   // Requires the members' stores to match the ledger, and the ledger to have only written values.
   void compare_members();
   // Requires the backup, if there is one, to restore. `recovered`: no member has damaged data.
   void check_backup(bool recovered);
 
   MemberHost& any_member();
+  std::vector<MemberHost*> others(const MemberHost& member);
+  // Cuts the member off from the other members, but not from the proxies.
+  void isolate(const MemberHost& member);
+  // Of a grown cluster: m1's disk from when it was the only member.
+  Disk take_first_copy() { return std::move(first_copy_); }
   // Prefers the leader.
   MemberHost& victim();
   // Waits until the member serves, waits to join, or has exited.
@@ -80,7 +93,11 @@ class Deployment {
   void remove_and_add(const MemberHost& member, uint64_t id);
   void remove(uint64_t id);
   // All members are stopped. With `new_token` the cluster gets another id.
-  void restore(const std::string& backup, int64_t revision, bool new_token);
+  void restore(const std::string& backup, int64_t revision, bool new_token, int64_t bump = 0);
+  // Tells the clients' checks that the cluster has discarded everything after `revision`.
+  void begin_epoch(int64_t revision, const std::set<HostId>& mirrored);
+  // Wipes all other members, and adds them to the cluster of this one in turn.
+  void grow_from(const MemberHost& first);
   void create_users();
   void enable_auth();
   // As the periodic hash check of a leader would.
@@ -129,6 +146,7 @@ class Deployment {
   bool damaged_ = false;  // since the backup was last checked
   uint64_t backup_trusted_from_ms_ = 0;
   std::map<size_t, uint64_t> history_ids_;  // by epoch of the ledger
+  Disk first_copy_;
   const MemberHost* may_exit_ = nullptr;
   std::deque<Session> operator_sessions_;  // one for each member
   std::deque<Session> sessions_;

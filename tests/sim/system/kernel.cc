@@ -31,6 +31,11 @@ void Kernel::leave() {
 
 Kernel* Kernel::current() { return current_kernel; }
 
+uint64_t Kernel::unix_ms() const {
+  const auto ahead = ahead_ms_.find(scheduler_.host());
+  return wall_offset_ms_ + now_ms() + (ahead == ahead_ms_.end() ? 0 : ahead->second);
+}
+
 void Kernel::kill(HostId host) {
   scheduler_.kill(host);
   sockets_.close_ports(host);

@@ -33,7 +33,9 @@ class Kernel {
   void enter();
 
   uint64_t now_ms() const { return scheduler_.now_ms(); }
-  uint64_t unix_ms() const { return wall_offset_ms_ + now_ms(); }
+  // Of the calling thread's host.
+  uint64_t unix_ms() const;
+  void set_clock_ahead(HostId host, uint64_t ms) { ahead_ms_[host] = ms; }
   void advance_wall_clock(uint64_t ms) { wall_offset_ms_ += ms; }
   env::Entropy& entropy() { return entropy_; }
   uint64_t between(uint64_t low, uint64_t high) { return low + entropy_.below(high - low + 1); }
@@ -69,6 +71,7 @@ class Kernel {
   void fail(bool progress, const std::string& what);
 
   uint64_t wall_offset_ms_ = 1'700'000'000'000;
+  std::map<HostId, uint64_t> ahead_ms_;
   std::map<std::string, uint64_t> counts_;
   env::SeededEntropy entropy_;
   const bool verbose_;

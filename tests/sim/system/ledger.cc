@@ -95,6 +95,7 @@ void Ledger::extend(const mvcc::View& view, uint64_t now_ms) {
         etcd::KeyValue pair;
         const bool parsed = etcd::parse_key_value(row.record, pair);
         CHECK(parsed);
+        if (pair.key.empty()) return true;  // the marker of a bump
         newest.changes.push_back({row.revision.main, std::string(pair.key),
                                   std::string(row.tombstone ? "" : row.record), now_ms});
         return true;
@@ -107,9 +108,10 @@ void Ledger::extend(const mvcc::View& view, uint64_t now_ms) {
   }
 }
 
-void Ledger::restore(int64_t revision) {
+void Ledger::restore(int64_t revision, int64_t bump) {
   Epoch restored = current();
   restored.changes.resize(restored.position_after(revision));
+  restored.first_revision = revision + bump;
   epochs_.push_back(std::move(restored));
 }
 

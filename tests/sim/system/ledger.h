@@ -3,6 +3,7 @@
 // previous one up to the revision of the backup.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -21,8 +22,11 @@ struct Change {
 
 struct Epoch {
   std::vector<Change> changes;
+  int64_t first_revision = 1;  // higher after --bump-revision
 
-  int64_t revision() const { return changes.empty() ? 1 : changes.back().revision; }
+  int64_t revision() const {
+    return std::max(first_revision, changes.empty() ? 1 : changes.back().revision);
+  }
   // The position of the first change after `revision`.
   size_t position_after(int64_t revision) const;
   // The position of the first change below `prefix` at or after `from`, or changes.size().
@@ -41,7 +45,7 @@ class Ledger {
  public:
   // Appends the changes of this member that are not known yet.
   void extend(const mvcc::View& view, uint64_t now_ms);
-  void restore(int64_t revision);
+  void restore(int64_t revision, int64_t bump = 0);
 
   size_t epoch() const { return epochs_.size() - 1; }
   const Epoch& at(size_t epoch) const { return epochs_[epoch]; }

@@ -154,7 +154,7 @@ void MemberHost::start(const Flags& flags) {
 void MemberHost::kill() {
   if (process_ == nullptr) return;
   kernel_.note("member is killed", host_);
-  const double survival = kernel_.entropy().unit();
+  const double survival = keeps_unsynced_ ? 1 : kernel_.entropy().unit();
   disk_ = disk_->crash(kernel_.entropy().next(), survival);
   kernel_.kill(host_);
   std::exchange(process_, nullptr)->abort();
@@ -198,6 +198,12 @@ bool MemberHost::ready() const { return running() && process_->ready_; }
 const replica::Progress& MemberHost::progress() const { return node().progress(); }
 const mvcc::Store& MemberHost::store() const { return *node().state().store; }
 backend::Backend& MemberHost::backend() { return *node().state().storage.backend; }
+
+bool MemberHost::has_condition(std::string_view cause) const {
+  return running() &&
+         node().registry().serialize().find("gatehouse_member_condition{cause=\"" +
+                                            std::string(cause) + "\"} 1") != std::string::npos;
+}
 
 double MemberHost::metric(const std::string& series) const {
   const std::string text = node().registry().serialize();

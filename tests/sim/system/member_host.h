@@ -36,6 +36,8 @@ class MemberHost {
   void start(const Flags& flags);
   // A power loss: writes that were not synced may be lost.
   void kill();
+  // From now on, kill() ends only the process.
+  void keep_unsynced_writes() { keeps_unsynced_ = true; }
   // As SIGTERM, while it is running. The process ends by itself.
   void terminate();
   bool alive() const;
@@ -68,6 +70,8 @@ class MemberHost {
   std::shared_ptr<const membership::Members> members() const;
   std::vector<alarm::Alarm> alarms() const;
   bool has_alarm() const { return running() && !alarms().empty(); }
+  bool has_leader() const { return running() && progress().leader != 0; }
+  bool has_condition(std::string_view cause) const;
   // The value of a series without labels.
   double metric(const std::string& series) const;
 
@@ -83,6 +87,7 @@ class MemberHost {
   // A killed process keeps itself and its former disk until its threads have ended.
   std::shared_ptr<env::SimFileSystem> disk_ = empty_disk();
   std::shared_ptr<Process> process_;
+  bool keeps_unsynced_ = false;
   uint64_t sync_ms_ = 1;
   uint64_t birth_ns_ = 1;
   uint64_t capacity_bytes_ = kDiskBytes;

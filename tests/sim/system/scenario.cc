@@ -8,6 +8,7 @@
 
 #include "tests/sim/system/backup_incidents.h"
 #include "tests/sim/system/deployment.h"
+#include "tests/sim/system/history_incidents.h"
 #include "tests/sim/system/known_faults.h"
 #include "tests/sim/system/maintenance.h"
 #include "tests/sim/system/mistakes.h"
@@ -337,8 +338,9 @@ sim::Life conclude(Deployment& deployment, const std::string& story) {
   return life;
 }
 
-sim::Life run_backup_incident(World& world, uint64_t number) {
-  const BackupIncident& incident = backup_incidents()[number % backup_incidents().size()];
+// An incident that has a deployment of its own.
+template <typename OwnIncident>
+sim::Life run_alone(World& world, const OwnIncident& incident) {
   Deployment deployment(world, incident.options);
   deployment.await_recovery();
   world.bounds = kMemberFaultBounds;
@@ -352,8 +354,13 @@ sim::Life run_backup_incident(World& world, uint64_t number) {
 sim::Life run_scenario(const sim::LifeOptions& options) {
   World world(options.seed, options.print);
   Kernel& kernel = world.kernel;
-  if (!options.autopilot && options.seed % 25 == 13)
-    return run_backup_incident(world, options.seed / 25);
+  if (options.histories || (!options.autopilot && options.seed % 5 == 2)) {
+    const uint64_t number = options.histories ? options.seed : options.seed / 5;
+    return run_alone(world, choose_history_incident(kernel, number));
+  }
+  if (!options.autopilot && options.seed % 25 == 13) {
+    return run_alone(world, backup_incidents()[options.seed / 25 % backup_incidents().size()]);
+  }
 
   std::vector<Incident> plan;
   Deployment::Options setup{.with_users = kernel.one_in(6),

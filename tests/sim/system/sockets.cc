@@ -162,7 +162,8 @@ class Sockets::Dial final : public net::Dial {
     const std::string context = "dial " + ip_of(to_.first) + ":" + std::to_string(to_.second);
     if (now >= deadline_ms_) return done(unavailable(context + ": i/o timeout"));
     const auto port = sockets_.ports_.find(to_);
-    if (port == sockets_.ports_.end() || sockets_.scheduler_.killed()) {
+    if (port == sockets_.ports_.end() || sockets_.scheduler_.killed() ||
+        sockets_.refused_.contains({from_, to_.first})) {
       return done(unavailable(context + ": connection refused"));
     }
 
@@ -213,6 +214,7 @@ std::unique_ptr<net::Dial> Sockets::dial(env::Executor& executor, const std::str
 
 void Sockets::heal() {
   partitions_.clear();
+  refused_.clear();
   for (Stream* stream : streams_) stream->schedule();
 }
 

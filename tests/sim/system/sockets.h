@@ -48,6 +48,8 @@ class Sockets {
   void set_max_delay(uint64_t ms) { max_delay_ms_ = ms; }
   // Nothing passes between the two hosts, and neither is notified. heal() delivers the backlog.
   void partition(HostId a, HostId b) { partitions_.emplace(std::minmax(a, b)); }
+  // A firewall rejects new connections in this direction, until heal().
+  void refuse(HostId from, HostId to) { refused_.emplace(from, to); }
   void heal();
   // Both ends of every connection of the host see a reset.
   void reset_connections(HostId host);
@@ -68,6 +70,7 @@ class Sockets {
   uint64_t delivered_ = 0;
   std::map<std::pair<HostId, uint16_t>, std::shared_ptr<OpenPort>> ports_;
   std::set<std::pair<HostId, HostId>> partitions_;
+  std::set<std::pair<HostId, HostId>> refused_;
   std::vector<Stream*> streams_;
 };
 

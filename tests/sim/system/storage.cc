@@ -7,6 +7,7 @@
 #include "member/membership/initial_cluster.h"
 #include "member/schema/member_json.h"
 #include "member/schema/meta.h"
+#include "member/schema/revision.h"
 
 namespace gatehouse::system_sim {
 namespace {
@@ -65,7 +66,8 @@ std::string save_backup(backend::Backend& backend) {
 }
 
 Disk restore_backup(const std::string& backup, const std::string& name,
-                    const std::string& initial_cluster, const std::string& token) {
+                    const std::string& initial_cluster, const std::string& token,
+                    int64_t bumped_revision) {
   replica::StorageOptions options;
   options.data_directory = "/data";
   options.name = name;
@@ -86,6 +88,11 @@ Disk restore_backup(const std::string& backup, const std::string& name,
   check_ok(disk->replace_contents(path, backup));
   const auto database = backend::Backend::open(*disk, path, options.backend);
   check_ok(database.status());
+  if (bumped_revision != 0) {
+    const schema::RevisionKey marker({bumped_revision, 0});
+    (*database)->writer().append(backend::Bucket::kKey, marker, "");
+    (*database)->writer().put(backend::Bucket::kMeta, schema::kScheduledCompaction, marker);
+  }
   replace_members(**database, options.initial_members);
   return disk;
 }

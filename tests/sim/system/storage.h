@@ -21,8 +21,9 @@ void change_stored_value(env::SimFileSystem& disk, const std::string& value);
 
 // As `snapshot save`.
 std::string save_backup(backend::Backend& backend);
-// As `snapshot restore --data-dir=/data` without --bump-revision.
+// As `snapshot restore --data-dir=/data`; a `bumped_revision` of 0 means no bump.
 Disk restore_backup(const std::string& backup, const std::string& name,
-                    const std::string& initial_cluster, const std::string& token);
+                    const std::string& initial_cluster, const std::string& token,
+                    int64_t bumped_revision = 0);
 
 }  // namespace gatehouse::system_sim
