@@ -19,7 +19,7 @@ gatehouse_library(ctl
           offline/database_file.cc offline/import_v2.cc offline/migrate.cc offline/migrate_check.cc
           offline/packed_snapshot.cc offline/restore.cc offline/salvage.cc offline/snapshot_file.cc offline/v2_tree.cc
           commands/diagnostics.cc commands/usage.cc doctor/certificates.cc doctor/consistency.cc doctor/diagnosis.cc
-          commands/autopilot.cc doctor/doctor.cc doctor/metrics_page.cc doctor/survey.cc doctor/exposure.cc
+          commands/autopilot.cc doctor/doctor.cc doctor/metrics_page.cc doctor/sides.cc doctor/survey.cc doctor/exposure.cc
           cert/commands.cc cert/directory.cc cert/x509.cc client/join_probe.cc
   CATCHING_SOURCES offline/migrate_directory.cc
   DEPS common_base common_tls etcd_usage_report proto_etcd

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <cmath>
-#include <map>
 #include <set>
 
 #include "ctl/doctor/exposure.h"
+#include "ctl/doctor/sides.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -25,8 +25,8 @@ constexpr char kRestoreQuorum[] =
     "start or reconnect the missing members. If they are lost, restore a backup or restart the "
     "member that has the highest revision with --force-new-cluster";
 constexpr char kLetItJoin[] =
-    "check that the other members are running and that it reaches their peer URLs; it then joins "
-    "by itself";
+    "follow that message. If the cluster has a leader, `autopilot status` shows why the member "
+    "is not admitted";
 
 std::string rounded(double number) { return std::to_string(std::llround(number)); }
 
@@ -45,11 +45,12 @@ class Diagnosis {
   explicit Diagnosis(const Survey& survey) : survey_(survey), members_(survey.members) {}
 
   std::vector<Finding> run(double now_unix_s) {
+    findings_ = diagnose_conditions(survey_);
     check_endpoints();
     if (!members_.empty()) {
       check_quorum();
       check_members();
-      check_histories();
+      if (auto histories = diagnose_histories(survey_)) findings_.push_back(*std::move(histories));
       check_lag();
       check_disks();
       check_quota();
@@ -74,6 +75,11 @@ class Diagnosis {
     findings_.push_back({Verdict::kOk, about, std::move(text)});
   }
 
+  // A restore or a force loses writes, so a known cause is repaired first.
+  std::string quorum_remedy() const {
+    return survey_.has_stopped_member() ? kSeeCondition : kRestoreQuorum;
+  }
+
   void check_endpoints() {
     for (const std::string& pair : survey_.strangers) {
       problem(
@@ -85,7 +91,7 @@ class Diagnosis {
       if (failure.joining) {
         problem("endpoints", failure.endpoint + " is " + failure.error.message(), kLetItJoin);
       } else if (failure.leaderless) {
-        problem("quorum", failure.endpoint + " is running but has no leader", kRestoreQuorum);
+        problem("quorum", failure.endpoint + " is running but has no leader", quorum_remedy());
       } else {
         problem("endpoints", failure.endpoint + ": " + failure.error.message(),
                 "check the address, the TLS flags and the server's log, or add other members to "
@@ -120,7 +126,7 @@ class Diagnosis {
                   "run doctor from a host that reaches the members' client URLs");
     }
     if (healthy + unknown < needed) {
-      return problem("quorum", text + ", " + std::to_string(needed) + " needed", kRestoreQuorum);
+      return problem("quorum", text + ", " + std::to_string(needed) + " needed", quorum_remedy());
     }
     if (unknown > 0) {
       return note("quorum", text + ", " + std::to_string(unknown) + " not checked",
@@ -159,7 +165,9 @@ class Diagnosis {
       if (!member.client) indirect += (indirect.empty() ? "" : ", ") + member.name;
       if (member.status->leader() == 0) {
         problem("members", member.name + " has no leader",
-                "check that it reaches the peer URLs of the other members");
+                survey_.has_stopped_member()
+                    ? kSeeCondition
+                    : "check that it reaches the peer URLs of the other members");
       } else if (member.learner) {
         note("members", member.name + " is a learner and does not vote",
              "to make it a voter: member promote " + hex(member.id));
@@ -173,33 +181,6 @@ class Diagnosis {
       note("members", "versions range from " + *versions.begin() + " to " + *versions.rbegin(),
            "finish the upgrade");
     }
-  }
-
-  void check_histories() {
-    std::map<std::string, std::string> holders;  // by description
-    std::map<uint64_t, std::string> ids;         // with one description, since clocks differ
-    bool cut_off = false;
-    for (const SurveyedMember& member : members_) {
-      if (!member.status || member.history.empty()) continue;
-      const std::string& first = ids.try_emplace(member.history_id, member.history).first->second;
-      std::string& names = holders[member.history_id != 0 ? first : member.history];
-      names += (names.empty() ? "" : ", ") + member.name + " (revision " +
-               std::to_string(member.status->header().revision()) + ")";
-      cut_off = cut_off || (member.history_id == 0 && member.status->leader() == 0);
-    }
-    if (holders.empty()) return;
-    const bool unknown = ids.erase(0) > 0;
-    if (!unknown && ids.size() == 1) return otherwise_ok("history", holders.begin()->first);
-    std::string text;
-    for (const auto& [description, names] : holders) {
-      text.append(text.empty() ? "" : " | ").append(names).append(": ").append(description);
-    }
-    if (ids.size() > 1 || (cut_off && (holders.size() > 1 || leader_of(survey_) != nullptr))) {
-      return problem("history", (holders.size() > 1 ? "differs: " : "may differ: ") + text,
-                     "decide which data to keep before you replace any member. The log of a member "
-                     "without a leader has the command for each choice");
-    }
-    note("history", text, "it is identified as soon as all members are running");
   }
 
   void check_lag() {
@@ -335,7 +316,8 @@ class Diagnosis {
   void check_alerts() {
     for (const SurveyedMember& member : members_) {
       if (member.metrics.value("gatehouse_autopilot_blocked") == 1.0) {
-        problem("autopilot", member.name + " needs an operator", "read the reason in its log");
+        problem("autopilot", member.name + " needs an operator",
+                survey_.has_stopped_member() ? kSeeCondition : "read the reason in its log");
       }
       const double dropped =
           member.metrics.value("gatehouse_audit_dropped_lines_total").value_or(0);

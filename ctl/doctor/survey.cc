@@ -31,6 +31,7 @@ struct EndpointProbe {
   bool proxy = false;
   MetricsPage metrics;  // of a proxy: its own
   bool joining = false;
+  std::vector<etcd::Condition> conditions;
 };
 
 bool same_address(const std::string& a, const std::string& b) {
@@ -54,6 +55,20 @@ void explain_joining(EndpointProbe& probe, const Credentials& tls) {
   if (!ready.ok() || ready->status != 503) return;
   probe.joining = true;
   probe.error = Status(StatusCode::kUnavailable, ready->body.substr(0, ready->body.find('\n')));
+}
+
+// A member without a leader cannot serve a login, but its metrics and /readyz need none.
+std::vector<etcd::Condition> conditions_of(const EndpointProbe& probe, const Credentials& tls) {
+  if (probe.proxy) return {};
+  if (probe.client) return etcd::conditions_of_status(probe.status.SerializeAsString());
+  for (const MetricsPage::Sample& sample : probe.metrics.samples("gatehouse_member_condition")) {
+    if (sample.value == 0) continue;
+    const Result<httpio::Response> ready =
+        http_get(probe.endpoint, tls, "/readyz/linearizable_read");
+    if (!ready.ok() || ready->status != 503) break;
+    return {{sample.label("cause"), true, ready->body.substr(0, ready->body.find('\n'))}};
+  }
+  return {};
 }
 
 uint64_t history_id_of(const EndpointProbe& probe) {
@@ -177,6 +192,7 @@ class Surveyor {
       measure_lag();
       survey_.auth_enabled = ask_auth_status();
     }
+    collect_conditions();
     collect_expiries();
     return std::move(survey_);
   }
@@ -186,6 +202,7 @@ class Surveyor {
     const auto one = [this](const std::string& endpoint) {
       EndpointProbe probe = probe_endpoint(options_, endpoint);
       explain_joining(probe, options_.tls);
+      probe.conditions = conditions_of(probe, options_.tls);
       return probe;
     };
     for (EndpointProbe& probe : in_parallel(endpoints, one)) probes_.push_back(std::move(probe));
@@ -390,6 +407,24 @@ class Surveyor {
     if (!options_.token.empty()) return true;
     if (users.users().empty() || options_.tls.own == nullptr) return false;
     return std::nullopt;
+  }
+
+  void collect_conditions() {
+    std::set<std::string> seen;  // a member may have been asked at several URLs
+    // The later probes had a token.
+    for (auto probe = probes_.rbegin(); probe != probes_.rend(); ++probe) {
+      std::string who = probe->endpoint;
+      for (const SurveyedMember& member : survey_.members) {
+        const auto same = [&](const std::string& url) {
+          return same_address(url, probe->endpoint);
+        };
+        if (std::ranges::any_of(member.client_urls, same)) who = member.name;
+      }
+      if (probe->conditions.empty() || !seen.insert(who).second) continue;
+      for (const etcd::Condition& each : probe->conditions)
+        survey_.conditions.push_back({who, each});
+    }
+    std::ranges::stable_sort(survey_.conditions, {}, &Survey::Reported::who);
   }
 
   // etcd has no metric for its certificates, so they are read from its ports.

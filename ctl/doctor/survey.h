@@ -1,6 +1,7 @@
 // Survey: what doctor can find out about a cluster. Needs neither a quorum nor every member.
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -9,6 +10,7 @@
 #include "ctl/client/rpc.h"
 #include "ctl/doctor/certificates.h"
 #include "ctl/doctor/metrics_page.h"
+#include "etcd/condition.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::ctl {
@@ -40,6 +42,17 @@ struct Survey {
     bool joining = false;
   };
 
+  struct Reported {
+    std::string who;  // a member's name, or an endpoint that is not listed
+    etcd::Condition condition;
+  };
+
+  bool has_stopped_member() const {
+    return std::ranges::any_of(conditions,
+                               [](const Reported& each) { return each.condition.stops_member; });
+  }
+
+  std::vector<Reported> conditions;
   std::vector<SurveyedMember> members;  // empty if no endpoint listed them
   std::vector<Failure> failures;        // of --endpoints, except those reported with a member
   std::shared_ptr<Client> entry;        // of the endpoint that listed the members
