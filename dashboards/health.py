@@ -79,6 +79,7 @@ MEMBER = Status(
     State("Waiting to join", CRITICAL, f"etcd_server_has_leader{M} == 0 unless {TARGET} etcd_server_id{M}"),
     State("Database damaged", CRITICAL, f"gatehouse_database_damaged{M} == 1"),
     State("Standby", CRITICAL, f"gatehouse_autopilot_standby{M} == 1"),
+    State("Data conflict", CRITICAL, f"gatehouse_member_condition{M} == 1"),
     State("Disk stalled", CRITICAL, f"gatehouse_disk_stalled{M} == 1"),
     State("No leader", CRITICAL, f"etcd_server_has_leader{M} == 0"),
     State("Alarm raised", CRITICAL, f"etcd_server_id{M} and on (job, server_id) {ALARMS}"),

@@ -155,7 +155,10 @@ groups:
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#alarms'
           action: Free up space, compact and defragment, then run `gatehousectl alarm disarm`.
       - alert: GatehouseDiskStalled
-        expr: gatehouse_disk_stalled > gatehouse_autopilot_standby  # standby has its own alert
+        # The other reasons for which a member cannot take writes have their own alerts.
+        expr: >-
+          gatehouse_disk_stalled > gatehouse_autopilot_standby unless ignoring (cause)
+          gatehouse_member_condition{cause=~"lost_writes|second_founding|superseded_copy|files_deleted"} == 1
         for: 1m
         labels: {severity: critical}
         annotations:

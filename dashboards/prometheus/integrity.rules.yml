@@ -1,4 +1,4 @@
-# Alerts on the checksums of members' databases.
+# Alerts on members whose data is damaged, or conflicts with that of their peers.
 groups:
   - name: gatehouse-integrity
     rules:
@@ -18,3 +18,20 @@ groups:
           description: "The members of {{ $labels.job }} have different data, and writes are refused."
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#alarms'
           action: Run `gatehousectl doctor`, and save a snapshot of each member before you replace one.
+      - alert: GatehouseMemberDataConflict
+        expr: gatehouse_member_condition{cause!~"standby|leftover_force"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A member's data needs an operator.
+          description: "{{ $labels.instance }} reports {{ $labels.cause }}."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#conflicting-data'
+          action: Run `gatehousectl doctor` with the endpoints of all members. Do not restart or wipe a member before that.
+      - alert: GatehouseLeftoverForce
+        expr: gatehouse_member_condition{cause="leftover_force"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: A member still has --force-new-cluster.
+          description: "{{ $labels.instance }} discards the writes that it lacks if it starts first after an outage."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#conflicting-data'
+          action: Remove the flag from its configuration, and restart it.

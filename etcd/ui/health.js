@@ -12,6 +12,7 @@ const ALARM_EFFECTS = {
   CORRUPT: "The members' data differs, and writes are refused. Run gatehousectl doctor.",
 };
 const GAUGE_ERRORS = [["gatehouse_database_damaged", "Its database is damaged. Run gatehousectl doctor."],
+                      ["gatehouse_member_condition", "Its data needs an operator. Run gatehousectl doctor."],
                       ["gatehouse_disk_stalled", "Its disk has stalled."]];
 
 // Each is {value, at, error}: the last result, its time, and why the latest request failed, if it did.

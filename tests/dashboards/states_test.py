@@ -35,6 +35,7 @@ PROXY = "Proxies with problems"
 CASES: tuple[tuple[str, float | str | None, str, str, str], ...] = (
     ("up", 1, "Certificates", "Valid", "Healthy"),
     ("gatehouse_autopilot_standby", 1, "Members", "Standby", "Degraded"),
+    ('gatehouse_member_condition cause="abandoned"', 1, "Members", "Data conflict", "Degraded"),
     ("gatehouse_disk_stalled", 1, "Members", "Disk stalled", "Degraded"),
     ("gatehouse_disk_stalled", None, "Members", "Incomplete data", "Incomplete data"),
     ("gatehouse_disk_free_bytes", 2e9, "Members", "Disk space low", "Degraded"),
