@@ -175,9 +175,9 @@ class SoleVoter(AutopilotCase):
         for member in added:
             member.spawn()
         for _ in range(2):  # a restart changes nothing
-            wait_for(lambda: "disk stalled" in call(self.founder, "/v3/kv/range", {"key": b64("last")}).get("message", ""),
+            wait_for(lambda: "another copy" in call(self.founder, "/v3/kv/range", {"key": b64("last")}).get("message", ""),
                      "reads to fail")
-            self.assertIn("disk stalled", put(self.founder, "refused"))
+            self.assertIn("another copy", put(self.founder, "refused"))
             self.assertEqual(keys(self.founder), ["alone", "canary"])
             self.founder.stop()
             self.founder.spawn()
