@@ -52,6 +52,7 @@ struct NameCache::State : std::enable_shared_from_this<State> {
   struct Entry {
     std::vector<std::string> last_good;
     std::optional<uint64_t> running_since_ms;
+    bool failing = false;
     uint64_t last_use = 0;
     std::map<const Request*, Waiter> waiters;
   };
@@ -74,6 +75,7 @@ struct NameCache::State : std::enable_shared_from_this<State> {
 
   // Records the result of a lookup, and returns what its requests get.
   static Answer record(Entry& entry, Answer answer) {
+    entry.failing = !answer.ok();
     if (answer.ok()) {
       entry.last_good = *answer;
     } else if (answer.status().code() == StatusCode::kNotFound) {
@@ -100,7 +102,8 @@ struct NameCache::State : std::enable_shared_from_this<State> {
 
 class NameCache::Request final : public Attempt {
  public:
-  Request(EventLoop& loop, std::shared_ptr<State> state, std::string name, Done done)
+  Request(EventLoop& loop, std::shared_ptr<State> state, std::string name, Done done,
+          WhileSlow while_slow)
       : state_(std::move(state)),
         name_(std::move(name)),
         done_(std::move(done)),
@@ -118,7 +121,7 @@ class NameCache::Request final : public Attempt {
       return;
     }
     entry->waiters.emplace(this, State::Waiter{loop, self_});
-    if (entry->last_good.empty()) return;
+    if (entry->last_good.empty() || (while_slow == WhileSlow::kWait && !entry->failing)) return;
     fallback_ = entry->last_good;
     const uint64_t due_ms = *entry->running_since_ms + kPatienceMs;
     timer_.arm(due_ms > now_ms ? due_ms - now_ms : 0);
@@ -161,8 +164,9 @@ void NameCache::State::look_up(const std::string& name) {
 
 NameCache::NameCache(Source source) : state_(std::make_shared<State>(std::move(source))) {}
 
-std::unique_ptr<Attempt> NameCache::find(EventLoop& loop, const std::string& name, Done done) {
-  return std::make_unique<Request>(loop, state_, name, std::move(done));
+std::unique_ptr<Attempt> NameCache::find(EventLoop& loop, const std::string& name, Done done,
+                                         WhileSlow while_slow) {
+  return std::make_unique<Request>(loop, state_, name, std::move(done), while_slow);
 }
 
 NameCache::Answer NameCache::find_blocking(const std::string& name) {

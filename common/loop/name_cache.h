@@ -6,8 +6,11 @@
 // its answer is kept for later ones.
 //
 //   the lookup                        the request gets
-//   succeeds within kPatienceMs       its answer
-//   is slower, or fails               the last good answer; without one, the lookup's result
+//   succeeds                          its answer
+//   fails                             the last good answer; without one, that error
+//   takes more than kPatienceMs       the last good answer, if the request allows it or the
+//   previous
+//                                     lookup has failed; otherwise it waits
 //   says NotFound                     that error, and the last good answer is forgotten
 //
 // Thread: any. An Attempt belongs to the thread of its loop.
@@ -27,6 +30,9 @@
 
 namespace gatehouse::loop {
 
+// What a request does during a slow lookup. A former address may belong to another server by now.
+enum class WhileSlow : uint8_t { kWait, kUseLastAnswer };
+
 class NameCache {
  public:
   static constexpr uint64_t kPatienceMs = 200;
@@ -42,7 +48,8 @@ class NameCache {
   explicit NameCache(Source source);
 
   // `done` runs once, in a later turn of `loop`.
-  std::unique_ptr<Attempt> find(EventLoop& loop, const std::string& name, Done done);
+  std::unique_ptr<Attempt> find(EventLoop& loop, const std::string& name, Done done,
+                                WhileSlow while_slow = WhileSlow::kWait);
   // Looks the name up on the calling thread, however long that takes.
   Answer find_blocking(const std::string& name);
 

@@ -192,6 +192,23 @@ class AresQuery {
   int failure_ = ARES_SUCCESS;
 };
 
+std::string_view without_final_dot(std::string_view name) {
+  return name.substr(0, name.size() - (name.ends_with('.') ? 1 : 0));
+}
+
+// c-ares neither ignores a final dot nor accepts a zone; Go does both.
+Texts addresses_in_hosts_file(const std::string& host) {
+  Texts addresses;
+  for (const Texts& words : read_words("/etc/hosts")) {
+    const bool named =
+        std::any_of(words.begin() + 1, words.end(), [&host](const std::string& name) {
+          return ascii::equals_ignoring_case(without_final_dot(name), without_final_dot(host));
+        });
+    if (named && SocketAddress::ip(words.front(), 0).ok()) add_once(addresses, words.front());
+  }
+  return addresses;
+}
+
 // c-ares and the C library abandon the search at a domain that is refused or gets no answer. Go
 // continues with the next one.
 Result<Texts> search(const std::string& host, const SearchRules& rules) {
@@ -203,6 +220,8 @@ Result<Texts> search(const std::string& host, const SearchRules& rules) {
       if (answer && answer->ok()) return *answer;
       if (!answer && source != 'f') failure = unavailable(query.failure() + (" for " + name));
     }
+    if (source != 'f') continue;
+    if (Texts listed = addresses_in_hosts_file(host); !listed.empty()) return listed;
   }
   return failure;
 }

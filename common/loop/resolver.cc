@@ -39,11 +39,14 @@ Result<std::vector<SocketAddress>> with_port(const std::string& host,
 }  // namespace
 
 std::unique_ptr<Attempt> resolve(EventLoop& loop, const std::string& host, uint16_t port,
-                                 UniqueFunction<void(Result<std::vector<SocketAddress>>)> done) {
+                                 UniqueFunction<void(Result<std::vector<SocketAddress>>)> done,
+                                 WhileSlow while_slow) {
   return address_cache().find(
-      loop, host, [host, port, done = std::move(done)](const NameCache::Answer& answer) mutable {
+      loop, host,
+      [host, port, done = std::move(done)](const NameCache::Answer& answer) mutable {
         done(with_port(host, answer, port));
-      });
+      },
+      while_slow);
 }
 
 Result<std::vector<SocketAddress>> resolve_blocking(const std::string& host, uint16_t port) {
@@ -53,11 +56,13 @@ Result<std::vector<SocketAddress>> resolve_blocking(const std::string& host, uin
 std::unique_ptr<Attempt> resolve_names(
     EventLoop& loop, const std::string& ip,
     UniqueFunction<void(Result<std::vector<std::string>>)> done) {
-  return reverse_cache().find(loop, ip,
-                              [ip, done = std::move(done)](NameCache::Answer answer) mutable {
-                                if (!answer.ok()) answer = lookup_error(ip, answer.status());
-                                done(std::move(answer));
-                              });
+  return reverse_cache().find(
+      loop, ip,
+      [ip, done = std::move(done)](NameCache::Answer answer) mutable {
+        if (!answer.ok()) answer = lookup_error(ip, answer.status());
+        done(std::move(answer));
+      },
+      WhileSlow::kUseLastAnswer);
 }
 
 }  // namespace gatehouse::loop

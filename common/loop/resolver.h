@@ -13,13 +13,15 @@
 #include "common/base/unique_function.h"
 #include "common/loop/attempt.h"
 #include "common/loop/event_loop.h"
+#include "common/loop/name_cache.h"
 #include "common/loop/socket_address.h"
 
 namespace gatehouse::loop {
 
 // At least one address, in the order in which to try them (RFC 6724). `host` may be an IP address.
 std::unique_ptr<Attempt> resolve(EventLoop& loop, const std::string& host, uint16_t port,
-                                 UniqueFunction<void(Result<std::vector<SocketAddress>>)> done);
+                                 UniqueFunction<void(Result<std::vector<SocketAddress>>)> done,
+                                 WhileSlow while_slow = WhileSlow::kWait);
 
 // The same, for a program that is starting.
 Result<std::vector<SocketAddress>> resolve_blocking(const std::string& host, uint16_t port);

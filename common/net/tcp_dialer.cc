@@ -1,5 +1,9 @@
 #include "common/net/tcp_dialer.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -63,6 +67,8 @@ struct DialTarget {
   loop::SocketAddress source;
   uint64_t deadline_ms = 0;
   uint64_t min_handshake_ms = 0;
+  loop::WhileSlow while_slow = loop::WhileSlow::kWait;
+  uint32_t unacknowledged_ms = 0;
   std::string ip;  // the first that the name has resolved to here
 };
 
@@ -109,11 +115,13 @@ class DialPath {
     if (Result<loop::SocketAddress> ip = loop::SocketAddress::ip(host, hop.port); ip.ok()) {
       return connect({*ip});
     }
-    attempt_ = loop::resolve(loop_, host, hop.port,
-                             [this](Result<std::vector<loop::SocketAddress>> addresses) {
-                               if (!addresses.ok()) return finish(addresses.status());
-                               connect(*std::move(addresses));
-                             });
+    attempt_ = loop::resolve(
+        loop_, host, hop.port,
+        [this](Result<std::vector<loop::SocketAddress>> addresses) {
+          if (!addresses.ok()) return finish(addresses.status());
+          connect(*std::move(addresses));
+        },
+        target_.while_slow);
   }
 
   void finish(const Status& status) {
@@ -145,6 +153,10 @@ class DialPath {
   }
 
   void on_connected(loop::UniqueFd fd) {
+    if (const uint32_t limit_ms = target_.unacknowledged_ms; limit_ms != 0) {
+      // A Unix socket has no such option, and needs none.
+      ::setsockopt(fd.get(), IPPROTO_TCP, TCP_USER_TIMEOUT, &limit_ms, sizeof limit_ms);
+    }
     Result<std::unique_ptr<loop::Socket>> socket = loop::Socket::adopt(loop_, std::move(fd));
     if (!socket.ok()) return finish(socket.status());
     (*socket)->limit_kernel_unsent(kMaxKernelUnsentBytes);
@@ -204,6 +216,8 @@ class TcpDial final : public Dial {
   using Way = KnownWays::Way;
 
   Status prepare(const TcpDialerOptions& options, const std::string& text) {
+    if (options.identifies_server) target_.while_slow = loop::WhileSlow::kUseLastAnswer;
+    target_.unacknowledged_ms = options.unacknowledged_ms;
     Result<Address> address = parse_address(text);
     GATEHOUSE_RETURN_IF_ERROR(address.status());
     context_ = "dial " + address->to_string();

@@ -46,6 +46,10 @@ struct TcpDialerOptions {
   // The local address to connect from, with port 0. By default the kernel chooses.
   loop::SocketAddress source;
   ProxyVariable proxy_variable = ProxyVariable::kNone;
+  // The protocol notices a wrong server, so a name's last address may be tried while DNS is slow.
+  bool identifies_server = false;
+  // The connection breaks when output stays unacknowledged for this long. 0: the kernel's limit.
+  uint32_t unacknowledged_ms = 0;
 };
 
 // Addresses are those of parse_address(). With a TLS context everything but http:// goes over TLS.

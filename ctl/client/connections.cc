@@ -224,6 +224,11 @@ Connections::Loop::Endpoint Connections::Loop::make_endpoint(const std::string& 
   net::TcpDialerOptions dialing{.proxy_variable = net::ProxyVariable::kHttps};
   dialing.timeout_ms = dial_ms_;
   dialing.min_handshake_ms = kHandshakesMs;
+  if (options_.keepalive_time.count() > 0) {
+    // As in grpc-go. A lease renewal into a forgotten connection would otherwise wait for a ping.
+    dialing.unacknowledged_ms =
+        static_cast<uint32_t>(std::min<uint64_t>(to_ms(options_.keepalive_timeout), INT32_MAX));
+  }
   if (endpoint.tls) {
     dialing.make_tls = [this, text, again = std::make_shared<bool>()](const std::string& /*host*/) {
       if (std::exchange(*again, true)) renew_certificate();

@@ -90,6 +90,7 @@ net::TcpDialerOptions peer_dialer_options(const Options& options,
   out.min_handshake_ms = kPeerHandshakeMs;
   out.reloading_tls = tls;
   out.tls_by_scheme_only = true;
+  out.identifies_server = true;
   // Any public authority vouches for hosts of their own; only the domain says whose they are.
   if (options.peer_dialing.ca_file.empty()) out.server_name = options.discovery_srv;
   if (options.gates.set_member_local_addr) out.source = advertised_address(options);

@@ -107,6 +107,35 @@ def link_local_addresses_with_a_zone(site):
     yield "the cluster forms", site.all_write(), True
 
 
+def hosts_file_with_final_dots(site):
+    site.lan.serve_names({})
+    for host in site.lan.hosts:
+        host.write("hosts", "".join(f"{each.address} {each.name}.\n" for each in site.hosts))
+    yield "the cluster forms", site.start(), True
+    yield "the tool writes", site.tool_writes(site.members[0]), True
+
+
+def name_moves_to_another_cluster_while_dns_is_slow(site):
+    old, new, _, client = site.lan.hosts
+    for host in old, new:
+        site.start_member(host)
+    yield "the cluster forms", site.all_write(), True
+    name = f"db.{DOMAIN}"
+    site.lan.serve_names({name: [old.address]})
+    proxy = site.start_proxy(f"--endpoints={name}:2379")
+    eventually(proxy.writes)
+    client.use_nameservers(SILENT_NAMESERVER, NAMESERVER)
+    site.lan.serve_names({name: [new.address]})
+    site.members[0].kill()
+    site.members[0].spawn()
+    eventually(site.members[0].writes)
+    moved = site.client(site.members[1])
+    moved.put("moved", "yes")
+    eventually(proxy.writes, 20)
+    answer = proxy.get("/v3/kv/range", b'{"key":"bW92ZWQ="}')
+    yield "the proxy reads from the new address", answer is not None and "kvs" in str(answer), True
+
+
 def dns_outage(site):
     yield "the cluster forms", site.start(), True
     for host in site.lan.hosts:
@@ -315,7 +344,8 @@ GROUPS = {
     "brief": (renewals_with_few_local_ports, compose_file_without_advertised_peer_urls, dropped_ipv6, cluster_on_second_addresses,
               wildcard_certificate_and_second_ptr_record),
     "names": (silent_first_nameserver, silent_first_nameserver_through_nss, lost_member_whose_name_gets_no_answer, dns_outage,
-              dead_first_address, wildcard_certificate_and_hosts_alias, first_search_domain_is_refused, link_local_addresses_with_a_zone),
+              dead_first_address, wildcard_certificate_and_hosts_alias, first_search_domain_is_refused, link_local_addresses_with_a_zone,
+              hosts_file_with_final_dots, name_moves_to_another_cluster_while_dns_is_slow),
     "failures": (member_returns_at_a_new_address, leader_vanishes, packet_loss, firewall_forgets_quiet_flows,
                  raised_peer_timeout_outlasts_an_outage),
     "proxies": (only_an_http_proxy_connects_the_hosts, http_proxy_that_refuses_everything),

@@ -45,11 +45,14 @@ class NameCacheThreads : public ::testing::Test {
   static NameCache::Answer address(const char* ip) { return std::vector<std::string>{ip}; }
 
   // The first address, or the error's message.
-  std::string find(const std::string& name) {
+  std::string find(const std::string& name, WhileSlow while_slow = WhileSlow::kUseLastAnswer) {
     std::optional<std::string> found;
-    const auto attempt = cache.find(loop, name, [&](const NameCache::Answer& answer) {
-      found = answer.ok() ? answer->front() : answer.status().message();
-    });
+    const auto attempt = cache.find(
+        loop, name,
+        [&](const NameCache::Answer& answer) {
+          found = answer.ok() ? answer->front() : answer.status().message();
+        },
+        while_slow);
     EXPECT_FALSE(found.has_value());
     CHECK(run_until(loop, [&] { return found.has_value(); }));
     return *found;
@@ -101,6 +104,16 @@ TEST_F(NameCacheThreads, TheLastGoodAnswerServesWhileALookupIsSlow) {
   source->provide("a", address("10.0.0.2"));
   // Nobody has waited for this answer.
   for (int i = 0; find("a") != "10.0.0.2"; ++i) ASSERT_LT(i, 100'000);
+  source->provide("a", unavailable("timeout"));
+}
+
+TEST_F(NameCacheThreads, OtherRequestsWaitUnlessLookupsHaveBeenFailing) {
+  EXPECT_EQ(find_blocking("a", address("10.0.0.1")), "10.0.0.1");
+  env::Timer late(loop, [this] { source->provide("a", address("10.0.0.2")); });
+  late.arm(2 * NameCache::kPatienceMs);
+  EXPECT_EQ(find("a", WhileSlow::kWait), "10.0.0.2");
+  EXPECT_EQ(find_blocking("a", unavailable("timeout")), "10.0.0.2");
+  EXPECT_EQ(find("a", WhileSlow::kWait), "10.0.0.2");
   source->provide("a", unavailable("timeout"));
 }
 
