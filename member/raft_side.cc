@@ -68,7 +68,8 @@ Status RaftSide::open_replica(size_t lanes) {
   options.metrics = node_.replica_metrics;
   options.file_number = [identify = node_.disk.identify](const std::string& path) {
     const Result<autopilot::FileIdentity> identity = identify(path);
-    return identity.ok() ? std::optional(identity->inode) : std::nullopt;
+    // Files on two filesystems can have the same inode number.
+    return identity.ok() ? std::optional(identity->inode + identity->birth_ns) : std::nullopt;
   };
   auto made = replica::Replica::create(loop(), node_.disk.files, options, state_.storage,
                                        *log_writer_, *peers_, replication_, state_.parts(), lanes,

@@ -1,6 +1,5 @@
 #include "ctl/doctor/sides.h"
 
-#include <cmath>
 #include <map>
 #include <set>
 #include <string>
@@ -23,9 +22,7 @@ std::string numbered_remedies(const std::vector<std::string>& remedies) {
 std::string describe_holder(const SurveyedMember& member,
                             const etcdserverpb::StatusResponse& status) {
   std::string text = member.name + " (revision " + std::to_string(status.header().revision());
-  if (const auto keys = member.metrics.value("etcd_debugging_mvcc_keys_total")) {
-    text += ", " + std::to_string(std::llround(*keys)) + " keys";
-  }
+  if (member.keys) text += ", " + std::to_string(*member.keys) + " keys";
   if (status.leader() == 0) return text + ", no leader)";
   return text + (status.leader() == member.id ? ", leader)" : ")");
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstdlib>
 #include <ctime>
+#include <functional>
+#include <map>
 #include <set>
 #include <thread>
 
@@ -193,6 +195,7 @@ class Surveyor {
       survey_.auth_enabled = ask_auth_status();
     }
     collect_conditions();
+    count_keys();
     collect_expiries();
     return std::move(survey_);
   }
@@ -216,6 +219,19 @@ class Surveyor {
   }
 
   bool list_members() {
+    // If members disagree, most of them are probably right about who the members are.
+    std::map<std::pair<uint64_t, uint64_t>, int> support;
+    const auto side = [](const EndpointProbe& probe) {
+      return std::pair(history_id_of(probe), probe.status.leader());
+    };
+    for (const EndpointProbe& probe : probes_) {
+      if (probe.client && !probe.proxy && history_id_of(probe) != 0) ++support[side(probe)];
+    }
+    const uint64_t first_cluster = probes_.front().status.header().cluster_id();
+    std::ranges::stable_sort(probes_, std::greater(), [&](const EndpointProbe& probe) {
+      const bool same_cluster = probe.status.header().cluster_id() == first_cluster;
+      return same_cluster ? std::max(1, support[side(probe)]) : 1;
+    });
     // A member without a leader may have an outdated list.
     std::stable_partition(probes_.begin(), probes_.end(), [](const EndpointProbe& probe) {
       return !probe.proxy && probe.status.leader() != 0 && !probe.status.islearner();
@@ -407,6 +423,26 @@ class Surveyor {
     if (!options_.token.empty()) return true;
     if (users.users().empty() || options_.tls.own == nullptr) return false;
     return std::nullopt;
+  }
+
+  // The metric would include deleted keys. Only a comparison of sides is worth the time.
+  void count_keys() {
+    const auto differs = [this](const SurveyedMember& each) {
+      return each.status && each.history_id != history_id_of(probes_.front());
+    };
+    if (survey_.conditions.empty() && std::ranges::none_of(survey_.members, differs)) return;
+    const auto counts = in_parallel(survey_.members, [](const SurveyedMember& member) {
+      etcdserverpb::RangeRequest request;
+      request.set_key(std::string(1, '\0'));
+      request.set_range_end(request.key());
+      request.set_count_only(true);
+      request.set_serializable(true);
+      etcdserverpb::RangeResponse response;
+      const bool counted =
+          member.client && member.client->call(rpc::kRange, request, &response).ok();
+      return counted ? std::optional(response.count()) : std::nullopt;
+    });
+    for (size_t i = 0; i < counts.size(); ++i) survey_.members[i].keys = counts[i];
   }
 
   void collect_conditions() {

@@ -27,6 +27,7 @@ struct SurveyedMember {
   MetricsPage metrics;
   // Entries that it had not applied a second after they were committed.
   uint64_t lag = 0;
+  std::optional<int64_t> keys;           // counted only if members disagree
   uint64_t history_id = 0;               // 0: unknown
   std::string history;                   // its description; empty if the member keeps none
   std::vector<std::string> client_urls;  // advertised, and those at which it answered

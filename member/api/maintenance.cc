@@ -58,6 +58,10 @@ class Defragment final : public Unary {
 
  private:
   void run() override {
+    // The result would replace whatever file is at that path now.
+    if (const replica::Progress& progress = context().lane.progress(); progress.files_deleted) {
+      return fail(progress.files_deleted_error());
+    }
     LOG_INFO(context().logger, "starting defragment");
     const auto result = std::make_shared<Status>();
     run_in_background(

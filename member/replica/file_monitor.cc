@@ -66,6 +66,7 @@ void FileMonitor::check(env::FileSystem& files, const FileNumber& file_number) {
         if (auto names = wal::list_segments(files, log); names.ok())
           listing->segments = *std::move(names);
         if (!file_number || !listing->segments || listing->segments->empty()) return;
+        listing->log_directory = file_number(log);
         listing->open_files = {
             file_number(database),
             file_number(env::join_path(log, wal::to_string(listing->segments->back())))};
@@ -77,6 +78,12 @@ void FileMonitor::judge(Listing listing, uint64_t snapshot_index) {
   next_ms_ = executor_.now_ms() + kFileCheckIntervalMs;
   if (listing.segments)
     listing.deleted |= lost_segment(segments_, *listing.segments, snapshot_index);
+  // The files alone also change in a defragmentation, and the directory's number on some
+  // filesystems.
+  listing.deleted |= log_directory_ && listing.log_directory &&
+                     listing.log_directory != log_directory_ && !open_files_.empty() &&
+                     listing.open_files.front() != open_files_.front() &&
+                     listing.open_files.back() != open_files_.back();
   if (progress_.files_deleted) {
     if (listing.deleted || open_files_.empty() || listing.open_files != open_files_) return;
     LOG_WARN(logger_, "the data files are back in place; accepting writes again");
@@ -90,6 +97,7 @@ void FileMonitor::judge(Listing listing, uint64_t snapshot_index) {
   } else if (listing.segments) {
     segments_ = *std::move(listing.segments);
     open_files_ = std::move(listing.open_files);
+    log_directory_ = listing.log_directory;
   }
 }
 

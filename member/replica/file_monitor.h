@@ -1,4 +1,5 @@
-// FileMonitor: notices that a log segment or the database was deleted under the running member.
+// FileMonitor: notices that a log segment or the database was deleted under the running member, or
+// that another directory was moved or mounted over them.
 // Writes to the open files would still succeed, and be lost when the process exits.
 //
 // It sets Progress::files_deleted, after which the lanes refuse writes. The member keeps running,
@@ -31,7 +32,7 @@ bool lost_segment(const std::vector<wal::SegmentName>& before,
 class FileMonitor {
  public:
   enum class Action : uint8_t { kNone, kStepDown, kExit };
-  // The inode number. No other file can get that of an open one. Blocks.
+  // A number that no other file shares with an open one. Blocks.
   using FileNumber = std::function<std::optional<uint64_t>(const std::string& path)>;
 
   FileMonitor(env::Executor& executor, env::BackgroundPool& background, Progress& progress,
@@ -46,6 +47,7 @@ class FileMonitor {
     bool deleted = false;
     std::optional<std::vector<wal::SegmentName>> segments;
     std::vector<std::optional<uint64_t>> open_files;  // the database and the last segment
+    std::optional<uint64_t> log_directory;
   };
 
   void check(env::FileSystem& files, const FileNumber& file_number);
@@ -57,7 +59,8 @@ class FileMonitor {
   const log::Logger logger_;
   uint64_t next_ms_ = 0;
   std::optional<Listing> listing_;  // until the next tick
-  std::vector<wal::SegmentName> segments_;  // these two are of the last intact listing
+  std::vector<wal::SegmentName> segments_;  // these three are of the last intact listing
+  std::optional<uint64_t> log_directory_;
   std::vector<std::optional<uint64_t>> open_files_;
   uint64_t settled_ms_ = 0;
   std::optional<int64_t> settled_revision_;  // once this member's own writes are applied

@@ -84,9 +84,9 @@ struct Progress {
   std::string database_directory;
 
   Status files_deleted_error() const {
-    return unavailable("data files were deleted from " + log_directory + " or " +
-                       database_directory +
-                       "; move them back, or save a snapshot before stopping this member");
+    return unavailable(
+        "data files were deleted from " + log_directory + " or " + database_directory +
+        ", or hidden by a mount; put them back, or save a snapshot before stopping this member");
   }
 
   bool left_raft() const { return standby || forked; }

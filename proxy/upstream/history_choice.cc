@@ -87,15 +87,15 @@ ChoiceFacts HistoryChoice::gather(std::span<const ReportedHistory> endpoints,
       endpoints, chosen_.id, [](const ReportedHistory& each) { return !each.disowned(); });
   const bool precedes = chosen_.find_ancestor(candidate.id()) != nullptr;
   const bool forced_from_it = chosen_.origin == Origin::kForced && precedes && own > 0;
-  const bool both_lead =
-      forced_from_it && !is_rival(candidate.id()) && leads(chosen_.id) && leads(candidate.id());
+  const bool both_lead = forced_from_it && !is_rival(candidate.history()) && leads(chosen_.id) &&
+                         leads(candidate.id());
   yield_by_ms_ = both_lead ? std::min(yield_by_ms_, now_ms + kYieldMs) : UINT64_MAX;
   return {
       .active = votes > 0 && candidate.id() != chosen_.id,
       .first = !chosen_.known(),
       .may_yield = forced_from_it && now_ms < yield_by_ms_,
       .both_lead = both_lead,
-      .outvoted_rival = is_rival(candidate.id()) && votes <= own,
+      .outvoted_rival = is_rival(candidate.history()) && votes <= own,
       .founded_anew = candidate.history().ancestors.empty() && !precedes,
       .replaces_all = own == 0 && 2 * votes > std::ssize(endpoints),
       .contested = std::ranges::any_of(endpoints,
@@ -114,7 +114,7 @@ void HistoryChoice::note_rivals(std::span<const ReportedHistory> endpoints, uint
   const bool has_majority =
       2 * std::ranges::count(endpoints, chosen_.id, &ReportedHistory::id) > std::ssize(endpoints);
   for (const ReportedHistory& other : endpoints) {
-    if (other.id() == chosen_.id || !other.active(now_ms) || is_rival(other.id())) continue;
+    if (other.id() == chosen_.id || !other.active(now_ms) || is_rival(other.history())) continue;
     // Older reports prove nothing: the majority may have been lost before the other was forced.
     const int64_t led = count_in_history(
         endpoints, chosen_.id, [&](const ReportedHistory& each) { return each.led_beside(other); });
@@ -122,6 +122,13 @@ void HistoryChoice::note_rivals(std::span<const ReportedHistory> endpoints, uint
   }
 }
 
-bool HistoryChoice::is_rival(uint64_t id) const { return std::ranges::count(rivals_, id) > 0; }
+// A rival that is forced again, as by a leftover flag, lacks the same writes under a new ID.
+bool HistoryChoice::is_rival(const etcd::History& history) const {
+  return std::ranges::any_of(rivals_, [&](uint64_t rival) {
+    return rival == history.id ||
+           (history.origin == etcd::History::Origin::kForced &&
+            history.find_ancestor(rival) != nullptr && chosen_.find_ancestor(rival) == nullptr);
+  });
+}
 
 }  // namespace gatehouse::upstream

@@ -93,7 +93,7 @@ class HistoryChoice {
   ChoiceFacts gather(std::span<const ReportedHistory> endpoints, const ReportedHistory& candidate,
                      uint64_t now_ms);
   void note_rivals(std::span<const ReportedHistory> endpoints, uint64_t now_ms);
-  bool is_rival(uint64_t id) const;
+  bool is_rival(const etcd::History& history) const;
 
   etcd::History chosen_;
   bool uses_none_ = false;

@@ -33,6 +33,19 @@ class DeletedFiles(Case):
         self.assertIn(REASON, self.ctl(member, "--user=root:pw", "endpoint", "status"))
         self.assert_saves(member, "--user=root:pw")
 
+    def test_a_directory_that_takes_its_place_is_neither_trusted_nor_overwritten(self):
+        member = self.members(1)[0]
+        self.ctl(member, "put", "k", "the only copy")
+        time.sleep(2.5)  # the member has listed its files
+        other = shutil.copytree(member.data_dir, member.data_dir.with_suffix(".other"))
+        member.pause()
+        member.data_dir.rename(member.data_dir.with_suffix(".hidden"))
+        other.rename(member.data_dir)
+        member.resume()
+        wait_for(lambda: REASON in member.log(), "the member to notice", 15)
+        self.refused(member, REASON, "put", "k", "lost")
+        self.refused(member, REASON, "defrag")
+
     def test_one_deleted_log_segment_is_noticed(self):
         member = self.members(1)[0]
         self.ctl(member, "put", "k", "the only copy")

@@ -130,6 +130,15 @@ void mistaken_force(Deployment& deployment) {
   deployment.wait(kYieldObservationMs);
   deployment.await_clients();
   require_condition(deployment, *majority.front(), "forced_peer");
+  if (kernel.one_in(3)) {
+    kernel.count("fault/second force while the majority is down");
+    world.promised_from_ms = kNever;
+    for (MemberHost* member : majority) deployment.kill(*member);
+    start_forced(deployment, forced);
+    deployment.wait(kernel.between(0, 14'000));
+    for (MemberHost* member : majority) deployment.start(*member);
+    deployment.await_clients();
+  }
 
   deployment.kill(forced);
   forced.replace_disk(empty_disk());
