@@ -151,6 +151,7 @@ void RaftSide::wake_writer() {
 void RaftSide::on_leader_changed() {
   node_.metrics.leader_changes.add();
   peers_->on_leader_changed();
+  if (participant_) participant_->on_progress();
 }
 
 uint64_t RaftSide::unix_ms() {

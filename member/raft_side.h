@@ -69,7 +69,7 @@ class RaftSide final : private replica::Host, private CorruptionCheck::Host {
   // replica::Host
   void on_ready() override {
     history_->on_published();
-    if (participant_) participant_->on_published();
+    if (participant_) participant_->on_progress();
     owner_.on_accepted();
   }
   std::string announcement() override { return history_->announcement(); }

@@ -1,5 +1,6 @@
 #include "ctl/doctor/sides.h"
 
+#include <algorithm>
 #include <map>
 #include <set>
 #include <string>
@@ -31,13 +32,23 @@ std::string describe_holder(const SurveyedMember& member,
 
 std::vector<Finding> diagnose_conditions(const Survey& survey) {
   std::vector<Finding> findings;
+  // A member learns only at its next question that a peer has been corrected.
+  const bool agreed =
+      !survey.members.empty() &&
+      std::ranges::all_of(survey.members,
+                          [&survey](const auto& each) {
+                            return each.history_id != 0 &&
+                                   each.history_id == survey.members.front().history_id;
+                          }) &&
+      survey.strangers.empty();
   std::set<std::string> warned;  // all members of a cluster warn about the same peer
   for (const bool stops : {true, false}) {
     for (const auto& [who, condition] : survey.conditions) {
       if (condition.stops_member != stops) continue;
       // The peer's own condition has the remedy.
       if (condition.cause == "foreign_peer" && survey.has_stopped_member()) continue;
-      if (condition.cause.ends_with("_peer") && !warned.insert(condition.cause).second) continue;
+      const bool about_peer = !stops && condition.cause.ends_with("_peer");
+      if (about_peer && (agreed || !warned.insert(condition.cause).second)) continue;
       findings.push_back({Verdict::kProblem, "data",
                           who + ": " + condition.cause + ": " + condition.description,
                           numbered_remedies(condition.remedies)});

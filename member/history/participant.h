@@ -22,7 +22,8 @@ class Participant {
 
   // Before the replica starts. What `copies` refers to must stay until this is destroyed.
   void start(std::optional<Survey::Copies> copies);
-  void on_published() { survey_ ? survey_->wake() : void(); }
+  // The member has caught up, or has another leader.
+  void on_progress() { survey_ ? survey_->wake() : void(); }
 
   // The disk is low, and the other voters can commit without this member. Not on the leader.
   void set_disk_low(bool low);

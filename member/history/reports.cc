@@ -67,7 +67,8 @@ std::string replacement_steps(const member::Options& options, const membership::
   std::string steps = "run `" + move_aside(options.data_dir, "member");
   if (!options.wal_dir.empty()) steps += " && " + move_aside(options.wal_dir, "*.wal");
   if (options.autopilot) {
-    return steps + "` and start it with --join=" + (peer_url.empty() ? "PEER-URL" : peer_url);
+    return steps + "` and start it with `--join=" + (peer_url.empty() ? "PEER-URL" : peer_url) +
+           "`";
   }
   steps += listed ? "`, then on the other members `gatehousectl member remove ID` for its entry in "
                     "`member list` and "

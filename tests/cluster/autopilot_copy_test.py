@@ -69,7 +69,7 @@ class Copies(AutopilotCase):
         move_to_new_volume(moved)
         moved.spawn()
         consent = moved.data_dir / "member/accept-copy"
-        await_log(moved, f"create the file {consent}")
+        await_log(moved, f"touch {consent}")
         consent.touch()
         self.await_member(moved)
         self.assertFalse(consent.exists())

@@ -266,7 +266,7 @@ class Histories(HistoryCase):
         await_log(members[2], f"{former} (revision")
         members[2].kill()
         members[1].stop()
-        command, flag = re.findall(r"run `(.*?)` and start it with (--join=[^\"]+)", members[1].log())[0]
+        command, flag = re.findall(r"run `(.*?)` and start it with `(--join=.*?)`", members[1].log())[0]
         subprocess.run(["sh", "-c", command], check=True)
         members[1].argv.append(flag)
         members[1].spawn()
