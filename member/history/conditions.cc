@@ -117,7 +117,6 @@ std::optional<Condition> stopping_condition(Row row, const Situation& s) {
     case Row::kUnconfirmedCopy:
       return unconfirmed_copy(s);
     case Row::kOutdatedCopy:
-    case Row::kStarting:
     case Row::kServing:
       break;
   }

@@ -18,7 +18,6 @@ std::pair<Row, Mode> first_matching_row(const Facts& f) {
   if (f.callers == kAhead) return {Row::kOutdatedCopy, Mode::kFull};
   if (f.abandoned) return {Row::kAbandoned, Mode::kAbstain};
   if (f.disk_low) return {Row::kStandby, Mode::kStandby};
-  if (f.awaits_histories) return {Row::kStarting, Mode::kAbstain};
   // The remaining rows explain why there is no leader. The transport or the limits enforce them.
   if (f.has_leader) return {Row::kServing, Mode::kFull};
   if (f.peer_conflicts) return {Row::kOtherHistory, Mode::kFull};

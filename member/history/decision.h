@@ -37,7 +37,6 @@ struct Facts {
   bool founding = false;  // it has no history ID yet, by which it could refuse a former peer
 
   // The others apply with --autopilot, until the member has caught up after its start.
-  bool awaits_histories = false;   // its peers may be about to report a force
   bool may_be_old_copy = false;    // of a sole voter
   bool listening = false;          // for callers
   bool surveyed = true;            // the voters have been asked for their logs
@@ -56,7 +55,6 @@ enum class Row : uint8_t {
   kOutdatedCopy,  // the member ends, and the autopilot replaces it
   kAbandoned,
   kStandby,
-  kStarting,
   kOtherHistory,
   kPredatesPeer,
   kUnconfirmedCopy,

@@ -40,7 +40,7 @@ class Participant {
   std::map<std::string, metrics::Gauge> gauges_;  // by cause
   std::optional<Survey> survey_;
   bool disk_low_ = false;
-  Row row_ = Row::kStarting;
+  Row row_ = Row::kServing;
   uint64_t row_since_ms_ = 0;
   std::string obstacle_;
   std::map<std::string, uint64_t> next_log_ms_;  // by cause

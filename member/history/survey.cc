@@ -49,7 +49,6 @@ Survey::Survey(env::Executor& executor, const Deps& deps, std::optional<Copies> 
   if (detector.is_assumed()) facts_.votes.forgotten_term = UINT64_MAX;
   facts_.copy = detector.is_copy();
   facts_.surveyed = false;
-  facts_.awaits_histories = known;
   facts_.may_be_old_copy = facts_.listening = watches_callers_ = known && copies_->may_be_reverted;
   // A known copy also waits for peers whose last connection attempt went unanswered.
   const uint64_t dial_ms = member::peer_dialer_options(deps_.options, nullptr).timeout_ms;
@@ -119,7 +118,6 @@ void Survey::ask_members() {
 }
 
 void Survey::on_members(const std::vector<PeerHistory>& answers) {
-  facts_.awaits_histories = false;
   if (facts_.former_cluster_calls) return;
   const membership::HistoryReport own{*deps_.cluster.history_record(), deps_.cluster.local_id()};
   if (!records_ || facts_.abandoned) load_verdicts();

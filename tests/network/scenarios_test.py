@@ -5,6 +5,7 @@ A scenario yields observations: a description, a result of which more is better,
 """
 
 import argparse
+import contextlib
 import pathlib
 import queue
 import sys
@@ -13,6 +14,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 
+import grpc
 import http_proxy
 from deployment import Deployment, add_program_options, enter_lab, eventually
 from hosts import DOMAIN, NAMESERVER, SILENT_NAMESERVER, Lan
@@ -122,18 +124,22 @@ def name_moves_to_another_cluster_while_dns_is_slow(site):
     yield "the cluster forms", site.all_write(), True
     name = f"db.{DOMAIN}"
     site.lan.serve_names({name: [old.address]})
-    proxy = site.start_proxy(f"--endpoints={name}:2379")
-    eventually(proxy.writes)
+    for member, value in zip(site.members, ("old", "new"), strict=True):
+        site.client(member).put("cluster", value)
+    proxy = site.client(site.launch("proxy", client, site.product.proxy, "grpc-proxy", "start", "--listen-addr=0.0.0.0:2379",
+                                    "--advertise-client-url=", f"--data-dir={client.directory}/proxy", f"--endpoints={name}:2379"))
+
+    def reads(expected):
+        with contextlib.suppress(grpc.RpcError):
+            return proxy.value("cluster") == expected
+        return False
+
+    yield "the proxy reads from the old address", eventually(lambda: reads(b"old")), True
     client.use_nameservers(SILENT_NAMESERVER, NAMESERVER)
     site.lan.serve_names({name: [new.address]})
     site.members[0].kill()
     site.members[0].spawn()
-    eventually(site.members[0].writes)
-    moved = site.client(site.members[1])
-    moved.put("moved", "yes")
-    eventually(proxy.writes, 20)
-    answer = proxy.get("/v3/kv/range", b'{"key":"bW92ZWQ="}')
-    yield "the proxy reads from the new address", answer is not None and "kvs" in str(answer), True
+    yield "after a reconnection it reads from the new one", eventually(lambda: reads(b"new"), 30), True
 
 
 def dns_outage(site):

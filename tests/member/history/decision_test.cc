@@ -29,21 +29,13 @@ constexpr uint64_t kNewestIndex = 40;
 
 const std::vector<Facts>& all_facts() {
   static const std::vector<Facts> kAll = [] {
-    constexpr std::array kFlags = {&Facts::contradicted,
-                                   &Facts::former_cluster_calls,
-                                   &Facts::abandoned,
-                                   &Facts::disk_low,
-                                   &Facts::has_leader,
-                                   &Facts::peer_conflicts,
-                                   &Facts::awaits_histories,
-                                   &Facts::may_be_old_copy,
-                                   &Facts::listening,
-                                   &Facts::surveyed,
-                                   &Facts::copy,
-                                   &Facts::conclusive,
-                                   &Facts::newest_cannot_win,
-                                   &Facts::assumed_alone,
-                                   &Facts::founding};
+    constexpr std::array kFlags = {&Facts::contradicted,    &Facts::former_cluster_calls,
+                                   &Facts::abandoned,       &Facts::disk_low,
+                                   &Facts::has_leader,      &Facts::peer_conflicts,
+                                   &Facts::may_be_old_copy, &Facts::listening,
+                                   &Facts::surveyed,        &Facts::copy,
+                                   &Facts::conclusive,      &Facts::newest_cannot_win,
+                                   &Facts::assumed_alone,   &Facts::founding};
     std::vector<Facts> all;
     for (const CallerEvidence callers : {kNone, kLater, kAhead, kContinuing}) {
       Facts base;
@@ -70,7 +62,6 @@ TEST(Decision, TheFirstRowThatAppliesWins) {
       {Row::kOutdatedCopy, Mode::kFull, [](const Facts& f) { return f.callers == kAhead; }},
       {Row::kAbandoned, Mode::kAbstain, &Facts::abandoned},
       {Row::kStandby, Mode::kStandby, &Facts::disk_low},
-      {Row::kStarting, Mode::kAbstain, &Facts::awaits_histories},
       {Row::kServing, Mode::kFull, &Facts::has_leader},
       {Row::kOtherHistory, Mode::kFull, &Facts::peer_conflicts},
       {Row::kPredatesPeer, Mode::kFull, [](const Facts& f) { return f.callers == kLater; }},

@@ -34,7 +34,9 @@ void restart_in_turn(Deployment& deployment, const std::vector<MemberHost*>& mem
   deployment.world().promised_from_ms = kNever;
   for (MemberHost* member : members) {
     deployment.kill(*member);
-    deployment.wait(kernel.between(0, 4000));
+    deployment.wait(kernel.between(0, 2000));
+    sometimes_restart_proxies(deployment);
+    deployment.wait(kernel.between(0, 2000));
     deployment.start(*member);
     deployment.require(member->name() + " to be ready", [&] { return member->ready(); });
     deployment.wait(kernel.between(0, 500));
@@ -81,6 +83,8 @@ void let_the_others_yield(Deployment& deployment, const MemberHost& survivor) {
   const std::vector<MemberHost*> others = deployment.others(survivor);
   const bool unreachable = world.kernel.one_in(2);
   if (unreachable) deployment.isolate(survivor);
+  // A silent member delays the answers of all.
+  if (!unreachable && others.size() > 3) deployment.isolate(*others.back());
   for (MemberHost* member : others) {
     world.strangers.insert(member->host());
     deployment.start(*member);

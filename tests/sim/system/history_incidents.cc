@@ -29,6 +29,7 @@ HistoryIncident choose_history_incident(Kernel& kernel, uint64_t number) {
   static const Setup kSetups[] = {
       {"mistaken force", mistaken_force, {3, 3, 5}},
       {"deliberate force", deliberate_force, {2, 3, 3, 5}},
+      {"deliberate force", deliberate_force, {5}, kAlways},
       {"founder wiped", founder_wiped_beside_its_cluster, {2, 3, 3, 5}, kNever, kAlways},
       {"moved while another is down", moved_while_another_is_down, {3}, kAlways},
       {"mistaken force", mistaken_force, {3}},
