@@ -50,6 +50,10 @@ void add_once(Texts& texts, std::string text) {
   if (std::ranges::find(texts, text) == texts.end()) texts.push_back(std::move(text));
 }
 
+std::string_view without_final_dot(std::string_view name) {
+  return name.substr(0, name.size() - (name.ends_with('.') ? 1 : 0));
+}
+
 // What /etc/resolv.conf and /etc/nsswitch.conf say.
 struct SearchRules {
   std::string sources;  // in order: 'f' for the hosts file, 'b' for DNS
@@ -60,7 +64,8 @@ struct SearchRules {
     if (host.ends_with('.')) return {host};
     Texts names;
     for (const std::string& domain : domains) {
-      if (domain != ".") add_once(names, host + "." + domain + (domain.ends_with('.') ? "" : "."));
+      if (domain == ".") continue;
+      add_once(names, std::string(host).append(".").append(without_final_dot(domain)).append("."));
     }
     names.insert(std::ranges::count(host, '.') >= ndots ? names.begin() : names.end(), host + ".");
     return names;
@@ -95,9 +100,8 @@ class AresQuery {
     if (channel_ == nullptr || ares_save_options(channel_, &options, &given) != 0) {
       return std::nullopt;
     }
-    const SearchRules found{options.lookups != nullptr ? options.lookups : "fb",
-                            Texts(options.domains, options.domains + options.ndomains),
-                            options.ndots};
+    SearchRules found{options.lookups != nullptr ? options.lookups : "fb",
+                      Texts(options.domains, options.domains + options.ndomains), options.ndots};
     ares_destroy_options(&options);
     return found;
   }
@@ -191,10 +195,6 @@ class AresQuery {
   bool denied_ = false;
   int failure_ = ARES_SUCCESS;
 };
-
-std::string_view without_final_dot(std::string_view name) {
-  return name.substr(0, name.size() - (name.ends_with('.') ? 1 : 0));
-}
 
 // c-ares neither ignores a final dot nor accepts a zone; Go does both.
 Texts addresses_in_hosts_file(const std::string& host) {

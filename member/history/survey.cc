@@ -208,8 +208,9 @@ void Survey::on_rivals(const std::vector<PeerHistory>& answers) {
         !etcd::histories_differ(peer.report->record.history.id, deps_.cluster.history().id)) {
       continue;
     }
-    rivals.push_back(*peer.report);
     evidence_.conflict = peer;
+    // A learner or a removed member that was forced from this data is no former cluster.
+    if (!find_fork(peer.report->record, deps_.cluster.history().id)) rivals.push_back(*peer.report);
   }
   facts_.former_cluster_calls = is_second_founding(rivals);
 }

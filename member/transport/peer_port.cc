@@ -77,7 +77,7 @@ class PeerPort final : public http::RequestHandler {
     const auto with_request = [](auto call, bool names_cluster = true) {
       return [=](PeerPort& port, http::ServerStream& stream, std::string_view) {
         return with_body(stream, kMaxSmallBodyBytes, 413, names_cluster ? port.cluster_id_ : "",
-                         [&hooks = port.hooks_, call](std::string body, Reply reply) {
+                         [&hooks = port.hooks_, call](std::string&& body, Reply reply) {
                            std::invoke(call, hooks, std::move(body), std::move(reply));
                          });
       };

@@ -118,7 +118,9 @@ void HistoryChoice::note_rivals(std::span<const ReportedHistory> endpoints, uint
     // Older reports prove nothing: the majority may have been lost before the other was forced.
     const int64_t led = count_in_history(
         endpoints, chosen_.id, [&](const ReportedHistory& each) { return each.led_beside(other); });
-    if (led > 0 && has_majority) rivals_.push_back(other.id());
+    // The endpoints may be only some of the members. An ancestor may still be about to yield.
+    const bool precedes = chosen_.find_ancestor(other.id()) != nullptr;
+    if (led > 0 && (has_majority || !precedes)) rivals_.push_back(other.id());
   }
 }
 

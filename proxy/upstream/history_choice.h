@@ -63,8 +63,8 @@ struct ChoiceFacts {
   // The one in use was forced from it, and has not yet seen it keep a leader for kYieldMs.
   bool may_yield = false;
   bool both_lead = false;
-  // It was active while most endpoints had a leader in the one in use, so it lacks those writes,
-  // and it does not outnumber those endpoints.
+  // It was active while the one in use had a leader, so it lacks those writes, and it does not
+  // outnumber the endpoints of that one.
   bool outvoted_rival = false;
   bool founded_anew = false;  // it neither descends from other data nor precedes the one in use
   bool replaces_all = false;  // most endpoints report it, and none last reported the one in use

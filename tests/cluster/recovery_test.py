@@ -162,6 +162,18 @@ class Recovery(HistoryCase):
         self.replace(forced, majority[0])
         wait_for(lambda: "forced_peer" not in self.findings(members), "the warning to end")
 
+    def test_a_sole_voter_outlives_its_forced_learner(self):
+        members = self.start(support.Members(self, [support.MEMBER_BINARY()], start=False))
+        voter, learner = members[0], members.add("m1", "--learner")
+        learner.spawn()
+        wait_for(lambda: call(learner, "/v3/kv/range", {"key": b64("canary"), "serializable": True}).get("kvs"), "the learner's data")
+        self.agreed(members)
+        self.force(learner)
+        self.await_cause(members, voter, "forced_peer")
+        until = time.monotonic() + 2
+        while time.monotonic() < until:
+            self.assertIsNone(put(voter, "still"))
+
     def test_members_that_have_yielded_name_their_writes_and_can_be_recalled(self):
         members = self.start(self.plain())
         self.agreed(members)

@@ -171,6 +171,18 @@ TEST_F(SplitCluster, ARivalDoesNotStandInForTheMajority) {
   EXPECT_EQ(used(), "1");
 }
 
+TEST_F(SplitCluster, ARivalDoesNotStandInForTheOnlyListedMemberOfTheMajority) {
+  newer_origin = etcd::History::Origin::kForced;
+  cluster.stop("m3:1");
+  restart_proxy();
+  report({kOlder, kOlder, kOlder});
+  report({kNewer, kOlder, kOlder});
+  report({kNewer, kOlder, kOlder});
+  cluster.stop("m2:1");
+  cluster.rig.sim.advance(2 * ReportedHistory::kElectionGraceMs);
+  EXPECT_EQ(cluster.call_once(testing::kWrite), StatusCode::kUnavailable);
+}
+
 TEST_F(SplitCluster, TheFirstChoiceWaitsForAnElection) {
   report({kNewer, kOlder, kOlder}, {true, false, false});
   restart_proxy();

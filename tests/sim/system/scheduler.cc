@@ -1,7 +1,5 @@
 #include "tests/sim/system/scheduler.h"
 
-#include <sanitizer/common_interface_defs.h>
-#include <sanitizer/lsan_interface.h>
 #include <sys/mman.h>
 #include <ucontext.h>
 
@@ -11,10 +9,17 @@
 
 #include "common/base/check.h"
 
-// Null unless the program is built with AddressSanitizer, which has to know every stack.
-#pragma weak __sanitizer_start_switch_fiber
-#pragma weak __sanitizer_finish_switch_fiber
-#pragma weak __lsan_register_root_region
+// Null unless the program is built with AddressSanitizer, which has to know every stack. Clang has
+// their headers only if its runtime package is installed.
+// NOLINTBEGIN(bugprone-reserved-identifier, readability-identifier-naming)
+extern "C" {
+[[gnu::weak]] void __sanitizer_start_switch_fiber(void** fake_stack, const void* bottom,
+                                                  size_t size);
+[[gnu::weak]] void __sanitizer_finish_switch_fiber(void* fake_stack, const void** bottom,
+                                                   size_t* size);
+[[gnu::weak]] void __lsan_register_root_region(const void* begin, size_t size);
+}
+// NOLINTEND(bugprone-reserved-identifier, readability-identifier-naming)
 
 namespace gatehouse::system_sim {
 namespace {
