@@ -104,8 +104,15 @@ FROM_34["rest"] = [
             re.compile(r"3\.7\.\d+")),
 ]
 
+_PATCH = Allowed("ours reports the patch release that 0.2.0 reported", ".*", r"(.*\.)?(version|etcdserver)",
+                 re.compile(r"3\.7\.\d+"), "3.7.1")
+
 OURS = {
+    "grpc": [_PATCH],
+    "etcdctl": [_PATCH],
+    "quota": [_PATCH],
     "rest": [
+        _PATCH,
         Allowed("an error's body carries error beside message for those who read 3.4's answers", ".*", r"body\.error", ABSENT,
                 NEW_TEXT),
         Allowed("the text of a JSON decoder is not stable; the code is compared", ".* bad JSON: .*", r"body\.(error|message)",

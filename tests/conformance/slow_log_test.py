@@ -41,7 +41,8 @@ def post(member, path, body):
 
 
 def lines(member, message):
-    parsed = [json.loads(line) for line in member.log().splitlines() if line.startswith("{")]
+    # Go's protobuf library doubles the blanks of its text format in some builds.
+    parsed = [json.loads(line.replace("  ", " ")) for line in member.log().splitlines() if line.startswith("{")]
     return [line for line in parsed if line["msg"] == message]
 
 

@@ -38,6 +38,8 @@ class Names:
         self.learn(name, number, signed, f"{number:x}", f"{number:016x}")
 
     def apply(self, text):
+        # Go's protobuf library doubles this blank in some builds, so that nobody relies on its text format.
+        text = text.replace("  alarm:", " alarm:")
         if not self._names:
             return text
         if self._pattern is None:

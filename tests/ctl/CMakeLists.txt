@@ -11,7 +11,7 @@ endif()
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
-# Beside stock etcdctl 3.7.1 and etcdutl, which lead: on two stock clusters, and on two of ours. Skipped where the Go
+# Beside stock etcdctl 3.7 and etcdutl, which lead: on two stock clusters, and on two of ours. Skipped where the Go
 # programs are not there.
 function(ctl_differential_test name)
   add_test(NAME ctl/differential-${name}

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""gatehousectl beside stock etcdctl and etcdutl 3.7.1: the same commands, each tool against a cluster of its own that
+"""gatehousectl beside stock etcdctl and etcdutl 3.7: the same commands, each tool against a cluster of its own that
 has seen the same commands before, must print the same and end with the same exit code.
 
     differential.py --tool GATEHOUSECTL [--member KIND] [--parts kv,txn,...]

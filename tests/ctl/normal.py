@@ -111,6 +111,7 @@ class Side:
     def named(self, text):
         text = REASON.sub("", text)
         text = re.sub(r"\b(etcdctl|etcdutl|gatehousectl)\b", "<tool>", text)
+        text = re.sub(r"(?<=<tool> version: 3\.7\.)\d+", "<patch>", text)
         text = DURATION.sub("<time>", text)
         text = re.sub(r"(?<=[0-9a-z\]]:)\d+(?![0-9A-Za-z])", lambda match: self.ports.get(match[0], match[0]), text)
         pattern = "|".join(re.escape(form) for form in sorted(self.names, key=len, reverse=True))
