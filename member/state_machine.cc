@@ -124,7 +124,8 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
                                                   static_cast<size_t>(options_.max_learners));
   GATEHOUSE_RETURN_IF_ERROR(cluster->restore(*reader));
   GATEHOUSE_RETURN_IF_ERROR(replica::convert_membership(files_, storage, *cluster, logger_));
-  GATEHOUSE_RETURN_IF_ERROR(history::check_force_is_intended(files_, options_, *cluster, dialing));
+  GATEHOUSE_RETURN_IF_ERROR(
+      history::check_force_is_intended(files_, options_, *cluster, storage.restored, dialing));
   GATEHOUSE_RETURN_IF_ERROR(check_own_database(files_, env::join_path(options_.data_dir, "member"),
                                                storage, *cluster->members(),
                                                options_.force_new_cluster));
@@ -141,8 +142,9 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
   replica::set_configuration(storage, *cluster->members());
   uint64_t term_before_force = 0;
   if (options_.force_new_cluster && !storage.first_start) {
-    term_before_force = std::max(last_term(storage.restored),
-                                 history::term_of_running_cluster(options_, *cluster, dialing));
+    term_before_force =
+        std::max(last_term(storage.restored),
+                 history::term_of_running_cluster(options_, *cluster, storage.restored, dialing));
     // After a crash from here on, the data does not pass for its former history.
     GATEHOUSE_RETURN_IF_ERROR(history_file(files_, options_).unseal());
     GATEHOUSE_RETURN_IF_ERROR(replica::force_new_cluster(storage, *cluster->members(), logger_));

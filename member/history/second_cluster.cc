@@ -6,20 +6,26 @@
 #include "member/bootstrap/ask_peers.h"
 #include "member/history/reports.h"
 #include "member/peers/peers.h"
+#include "member/replica/force_new_cluster.h"
 #include "member/transport/peer_port.h"
 
 namespace gatehouse::history {
 namespace {
 
-// The answers of the other voters that run in this member's cluster.
-std::vector<PeerHistory> running_voters(const member::Options& options,
-                                        const membership::Cluster& cluster,
-                                        const tls::ReloadingContext* dialing) {
-  const auto members = cluster.members();
-  std::vector<transport::FanOut::Target> targets = transport::other_members(cluster);
-  std::erase_if(targets, [&members](const auto& each) {
-    return members->find(each.addressee.member_id)->is_learner;
-  });
+using Targets = std::vector<transport::FanOut::Target>;
+
+Targets other_voters(const membership::Cluster& cluster, const raft::Restored& log) {
+  Targets targets;
+  for (const auto& [id, member] : replica::members_after_log(log, *cluster.members())) {
+    if (id != cluster.local_id() && !member.is_learner) targets.push_back({member.peer_urls});
+  }
+  return targets;
+}
+
+// The answers of the targets that run in this member's cluster.
+std::vector<PeerHistory> running_among(Targets targets, const member::Options& options,
+                                       const membership::Cluster& cluster,
+                                       const tls::ReloadingContext* dialing) {
   loop::EventLoop loop;
   net::TcpDialer dialer(loop, member::peer_dialer_options(options, dialing));
   transport::ConnectionPool pool(loop, dialer);
@@ -37,16 +43,16 @@ std::vector<PeerHistory> running_voters(const member::Options& options,
   return running;
 }
 
-bool has_running_quorum(const member::Options& options, const membership::Cluster& cluster,
-                        const tls::ReloadingContext* dialing) {
-  const size_t running = running_voters(options, cluster, dialing).size();
-  return running > 0 && running + 1 > cluster.members()->voters() / 2;
+bool has_running_quorum(const Targets& others, const member::Options& options,
+                        const membership::Cluster& cluster, const tls::ReloadingContext* dialing) {
+  const size_t running = running_among(others, options, cluster, dialing).size();
+  return running > 0 && running + 1 > (others.size() + 1) / 2;
 }
 
 }  // namespace
 
 Status check_force_is_intended(env::FileSystem& files, const member::Options& options,
-                               const membership::Cluster& cluster,
+                               const membership::Cluster& cluster, const raft::Restored& log,
                                const tls::ReloadingContext* dialing) {
   const std::string directory = env::join_path(options.data_dir, "member");
   const std::string marker = env::join_path(directory, ".forced");
@@ -57,7 +63,8 @@ Status check_force_is_intended(env::FileSystem& files, const member::Options& op
                                           : files.open(marker, env::OpenMode::kCreate).status());
     return files.sync_directory(directory);
   }
-  if (!*was_forced || !has_running_quorum(options, cluster, dialing)) return Status();
+  if (!*was_forced || !has_running_quorum(other_voters(cluster, log), options, cluster, dialing))
+    return Status();
   return Status(
       StatusCode::kFailedPrecondition,
       "--force-new-cluster (ETCD_FORCE_NEW_CLUSTER) is still set from the previous start, "
@@ -66,9 +73,10 @@ Status check_force_is_intended(env::FileSystem& files, const member::Options& op
 }
 
 uint64_t term_of_running_cluster(const member::Options& options, const membership::Cluster& cluster,
-                                 const tls::ReloadingContext* dialing) {
+                                 const raft::Restored& log, const tls::ReloadingContext* dialing) {
   uint64_t term = 0;
-  for (const PeerHistory& peer : running_voters(options, cluster, dialing)) {
+  for (const PeerHistory& peer :
+       running_among(other_voters(cluster, log), options, cluster, dialing)) {
     if (peer.report && peer.report->has_leader) term = std::max(term, peer.report->term);
   }
   return term;

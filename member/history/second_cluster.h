@@ -6,19 +6,20 @@
 #include "common/tls/reloading_context.h"
 #include "member/membership/cluster.h"
 #include "member/options/options.h"
+#include "member/raft/options.h"
 
 namespace gatehouse::history {
 
 // Fails if --force-new-cluster was also set at the previous start, and enough voters are running
 // for a quorum with this member. Otherwise records whether the flag is set now.
 Status check_force_is_intended(env::FileSystem& files, const member::Options& options,
-                               const membership::Cluster& cluster,
+                               const membership::Cluster& cluster, const raft::Restored& log,
                                const tls::ReloadingContext* dialing);
 
 // The latest term in which one of the other members has a leader now, or 0. A force that records
 // it lets them see that they have outlived it.
 uint64_t term_of_running_cluster(const member::Options& options, const membership::Cluster& cluster,
-                                 const tls::ReloadingContext* dialing);
+                                 const raft::Restored& log, const tls::ReloadingContext* dialing);
 
 // Fails if this member is the only voter, and a process of its history answers at its
 // registered peer URLs.

@@ -13,25 +13,6 @@ namespace {
 
 using Kind = membership::ParsedChange::Kind;
 
-// By id, whether it is a learner: once all that is committed is applied.
-std::map<uint64_t, bool> members_at_commit(const raft::Restored& restored,
-                                           const membership::Members& members) {
-  std::map<uint64_t, bool> learners;
-  for (const auto& [id, member] : members.by_id) learners[id] = member.is_learner;
-  for (const raft::Entry& entry : restored.entries) {
-    if (entry.index <= restored.applied || entry.type != raft::EntryType::kConfChange) continue;
-    raftpb::ConfChange change;
-    const std::string_view bytes = entry.data.view();
-    if (!change.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) continue;
-    const auto parsed = membership::parse_change(change);
-    if (!parsed.ok()) continue;
-    if (parsed->kind == Kind::kAdd) learners.emplace(change.node_id(), parsed->member.is_learner);
-    if (parsed->kind == Kind::kRemove) learners.erase(change.node_id());
-    if (parsed->kind == Kind::kPromote) learners[change.node_id()] = false;
-  }
-  return learners;
-}
-
 bool would_stop_member(const raft::Entry& entry, uint64_t self) {
   const std::string_view bytes = entry.data.view();
   if (entry.type == raft::EntryType::kNormal) {
@@ -46,6 +27,23 @@ bool would_stop_member(const raft::Entry& entry, uint64_t self) {
 }
 
 }  // namespace
+
+std::map<uint64_t, membership::Member> members_after_log(const raft::Restored& restored,
+                                                         const membership::Members& members) {
+  std::map<uint64_t, membership::Member> by_id(members.by_id.begin(), members.by_id.end());
+  for (const raft::Entry& entry : restored.entries) {
+    if (entry.index <= restored.applied || entry.type != raft::EntryType::kConfChange) continue;
+    raftpb::ConfChange change;
+    const std::string_view bytes = entry.data.view();
+    if (!change.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) continue;
+    const auto parsed = membership::parse_change(change);
+    if (!parsed.ok()) continue;
+    if (parsed->kind == Kind::kAdd) by_id.emplace(change.node_id(), parsed->member);
+    if (parsed->kind == Kind::kRemove) by_id.erase(change.node_id());
+    if (parsed->kind == Kind::kPromote) by_id[change.node_id()].is_learner = false;
+  }
+  return by_id;
+}
 
 Status force_new_cluster(Storage& storage, const membership::Members& members,
                          const log::Logger& logger) {
@@ -71,8 +69,8 @@ Status force_new_cluster(Storage& storage, const membership::Members& members,
              {"commit-index-from-wal", restored.hard_state.commit},
              {"number-of-discarded-entries", given_up});
   }
-  const std::map<uint64_t, bool> learners = members_at_commit(restored, members);
-  if (!learners.contains(self)) {
+  const auto former = members_after_log(restored, members);
+  if (!former.contains(self)) {
     return Status(StatusCode::kFailedPrecondition,
                   "--force-new-cluster: this member, " + schema::id_text(self) +
                       ", is not a member of the cluster in its data directory");
@@ -86,13 +84,13 @@ Status force_new_cluster(Storage& storage, const membership::Members& members,
     entry.data = raft::Payload(change.SerializeAsString());
     entries.push_back(std::move(entry));
   };
-  if (learners.at(self)) append(membership::promote_change(0, self));
-  for (const auto& [id, learner] : learners) {
+  if (former.at(self).is_learner) append(membership::promote_change(0, self));
+  for (const auto& [id, member] : former) {
     if (id != self) append(membership::remove_change(0, id));
   }
   restored.hard_state.commit = commit + entries.size();
   LOG_INFO(logger, "forcing a new single-member cluster",
-           {"local-member-id", schema::id_text(self)}, {"removed-members", learners.size() - 1});
+           {"local-member-id", schema::id_text(self)}, {"removed-members", former.size() - 1});
   GATEHOUSE_RETURN_IF_ERROR(storage.log->append(&restored.hard_state, entries, /*must_sync=*/true));
   restored.entries.insert(restored.entries.end(), entries.begin(), entries.end());
   return Status();

@@ -2,6 +2,9 @@
 // For the operator whose majority is lost.
 #pragma once
 
+#include <cstdint>
+#include <map>
+
 #include "common/base/status.h"
 #include "common/log/log.h"
 #include "member/membership/members.h"
@@ -18,5 +21,10 @@ namespace gatehouse::replica {
 // the database. kFailedPrecondition: this member is not one of them. Else the log's errors.
 Status force_new_cluster(Storage& storage, const membership::Members& members,
                          const log::Logger& logger);
+
+// The members, by ID, once the whole log is applied. `members` are those of the database, which may
+// lag behind the log.
+std::map<uint64_t, membership::Member> members_after_log(const raft::Restored& restored,
+                                                         const membership::Members& members);
 
 }  // namespace gatehouse::replica

@@ -11,8 +11,6 @@ namespace {
 constexpr uint64_t kYieldObservationMs = 9'000;
 
 void start_forced(Deployment& deployment, MemberHost& member) {
-  // A second force is refused while the database still lists the former members.
-  if (member.running()) CHECK(member.backend().commit().ok());
   deployment.kill(member);
   deployment.world().strangers.insert(member.host());
   deployment.start(member, /*join=*/false, {"--force-new-cluster"});
@@ -111,8 +109,6 @@ void mistaken_force(Deployment& deployment) {
   const uint64_t id = forced.id();
   const std::vector<MemberHost*> majority = deployment.others(forced);
   const bool unreachable = kernel.one_in(2);
-  // A force asks the members that the database lists.
-  CHECK(forced.backend().commit().ok());
   deployment.kill(forced);
   sometimes_restart_proxies(deployment);
   if (unreachable) {
