@@ -53,7 +53,9 @@ void late_volume(Deployment& deployment) {
   member.replace_disk(empty_disk());
   deployment.allow_exit(&member);
   deployment.start(member);
-  deployment.require("a member without its volume to exit", [&] { return !member.alive(); });
+  // A restored cluster refuses the history before it could say that the first ID was removed.
+  deployment.require("a member without its volume to exit or to say why it waits",
+                     [&] { return !member.alive() || member.has_condition("other_history"); });
   deployment.kill(member);
   deployment.allow_exit(nullptr);
   member.replace_disk(std::move(volume));
