@@ -63,3 +63,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   alarm(0);
   return 0;
 }
+
+// The simulator's seams define some of the product's classes a second time.
+// NOLINTNEXTLINE(bugprone-reserved-identifier, readability-identifier-naming)
+extern "C" const char* __asan_default_options() { return "detect_odr_violation=0"; }
