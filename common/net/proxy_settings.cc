@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include "common/base/ascii.h"
+#include "common/base/trim.h"
 #include "common/codec/base64.h"
 #include "common/codec/percent.h"
 
@@ -53,11 +54,7 @@ bool matches_entry(std::string entry, const std::string& host, uint16_t port) {
                                 : host == entry || host.ends_with('.' + entry);
 }
 
-std::string_view without_blanks(std::string_view text) {
-  constexpr std::string_view kBlanks = " \t\r\n";
-  text.remove_prefix(std::min(text.find_first_not_of(kBlanks), text.size()));
-  return text.substr(0, text.find_last_not_of(kBlanks) + 1);
-}
+constexpr std::string_view kBlanks = " \t\r\n";
 
 std::string either_case(const std::string& name) {
   for (const std::string& spelling : {name, ascii::lower(name)}) {
@@ -70,7 +67,7 @@ std::string either_case(const std::string& name) {
 }  // namespace
 
 Result<HttpProxy> parse_proxy_url(std::string_view url) {
-  url = without_blanks(url);
+  url = trim(url, kBlanks);
   if (const size_t end = url.find("://"); end != std::string_view::npos) {
     if (!ascii::equals_ignoring_case(url.substr(0, end), "http")) {
       return invalid_argument("only http:// proxies are supported");
@@ -98,7 +95,7 @@ bool matches_no_proxy(std::string_view list, const Address& address) {
   const std::string host = ascii::lower(address.host);
   while (!list.empty()) {
     const std::string_view entry = list.substr(0, list.find(','));
-    if (matches_entry(ascii::lower(without_blanks(entry)), host, address.port)) return true;
+    if (matches_entry(ascii::lower(trim(entry, kBlanks)), host, address.port)) return true;
     list.remove_prefix(std::min(entry.size() + 1, list.size()));
   }
   return false;

@@ -48,15 +48,23 @@ std::string url_of(const std::string& endpoint, const Credentials& tls) {
   return (takes_tls(endpoint, tls) ? "https://" : "http://") + address->to_string();
 }
 
+// The first line of a probe's answer, if that is 503.
+std::optional<std::string> reason_not_ready(const std::string& endpoint, const Credentials& tls,
+                                            const char* path) {
+  const Result<httpio::Response> ready = http_get(endpoint, tls, path);
+  if (!ready.ok() || ready->status != 503) return std::nullopt;
+  return ready->body.substr(0, ready->body.find('\n'));
+}
+
 // A member that waits to join serves only probes and metrics, and /readyz has the reason.
 void explain_joining(EndpointProbe& probe, const Credentials& tls) {
   if (probe.error.ok() || probe.proxy || !probe.metrics.value("gatehouse_autopilot_blocked") ||
       probe.metrics.value("etcd_server_id"))
     return;
-  const Result<httpio::Response> ready = http_get(probe.endpoint, tls, "/readyz");
-  if (!ready.ok() || ready->status != 503) return;
+  const std::optional<std::string> reason = reason_not_ready(probe.endpoint, tls, "/readyz");
+  if (!reason) return;
   probe.joining = true;
-  probe.error = Status(StatusCode::kUnavailable, ready->body.substr(0, ready->body.find('\n')));
+  probe.error = Status(StatusCode::kUnavailable, *reason);
 }
 
 // A member without a leader cannot serve a login, but its metrics and /readyz need none.
@@ -65,10 +73,9 @@ std::vector<etcd::Condition> conditions_of(const EndpointProbe& probe, const Cre
   if (probe.client) return etcd::conditions_of_status(probe.status.SerializeAsString());
   for (const MetricsPage::Sample& sample : probe.metrics.samples("gatehouse_member_condition")) {
     if (sample.value == 0) continue;
-    const Result<httpio::Response> ready =
-        http_get(probe.endpoint, tls, "/readyz/linearizable_read");
-    if (!ready.ok() || ready->status != 503) break;
-    return {{sample.label("cause"), true, ready->body.substr(0, ready->body.find('\n'))}};
+    const auto reason = reason_not_ready(probe.endpoint, tls, "/readyz/linearizable_read");
+    if (!reason) break;
+    return {{sample.label("cause"), true, *reason}};
   }
   return {};
 }
