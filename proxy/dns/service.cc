@@ -61,6 +61,19 @@ class Field {
     return !cursor_.failed();
   }
 
+  // As with texts(), values of other types are ignored.
+  bool pairs(std::map<std::string, std::string>& to) {
+    if (cursor_.peek() != '{') return cursor_.skip_value(1);
+    JsonString key;
+    std::string scratch;
+    cursor_.take('{');
+    for (bool first = true; cursor_.next_member(first, key);) {
+      const bool is_text = cursor_.peek() == '"';
+      if (is_text ? !text(to[std::string(key.text(scratch))]) : !cursor_.skip_value(2)) break;
+    }
+    return !cursor_.failed();
+  }
+
   bool boolean(bool& to) {
     to = cursor_.peek() == 't';
     return cursor_.read_literal(to ? "true" : "false");
@@ -84,6 +97,7 @@ bool read_field(JsonCursor& cursor, const std::string& name, std::string& host, 
   if (name == "mail") return field.boolean(service.mail);
   if (name == "targetstrip") return field.number(Name::kMaxBytes, service.target_strip);
   if (name == "tags") return field.texts(service.tags);
+  if (name == "meta") return field.pairs(service.meta);
   return cursor.skip_value(1);
 }
 

@@ -1,13 +1,14 @@
 // Service: the value of a key that DNS is served from, as SkyDNS and CoreDNS's etcd plugin have it:
 //
 //   {"host":"10.0.0.1","port":8080,"priority":10,"weight":100,"text":"…","ttl":60,"group":"blue",
-//    "mail":false,"targetstrip":0,"tags":["eu"]}
+//    "mail":false,"targetstrip":0,"tags":["eu"],"meta":{"version":"2.1"}}
 //
 // All fields may be missing, or null. As in Go, the case of their names does not matter and others
 // are ignored; a number may stand in quotes, as it does in CoreDNS's examples.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -33,6 +34,7 @@ struct Service {
   // Labels to leave out on the left of the name that an address gets from its key.
   uint32_t target_strip = 0;
   std::vector<std::string> tags;
+  std::map<std::string, std::string> meta;
 
   bool has_host() const { return name || !address.empty(); }
   // Of one that has a host: "10.0.0.1", "fd00::1", "db.example.com".
