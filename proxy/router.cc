@@ -111,7 +111,10 @@ Router::Table Router::make_table() {
        [](auto& stream, Route* route) { return route->start_cluster_services(stream); }},
       {{{"/services"}, kGetOr404, kAsCaller},
        [](auto& stream, Route* route) { return route->start_service_list(stream); }},
-      {{{"/local/services", "/local/services/*"}, kAny, kLocalAsCaller, {.json_errors = true}},
+      {{{"/local/services", "/local/services/*", "/local/host/drain"},
+        kAny,
+        kLocalAsCaller,
+        {.json_errors = true}},
        [](auto& stream, Route* route) { return route->start_local_services(stream); }},
       // Scripts of other origins may not read the page.
       {{ui::page_paths(), kGetOr404, kPublic},

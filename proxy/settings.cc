@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <climits>
 #include <ctime>
+#include <filesystem>
 #include <thread>
 #include <utility>
 
@@ -158,10 +159,16 @@ registration::Registration::Options registration_options(const Options& options)
 }
 
 local_services::AgentOptions agent_options(const Options& options) {
+  std::error_code ignored;
   return {.services = {.prefix = dns_zones(options).prefix,
                        .domain = options.services_domain,
                        .lease = {.ttl_s = options.services_ttl.count(),
-                                 .linger_s = options.services_linger.count()}},
+                                 .linger_s = options.services_linger.count()},
+                       .retention_s = options.services_retention.count(),
+                       .host_name = service_sources(options).host_name,
+                       .installation = std::filesystem::weakly_canonical(
+                           std::filesystem::absolute(options.data_dir, ignored), ignored),
+                       .always_observe = !options.services_dir.empty() || options.dns_address},
           .host_address = options.services_address};
 }
 

@@ -16,7 +16,7 @@ void append_string(std::string& out, std::string_view text) {
 }  // namespace
 
 bool Part::item() {
-  if (items_ == kMaxItems) {
+  if (items_ == max_items_) {
     ++left_out_;
     return false;
   }

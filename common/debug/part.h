@@ -22,6 +22,8 @@ class Part {
   // Begins an item; add() goes on with it. False: there are enough, and add() does nothing until
   // the next.
   bool item();
+  // For items that the configuration bounds, and that programs need completely.
+  void lift_limit() { max_items_ = SIZE_MAX; }
 
   // Names are literals. A text may be any bytes; what is not UTF-8 is replaced.
   Part& add(std::string_view name, std::string_view text);
@@ -46,6 +48,7 @@ class Part {
   const std::string source_;
   const bool show_keys_;
   std::string text_;
+  size_t max_items_ = kMaxItems;
   size_t items_ = 0;
   size_t left_out_ = 0;
 };

@@ -83,6 +83,10 @@ Exit run_service_pass(Invocation& in);
 Exit run_service_remove(Invocation& in);
 Exit run_service_resume(Invocation& in);
 
+// service_cluster.cc
+Exit run_service_forget(Invocation& in);
+Exit run_service_list_cluster(Invocation& in);
+
 // check.cc, check_disk.cc, mirror.cc, import_v2.cc, utility.cc
 Exit run_check_perf(Invocation& in);
 Exit run_check_datascale(Invocation& in);

@@ -1,108 +1,25 @@
 // service add, list, drain, resume, remove, pass, fail: the services of this host, by the local API
-// of its proxy (proxy/local_services/api.h), and the list of the whole cluster.
-#include <google/protobuf/util/json_util.h>
-
-#include <algorithm>
+// of its proxy (proxy/local_services/api.h).
 #include <cctype>
 #include <chrono>
-#include <cstdio>
+#include <set>
 #include <thread>
 
 #include "common/base/duration.h"
-#include "common/base/prefix.h"
 #include "common/codec/json_writer.h"
-#include "common/codec/proto_struct.h"
-#include "ctl/cli/invocation.h"
-#include "ctl/client/http_get.h"
-#include "ctl/client/methods.h"
 #include "ctl/commands/families.h"
-#include "etcd/services/listing.h"
+#include "ctl/commands/service_support.h"
 
 namespace gatehouse::ctl {
 namespace {
 
 using google::protobuf::Struct;
 
-const google::protobuf::Value& json_member(const Struct& object, const std::string& name) {
-  const auto found = object.fields().find(name);
-  return found == object.fields().end() ? google::protobuf::Value::default_instance()
-                                        : found->second;
-}
-
 // "web1.db"
 std::string service_id(const Struct& service) {
   return json_member(service, "instance").string_value() + '.' +
          json_member(service, "service").string_value();
 }
-
-void add_parameter(std::string& path, std::string_view name, std::string_view value) {
-  constexpr std::string_view kHex = "0123456789ABCDEF";
-  if (value.empty()) return;
-  path.append(path.find('?') == std::string::npos ? "?" : "&").append(name).append("=");
-  for (const char c : value) {
-    const auto byte = static_cast<unsigned char>(c);
-    path += std::isalnum(byte) != 0 ? std::string{c}
-                                    : std::string{'%', kHex[byte >> 4], kHex[byte & 15]};
-  }
-}
-
-class LocalProxy {
- public:
-  Exit connect(Invocation& in) {
-    CTL_RETURN_IF_FAILED(in.client_options(options_));
-    // Not --endpoints, which the environment of a host may point at the members.
-    options_.endpoints = {in.flags.text("proxy")};
-    if (in.flags.given("endpoints") && std::getenv("ETCDCTL_ENDPOINTS") == nullptr) {
-      return bad_arguments("services are those of this host's proxy: name it by --proxy");
-    }
-    return {};
-  }
-
-  Exit list(Struct& page) { return ask({.path = "/debug/services"}, page); }
-
-  Exit send(httpio::OneRequest::Content request, Struct& answer) {
-    const Result<std::unique_ptr<Client>> client = Client::connect(options_);
-    if (!client.ok()) return failed(client.status(), kExitBadConnection);
-    const std::string token = (*client)->token();
-    if (!token.empty()) request.headers.add("authorization", token);
-    return ask(std::move(request), answer);
-  }
-
-  Exit wait_until_unregistered(const std::string& id) {
-    const auto deadline = std::chrono::steady_clock::now() + options_.command_timeout;
-    do {
-      Struct page;
-      CTL_RETURN_IF_FAILED(list(page));
-      const auto& items = json_member(page, "items").list_value().values();
-      const bool registered = std::any_of(items.begin(), items.end(), [&](const auto& item) {
-        return service_id(item.struct_value()) == id &&
-               json_member(item.struct_value(), "registered").bool_value();
-      });
-      if (!registered) return {};
-      std::this_thread::sleep_for(std::chrono::milliseconds(50));
-    } while (std::chrono::steady_clock::now() < deadline);
-    return {kExitError, id + " is drained, but the cluster still has it: see the proxy's log"};
-  }
-
- private:
-  Exit ask(httpio::OneRequest::Content request, Struct& answer) {
-    const std::string& proxy = options_.endpoints.front();
-    const Result<httpio::Response> response = http_ask(proxy, options_.tls, std::move(request));
-    if (!response.ok())
-      return failed(response.status().with_context("--proxy"), kExitBadConnection);
-    if (!google::protobuf::util::JsonStringToMessage(response->body, &answer).ok()) {
-      if (response->status == 404) {
-        return {kExitError, proxy + " is no gatehouse-proxy of this host, or is too old: HTTP 404"};
-      }
-      return {kExitError, proxy + " is no gatehouse-proxy of this host: HTTP " +
-                              std::to_string(response->status)};
-    }
-    if (response->status == 200) return {};
-    return {kExitError, json_member(answer, "message").string_value()};
-  }
-
-  ClientOptions options_;
-};
 
 // Flags go as the texts that they are: the proxy has the rules and the defaults.
 Exit service_entry(const Invocation& in, std::string& json) {
@@ -114,6 +31,17 @@ Exit service_entry(const Invocation& in, std::string& json) {
   };
   entry.begin_object().field("name", in.words.front());
   copy("", {"port", "instance", "address", "priority", "weight", "ttl", "text", "tags"});
+  if (in.flags.given("meta")) {
+    entry.key("meta").begin_object();
+    for (const std::string& pair : in.flags.texts("meta")) {
+      const size_t equals = pair.find('=');
+      if (equals == std::string::npos) {
+        return bad_arguments("--meta: " + go_quote(pair) + " is not KEY=VALUE");
+      }
+      entry.field(pair.substr(0, equals), pair.substr(equals + 1));
+    }
+    entry.end_object();
+  }
   const std::string& given = in.flags.text("check");
   if (given == "none") {
     json = entry.field("check", given).end_object().take();
@@ -132,7 +60,7 @@ Exit service_entry(const Invocation& in, std::string& json) {
         "--check is tcp, http[:PATH], https[:PATH], grpc[:SERVICE], ttl:DURATION or none");
   }
   copy("", {"interval", "timeout", "rise", "fall"});
-  copy("check-", {"port", "status", "ca-file", "server-name"});
+  copy("check-", {"address", "port", "status", "ca-file", "server-name"});
   if (in.flags.boolean("check-tls")) entry.field("tls", true);
   if (in.flags.given("check-header")) {
     entry.key("headers").begin_array();
@@ -166,32 +94,77 @@ Exit service_path(const Invocation& in, LocalProxy& proxy, std::string_view part
   return {};
 }
 
-Exit emit_services(Invocation& in, const Struct& answer, Look look) {
-  look.protobuf = false;
-  look.json = [&] {
-    std::string json;
-    static_cast<void>(google::protobuf::util::MessageToJsonString(answer, &json).ok());
-    return json;
-  };
-  return emit(in.out, answer, look);
+Exit report_change(Invocation& in, const Struct& changed, const char* done) {
+  const std::string what = in.words.empty() ? "Host " + json_member(changed, "host").string_value()
+                                            : "Service " + service_id(changed);
+  const auto say = [&](Output& out) { out.line(what + ' ' + done); };
+  return emit_services(in, changed, {.simple = say, .table = say});
 }
 
-Exit report_change(Invocation& in, const Struct& service, const char* done) {
-  const auto say = [&](Output& out) { out.line("Service " + service_id(service) + ' ' + done); };
-  return emit_services(in, service, {.simple = say, .table = say});
+// Without a name on the command line, the change is for the whole host.
+Exit send_change(Invocation& in, LocalProxy& proxy, const char* method, std::string_view part,
+                 std::string_view reason, Struct& changed) {
+  CTL_RETURN_IF_FAILED(proxy.connect(in));
+  std::string path = "/local/host" + std::string(part);
+  if (!in.words.empty()) CTL_RETURN_IF_FAILED(service_path(in, proxy, part, path));
+  add_parameter(path, "reason", reason);
+  return proxy.send({.method = method, .path = path}, changed);
 }
 
 Exit change_service(Invocation& in, const char* method, std::string_view part, const char* done,
-                    std::string_view reason = "", bool waits = false) {
+                    std::string_view reason = "") {
   LocalProxy proxy;
-  CTL_RETURN_IF_FAILED(proxy.connect(in));
-  std::string path;
-  CTL_RETURN_IF_FAILED(service_path(in, proxy, part, path));
-  add_parameter(path, "reason", reason);
-  Struct service;
-  CTL_RETURN_IF_FAILED(proxy.send({.method = method, .path = path}, service));
-  if (waits) CTL_RETURN_IF_FAILED(proxy.wait_until_unregistered(service_id(service)));
-  return report_change(in, service, done);
+  Struct changed;
+  CTL_RETURN_IF_FAILED(send_change(in, proxy, method, part, reason, changed));
+  return report_change(in, changed, done);
+}
+
+// Waits until the cluster reflects a drain or a resume of the service `id`, or of all if it is
+// empty.
+Exit wait_for_cluster(LocalProxy& proxy, const std::string& id, bool drained) {
+  const auto deadline = std::chrono::steady_clock::now() + proxy.options().command_timeout;
+  while (true) {
+    Struct page;
+    CTL_RETURN_IF_FAILED(proxy.list(page));
+    std::string pending;
+    std::vector<std::string> warnings;
+    for (const auto& item : json_member(page, "items").list_value().values()) {
+      const auto field = [&](const char* name) { return json_member(item.struct_value(), name); };
+      const std::string name = service_id(item.struct_value());
+      if ((!id.empty() && name != id) || field("registered").bool_value() != drained) continue;
+      if (drained) {
+        pending = name + " is drained, but the cluster still has it: see the proxy's log";
+      } else if (field("drained").bool_value()) {
+        warnings.push_back(name + " was drained separately, and stays drained");
+      } else if (field("state").string_value() != "healthy") {
+        warnings.push_back(name + " will be registered once its checks pass");
+      } else {
+        const std::string error = field("error").string_value();
+        pending = name + " is no longer drained, but is not registered; the proxy keeps trying: " +
+                  (error.empty() ? "see its log" : escape_cell(error));
+      }
+    }
+    if (pending.empty()) {
+      for (const std::string& warning : warnings) warn_escaped(warning);
+      return {};
+    }
+    if (std::chrono::steady_clock::now() >= deadline) return {kExitError, pending};
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  }
+}
+
+Exit set_drained(Invocation& in, bool drained) {
+  const bool whole_host = in.flags.boolean("host");
+  if (in.words.size() != (whole_host ? 0U : 1U) || (whole_host && in.flags.given("instance"))) {
+    return {kExitError, "name one service, or pass only --host for all services of this host",
+            true};
+  }
+  LocalProxy proxy;
+  Struct changed;
+  CTL_RETURN_IF_FAILED(send_change(in, proxy, drained ? "PUT" : "DELETE", "/drain",
+                                   drained ? in.flags.text("reason") : "", changed));
+  CTL_RETURN_IF_FAILED(wait_for_cluster(proxy, whole_host ? "" : service_id(changed), drained));
+  return report_change(in, changed, drained ? "drained" : "resumed");
 }
 
 std::vector<std::string> service_row(const Struct& service) {
@@ -209,90 +182,6 @@ std::vector<std::string> service_row(const Struct& service) {
           go_quote(text("last_check"))};
 }
 
-Exit emit_service_rows(Invocation& in, const Struct& page, const std::vector<std::string>& headings,
-                       const std::vector<std::vector<std::string>>& rows) {
-  const auto simple = [&](Output& out) {
-    for (const auto& row : rows) {
-      for (const std::string& cell : row) out.write(cell + (&cell == &row.back() ? "\n" : ", "));
-    }
-  };
-  const auto table = [&](Output& out) { out.write(draw_table(headings, rows)); };
-  return emit_services(in, page, {.simple = simple, .table = table});
-}
-
-// Any client can write records, and their text must not control the terminal.
-std::string escape_cell(const std::string& text) {
-  const std::string quoted = go_quote(text);
-  return quoted.substr(1, quoted.size() - 2);
-}
-
-void warn_of(const Struct& object, const std::string& field) {
-  const std::string& text = json_member(object, field).string_value();
-  if (!text.empty()) std::fprintf(stderr, "Warning: %s\n", escape_cell(text).c_str());
-}
-
-// By the KV API, so that the endpoints may be any etcd.
-Exit read_cluster_services(Invocation& in, const etcd::ServiceFilter& filter, Struct& page) {
-  CTL_RETURN_IF_FAILED(in.connect());
-  etcd::ServiceListing listing(
-      in.flags.given("dns-prefix") ? in.flags.text("dns-prefix") : "/skydns", filter);
-  const auto read = [&](const std::string& prefix) {
-    etcdserverpb::RangeRequest request;
-    request.set_key(prefix);
-    request.set_range_end(gatehouse::prefix_end(prefix));
-    request.set_serializable(true);
-    etcdserverpb::RangeResponse response;
-    Status status = in.client().call(rpc::kRange, request, &response);
-    for (const auto& pair : response.kvs()) listing.add(pair.key(), pair.value());
-    return status;
-  };
-  CTL_RETURN_IF_ERROR(read(listing.record_prefix()));
-  if (const Status status = read(listing.status_prefix()); !status.ok()) {
-    listing.set_incomplete(status);
-  }
-  const auto parsed = google::protobuf::util::JsonStringToMessage(listing.json(), &page);
-  return parsed.ok() ? Exit{} : Exit{kExitError, parsed.ToString()};
-}
-
-Exit list_cluster_services(Invocation& in) {
-  etcd::ServiceFilter filter;
-  std::string path = "/cluster/services";
-  add_parameter(path, "prefix", in.flags.text("dns-prefix"));
-  for (const char* name : {"service", "tag", "state"}) {
-    for (const std::string& value : in.flags.texts(name)) {
-      if (const Status added = filter.add(name, value); !added.ok()) {
-        return bad_arguments("--" + added.message());
-      }
-      add_parameter(path, name, value);
-    }
-  }
-  Struct page;
-  if (!in.flags.given("proxy") &&
-      (in.flags.given("endpoints") || in.flags.given("discovery-srv"))) {
-    CTL_RETURN_IF_FAILED(read_cluster_services(in, filter, page));
-  } else {
-    LocalProxy proxy;
-    CTL_RETURN_IF_FAILED(proxy.connect(in));
-    CTL_RETURN_IF_FAILED(proxy.send({.path = path}, page));
-  }
-  warn_of(page, "warning");
-  std::vector<std::vector<std::string>> rows;
-  for (const auto& item : json_member(page, "instances").list_value().values()) {
-    const Struct& instance = item.struct_value();
-    std::vector<std::string>& row = rows.emplace_back();
-    for (const char* name : {"service", "instance", "address", "state"}) {
-      row.push_back(escape_cell(json_member(instance, name).string_value()));
-    }
-    std::string& tags = row.emplace_back();
-    for (const auto& tag : json_member(instance, "tags").list_value().values()) {
-      tags.append(tags.empty() ? "" : " ").append(escape_cell(tag.string_value()));
-    }
-    row.push_back(go_quote(json_member(instance, "reason").string_value()));
-  }
-  return emit_service_rows(in, page, {"service", "instance", "address", "state", "tags", "reason"},
-                           rows);
-}
-
 }  // namespace
 
 Exit run_service_add(Invocation& in) {
@@ -306,13 +195,9 @@ Exit run_service_add(Invocation& in) {
   return report_change(in, service, "added");
 }
 
-Exit run_service_drain(Invocation& in) {
-  return change_service(in, "PUT", "/drain", "drained", in.flags.text("reason"), /*waits=*/true);
-}
+Exit run_service_drain(Invocation& in) { return set_drained(in, true); }
 
-Exit run_service_resume(Invocation& in) {
-  return change_service(in, "DELETE", "/drain", "resumed");
-}
+Exit run_service_resume(Invocation& in) { return set_drained(in, false); }
 
 Exit run_service_remove(Invocation& in) { return change_service(in, "DELETE", "", "removed"); }
 
@@ -323,7 +208,7 @@ Exit run_service_fail(Invocation& in) {
 }
 
 Exit run_service_list(Invocation& in) {
-  if (in.flags.boolean("cluster")) return list_cluster_services(in);
+  if (in.flags.boolean("cluster")) return run_service_list_cluster(in);
   for (const std::string name : {"service", "tag", "state", "dns-prefix"}) {
     if (in.flags.given(name)) return bad_arguments("--" + name + " requires --cluster");
   }
@@ -332,10 +217,16 @@ Exit run_service_list(Invocation& in) {
   Struct page;
   CTL_RETURN_IF_FAILED(proxy.list(page));
   std::vector<std::vector<std::string>> rows;
+  std::set<std::string> warned;
   for (const auto& item : json_member(page, "items").list_value().values()) {
     rows.push_back(service_row(item.struct_value()));
-    warn_of(item.struct_value(), "error");
-    warn_of(item.struct_value(), "status_error");
+    for (const char* field : {"error", "status_error", "host_error"}) {
+      const std::string& text = json_member(item.struct_value(), field).string_value();
+      if (warned.insert(text).second) warn_escaped(text);
+    }
+  }
+  if (json_member(page, "left_out").number_value() > 0) {
+    warn_escaped("the list is incomplete; upgrade the proxy to see all services");
   }
   return emit_service_rows(
       in, page, {"service", "instance", "address", "cluster", "health", "for", "last check"}, rows);

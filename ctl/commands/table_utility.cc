@@ -52,6 +52,7 @@ Command check_commands() {
 Command service_commands() {
   const Flag instance{"instance", kString, "",
                       "instance name (default: derived from the host name)"};
+  const Flag host{"host", kBool, "", "all services of this host, including those added later"};
   const Flag reason{"reason", kString, "", "explanation shown by service list --cluster"};
   return {
       .name = "service",
@@ -68,6 +69,7 @@ Command service_commands() {
                 {"check", kString, "tcp",
                  "health check: tcp, http[:PATH], https[:PATH], grpc[:SERVICE], ttl:DURATION or "
                  "none"},
+                {"check-address", kString, "", "address to check (default: --address)"},
                 {"check-port", kString, "", "port to check (default: --port)"},
                 {"check-status", kString, "", "HTTP statuses that pass (default 200-399)"},
                 {"check-header", kStrings, "", "request header of the check, as NAME:VALUE"},
@@ -82,20 +84,28 @@ Command service_commands() {
                 {"weight", kString, "", "SRV record weight (default 100)"},
                 {"ttl", kString, "", "DNS record TTL, in seconds or as a duration (default 5)"},
                 {"text", kString, "", "TXT record content"},
+                {"meta", kStrings, "", "metadata, as KEY=VALUE"},
                 {"tags", kString, "", "comma-separated tags"}},
            .run = run_service_add,
            .word_count = 1},
           {.name = "drain",
-           .arguments = "<name>",
-           .summary = "Deregisters a service until it is resumed",
-           .flags = {instance, reason},
-           .run = run_service_drain,
-           .word_count = 1},
+           .arguments = "<name> | --host",
+           .summary = "Deregisters a service, or the whole host, until it is resumed",
+           .flags = {instance, reason, host},
+           .run = run_service_drain},
           {.name = "fail",
            .arguments = "<name>",
            .summary = "Fails a service's TTL check until the next pass",
            .flags = {instance, reason},
            .run = run_service_fail,
+           .word_count = 1},
+          {.name = "forget",
+           .arguments = "<host>",
+           .summary =
+               "Removes the instances of a lost host from the list, through --proxy or --endpoints",
+           .flags = {{"service", kStrings, "", "forget only the instances of these services"},
+                     {"dns-prefix", kString, "", "the proxies' --dns-prefix (default /skydns)"}},
+           .run = run_service_forget,
            .word_count = 1},
           {.name = "list",
            .summary = "Lists services with their registration state, health and last check",
@@ -103,7 +113,9 @@ Command service_commands() {
                       "list the instances of all hosts, through --proxy or from --endpoints"},
                      {"service", kStrings, "", "with --cluster, list only these services"},
                      {"tag", kStrings, "", "with --cluster, require all of these tags"},
-                     {"state", kStrings, "", "with --cluster: healthy, failing or drained"},
+                     {"state", kStrings, "",
+                      "with --cluster: healthy, failing, drained (by default these three), lost, "
+                      "unregistered or all"},
                      {"dns-prefix", kString, "",
                       "with --cluster, the key prefix (default: the proxy's, or /skydns)"}},
            .run = run_service_list,
@@ -121,11 +133,10 @@ Command service_commands() {
            .run = run_service_remove,
            .word_count = 1},
           {.name = "resume",
-           .arguments = "<name>",
-           .summary = "Registers a drained service again",
-           .flags = {instance},
-           .run = run_service_resume,
-           .word_count = 1},
+           .arguments = "<name> | --host",
+           .summary = "Registers a drained service or host again",
+           .flags = {instance, host},
+           .run = run_service_resume},
       }};
 }
 

@@ -116,6 +116,28 @@ groups:
           description: "{{ $labels.service }} of {{ $labels.service_instance }}, checked by {{ $labels.instance }}, is out of rotation."
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#services-and-templates'
           action: "Run `gatehousectl service list` on that host for the last check result."
+      - alert: GatehouseHostLost
+        expr: max by (job, lost_host) (gatehouse_proxy_host_lost_instances) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A host has stopped renewing its services.
+          description: "{{ $value }} instances on {{ $labels.lost_host }} are lost."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#services-and-templates'
+          action: "Restart the host or its proxy. If it is gone for good, run `gatehousectl service forget HOST`."
+      # A service whose instances are all drained is out of rotation on purpose.
+      - alert: GatehouseServiceDown
+        expr: >-
+          sum by (job, service) (
+            (gatehouse_proxy_service_healthy and gatehouse_proxy_service_drained == 0) or 0 * gatehouse_proxy_service_lost_instances
+          ) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: A service has no healthy instance.
+          description: "Every instance of {{ $labels.service }} is failing, lost or drained."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#services-and-templates'
+          action: "Run `gatehousectl service list --cluster --state all` for the cause of each."
       - alert: GatehouseTemplateOutOfDate
         expr: gatehouse_proxy_template_current == 0
         for: 5m

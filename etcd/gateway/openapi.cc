@@ -191,7 +191,9 @@ void add_report_operations(ApiPaths& paths, OpenApiSchemas& schemas) {
   add("/cluster/services", "ListServices", "Lists the service instances of the cluster.",
       {{"service", "string", "Only instances of this service."},
        {"tag", "string", "Only instances with this tag."},
-       {"state", "string", "Only instances that are healthy, failing or drained."}});
+       {"state", "string",
+        "One of healthy, failing, drained, lost, unregistered and all. Default: the first "
+        "three."}});
   add("/usage/top", "Top", "Lists the busiest clients, users and prefixes. Requires the root role.",
       {kLimit,
        {"window", "integer", "The period to report, in seconds."},

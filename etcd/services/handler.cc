@@ -4,9 +4,7 @@
 
 #include "common/base/prefix.h"
 #include "common/rpc/typed.h"
-#include "common/web/answer.h"
 #include "etcd/gateway/on_behalf.h"
-#include "etcd/services/listing.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::etcd {
@@ -16,9 +14,13 @@ constexpr uint64_t kReadTimeoutMs = 4000;
 
 class ClusterServices final : public http::StreamHandler {
  public:
-  ClusterServices(http::ServerStream& stream, PasswordTarget& target, ServiceListing listing)
-      : stream_(stream), listing_(std::move(listing)), caller_(stream, target, kReadTimeoutMs) {
-    read(listing_.record_prefix(), &ClusterServices::on_records);
+  ClusterServices(http::ServerStream& stream, PasswordTarget& target, ServiceListing listing,
+                  ListingFormat format)
+      : stream_(stream),
+        listing_(std::move(listing)),
+        format_(std::move(format)),
+        caller_(stream, target, kReadTimeoutMs) {
+    read(*listing_.next_prefix());
   }
 
   void on_body(std::string_view bytes) override { stream_.consumed(bytes.size()); }
@@ -26,37 +28,41 @@ class ClusterServices final : public http::StreamHandler {
   void on_abort(const http::Abort&) override { caller_.cancel(); }
 
  private:
-  void read(const std::string& prefix, void (ClusterServices::*next)(const Status&)) {
+  void read(const std::string& prefix) {
     etcdserverpb::RangeRequest request;
     request.set_key(prefix);
     request.set_range_end(prefix_end(prefix));
     request.set_serializable(true);
     caller_.call("/etcdserverpb.KV/Range", rpc::serialize_message(request),
-                 [this, next](const rpc::CallResult& result, std::string_view response) {
-                   if (!result.status.ok()) return (this->*next)(result.status);
+                 [this](const rpc::CallResult& result, std::string_view response) {
+                   if (!result.status.ok()) return on_read(result.status);
                    etcdserverpb::RangeResponse range;
                    const Status parsed = rpc::parse_message(response, range);
                    for (const auto& pair : range.kvs()) listing_.add(pair.key(), pair.value());
-                   (this->*next)(parsed);
+                   on_read(parsed);
                  });
   }
 
-  void on_records(const Status& status) {
+  void on_read(const Status& read_status) {
+    const Status status = listing_.finish_prefix(read_status);
     if (!status.ok()) return web::send(stream_, gateway::error_answer(status), web::Cors::none());
-    read(listing_.status_prefix(), &ClusterServices::on_statuses);
-  }
-
-  void on_statuses(const Status& status) {
-    if (!status.ok()) listing_.set_incomplete(status);
-    web::send(stream_, {.body = listing_.json() + '\n'}, web::Cors::none());
+    if (const std::optional<std::string> prefix = listing_.next_prefix()) return read(*prefix);
+    web::send(stream_, format_(listing_), web::Cors::none());
   }
 
   http::ServerStream& stream_;
   ServiceListing listing_;
+  const ListingFormat format_;
   HttpCaller caller_;
 };
 
 }  // namespace
+
+std::unique_ptr<http::StreamHandler> start_listing(http::ServerStream& stream,
+                                                   PasswordTarget& target, ServiceListing listing,
+                                                   ListingFormat format) {
+  return std::make_unique<ClusterServices>(stream, target, std::move(listing), std::move(format));
+}
 
 std::unique_ptr<http::StreamHandler> start_cluster_services(http::ServerStream& stream,
                                                             PasswordTarget& target,
@@ -70,8 +76,9 @@ std::unique_ptr<http::StreamHandler> start_cluster_services(http::ServerStream& 
       return web::answer_now(stream, gateway::error_answer(added), web::Cors::none());
     }
   }
-  return std::make_unique<ClusterServices>(stream, target,
-                                           ServiceListing(std::move(prefix), std::move(filter)));
+  return start_listing(
+      stream, target, ServiceListing(std::move(prefix), std::move(filter)),
+      [](const ServiceListing& listing) { return web::Answer{.body = listing.json() + '\n'}; });
 }
 
 }  // namespace gatehouse::etcd

@@ -4,11 +4,14 @@
 // Thread: the stream's.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 
 #include "common/http/exchange.h"
+#include "common/web/answer.h"
 #include "etcd/access/http_caller.h"
+#include "etcd/services/listing.h"
 
 namespace gatehouse::etcd {
 
@@ -17,5 +20,11 @@ std::unique_ptr<http::StreamHandler> start_cluster_services(http::ServerStream& 
                                                             PasswordTarget& target,
                                                             std::string prefix = "/skydns",
                                                             std::string domain = "cluster.local");
+
+// The same for any listing and format.
+using ListingFormat = std::function<web::Answer(const ServiceListing&)>;
+std::unique_ptr<http::StreamHandler> start_listing(http::ServerStream& stream,
+                                                   PasswordTarget& target, ServiceListing listing,
+                                                   ListingFormat format);
 
 }  // namespace gatehouse::etcd

@@ -1,101 +1,29 @@
 #include "etcd/services/listing.h"
 
 #include <algorithm>
-#include <optional>
+#include <utility>
 
 #include "common/base/ascii.h"
-#include "common/base/saved_text.h"
+#include "common/base/check.h"
 #include "common/base/trim.h"
 #include "common/codec/json_writer.h"
-#include "etcd/transcode/json_cursor.h"
 
 namespace gatehouse::etcd {
 namespace {
 
-constexpr char kStatusSuffix[] = "-status";
-
 std::string canonical_name(std::string_view text) { return ascii::lower(trim(text, ".")); }
 
-bool contains(const std::vector<std::string>& list, const std::string& element) {
-  return std::find(list.begin(), list.end(), element) != list.end();
+bool contains(const auto& list, std::string_view element) {
+  return std::find(std::begin(list), std::end(list), element) != std::end(list);
 }
 
-// Returns a string or a number as text. Skips any other value.
-std::string read_scalar(transcode::JsonCursor& cursor) {
-  const int next = cursor.peek();
-  transcode::JsonString string;
-  std::string scratch;
-  std::string_view text;
-  if (next == '"') {
-    if (cursor.read_string(string)) text = string.text(scratch);
-  } else if (next >= '0' && next <= '9') {
-    cursor.read_number(text);
-  } else {
-    cursor.skip_value(2);
-  }
-  return std::string(text);
-}
-
-struct RecordFields {
-  std::map<std::string, std::string> scalars;  // names in lower case, as SkyDNS ignores it
-  std::vector<std::string> tags;
-};
-
-std::optional<RecordFields> parse_record(std::string_view value) {
-  const std::string json = utf8_of_saved_text(value);
-  transcode::JsonCursor cursor(json);
-  RecordFields fields;
-  transcode::JsonString key;
-  std::string scratch;
-  cursor.take('{');
-  for (bool first = true; !cursor.failed() && cursor.next_member(first, key);) {
-    const std::string name = canonical_name(key.text(scratch));
-    if (name != "tags" || cursor.peek() != '[') {
-      fields.scalars[name] = read_scalar(cursor);
-      continue;
-    }
-    cursor.take('[');
-    for (bool first_tag = true; !cursor.failed() && cursor.next_element(first_tag);) {
-      fields.tags.push_back(read_scalar(cursor));
-    }
-  }
-  if (cursor.failed() || cursor.peek() != transcode::JsonCursor::kEnd) return std::nullopt;
-  return fields;
-}
-
-std::string join_host_port(const std::string& host, const std::string& port) {
-  if (host.empty() || port.empty() || port == "0") return host;
-  return (host.find(':') == std::string::npos ? host : '[' + host + ']') + ':' + port;
-}
-
-// Removes the last segment from `path` and returns it.
-std::string_view pop_segment(std::string_view& path) {
-  const size_t slash = path.rfind('/');
-  const std::string_view last = slash == std::string_view::npos ? path : path.substr(slash + 1);
-  path = path.substr(0, slash == std::string_view::npos ? 0 : slash);
-  return last;
-}
-
-void write_fields(codec::JsonWriter& json, const ServiceInstance& instance) {
-  json.field("address", instance.address).field("state", instance.state);
-  json.field("reason", instance.reason).key("tags").begin_array();
-  for (const std::string& tag : instance.tags) json.value(tag);
-  json.end_array();
+std::string loss_reason(const HostRecord& host) {
+  return "host " + host.host_name + " stopped renewing its lease; " +
+         (host.lost_at.empty() ? "no proxy has recorded the time yet"
+                               : "noticed at " + host.lost_at);
 }
 
 }  // namespace
-
-std::string service_status_key(const std::string& prefix, const std::string& record_key,
-                               const std::string& owner) {
-  return prefix + kStatusSuffix + record_key.substr(prefix.size()) +
-         (owner.empty() ? "" : '@' + owner);
-}
-
-std::string service_status_value(const ServiceInstance& instance) {
-  codec::JsonWriter json;
-  write_fields(json.begin_object(), instance);
-  return json.end_object().take();
-}
 
 Status ServiceFilter::add(std::string_view name, std::string_view value) {
   if (name != "service" && name != "tag" && name != "state") {
@@ -107,16 +35,26 @@ Status ServiceFilter::add(std::string_view name, std::string_view value) {
     services.push_back(canonical_name(value));
   } else if (name == "tag") {
     tags.emplace_back(value);
-  } else if (value == "healthy" || value == "failing" || value == "drained") {
-    states.emplace_back(value);
   } else {
-    return invalid_argument("state must be healthy, failing or drained");
+    while (!value.empty()) {
+      const std::string_view state = value.substr(0, value.find(','));
+      if (state != "all" && !contains(kServiceStates, state)) {
+        return invalid_argument(
+            "state must be healthy, failing, drained, lost, unregistered or all");
+      }
+      states.emplace_back(state);
+      value.remove_prefix(std::min(state.size() + 1, value.size()));
+    }
   }
   return Status();
 }
 
+bool ServiceFilter::names(std::string_view state) const {
+  return contains(states, state) || contains(states, "all");
+}
+
 bool ServiceFilter::matches(std::string_view service, const ServiceInstance& instance) const {
-  if (!states.empty() && !contains(states, instance.state)) return false;
+  if (!states.empty() && !names(instance.state)) return false;
   for (const std::string& tag : tags) {
     if (!contains(instance.tags, tag)) return false;
   }
@@ -130,50 +68,114 @@ bool ServiceFilter::matches(std::string_view service, const ServiceInstance& ins
 }
 
 ServiceListing::ServiceListing(std::string prefix, ServiceFilter filter)
-    : prefix_(std::move(prefix)), filter_(std::move(filter)) {
-  while (prefix_.ends_with('/')) prefix_.pop_back();
+    : keys_(std::move(prefix)),
+      filter_(std::move(filter)),
+      step_(reads_hosts() ? Step::kHosts : Step::kRecords) {}
+
+std::optional<std::string> ServiceListing::next_prefix() const {
+  if (step_ == Step::kDone) return std::nullopt;
+  if (step_ == Step::kHosts) return keys_.hosts();
+  return step_ == Step::kRecords ? keys_.records() : keys_.statuses();
 }
 
-std::string ServiceListing::status_prefix() const { return prefix_ + kStatusSuffix + '/'; }
-
 void ServiceListing::add(std::string_view key, std::string_view value) {
-  const bool live = key.starts_with(record_prefix());
-  std::optional<RecordFields> record = parse_record(value);
-  if (!record || (!live && !key.starts_with(status_prefix()))) return;
-  key = trim(key.substr((live ? record_prefix() : status_prefix()).size()), "/");
-  const std::string name(pop_segment(key));
-  std::string service;
-  while (!key.empty()) service.append(service.empty() ? "" : ".").append(pop_segment(key));
-
-  std::map<std::string, std::string>& fields = record->scalars;
-  if (live && !fields["host"].empty()) {
-    instances_[{service, name, fields["owner"]}] = {join_host_port(fields["host"], fields["port"]),
-                                                    "healthy", "", record->tags};
-  } else if (!live && !fields["state"].empty() && fields["state"] != "healthy") {
-    const size_t at = name.find('@');
-    instances_.try_emplace(
-        {service, name.substr(0, at), at == std::string::npos ? "" : name.substr(at + 1)},
-        ServiceInstance{fields["address"], fields["state"], fields["reason"], record->tags});
+  const auto strip = [&key](const std::string& prefix) {
+    if (!key.starts_with(prefix)) return false;
+    key.remove_prefix(prefix.size());
+    return true;
+  };
+  if (strip(keys_.records())) {
+    if (const auto live = parse_live_record(value)) {
+      published_[InstanceId::of_record(key, live->owner)] = *live;
+    }
+  } else if (strip(keys_.statuses())) {
+    if (auto status = parse_status_record(value)) {
+      if (!reads_hosts()) status->checks.clear();  // those of healthy instances would be missing
+      published_.try_emplace(InstanceId::of_path(key), *std::move(status));
+    }
+  } else if (strip(keys_.alive())) {
+    alive_.emplace(key);
+  } else if (strip(keys_.known()) || strip(keys_.lost())) {
+    if (auto host = parse_host_record(value)) hosts_.emplace(key, *std::move(host));
   }
 }
 
-void ServiceListing::set_incomplete(const Status& why) {
-  warning_ = "failing and drained instances are not listed: cannot read the prefix " +
-             status_prefix() + ": " + why.message();
+Status ServiceListing::finish_prefix(const Status& read) {
+  CHECK(step_ != Step::kDone);
+  if (step_ == Step::kRecords) {
+    step_ = Step::kStatuses;
+    return read;
+  }
+  const bool hosts = step_ == Step::kHosts;
+  if (!read.ok()) {
+    const std::string earlier = incomplete_.ok() ? "" : incomplete_.message() + "; ";
+    incomplete_ =
+        read.with_context(earlier + (hosts ? "lost" : "failing and drained") +
+                          " instances are not listed: cannot read the prefix " + *next_prefix());
+    unlisted_.insert({"unregistered", hosts ? "lost" : "failing"});
+    if (!hosts) unlisted_.insert("drained");
+  }
+  // Every open web page polls for lost instances, and usually there are none.
+  const bool none_lost = std::all_of(hosts_.begin(), hosts_.end(),
+                                     [&](const auto& host) { return alive_.contains(host.first); });
+  const bool answered =
+      read.ok() && none_lost && filter_.states == std::vector<std::string>{"lost"};
+  step_ = hosts && !answered ? Step::kRecords : Step::kDone;
+  return Status();
+}
+
+void ServiceListing::merge(const HostRecord& host, bool alive,
+                           std::map<InstanceId, ServiceInstance>& all) const {
+  for (const auto& [path, declared] : host.instances) {
+    const InstanceId id = InstanceId::of_path(path);
+    const auto [place, missing] = all.try_emplace(id, declared);
+    ServiceInstance& instance = place->second;
+    if (!missing && (!alive || instance.address != declared.address)) continue;
+    instance.host_name = host.host_name;
+    if (instance.checks.empty()) instance.checks = declared.checks;
+    if (missing && alive) {
+      instance.state = "unregistered";
+      instance.reason = "its proxy has not published it; run gatehousectl service list on the host";
+    } else if (missing) {
+      instance.state = "lost";
+      instance.reason = loss_reason(host);
+      instance.lost_at = host.lost_at;
+    }
+    for (ServiceCheck& check : instance.checks) {
+      if (check.state.empty()) check.state = instance.state == "healthy" ? "passing" : "unknown";
+    }
+  }
+}
+
+std::map<InstanceId, ServiceInstance> ServiceListing::instances() const {
+  std::map<InstanceId, ServiceInstance> all = published_;
+  // Live hosts come first: an instance that has moved to one of them is not lost.
+  for (const bool alive : {true, false}) {
+    for (const auto& [id, host] : hosts_) {
+      if (alive_.contains(id) == alive) merge(host, alive, all);
+    }
+  }
+  std::erase_if(all, [&](const auto& each) {
+    return unlisted_.contains(each.second.state) ||
+           !filter_.matches(each.first.service, each.second);
+  });
+  return all;
 }
 
 std::string ServiceListing::json() const {
   codec::JsonWriter json;
   json.begin_object().key("instances").begin_array();
-  for (const auto& [id, instance] : instances_) {
-    const auto& [service, name, owner] = id;
-    if (!filter_.matches(service, instance)) continue;
-    json.begin_object().field("service", service).field("instance", name);
-    write_fields(json, instance);
+  for (const auto& [id, instance] : instances()) {
+    json.begin_object().field("service", id.service).field("instance", id.instance);
+    write_instance_fields(json, instance);
     json.end_object();
   }
   json.end_array();
-  if (!warning_.empty()) json.field("warning", warning_);
+  if (!incomplete_.ok()) {
+    json.field("warning", incomplete_.message()).key("unlisted").begin_array();
+    for (const std::string& state : unlisted_) json.value(state);
+    json.end_array();
+  }
   return json.end_object().take();
 }
 

@@ -1,49 +1,39 @@
-// ServiceListing: the services of a cluster, including failing and drained instances.
+// ServiceListing: the service instances of a cluster, assembled from their records (records.h).
 //
-//   /skydns/local/cluster/db/a         {"host":"10.0.0.1","port":5432,…}
-//   /skydns-status/local/cluster/db/b  {"state":"failing","reason":"…","address":"10.0.0.2:5432"}
-//
-// Status records are outside the DNS prefix and have neither "host" nor "Addr", so no DNS server,
-// gRPC resolver or older proxy takes them for live instances. If the instance name is a shortened
-// host name, the key ends in "@" and the full name, which a live record has in its "owner" field.
+//   while (const auto prefix = listing.next_prefix()) {
+//     for (each key below *prefix) listing.add(key, value);
+//     RETURN_IF_ERROR(listing.finish_prefix(the status of that read));
+//   }
 //
 // No I/O. Thread: any.
 #pragma once
 
 #include <map>
+#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
-#include <tuple>
-#include <utility>
 #include <vector>
 
 #include "common/base/status.h"
+#include "etcd/services/records.h"
 
 namespace gatehouse::etcd {
-
-struct ServiceInstance {
-  std::string address;
-  std::string state;  // "healthy", "failing" or "drained"
-  std::string reason;
-  std::vector<std::string> tags;
-};
-
-// `prefix` has no trailing slash; `record_key` is the key that the instance has while healthy.
-std::string service_status_key(const std::string& prefix, const std::string& record_key,
-                               const std::string& owner);
-std::string service_status_value(const ServiceInstance& instance);
 
 struct ServiceFilter {
   std::string domain = "cluster.local";
   std::vector<std::string> services;  // any of them; none: all
   std::vector<std::string> tags;      // all of them
-  std::vector<std::string> states;    // any of them; none: all
+  std::vector<std::string> states;    // any of them, or "all"; none: those that have a record
 
-  // Adds a "service", "tag" or "state" condition. An empty value is ignored.
+  // Adds a "service", "tag" or "state" condition. An empty value is ignored, and states may be
+  // comma-separated.
   Status add(std::string_view name, std::string_view value);
   // `service` is a full name. "web" selects web.DOMAIN but not web.eu.DOMAIN. In other zones, whose
   // depth is unknown, it selects every name that begins with it.
   bool matches(std::string_view service, const ServiceInstance& instance) const;
+  // Whether `state` was asked for, by name or as "all".
+  bool names(std::string_view state) const;
 };
 
 class ServiceListing {
@@ -51,25 +41,36 @@ class ServiceListing {
   // `prefix` is that of the DNS records.
   ServiceListing(std::string prefix, ServiceFilter filter);
 
-  // The two key prefixes to read.
-  std::string record_prefix() const { return prefix_ + '/'; }
-  std::string status_prefix() const;
-
-  // Takes keys of either prefix, in any order, and ignores those that describe no instance. A live
-  // record wins over a status record, which a previous process may have left.
+  // The key prefix to read next, or nothing once the listing is complete.
+  std::optional<std::string> next_prefix() const;
+  // Takes keys in any order, and ignores those that describe nothing.
   void add(std::string_view key, std::string_view value);
-  // Adds a warning that the status records could not be read.
-  void set_incomplete(const Status& why);
+  // Fails only if the live records could not be read. Other failures leave it incomplete().
+  Status finish_prefix(const Status& read);
+  const Status& incomplete() const { return incomplete_; }
 
-  // {"instances":[{"service","instance","address","state","reason","tags"},…],"warning":"…"}
+  // The instances that match the filter. A live record wins over a status record, which a previous
+  // process may have left, and both win over a host record.
+  std::map<InstanceId, ServiceInstance> instances() const;
+  // {"instances":[{"service","instance","address","state","reason","tags",…},…],
+  //  "warning":"…","unlisted":[the states that could not be read]}
   std::string json() const;
 
  private:
-  std::string prefix_;
+  enum class Step : uint8_t { kHosts, kRecords, kStatuses, kDone };
+
+  // Released clients expect neither the states that host records add nor their permission.
+  bool reads_hosts() const { return filter_.names("lost") || filter_.names("unregistered"); }
+  void merge(const HostRecord& host, bool alive, std::map<InstanceId, ServiceInstance>& all) const;
+
+  ServiceKeys keys_;
   ServiceFilter filter_;
-  // By service, instance and owner.
-  std::map<std::tuple<std::string, std::string, std::string>, ServiceInstance> instances_;
-  std::string warning_;
+  Step step_;
+  std::map<InstanceId, ServiceInstance> published_;
+  std::map<std::string, HostRecord> hosts_;  // by ID
+  std::set<std::string> alive_;              // IDs
+  std::set<std::string> unlisted_;
+  Status incomplete_;
 };
 
 }  // namespace gatehouse::etcd

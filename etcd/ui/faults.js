@@ -2,7 +2,7 @@
 
 import {formatBytes} from "./format.js";
 
-const EXPIRY_WARNING_S = 14 * 86400;
+const EXPIRY_WARNING_S = 14 * 86400, LOST_NAMES_SHOWN = 5;
 
 export const banner = (level, title, text) => ({level, title, text});
 
@@ -61,6 +61,19 @@ export function registrationsOf(metrics) {
   const wanted = (metrics.latest.get("gatehouse_proxy_service_healthy") ?? [])
     .filter(({value, labels}) => value > 0 && !metrics.value("gatehouse_proxy_service_drained", labels)).length;
   return {wanted, missing: Math.max(0, wanted - metrics.value("gatehouse_proxy_services_registered"))};
+}
+
+// A proxy's gauges stand in while the user may not read the `listing`.
+export function* lostHostFaults(listing, metrics) {
+  const names = (field, gauge, label) => {
+    const found = listing && !listing.unlisted?.includes("lost") ? listing.instances.map((each) => each[field])
+      : (metrics?.latest.get(gauge) ?? []).map(({labels}) => labels[label]);
+    const distinct = [...new Set(found)].sort();
+    return distinct.slice(0, LOST_NAMES_SHOWN).join(", ") + (distinct.length > LOST_NAMES_SHOWN ? ` and ${distinct.length - LOST_NAMES_SHOWN} more` : "");
+  };
+  const hosts = names("host_name", "gatehouse_proxy_host_lost_instances", "lost_host");
+  const services = names("service", "gatehouse_proxy_service_lost_instances", "service");
+  if (hosts) yield banner("bad", "Lost hosts", `${hosts}, with instances of ${services}. Restart each host's proxy, or run gatehousectl service forget HOST.`);
 }
 
 export function* proxyFaults(metrics) {

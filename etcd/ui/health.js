@@ -1,7 +1,7 @@
 // The banners and the status light, which all views share.
 
 import {ApiError, describeError, needsSignIn, session} from "./api.js";
-import {banner, memberFaults, peerFaults, proxyFaults} from "./faults.js";
+import {banner, lostHostFaults, memberFaults, peerFaults, proxyFaults} from "./faults.js";
 import {$, element, formatAge, formatDuration, setText, show} from "./format.js";
 import {isProxy} from "./views.js";
 
@@ -20,7 +20,8 @@ const GAUGE_ERRORS = [["gatehouse_database_damaged", "Its database is damaged. R
 //   members: {all: [the same, {name, failure}, or {name} if it refuses to tell], waiting}
 //   metrics: a MetricHistory. It needs no credentials, and signing in needs a quorum, so it stands in for the others.
 //   proxy: a MetricHistory of the proxy that serves the page
-const sources = {status: {}, members: {}, metrics: {}, ...(isProxy && {proxy: {}})};
+//   lost: the list of lost service instances
+const sources = {status: {}, members: {}, metrics: {}, lost: {}, ...(isProxy && {proxy: {}})};
 let leaderSeenAt = 0;
 
 // Records the result of `request` as the source `name`, and passes its error on.
@@ -121,7 +122,8 @@ export function showHealth() {
   if (sources.status.value?.hasLeader) leaderSeenAt = sources.status.at;
   session.leaderless = own?.hasLeader === false;
   const banners = [...quorumBanners(own, all, metrics), ...connectionBanners(), ...memberBanners(own, all), ...backupBanners(metrics),
-                   ...autopilotBanners(waiting, metrics), ...memberFaults(metrics), ...proxyFaults(currentValue(sources.proxy))]
+                   ...autopilotBanners(waiting, metrics), ...memberFaults(metrics), ...proxyFaults(currentValue(sources.proxy)),
+                   ...lostHostFaults(sources.lost.error ? undefined : sources.lost.value, currentValue(sources.proxy))]
     .sort((a, b) => (a.level === "warn") - (b.level === "warn"));
   const list = $("banners");
   banners.forEach(({level, title, text}, at) => {

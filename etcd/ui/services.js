@@ -2,15 +2,16 @@
 
 import {get, isUnavailable} from "./api.js";
 import {$, escapedText, formatCount, numberCell, setRows, show, stateCell, wrappedCell} from "./format.js";
+import {observe} from "./health.js";
 import {refreshing} from "./session.js";
 import {onEnter, parameter, poll, viewUrl} from "./views.js";
 
 const SERVICES_MS = 3000, SERVICES_TIMEOUT_MS = 15000;
 const ROWS_AT_ONCE = 100, NAMES_SHOWN = 4;
-const STATE_CLASSES = {healthy: "good", failing: "bad", drained: "warn"};  // in the order of the columns
+const STATE_CLASSES = {healthy: "good", failing: "bad", drained: "warn", lost: "bad"};  // in the order of the columns
 const rowLimits = {groups: ROWS_AT_ONCE, instances: ROWS_AT_ONCE};
-let instances = null;     // null while unknown
-let onlyHealthy = false;  // the user may not read the others
+let instances = null;  // null while unknown
+let unlisted = [];     // the states that the user may not read
 
 const visibleName = (name) => escapedText(new TextEncoder().encode(name)) || "(none)";
 const openedBy = () => ["service", "host"].find((kind) => parameter(kind) !== null);
@@ -20,18 +21,19 @@ const groupLink = (kind, name) => ({...wrappedCell(visibleName(name)), href: vie
 function prepareInstance(each) {
   const {service, instance, address, state, tags} = each;
   // An IPv6 address has brackets only if it has a port.
-  const host = /^\[(.*)\]:\d+$/.exec(address)?.[1] ?? /^([^:]*):\d+$/.exec(address)?.[1] ?? address;
+  const ip = /^\[(.*)\]:\d+$/.exec(address)?.[1] ?? /^([^:]*):\d+$/.exec(address)?.[1] ?? address;
   const dnsName = service ? `${instance}.${service}` : instance;
-  return {...each, host, dnsName, countsAs: Object.hasOwn(STATE_CLASSES, state) ? state : "failing",
-          searchText: [dnsName, address, state, tags].join(" ").toLowerCase()};
+  const host = each.host_name ?? ip, labels = [...tags, ...Object.entries(each.meta ?? {}).map((pair) => pair.join("="))];
+  return {...each, ip, host, labels, dnsName, countsAs: Object.hasOwn(STATE_CLASSES, state) ? state : "failing",
+          searchText: [dnsName, host, address, state, labels].join(" ").toLowerCase()};
 }
 
 async function askServices() {
   try {
-    const answer = await get("/cluster/services", SERVICES_TIMEOUT_MS);
-    const rank = ({countsAs}) => ["failing", "drained", "healthy"].indexOf(countsAs);
+    const answer = await get("/cluster/services?state=all", SERVICES_TIMEOUT_MS);
+    const rank = ({countsAs}) => ["lost", "failing", "drained", "healthy"].indexOf(countsAs);
     instances = answer.instances.map(prepareInstance).sort((a, b) => rank(a) - rank(b));
-    onlyHealthy = Boolean(answer.warning);
+    unlisted = answer.unlisted ?? [];
     show("services-warning", answer.warning ?? "");
     return instances.length ? "" : "To register a service, run on its host: gatehousectl service add NAME --port PORT";
   } catch (error) {
@@ -43,20 +45,20 @@ async function askServices() {
 }
 
 function summarize(list) {
-  const counts = {healthy: 0, failing: 0, drained: 0};
+  const counts = {healthy: 0, failing: 0, drained: 0, lost: 0};
   for (const {countsAs} of list) counts[countsAs] += 1;
   return counts;
 }
 
 function countOf(counts, state) {
-  if (onlyHealthy && state !== "healthy") return ["unknown", "soft"];
+  if (unlisted.includes(state)) return ["unknown", "soft"];
   return [formatCount(counts[state]), counts[state] ? STATE_CLASSES[state] : "soft"];
 }
 
-function groupState({healthy, failing}) {
-  if (failing) return healthy ? {rank: 1, ...stateCell("degraded", "warn")} : {rank: 0, ...stateCell("failing", "bad")};
+function groupState({healthy, failing, lost}) {
+  if (failing || lost) return healthy ? {rank: 1, ...stateCell("degraded", "warn")} : {rank: 0, ...stateCell(failing ? "failing" : "lost", "bad")};
   if (!healthy) return {rank: 2, ...stateCell("drained", "warn")};
-  return {rank: 3, ...(onlyHealthy ? stateCell("available") : stateCell("healthy", "good"))};
+  return {rank: 3, ...(unlisted.length ? stateCell("available") : stateCell("healthy", "good"))};
 }
 
 function someNames(names) {
@@ -85,9 +87,24 @@ function showGroups(kind, all, found) {
     someNames(list.flatMap((each) => (kind === "host" ? each.instance : each.tags ?? [])))]}));
 }
 
+// A URL may name a host by its address, and a service without its domain: "web" is web.cluster.local, not web.eu.cluster.local.
+function openedInstances(kind, name) {
+  const all = instances ?? [];
+  if (kind !== "service") return all.filter(({host, ip}) => !kind || host === name || ip === name);
+  const start = `${name.toLowerCase().replace(/\.$/, "")}.`, depth = ({service}) => service.split(".").length;
+  const found = all.filter(({service}) => `${service.toLowerCase()}.`.startsWith(start));
+  const least = found.reduce((lowest, each) => Math.min(lowest, depth(each)), Infinity);
+  return found.filter((each) => depth(each) === least);
+}
+
+const checksCell = ({checks = []}) => ({text: checks.map(({name, state}) => `${visibleName(name)}: ${state ?? "unknown"}`).join("\n") || "–", className: "lines"});
+
+// The reason of a failing instance already consists of its checks' output.
+const reasonOf = ({state, reason, checks = []}) => [reason, ...(state === "failing" ? [] : checks.map((each) => each.reason))].filter(Boolean).join("\n");
+
 function showServices() {
   const opened = openedBy(), name = parameter(opened);
-  const all = (instances ?? []).filter((each) => !opened || each[opened] === name), counts = summarize(all);
+  const all = openedInstances(opened, name), counts = summarize(all);
   const words = $("filter").value.toLowerCase().match(/\S+/g) ?? [];
   const found = all.filter(({searchText}) => words.every((word) => searchText.includes(word)));
   show("services-title", opened ? `${opened === "host" ? "Host" : "Service"} ${visibleName(name)}` : "Services in the cluster");
@@ -104,8 +121,8 @@ function showServices() {
   showLimitedRows("instances", $("instance-table").hidden ? [] : found, (each) => ({key: `${each.dnsName} ${each.address}`, cells: [
     visibleName(each.instance), stateCell(each.state, STATE_CLASSES[each.countsAs]),
     {...groupLink("service", each.service), text: visibleName(each.dnsName)},
-    {...groupLink("host", each.host), text: visibleName(each.address), className: "mono"},
-    each.tags?.map(visibleName).join(", ") || "–", wrappedCell(each.reason || "–", "mono")]}));
+    {...groupLink("host", each.host), className: ""}, {text: visibleName(each.address), className: "mono"},
+    {text: each.labels.map(visibleName).join("\n") || "–", className: "lines"}, checksCell(each), wrappedCell(reasonOf(each) || "–", "mono")]}));
 }
 
 export function startServices() {
@@ -127,5 +144,6 @@ export function startServices() {
       $(id).rows[rowLimits[id] - ROWS_AT_ONCE].querySelector("a").focus();
     });
   }
+  poll(null, SERVICES_MS, () => observe("lost", () => get("/cluster/services?state=lost", SERVICES_TIMEOUT_MS)).catch(() => null));  // for the banner
   poll("services", SERVICES_MS, refreshing("services-note", "the services", "#services", askServices));
 }

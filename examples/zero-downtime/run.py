@@ -47,7 +47,7 @@ class Site:
             self.one.run(f"gatehousectl user add {user}:{user}-password")
             self.one.run(f"gatehousectl role add {user}")
             self.one.run(f"gatehousectl user grant-role {user} {user}")
-            for prefix in ("/skydns/", "/skydns-status/") if permission else ():
+            for prefix in ("/skydns/", "/skydns-status/", "/skydns-hosts/") if permission else ():
                 self.one.run(f"gatehousectl role grant-permission {user} --prefix {permission} {prefix}")
         self.one.run("gatehousectl auth enable")
 

@@ -32,6 +32,7 @@ create_users() {
   ensure role add proxy
   ensure role grant-permission proxy readwrite --prefix /skydns/
   ensure role grant-permission proxy readwrite --prefix /skydns-status/
+  ensure role grant-permission proxy readwrite --prefix /skydns-hosts/
   ensure user add proxy --interactive=false <"$dir/state/proxy-password"
   if grep -q 'already exists' "$work/output"; then ensure user passwd proxy --interactive=false <"$dir/state/proxy-password"; fi
   ensure user grant-role proxy proxy

@@ -1,5 +1,8 @@
 #include "proxy/dns/service_list.h"
 
+#include <algorithm>
+#include <cctype>
+#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -10,6 +13,7 @@
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
 #include "etcd/gateway/on_behalf.h"
+#include "etcd/services/handler.h"
 #include "proto/rpc.pb.h"
 #include "proxy/dns/directory.h"
 
@@ -20,16 +24,78 @@ namespace {
 constexpr std::string_view kRangePath = "/etcdserverpb.KV/Range";
 constexpr uint64_t kListTimeoutMs = 5000;
 
+Result<ListOptions> list_options(const http::RequestHead& head, const std::string& domain) {
+  ListOptions options{.filter = {.domain = domain}};
+  for (const auto& [name, value] : web::query_pairs(web::query_of(head))) {
+    const bool is_filter =
+        name.starts_with("service") || name.starts_with("tag") || name == "state";
+    if (name == "labels") {
+      if (!value.empty() && value != "meta") return invalid_argument("labels must be meta");
+      options.meta_labels = !value.empty();
+    } else if (is_filter || value.find_first_not_of("0123456789.") != std::string::npos) {
+      // Clients defeat caches with a parameter of any name and a time or a random number.
+      GATEHOUSE_RETURN_IF_ERROR(options.filter.add(name, value));
+    }
+  }
+  return options;
+}
+
+std::string item_of(const std::string& service, const std::string& name,
+                    const etcd::ServiceInstance& instance, bool meta_labels) {
+  const std::string meta = "__meta_gatehouse_";
+  const std::string label = meta_labels ? meta : "";
+  codec::JsonWriter json;
+  json.begin_object().key("targets").begin_array().value(instance.address).end_array();
+  json.key("labels").begin_object().field(label + "service", service).field(label + "name", name);
+  if (!instance.tags.empty()) {
+    std::string joined = ",";
+    for (const std::string& each : instance.tags) joined.append(each).append(",");
+    json.field(meta + "tags", joined);
+  }
+  if (!instance.state.empty()) json.field(meta + "state", instance.state);
+  if (!instance.host_name.empty()) json.field(meta + "host", instance.host_name);
+  // Prometheus rejects the whole list for one invalid label name, and any client can write records.
+  std::map<std::string, std::string> labels;
+  for (const auto& [key, value] : instance.meta) {
+    std::string valid = meta + "meta_";
+    for (const char c : key) valid += std::isalnum(static_cast<unsigned char>(c)) != 0 ? c : '_';
+    labels[valid] = value;
+  }
+  for (const auto& [key, value] : labels) json.field(key, value);
+  return json.end_object().end_object().take();
+}
+
+web::Answer answer_of(const std::vector<std::string>& items) {
+  web::Answer answer{.body = "["};
+  for (const std::string& item : items) {
+    if (!item.empty()) answer.body.append(answer.body.size() == 1 ? "" : ",\n").append(item);
+  }
+  answer.body += "]\n";
+  return answer;
+}
+
+web::Answer targets_by_state(const etcd::ServiceListing& listing, bool meta_labels) {
+  // After an error Prometheus keeps its targets. A partial list would end their series.
+  if (!listing.incomplete().ok()) return gateway::error_answer(listing.incomplete());
+  std::vector<std::string> items;
+  for (const auto& [id, instance] : listing.instances()) {
+    const bool has_port = instance.address.starts_with('[') ||
+                          std::count(instance.address.begin(), instance.address.end(), ':') == 1;
+    if (!has_port) continue;
+    items.push_back(item_of(id.service, id.instance + '.' + id.service, instance, meta_labels));
+  }
+  return answer_of(items);
+}
+
+// The instances that DNS answers with.
 class ServiceList final : public http::StreamHandler {
  public:
   ServiceList(http::ServerStream& stream, etcd::PasswordTarget& target, const std::string& prefix,
-              const std::string& domain)
-      : stream_(stream), prefix_(prefix), caller_(stream, target, kListTimeoutMs) {
-    options_.filter.domain = domain;
-    for (const auto& [name, value] : web::query_pairs(web::query_of(stream.request()))) {
-      if (name == "service" || name == "tag") static_cast<void>(options_.filter.add(name, value));
-      if (name == "labels") options_.meta_labels = value == "meta";
-    }
+              ListOptions options)
+      : stream_(stream),
+        prefix_(prefix),
+        options_(std::move(options)),
+        caller_(stream, target, kListTimeoutMs) {
     etcdserverpb::RangeRequest request;
     request.set_key(prefix + '/');
     request.set_range_end(prefix_end(prefix + '/'));
@@ -50,15 +116,13 @@ class ServiceList final : public http::StreamHandler {
  private:
   void answer(const Status& status, const etcdserverpb::RangeResponse& range) {
     if (!status.ok()) return web::send(stream_, gateway::error_answer(status), web::Cors::none());
-    web::Answer answer;
+    std::vector<std::string> items;
     for (const auto& pair : range.kvs()) {
       if (!pair.key().starts_with(prefix_)) continue;
-      const std::string item =
-          target_item(std::string_view(pair.key()).substr(prefix_.size()), pair.value(), options_);
-      if (!item.empty()) answer.body.append(answer.body.empty() ? "[" : ",\n").append(item);
+      items.push_back(
+          target_item(std::string_view(pair.key()).substr(prefix_.size()), pair.value(), options_));
     }
-    answer.body += answer.body.empty() ? "[]\n" : "]\n";
-    web::send(stream_, answer, web::Cors::none());
+    web::send(stream_, answer_of(items), web::Cors::none());
   }
 
   http::ServerStream& stream_;
@@ -72,29 +136,30 @@ class ServiceList final : public http::StreamHandler {
 std::string target_item(std::string_view path, std::string_view value, const ListOptions& options) {
   Result<Service> service = parse_service(value);
   if (!service.ok() || !service->has_host() || service->port == 0) return "";
-  const std::vector<std::string> tags = std::move(service->tags);
   const net::Address address{.host = service->host_text(), .port = service->port};
+  const etcd::ServiceInstance instance{
+      .address = address.to_string(), .tags = service->tags, .meta = service->meta};
   service->target_strip = 0;
   const std::optional<Name> name = Found{*std::move(service), path}.own_name();
-  if (!name || !options.filter.matches(name->text(1), {.tags = tags})) return "";
-  const std::string label = options.meta_labels ? "__meta_gatehouse_" : "";
-  codec::JsonWriter json;
-  json.begin_object().key("targets").begin_array().value(address.to_string()).end_array();
-  json.key("labels").begin_object();
-  json.field(label + "service", name->text(1)).field(label + "name", name->text());
-  if (!tags.empty()) {
-    std::string joined = ",";
-    for (const std::string& each : tags) joined.append(each).append(",");
-    json.field("__meta_gatehouse_tags", joined);
-  }
-  return json.end_object().end_object().take();
+  if (!name || !options.filter.matches(name->text(1), instance)) return "";
+  return item_of(name->text(1), name->text(), instance, options.meta_labels);
 }
 
 std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream,
                                                         etcd::PasswordTarget& target,
                                                         const std::string& prefix,
                                                         const std::string& domain) {
-  return std::make_unique<ServiceList>(stream, target, prefix, domain);
+  Result<ListOptions> options = list_options(stream.request(), domain);
+  if (!options.ok()) {
+    return web::answer_now(stream, gateway::error_answer(options.status()), web::Cors::none());
+  }
+  std::vector<std::string>& states = options->filter.states;
+  if (states == std::vector<std::string>{"healthy"}) states.clear();
+  if (states.empty()) return std::make_unique<ServiceList>(stream, target, prefix, *options);
+  return etcd::start_listing(stream, target, {prefix, options->filter},
+                             [meta = options->meta_labels](const etcd::ServiceListing& listing) {
+                               return targets_by_state(listing, meta);
+                             });
 }
 
 }  // namespace gatehouse::dns

@@ -7,7 +7,8 @@
 //
 // Services without a port are no targets and are left out. With ?tag=metrics it has only those with
 // that tag, with ?service=web only that service. With ?labels=meta all labels begin with
-// __meta_gatehouse_, so that none collides with a label of the scraped metrics.
+// __meta_gatehouse_, so that none collides with a label of the scraped metrics. With ?state=all
+// it also has the instances that DNS omits, so that their "up" series continue.
 #pragma once
 
 #include <memory>

@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "common/base/prefix.h"
 #include "common/base/trim.h"
 #include "common/codec/json_writer.h"
 #include "common/rpc/typed.h"
@@ -20,6 +21,7 @@ namespace gatehouse::local_services {
 namespace {
 
 constexpr std::string_view kApiRoot = "/local/services";
+constexpr std::string_view kHostDrainPath = "/local/host/drain";
 constexpr uint64_t kAuthorizeTimeoutMs = 3000;
 // After this long, the write permission of a heartbeat's sender is verified again.
 constexpr uint64_t kReauthorizeMs = 600'000;
@@ -30,17 +32,19 @@ struct Change {
   enum class Action : uint8_t { kAdd, kRemove, kDrain, kResume, kPass, kFail };
 
   Action action = Action::kAdd;
-  Declaration service;  // its name and instance at least
+  Declaration service;  // its name and instance at least; no name for the whole host
   std::string text;     // the entry to add, or the reason
   Heartbeat heartbeat;
 
+  bool whole_host() const { return service.name.empty(); }
   bool is_heartbeat() const { return action == Action::kPass || action == Action::kFail; }
 
   Status apply(Catalog& catalog) const {
     if (action == Action::kAdd) return catalog.add(service, text);
     if (action == Action::kRemove) return catalog.remove(service.id());
     if (is_heartbeat()) return catalog.report(service.id(), heartbeat);
-    return catalog.set_drained(service.id(), action == Action::kDrain, text);
+    return catalog.set_drained(whole_host() ? kWholeHost : service.id(), action == Action::kDrain,
+                               text);
   }
 };
 
@@ -101,7 +105,7 @@ Result<Change> change_in_path(const ApiRoute& route, std::string_view name,
     if (!seen.insert(parameter).second) {
       return invalid_argument(std::string(parameter) + " is given twice");
     }
-    if (parameter == "instance") {
+    if (parameter == "instance" && !change.whole_host()) {
       change.service.instance = dns::fold(value);
     } else if (parameter == "reason" && route.takes_reason) {
       change.text = value.substr(0, kMaxReasonBytes);  // a long reason must not prevent the change
@@ -110,6 +114,7 @@ Result<Change> change_in_path(const ApiRoute& route, std::string_view name,
       return invalid_argument("unknown parameter " + std::string(parameter));
     }
   }
+  if (change.whole_host()) return change;
   GATEHOUSE_RETURN_IF_ERROR(check_service_name(change.service.name).with_context("name"));
   GATEHOUSE_RETURN_IF_ERROR(check_label(change.service.instance).with_context("instance"));
   return change;
@@ -118,6 +123,13 @@ Result<Change> change_in_path(const ApiRoute& route, std::string_view name,
 Result<Change> change_of(const http::RequestHead& head, const std::string& body,
                          const std::string& host_name) {
   GATEHOUSE_RETURN_IF_ERROR(web::refuse_preconditions(head.headers));
+  if (web::path_of(head) == kHostDrainPath) {
+    for (const ApiRoute& route : kApiRoutes) {
+      if (head.method != route.method || route.suffix != "/drain") continue;
+      return change_in_path(route, "", head, body, host_name);
+    }
+    return invalid_argument("expected PUT or DELETE " + std::string(kHostDrainPath));
+  }
   std::string_view rest = web::path_of(head).substr(kApiRoot.size());
   if (rest.starts_with('/')) rest.remove_prefix(1);
   if (rest.empty() && head.method == "POST") {
@@ -188,7 +200,10 @@ class ApiRequest final : public http::StreamHandler {
   // Members check both branches of a transaction, and without a comparison never take the second.
   void authorize() {
     etcdserverpb::TxnRequest request;
-    request.add_failure()->mutable_request_delete_range()->set_key(key());
+    auto* const range = request.add_failure()->mutable_request_delete_range();
+    range->set_key(change_.whole_host() ? service_key(context_.prefix, context_.domain, "")
+                                        : key());
+    if (change_.whole_host()) range->set_range_end(prefix_end(range->key()));
     caller_.call("/etcdserverpb.KV/Txn", rpc::serialize_message(request),
                  [this](const rpc::CallResult& result, std::string_view) {
                    if (result.status.ok())
@@ -233,9 +248,13 @@ class ApiRequest final : public http::StreamHandler {
     context_.catalog.executor().post([change = change_, context = context_, waiting = stream_] {
       const Status status = change.apply(context.catalog);
       codec::JsonWriter json;
-      json.begin_object().field("service", change.service.name);
-      web::Answer answer;
-      answer.body = json.field("instance", change.service.instance).end_object().take() + '\n';
+      json.begin_object();
+      if (change.whole_host()) {
+        json.field("host", context.catalog.host_name());
+      } else {
+        json.field("service", change.service.name).field("instance", change.service.instance);
+      }
+      web::Answer answer{.body = json.end_object().take() + '\n'};
       if (!status.ok()) answer = gateway::error_answer(status);
       context.executor.post([waiting, answer = std::move(answer)] {
         if (*waiting != nullptr) web::send(**waiting, answer, web::Cors::none());

@@ -6,11 +6,14 @@
 //   DELETE /local/services/NAME/drain             resumes it
 //   PUT    /local/services/NAME/pass              refreshes its TTL check
 //   PUT    /local/services/NAME/fail[?reason=R]   fails its TTL check
+//   PUT    /local/host/drain[?reason=R]           deregisters all services, also future ones
+//   DELETE /local/host/drain                      resumes those that are not drained themselves
 //
 // ?instance=I selects an instance other than the host's default.
 //
 // The answer is {"service":…,"instance":…}, or an error as the gateway's. Other hosts and pages in
-// browsers get 403. The members decide whether the client may write the service's key.
+// browsers get 403. The members decide whether the client may write the service's key or, for
+// the whole host, all keys of the domain. The answer for the host is {"host":…}.
 //
 // Thread: the stream's.
 #pragma once
@@ -34,7 +37,7 @@ struct ApiContext {
   const std::string& domain;
 };
 
-// For /local/services and the paths below it.
+// For the paths above.
 std::unique_ptr<http::StreamHandler> start_api(http::ServerStream& stream,
                                                const ApiContext& context);
 

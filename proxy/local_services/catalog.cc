@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::string_view kAddedEnding = ".yaml";
 constexpr std::string_view kDrainedEnding = ".drained";
+constexpr char kDefaultInstanceFile[] = "default-instance";
 
 }  // namespace
 
@@ -27,6 +28,10 @@ void Catalog::open(DeclaredFiles::OnChange on_change) {
     from_files_ = std::move(declared);
     if (on_change_) on_change_(all());
   });
+  if (const Status status = carry_drains_over(); !status.ok()) {
+    LOG_ERROR(logger_, "cannot save the drains under this host's current name",
+              {"error", status.message()});
+  }
   on_change_ = std::move(on_change);
   if (Declared declared = all(); declared != Declared()) on_change_(std::move(declared));
 }
@@ -94,26 +99,58 @@ Status Catalog::remove(const std::string& id) {
   added_.erase(id);
   if (check_not_in_files(id).ok()) heartbeats_.forget(id);
   Status status;
-  if (check_not_in_files(id).ok() && drained_.erase(id) > 0) {
-    status = env::remove_durably(path_for(id, kDrainedEnding));
-  }
+  if (check_not_in_files(id).ok() && drained_.contains(id)) status = erase_drain(id);
   LOG_INFO(logger_, "removed a local service", {"id", id});
   on_change_(all());
   return status;
 }
 
 Status Catalog::set_drained(const std::string& id, bool drained, const std::string& reason) {
-  GATEHOUSE_RETURN_IF_ERROR(check_known(id));
-  const std::string path = path_for(id, kDrainedEnding);
-  GATEHOUSE_RETURN_IF_ERROR(drained ? store(path, reason) : env::remove_durably(path));
-  if (drained) {
-    drained_[id] = reason;
-  } else {
-    drained_.erase(id);
+  if (id != kWholeHost) {
+    GATEHOUSE_RETURN_IF_ERROR(check_known(id));
+    if (!drained && drained_.contains(kWholeHost)) {
+      return Status(StatusCode::kFailedPrecondition,
+                    "the whole host is drained; first run gatehousectl service resume --host");
+    }
   }
+  GATEHOUSE_RETURN_IF_ERROR(drained ? store_drain(id, reason) : erase_drain(id));
   LOG_INFO(logger_, drained ? "drained a local service" : "resumed a local service", {"id", id});
   on_change_(all());
   return Status();
+}
+
+Status Catalog::store_drain(const std::string& id, const std::string& reason) {
+  if (drained_.empty()) {
+    GATEHOUSE_RETURN_IF_ERROR(store(path_for(kDefaultInstanceFile, ""), host_label(host_name())));
+  }
+  GATEHOUSE_RETURN_IF_ERROR(store(path_for(id, kDrainedEnding), reason));
+  drained_[id] = reason;
+  return Status();
+}
+
+Status Catalog::erase_drain(const std::string& id) {
+  GATEHOUSE_RETURN_IF_ERROR(env::remove_durably(path_for(id, kDrainedEnding)));
+  drained_.erase(id);
+  // If this file stays, the next drain overwrites it.
+  if (drained_.empty()) static_cast<void>(env::remove_durably(path_for(kDefaultInstanceFile, "")));
+  return Status();
+}
+
+// Renaming the host changes the id of every service that has no instance name of its own.
+Status Catalog::carry_drains_over() {
+  const std::string path = path_for(kDefaultInstanceFile, "");
+  const std::string label = host_label(host_name());
+  const Result<env::WholeFile> saved = env::read_whole_file(path, kMaxEntryBytes);
+  if (drained_.empty() || (saved.ok() && saved->bytes == label)) return Status();
+  Status status;
+  for (const auto& [id, reason] : Drains(drained_)) {
+    if (!saved.ok() || !id.starts_with(saved->bytes + '.') || check_known(id).ok()) continue;
+    const std::string renamed = label + id.substr(id.find('.'));
+    drained_[renamed] = reason;  // even if the disk is full
+    if (status.ok()) status = store_drain(renamed, reason);
+    if (status.ok()) status = erase_drain(id);
+  }
+  return status.ok() ? store(path, label) : status;
 }
 
 Status Catalog::report(const std::string& id, const Heartbeat& heartbeat) {

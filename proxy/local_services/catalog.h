@@ -5,6 +5,8 @@
 //   <instance>.<name>.yaml      an added service, as its client sent it
 //   <instance>.<name>.drained   the reason, which may be empty
 //   <instance>.<name>.heartbeat see heartbeats.h
+//   @host.drained               the reason why the whole host is drained
+//   default-instance            while there are drains: the host's label that their names use
 //
 // Of a file's service and an added one with the same id, the file's holds.
 //
@@ -46,6 +48,7 @@ class Catalog {
   Status add(const Declaration& service, const std::string& text);
   // By Declaration::id(). NotFound names the instances that there are.
   Status remove(const std::string& id);
+  // Also takes kWholeHost. While that is drained, resuming a service is a FailedPrecondition.
   Status set_drained(const std::string& id, bool drained, const std::string& reason = "");
   // FailedPrecondition unless the service has a TTL check. Does not call `on_change`.
   Status report(const std::string& id, const Heartbeat& heartbeat);
@@ -57,6 +60,9 @@ class Catalog {
   };
 
   void load();
+  Status carry_drains_over();
+  Status store_drain(const std::string& id, const std::string& reason);
+  Status erase_drain(const std::string& id);
   Status store(const std::string& path, const std::string& text);
   std::string path_for(const std::string& id, std::string_view ending);
   Status check_not_in_files(const std::string& id);

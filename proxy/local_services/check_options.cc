@@ -56,6 +56,7 @@ class CheckReader {
       if (word == "ttl") return invalid_argument("ttl needs a duration, such as 30s");
     }
     check_.name = text("name");
+    check_.address = text("address");
     check_.port = static_cast<uint16_t>(entry_.uint32(prefix_ + "port"));
     check_.interval_ms = whole_ms(entry_.duration(prefix_ + "interval"));
     check_.timeout_ms = whole_ms(entry_.duration(prefix_ + "timeout"));
@@ -118,8 +119,8 @@ class CheckReader {
     GATEHOUSE_RETURN_IF_ERROR(only_if(kind == CheckKind::kHttp, {"status"}, "needs http or https"));
     GATEHOUSE_RETURN_IF_ERROR(only_if(kind == CheckKind::kHttp || kind == CheckKind::kGrpc,
                                       {"headers"}, "needs http, https or grpc"));
-    GATEHOUSE_RETURN_IF_ERROR(
-        only_if(check_.connects(), {"port", "tls"}, "does not apply to exec and ttl checks"));
+    GATEHOUSE_RETURN_IF_ERROR(only_if(check_.connects(), {"address", "port", "tls"},
+                                      "does not apply to exec and ttl checks"));
     GATEHOUSE_RETURN_IF_ERROR(only_if(tls || !https, {"tls"}, "cannot be false with https"));
     GATEHOUSE_RETURN_IF_ERROR(only_if(
         tls || https, {"ca-file", "cert-file", "key-file", "server-name", "insecure-skip-verify"},
@@ -225,6 +226,7 @@ std::vector<config::Option> check_fields(const std::string& prefix) {
       {.name = "grpc", .validate = check_short_text},
       {.name = "exec", .type = Type::kList, .validate = check_command},
       {.name = "ttl", .type = Type::kDuration, .validate = check_pause},
+      {.name = "address", .validate = check_host_field},
       {.name = "port", .type = Type::kUint32, .validate = check_number<1, UINT16_MAX>},
       {.name = "headers", .type = Type::kList, .verbatim = true},
       {.name = "status", .type = Type::kList},

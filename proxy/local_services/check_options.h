@@ -18,7 +18,7 @@ struct CheckTls {
   std::string ca_file;  // "": the system's roots
   std::string cert_file;
   std::string key_file;
-  std::string server_name;  // "": the service's address
+  std::string server_name;  // "": the address that is checked
   bool skip_verify = false;
 
   // Without the server name, which is set for each connection.
@@ -42,6 +42,7 @@ struct CheckOptions {
   std::vector<std::pair<std::string, std::string>> headers;  // names in lower case
   std::vector<std::pair<int, int>> statuses = {{200, 399}};  // inclusive ranges that pass
   std::optional<CheckTls> tls;
+  std::string address;  // "": the service's
 
   bool connects() const { return kind == Kind::kTcp || kind == Kind::kHttp || kind == Kind::kGrpc; }
 

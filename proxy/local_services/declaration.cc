@@ -1,5 +1,7 @@
 #include "proxy/local_services/declaration.h"
 
+#include <algorithm>
+#include <cctype>
 #include <set>
 #include <utility>
 
@@ -33,6 +35,34 @@ Status ttl(const Value& value) {
   return invalid_argument("must be from 1 to 86400 seconds, as a number or a duration such as 30s");
 }
 
+// The file's reader presents a mapping as a list of "key: value".
+Result<std::map<std::string, std::string>> parse_meta(const std::vector<std::string>& pairs) {
+  constexpr size_t kMaxMetaBytes = 8192;
+  const auto fits = [](unsigned char c) { return std::isalnum(c) != 0 || c == '_'; };
+  std::map<std::string, std::string> meta;
+  size_t bytes = 0;
+  for (const std::string& pair : pairs) {
+    bytes += pair.size();
+    if (bytes > kMaxMetaBytes) return invalid_argument("is larger than 8 KiB");
+    const size_t colon = pair.find(": ");
+    if (colon == std::string::npos) return invalid_argument("expected a mapping, {version: 2.1}");
+    const std::string key = pair.substr(0, colon);
+    if (key.empty() || (key[0] >= '0' && key[0] <= '9') ||
+        !std::all_of(key.begin(), key.end(), fits)) {
+      return invalid_argument("the key \"" + key +
+                              "\" must be letters, digits and '_', and not begin with a digit");
+    }
+    if (!meta.emplace(key, pair.substr(colon + 2)).second) {
+      return invalid_argument("the key \"" + key + "\" is given twice");
+    }
+  }
+  return meta;
+}
+
+Status check_meta(const Value& value) {
+  return parse_meta(std::get<std::vector<std::string>>(value)).status();
+}
+
 std::vector<config::Option> service_fields() {
   std::vector<config::Option> fields = {
       {.name = "name", .type = Type::kString, .validate = service_name},
@@ -50,6 +80,7 @@ std::vector<config::Option> service_fields() {
       {.name = "ttl", .type = Type::kString, .default_text = "5", .validate = ttl},
       {.name = "text", .type = Type::kString, .validate = check_short_text},
       {.name = "tags", .type = Type::kList},
+      {.name = "meta", .type = Type::kList, .validate = check_meta, .verbatim = true},
       {.name = "check",
        .type = Type::kEnum,
        .default_text = "tcp",
@@ -77,6 +108,7 @@ Result<Declaration> declaration_of(const Settings& entry, const std::string& hos
   service.ttl_s = ttl_seconds(entry.string("ttl"));
   service.text = entry.string("text");
   service.tags = entry.list("tags");
+  service.meta = *parse_meta(entry.list("meta"));
   Result<std::vector<CheckOptions>> checks = checks_of(entry, of_root);
   if (!checks.ok()) return checks.status();
   service.checks = *std::move(checks);

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -29,6 +30,7 @@ struct Declaration {
   std::vector<std::string> tags;
   std::vector<CheckOptions> checks = {CheckOptions()};  // never empty; all must pass
   std::string owner;  // the host's full name, if `instance` is a shortened form of it
+  std::map<std::string, std::string> meta;
 
   // Unique on a host: "web1.db".
   std::string id() const { return instance + '.' + name; }

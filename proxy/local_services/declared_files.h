@@ -32,6 +32,8 @@ struct Sources {
 
 // The reason for each drain, which may be empty, by the id of the service.
 using Drains = std::map<std::string, std::string>;
+// In place of an id: all services of the host, including those that are declared later.
+inline constexpr char kWholeHost[] = "@host";
 
 // All that is declared on a host.
 struct Declared {

@@ -21,6 +21,13 @@ std::string_view state_name(Health::State state) {
   return "";
 }
 
+std::string kind_name(const CheckOptions& check) {
+  constexpr const char* kNames[] = {"none", "tcp", "http", "grpc", "exec", "ttl"};
+  static_assert(std::size(kNames) == static_cast<size_t>(CheckOptions::Kind::kTtl) + 1);
+  if (check.kind == CheckOptions::Kind::kHttp && check.tls) return "https";
+  return kNames[static_cast<size_t>(check.kind)];
+}
+
 double seconds_since_1970() {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   return std::chrono::duration<double>(now).count();
@@ -47,7 +54,8 @@ Instance::Instance(const Context& context, Declaration service, std::string host
   for (const CheckOptions& check : service_.checks) {
     const auto verdict = inherited.extract(verdict_key(monitors_.size()));
     monitors_.emplace_back(context_, check, service_.id(),
-                           check.port == 0 ? address_ : host_and_port(host_, check.port),
+                           host_and_port(check.address.empty() ? host_ : check.address,
+                                         check.port == 0 ? service_.port : check.port),
                            verdict ? std::optional(verdict.mapped()) : std::nullopt, [this] {
                              update_state();
                              on_change_();
@@ -74,10 +82,26 @@ std::string Instance::reason() const {
   return text;
 }
 
+etcd::ServiceInstance Instance::summary(bool verdicts) const {
+  etcd::ServiceInstance result{.address = address_, .tags = service_.tags, .meta = service_.meta};
+  for (size_t i = 0; i < monitors_.size(); ++i) {
+    const CheckOptions& options = service_.checks[i];
+    if (options.kind == CheckOptions::Kind::kNone) continue;
+    etcd::ServiceCheck& check = result.checks.emplace_back();
+    check.name = options.name.empty() ? kind_name(options) : options.name;
+    const std::optional<Status>& verdict = monitors_[i].verdict();
+    if (!verdicts || !verdict) continue;
+    check.state = verdict->ok() ? "passing" : "failing";
+    check.reason = verdict->message();
+  }
+  return result;
+}
+
 // A verdict is not inherited by a check of another kind or at another address.
 std::string Instance::verdict_key(size_t check) const {
   const auto kind = static_cast<int>(service_.checks[check].kind);
-  return service_.id() + ' ' + address_ + ' ' + std::to_string(check) + ' ' + std::to_string(kind);
+  return service_.id() + ' ' + address_ + ' ' + std::to_string(check) + ' ' + std::to_string(kind) +
+         service_.checks[check].address;
 }
 
 void Instance::save(Verdicts& verdicts) const {

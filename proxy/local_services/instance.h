@@ -15,6 +15,7 @@
 #include "common/env/executor.h"
 #include "common/log/log.h"
 #include "common/net/dialer.h"
+#include "etcd/services/records.h"
 #include "proxy/local_services/check.h"
 #include "proxy/local_services/declaration.h"
 #include "proxy/local_services/health.h"
@@ -49,6 +50,8 @@ class Instance {
   const std::string& address() const { return address_; }
   // Why it is unhealthy; empty otherwise.
   std::string reason() const;
+  // Its address, tags, metadata and checks. Without `verdicts`, the checks have only their names.
+  etcd::ServiceInstance summary(bool verdicts) const;
   void save(Verdicts& verdicts) const;
 
   // The checks of a drained instance go on.

@@ -7,17 +7,13 @@
 
 #include "common/rpc/typed.h"
 #include "proto/rpc.pb.h"
+#include "proxy/local_services/host_presence.h"
+#include "proxy/local_services/member_paths.h"
 #include "proxy/upstream/account.h"
 
 namespace gatehouse::local_services {
 
 namespace {
-
-constexpr std::string_view kGrantPath = "/etcdserverpb.Lease/LeaseGrant";
-constexpr std::string_view kRevokePath = "/etcdserverpb.Lease/LeaseRevoke";
-constexpr std::string_view kKeepAlivePath = "/etcdserverpb.Lease/LeaseKeepAlive";
-constexpr std::string_view kTimeToLivePath = "/etcdserverpb.Lease/LeaseTimeToLive";
-constexpr std::string_view kTxnPath = "/etcdserverpb.KV/Txn";
 
 // Holds while nobody else has written the key: another host of this name, or the proxy that has
 // taken this one's place.
@@ -37,15 +33,30 @@ void add_put(etcdserverpb::TxnRequest& txn, const std::string& key, const std::s
   put->set_lease(lease);
 }
 
+bool is_full(const etcdserverpb::TxnRequest& txn) {
+  return txn.success_size() >= LeasedRecords::kMaxOperations ||
+         txn.ByteSizeLong() >= LeasedRecords::kBatchBytes;
+}
+
+// Whether the members have rejected a request for what it contains.
+bool is_rejection(const Status& status) {
+  return status.code() == StatusCode::kPermissionDenied ||
+         status.code() == StatusCode::kResourceExhausted ||
+         (status.code() == StatusCode::kInvalidArgument &&
+          !upstream::Account::is_about_token(status.message()));
+}
+
 }  // namespace
 
 LeasedRecords::LeasedRecords(env::Executor& executor, rpc::CallTarget& members,
-                             const Options& options, metrics::Gauge written, log::Logger logger)
+                             const Options& options, metrics::Gauge written, log::Logger logger,
+                             HostPresence* presence)
     : executor_(executor),
       members_(members),
       options_(options),
       count_(written),
       logger_(std::move(logger)),
+      presence_(presence),
       must_probe_(options.optional),
       timer_(executor, [this] {
         if (withdrawn_) return finish_withdrawal(unavailable("no answer in time"));
@@ -110,12 +121,13 @@ void LeasedRecords::step() {
   const uint64_t now = executor_.now_ms();
   if (now < retry_at_ms_) return timer_.arm(retry_at_ms_ - now);
   if (lease_ == 0) {
-    if (!wanted_.empty()) return must_probe_ ? probe_permission() : grant();
-    delete_inherited();
-    return;
+    if ((deletes_first_ || wanted_.empty()) && delete_inherited()) return;
+    if (wanted_.empty()) return;
+    return must_probe_ ? probe_permission() : grant();
   }
   if (now >= renew_at_ms_) return renew();
   if (now >= adopted_until_ms_) adopted_.clear();
+  if (deletes_first_ && (delete_one() || delete_inherited())) return;
   if (write_some() || delete_one() || delete_inherited() || audit()) return;
   timer_.arm(renew_at_ms_ - now);
 }
@@ -163,6 +175,7 @@ void LeasedRecords::renew() {
 bool LeasedRecords::write_some() {
   etcdserverpb::TxnRequest request;
   Batch batch;
+  std::string alive_key;
   for (const auto& [key, value] : wanted_) {
     const auto known = written_.find(key);
     if (known != written_.end() && known->second == value) continue;
@@ -170,22 +183,76 @@ bool LeasedRecords::write_some() {
       claim(key, value);
       return true;
     }
+    if (is_presence(key)) {
+      if (presence_->suspended()) continue;
+      presence_->add_write(request, key, /*lease=*/0);
+      alive_key = key;
+    }
     add_put(request, key, value, lease_);
     batch.emplace_back(key, value);
-    if (batch.size() == kMaxOperations) break;
+    if (is_full(request)) break;
   }
   if (batch.empty()) return false;
+  const bool was_alive = written_.contains(alive_key);
   for (const auto& [key, value] : batch) written_[key].reset();
-  call<etcdserverpb::TxnResponse>(
-      kTxnPath, request,
-      [this, batch = std::move(batch)](const Status& status, const etcdserverpb::TxnResponse&) {
-        if (status.code() == StatusCode::kNotFound) return on_lease_lost();
-        if (!status.ok()) return on_failure("the records were not written", status);
-        for (const auto& [key, value] : batch) on_written(key, value);
-        count();
-        step();
-      });
+  call<etcdserverpb::TxnResponse>(kTxnPath, request,
+                                  [this, batch = std::move(batch), alive_key, was_alive](
+                                      const Status& status, const etcdserverpb::TxnResponse& txn) {
+                                    if (status.code() == StatusCode::kNotFound)
+                                      return on_lease_lost();
+                                    if (!alive_key.empty() && is_rejection(status)) {
+                                      if (!was_alive) written_.erase(alive_key);
+                                      presence_->suspend(status, executor_.now_ms());
+                                      return step();
+                                    }
+                                    if (!status.ok())
+                                      return on_failure("the records were not written", status);
+                                    for (const auto& [key, value] : batch) on_written(key, value);
+                                    count();
+                                    for (const auto& response : txn.responses()) {
+                                      const auto& lost =
+                                          response.response_delete_range().prev_kvs();
+                                      if (!lost.empty() && lost[0].lease() != 0)
+                                        return release(lost[0].lease());
+                                    }
+                                    step();
+                                  });
   return true;
+}
+
+// A failure leaves an empty lease, which expires.
+void LeasedRecords::release(int64_t unused_lease) {
+  etcdserverpb::LeaseRevokeRequest request;
+  request.set_id(unused_lease);
+  call<etcdserverpb::LeaseRevokeResponse>(kRevokePath, request,
+                                          [this](const Status&, const auto&) { step(); });
+}
+
+bool LeasedRecords::is_presence(const std::string& key) const {
+  return presence_ != nullptr && presence_->is_alive_key(key);
+}
+
+const std::string* LeasedRecords::written_presence() const {
+  for (const auto& [key, value] : written_) {
+    if (is_presence(key)) return &key;
+  }
+  return nullptr;
+}
+
+// Members check the permission for every key of a lease. If that for the "alive" key has been
+// revoked, the other records must move to a new lease before this one expires.
+void LeasedRecords::check_presence_permission(const std::string& alive_key) {
+  etcdserverpb::TxnRequest request;
+  request.add_success()->mutable_request_range()->set_key(alive_key);
+  request.add_failure()->mutable_request_delete_range()->set_key(alive_key);  // checked, never run
+  call<etcdserverpb::TxnResponse>(kTxnPath, request, [this](const Status& status, const auto&) {
+    if (status.code() == StatusCode::kPermissionDenied) {
+      presence_->suspend(status, executor_.now_ms());
+      forget_lease();
+      retry_at_ms_ = 0;
+    }
+    step();
+  });
 }
 
 void LeasedRecords::claim(const std::string& key, const std::string& value) {
@@ -224,6 +291,7 @@ void LeasedRecords::offer(const std::string& key, const std::string& their_value
 void LeasedRecords::on_written(const std::string& key, const std::string& value) {
   written_[key] = value;
   conflicts_.erase(key);
+  if (is_presence(key)) return presence_->on_written();
   refusal_.clear();
   failure_.clear();
   denied_writes_ = 0;
@@ -240,6 +308,7 @@ bool LeasedRecords::delete_one() {
   etcdserverpb::TxnRequest request;
   add_compare(request, found->first, lease_);
   request.add_success()->mutable_request_delete_range()->set_key(found->first);
+  if (is_presence(found->first)) presence_->add_delete(request, found->first);
   if (drained_.contains(found->first)) {
     etcdserverpb::TxnRequest* const unleased = request.add_failure()->mutable_request_txn();
     add_compare(*unleased, found->first, 0);
@@ -252,7 +321,7 @@ bool LeasedRecords::delete_one() {
         written_.erase(key);
         drained_.erase(key);
         conflicts_.erase(key);
-        if (!options_.optional) {
+        if (!options_.optional && !is_presence(key)) {
           LOG_INFO(logger_, "deregistered a local service", {"key", key});
         }
         count();
@@ -273,7 +342,10 @@ bool LeasedRecords::delete_inherited() {
   request.add_success()->mutable_request_delete_range()->set_key(key);
   call<etcdserverpb::TxnResponse>(
       kTxnPath, request, [this, key = key](const Status& status, const etcdserverpb::TxnResponse&) {
-        if (!status.ok()) return on_failure("a record was not deleted", status);
+        // The earlier process had the same user, and cannot have written a key that is denied.
+        if (!status.ok() && status.code() != StatusCode::kPermissionDenied) {
+          return on_failure("a record was not deleted", status);
+        }
         inherited_.erase(key);
         step();
       });
@@ -347,7 +419,9 @@ void LeasedRecords::on_read_back(const std::string& key, const std::string& valu
 
 void LeasedRecords::on_lease_lost() {
   LOG_WARN(logger_, "the lease of this host's services has expired; registering them again",
-           {"services", wanted_.size()});
+           {"services", std::count_if(wanted_.begin(), wanted_.end(), [this](const auto& each) {
+              return !is_presence(each.first);
+            })});
   forget_lease();
   step();
 }
@@ -382,10 +456,15 @@ void LeasedRecords::on_failure(std::string_view what, const Status& why) {
   failure_ = why.with_context(std::string(what)).message();
   retry_at_ms_ = executor_.now_ms() + kRetryMs;
   audit_at_ms_ = 0;
+  deletes_first_ = !deletes_first_;  // a full cluster refuses writes, but a drain must still work
   if (why.code() == StatusCode::kPermissionDenied ||
       upstream::Account::is_about_token(why.message())) {
     refusal_ = why.message();
     count();
+  }
+  const std::string* const alive_key = written_presence();
+  if (why.code() == StatusCode::kPermissionDenied && alive_key != nullptr) {
+    return check_presence_permission(*alive_key);
   }
   step();
 }
@@ -393,7 +472,8 @@ void LeasedRecords::on_failure(std::string_view what, const Status& why) {
 void LeasedRecords::count() {
   count_.set(static_cast<double>(
       std::count_if(written_.begin(), written_.end(), [this](const auto& record) {
-        return refusal_.empty() && record.second.has_value() && problem(record.first).empty();
+        return refusal_.empty() && record.second.has_value() && problem(record.first).empty() &&
+               !is_presence(record.first);
       })));
 }
 
@@ -443,28 +523,32 @@ void LeasedRecords::withdraw(UniqueFunction<void()> done) {
   timer_.arm(kWithdrawMs);
   Batch left;
   for (const auto& [key, value] : wanted_) {
-    if (written_.contains(key)) left.emplace_back(key, value);
+    if (is_presence(key) ? confirmed(key) : written(key)) left.emplace_back(key, value);
   }
-  if (options_.linger_s == 0 || left.empty()) return revoke();
+  if (options_.linger_s == 0 || left.empty()) return hand_over(0, {});
   etcdserverpb::LeaseGrantRequest request;
   request.set_ttl(options_.linger_s);
   call<etcdserverpb::LeaseGrantResponse>(
       kGrantPath, request,
       [this, left = std::move(left)](const Status& status,
                                      const etcdserverpb::LeaseGrantResponse& granted) {
-        if (!status.ok()) return finish_withdrawal(status);
+        if (!status.ok()) return delete_presence([this, status] { finish_withdrawal(status); });
         hand_over(granted.id(), left);
       });
 }
 
 void LeasedRecords::hand_over(int64_t lease, Batch left) {
-  if (left.empty()) return revoke();
+  if (left.empty()) return delete_presence([this] { revoke(); });
   etcdserverpb::TxnRequest request;
-  while (!left.empty() && request.success_size() < kMaxOperations) {
+  while (!left.empty() && !is_full(request)) {
     const auto& [key, value] = left.back();
     etcdserverpb::TxnRequest* const one = request.add_success()->mutable_request_txn();
     add_compare(*one, key, lease_);
     add_put(*one, key, value, lease);
+    if (is_presence(key)) {
+      presence_->add_write(*one, key, lease);
+      written_.erase(key);
+    }
     left.pop_back();
   }
   call<etcdserverpb::TxnResponse>(kTxnPath, request,
@@ -473,6 +557,18 @@ void LeasedRecords::hand_over(int64_t lease, Batch left) {
                                     if (!status.ok()) return finish_withdrawal(status);
                                     hand_over(lease, left);
                                   });
+}
+
+// A host whose proxy is stopped on purpose is not lost.
+void LeasedRecords::delete_presence(const std::function<void()>& next) {
+  const std::string* const alive_key = written_presence();
+  if (alive_key == nullptr) return next();
+  etcdserverpb::TxnRequest request;
+  add_compare(request, *alive_key, lease_);
+  request.add_success()->mutable_request_delete_range()->set_key(*alive_key);
+  presence_->add_delete(request, *alive_key);
+  call<etcdserverpb::TxnResponse>(kTxnPath, request,
+                                  [next](const Status&, const auto&) { next(); });
 }
 
 void LeasedRecords::revoke() {

@@ -37,11 +37,14 @@
 
 namespace gatehouse::local_services {
 
+class HostPresence;
+
 class LeasedRecords {
  public:
   static constexpr uint64_t kRetryMs = 1000;
   static constexpr uint64_t kWithdrawMs = 1000;
   static constexpr int kMaxOperations = 64;  // of a transaction; members take 128 by default
+  static constexpr size_t kBatchBytes = size_t{256} * 1024;  // a transaction is full from here on
 
   struct Options {
     int64_t ttl_s = 15;
@@ -51,9 +54,10 @@ class LeasedRecords {
     bool optional = false;
   };
 
-  // `members` take calls that may be sent twice. `written` counts the keys there. All outlive it.
+  // `members` take calls that may be sent twice. `written` counts the keys there, except the
+  // "alive" key of `presence`. All outlive it.
   LeasedRecords(env::Executor& executor, rpc::CallTarget& members, const Options& options,
-                metrics::Gauge written, log::Logger logger);
+                metrics::Gauge written, log::Logger logger, HostPresence* presence = nullptr);
 
   // Is given the value that another lease holds at the key, before it would be overwritten and in
   // audits. It may erase() the key to leave it to its holder.
@@ -64,10 +68,11 @@ class LeasedRecords {
   // As erase(), and also where an earlier process has left the key behind with this very value,
   // or where a key of this process was edited by hand and so has lost its lease.
   void erase_inherited(const std::string& key, std::string value);
-  // Whether the cluster has the key, or may have it: from this process, or inherited.
-  bool written(const std::string& key) const {
-    return written_.contains(key) || inherited_.contains(key);
-  }
+  // Whether the cluster has the key, or may have it, from this process or from an earlier one.
+  bool written(const std::string& key) const { return written_.contains(key); }
+  bool inherited(const std::string& key) const { return inherited_.contains(key); }
+  // Whether the members have acknowledged the last write of the key.
+  bool confirmed(const std::string& key) const { return written(key) && written_.at(key); }
   // Why the cluster may not have a wanted key as it was set; empty if nothing is known against it.
   std::string problem(const std::string& key) const;
 
@@ -108,8 +113,14 @@ class LeasedRecords {
   void forget_lease();
   void on_failure(std::string_view what, const Status& why);
   void count();
+  bool is_presence(const std::string& key) const;
+  // The "alive" key that may be on the lease, or null.
+  const std::string* written_presence() const;
+  void check_presence_permission(const std::string& alive_key);
+  void release(int64_t unused_lease);
 
   void hand_over(int64_t lease, Batch left);
+  void delete_presence(const std::function<void()>& next);
   void revoke();
   void finish_withdrawal(const Status& status);
 
@@ -122,6 +133,7 @@ class LeasedRecords {
   const Options options_;
   const metrics::Gauge count_;
   const log::Logger logger_;
+  HostPresence* const presence_;
 
   std::map<std::string, std::string> wanted_;
   std::map<std::string, std::string> inherited_;  // to be deleted; none of wanted_
@@ -140,6 +152,7 @@ class LeasedRecords {
   bool must_probe_;                      // optional records: no read has shown permission yet
   int denied_writes_ = 0;                // consecutive
   std::set<std::string> adopted_;        // of written_: kept until adopted_until_ms_ unless erased
+  bool deletes_first_ = false;
   uint64_t adopted_until_ms_ = 0;
   uint64_t renew_at_ms_ = 0;
   uint64_t retry_at_ms_ = 0;

@@ -5,7 +5,9 @@
 #include <sstream>
 #include <utility>
 
-#include "etcd/services/listing.h"
+#include "common/codec/crc32c.h"
+#include "proxy/local_services/host_presence.h"
+#include "proxy/local_services/lost_hosts.h"
 #include "proxy/local_services/record.h"
 
 namespace gatehouse::local_services {
@@ -22,11 +24,26 @@ LocalServices::LocalServices(env::Executor& executor, rpc::CallTarget& members, 
                              const log::Logger& logger, CheckSupport support)
     : options_(std::move(options)),
       context_{{executor, dialer, commands, std::move(support)}, metrics, logger},
-      records_(executor, members, options_.lease, metrics.registered, logger),
+      members_(members),
+      presence_(std::make_unique<HostPresence>(keys_, options_.lease.ttl_s * 1000, logger)),
+      records_(executor, members, options_.lease, metrics.registered, logger, presence_.get()),
       statuses_(
           executor, members,
           {.ttl_s = options_.lease.ttl_s, .linger_s = options_.lease.linger_s, .optional = true},
-          metrics.unavailable, logger) {}
+          metrics.unavailable, logger) {
+  if (options_.always_observe) observe_hosts();
+}
+
+LocalServices::~LocalServices() = default;
+
+void LocalServices::observe_hosts() {
+  if (lost_hosts_ || options_.retention_s == 0) return;
+  const auto ttl_ms = static_cast<uint64_t>(options_.lease.ttl_s) * 1000;
+  // A denied write costs a Raft entry, so it is repeated only while reads are allowed.
+  lost_hosts_ = std::make_unique<LostHosts>(
+      context_.executor, members_, LostHosts::Options{keys_, options_.domain, ttl_ms},
+      context_.metrics, context_.logger, [this] { presence_->retry(context_.executor.now_ms()); });
+}
 
 void LocalServices::declare(std::vector<Declaration> services, Drains drained) {
   drained_ = std::move(drained);
@@ -54,6 +71,7 @@ void LocalServices::update() {
     records_.erase(key_in_use(instance->first));
     statuses_.erase(status_key(instance->first));
     moved_.erase(instance->first);
+    judged_.erase(instance->first);
     instance = instances_.erase(instance);
   }
   for (const auto& [key, service] : declared_) {
@@ -66,17 +84,51 @@ void LocalServices::update() {
       instance = std::make_unique<Instance>(context_, service, host, inherited_,
                                             [this, key = key] { publish(key); });
     }
-    const bool drained = drained_.contains(service.id());
-    if (drained && !instance->drained()) {
-      records_.erase_inherited(key, record_value(service, host));
-      if (!service.owner.empty()) {
-        records_.erase_inherited(qualified_key(service), record_value(service, host));
-      }
-    }
+    const bool drained = drain_of(service) != nullptr;
+    if (drained && !instance->drained()) erase_inherited(key);
     instance->set_drained(drained);
     publish(key);
   }
   if (!declared_.empty() && instances_.size() == declared_.size()) inherited_.clear();
+  publish_host();
+}
+
+const std::string* LocalServices::drain_of(const Declaration& service) const {
+  auto drain = drained_.find(service.id());
+  if (drain == drained_.end()) drain = drained_.find(kWholeHost);
+  return drain == drained_.end() ? nullptr : &drain->second;
+}
+
+void LocalServices::erase_inherited(const std::string& key) {
+  const Instance& instance = *instances_.at(key);
+  const std::string value = record_value(instance.service(), instance.host());
+  records_.erase_inherited(key, value);
+  if (instance.service().owner.empty()) return;
+  records_.erase_inherited(qualified_key(instance.service()), value);
+}
+
+void LocalServices::publish_host() {
+  // Each change rewrites the whole record. This bounds what a script that adds 1,000 services
+  // costs.
+  constexpr size_t kHostBytesPerMs = 32;
+  if (withdrawn_ || options_.retention_s == 0 || host_address_.empty()) return;
+  const uint64_t now = context_.executor.now_ms();
+  if (now < host_due_ms_) return host_timer_.arm(host_due_ms_ - now);
+  std::string key;
+  if (!instances_.empty()) {
+    etcd::HostRecord host{.host_name = options_.host_name, .retention_s = options_.retention_s};
+    for (const auto& [record, instance] : instances_) {
+      host.instances[path(record)] = instance->summary(/*verdicts=*/false);
+    }
+    // Cloned hosts can have the same name, and must not overwrite each other's records.
+    key = keys_.alive() + host_label(options_.host_name) + '@' +
+          std::to_string(codec::crc32c(options_.host_name + ' ' + host_address_ + ' ' +
+                                       options_.installation));
+    records_.set(key, presence_->set(std::move(host)));
+    host_due_ms_ = now + presence_->bytes() / kHostBytesPerMs;
+    observe_hosts();
+  }
+  if (key != alive_key_) records_.erase(std::exchange(alive_key_, key));
 }
 
 // The record stays as it is until the first check has passed, or enough have failed.
@@ -84,18 +136,20 @@ void LocalServices::publish(const std::string& key) {
   if (withdrawn_) return;
   const Instance& instance = *instances_.at(key);
   if (instance.drained() || instance.state() == Health::State::kUnhealthy) {
+    // A process that crashed has left its record, which would stay in rotation until it expires.
+    if (judged_.insert(key).second && !instance.drained()) erase_inherited(key);
     records_.erase(key_in_use(key));
-    etcd::ServiceInstance status{.address = instance.address(),
-                                 .state = "failing",
-                                 .reason = instance.reason(),
-                                 .tags = instance.service().tags};
+    etcd::ServiceInstance status = instance.summary(/*verdicts=*/true);
+    status.state = "failing";
+    status.reason = instance.reason();
     if (instance.drained()) {
-      const std::string& reason = drained_.at(instance.service().id());
+      const std::string& reason = *drain_of(instance.service());
       status.state = "drained";
       status.reason = reason.empty() ? "drained by an operator" : reason;
     }
     statuses_.set(status_key(key), etcd::service_status_value(status));
   } else if (instance.state() == Health::State::kHealthy) {
+    judged_.insert(key);
     LeasedRecords::OnTaken taken;
     if (!instance.service().owner.empty() && !moved_.contains(key)) {
       taken = [this, key](const std::string& value) { on_taken(key, value); };
@@ -107,8 +161,11 @@ void LocalServices::publish(const std::string& key) {
 }
 
 std::string LocalServices::status_key(const std::string& key) const {
-  return etcd::service_status_key(options_.prefix, key_in_use(key),
-                                  instances_.at(key)->service().owner);
+  return keys_.statuses() + path(key);
+}
+
+std::string LocalServices::path(const std::string& key) const {
+  return keys_.path(key_in_use(key), instances_.at(key)->service().owner);
 }
 
 void LocalServices::on_taken(const std::string& key, const std::string& value) {
@@ -119,6 +176,7 @@ void LocalServices::on_taken(const std::string& key, const std::string& value) {
            {"taken", key}, {"key", moved_[key]});
   records_.erase(key);
   publish(key);
+  publish_host();
 }
 
 std::string LocalServices::qualified_key(const Declaration& service) const {
@@ -134,6 +192,7 @@ const std::string& LocalServices::key_in_use(const std::string& key) const {
 
 void LocalServices::withdraw(UniqueFunction<void()> done) {
   withdrawn_ = true;
+  lost_hosts_.reset();
   struct Pending {
     int left;
     UniqueFunction<void()> done;
@@ -154,6 +213,7 @@ void LocalServices::reconcile() {
 // The leases have lines of the same form.
 std::string LocalServices::hand_over() {
   withdrawn_ = true;
+  lost_hosts_.reset();
   std::ostringstream state;
   state << std::quoted(kRecordsEntry) << ' ' << std::quoted(records_.save()) << '\n';
   state << std::quoted(kStatusesEntry) << ' ' << std::quoted(statuses_.save()) << '\n';
@@ -181,10 +241,17 @@ void LocalServices::take_over(const std::string& state) {
 }
 
 void LocalServices::describe(debug::Part& part) const {
+  part.lift_limit();
   for (const auto& [key, instance] : instances_) {
     instance->describe(part);
     const std::string problem = records_.problem(key_in_use(key));
-    part.add("registered", records_.written(key_in_use(key)) && problem.empty());
+    // A drain waits until the record is certainly gone, and a resume until it is certainly there.
+    const std::string& record = key_in_use(key);
+    const bool registered = instance->drained()
+                                ? records_.written(record) || records_.inherited(record)
+                                : records_.confirmed(record);
+    part.add("registered", registered && problem.empty());
+    if (!presence_->problem().empty()) part.add("host_error", presence_->problem());
     if (!problem.empty()) part.add("error", problem);
     const std::string unpublished = statuses_.problem(status_key(key));
     if (!unpublished.empty()) part.add("status_error", status_key(key) + ": " + unpublished);

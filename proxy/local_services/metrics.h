@@ -21,7 +21,13 @@ struct Metrics {
         unavailable(registry.gauge("gatehouse_proxy_services_unavailable",
                                    "Local services published as failing or drained.")),
         rejected(registry.gauge("gatehouse_proxy_declarations_rejected",
-                                "Errors in the declarations of local services and templates.")) {}
+                                "Errors in the declarations of local services and templates.")),
+        lost_by_host(registry.gauge_family("gatehouse_proxy_host_lost_instances",
+                                           "Service instances of each lost host in the cluster.",
+                                           {"lost_host"})),
+        lost_by_service(registry.gauge_family("gatehouse_proxy_service_lost_instances",
+                                              "Instances of each service that are on lost hosts.",
+                                              {"service"})) {}
 
   metrics::Family<metrics::Gauge> healthy;
   metrics::Family<metrics::Gauge> changed;
@@ -29,6 +35,8 @@ struct Metrics {
   metrics::Gauge registered;
   metrics::Gauge unavailable;
   metrics::Gauge rejected;
+  metrics::Family<metrics::Gauge> lost_by_host;
+  metrics::Family<metrics::Gauge> lost_by_service;
 };
 
 }  // namespace gatehouse::local_services

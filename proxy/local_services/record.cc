@@ -4,6 +4,7 @@
 
 #include "common/codec/json_writer.h"
 #include "common/net/address.h"
+#include "etcd/services/records.h"
 
 namespace gatehouse::local_services {
 
@@ -46,6 +47,11 @@ std::string record_value(const Declaration& service, const std::string& address)
     for (const std::string& tag : service.tags) json.value(tag);
     json.end_array();
   }
+  if (!service.meta.empty()) {
+    json.key("meta").begin_object();
+    for (const auto& [key, value] : service.meta) json.field(key, value);
+    json.end_object();
+  }
   if (service.port != 0) {
     json.field("Addr", net::Address{.host = address, .port = service.port}.to_string());
   }
@@ -54,12 +60,8 @@ std::string record_value(const Declaration& service, const std::string& address)
 }
 
 bool has_other_owner(const std::string& value, const std::string& owner) {
-  constexpr std::string_view kField = R"(,"owner":)";  // cannot occur inside a JSON string
-  const size_t at = value.rfind(kField);
-  if (at == std::string::npos) return false;
-  return !std::string_view(value)
-              .substr(at + kField.size())
-              .starts_with(codec::JsonWriter().value(owner).take());
+  const std::optional<etcd::ServiceInstance> record = etcd::parse_live_record(value);
+  return record && !record->owner.empty() && record->owner != owner;
 }
 
 }  // namespace gatehouse::local_services

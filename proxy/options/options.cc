@@ -478,6 +478,8 @@ class Translator {
         std::chrono::duration_cast<std::chrono::seconds>(settings_.duration("services-ttl"));
     options_.services_linger =
         std::chrono::duration_cast<std::chrono::seconds>(settings_.duration("services-linger"));
+    options_.services_retention =
+        std::chrono::duration_cast<std::chrono::seconds>(settings_.duration("services-retention"));
     options_.services_address = settings_.string("services-address");
     if (!options_.services_address.empty()) {
       wrong(

@@ -386,6 +386,14 @@ OptionList services() {
        .help = "how long services stay registered after SIGTERM, so that a proxy restart does not "
                "deregister them",
        .validate = whole_seconds<0, 3600>},
+      {.name = "services-retention",
+       .type = Type::kDuration,
+       .default_text = "72h",
+       .group = group,
+       .help =
+           "how long services are listed as lost after this host fails; 0 disables the tracking "
+           "of lost hosts",
+       .validate = whole_seconds<0, 31'536'000>},
   };
 }
 

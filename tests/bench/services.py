@@ -73,7 +73,7 @@ def main() -> None:
         rows.append(row(f"nothing changes, median of {options.rounds}", *map(statistics.median, zip(*quiet, strict=True))))
         rows.append(row("all proxies restart in turn", *cost(members, start_all)))
         time.sleep(TTL_S)
-        if highest(members, "etcd_debugging_mvcc_keys_total") != total:
+        if cluster.http_get(members.members[0].health_port, "/cluster/services")[1].count(b'"healthy"') != total:
             sys.exit("services were lost")
     side_by_side.finish("Services of many hosts", [f"{total:,} services on {options.hosts} proxies, three members"],
                         ["| | s | writes | writes a second | keep-alives a second | CPU of all members, ms a second |",

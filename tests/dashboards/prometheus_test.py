@@ -4,6 +4,7 @@
     prometheus_test.py [--member PROGRAM] [--proxy PROGRAM] [TEST]
 """
 
+import base64
 import os
 import subprocess
 import time
@@ -42,6 +43,8 @@ def setUpModule():
     unittest.addModuleCleanup(proxy.stop)
     proxy.start()
     ports = [int(endpoint.rsplit(":")[-1]) for endpoint in etcd.endpoints]
+    lost = b'{"host_name":"gone","retention":3600,"instances":{"local/cluster/member/gone":{}}}'
+    load.post(ports[0], "/v3/kv/put?key=/skydns-hosts/known/gone", {"value": base64.b64encode(lost).decode()})
     Live.members = [(port, "/metrics") for port in ports]
     Live.proxies = [(proxy.port, "/proxy/metrics")]
     tls = certificates.make(support.WORK / "tls")

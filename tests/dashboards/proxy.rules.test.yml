@@ -138,7 +138,26 @@ tests:
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 15m
-        exp_samples: [{labels: 'ALERTS{alertname="GatehouseServiceUnhealthy",alertstate="firing",severity="warning",job="gatehouse-proxy",instance="p",service="web",service_instance="web1"}', value: 1}]
+        exp_samples:
+          - {labels: 'ALERTS{alertname="GatehouseServiceUnhealthy",alertstate="firing",severity="warning",job="gatehouse-proxy",instance="p",service="web",service_instance="web1"}', value: 1}
+          - {labels: 'ALERTS{alertname="GatehouseServiceDown",alertstate="firing",severity="critical",job="gatehouse-proxy",service="web"}', value: 1}
+  - name: two proxies report a lost host, which had the only instance of db
+    interval: 1m
+    input_series:
+      - {series: 'gatehouse_proxy_host_lost_instances{job="gatehouse-proxy",instance="p",lost_host="h"}', values: 2+0x20}
+      - {series: 'gatehouse_proxy_service_lost_instances{job="gatehouse-proxy",instance="p",service="db"}', values: 1+0x20}
+      - {series: 'gatehouse_proxy_service_lost_instances{job="gatehouse-proxy",instance="p",service="web"}', values: 1+0x20}
+      - {series: 'gatehouse_proxy_host_lost_instances{job="gatehouse-proxy",instance="q",lost_host="h"}', values: 2+0x20}
+      - {series: 'gatehouse_proxy_service_lost_instances{job="gatehouse-proxy",instance="q",service="db"}', values: 1+0x20}
+      - {series: 'gatehouse_proxy_service_lost_instances{job="gatehouse-proxy",instance="q",service="web"}', values: 1+0x20}
+      - {series: 'gatehouse_proxy_service_healthy{job="gatehouse-proxy",instance="p",service="web",service_instance="p"}', values: 1+0x20}
+      - {series: 'gatehouse_proxy_service_drained{job="gatehouse-proxy",instance="p",service="web",service_instance="p"}', values: 0+0x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 5m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="GatehouseHostLost",alertstate="firing",severity="warning",job="gatehouse-proxy",lost_host="h"}', value: 1}
+          - {labels: 'ALERTS{alertname="GatehouseServiceDown",alertstate="firing",severity="critical",job="gatehouse-proxy",service="db"}', value: 1}
   - name: the reload of a file fails
     interval: 1m
     input_series:

@@ -27,6 +27,7 @@ INFORMATIONAL = {
     "proxy_services_unavailable", "proxy_upstream_requests_in_flight", "proxy_upstream_watches", "proxy_watchers", "backup_enabled",
     "build_info",
     "proxy_cluster_alarm",  # repeats etcd_debugging_server_alarms
+    "proxy_service_lost_instances",  # repeats proxy_host_lost_instances
 }
 
 

@@ -69,6 +69,7 @@ CASES: tuple[tuple[str, float | str | None, str, str, str], ...] = (
     ('gatehouse_proxy_upstream_healthy route="r"', 0, PROXY, "No healthy member", "Failing"),
     ("gatehouse_proxy_services_registered", 1, "Proxy health", "Healthy", "Healthy"),
     ("gatehouse_proxy_services_registered", 0, PROXY, "Services not registered", "Failing"),
+    ("gatehouse_proxy_host_lost_instances", 1, PROXY, "Reports a lost host", "Degraded"),
     ("gatehouse_proxy_declarations_rejected", 1, PROXY, "Declaration rejected", "Degraded"),
     ("gatehouse_proxy_template_current", 0, PROXY, "Template out of date", "Degraded"),
     ("process_open_fds", 91, PROXY, "Descriptors low", "Degraded"),

@@ -22,7 +22,7 @@ EXAMPLES = {
 }
 HTTP_WRITES = ["PUT /v2/keys/a", "POST /v2/keys/q", "DELETE /v2/keys/a", "POST /v2/members", "DELETE /v2/members/1"]
 AGENT_WRITES = ["POST /local/services", *(f"PUT /local/services/a/{action}" for action in ("drain", "pass", "fail")),
-                "DELETE /local/services/a/drain", "DELETE /local/services/a"]
+                "DELETE /local/services/a/drain", "DELETE /local/services/a", "PUT /local/host/drain", "DELETE /local/host/drain"]
 REFUSED = r"permission denied|user name is empty|invalid auth token"
 Server = cluster.Member | cluster.Proxy
 

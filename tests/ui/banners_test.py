@@ -4,6 +4,7 @@
 import os
 import re
 import shutil
+import socket
 import time
 
 import browser
@@ -110,6 +111,31 @@ class Banners(UiCase):
         etcd.kill()
         signed_out.wait_for_part("#banners", "Members are unreachable")
         page.wait_for_part("#banners", "1 of 3 members m2")
+
+    def test_a_lost_host(self) -> None:
+        members = self.members(1)
+        port = port_of(members.members[0])
+        survivor, victim = (self.proxy_for(members, "--services-ttl=5s") for _ in range(2))
+        checks = [{"name": "front"}, {"name": "admin", "port": cluster.free_port(), "fall": 1}]
+        for proxy, entry in ((survivor, {"name": "web", "instance": "a", "meta": {"version": "<b>2"}}), (victim, {"name": "db"}),
+                             (survivor, {"name": "web", "instance": "b", "checks": checks}), (victim, {"name": "web", "instance": "c"}),
+                             (survivor, {"name": "web.eu"})):
+            self.assertTrue(post(proxy.port, "/local/services", {**entry, "port": port}))
+        page, host = self.open(port, "/ui/services?service=web"), socket.gethostname()
+        page.wait_for_text("#healthy-count", "2")
+        page.wait_for_part("#instances", "admin: failing")
+        page.wait_for_text("#host-count", "1")
+        victim.kill()
+        page.wait_for_part("#instances", "noticed at")
+        page.wait_for_part("#banners", f"{host}, with instances of db.cluster.local, web.cluster.local")
+        self.assertEqual([page.texts(f"#instances td:nth-child({column})") for column in (2, 4, 6, 7)], [
+            ["lost", "failing", "healthy"], [host] * 3, ["–", "–", "version=<b>2"],
+            ["tcp: unknown", "front: passing\nadmin: failing", "tcp: passing"]])
+        self.keep_screenshot(page, "lost-instances")
+        page.page.click("#by-service")
+        self.assertEqual((page.texts("#groups .pill"), page.text("#pulse")), (["lost", "degraded", "healthy"], "needs attention"))
+        victim.start()
+        page.wait_for_text("#pulse", "live")
 
     def test_services_that_are_not_registered(self) -> None:
         members = self.members()

@@ -38,10 +38,10 @@ class Scale(UiCase):
         page = self.open(port, "/ui/services")
         page.wait_for_text("#service-count", "200")
         print(f"10,000 instances were shown in {time.monotonic() - began:.1f} s")
-        self.assertEqual(["".join(each.split()) for each in page.texts("#services dd")], ["200", "250", "9947", "52", "1"])
+        self.assertEqual(["".join(each.split()) for each in page.texts("#services dd")], ["200", "250", "9947", "52", "1", "0"])
         odd = r"<b>%2F#+&\u{d}\u{a}.cluster.local"
-        self.assertEqual(page.texts("#groups td")[:12], ["app150.cluster.local", "failing", "0", "50", "0", "–",
-                                                         odd, "degraded", "47", "2", "1", "eu, v0, v1"])
+        self.assertEqual(page.texts("#groups td")[:14], ["app150.cluster.local", "failing", "0", "50", "0", "0", "–",
+                                                         odd, "degraded", "47", "2", "1", "0", "eu, v0, v1"])
         self.keep_screenshot(page, "many-services")
         page.page.click("#more-groups")
         self.assertEqual(len(page.texts("#groups tr")), 200)
@@ -52,7 +52,8 @@ class Scale(UiCase):
         page.wait_for_text(":focus", f"Service {odd}")
         page.page.reload()
         page.wait_for_text("#healthy-count", "47")
-        self.assertEqual(page.texts("#instances td")[:6], ["host200", "failing", f"host200.{odd}", "10.0.0.200:80", "–", f"HTTP 503\r\n{HOSTILE}"])
+        self.assertEqual(page.texts("#instances td")[:8],
+                         ["host200", "failing", f"host200.{odd}", "10.0.0.200", "10.0.0.200:80", "–", "–", f"HTTP 503\r\n{HOSTILE}"])
         self.keep_screenshot(page, "one-service")
         page.page.click("#by-host")
         self.assertEqual(page.texts("#groups td")[:5], ["10.0.0.0", "degraded", "39", "1", "0"])

@@ -34,9 +34,13 @@ class Screenshots(UiCase):
                     put(port, f"/skydns/{path}", json.dumps({"host": host, "tags": tags}))
                 else:
                     put(port, f"/skydns-status/{path}", json.dumps({"address": host, "tags": tags, "state": "failing" if state == "f" else "drained"}))
+        lost = {f"local/cluster/{service}/host13": {"address": "10.0.0.13"} for service in ("queue", "search")}
+        put(port, "/skydns-hosts/lost/host13@1", json.dumps({"host_name": "host13", "retention": 60, "instances": lost}))
+        page.wait_for_part("#banners", "host13")
         page.go("services")
         page.wait_for_part("#groups", "web")
         save(page, "ui-services", "#groups")
+        put(port, "/skydns-hosts/lost/host13@1", "")
 
         revisions = [put(port, "/config/database", json.dumps({"host": "db.cluster.local", "pool": {"size": size, "idle": "30s"}})) for size in (16, 64)]
         page = self.open(port, "/ui/keys?prefix=/config/&key=/config/database")

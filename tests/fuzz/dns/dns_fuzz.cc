@@ -22,10 +22,12 @@ void run(std::string_view input) {
   if (input.empty()) return;
   const size_t value_bytes = std::min<size_t>(static_cast<uint8_t>(input[0]), input.size() - 1);
   const std::string value(input.substr(1, value_bytes));
-  etcd::ServiceListing listing("/skydns", {});
+  etcd::ServiceListing listing("/skydns", {.states = {"all"}});
   const std::string path(input.substr(1 + value_bytes));
-  listing.add(listing.status_prefix() + path, value);
-  listing.add(listing.record_prefix() + path, value);
+  const etcd::ServiceKeys keys("/skydns");
+  for (const std::string& prefix : {keys.statuses(), keys.records(), keys.known()}) {
+    listing.add(prefix + path, value);
+  }
   CHECK(is_utf8(listing.json()));
 
   const std::optional<Query> query = parse_query(input.substr(1 + value_bytes));

@@ -170,6 +170,17 @@ TEST_F(LocalServicesTest, ThatAreDrainedLeaveTheRecordOfAnotherHost) {
   EXPECT_THAT(page(), HasSubstr(R"("registered":false)"));
 }
 
+TEST_F(LocalServicesTest, ThatFailAfterACrashLoseTheRecordOfThePreviousProcess) {
+  listen(5432);
+  declare({service("db", 5432)});
+  end(5432);
+  start();
+  declare({service("db", 5432)});
+  EXPECT_TRUE(has(kDbKey));
+  sim_.advance(4'100);
+  EXPECT_FALSE(has(kDbKey));
+}
+
 TEST_F(LocalServicesTest, MoveWithoutAGap) {
   listen(1);
   listen(2);
@@ -267,7 +278,7 @@ TEST_F(LocalServicesTest, PublishAFailureOnceForEachCause) {
   listen(1);  // closes without a response
   sim_.advance(600'000);
   EXPECT_THAT(cluster_.keys().at(kDbStatusKey), ::testing::Not(HasSubstr("connection refused")));
-  EXPECT_EQ(cluster_.writes, 2);
+  EXPECT_EQ(cluster_.writes, 3) << "two causes, and the record that a crash may have left";
 
   cluster_.revoke(cluster_.lease_of(kDbStatusKey));  // as by a restore
   services_->reconcile();
@@ -281,7 +292,7 @@ TEST_F(LocalServicesTest, BackOffWhileTheirStatusIsReadOnly) {
   cluster_.read_only = true;
   declare({service("db", 1)});
   sim_.advance(900'000);
-  EXPECT_EQ(cluster_.writes, 6);
+  EXPECT_EQ(cluster_.writes, 7) << "six attempts, and the record that a crash may have left";
   EXPECT_EQ(log_.count("cannot publish"), 1U);
   cluster_.read_only = false;
   sim_.advance(60'000);
@@ -311,10 +322,26 @@ TEST_F(LocalServicesTest, KeepTheirHealthAcrossAHandOver) {
   EXPECT_THAT(cluster_.deleted, IsEmpty());
 }
 
+TEST(ServiceListing, AnInstanceIsLostOnlyIfNoLiveHostHasIt) {
+  etcd::ServiceListing listing("/skydns", {.states = {"all"}});
+  listing.add("/skydns-hosts/lost/a",
+              etcd::host_record_value(
+                  {.host_name = "a", .instances = {{"x/1", {}}, {"x/2", {}}, {"x/3", {}}}}));
+  listing.add("/skydns-hosts/alive/b", "");
+  listing.add("/skydns-hosts/known/b",
+              etcd::host_record_value({.host_name = "b", .instances = {{"x/2", {}}}}));
+  listing.add("/skydns-hosts/known/c", R"({"retention":1,"instances":{"x/4":{)");
+  listing.add("/skydns/x/3", R"({"host":"10.0.0.3"})");
+  std::vector<std::string> found;
+  for (const auto& [id, each] : listing.instances())
+    found.push_back(each.state + '@' + each.host_name);
+  EXPECT_THAT(found, ::testing::ElementsAre("lost@a", "unregistered@b", "healthy@"));
+}
+
 TEST(ServiceListing, ALiveRecordHidesOnlyTheStatusOfItsOwnHost) {
   etcd::ServiceListing listing("/skydns/", {.services = {"db"}});
   for (const char* owner : {"web1.fra", "web1.ams"}) {
-    listing.add(etcd::service_status_key("/skydns", kDbKey, owner),
+    listing.add(std::string(kDbStatusKey) + '@' + owner,
                 etcd::service_status_value({.state = "failing", .reason = owner}));
   }
   listing.add(kDbKey, R"({"Host":"fd00::1","port":"1","owner":"web1.fra"})");

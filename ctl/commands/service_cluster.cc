@@ -1,0 +1,180 @@
+// service list --cluster and service forget: the instances of all hosts.
+#include <google/protobuf/util/json_util.h>
+
+#include <set>
+
+#include "common/base/ascii.h"
+#include "common/base/prefix.h"
+#include "ctl/client/methods.h"
+#include "ctl/commands/families.h"
+#include "ctl/commands/service_support.h"
+#include "etcd/services/listing.h"
+#include "etcd/services/lost_record.h"
+
+namespace gatehouse::ctl {
+namespace {
+
+using google::protobuf::Struct;
+
+bool uses_endpoints(const Invocation& in) {
+  return !in.flags.given("proxy") &&
+         (in.flags.given("endpoints") || in.flags.given("discovery-srv"));
+}
+
+std::string dns_prefix_of(const Invocation& in) {
+  return in.flags.given("dns-prefix") ? in.flags.text("dns-prefix") : "/skydns";
+}
+
+Exit service_filter_of(const Invocation& in, std::initializer_list<const char*> flags,
+                       etcd::ServiceFilter& filter) {
+  for (const char* name : flags) {
+    for (const std::string& value : in.flags.texts(name)) {
+      const Status added = filter.add(name, value);
+      if (!added.ok()) return bad_arguments("--" + added.message());
+    }
+  }
+  return {};
+}
+
+Status read_service_keys(Client& client, const std::string& prefix, bool serializable,
+                         etcdserverpb::RangeResponse& response) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(prefix);
+  request.set_range_end(gatehouse::prefix_end(prefix));
+  request.set_serializable(serializable);
+  return client.call(rpc::kRange, request, &response);
+}
+
+// By the KV API, so that the endpoints may be any etcd.
+Exit list_from_endpoints(Invocation& in, const etcd::ServiceFilter& filter, Struct& page) {
+  etcd::ServiceListing listing(dns_prefix_of(in), filter);
+  while (const std::optional<std::string> prefix = listing.next_prefix()) {
+    etcdserverpb::RangeResponse response;
+    const Status read = read_service_keys(in.client(), *prefix, /*serializable=*/true, response);
+    for (const auto& pair : response.kvs()) listing.add(pair.key(), pair.value());
+    CTL_RETURN_IF_ERROR(listing.finish_prefix(read));
+  }
+  const auto parsed = google::protobuf::util::JsonStringToMessage(listing.json(), &page);
+  return parsed.ok() ? Exit{} : Exit{kExitError, parsed.ToString()};
+}
+
+Exit list_from_proxy(Invocation& in, const etcd::ServiceFilter& filter, Struct& page) {
+  std::string path = "/cluster/services";
+  add_parameter(path, "prefix", in.flags.text("dns-prefix"));
+  for (const std::string& value : filter.services) add_parameter(path, "service", value);
+  for (const std::string& value : filter.tags) add_parameter(path, "tag", value);
+  for (const std::string& value : filter.states) add_parameter(path, "state", value);
+  LocalProxy proxy;
+  CTL_RETURN_IF_FAILED(proxy.connect(in));
+  return proxy.send({.path = path}, page);
+}
+
+// Replaces a lost host's record with what remains of it.
+Exit store_remainder(Client& client, const etcd::ServiceKeys& keys, const mvccpb::KeyValue& stored,
+                     const etcd::HostRecord& host) {
+  etcdserverpb::TxnResponse txn;
+  CTL_RETURN_IF_ERROR(
+      client.call(rpc::kTxn, etcd::replace_lost_record(keys, stored, host, stored.lease()), &txn)
+          .with_context("cannot write below " + keys.hosts()));
+  if (!txn.succeeded()) return {kExitError, "the host's record has just changed; try again"};
+  if (host.instances.empty() && stored.lease() != 0) {
+    etcdserverpb::LeaseRevokeRequest revoke;
+    revoke.set_id(stored.lease());
+    etcdserverpb::LeaseRevokeResponse revoked;
+    static_cast<void>(
+        client.call(rpc::kLeaseRevoke, revoke, &revoked));  // it is empty, and expires
+  }
+  return {};
+}
+
+Exit forget_host(Invocation& in, Client& client) {
+  etcd::ServiceFilter filter;
+  CTL_RETURN_IF_FAILED(service_filter_of(in, {"service"}, filter));
+  const etcd::ServiceKeys keys(dns_prefix_of(in));
+  etcdserverpb::RangeResponse hosts;
+  CTL_RETURN_IF_ERROR(read_service_keys(client, keys.hosts(), /*serializable=*/false, hosts)
+                          .with_context("cannot read " + keys.hosts()));
+  const std::string& name = in.words.front();
+  std::set<std::string> alive;
+  std::string why_none = "no host of that name is recorded below " + keys.hosts() +
+                         "; see service list --cluster --state lost, and check --dns-prefix";
+  size_t forgotten = 0;
+  for (const mvccpb::KeyValue& stored : hosts.kvs()) {
+    const std::string id = etcd::host_id_of(stored.key());
+    if (stored.key().starts_with(keys.alive())) alive.insert(id);  // these keys sort first
+    std::optional<etcd::HostRecord> host = etcd::parse_host_record(stored.value());
+    if (!host || ascii::lower(host->host_name) != ascii::lower(name)) continue;
+    if (alive.contains(id)) {
+      why_none = "the host is not lost; drain or remove its services there";
+      continue;
+    }
+    why_none = "none of its lost instances matches --service";
+    const size_t erased = std::erase_if(host->instances, [&](const auto& each) {
+      return filter.matches(etcd::InstanceId::of_path(each.first).service, each.second);
+    });
+    if (erased > 0) CTL_RETURN_IF_FAILED(store_remainder(client, keys, stored, *host));
+    forgotten += erased;
+  }
+  if (forgotten == 0) return {kExitError, go_quote(name) + ": " + why_none};
+  Struct answer;
+  (*answer.mutable_fields())["forgotten"].set_number_value(static_cast<double>(forgotten));
+  const auto say = [&](Output& out) {
+    out.line("Forgot " + std::to_string(forgotten) + " lost instance" +
+             (forgotten == 1 ? "" : "s") + " of " + escape_cell(name));
+  };
+  return emit_services(in, answer, {.simple = say, .table = say});
+}
+
+}  // namespace
+
+Exit run_service_list_cluster(Invocation& in) {
+  etcd::ServiceFilter filter;
+  CTL_RETURN_IF_FAILED(service_filter_of(in, {"service", "tag", "state"}, filter));
+  if (uses_endpoints(in)) CTL_RETURN_IF_FAILED(in.connect());
+  const auto list = uses_endpoints(in) ? list_from_endpoints : list_from_proxy;
+  Struct page;
+  CTL_RETURN_IF_FAILED(list(in, filter, page));
+  const std::string& warning = json_member(page, "warning").string_value();
+  for (const auto& state : json_member(page, "unlisted").list_value().values()) {
+    // An empty list would say that nothing is lost.
+    if (state.string_value() == "lost" && !filter.names("all")) return {kExitError, warning};
+  }
+  warn_escaped(warning);
+  if (filter.states.empty() && warning.empty()) {
+    filter.states = {"lost"};
+    Struct lost;
+    static_cast<void>(list(in, filter, lost));  // a proxy of 0.2.0 refuses that state
+    if (const int count = json_member(lost, "instances").list_value().values_size(); count > 0) {
+      warn_escaped("lost instances are not shown (" + std::to_string(count) + "); add --state all");
+    }
+  }
+  std::vector<std::vector<std::string>> rows;
+  for (const auto& item : json_member(page, "instances").list_value().values()) {
+    const Struct& instance = item.struct_value();
+    std::vector<std::string>& row = rows.emplace_back();
+    for (const char* name : {"service", "instance", "address", "state"}) {
+      row.push_back(escape_cell(json_member(instance, name).string_value()));
+    }
+    std::string& tags = row.emplace_back();
+    for (const auto& tag : json_member(instance, "tags").list_value().values()) {
+      tags.append(tags.empty() ? "" : " ").append(escape_cell(tag.string_value()));
+    }
+    row.push_back(go_quote(json_member(instance, "reason").string_value()));
+  }
+  return emit_service_rows(in, page, {"service", "instance", "address", "state", "tags", "reason"},
+                           rows);
+}
+
+Exit run_service_forget(Invocation& in) {
+  if (uses_endpoints(in)) {
+    CTL_RETURN_IF_FAILED(in.connect());
+    return forget_host(in, in.client());
+  }
+  LocalProxy proxy;
+  CTL_RETURN_IF_FAILED(proxy.connect(in));
+  const Result<std::unique_ptr<Client>> client = Client::connect(proxy.options());
+  if (!client.ok()) return failed(client.status(), kExitBadConnection);
+  return forget_host(in, **client);
+}
+
+}  // namespace gatehouse::ctl

@@ -1,0 +1,98 @@
+#include "ctl/commands/service_support.h"
+
+#include <google/protobuf/util/json_util.h>
+
+#include <cctype>
+#include <cstdio>
+
+namespace gatehouse::ctl {
+
+using google::protobuf::Struct;
+
+Exit LocalProxy::connect(Invocation& in) {
+  CTL_RETURN_IF_FAILED(in.client_options(options_));
+  // Not --endpoints, which the environment of a host may point at the members.
+  options_.endpoints = {in.flags.text("proxy")};
+  if (in.flags.given("endpoints") && std::getenv("ETCDCTL_ENDPOINTS") == nullptr) {
+    return bad_arguments("services are those of this host's proxy: name it by --proxy");
+  }
+  return {};
+}
+
+Exit LocalProxy::list(Struct& page) {
+  CTL_RETURN_IF_FAILED(ask({.path = "/debug/services"}, page));
+  if (json_member(page, "silent").list_value().values().empty()) return {};
+  return {kExitError, "the proxy is too busy to list its services; try again"};
+}
+
+Exit LocalProxy::send(httpio::OneRequest::Content request, Struct& answer) {
+  const Result<std::unique_ptr<Client>> client = Client::connect(options_);
+  if (!client.ok()) return failed(client.status(), kExitBadConnection);
+  const std::string token = (*client)->token();
+  if (!token.empty()) request.headers.add("authorization", token);
+  return ask(std::move(request), answer);
+}
+
+Exit LocalProxy::ask(httpio::OneRequest::Content request, Struct& answer) {
+  const std::string& proxy = options_.endpoints.front();
+  const Result<httpio::Response> response = http_ask(proxy, options_.tls, std::move(request));
+  if (!response.ok()) return failed(response.status().with_context("--proxy"), kExitBadConnection);
+  if (!google::protobuf::util::JsonStringToMessage(response->body, &answer).ok()) {
+    if (response->status == 404) {
+      return {kExitError, proxy + " is no gatehouse-proxy of this host, or is too old: HTTP 404"};
+    }
+    return {kExitError, proxy + " is no gatehouse-proxy of this host: HTTP " +
+                            std::to_string(response->status)};
+  }
+  if (response->status == 200) return {};
+  return {kExitError, json_member(answer, "message").string_value()};
+}
+
+const google::protobuf::Value& json_member(const Struct& object, const std::string& name) {
+  const auto found = object.fields().find(name);
+  return found == object.fields().end() ? google::protobuf::Value::default_instance()
+                                        : found->second;
+}
+
+void add_parameter(std::string& path, std::string_view name, std::string_view value) {
+  constexpr std::string_view kHex = "0123456789ABCDEF";
+  if (value.empty()) return;
+  path.append(path.find('?') == std::string::npos ? "?" : "&").append(name).append("=");
+  for (const char c : value) {
+    const auto byte = static_cast<unsigned char>(c);
+    path += std::isalnum(byte) != 0 ? std::string{c}
+                                    : std::string{'%', kHex[byte >> 4], kHex[byte & 15]};
+  }
+}
+
+Exit emit_services(Invocation& in, const Struct& answer, Look look) {
+  look.protobuf = false;
+  look.json = [&] {
+    std::string json;
+    static_cast<void>(google::protobuf::util::MessageToJsonString(answer, &json).ok());
+    return json;
+  };
+  return emit(in.out, answer, look);
+}
+
+Exit emit_service_rows(Invocation& in, const Struct& page, const std::vector<std::string>& headings,
+                       const std::vector<std::vector<std::string>>& rows) {
+  const auto simple = [&](Output& out) {
+    for (const auto& row : rows) {
+      for (const std::string& cell : row) out.write(cell + (&cell == &row.back() ? "\n" : ", "));
+    }
+  };
+  const auto table = [&](Output& out) { out.write(draw_table(headings, rows)); };
+  return emit_services(in, page, {.simple = simple, .table = table});
+}
+
+std::string escape_cell(const std::string& text) {
+  const std::string quoted = go_quote(text);
+  return quoted.substr(1, quoted.size() - 2);
+}
+
+void warn_escaped(const std::string& text) {
+  if (!text.empty()) std::fprintf(stderr, "Warning: %s\n", escape_cell(text).c_str());
+}
+
+}  // namespace gatehouse::ctl

@@ -1,0 +1,45 @@
+// What the service commands share: requests to the proxy of this host, and the output of its JSON.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/codec/proto_struct.h"
+#include "ctl/cli/invocation.h"
+#include "ctl/client/http_get.h"
+
+namespace gatehouse::ctl {
+
+class LocalProxy {
+ public:
+  // Call it first. It only evaluates the flags.
+  Exit connect(Invocation& in);
+  const ClientOptions& options() const { return options_; }
+
+  Exit list(google::protobuf::Struct& page);
+  // Logs in, if there is a user, and sends the request with the token.
+  Exit send(httpio::OneRequest::Content request, google::protobuf::Struct& answer);
+
+ private:
+  Exit ask(httpio::OneRequest::Content request, google::protobuf::Struct& answer);
+
+  ClientOptions options_;
+};
+
+// An empty value if the object has no such member.
+const google::protobuf::Value& json_member(const google::protobuf::Struct& object,
+                                           const std::string& name);
+// Appends a query parameter, unless its value is empty.
+void add_parameter(std::string& path, std::string_view name, std::string_view value);
+
+// Any client can write records, and their text must not control the terminal.
+std::string escape_cell(const std::string& text);
+// Prints the text, if there is any, to standard error.
+void warn_escaped(const std::string& text);
+Exit emit_services(Invocation& in, const google::protobuf::Struct& answer, Look look);
+Exit emit_service_rows(Invocation& in, const google::protobuf::Struct& page,
+                       const std::vector<std::string>& headings,
+                       const std::vector<std::vector<std::string>>& rows);
+
+}  // namespace gatehouse::ctl

@@ -1,0 +1,106 @@
+// The records that describe service instances, and their keys. With the DNS prefix /skydns:
+//
+//   /skydns/local/cluster/db/a          {"host":"10.0.0.1","port":5432,…}         a healthy
+//   instance /skydns-status/local/cluster/db/b   {"state":"failing","address":…,…}         failing
+//   or drained /skydns-hosts/alive/ID              a checksum of the next, on the host's lease
+//   /skydns-hosts/known/ID              {"host_name":…,"instances":{PATH:{…}}}    without a lease
+//   /skydns-hosts/lost/ID               the same with "lost_at", on a lease for the retention
+//
+// A host is lost if it has no "alive" key. The first proxy that notices moves its record from
+// "known" to "lost". ID is the host's name, "@" and a suffix that is unique to one proxy.
+//
+// Only the first kind is below the DNS prefix or has "host" or "Addr", so no DNS server, gRPC
+// resolver or older proxy takes the others for live instances.
+//
+// PATH is the key of a status record without its prefix. If the instance name is a shortened host
+// name, it ends in "@" and the full name, which a live record has in its "owner" field.
+//
+// No I/O. Thread: any.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace gatehouse::codec {
+class JsonWriter;
+}
+
+namespace gatehouse::etcd {
+
+struct ServiceCheck {
+  std::string name;
+  std::string state;  // "passing", "failing" or "unknown"
+  std::string reason;
+};
+
+struct ServiceInstance {
+  std::string address;
+  std::string state;  // one of kServiceStates
+  std::string reason;
+  std::vector<std::string> tags;
+  std::map<std::string, std::string> meta;
+  std::vector<ServiceCheck> checks;
+  std::string host_name;  // of the proxy's host; empty if it has no host record
+  std::string lost_at;    // as HostRecord::lost_at
+  std::string owner;      // of a live record
+};
+
+inline constexpr std::string_view kServiceStates[] = {"healthy", "failing", "drained", "lost",
+                                                      "unregistered"};
+
+struct HostRecord {
+  static constexpr int64_t kDefaultRetentionS = int64_t{72} * 3600;
+
+  std::string host_name;
+  int64_t retention_s = kDefaultRetentionS;
+  std::string lost_at;  // RFC 3339: when a proxy noticed the loss; empty until then
+  std::map<std::string, ServiceInstance> instances;  // by path, without states
+};
+
+class ServiceKeys {
+ public:
+  explicit ServiceKeys(std::string dns_prefix);
+
+  // Prefixes, each with a trailing slash.
+  std::string records() const { return prefix_ + '/'; }
+  std::string statuses() const { return prefix_ + "-status/"; }
+  std::string hosts() const { return prefix_ + "-hosts/"; }
+  std::string alive() const { return hosts() + "alive/"; }
+  std::string known() const { return hosts() + "known/"; }
+  std::string lost() const { return hosts() + "lost/"; }
+
+  // `record_key` is the key that the instance has while it is healthy.
+  std::string path(const std::string& record_key, const std::string& owner) const;
+  std::string record_key(const std::string& path) const;
+
+ private:
+  std::string prefix_;
+};
+
+struct InstanceId {
+  std::string service;  // "db.cluster.local"
+  std::string instance;
+  std::string owner;
+
+  // `key` is that of a live record, without its prefix.
+  static InstanceId of_record(std::string_view key, std::string owner);
+  static InstanceId of_path(std::string_view path);
+
+  friend auto operator<=>(const InstanceId&, const InstanceId&) = default;
+};
+
+// Each returns nothing if the value is not a record of its kind. Unknown fields are ignored.
+std::optional<ServiceInstance> parse_live_record(std::string_view value);
+std::optional<ServiceInstance> parse_status_record(std::string_view value);
+std::optional<HostRecord> parse_host_record(std::string_view value);
+
+std::string service_status_value(const ServiceInstance& instance);
+std::string host_record_value(const HostRecord& host);
+// Adds "address", "state", "reason" and "tags" to the open object, and the others if they are set.
+void write_instance_fields(codec::JsonWriter& json, const ServiceInstance& instance);
+
+}  // namespace gatehouse::etcd
