@@ -2,7 +2,6 @@
 #pragma once
 
 #include <string>
-#include <string_view>
 
 namespace gatehouse {
 
@@ -16,15 +15,6 @@ inline std::string redact_url_password(std::string text) {
   if (colon < at && colon + 1 < at && text[colon] == ':')
     text.replace(colon + 1, at - colon - 1, "***");
   return text;
-}
-
-// For "NAME=value".
-inline std::string redact_variable(std::string_view variable) {
-  const std::string name(variable.substr(0, variable.find('=')));
-  for (const char* word : {"SECRET", "PASSWORD", "SESSION_TOKEN"}) {
-    if (name.find(word) != std::string::npos) return name + "=***";
-  }
-  return redact_url_password(std::string(variable));
 }
 
 }  // namespace gatehouse

@@ -182,7 +182,8 @@ class Loader {
       if (i == SIZE_MAX) {
         // Never an error: Kubernetes sets <SERVICE>_PORT and the like for a service of that name.
         if (name.starts_with(schema_.env_prefix)) {
-          warn("unrecognized environment variable " + redact_variable(variable));
+          // Without its value, which may be the password of a misspelled variable.
+          warn("unrecognized environment variable " + std::string(name));
         }
         continue;
       }

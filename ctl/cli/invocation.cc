@@ -14,7 +14,6 @@
 #include <map>
 #include <sstream>
 
-#include "common/base/redact.h"
 #include "ctl/cli/json.h"
 
 extern char** environ;  // NOLINT: POSIX
@@ -127,7 +126,7 @@ Exit Invocation::read_environment() {
     if (!text.starts_with(kPrefix)) continue;
     const std::string name(text.substr(0, text.find('=')));
     if (std::find(known.begin(), known.end(), name) == known.end()) {
-      log_variable("warn", "unrecognized environment variable", redact_variable(text));
+      log_variable("warn", "unrecognized environment variable", name);
     }
   }
   return {};

@@ -115,6 +115,9 @@ class InPlace(Case):
                 self.wait_ready(self.discovers(cluster.OURS, 0, 1, endpoint, token, "--discovery-user=root", "--discovery-password=secret"))
             refused = self.discovers(cluster.OURS, 1, 1, endpoint, "closed", "--discovery-user=root", "--discovery-password=wrong")
             self.assert_logs(refused, "authentication failed")
+            joined = self.discovers(cluster.OURS, 2, 1, endpoint, "closed", "--discovery-user=root:marked")
+            self.assert_logs(joined, "authentication failed")
+            self.assertNotIn("marked", joined.log())
 
     @needs_go
     def test_one_of_both_kinds_is_found_too(self):

@@ -97,8 +97,8 @@ TEST_F(Load, ReadsVariablesByTheirDerivedOrOwnNames) {
 TEST_F(Load, WarnsOfVariablesItDoesNotKnow) {
   EXPECT_THAT(
       settings({}, {"ETCD_PORT_2379_TCP=tcp://10.0.0.1:2379", "ETCD_FLAG_ONLY=x"}).warnings(),
-      ElementsAre("unrecognized environment variable ETCD_PORT_2379_TCP=tcp://10.0.0.1:2379",
-                  "unrecognized environment variable ETCD_FLAG_ONLY=x"));
+      ElementsAre("unrecognized environment variable ETCD_PORT_2379_TCP",
+                  "unrecognized environment variable ETCD_FLAG_ONLY"));
 }
 
 TEST_F(Load, NamesTheVariableOfABadValue) {

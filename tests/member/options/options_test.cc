@@ -167,8 +167,7 @@ TEST(Options, OfTheEnvironmentOfAnImage) {
   EXPECT_EQ(o.data_dir, "/data");
   EXPECT_EQ(o.snapshot_count, kDefaultSnapshotCount);
   EXPECT_FALSE(o.pre_vote);
-  EXPECT_THAT(o.warnings, ElementsAre("unrecognized environment variable "
-                                      "ETCD_PORT_2379_TCP=tcp://10.0.0.1:2379",
+  EXPECT_THAT(o.warnings, ElementsAre("unrecognized environment variable ETCD_PORT_2379_TCP",
                                       "cannot set special environment variable ETCD_VERSION=3.4"));
 }
 
