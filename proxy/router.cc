@@ -6,6 +6,7 @@
 #include "common/web/answer.h"
 #include "common/web/caching.h"
 #include "etcd/access/debug_access.h"
+#include "etcd/gateway/forgery.h"
 #include "etcd/gateway/gateway.h"
 #include "etcd/gateway/openapi.h"
 #include "etcd/lasting_methods.h"
@@ -17,7 +18,6 @@
 #include "etcd/v2keys/service.h"
 #include "proxy/admin/admin.h"
 #include "proxy/admin/members_page.h"
-#include "proxy/identity/forgery.h"
 #include "proxy/options/options.h"
 
 namespace gatehouse::proxy {
@@ -156,13 +156,8 @@ std::unique_ptr<http::StreamHandler> Router::as_caller(http::ServerStream& strea
   if (route == nullptr || !stream.peer().certificate_verified) return start(stream);
   std::optional<identity::CertificateUsers>& users = access_.at(route).certificate_users;
   if (!users) return start(stream);
-  if (identity::may_forge_certificate_user(stream, process_.browsers)) {
-    return web::answer_now(
-        stream,
-        web::text_error(403,
-                        "a client certificate does not identify a user in this cross-origin "
-                        "request; send a token, or name the origin in --cors"),
-        web::Cors::none());
+  if (gateway::may_forge_certificate_user(stream, process_.browsers)) {
+    return web::answer_now(stream, gateway::forged_certificate_answer(), web::Cors::none());
   }
   return users->start(stream, start);
 }

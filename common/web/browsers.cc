@@ -33,6 +33,15 @@ bool is_own_origin(std::string_view origin, const http::RequestHead& head) {
   return scheme != std::string_view::npos && origin.substr(scheme + 3) == head.authority;
 }
 
+bool names_other_origin(const http::RequestHead& head) {
+  // Preferred, because a reverse proxy may have rewritten the host.
+  if (const auto site = head.headers.get("sec-fetch-site")) {
+    return *site != "same-origin" && *site != "none";
+  }
+  const auto origin = head.headers.get("origin");
+  return origin && !is_own_origin(*origin, head);
+}
+
 }  // namespace
 
 bool may_be_forged(const http::RequestHead& head) {
@@ -41,12 +50,15 @@ bool may_be_forged(const http::RequestHead& head) {
   if (ascii::equals_ignoring_case(trim(type.substr(0, type.find(';'))), "application/json")) {
     return false;
   }
-  // Preferred, because a reverse proxy may have rewritten the host.
-  if (const auto site = head.headers.get("sec-fetch-site")) {
-    return *site != "same-origin" && *site != "none";
-  }
-  const auto origin = head.headers.get("origin");
-  return origin && !is_own_origin(*origin, head);
+  return names_other_origin(head);
+}
+
+bool is_cross_origin(const http::RequestHead& head) {
+  // Some client libraries send an Origin too. Browsers without Fetch Metadata do not let a page
+  // replace the User-Agent, because a preflight does not allow that header.
+  const bool browser = head.headers.get("sec-fetch-site") ||
+                       head.headers.get("user-agent").value_or("").starts_with("Mozilla/");
+  return browser && names_other_origin(head);
 }
 
 bool is_from_this_host(const http::ServerStream& stream) {

@@ -22,6 +22,10 @@ bool is_from_this_host(const http::ServerStream& stream);
 // preflight, and a WebSocket, which must be presented here as such a POST.
 bool may_be_forged(const http::RequestHead& head);
 
+// Whether a browser sends this request for a page of another origin. CORS does not protect a client
+// certificate: Chromium presents it even in requests that are made without credentials.
+bool is_cross_origin(const http::RequestHead& head);
+
 struct BrowserRules {
   // --host-whitelist, without ports; "*" or an empty list let every Host pass. Looked at on clear
   // connections only: answers pages whose own name was made to lead to this port (DNS rebinding).

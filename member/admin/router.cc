@@ -5,6 +5,7 @@
 
 #include "common/web/caching.h"
 #include "etcd/access/debug_access.h"
+#include "etcd/gateway/forgery.h"
 #include "etcd/gateway/openapi.h"
 #include "etcd/services/handler.h"
 #include "etcd/ui/members.h"
@@ -84,8 +85,11 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
   const auto answer = [&](const web::Answer& with, const web::Cors& cors) {
     return web::answer_now(stream, with, cors);
   };
+  const bool forged =
+      has_certificate_user(stream) && gateway::may_forge_certificate_user(stream, access_);
   if (surface == Surface::kGrpcOnly ||
       (surface == Surface::kAll && rpc::Server::is_grpc(head))) {
+    if (forged) return answer(gateway::forged_certificate_answer(), web::Cors::none());
     return grpc_.start(stream, executor_);
   }
   const Table::Row* const row = table_.find(web::path_of(head));
@@ -109,6 +113,9 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
   }
   if (head.method == "OPTIONS") return answer({.content_type = ""}, cors_);
   if (const auto refusal = access_.refuse_origin(head)) return answer(*refusal, cors_);
+  if (forged && row != nullptr && row->permission != etcd::HttpPermission::kPublic) {
+    return answer(gateway::forged_certificate_answer(), web::Cors::none());
+  }
   return serve(cors_);
 }
 
@@ -123,8 +130,12 @@ std::unique_ptr<http::StreamHandler> Router::start_debug(http::ServerStream& str
 // The gateway's calls do not carry the client's certificate. One who has a name there and a cluster
 // that asks for names must not take silence for consent.
 bool Router::name_would_be_lost(const http::ServerStream& stream) const {
+  return gateway_ != nullptr && has_certificate_user(stream);
+}
+
+bool Router::has_certificate_user(const http::ServerStream& stream) const {
   const env::PeerInfo& peer = stream.peer();
-  return access_.client_cert_auth && gateway_ != nullptr && peer.tls && peer.certificate_verified &&
+  return access_.client_cert_auth && peer.tls && peer.certificate_verified &&
          !peer.certificate_common_name.empty() && state_.auth_enabled();
 }
 

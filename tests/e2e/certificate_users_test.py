@@ -16,6 +16,7 @@ import cluster
 from go_cases import needs_go
 
 FLAGS = ("--bcrypt-cost=4", "--unsafe-no-fsync")
+BROWSERS = ({"Sec-Fetch-Site": "cross-site"}, {"Sec-Fetch-Site": "same-site"}, {"User-Agent": "Mozilla/5.0"})
 
 
 class CertificateUsers(Case):
@@ -66,6 +67,25 @@ class CertificateUsers(Case):
     def test_a_certificate_is_its_user_in_front_of_etcd(self):
         self.check_in_front_of(cluster.ETCD_37)
 
+    def test_a_member_takes_no_certificate_from_another_origin(self):
+        made = certificates.make(self.directory / "root", subject="/CN=root", authority=self.server)
+        etcd = self.enterContext(cluster.EtcdCluster(1, self.scratch(), [*FLAGS, "--enable-v2", "--cors=*,https://named.test:1"],
+                                                     kind=cluster.OURS, tls=self.server))
+        url = etcd.members[0].client_url
+        for line in ("user add root:secret", "auth enable"):
+            self.assertEqual(etcdctl(url, "--cacert", made.ca, "--cert", made.cert, "--key", made.key, *line.split())[0], 0)
+
+        def status(method, path, headers):
+            connection = http.client.HTTPSConnection(url.removeprefix("https://"), context=made.client_context(), timeout=20)
+            self.addCleanup(connection.close)
+            connection.request(method, path, headers=headers)
+            return connection.getresponse().status
+
+        self.assertEqual(status("PUT", "/v2/keys/a?value=1", {}), 201)
+        for browser in BROWSERS:
+            for request in (("GET", "/v2/keys/a"), ("PUT", "/v2/keys/a?value=2"), ("GET", "/cluster/services")):
+                self.assertEqual([status(*request, browser | {"Origin": f"https://{host}.test:1"}) for host in ("other", "named")], [403, 200])
+
     def check_in_front_of(self, kind):
         for mirror in ((), ("--mirror=*", "--user=root:secret")):
             with self.subTest(mirror=mirror):
@@ -88,6 +108,8 @@ class CertificateUsers(Case):
         foreign, own = {"Origin": "https://other.test"}, {"Origin": f"https://{proxy.endpoint}"}
         socket = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": b64("x" * 16)}
         for headers, status in ((own, 200), (foreign, 403), (foreign | {"Content-Type": "application/json"}, 200),
+                                *((foreign | browser | {"Content-Type": kind}, 403) for browser in BROWSERS
+                                  for kind in ("application/json", "application/grpc")),
                                 (own | socket, 101), (foreign | socket, 403),
                                 (foreign | socket | {"Sec-WebSocket-Protocol": "Bearer, token"}, 101)):
             self.assertEqual(self.rest(proxy, "app", headers), status, headers)
