@@ -6,6 +6,7 @@
 #include "common/base/client_memory.h"
 #include "common/env/disk_file_system.h"
 #include "common/env/resource_limits.h"
+#include "common/log/reopen.h"
 #include "common/loop/event_loop.h"
 #include "common/loop/signals.h"
 #include "common/metrics/limits.h"
@@ -37,7 +38,10 @@ Status run(const Options& options, const std::function<ParsedOptions()>& parse,
   loop::SignalWatcher signals(loop, {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2}, [&](int signal) {
     if (signal == SIGUSR2) return node.start_upgrade();
     if (signal == SIGUSR1) return log::toggle_debug(logger, options.log.level);
-    if (signal == SIGHUP) return reload.now();
+    if (signal == SIGHUP) {
+      log::reopen_files(logger);
+      return reload.now();
+    }
     LOG_INFO(logger, "received signal; shutting down",
              {"signal", signal == SIGTERM ? "terminated" : "interrupt"},
              {"in-flight-limit", options.drain_timeout});

@@ -22,6 +22,10 @@ class Core {
   static void flush(const Logger& logger) {
     if (logger.core_ != nullptr) logger.core_->sinks_.flush();
   }
+  static std::span<const std::shared_ptr<FileSink>> outputs(const Logger& logger) {
+    if (logger.core_ == nullptr) return {};
+    return logger.core_->outputs_;
+  }
 
   void write(Level level, Place place, std::string_view message, std::span<const Field> fields);
   uint64_t dropped_lines() const;

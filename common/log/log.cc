@@ -8,6 +8,7 @@
 #include "common/log/line.h"
 #include "common/log/nonblocking.h"
 #include "common/log/queued_sink.h"
+#include "common/log/reopen.h"
 
 namespace gatehouse::log {
 
@@ -133,5 +134,17 @@ Result<Logger> create(const Options& options) { return open_logger(options, fals
 Result<Logger> create_nonblocking(const Options& options) { return open_logger(options, true); }
 
 void flush(const Logger& logger) { Core::flush(logger); }
+
+void reopen_files(const Logger& logger) {
+  for (const std::shared_ptr<FileSink>& output : Core::outputs(logger)) {
+    if (output->path().empty()) continue;
+    if (const Status status = output->reopen(); status.ok()) {
+      LOG_INFO(logger, "reopened the log file", {"file", output->path()});
+    } else {
+      LOG_ERROR(logger, "failed to reopen the log file; still writing to the old one",
+                {"file", output->path()}, {"error", status.message()});
+    }
+  }
+}
 
 }  // namespace gatehouse::log

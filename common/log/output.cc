@@ -9,8 +9,22 @@
 
 namespace gatehouse::log {
 
+FileSink::FileSink(int fd, std::string path, const std::optional<Rotation>& rotation,
+                   uint64_t bytes)
+    : fd_(fd), close_at_end_(true), path_(std::move(path)), bytes_(bytes) {
+  if (rotation.has_value()) rotator_.emplace(path_, *rotation);
+}
+
 FileSink::~FileSink() {
   if (close_at_end_) ::close(fd_);
+  if (reopened_fd_ >= 0) ::close(reopened_fd_);
+}
+
+Status FileSink::reopen() {
+  const int fd = open_log_file(path_);
+  if (fd < 0) return unavailable(std::system_category().message(errno));
+  if (const int unused = reopened_fd_.exchange(fd); unused >= 0) ::close(unused);
+  return Status();
 }
 
 void FileSink::rotate_for(const spdlog::details::log_msg& message) {
@@ -25,6 +39,12 @@ void FileSink::rotate_for(const spdlog::details::log_msg& message) {
 }
 
 void FileSink::sink_it_(const spdlog::details::log_msg& message) {
+  if (const int fd = reopened_fd_.exchange(-1); fd >= 0) {
+    ::close(std::exchange(fd_, fd));
+    struct stat info {};
+    bytes_ = ::fstat(fd_, &info) == 0 ? static_cast<uint64_t>(info.st_size) : 0;
+    torn_ = torn_ && bytes_ > 0;
+  }
   if (rotator_.has_value()) rotate_for(message);
   std::string repaired;  // only after a torn line, whose rest must not swallow this one
   std::string_view rest(message.payload.data(), message.payload.size());
@@ -60,11 +80,10 @@ Result<std::shared_ptr<FileSink>> open_output(const std::string& name,
   }
   struct stat info {};
   // A pipe or a device is never full.
-  if (!rotation.has_value() || ::fstat(fd, &info) != 0 || !S_ISREG(info.st_mode)) {
+  if (::fstat(fd, &info) != 0 || !S_ISREG(info.st_mode)) {
     return std::make_shared<FileSink>(fd, true);
   }
-  return std::make_shared<FileSink>(fd, Rotator(name, *rotation),
-                                    static_cast<uint64_t>(info.st_size));
+  return std::make_shared<FileSink>(fd, name, rotation, static_cast<uint64_t>(info.st_size));
 }
 
 }  // namespace gatehouse::log

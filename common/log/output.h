@@ -20,10 +20,14 @@ namespace gatehouse::log {
 class FileSink : public spdlog::sinks::base_sink<std::mutex> {
  public:
   FileSink(int fd, bool close_at_end) : fd_(fd), close_at_end_(close_at_end) {}
-  // A file of `bytes` so far, which is rotated.
-  FileSink(int fd, Rotator rotator, uint64_t bytes)
-      : fd_(fd), close_at_end_(true), rotator_(std::move(rotator)), bytes_(bytes) {}
+  // A regular file of `bytes` so far.
+  FileSink(int fd, std::string path, const std::optional<Rotation>& rotation, uint64_t bytes);
   ~FileSink() override;
+
+  // Empty unless it is a regular file.
+  const std::string& path() const { return path_; }
+  // The next line goes to the file that has this path now. Does not wait for a blocked write.
+  Status reopen();
 
   void count_dropped() { dropped_lines_.fetch_add(1, std::memory_order_relaxed); }
   uint64_t dropped_lines() const { return dropped_lines_.load(std::memory_order_relaxed); }
@@ -38,6 +42,8 @@ class FileSink : public spdlog::sinks::base_sink<std::mutex> {
 
   int fd_;
   const bool close_at_end_;
+  const std::string path_;
+  std::atomic<int> reopened_fd_{-1};  // replaces fd_ before the next line
   std::optional<Rotator> rotator_;
   uint64_t bytes_ = 0;  // in the file, as far as we wrote it; counted under a rotator only
   bool torn_ = false;   // the last line went out in part
