@@ -19,8 +19,9 @@
 #include "common/web/parameters.h"
 #include "etcd/gateway/browser.h"
 #include "etcd/gateway/exchange.h"
-#include "etcd/gateway/revision_probe.h"
+#include "etcd/gateway/subrequest.h"
 #include "etcd/transcode/envelope.h"
+#include "etcd/watch_progress.h"
 
 namespace gatehouse::gateway {
 
@@ -31,6 +32,8 @@ constexpr std::string_view kEventStream = "text/event-stream";
 constexpr uint64_t kHeartbeatMs = 15'000;
 // The shortest timeout of a poll that may have a backlog. etcd reads history every 100 ms.
 constexpr uint64_t kBacklogMs = 250;
+// How long a poll that has timed out waits for its resume point.
+constexpr uint64_t kProgressWaitMs = 1000;
 
 struct Asked {
   std::string key;
@@ -108,11 +111,15 @@ bool has(std::string_view line, std::string_view what) {
   return line.find(what) != std::string_view::npos;
 }
 
-int64_t number_after(std::string_view line, std::string_view name) {
+std::string_view text_after(std::string_view line, std::string_view name) {
   const size_t at = line.find(name);
-  if (at == std::string_view::npos) return 0;
-  const std::string_view digits = line.substr(at + name.size());
-  return ascii::parse_integer<int64_t>(digits.substr(0, digits.find('"'))).value_or(0);
+  if (at == std::string_view::npos) return {};
+  const std::string_view rest = line.substr(at + name.size());
+  return rest.substr(0, rest.find('"'));
+}
+
+int64_t number_after(std::string_view line, std::string_view name) {
+  return ascii::parse_integer<int64_t>(text_after(line, name)).value_or(0);
 }
 
 bool is_result(std::string_view line) { return line.starts_with("{\"result\""); }
@@ -157,8 +164,7 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
       if (next_revision_ > 0) grace_ms_ = kBacklogMs - std::min(kBacklogMs, *asked.timeout_ms);
     }
     handler_ = start_(*this);
-    handler_->on_body(body_for(asked));
-    handler_->on_end({});
+    handler_->on_body(body_for(asked));  // the body stays open for progress requests
   }
 
   // A GET has no body worth reading.
@@ -180,16 +186,61 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
       overdue_ = true;
       return timer_.arm(std::exchange(grace_ms_, 0));
     }
-    if (polls_) return end_poll(204, {});
+    if (polls_) return time_out();
     if (head_sent_) stream_.send_body(":\n\n");
     timer_.arm(kHeartbeatMs);
+    if (!created_ || ended_) return;
+    if (reliable_progress_) return request_progress();
+    if (!status_) ask_status();
+  }
+
+  void time_out() {
+    if (!created_ || status_) return end_poll(204, {});
+    overdue_ = false;
+    timer_.arm(kProgressWaitMs);
+    ask_status();
+  }
+
+  // The status shows whether a progress request will be answered, and whether to trust the answer.
+  void ask_status() {
+    status_ = std::make_unique<Subrequest>(
+        stream_, start_, "/v3/maintenance/status", "{}", [this](std::string_view status) {
+          reliable_progress_ = etcd::has_reliable_progress(text_after(status, "\"version\":\""));
+          if (reliable_progress_ && header_revision(status) > next_revision_) {
+            request_progress();
+          } else if (polls_) {
+            end_poll(204, {});
+          }
+        });
+  }
+
+  void request_progress() { handler_->on_body(R"({"progress_request":{}})"); }
+
+  void on_requested_progress() {
+    if (polls_) return end_poll(204, {});
+    // An EventSource stores an ID without data, but dispatches no event.
+    stream_.send_body("id: " + std::to_string(next_revision_ - 1) + "\n\n");
+  }
+
+  // A response header cannot show that an ID is ahead of the cluster, because its member or mirror
+  // may lag. A linearizable read can.
+  void cancel_if_ahead() {
+    const std::string range = R"({"count_only":true,"key":")" + codec::base64_encode(key_) +
+                              R"(","revision":")" + std::to_string(seen_revision_) + "\"}";
+    probe_ = std::make_unique<Subrequest>(
+        stream_, start_, "/v3/kv/range", range, [this](std::string_view response) {
+          if (!has(response, "required revision is a future revision")) return;
+          on_line(R"({"result":{"canceled":true,"cancel_reason":"Last-Event-ID is ahead of the )"
+                  R"(cluster, which may have been restored; read the keys again"}})");
+        });
   }
 
   // ---- http::ServerStream, for the request within
 
   const http::RequestHead& request() const override { return request_; }
   const env::PeerInfo& peer() const override { return stream_.peer(); }
-  int http_major() const override { return stream_.http_major(); }
+  // With HTTP/2, a refusal would wait for the end of the body.
+  int http_major() const override { return 1; }
   size_t unsent() const override { return stream_.unsent(); }
   void consumed(size_t) override {}  // what it read was ours
 
@@ -241,17 +292,19 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
     const int64_t told = told_up_to(line);
     const bool created = is_created(line) && !is_canceled(line);
     if (created) {
+      created_ = true;
       // With a start revision, the events up to the header's revision are still to come.
       if (next_revision_ <= 0) next_revision_ = header_revision(line) + 1;
     } else if (told > 0) {
       next_revision_ = std::max(next_revision_, told + 1);
     }
     const bool last = !is_result(line) || is_canceled(line);
+    if (!last && has(line, R"("watch_id":"-1")")) return on_requested_progress();
     if (polls_) {
       if (last || has_events(line)) return end_poll(200, line);
       if (next_revision_ <= header_revision(line)) return;
       grace_ms_ = 0;
-      if (overdue_) end_poll(204, {});
+      if (overdue_) time_out();
       return;
     }
     std::string event;
@@ -261,10 +314,7 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
     stream_.send_body(event);
     if (last) return leave();
     if (created && !ended_ && !probe_ && seen_revision_ > header_revision(line)) {
-      probe_ = std::make_unique<RevisionProbe>(stream_, start_, key_, seen_revision_, [this] {
-        on_line(R"({"result":{"canceled":true,"cancel_reason":"Last-Event-ID is ahead of the )"
-                R"(cluster, which may have been restored; read the keys again"}})");
-      });
+      cancel_if_ahead();
     }
   }
 
@@ -273,6 +323,7 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
     http::Abort why;
     why.status = unavailable("the watch has ended");
     if (probe_) probe_->cancel(why);
+    if (status_) status_->cancel(why);
   }
 
   void end_poll(int status, std::string_view line) {
@@ -309,7 +360,10 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
   const Start start_;
   const std::string key_;
   const int64_t seen_revision_;
-  std::unique_ptr<RevisionProbe> probe_;
+  std::unique_ptr<Subrequest> probe_;
+  std::unique_ptr<Subrequest> status_;
+  bool created_ = false;
+  bool reliable_progress_ = false;
   uint64_t grace_ms_ = 0;  // added to the timeout while there may be a backlog
   bool overdue_ = false;
   int64_t next_revision_;

@@ -13,6 +13,9 @@
 //
 // Without it the first line that has events ends the request (long poll), or `timeout=30s` does,
 // with 204. x-gatehouse-next-revision is the start_revision for the next poll.
+//
+// An idle watch requests progress at each heartbeat or at its timeout. Otherwise its resume point
+// would stay behind while other keys change, until a compaction passed it.
 #pragma once
 
 #include <functional>

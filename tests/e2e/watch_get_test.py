@@ -227,6 +227,37 @@ class WatchGet(Case):
             self.assertEqual(poll(port, query(key=self.prefix + "silent", timeout="100ms", start_revision=following + 1000))[1],
                              following + 1000)
 
+    def check_idle_polls(self, port, client):
+        following = client.put("elsewhere", "x").revision + 1
+        for _ in range(2):
+            revision = [client.put("elsewhere", "x").revision for _ in range(3)][-1]
+            path = query(key=self.prefix, prefix="", start_revision=following, timeout="50ms")
+            following = revision + 1
+            wait_for(lambda path=path, expected=(204, following): poll(port, path)[:2] == expected, "the resume point")
+            client.compact(revision)
+        client.put(self.prefix, "v")
+        self.assertEqual(poll(port, query(key=self.prefix, start_revision=following))[:2], (200, following + 1))
+
+    def test_an_idle_poll_stays_ahead_of_compaction(self):
+        for port in self.ports():
+            self.check_idle_polls(port, self.client)
+
+    def test_the_progress_of_an_old_etcd_is_not_trusted(self):
+        etcd = self.enterContext(cluster.EtcdCluster(1, self.scratch()))
+        if json.loads(cluster.http_get(int(etcd.endpoints[0].rpartition(":")[2]), "/version")[1])["etcdserver"] != "3.4.23":
+            self.skipTest("needs the etcd of Debian 12")
+        port = self.proxy(etcd.endpoints).port
+        for _ in range(3):
+            support.put(port, "elsewhere", "x")
+        self.assertEqual(poll(port, query(key="k", start_revision=2, timeout="20ms"))[:2], (204, 2))
+
+    def test_the_id_of_an_idle_event_source_advances(self):
+        source = self.source(next(self.ports()), query(key=self.prefix))
+        source.connection.sock.settimeout(60)
+        source.read()
+        revision = [self.client.put("elsewhere", "x").revision for _ in range(3)][-1]
+        self.assertEqual(b"".join(source.response.readline() for _ in range(4)).decode(), f":\n\nid: {revision}\n\n")
+
     def test_what_was_compacted(self):
         for port in self.ports():
             for i in range(5):
@@ -281,6 +312,7 @@ class WatchGet(Case):
         self.assertEqual(kind, "error")
         self.assertIn("error", data)
         self.assertIsNone(source.read())
+        self.assertIn("503", support.curl("--http2-prior-knowledge", proxy.url + query(key="k"))[1])
         # After any other status, a browser would stop reconnecting.
         resumed = self.source(proxy.port, query(key="k"), Last_Event_ID="1")
         self.assertEqual((resumed.response.status, resumed.read()[:2], resumed.read()), (200, ("error", None), None))
