@@ -13,4 +13,5 @@ dns-public: true
 
 services-dir: services.d
 services:
-  - {name: web, instance: $name, port: 8080, tags: [metrics], check: {http: /, interval: 1s}}
+  # HAProxy divides SRV weights by 256, so this is its weight 100. For 5, declare 1280.
+  - {name: web, instance: $name, port: 8080, weight: 25600, tags: [metrics], check: {http: /, interval: 1s}}
