@@ -1,9 +1,7 @@
 #include "proxy/dry_run.h"
 
 #include <cstdio>
-#include <deque>
 #include <filesystem>
-#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -19,7 +17,6 @@ namespace gatehouse::proxy {
 namespace {
 
 using TemplateList = std::vector<templates::TemplateDeclaration>;
-using TemplateInputs = std::map<std::string, templates::Input>;  // by destination
 
 constexpr uint64_t kDryRunTimeoutS = 10;
 
@@ -42,7 +39,7 @@ Result<TemplateList> select_templates(const TemplateList& declared, const std::s
   return not_found("--dry-run-template: " + wanted + " is not declared; use one of: all" + known);
 }
 
-Result<TemplateInputs> read_template_inputs(Options options, const TemplateList& selected) {
+Result<templates::Inputs> read_template_inputs(Options options, const TemplateList& selected) {
   if (options.nowhere()) return invalid_argument("templates need --endpoints");
   options.routes.clear();
   options.mirror_dir.clear();
@@ -59,14 +56,11 @@ Result<TemplateInputs> read_template_inputs(Options options, const TemplateList&
 
   const templates::InputFeed::Options where{options.key_namespace, dns_zones(options).prefix,
                                             options.services_domain};
-  TemplateInputs inputs;
-  std::deque<templates::InputFeed> feeds;
-  for (const templates::TemplateDeclaration& each : selected) {
-    feeds.emplace_back(route.members(), where, each, [&](templates::Input input) {
-      inputs[each.destination] = std::move(input);
-      if (inputs.size() == selected.size()) loop.stop();
-    });
-  }
+  templates::Inputs inputs;
+  templates::InputFeed feed(route.members(), where, selected, {}, [&](templates::Inputs all) {
+    inputs.merge(all);
+    loop.stop();
+  });
   env::Timer deadline(loop, [&] { loop.stop(); });
   deadline.arm(kDryRunTimeoutS * 1000);
   loop.run();
@@ -106,7 +100,7 @@ int dry_run_templates(Options options) {
   for (const std::string& error : declared.rejected) print_diagnostic(error);
   const Result<TemplateList> selected =
       select_templates(declared.templates, options.dry_run_template);
-  const Result<TemplateInputs> inputs =
+  const Result<templates::Inputs> inputs =
       selected.ok() ? read_template_inputs(std::move(options), *selected) : selected.status();
   if (!inputs.ok()) {
     print_diagnostic(inputs.status().message());

@@ -17,9 +17,30 @@ std::optional<uint32_t> parse_mode(const std::string& text) {
   return mode;
 }
 
+// Whether the group or others have a permission that the owner lacks.
+bool exceeds_owner(uint32_t mode) { return ((mode >> 3 | mode) & ~(mode >> 6) & 7) != 0; }
+
+bool is_usual_mode(uint32_t mode) { return !exceeds_owner(mode) && (mode & ~(mode >> 3) & 7) == 0; }
+
+// JSON has no octal numbers, so generators write 0640 as 416. As octal, that is world-writable.
 Status check_mode(const config::Value& value) {
-  if (parse_mode(std::get<std::string>(value))) return Status();
-  return invalid_argument("must be octal, from 0400 to 0777");
+  const auto& text = std::get<std::string>(value);
+  const std::optional<uint32_t> octal = parse_mode(text);
+  const uint32_t decimal = ascii::parse_integer<uint32_t>(text).value_or(0);
+  if (text.starts_with('0') || decimal < 0400 || decimal > 0777) {
+    return octal ? Status() : invalid_argument("must be octal, from 0400 to 0777");
+  }
+  if (octal && !exceeds_owner(*octal) && (is_usual_mode(*octal) || !is_usual_mode(decimal))) {
+    return Status();
+  }
+  std::string spelling = "0";
+  for (const int shift : {6, 3, 0}) spelling += std::to_string(decimal >> shift & 7);
+  return invalid_argument("must be octal, but looks decimal; write \"" + spelling +
+                          "\", with the quotes");
+}
+
+Status check_wait(const config::Value& value) {
+  return std::get<std::chrono::nanoseconds>(value).count() == 0 ? Status() : check_pause(value);
 }
 
 Status check_service_names(const config::Value& value) {
@@ -47,6 +68,10 @@ std::vector<config::Option> template_fields() {
       {.name = "reload", .type = Type::kList, .validate = check_command},
       {.name = "interval", .type = Type::kDuration, .default_text = "1s", .validate = check_pause},
       {.name = "timeout", .type = Type::kDuration, .default_text = "30s", .validate = check_pause},
+      {.name = "wait", .type = Type::kDuration, .validate = check_wait},
+      {.name = "max-wait", .type = Type::kDuration, .validate = check_pause},
+      {.name = "min-instances", .type = Type::kUint32},
+      {.name = "min-keys", .type = Type::kUint32},
   };
 }
 
@@ -63,7 +88,11 @@ Result<TemplateDeclaration> template_of(const config::Settings& entry) {
       .interval_ms = whole_ms(entry.duration("interval")),
       .timeout_ms = whole_ms(entry.duration("timeout")),
       .strict = entry.boolean("strict"),
-      .raw_prefixes = entry.boolean("raw-prefixes")};
+      .raw_prefixes = entry.boolean("raw-prefixes"),
+      .wait_ms = whole_ms(entry.duration("wait")),
+      .max_wait_ms = whole_ms(entry.duration("max-wait")),
+      .min_instances = entry.uint32("min-instances"),
+      .min_keys = entry.uint32("min-keys")};
   for (std::string& name : declared.services) name = dns::fold(name);
   std::erase(declared.keys, "");
   if (declared.source.empty() || declared.destination.empty()) {
@@ -77,6 +106,17 @@ Result<TemplateDeclaration> template_of(const config::Settings& entry) {
   }
   if (declared.services.empty() && !declared.tags.empty()) {
     return invalid_argument("tags filter services; add services: [\"*\"] to select from all");
+  }
+  if (declared.services.empty() && declared.min_instances > 0) {
+    return invalid_argument("min-instances requires services");
+  }
+  if (declared.keys.empty() && declared.min_keys > 0) {
+    return invalid_argument("min-keys requires keys");
+  }
+  if (declared.max_wait_ms == 0) {
+    declared.max_wait_ms = 4 * declared.wait_ms;
+  } else if (declared.wait_ms == 0 || declared.max_wait_ms < declared.wait_ms) {
+    return invalid_argument("max-wait requires wait, and must not be shorter than it");
   }
   return declared;
 }

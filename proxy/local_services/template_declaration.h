@@ -34,6 +34,10 @@ struct TemplateDeclaration {
   uint64_t timeout_ms = 30'000;  // of each command
   bool strict = false;           // a missing key is an error
   bool raw_prefixes = false;     // "/app/db" selects "/app/db2" too
+  uint64_t wait_ms = 0;          // without a change, before rendering
+  uint64_t max_wait_ms = 0;      // after the first change
+  uint32_t min_instances = 0;    // of each service
+  uint32_t min_keys = 0;
 
   friend bool operator==(const TemplateDeclaration&, const TemplateDeclaration&) = default;
 };

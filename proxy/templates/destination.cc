@@ -11,6 +11,7 @@
 #include <string_view>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/base/file_state.h"
 #include "common/env/disk_file_system.h"
 #include "common/env/file_error.h"
@@ -21,6 +22,7 @@ namespace gatehouse::templates {
 namespace {
 
 constexpr int kMaxLinks = 40;
+constexpr off_t kMaxReadBytes = off_t{1} << 30;
 
 Status write_contents(int fd, const std::string& path, std::string_view text) {
   for (std::string_view rest = text; !rest.empty();) {
@@ -30,6 +32,25 @@ Status write_contents(int fd, const std::string& path, std::string_view text) {
   }
   const bool done = ::ftruncate(fd, static_cast<off_t>(text.size())) == 0 && ::fsync(fd) == 0;
   return done ? Status() : env::file_error("write", path, errno);
+}
+
+Result<std::string> read_without_following(const std::string& path, bool only_own) {
+  const loop::UniqueFd file(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  struct stat state {};
+  if (!file.valid() || ::fstat(file.get(), &state) != 0)
+    return env::file_error("open", path, errno);
+  if (only_own && state.st_uid != ::geteuid()) {
+    return invalid_argument(path + " belongs to another user");
+  }
+  if (state.st_size > kMaxReadBytes) return invalid_argument(path + " is larger than 1 GiB");
+  std::string bytes(static_cast<size_t>(state.st_size), '\0');
+  for (size_t done = 0; done < bytes.size();) {
+    const ssize_t count = ::read(file.get(), bytes.data() + done, bytes.size() - done);
+    if (count < 0 && errno != EINTR) return env::file_error("read", path, errno);
+    if (count == 0) bytes.resize(done);
+    if (count > 0) done += static_cast<size_t>(count);
+  }
+  return bytes;
 }
 
 // A system call filter may deny fchown even if it would change nothing.
@@ -50,6 +71,15 @@ std::string read_acl(const std::string& path) {
 }
 
 }  // namespace
+
+Status write_private_file(const std::string& path, const std::string& bytes) {
+  GATEHOUSE_RETURN_IF_ERROR(env::write_new_file(path + ".tmp", bytes, 0600));
+  return env::rename_durably(path + ".tmp", path);
+}
+
+Result<std::string> read_private_file(const std::string& path) {
+  return read_without_following(path, /*only_own=*/true);
+}
 
 Result<Destination> Destination::find(const std::string& path, std::optional<uint32_t> mode,
                                       const std::optional<Destination>& before) {
@@ -138,5 +168,39 @@ Status Destination::overwrite() const {
 }
 
 void Destination::discard() const { ::unlink(staged_path().c_str()); }
+
+std::string Destination::backup_path() const { return env::hidden_beside(path_, ".rollback"); }
+
+// A backup is a line with the mode, followed by the text. It is empty if there was no file.
+Status Destination::back_up() const {
+  const FileState state = file_state(path_);
+  if (!state.exists()) return write_private_file(backup_path(), "");
+  const Result<std::string> text = read_without_following(path_, /*only_own=*/false);
+  if (!text.ok()) return text.status();
+  return write_private_file(backup_path(), std::to_string(state.mode & 0777) + '\n' + *text);
+}
+
+bool Destination::has_backup() const { return file_state(backup_path()).exists(); }
+
+Status Destination::restore_backup() {
+  if (!has_backup()) return Status();
+  const Result<std::string> backup = read_private_file(backup_path());
+  if (!backup.ok()) return backup.status();
+  if (backup->empty()) {
+    GATEHOUSE_RETURN_IF_ERROR(env::remove_durably(path_));
+    return drop_backup();
+  }
+  const size_t end = backup->find('\n');
+  const auto mode = ascii::parse_integer<uint32_t>(std::string_view(*backup).substr(0, end));
+  if (!mode || end == std::string::npos) return invalid_argument(backup_path() + " is damaged");
+  mode_ = *mode & 0777;
+  if (std::string text = backup->substr(end + 1); !holds(text)) {
+    GATEHOUSE_RETURN_IF_ERROR(stage(std::move(text)));
+    GATEHOUSE_RETURN_IF_ERROR(install());
+  }
+  return drop_backup();
+}
+
+Status Destination::drop_backup() const { return env::remove_durably(backup_path()); }
 
 }  // namespace gatehouse::templates

@@ -17,6 +17,11 @@
 
 namespace gatehouse::templates {
 
+// The proxy's own state next to a destination. Writing is atomic and durable. Reading refuses a
+// link or another user's file, because others may be able to write to the directory.
+Status write_private_file(const std::string& path, const std::string& bytes);
+Result<std::string> read_private_file(const std::string& path);
+
 class Destination {
  public:
   // Follows symbolic links that belong to root or to this process's user. Anybody else's could
@@ -33,8 +38,16 @@ class Destination {
   Status install() const;
   void discard() const;
 
+  // Saves the file's text and mode, or the fact that it does not exist, in a hidden file.
+  Status back_up() const;
+  bool has_backup() const;
+  // Both remove the backup, and do nothing without one.
+  Status restore_backup();
+  Status drop_backup() const;
+
  private:
   Status overwrite() const;
+  std::string backup_path() const;
 
   std::string path_;
   uint32_t mode_ = 0644;

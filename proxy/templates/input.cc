@@ -5,16 +5,15 @@
 
 namespace gatehouse::templates {
 
-void Input::add_keys(const std::string& prefix, const Values& values, bool layered, bool raw) {
+bool is_below(const std::string& prefix, const std::string& rest) {
   // A prefix such as "app." or "/app/db-" ends in its own separator.
-  const bool lacks_slash =
-      !prefix.empty() && std::ispunct(static_cast<unsigned char>(prefix.back())) == 0;
+  return prefix.empty() || std::ispunct(static_cast<unsigned char>(prefix.back())) != 0 ||
+         rest.empty() || rest.starts_with('/');
+}
+
+void Input::add_keys(const std::string& prefix, const Values& values, bool layered, bool raw) {
   Values& selected = prefixes[prefix] = values;
-  if (lacks_slash && !raw) {
-    std::erase_if(selected, [](const auto& key) {
-      return !key.first.empty() && !key.first.starts_with('/');
-    });
-  }
+  if (!raw) std::erase_if(selected, [&](const auto& key) { return !is_below(prefix, key.first); });
   const bool strips_slash = layered && !prefix.ends_with('/');
   for (const auto& [name, value] : selected) {
     keys[strips_slash && name.starts_with('/') ? name.substr(1) : name] = value;

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/base/status.h"
+#include "proxy/templates/sighting.h"
 
 namespace gatehouse::templates {
 
@@ -28,6 +29,13 @@ struct Input {
   bool is_sample = false;                  // for validation: no selection of services is empty
   std::map<std::string, std::string> exclusions;  // a warning for each prefix that excludes keys
   Status error;  // why these are not being updated; only a refusal, not an outage
+  Sightings sightings;
+  int64_t modified = 0;  // the revision of the last known change
 };
+
+using Inputs = std::map<std::string, Input>;  // by destination
+
+// Whether the key `prefix` + `rest` is selected without raw-prefixes: "/a" excludes "/ab".
+bool is_below(const std::string& prefix, const std::string& rest);
 
 }  // namespace gatehouse::templates

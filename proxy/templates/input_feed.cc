@@ -1,55 +1,84 @@
 #include "proxy/templates/input_feed.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "proxy/local_services/record.h"
 
 namespace gatehouse::templates {
 
-InputFeed::InputFeed(upstream::Upstream& upstream, const Options& options,
-                     TemplateDeclaration declared, std::function<void(Input input)> on_input)
-    : declared_(std::move(declared)),
-      on_input_(std::move(on_input)),
-      timer_(upstream.executor(), [this] { send(); }) {
-  const auto on_change = [this] {
-    constexpr uint64_t kGatherMs = 100;  // a burst of changes costs one copy of the input
-    if (!timer_.armed()) timer_.arm(kGatherMs);
-  };
-  for (const std::string& prefix : declared_.keys) {
-    keys_.try_emplace(prefix, upstream, options.key_namespace + prefix, on_change);
-  }
-  for (const std::string& name : declared_.services) {
-    services_.try_emplace(
-        name, upstream,
-        local_services::service_key(options.service_prefix, options.service_domain,
-                                    name == local_services::kAllServices ? "" : name),
-        on_change);
-  }
+InputFeed::InputFeed(upstream::Upstream& upstream, Options options,
+                     std::vector<TemplateDeclaration> declared, const Sightings& saved,
+                     std::function<void(Inputs inputs)> on_inputs)
+    : options_(std::move(options)),
+      declared_(std::move(declared)),
+      on_inputs_(std::move(on_inputs)),
+      prefixes_(upstream, wanted_copies(saved),
+                [this](const PrefixSet::Copies& copies) { send(copies); }) {}
+
+std::string InputFeed::prefix_of_service(const std::string& name) const {
+  return local_services::service_key(options_.service_prefix, options_.service_domain,
+                                     name == local_services::kAllServices ? "" : name);
 }
 
-void InputFeed::send() {
-  bool complete = true;
-  for (const auto* copies : {&keys_, &services_}) {
-    for (const auto& [name, copy] : *copies) {
-      if (!copy.refusal().ok()) return on_input_({.error = copy.refusal()});
-      complete = complete && copy.listed();
+std::vector<std::string> InputFeed::prefixes_of(const TemplateDeclaration& declared) const {
+  std::vector<std::string> prefixes;
+  prefixes.reserve(declared.keys.size() + declared.services.size());
+  for (const std::string& key : declared.keys) prefixes.push_back(options_.key_namespace + key);
+  for (const std::string& name : declared.services) prefixes.push_back(prefix_of_service(name));
+  return prefixes;
+}
+
+PrefixSet::Copies InputFeed::wanted_copies(const Sightings& saved) const {
+  PrefixSet::Copies copies;
+  for (const TemplateDeclaration& each : declared_) {
+    for (const std::string& prefix : prefixes_of(each)) {
+      PrefixSet::Copy& copy = copies[prefix];
+      if (each.raw_prefixes) copy.whole_names = false;
+      if (saved.contains(prefix)) copy.sighting = saved.at(prefix);
     }
   }
-  if (!complete) return;
-  Input input{.tags = declared_.tags};
-  for (const std::string& prefix : declared_.keys) {
-    input.add_keys(prefix, keys_.at(prefix).values(), /*layered=*/keys_.size() > 1,
-                   declared_.raw_prefixes);
+  return copies;
+}
+
+Input InputFeed::input_of(const TemplateDeclaration& declared,
+                          const PrefixSet::Copies& copies) const {
+  Input input{.tags = declared.tags};
+  for (const std::string& prefix : prefixes_of(declared)) {
+    const PrefixSet::Copy& copy = copies.at(prefix);
+    if (!copy.refusal.ok()) return {.error = copy.refusal};
+    if (copy.sighting) input.sightings[prefix] = *copy.sighting;
+    input.modified = std::max(input.modified, copy.modified);
   }
-  for (const auto& [prefix, copy] : keys_) input.note_exclusions(prefix, copy.values());
-  for (const auto& [name, copy] : services_) {
+  const bool layered = std::set(declared.keys.begin(), declared.keys.end()).size() > 1;
+  for (const std::string& prefix : declared.keys) {
+    input.add_keys(prefix, copies.at(options_.key_namespace + prefix).values, layered,
+                   declared.raw_prefixes);
+  }
+  for (const std::string& prefix : declared.keys) {
+    input.note_exclusions(prefix, copies.at(options_.key_namespace + prefix).values);
+  }
+  for (const std::string& name : declared.services) {
+    const Input::Values& records = copies.at(prefix_of_service(name)).values;
     if (name == local_services::kAllServices) {
-      input.add_all_services(copy.values());
+      input.add_all_services(records);
     } else {
-      input.services[name] = copy.values();
+      input.services[name] = records;
     }
   }
-  on_input_(std::move(input));
+  return input;
+}
+
+void InputFeed::send(const PrefixSet::Copies& copies) const {
+  Inputs inputs;
+  for (const TemplateDeclaration& each : declared_) {
+    const std::vector<std::string> prefixes = prefixes_of(each);
+    if (std::any_of(prefixes.begin(), prefixes.end(),
+                    [&](const std::string& prefix) { return copies.at(prefix).changed; })) {
+      inputs[each.destination] = input_of(each, copies);
+    }
+  }
+  if (!inputs.empty()) on_inputs_(std::move(inputs));
 }
 
 }  // namespace gatehouse::templates

@@ -1,15 +1,14 @@
-// InputFeed: follows the keys and services of one template, as the proxy's own user.
+// InputFeed: follows the keys and services of several templates, all at one revision.
 //
 // Thread: the upstream's loop.
 #pragma once
 
 #include <functional>
-#include <map>
 #include <string>
+#include <vector>
 
-#include "common/env/executor.h"
+#include "proxy/templates/prefix_set.h"
 #include "proxy/templates/render.h"
-#include "proxy/upstream/prefix_copy.h"
 
 namespace gatehouse::templates {
 
@@ -21,21 +20,23 @@ class InputFeed {
     std::string service_domain;
   };
 
-  // `on_input` comes from later turns: once everything has been listed or something was denied, and
-  // after each change. The upstream outlives it.
-  InputFeed(upstream::Upstream& upstream, const Options& options, TemplateDeclaration declared,
-            std::function<void(Input input)> on_input);
-
-  const TemplateDeclaration& declared() const { return declared_; }
+  // `on_inputs` is called from later turns: first with the inputs of all templates, and then with
+  // those that have changed. `saved` is from an earlier feed. The upstream outlives it.
+  InputFeed(upstream::Upstream& upstream, Options options,
+            std::vector<TemplateDeclaration> declared, const Sightings& saved,
+            std::function<void(Inputs inputs)> on_inputs);
 
  private:
-  void send();
+  std::string prefix_of_service(const std::string& name) const;
+  std::vector<std::string> prefixes_of(const TemplateDeclaration& declared) const;
+  PrefixSet::Copies wanted_copies(const Sightings& saved) const;
+  Input input_of(const TemplateDeclaration& declared, const PrefixSet::Copies& copies) const;
+  void send(const PrefixSet::Copies& copies) const;
 
-  const TemplateDeclaration declared_;
-  const std::function<void(Input)> on_input_;
-  env::Timer timer_;
-  std::map<std::string, upstream::PrefixCopy> keys_;      // by prefix
-  std::map<std::string, upstream::PrefixCopy> services_;  // by name
+  const Options options_;
+  const std::vector<TemplateDeclaration> declared_;
+  const std::function<void(Inputs)> on_inputs_;
+  PrefixSet prefixes_;
 };
 
 }  // namespace gatehouse::templates

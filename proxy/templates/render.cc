@@ -51,6 +51,8 @@ std::optional<mustache::data> instance_of(const std::string& name, const std::st
   if (host.empty() || host != as_one_word(host)) return std::nullopt;
   mustache::list tags;
   for (const std::string& tag : service->tags) tags.emplace_back(as_one_word(tag));
+  mustache::object meta;
+  for (const auto& [key, value] : service->meta) meta.emplace(key, as_one_word(value));
   const net::Address address{.host = host, .port = service->port};
   return mustache::data(mustache::object{
       {"instance", as_one_word(name)},
@@ -61,6 +63,7 @@ std::optional<mustache::data> instance_of(const std::string& name, const std::st
       {"weight", std::to_string(service->weight)},
       {"text", as_one_word(service->text)},
       {"tags", tags},
+      {"meta", meta},
   });
 }
 
@@ -143,6 +146,12 @@ class Names final : public mustache::context<std::string> {
 
   const mustache::data* get(const std::string& name) const override {
     latest_ = name;
+    if (constexpr std::string_view kMeta = "meta."; name.starts_with(kMeta)) {
+      // Instances differ in their metadata, so a missing entry is not an error.
+      if (const mustache::data* meta = context::get("meta")) {
+        return meta->get(name.substr(kMeta.size()));
+      }
+    }
     const mustache::data* found = whole_.get(name);
     if (found == nullptr && name.starts_with("services")) found = selection(name);
     if (found == nullptr) found = context::get(name);
@@ -248,10 +257,38 @@ Prepared prepare(std::string_view source) {
   return prepared;
 }
 
-}  // namespace
+size_t count_instances(const Input& input, const std::string& service, bool nested) {
+  if (service != local_services::kAllServices) {
+    return instance_list(records_below(input, service), input.tags, nested).list_value().size();
+  }
+  size_t count = 0;
+  for (const auto& [name, records] : input.services) {
+    count += instance_list(records, input.tags).list_value().size();
+  }
+  return count;
+}
 
-Result<std::string> render(const std::string& source, const Input& input,
-                           std::set<std::string>* missing, std::set<std::string>* omitted) {
+Status check_minimums(const TemplateDeclaration& declared, const Input& input, const Names& names) {
+  if (input.keys.size() < declared.min_keys) {
+    return not_found("min-keys is " + std::to_string(declared.min_keys) +
+                     ", but the number of keys is " + std::to_string(input.keys.size()));
+  }
+  if (declared.min_instances == 0) return Status();
+  const std::set<std::string> used = names.selections_without_tags();
+  for (const std::string& service : declared.services) {
+    const bool nested = used.contains(("services." + service).append(kWithNested));
+    const size_t count = count_instances(input, service, nested);
+    if (count >= declared.min_instances) continue;
+    return not_found("min-instances is " + std::to_string(declared.min_instances) +
+                     ", but the number of healthy instances of " + service + " is " +
+                     std::to_string(count));
+  }
+  return Status();
+}
+
+Result<std::string> render_text(const TemplateDeclaration& declared, const std::string& source,
+                                const Input& input, std::set<std::string>* missing,
+                                std::set<std::string>* omitted) {
   const mustache::mustache original(source);
   if (!original.is_valid()) return invalid_argument(with_line(original.error_message(), source));
   const Prepared prepared = prepare(source);
@@ -266,12 +303,20 @@ Result<std::string> render(const std::string& source, const Input& input,
   });
   std::string text = parsed.render(names);
   GATEHOUSE_RETURN_IF_ERROR(names.status());
+  GATEHOUSE_RETURN_IF_ERROR(check_minimums(declared, input, names));
   for (const std::string& name : names.missing()) {
     if (missing != nullptr && !prepared.sections.contains(name)) missing->insert(name);
   }
   if (omitted != nullptr)
     *omitted = services_with_omissions(input, names.selections_without_tags());
   return text;
+}
+
+}  // namespace
+
+Result<std::string> render(const std::string& source, const Input& input,
+                           std::set<std::string>* missing, std::set<std::string>* omitted) {
+  return render_text({}, source, input, missing, omitted);
 }
 
 Result<std::string> render_source(const TemplateDeclaration& declared, const Input& input,
@@ -285,7 +330,7 @@ Result<std::string> render_source(const TemplateDeclaration& declared, const Inp
                             " is empty; to render an empty file, write {{! empty }} in it");
   }
   std::set<std::string> absent;
-  Result<std::string> text = render(content, input, &absent, omitted);
+  Result<std::string> text = render_text(declared, content, input, &absent, omitted);
   if (!text.ok()) return text.status().with_context(declared.source);
   if (declared.strict && !absent.empty()) {
     return not_found(describe_missing(declared, *absent.begin())).with_context(declared.source);

@@ -24,7 +24,7 @@ Result<std::string> render(const std::string& source, const Input& input,
                            std::set<std::string>* omitted = nullptr);
 
 // Reads the template's file and renders it. Errors name the file. With `strict`, a missing key
-// is one, and so is a blank file in any case.
+// is one, and so is a blank file in any case. So is an input below `min-instances` or `min-keys`.
 Result<std::string> render_source(const TemplateDeclaration& declared, const Input& input,
                                   std::set<std::string>* missing = nullptr,
                                   std::set<std::string>* omitted = nullptr);

@@ -12,16 +12,17 @@ RenderedFile::RenderedFile(const Context& context, TemplateDeclaration declared)
     : context_(context),
       declared_(std::move(declared)),
       reload_path_(env::hidden_beside(declared_.destination, ".reload")),
-      source_seen_(file_state(declared_.source)),
-      pass_timer_(context.executor, [this] { begin_pass(); }),
-      look_timer_(context.executor, [this] { look_at_source(); }) {
+      source_seen_(file_state(declared_.source)) {
   context_.metrics.current.with({declared_.destination}).set(0);
   context_.metrics.replaced.with({declared_.destination});
-  look_timer_.arm(kLookMs);
+  static_cast<void>(roll_back());  // the first pass tries again
 }
 
 RenderedFile::~RenderedFile() {
-  if (command_) destination_->discard();
+  if (changed()) {
+    static_cast<void>(roll_back());  // the next process tries again
+    destination_->discard();
+  }
   context_.metrics.current.remove({declared_.destination});
   context_.metrics.replaced.remove({declared_.destination});
 }
@@ -33,36 +34,40 @@ void RenderedFile::set_input(Input input) {
              {"template", declared_.source}, {"error", warning});
   }
   input_ = std::move(input);
-  news_ = true;
-  schedule();
+  last_change_ms_ = context_.executor.now_ms();
+  if (!std::exchange(outdated_, true)) first_change_ms_ = last_change_ms_;
 }
 
-void RenderedFile::look_at_source() {
-  look_timer_.arm(kLookMs);
+void RenderedFile::poll() {
   const FileState now = file_state(declared_.source);
   const bool at_rest = std::exchange(source_seen_, now) == now;
-  const bool tampered = !command_ && file_state(declared_.destination) != destination_left_;
-  if (!at_rest || !input_ || (now == source_read_ && !tampered)) return;
-  news_ = true;
-  schedule();
+  if (!at_rest || !input_ || outdated_) return;
+  outdated_ = now != source_read_ || file_state(declared_.destination) != destination_left_;
+  first_change_ms_ = context_.executor.now_ms();
 }
 
-void RenderedFile::schedule() {
-  if (command_ || (!news_ && last_.ok())) return;
-  const uint64_t pause_ms = not_before_ms_ - std::min(not_before_ms_, context_.executor.now_ms());
-  pass_timer_.arm(news_ ? pause_ms : std::max(pause_ms, kRetryMs));
+uint64_t RenderedFile::quiet_at_ms() const {
+  return std::min(last_change_ms_ + declared_.wait_ms, first_change_ms_ + declared_.max_wait_ms);
 }
 
-void RenderedFile::begin_pass() {
-  // An editor may be half-way through saving it.
-  if (file_state(declared_.source) != source_seen_) return pass_timer_.arm(kLookMs);
+int64_t RenderedFile::transaction() const {
+  return input_ && declared_.services.empty() ? input_->modified : 0;
+}
+
+void RenderedFile::render() {
   source_read_ = source_seen_;
-  news_ = false;
-  if (!input_->error.ok()) return end_pass(input_->error);
+  outdated_ = false;
+  status_ = try_render();
+}
+
+Status RenderedFile::try_render() {
+  GATEHOUSE_RETURN_IF_ERROR(roll_back());
+  GATEHOUSE_RETURN_IF_ERROR(input_->error);
+  GATEHOUSE_RETURN_IF_ERROR(update_sightings());
   std::set<std::string> missing;
   std::set<std::string> omitted;
   Result<std::string> text = render_source(declared_, *input_, &missing, &omitted);
-  if (!text.ok()) return end_pass(text.status());
+  if (!text.ok()) return text.status();
   for (const std::string& name : missing) {
     if (missing_.contains(name)) continue;
     LOG_WARN(context_.logger, "a template uses a missing key, which is rendered as empty",
@@ -77,59 +82,86 @@ void RenderedFile::begin_pass() {
   omitted_ = std::move(omitted);
   Result<Destination> found =
       Destination::find(declared_.destination, declared_.mode, destination_);
-  if (!found.ok()) return end_pass(found.status());
+  if (!found.ok()) return found.status();
   destination_ = *std::move(found);
-  if (destination_->holds(*text)) return reload();
-  const Status staged = destination_->stage(*std::move(text));
-  if (!staged.ok()) return end_pass(staged);
-  run("check", declared_.check, destination_->staged_path(), &RenderedFile::replace);
+  if (!destination_->holds(*text)) text_ = *std::move(text);
+  return Status();
 }
 
-void RenderedFile::replace() {
-  Status status;
-  if (!declared_.reload.empty()) status = env::write_new_file(reload_path_, "", 0600);
-  if (status.ok()) status = destination_->install();
-  if (!status.ok()) return end_pass(status);
+// Fails if the file was rendered from a prefix that is lost.
+Status RenderedFile::update_sightings() {
+  const Sightings saved = load_sightings(declared_.destination);
+  Sightings sightings = input_->sightings;
+  // The template is new, or the operator has deleted the saved sightings to accept the loss.
+  std::erase_if(sightings, [&](const auto& entry) {
+    return entry.second.lost && !saved.contains(entry.first) && !sightings_unsaved_;
+  });
+  const Status written =
+      sightings == saved ? Status() : save_sightings(declared_.destination, sightings);
+  if (!std::exchange(sightings_unsaved_, !written.ok()) && !written.ok()) {
+    LOG_WARN(context_.logger, "failed to record which cluster a file is rendered from",
+             {"file", declared_.destination}, {"error", written.message()});
+  }
+  const auto lost = std::find_if(sightings.begin(), sightings.end(),
+                                 [](const auto& entry) { return entry.second.lost; });
+  if (lost == sightings.end()) return Status();
+  return not_found(
+      "the cluster's history is unrelated to the one that the file was rendered from; keeping the "
+      "file until " +
+      lost->first + " has keys again, or until you delete " +
+      sightings_path(declared_.destination));
+}
+
+Status RenderedFile::stage() { return destination_->stage(*text_); }
+
+Status RenderedFile::install(bool reversibly) {
+  if (!file_state(staged_path()).exists()) GATEHOUSE_RETURN_IF_ERROR(stage());
+  GATEHOUSE_RETURN_IF_ERROR(reversibly ? destination_->back_up() : mark_reload_pending());
+  return destination_->install();
+}
+
+Status RenderedFile::accept() {
+  GATEHOUSE_RETURN_IF_ERROR(mark_reload_pending());
+  GATEHOUSE_RETURN_IF_ERROR(destination_->drop_backup());
   context_.metrics.replaced.with({declared_.destination}).add();
   LOG_INFO(context_.logger, "replaced a file from its template", {"file", declared_.destination});
-  reload();
+  return Status();
 }
 
-void RenderedFile::reload() {
-  if (!file_state(reload_path_).exists()) return end_pass(Status());
-  run("reload", declared_.reload, declared_.destination, &RenderedFile::on_reloaded);
+Status RenderedFile::roll_back() {
+  Result<Destination> found = Destination::find(declared_.destination, {}, {});
+  if (!found.ok()) return Status();  // render() reports it
+  Status status = found->restore_backup();
+  if (!status.ok()) {
+    LOG_WARN_LIMITED(context_.logger, "failed to restore the previous version of a file",
+                     {"file", declared_.destination}, {"error", status.message()});
+  }
+  return status;
 }
 
-void RenderedFile::on_reloaded() { end_pass(env::remove_durably(reload_path_)); }
+Status RenderedFile::mark_reload_pending() const {
+  if (declared_.reload.empty() || reload_pending()) return Status();
+  return env::write_new_file(reload_path_, "", 0600);
+}
 
-void RenderedFile::end_pass(const Status& status) {
-  if (!status.ok() && destination_) destination_->discard();
+void RenderedFile::on_reloaded(const Status& status) {
+  note(status.ok() ? env::remove_durably(reload_path_) : status.with_context("reload"));
+}
+
+void RenderedFile::end_pass() {
+  if (changed()) destination_->discard();
+  text_.reset();
   destination_left_ = file_state(declared_.destination);
-  if (!status.ok() && status.message() != last_.message()) {
+  if (!status_.ok() && status_.message() != reported_.message()) {
     LOG_ERROR(context_.logger,
               "failed to bring a file up to date with its template; will try again",
-              {"file", declared_.destination}, {"error", status.message()});
-  } else if (status.ok() && !last_.ok()) {
+              {"file", declared_.destination}, {"error", status_.message()});
+  } else if (status_.ok() && !reported_.ok()) {
     LOG_INFO(context_.logger, "a file is up to date again", {"file", declared_.destination});
   }
-  last_ = status;
-  if (context_.on_pass) context_.on_pass(declared_.destination, status);
-  context_.metrics.current.with({declared_.destination}).set(status.ok() ? 1 : 0);
-  not_before_ms_ = context_.executor.now_ms() + declared_.interval_ms;
-  schedule();
-}
-
-void RenderedFile::run(const char* what, std::vector<std::string> command, const std::string& file,
-                       void (RenderedFile::*next)()) {
-  if (command.empty()) return (this->*next)();
-  for (std::string& word : command) {
-    if (word == "{}" || word.ends_with("={}")) word.replace(word.size() - 2, 2, file);
-  }
-  command_ =
-      context_.commands.run(command, declared_.timeout_ms, [this, what, next](const Status& ended) {
-        command_.reset();
-        ended.ok() ? (this->*next)() : end_pass(ended.with_context(what));
-      });
+  reported_ = status_;
+  if (context_.on_pass) context_.on_pass(declared_.destination, status_);
+  context_.metrics.current.with({declared_.destination}).set(status_.ok() ? 1 : 0);
 }
 
 }  // namespace gatehouse::templates

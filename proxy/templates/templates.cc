@@ -21,32 +21,51 @@ Templates::~Templates() {
 }
 
 void Templates::declare(const std::vector<TemplateDeclaration>& declared) {
-  std::erase_if(feeds_, [&](const auto& feed) {
-    if (std::count(declared.begin(), declared.end(), feed.second.declared()) > 0) return false;
-    thread_[0].post([this, path = feed.first] {
-      files_.erase(path);
+  const std::vector<std::vector<TemplateDeclaration>> wanted = group_by_reload(declared);
+  std::erase_if(groups_, [&](const auto& group) {
+    if (std::count(wanted.begin(), wanted.end(), group.second.declared) > 0) return false;
+    thread_[0].post([this, removed = group.second.declared] {
+      files_.erase(removed.front().destination);
       const MutexLock lock(mutex_);
-      results_.erase(path);
+      for (const TemplateDeclaration& each : removed) results_.erase(each.destination);
     });
     return true;
   });
-  for (const TemplateDeclaration& each : declared) {
-    const std::string& path = each.destination;
-    if (feeds_.contains(path)) continue;
-    thread_[0].post([this, each] { files_.try_emplace(each.destination, context_, each); });
-    feeds_.try_emplace(path, upstream_, options_, each, [this, path](Input input) {
-      thread_[0].post([this, path, input = std::move(input)]() mutable {
-        files_.at(path).set_input(std::move(input));
-      });
-    });
+  for (const std::vector<TemplateDeclaration>& group : wanted) {
+    if (!groups_.contains(group.front().destination)) add_group(group);
   }
 }
 
+void Templates::add_group(const std::vector<TemplateDeclaration>& declared) {
+  const std::string& name = declared.front().destination;
+  Group& group = groups_[name];
+  group.declared = declared;
+  const auto forward = [this, name](Inputs inputs) {
+    thread_[0].post([this, name, inputs = std::move(inputs)]() mutable {
+      files_.at(name).set_inputs(std::move(inputs));
+    });
+  };
+  const auto start_feed = group.lifetime.guard_on(
+      upstream_.executor(), [this, &group, forward](const Sightings& saved) {
+        group.feed.emplace(upstream_, options_, group.declared, saved, forward);
+      });
+  thread_[0].post([this, name, declared, start_feed] {
+    files_.try_emplace(name, context_, declared);
+    Sightings saved;
+    for (const TemplateDeclaration& each : declared) saved.merge(load_sightings(each.destination));
+    start_feed(std::move(saved));
+  });
+}
+
 void Templates::describe(debug::Part& part) const {
+  std::map<std::string, std::string> sources;
+  for (const auto& [name, group] : groups_) {
+    for (const TemplateDeclaration& each : group.declared) sources[each.destination] = each.source;
+  }
   const MutexLock lock(mutex_);
-  for (const auto& [destination, feed] : feeds_) {
+  for (const auto& [destination, source] : sources) {
     if (!part.item()) continue;
-    part.add("destination", destination).add("template", feed.declared().source);
+    part.add("destination", destination).add("template", source);
     const auto result = results_.find(destination);
     if (result == results_.end() || result->second.ok()) {
       part.add("state", result == results_.end() ? "waiting" : "current").add("error", "");

@@ -1,7 +1,7 @@
 // Templates: the files of this host that are rendered from keys and services.
 //
-// Each template has an InputFeed on the upstream's loop, which sends copies to a RenderedFile on a
-// separate thread that may wait for the disk.
+// Each group of templates with one reload command has an InputFeed on the upstream's loop, which
+// sends copies to a FileGroup on a separate thread that may wait for the disk.
 //
 // A file is left alone until all its inputs have been listed: a proxy that starts while the members
 // are away empties nothing.
@@ -16,11 +16,12 @@
 
 #include "common/base/mutex.h"
 #include "common/debug/part.h"
+#include "common/env/lifetime.h"
 #include "common/loop/child_processes.h"
 #include "common/loop/loop_threads.h"
 #include "common/metrics/metrics.h"
+#include "proxy/templates/file_group.h"
 #include "proxy/templates/input_feed.h"
-#include "proxy/templates/rendered_file.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::templates {
@@ -40,6 +41,14 @@ class Templates {
   void describe(debug::Part& part) const;
 
  private:
+  struct Group {
+    std::vector<TemplateDeclaration> declared;
+    std::optional<InputFeed> feed;  // once the saved sightings have been read
+    env::Lifetime lifetime;
+  };
+
+  void add_group(const std::vector<TemplateDeclaration>& declared);
+
   upstream::Upstream& upstream_;
   const Options options_;
   const Metrics metrics_;
@@ -50,9 +59,9 @@ class Templates {
   // Of that thread.
   loop::ChildProcesses commands_{thread_[0]};
   const RenderedFile::Context context_;
-  std::map<std::string, RenderedFile> files_;  // by destination
+  std::map<std::string, FileGroup> files_;  // by first destination
 
-  std::map<std::string, InputFeed> feeds_;  // by destination
+  std::map<std::string, Group> groups_;  // likewise
 };
 
 }  // namespace gatehouse::templates

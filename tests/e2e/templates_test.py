@@ -3,6 +3,7 @@
 
 import json
 import os
+import pathlib
 import struct
 import unittest
 
@@ -72,6 +73,22 @@ class Templates(AgentCase):
         self.assertEqual(self.out.read_text(), "secret")
 
     @as_root
+    def test_a_denied_template_does_not_hold_back_its_group(self):
+        self.enable_auth()
+        files = self.scratch()
+        (files / "in").write_text("{{key.v}}")
+        prefixes = ["/denied", *(f"/skydns/{i}" for i in range(1, 30)), "/unreadable"]
+        self.proxy([self.member], "--user=host:pw", "--max-requests-per-member=4", self.config(templates=[
+            {"source": str(files / "in"), "destination": str(files / str(i)), "keys": prefix, "reload": ["true"]}
+            for i, prefix in enumerate(prefixes)]))
+        wait_for((files / "29").exists, "the file")
+        self.admin("put /skydns/29/v new")
+        wait_for(lambda: (files / "29").read_text() == "new", "the change")
+        self.assertFalse((files / "0").exists() or (files / "30").exists())
+        self.admin("role grant-permission host read --prefix /denied")
+        wait_for((files / "0").exists, "the permitted file")
+
+    @as_root
     def test_the_destination_keeps_its_acl(self):
         config = self.template("text", keys="/c")
         self.out.touch()
@@ -85,6 +102,41 @@ class Templates(AgentCase):
         self.proxy([self.member], config)
         wait_for(lambda: self.out.read_text() == "text", "the file")
         self.assertEqual(os.getxattr(self.out, "system.posix_acl_access"), acl)
+
+    def test_a_decimal_mode_is_refused(self):
+        for mode in (0o400, 0o440, 0o600, 0o640, 0o644, 0o660, 0o664, 0o711, 0o755, 0o770):
+            code, _, err = self.dry_run(self.template("x", keys="/c", mode=mode))
+            self.assertEqual(code, 1)
+            self.assertRegex(err, rf'proxy.yaml:1: templates\[0\].mode: .*write "0{mode:o}"')
+        for mode in (400, 440, 444, 500, 600, 604, 644, 755, "0640", "0416"):
+            self.assertEqual(self.dry_run(self.template("x", keys="/c", mode=mode))[:2], (0, "x"), mode)
+
+    @as_root
+    def test_an_invalid_declaration_leaves_the_previous_one(self):
+        config = self.template("{{key.a}}", keys="/c")
+        proxy = self.proxy([self.member], config)
+        wait_for(self.out.exists, "the file")
+        path = pathlib.Path(config.partition("=")[2])
+        valid = json.loads(path.read_text())["templates"][0]
+        invalid = {"mode": 416, "wait": 5, "max-wait": "1s", "min-keys": -1, "min-instances": 1}
+        path.write_text("templates:\n" + "".join(f"- {json.dumps({**valid, name: value})}\n" for name, value in invalid.items()))
+        for line, name in enumerate(invalid, 2):
+            self.assertIn(name, self.assert_logs(proxy, f"{path}:{line}: templates"))
+        support.put(self.member_port, "/c/a", "new")
+        wait_for(lambda: self.out.read_text() == "new", "the file")
+
+    def test_minimums(self):
+        for key, tags in (("web/a", ["eu"]), ("web/b", []), ("web/admin/c", []), ("db/d", [])):
+            support.put(self.member_port, f"/skydns/local/cluster/{key}", json.dumps({"host": "10.0.0.1", "tags": tags}))
+        support.put(self.member_port, "/skydns/local/cluster/web/invalid", "not a record")
+        for text, fields, count in (("x", {"services": ["web"]}, 2), ("x", {"services": ["web"], "tags": ["eu"]}, 1),
+                                    ("x", {"services": ["web", "db"]}, 1), ("x", {"services": ["*"]}, 4), ("x", {"keys": "/skydns"}, 5),
+                                    ("{{#services.web/*}}x{{/services.web/*}}", {"services": ["web"]}, 3)):
+            name = "min-keys" if "keys" in fields else "min-instances"
+            self.assertEqual(self.dry_run(self.template(text, **fields, **{name: count}))[0], 0)
+            code, out, err = self.dry_run(self.template(text, **fields, **{name: count + 1}))
+            self.assertEqual((code, out), (1, ""))
+            self.assertRegex(err, f"{name} is {count + 1}, but .* is {count}")
 
     def test_a_missing_directory_and_rejected_declarations_are_reported(self):
         directory = self.scratch() / "services.d"

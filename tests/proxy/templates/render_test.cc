@@ -23,6 +23,17 @@ TEST(Render, Services) {
       "a 10.0.0.1:80 5 x y,\nb [fd00::1]:81 100\nnone");
 }
 
+TEST(Render, Metadata) {
+  Input input;
+  input.services["web"] = {{"a", R"({"host":"h","meta":{"version":"2.1; x"}})"},
+                           {"b", R"({"host":"h"})"}};
+  EXPECT_EQ(rendered("{{#services.web}}[{{meta.version}}{{^meta.version}}none{{/meta.version}}]"
+                     "{{/services.web}}",
+                     input),
+            "[2.1%3B%20x][none]");
+  EXPECT_EQ(rendered("{{meta.version}}", input), "error: {{meta.version}} is unknown");
+}
+
 TEST(Render, Keys) {
   const Input input{.keys = {{"db/url.main", "a&b<c>"}, {"motd", "{{keys}}"}}};
   EXPECT_EQ(rendered("{{key.db/url.main}} {{key.port}}{{^key.port}}80{{/key.port}}", input),

@@ -1,5 +1,3 @@
-#include "proxy/templates/rendered_file.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <sys/stat.h>
@@ -12,6 +10,7 @@
 #include "common/env/whole_file.h"
 #include "common/log/capture.h"
 #include "common/sim/executor.h"
+#include "proxy/templates/file_group.h"
 #include "tests/proxy/local_services/fake_commands.h"
 
 namespace gatehouse::templates {
@@ -30,21 +29,33 @@ class RenderedFileTest : public ::testing::Test {
   ~RenderedFileTest() override { std::filesystem::remove_all(directory_); }
 
   void restart(std::optional<uint32_t> mode = 0664, bool strict = false) {
+    start({{.source = directory_ + "/in",
+            .destination = directory_ + "/out",
+            .mode = mode,
+            .check = {"check", "{}"},
+            .reload = {"reload"},
+            .strict = strict}});
+  }
+  void start(const std::vector<TemplateDeclaration>& declared) {
     commands_.started.clear();
-    file_.emplace(RenderedFile::Context{sim_, commands_, metrics_, log_.logger()},
-                  TemplateDeclaration{.source = directory_ + "/in",
-                                      .destination = directory_ + "/out",
-                                      .mode = mode,
-                                      .check = {"check", "{}"},
-                                      .reload = {"reload"},
-                                      .strict = strict});
+    group_.emplace(RenderedFile::Context{sim_, commands_, metrics_, log_.logger()}, declared);
+  }
+  // Its check runs after it is installed.
+  TemplateDeclaration fragment(const std::string& name, const std::string& check = "check") const {
+    return {.source = directory_ + "/in",
+            .destination = directory_ + '/' + name,
+            .check = {check},
+            .reload = {"reload"}};
+  }
+  void set_input(const Input& input, const std::string& name = "out") {
+    group_->set_inputs({{directory_ + '/' + name, input}});
   }
   void set(const std::string& value, uint64_t then_ms = 2000) {
-    file_->set_input({.keys = {{"a", value}}});
+    set_input({.keys = {{"a", value}}});
     sim_.advance(then_ms);
   }
-  std::string text() const {
-    const Result<env::WholeFile> file = env::read_whole_file(directory_ + "/out", 100);
+  std::string text(const std::string& name = "out") const {
+    const Result<env::WholeFile> file = env::read_whole_file(directory_ + '/' + name, 100);
     return file.ok() ? file->bytes : "no file";
   }
   auto files() const { return std::distance(std::filesystem::directory_iterator(directory_), {}); }
@@ -59,7 +70,7 @@ class RenderedFileTest : public ::testing::Test {
   metrics::Registry registry_;
   const Metrics metrics_{registry_};
   log::Capture log_;
-  std::optional<RenderedFile> file_;
+  std::optional<FileGroup> group_;
 };
 
 TEST_F(RenderedFileTest, IsCheckedReplacedAndReloaded) {
@@ -99,7 +110,7 @@ TEST_F(RenderedFileTest, StaysWhileTheCheckFails) {
   EXPECT_EQ(log_.count("check: bad directive"), 1u);
   EXPECT_FALSE(current());
   commands_.outcomes.clear();
-  sim_.advance(RenderedFile::kRetryMs);
+  sim_.advance(FileGroup::kRetryMs);
   EXPECT_EQ(text(), "a=2");
   EXPECT_TRUE(current());
 }
@@ -124,7 +135,7 @@ TEST_F(RenderedFileTest, WarnsOnceOfNestedInstances) {
   Input input;
   for (const char* path : {"eu/a", "eu/b"}) {
     input.services["db"][path] = R"({"host":"h"})";
-    file_->set_input(input);
+    set_input(input);
     sim_.advance(10'000);
     EXPECT_EQ(log_.count("one level below db are omitted"), 1u);
   }
@@ -176,12 +187,77 @@ TEST_F(RenderedFileTest, KeepsTheLinkModeAndOwnerOfAnExistingFile) {
 TEST_F(RenderedFileTest, AMissingKeyWarnsOrFailsIfStrict) {
   for (const bool strict : {true, false}) {
     restart(0664, strict);
-    file_->set_input({});
+    set_input({});
     sim_.advance(20'000);
     EXPECT_EQ(text(), strict ? "no file" : "a=");
     EXPECT_EQ(current(), !strict);
   }
   EXPECT_EQ(log_.count("{{key.a}} names no key"), 2U);
+}
+
+TEST_F(RenderedFileTest, ACheckWithoutAPathSeesTheNewFileAndRollsItBack) {
+  TemplateDeclaration declared = fragment("out");
+  declared.mode = 0644;
+  start({declared});
+  commands_.outcomes["check"] = unavailable("bad directive");
+  set("1");
+  EXPECT_EQ(text(), "no file");
+  ASSERT_TRUE(env::write_new_file(declared.destination, "old\n", 0600).ok());
+  set("2", 1);
+  EXPECT_EQ(text(), "a=2");
+  sim_.advance(100);
+  EXPECT_EQ(text(), "old\n");
+  EXPECT_EQ(file_state(declared.destination).mode & 0777, 0600U);
+  EXPECT_THAT(commands_.started, ElementsAre("check", "check"));
+  EXPECT_EQ(files(), 2);
+}
+
+TEST_F(RenderedFileTest, AStopDuringTheCheckRollsBack) {
+  start({fragment("out")});
+  set("1");
+  set("2", 1);
+  EXPECT_EQ(text(), "a=2");
+  group_.reset();
+  EXPECT_EQ(text(), "a=1");
+  EXPECT_EQ(files(), 2);
+}
+
+TEST_F(RenderedFileTest, AGroupIsCheckedAndReloadedOnce) {
+  start({fragment("x"), fragment("y")});
+  for (const char* name : {"x", "y"}) set_input({.keys = {{"a", name}}}, name);
+  sim_.advance(10'000);
+  EXPECT_EQ(text("x") + text("y"), "a=xa=y");
+  EXPECT_THAT(commands_.started, ElementsAre("check", "reload"));
+}
+
+TEST_F(RenderedFileTest, AFailureHoldsBackOnlyTheFilesOfItsTransaction) {
+  commands_.outcomes["bad"] = unavailable("bad key");
+  for (const std::string when : {"staged", "installed"}) {
+    TemplateDeclaration key = fragment("key", "bad");
+    if (when == "staged") key.check.emplace_back("{}");
+    start({fragment("cert"), key, fragment("out")});
+    for (const char* name : {"cert", "key"}) set_input({.modified = 7}, name);
+    set(when);
+    EXPECT_EQ(text("cert"), "no file");
+    EXPECT_EQ(text("key"), "no file");
+    EXPECT_EQ(text(), "a=" + when);
+    EXPECT_TRUE(current());
+    EXPECT_EQ(std::count(commands_.started.begin(), commands_.started.end(), "reload"), 1);
+  }
+}
+
+TEST_F(RenderedFileTest, WaitsForQuietButNotForever) {
+  TemplateDeclaration declared = fragment("out");
+  declared.wait_ms = 2000;
+  declared.max_wait_ms = 7500;
+  start({declared});
+  for (int i = 1; i <= 7; ++i) set(std::to_string(i), 1000);
+  EXPECT_EQ(text(), "no file");
+  set("8", 1000);
+  set("9", 1900);
+  EXPECT_EQ(text(), "a=8");
+  sim_.advance(200);
+  EXPECT_EQ(text(), "a=9");
 }
 
 }  // namespace

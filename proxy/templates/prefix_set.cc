@@ -1,0 +1,265 @@
+#include "proxy/templates/prefix_set.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/check.h"
+#include "common/base/prefix.h"
+#include "common/rpc/typed.h"
+#include "etcd/history_metadata.h"
+#include "etcd/watch_progress.h"
+#include "proto/rpc.pb.h"
+#include "proxy/upstream/account.h"
+
+namespace gatehouse::templates {
+namespace {
+
+constexpr uint64_t kGatherMs = 100;  // a burst of changes costs one copy of the input
+constexpr uint64_t kRelistMs = 1000;
+constexpr uint64_t kPartlyDeniedRelistMs = 5000;
+constexpr uint64_t kReadTimeoutMs = 5000;
+constexpr size_t kMaxParallelReads = 16;
+// A member ignores progress requests while a watcher is behind, and etcd's grpc-proxy always does.
+constexpr size_t kMaxUnanswered = 10;
+
+bool has_keys(const std::string& prefix, const PrefixSet::Copy& copy) {
+  return std::any_of(copy.values.begin(), copy.values.end(), [&](const auto& key) {
+    return !copy.whole_names || is_below(prefix, key.first);
+  });
+}
+
+void assign(PrefixSet::Copy& copy, const std::string& prefix,
+            const etcdserverpb::RangeResponse& range) {
+  Input::Values values;
+  copy.modified = 0;
+  for (const mvccpb::KeyValue& pair : range.kvs()) {
+    if (!pair.key().starts_with(prefix)) continue;
+    values[pair.key().substr(prefix.size())] = pair.value();
+    copy.modified = std::max(copy.modified, pair.mod_revision());
+  }
+  if (!copy.refusal.ok() || values != copy.values) copy.changed = true;
+  copy.refusal = Status();
+  copy.values = std::move(values);
+}
+
+}  // namespace
+
+PrefixSet::PrefixSet(upstream::Upstream& upstream, Copies wanted,
+                     std::function<void(const Copies&)> on_change)
+    : upstream_(upstream), on_change_(std::move(on_change)), copies_(std::move(wanted)) {
+  CHECK(!copies_.empty());
+  list();
+}
+
+void PrefixSet::list() {
+  list_timer_.cancel();
+  relist_from_ms_ = upstream_.executor().now_ms() + kRelistMs;
+  calls_.clear();
+  watch_.reset();
+  watched_.clear();
+  events_.clear();
+  pending_reads_ = 0;
+  unanswered_ = 0;
+  revision_ = 0;
+  history_ = {};
+  max_connection_ = upstream::kAnyConnection;
+  unlisted_ = copies_.begin();
+  continue_listing();
+}
+
+// The first readable prefix determines the revision. The rest are read in parallel, unless that
+// could exceed --max-requests-per-member.
+void PrefixSet::continue_listing() {
+  const bool serial = revision_ == 0 || upstream_.options().call_limits != nullptr;
+  while (unlisted_ != copies_.end() && pending_reads_ < (serial ? 1 : kMaxParallelReads)) {
+    list_prefix(unlisted_++);
+  }
+  if (pending_reads_ > 0) return;
+  watch();
+  publish();
+}
+
+void PrefixSet::list_prefix(Copies::iterator entry) {
+  const auto done = [this, entry](const Status& status, const etcdserverpb::RangeResponse& range) {
+    auto& [prefix, copy] = *entry;
+    if (status.code() == StatusCode::kPermissionDenied ||
+        upstream::Account::is_about_token(status.message())) {
+      if (copy.refusal.ok()) copy.changed = true;
+      copy.refusal = status.with_context("the proxy's --user may not read " + prefix);
+      return;
+    }
+    if (!status.ok()) return retry(status.message());
+    if (revision_ == 0) {
+      revision_ = std::max<int64_t>(range.header().revision(), 1);
+      cluster_id_ = range.header().cluster_id();
+      max_connection_ = upstream_.last_connection();
+    }
+    assign(copy, prefix, range);
+    if (copy.sighting && !has_keys(prefix, copy)) check_if_lost(prefix, *copy.sighting);
+  };
+  read(entry->first, revision_, /*count_only=*/false, done);
+}
+
+void PrefixSet::check_if_lost(const std::string& prefix, Sighting& sighting) {
+  if (sighting.history_id != 0 && history_.known()) {
+    sighting.lost = history_.id != sighting.history_id &&
+                    history_.find_ancestor(sighting.history_id) == nullptr;
+    return;
+  }
+  if (cluster_id_ != sighting.cluster_id || revision_ < sighting.revision) sighting.lost = true;
+  if (sighting.lost) return;
+  // The same history still has the keys at that revision, unless it has been compacted.
+  read(prefix, sighting.revision, /*count_only=*/true,
+       [this, &sighting](const Status& status, const etcdserverpb::RangeResponse& range) {
+         if (status.code() == StatusCode::kOutOfRange) return;
+         if (!status.ok()) return retry(status.message());
+         sighting.lost = range.count() == 0;
+       });
+}
+
+void PrefixSet::read(const std::string& prefix, int64_t revision, bool count_only, OnRange done) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(prefix);
+  request.set_range_end(prefix_end(prefix));
+  request.set_revision(revision);
+  request.set_count_only(count_only);
+  rpc::CallOptions options;
+  options.deadline_ms = upstream_.executor().now_ms() + kReadTimeoutMs;
+  if (revision == 0) options.metadata.emplace_back(etcd::kAskHistoryKey, "true");
+  upstream::Target target(
+      upstream_,
+      {.repeat = upstream::Repeat::kUntilAnswered, .own = true, .max_connection = max_connection_});
+  ++pending_reads_;
+  calls_.push_back(rpc::call_unary(
+      target, "/etcdserverpb.KV/Range", options, rpc::serialize_message(request),
+      [this, done = std::move(done)](const rpc::CallResult& result, std::string_view response) {
+        if (list_timer_.armed()) return;  // another read has failed
+        etcdserverpb::RangeResponse range;
+        done(result.status.ok() ? rpc::parse_message(response, range) : result.status, range);
+        --pending_reads_;
+        if (!list_timer_.armed()) continue_listing();
+      },
+      [this](const rpc::Metadata& metadata) {
+        if (const auto encoded = rpc::find(metadata, etcd::kHistoryKey)) {
+          history_ = etcd::decode_history(*encoded).value_or(etcd::History());
+        }
+      }));
+}
+
+void PrefixSet::watch() {
+  for (auto& call : std::exchange(calls_, {})) upstream_.executor().destroy_later(std::move(call));
+  for (auto entry = copies_.begin(); entry != copies_.end(); ++entry) {
+    if (entry->second.refusal.ok()) watched_.push_back(entry);
+  }
+  if (watched_.empty()) return retry(copies_.begin()->second.refusal.message());
+  if (watched_.size() < copies_.size()) list_timer_.arm(kPartlyDeniedRelistMs);
+  rpc::CallOptions options;
+  // Otherwise a partitioned member would keep the watch and stay silent.
+  options.metadata.emplace_back("hasleader", "true");
+  upstream::Target target(upstream_,
+                          {.stream = true, .own = true, .max_connection = max_connection_});
+  watch_ = target.start("/etcdserverpb.Watch/Watch", options, *this);
+  for (const Copies::iterator entry : watched_) {
+    etcdserverpb::WatchRequest request;
+    request.mutable_create_request()->set_key(entry->first);
+    request.mutable_create_request()->set_range_end(prefix_end(entry->first));
+    request.mutable_create_request()->set_start_revision(revision_ + 1);
+    watch_->send(rpc::serialize_message(request));
+  }
+  reliable_progress_ = history_.known();
+  if (watched_.size() > 1 && !reliable_progress_) ask_version();
+}
+
+void PrefixSet::ask_version() {
+  rpc::CallOptions options;
+  options.deadline_ms = upstream_.executor().now_ms() + kReadTimeoutMs;
+  upstream::Target target(upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = true});
+  calls_.push_back(rpc::call_unary_typed<etcdserverpb::StatusResponse>(
+      target, "/etcdserverpb.Maintenance/Status", options, etcdserverpb::StatusRequest(),
+      [this](const rpc::CallResult&, const etcdserverpb::StatusResponse& status) {
+        reliable_progress_ = etcd::has_reliable_progress(status.version());
+      }));
+}
+
+void PrefixSet::on_message(std::string_view message) {
+  if (!watch_) return;
+  etcdserverpb::WatchResponse response;
+  if (!rpc::parse_message(message, response).ok() || response.canceled()) {
+    if (upstream::Account* account = upstream_.options().account) {
+      account->on_refused(response.cancel_reason());
+    }
+    return retry("the watch was cancelled: " + response.cancel_reason());
+  }
+  watch_->want_message();
+  if (response.watch_id() == -1) return apply_events(response.header().revision());
+  const auto id = static_cast<size_t>(response.watch_id());
+  if (id >= watched_.size()) return retry("a response has an unknown watch ID");
+  auto& [prefix, copy] = *watched_[id];
+  for (const mvccpb::Event& event : response.events()) {
+    const mvccpb::KeyValue& pair = event.kv();
+    if (!pair.key().starts_with(prefix)) continue;
+    events_.push_back({pair.mod_revision(), &copy, pair.key().substr(prefix.size()), {}});
+    if (event.type() != mvccpb::Event::DELETE) events_.back().value = pair.value();
+  }
+  if (!events_.empty() && !sync_timer_.armed()) sync_timer_.arm(kGatherMs);
+}
+
+void PrefixSet::on_finish(const rpc::CallResult& result) {
+  if (watch_) retry(result.status.message());
+}
+
+void PrefixSet::synchronize() {
+  if (events_.empty()) return;
+  if (watched_.size() == 1) return apply_events(events_.back().revision);
+  if (!reliable_progress_ || ++unanswered_ > kMaxUnanswered) {
+    const uint64_t now_ms = upstream_.executor().now_ms();
+    return now_ms < relist_from_ms_ ? sync_timer_.arm(relist_from_ms_ - now_ms) : list();
+  }
+  etcdserverpb::WatchRequest request;
+  request.mutable_progress_request();
+  watch_->send(rpc::serialize_message(request));
+  sync_timer_.arm(kGatherMs);
+}
+
+void PrefixSet::apply_events(int64_t revision) {
+  unanswered_ = 0;
+  for (Event& event : events_) {
+    if (event.revision > revision) continue;
+    event.copy->changed = true;
+    event.copy->modified = event.revision;
+    if (event.value) {
+      event.copy->values[event.name] = *std::move(event.value);
+    } else {
+      event.copy->values.erase(event.name);
+    }
+  }
+  std::erase_if(events_, [&](const Event& event) { return event.revision <= revision; });
+  publish();
+}
+
+void PrefixSet::publish() {
+  for (const Copies::iterator entry : watched_) {
+    auto& [prefix, copy] = *entry;
+    const std::optional<Sighting> before = copy.sighting;
+    if (!has_keys(prefix, copy)) {
+      if (before && !before->lost) copy.sighting.reset();
+    } else if (!before || before->lost || before->history_id != history_.id || !history_.known()) {
+      // Within a known history the revision is not needed, which saves a write for each change.
+      copy.sighting = Sighting{cluster_id_, history_.id, copy.modified};
+    }
+    if (copy.sighting != before) copy.changed = true;
+  }
+  on_change_(copies_);
+  for (auto& [prefix, copy] : copies_) copy.changed = false;
+}
+
+void PrefixSet::retry(const std::string& why) {
+  LOG_WARN_LIMITED(upstream_.logger(), "failed to follow the keys below a prefix; will try again",
+                   {"prefix", copies_.begin()->first}, {"error", why});
+  upstream_.executor().destroy_later(std::move(watch_));  // this may be one of its callbacks
+  // With a single watcher, the events that have arrived are whole revisions.
+  if (watched_.size() > 1) sync_timer_.cancel();
+  list_timer_.arm(kRelistMs);
+}
+
+}  // namespace gatehouse::templates

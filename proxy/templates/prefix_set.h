@@ -1,0 +1,94 @@
+// PrefixSet: copies of several prefixes that are always at one revision, read as the proxy's user.
+//
+// The prefixes are listed at one revision and then watched on one stream. Its watchers receive a
+// transaction separately, so events wait until a progress notification covers them. If the members
+// cannot provide one, the prefixes are listed again. During an outage the copies do not change.
+//
+// Thread: the upstream's loop.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/env/executor.h"
+#include "common/rpc/client.h"
+#include "etcd/history.h"
+#include "proxy/templates/input.h"
+#include "proxy/upstream/upstream.h"
+
+namespace etcdserverpb {
+class RangeResponse;
+}
+
+namespace gatehouse::templates {
+
+class PrefixSet final : private rpc::ClientHandler {
+ public:
+  struct Copy {
+    bool whole_names = true;  // only keys that pass is_below() count as a sighting
+    std::optional<Sighting> sighting;
+    Input::Values values;
+    int64_t modified = 0;  // the revision of the last known change
+    Status refusal;        // not OK while the members deny access
+    bool changed = true;   // since the previous `on_change`
+  };
+  using Copies = std::map<std::string, Copy>;  // by prefix
+
+  // `wanted` is not empty, and has only the first two fields set. `on_change` is called from later
+  // turns and must not destroy the set. The upstream outlives it.
+  PrefixSet(upstream::Upstream& upstream, Copies wanted,
+            std::function<void(const Copies&)> on_change);
+
+ private:
+  struct Event {
+    int64_t revision = 0;
+    Copy* copy = nullptr;
+    std::string name;
+    std::optional<std::string> value;  // empty: deleted
+  };
+  using OnRange = std::function<void(const Status&, const etcdserverpb::RangeResponse&)>;
+
+  void list();
+  void continue_listing();
+  void list_prefix(Copies::iterator entry);
+  void check_if_lost(const std::string& prefix, Sighting& sighting);
+  void read(const std::string& prefix, int64_t revision, bool count_only, OnRange done);
+  void watch();
+  void ask_version();
+  void synchronize();
+  void apply_events(int64_t revision);
+  void publish();
+  void retry(const std::string& why);
+
+  // rpc::ClientHandler, for the watch
+  void on_message(std::string_view message) override;
+  void on_finish(const rpc::CallResult& result) override;
+
+  upstream::Upstream& upstream_;
+  const std::function<void(const Copies&)> on_change_;
+  Copies copies_;
+  uint64_t cluster_id_ = 0;
+  etcd::History history_;
+  int64_t revision_ = 0;  // of the listing; 0 until its first response
+  // A connection that was opened after that response may lead to another history.
+  uint64_t max_connection_ = upstream::kAnyConnection;
+  std::vector<std::unique_ptr<rpc::ClientCall>> calls_;
+  Copies::iterator unlisted_;
+  size_t pending_reads_ = 0;
+  std::unique_ptr<rpc::ClientCall> watch_;
+  std::vector<Copies::iterator> watched_;  // by watch ID
+  std::vector<Event> events_;              // not applied yet
+  bool reliable_progress_ = false;
+  size_t unanswered_ = 0;  // progress requests
+  uint64_t relist_from_ms_ = 0;
+  env::Timer list_timer_{upstream_.executor(), [this] { list(); }};
+  env::Timer sync_timer_{upstream_.executor(), [this] { synchronize(); }};
+};
+
+}  // namespace gatehouse::templates
