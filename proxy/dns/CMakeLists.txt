@@ -3,7 +3,7 @@ gatehouse_library(proxy_dns_message
   SOURCES message.cc name.cc
   DEPS common_base common_codec)
 gatehouse_library(proxy_dns_records
-  SOURCES directory.cc look_up.cc service.cc vicinity.cc
+  SOURCES directory.cc index.cc look_up.cc service.cc vicinity.cc
   DEPS common_base common_log proxy_dns_message proxy_mirror
   PRIVATE_DEPS common_codec etcd_transcode)
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/check.h"
 #include "common/base/prefix.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
@@ -30,39 +31,59 @@ std::vector<std::string_view> parts_of(std::string_view path) {
 
 bool is_wildcard(std::string_view label) { return label == "*" || label == "any"; }
 
-// Whether a key is that of the name, or below it. `path`: the name's labels from the right.
-bool matches(const std::vector<std::string>& path, std::string_view key) {
-  const std::vector<std::string_view> parts = parts_of(key);
-  return parts.size() >= path.size() &&
-         std::equal(path.begin(), path.end(), parts.begin(),
-                    [](const std::string& label, std::string_view part) {
-                      return is_wildcard(label) || label == part;
-                    });
+// Whether a path begins with these labels, which may be wildcards.
+bool matches(const std::vector<std::string>& labels, std::string_view path) {
+  for (const std::string& label : labels) {
+    if (path.size() < 2) return false;
+    const std::string_view part = path.substr(1, path.find('/', 1) - 1);
+    if (!is_wildcard(label) && label != part) return false;
+    path.remove_prefix(1 + part.size());
+  }
+  return true;
 }
 
-// Leaves those of the group that the services nearest to the name have, and those of none; all
-// where the nearest are of no group, or of several.
-void keep_group(std::vector<Found>& all) {
-  size_t nearest = SIZE_MAX;
-  std::string group;
-  bool agreed = true;
-  for (const Found& each : all) {
-    const auto depth = static_cast<size_t>(std::count(each.key.begin(), each.key.end(), '/'));
-    if (depth > nearest) continue;
-    if (depth < nearest) {
-      nearest = depth;
-      group.clear();
-      agreed = true;
-    }
-    const std::string& own = each.service.group;
-    if (own.empty()) continue;
-    if (group.empty()) group = own;
-    agreed = agreed && group == own;
+Index::Kind kind_for(Type type) {
+  switch (type) {
+    case Type::kA:
+      return Index::kIpv4;
+    case Type::kAaaa:
+      return Index::kIpv6;
+    case Type::kCname:
+    case Type::kPtr:
+      return Index::kName;
+    case Type::kTxt:
+      return Index::kText;
+    case Type::kMx:
+      return Index::kMail;
+    default:
+      return Index::kHost;
   }
-  if (group.empty() || !agreed) return;
-  std::erase_if(all, [&](const Found& each) {
-    return !each.service.group.empty() && each.service.group != group;
+}
+
+// Visits a range from its entry number `start`, wrapping around, until the visitor returns false.
+template <typename Visitor>
+void visit_from(const mirror::Tree& tree, const etcd::KeyRange& range, size_t start,
+                const Visitor& visitor) {
+  if (start == 0) return tree.visit(range, visitor);
+  const std::string_view middle = tree.at(tree.rank(range.key) + start).key();
+  bool more = true;
+  tree.visit({middle, range.end}, [&](const mirror::Entry& entry) {
+    more = visitor(entry);
+    return more;
   });
+  if (more) tree.visit({range.key, middle}, visitor);
+}
+
+std::vector<const mirror::Tree*> with(std::vector<const mirror::Tree*> lists,
+                                      const mirror::Tree& another) {
+  lists.push_back(&another);
+  return lists;
+}
+
+bool spend(size_t& budget) {
+  if (budget == 0) return false;
+  --budget;
+  return true;
 }
 
 }  // namespace
@@ -76,71 +97,165 @@ std::optional<Name> Found::own_name() const {
   return good ? std::optional(std::move(name)) : std::nullopt;
 }
 
-Services Directory::find(const Name& name) {
-  std::vector<std::string> path;
-  std::string key = prefix_;  // as far as it is known
-  bool wild = false;
+// The keys that a name stands for.
+struct Directory::Scope {
+  std::string key;
+  std::string end;
+  size_t size = 0;                      // keys in the range
+  std::vector<std::string> pattern;     // the labels from the first wildcard on
+  bool direct = false;                  // at most one label may follow the pattern
+  const mirror::Tree* group = nullptr;  // services of other groups do not count
+
+  etcd::KeyRange range() const { return {key, end}; }
+  bool admits(std::string_view candidate) const {
+    if (pattern.empty()) return true;
+    const std::string_view path = candidate.substr(key.size() - 1);
+    return matches(pattern, path) &&
+           (!direct || static_cast<size_t>(std::ranges::count(path, '/')) <= pattern.size() + 1);
+  }
+};
+
+Services Directory::find(const Name& name, const Selection& selection) {
+  Scope scope{.key = index_.zones().prefix + '/'};
   const std::vector<std::string_view> labels = name.labels();
   for (auto label = labels.rbegin(); label != labels.rend(); ++label) {
     if (label->find('/') != std::string_view::npos) return {};
-    path.push_back(fold(*label));
-    wild = wild || is_wildcard(path.back());
-    if (!wild) key += '/' + path.back();
-  }
-  Services services;
-  const auto take = [&](const mirror::Entry& entry) {
-    if (!count_key(key)) return false;
-    const std::string_view behind = entry.key().substr(prefix_.size());
-    if (wild && !matches(path, behind)) return true;
-    --services_left_;
-    services.exists = true;
-    Result<Service> service = parse_service(entry.value());
-    if (service.ok()) {
-      services.all.push_back({*std::move(service), behind, lease_of(entry)});
+    std::string part = fold(*label);
+    if (scope.pattern.empty() && !is_wildcard(part)) {
+      scope.key.append(part).append("/");
     } else {
-      LOG_WARN_LIMITED(logger_, "a DNS key does not hold a valid service record",
-                       {"key", entry.key()}, {"error", service.status().message()});
+      scope.pattern.push_back(std::move(part));
     }
-    return true;
-  };
-  const std::string below = key + '/';
-  const std::string end = prefix_end(below);
-  tree_.visit({below, end}, take);
-  if (!services.exists && !wild) tree_.visit({key, {}}, take);
-  keep_group(services.all);
+  }
+  const bool wild = !scope.pattern.empty();
+  scope.end = prefix_end(scope.key);
+  scope.size = index_.keys().count(scope.range());
+  if (scope.size == 0 && !wild) {
+    scope.key.pop_back();
+    scope.end.clear();
+    scope.size = index_.keys().count(scope.range());
+  }
+  if (scope.size == 0 || (wild && first(scope, {&index_.keys()}) == nullptr)) return {};
+  scope.group = common_group(scope);
+  scope.direct = selection.direct;
+
+  Lists lists;
+  for (const std::string& tag : selection.tags) lists.push_back(&index_.tags().of(tag));
+  if (selection.direct && !wild && !scope.range().point()) {
+    lists.push_back(&index_.depths().of(labels.size() + 1));
+  }
+  const Type type = selection.type;
+  Entries entries;
+  collect_best(scope, with(lists, index_.of_kind(kind_for(type))), selection, entries);
+  // Whether the name is an alias also depends on hosts that the answer would not contain.
+  if ((type == Type::kA || type == Type::kAaaa || type == Type::kCname) &&
+      index_.of_kind(Index::kName).count(scope.range()) > 0) {
+    for (const Index::Kind kind : {Index::kAddress, Index::kExternalName}) {
+      if (const auto* entry = first(scope, with(lists, index_.of_kind(kind)))) {
+        entries.push_back(entry);
+      }
+    }
+  }
+  std::ranges::stable_sort(entries, {}, &mirror::Entry::key);
+  entries.erase(std::unique(entries.begin(), entries.end()), entries.end());
+
+  Services services{.exists = true};
+  services.all.reserve(entries.size());
+  for (const mirror::Entry* entry : entries) {
+    if (spend(parsed_left_)) services.all.push_back(parse(*entry));
+  }
   return services;
 }
 
-Services Directory::find_names_of(const std::string& address, const Zones& zones) {
-  // An IPv4 address has one spelling, which saves parsing the values of other hosts.
-  const std::string spelt = address.size() == 4 ? Service{.address = address}.host_text() : "";
+void Directory::collect(const Scope& scope, const Lists& lists, size_t limit, Entries& out) {
+  if (out.size() >= limit || exhausted()) return;
+  --steps_left_;
+  std::vector<std::pair<size_t, const mirror::Tree*>> sized;
+  for (const mirror::Tree* list : lists) {
+    const bool complete = list->size() == index_.keys().size();
+    sized.emplace_back(complete ? scope.size : list->count(scope.range()), list);
+    if (sized.back().first == 0) return;
+  }
+  // Walks the shortest list and looks its entries up in those that can exclude any.
+  std::ranges::sort(sized, [](const auto& a, const auto& b) { return a.first < b.first; });
+  const size_t start = limit == 1 ? 0 : seed_ % sized[0].first;
+  const bool all_fit = sized[0].first <= limit - out.size();
+  visit_from(*sized[0].second, scope.range(), all_fit ? 0 : start, [&](const mirror::Entry& entry) {
+    if (!spend(steps_left_)) return false;
+    const std::string_view key = entry.key();
+    if (!scope.admits(key)) return true;
+    for (size_t i = 1; i < sized.size() && sized[i].first < scope.size; ++i) {
+      if (!spend(steps_left_) || sized[i].second->find(key) == nullptr) return true;
+    }
+    if (scope.group == nullptr || scope.group->find(key) != nullptr ||
+        index_.of_kind(Index::kGrouped).find(key) == nullptr) {
+      out.push_back(&entry);
+    }
+    return out.size() < limit;
+  });
+}
+
+const mirror::Entry* Directory::first(const Scope& scope, const Lists& lists) {
+  Entries entries;
+  collect(scope, lists, 1, entries);
+  return entries.empty() ? nullptr : entries.front();
+}
+
+void Directory::collect_best(const Scope& scope, const Lists& lists, const Selection& selection,
+                             Entries& out) {
+  if (scope.size <= kMaxServices) return collect(scope, lists, kMaxServices, out);
+  const auto nearest_first = [&](const Lists& tier) {
+    if (!selection.near) return collect(scope, tier, kMaxServices, out);
+    for (const auto& [distance, list] : index_.distances()) {
+      collect(scope, with(tier, list), kMaxServices, out);
+    }
+  };
+  if (selection.type != Type::kSrv && selection.type != Type::kMx) return nearest_first(lists);
+  for (const auto& [priority, list] : index_.priorities()) nearest_first(with(lists, list));
+}
+
+const mirror::Tree* Directory::common_group(const Scope& scope) {
+  const mirror::Tree& grouped = index_.of_kind(Index::kGrouped);
+  const size_t count = grouped.count(scope.range());
+  if (count == 0) return nullptr;
+  for (const auto& [depth, nearest] : index_.depths()) {
+    if (first(scope, {&nearest}) == nullptr) continue;
+    const mirror::Entry* const sample = first(scope, {&nearest, &grouped});
+    if (sample == nullptr) return nullptr;
+    const mirror::Tree& group = index_.groups().of(parse(*sample).service.group);
+    if (group.count(scope.range()) == count) return nullptr;  // there is no other to exclude
+    if (scope.pattern.empty() && nearest.count(scope.range()) == scope.size) return nullptr;
+    Entries entries;
+    collect(scope, {&nearest, &grouped}, SIZE_MAX, entries);
+    const bool agreed = std::ranges::all_of(
+        entries, [&](const mirror::Entry* entry) { return group.find(entry->key()) != nullptr; });
+    return agreed ? &group : nullptr;
+  }
+  return nullptr;
+}
+
+Services Directory::find_names_of(const std::string& address) {
+  const std::string prefix = Index::address_prefix(address);
+  const std::string end = prefix_end(prefix);
+  const size_t count = index_.addresses().count({prefix, end});
+  const size_t start = count > kMaxServices ? seed_ % count : 0;
   Services services;
-  const std::string below = prefix_ + '/';
-  const std::string end = prefix_end(below);
-  tree_.visit({below, end}, [&](const mirror::Entry& entry) {
-    if (!count_key(below)) return false;
-    if (entry.value().find(spelt) == std::string_view::npos) return true;
-    const Result<Service> service = parse_service(entry.value());
-    if (!service.ok() || service->address != address) return true;
-    Found found{*service, entry.key().substr(prefix_.size()), lease_of(entry)};
-    found.service = {.name = found.own_name(), .ttl_s = service->ttl_s};
-    if (!found.service.name || zones.around(*found.service.name) == nullptr) return true;
-    --services_left_;
+  visit_from(index_.addresses(), {prefix, end}, start, [&](const mirror::Entry& item) {
+    if (!spend(steps_left_)) return false;
+    Found found = parse(*index_.keys().find(item.key().substr(prefix.size())));
+    found.service = {.name = found.own_name(), .ttl_s = found.service.ttl_s};
+    if (!found.service.name || index_.zones().around(*found.service.name) == nullptr) return true;
     services.exists = true;
     services.all.push_back(std::move(found));
-    return true;
+    return services.all.size() < kMaxServices;
   });
   return services;
 }
 
-bool Directory::count_key(const std::string& below) {
-  if (keys_left_ == 0 || services_left_ == 0) {
-    LOG_WARN_LIMITED(logger_, "a name has too many instances; DNS responses omit some",
-                     {"below", below});
-    return false;
-  }
-  --keys_left_;
-  return true;
+Found Directory::parse(const mirror::Entry& entry) const {
+  Result<Service> service = parse_service(entry.value());
+  CHECK_MSG(service.ok(), "the index lists only valid records");
+  return {*std::move(service), entry.key().substr(index_.zones().prefix.size()), lease_of(entry)};
 }
 
 }  // namespace gatehouse::dns

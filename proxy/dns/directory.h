@@ -1,4 +1,4 @@
-// Directory: the services that a name stands for, out of a mirror's tree. Keys are those of SkyDNS
+// Directory: the services that a name stands for, selected from the index. Keys are those of SkyDNS
 // and of CoreDNS's etcd plugin: the labels of a name from the right.
 //
 //   /skydns/local/cluster/db/x1   {"host":"10.0.0.1","port":8080}   x1.db.cluster.local
@@ -18,10 +18,10 @@
 #include <string_view>
 #include <vector>
 
-#include "common/log/log.h"
+#include "proxy/dns/index.h"
+#include "proxy/dns/message.h"
 #include "proxy/dns/name.h"
 #include "proxy/dns/service.h"
-#include "proxy/dns/zones.h"
 #include "proxy/mirror/tree.h"
 
 namespace gatehouse::dns {
@@ -41,34 +41,55 @@ struct Services {
   std::vector<Found> all;
 };
 
+// Which of a name's services a query needs.
+struct Selection {
+  Type type = Type::kAny;         // those that affect an answer of this type; kAny: all hosts
+  bool near = false;              // prefer those near this host
+  bool direct = false;            // omit the instances of longer names, such as admin.db for db
+  std::vector<std::string> tags;  // lowercase; all are required
+};
+
 class Directory {
  public:
-  // For one question, in all: one for a whole zone must not hold up the loop. "*" may pass over
-  // many keys to find its services. What is beyond is left out, which the log tells.
+  // Of a name with more, it returns a subset: the best priorities (SRV and MX), then the nearest if
+  // requested, then consecutive keys from a position that the seed chooses.
   static constexpr size_t kMaxServices = 1000;
-  static constexpr size_t kMaxKeys = 10'000;
+  // Totals per query, so that chains of host names and wildcards cannot stall the loop.
+  static constexpr size_t kMaxParsed = 4 * kMaxServices;
+  static constexpr size_t kMaxSteps = 2'000'000;
 
-  // `prefix` without a slash at its end: "/skydns". All outlive it. Values that are no service are
-  // passed over, which the log tells, too.
-  Directory(const std::string& prefix, const mirror::Tree& tree, const log::Logger& logger)
-      : prefix_(prefix), tree_(tree), logger_(logger) {}
+  // The index must not change while the directory or its results are in use.
+  Directory(const Index& index, uint32_t seed) : index_(index), seed_(seed) {}
 
-  // In the order of their keys.
-  Services find(const Name& name);
+  // In key order.
+  Services find(const Name& name, const Selection& selection);
 
   // What a reverse name without a key stands for: for each service at this address (4 or 16 bytes)
   // one whose host is that service's name. Only of names that are in the zones.
-  Services find_names_of(const std::string& address, const Zones& zones);
+  Services find_names_of(const std::string& address);
+
+  // A total was reached, so an empty result proves nothing.
+  bool exhausted() const { return steps_left_ == 0 || parsed_left_ == 0; }
 
  private:
-  // False when the question has had its share.
-  bool count_key(const std::string& below);
+  struct Scope;
+  using Lists = std::vector<const mirror::Tree*>;
+  using Entries = std::vector<const mirror::Entry*>;
 
-  const std::string& prefix_;
-  const mirror::Tree& tree_;
-  const log::Logger& logger_;
-  size_t keys_left_ = kMaxKeys;
-  size_t services_left_ = kMaxServices;
+  // Appends the entries of the scope that are in all lists, until `out` has `limit`.
+  void collect(const Scope& scope, const Lists& lists, size_t limit, Entries& out);
+  const mirror::Entry* first(const Scope& scope, const Lists& lists);
+  // The same as collect(), in the order of preference.
+  void collect_best(const Scope& scope, const Lists& lists, const Selection& selection,
+                    Entries& out);
+  // The list of the one group that the services nearest to the name have; null if none or several.
+  const mirror::Tree* common_group(const Scope& scope);
+  Found parse(const mirror::Entry& entry) const;
+
+  const Index& index_;
+  const uint32_t seed_;
+  size_t steps_left_ = kMaxSteps;
+  size_t parsed_left_ = kMaxParsed;
 };
 
 }  // namespace gatehouse::dns

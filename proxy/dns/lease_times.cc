@@ -40,7 +40,8 @@ void LeaseTimes::ask(int64_t lease) {
 void LeaseTimes::make_room() {
   const uint64_t now = executor_.now_ms();
   std::erase_if(known_, [now](const auto& entry) { return entry.second.ends_ms <= now; });
-  if (known_.size() + calls_.size() >= kMaxLeases) known_.erase(known_.begin());
+  // Frees enough that this scan is rare.
+  while (known_.size() > kMaxLeases - kMaxLeases / 8) known_.erase(known_.begin());
 }
 
 void LeaseTimes::learn(int64_t lease, uint64_t asked_ms, std::string_view response) {

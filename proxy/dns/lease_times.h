@@ -24,7 +24,7 @@ namespace gatehouse::dns {
 
 class LeaseTimes {
  public:
-  static constexpr size_t kMaxLeases = 10'000;  // remembered; about 1 MB
+  static constexpr size_t kMaxLeases = 100'000;  // remembered; about 6 MB
   // Questions under way. What is beyond is asked for by a later look-up.
   static constexpr size_t kMaxCalls = 64;
   static constexpr uint64_t kLeastPauseMs = 1000;  // between two questions for one lease

@@ -16,9 +16,9 @@ namespace {
 
 using codec::append_big_endian;
 
-// Host names followed for one name, one after the other or beside each other.
-constexpr size_t kMaxNames = 64;
 constexpr size_t kMaxAliases = 8;
+// This many SRV or MX records fit in a TCP response, however long their targets are.
+constexpr size_t kAlwaysFit = 200;
 
 Type address_type(const Service& service) {
   return service.address.size() == 4 ? Type::kA : Type::kAaaa;
@@ -51,23 +51,16 @@ bool is_nested(const Found& found, size_t labels) {
   return static_cast<size_t>(std::count(found.key.begin(), found.key.end(), '/')) > labels + 1;
 }
 
-// HAProxy queries SRV records only for names that begin with an underscore.
-bool has_tag(const Service& service, const std::string& wanted) {
-  return std::any_of(service.tags.begin(), service.tags.end(), [&](const std::string& tag) {
-    return fold(tag) == wanted || '_' + fold(tag) == wanted;
-  });
-}
-
 class LookUp {
  public:
-  LookUp(const Zones& zones, const mirror::View& view, const SecondsLeft& seconds_left,
-         const log::Logger& logger, const Vicinity& vicinity)
-      : zones_(zones),
-        vicinity_(vicinity),
-        revision_(view.revision),
+  LookUp(const Index& index, int64_t revision, const SecondsLeft& seconds_left,
+         const log::Logger& logger, uint32_t seed)
+      : zones_(index.zones()),
+        vicinity_(index.vicinity()),
+        revision_(revision),
         seconds_left_(seconds_left),
         logger_(logger),
-        directory_(zones.prefix, view.tree, logger) {}
+        directory_(index, seed) {}
 
   Response run(const Query& query) {
     const Question& question = *query.question;
@@ -78,12 +71,15 @@ class LookUp {
     response_.authoritative = true;
     Name owner = question.name;
     const std::optional<Name> near = behind_near_label(owner);
-    Services services = directory_.find(near ? *near : owner);
+    const Selection selection{.type = question.type, .near = near.has_value()};
+    Services services = directory_.find(near ? *near : owner, selection);
     warn_of_nested_services(near ? *near : owner, services.all);
-    if (!services.exists) services = find_by_service_name(near ? *near : owner);
-    if (!services.exists) services = find_by_tags(near ? *near : owner);
+    if (!services.exists) services = find_by_service_name(near ? *near : owner, selection);
+    if (!services.exists) services = find_by_tags(near ? *near : owner, selection);
     if (!services.exists) services = find_by_address(question);
-    if (question.type == Type::kA || question.type == Type::kAaaa) follow_aliases(owner, services);
+    if (question.type == Type::kA || question.type == Type::kAaaa) {
+      follow_aliases(owner, selection, services);
+    }
     if (near) sort_by_distance(services.all, query.id);
     const Name* const zone = zones_.around(owner);
     const size_t aliases = response_.answers.size();
@@ -96,6 +92,17 @@ class LookUp {
       const auto begin = answers.begin() + static_cast<ptrdiff_t>(aliases);
       const size_t first = near ? 0 : query.id % (answers.size() - aliases);
       std::rotate(begin, begin + static_cast<ptrdiff_t>(first), answers.end());
+      if (answers.size() > kAlwaysFit &&
+          (question.type == Type::kSrv || question.type == Type::kMx)) {
+        // The data begins with the priority. Truncation must not remove the best.
+        std::ranges::stable_sort(answers, {}, [](const Record& record) {
+          return codec::load_big_endian<uint16_t>(record.data.data());
+        });
+      }
+    } else if (directory_.exhausted()) {
+      LOG_WARN_LIMITED(logger_, "a DNS query examines too many keys; answering SERVFAIL",
+                       {"name", question.name.text()});
+      return {.rcode = Rcode::kServFail};
     } else if (zone != nullptr) {
       response_.authority.push_back(soa(*zone));
       response_.ttl_s = std::min(ttl_s_, kNegativeTtlS);
@@ -105,7 +112,7 @@ class LookUp {
   }
 
  private:
-  Services find_by_service_name(const Name& name) {
+  Services find_by_service_name(const Name& name, Selection selection) {
     const std::vector<std::string_view> labels = name.labels();
     if (labels.size() < 2) return {};
     // Resolvers that ask label by label take NXDOMAIN to cover all names below (RFC 8020).
@@ -114,40 +121,32 @@ class LookUp {
     size_t at = labels[0].size() + labels[1].size() + 2;
     std::optional<Name> service = Name::read(name.wire(), at);
     if (!service || !service->prepend(labels[0].substr(1))) return {};
-    Services services = directory_.find(*service);
-    std::erase_if(services.all,
-                  [&](const Found& each) { return is_nested(each, labels.size() - 1); });
+    selection.direct = true;
     declared_weights_ = true;
-    return services;
+    return directory_.find(*service, selection);
   }
 
   // A tag may have dots. The name exists whenever the service does, also without any match,
   // because a longer name may match (RFC 8020).
-  Services find_by_tags(const Name& name) {
-    std::vector<std::string> tags;
+  Services find_by_tags(const Name& name, Selection selection) {
     std::string pending;
     size_t offset = 0;
     size_t service_offset = 0;
     for (const std::string_view label : name.labels()) {
       offset += label.size() + 1;
       if (fold(label) == "_tag") {
-        tags.push_back(std::exchange(pending, ""));
+        selection.tags.push_back(std::exchange(pending, ""));
         service_offset = offset;
       } else {
         pending.append(pending.empty() ? "" : ".").append(fold(label));
       }
     }
-    if (tags.empty()) return {};
+    if (selection.tags.empty()) return {};
     const std::optional<Name> service = Name::read(name.wire(), service_offset);
     if (!service || zones_.around(*service) == nullptr) return {};
-    Services services = directory_.find(*service);
-    if (!services.exists) services = find_by_service_name(*service);
-    const size_t labels = service->labels().size();
-    for (const std::string& tag : tags) {
-      std::erase_if(services.all, [&](const Found& each) {
-        return is_nested(each, labels) || !has_tag(each.service, tag);
-      });
-    }
+    selection.direct = true;
+    Services services = directory_.find(*service, selection);
+    if (!services.exists) services = find_by_service_name(*service, std::move(selection));
     return services;
   }
 
@@ -174,7 +173,7 @@ class LookUp {
   Services find_by_address(const Question& question) {
     const std::string address = question.name.reversed_address();
     if (address.empty()) return {};
-    Services services = directory_.find_names_of(address, zones_);
+    Services services = directory_.find_names_of(address);
     if (question.type != Type::kPtr) services.all.clear();
     return services;
   }
@@ -210,7 +209,7 @@ class LookUp {
   }
 
   // To the name that has more, or is not ours.
-  void follow_aliases(Name& owner, Services& services) {
+  void follow_aliases(Name& owner, const Selection& selection, Services& services) {
     for (size_t i = 0; i < kMaxAliases; ++i) {
       const Found* const alias = alias_of(owner, services.all);
       if (alias == nullptr) return;
@@ -218,7 +217,7 @@ class LookUp {
       add(response_.answers, owner, Type::kCname, target.wire(), *alias);
       owner = target;
       if (zones_.around(owner) == nullptr) return;
-      services = directory_.find(owner);
+      services = directory_.find(owner, selection);
     }
   }
 
@@ -238,7 +237,7 @@ class LookUp {
       case Type::kNs: {
         Name servers = zone;
         if (owner != zone || !servers.prepend("dns") || !servers.prepend("ns")) return;
-        return add_targets(directory_.find(servers).all, owner, type);
+        return add_targets(directory_.find(servers, {}).all, owner, type);
       }
       case Type::kSoa:
         if (owner != zone) return;
@@ -267,6 +266,7 @@ class LookUp {
   void add_addresses(std::vector<Found> all, const Name& owner, std::optional<Type> type,
                      std::vector<Record>& to) {
     std::vector<Name> names;
+    std::unordered_set<std::string> followed;
     for (size_t next = 0;; ++next) {
       for (const Found& each : all) {
         const Service& service = each.service;
@@ -274,20 +274,21 @@ class LookUp {
         if (!service.address.empty() && own_type == type.value_or(own_type)) {
           add(to, owner, own_type, service.address, each);
         }
-        if (!service.name || names.size() == kMaxNames || zones_.around(*service.name) == nullptr ||
-            std::find(names.begin(), names.end(), *service.name) != names.end()) {
+        if (!service.name || zones_.around(*service.name) == nullptr ||
+            !followed.insert(service.name->folded()).second) {
           continue;
         }
         heed_ttl(each);
         names.push_back(*service.name);
       }
-      if (next == names.size()) return;
-      all = directory_.find(names[next]).all;
+      if (next == names.size() || to.size() >= Directory::kMaxServices) return;
+      all = directory_.find(names[next], {.type = type.value_or(Type::kAny)}).all;
     }
   }
 
   // SRV, MX or NS, and the addresses of where they point.
   void add_targets(const std::vector<Found>& all, const Name& owner, Type type) {
+    std::unordered_set<std::string> followed;
     std::map<uint16_t, uint64_t> weights;  // by priority
     for (const Found& each : all) {
       if (each.service.has_host()) weights[each.service.priority] += each.service.weight;
@@ -308,8 +309,9 @@ class LookUp {
       add(response_.answers, owner, type, data + target->wire(), each);
       if (!service.name) {
         add(response_.additional, *target, address_type(service), service.address, each);
-      } else if (zones_.around(*target) != nullptr) {
-        add_addresses(directory_.find(*target).all, *target, std::nullopt, response_.additional);
+      } else if (zones_.around(*target) != nullptr && followed.insert(target->folded()).second) {
+        add_addresses(directory_.find(*target, {}).all, *target, std::nullopt,
+                      response_.additional);
       }
     }
   }
@@ -354,11 +356,10 @@ class LookUp {
 
 }  // namespace
 
-Response look_up(const Query& query, const Zones& zones, const mirror::View& view,
-                 const SecondsLeft& seconds_left, const log::Logger& logger,
-                 const Vicinity& vicinity) {
+Response look_up(const Query& query, const Index& index, int64_t revision,
+                 const SecondsLeft& seconds_left, const log::Logger& logger, uint32_t seed) {
   const auto run = [&](const Query& asked) {
-    return LookUp(zones, view, seconds_left, logger, vicinity).run(asked);
+    return LookUp(index, revision, seconds_left, logger, seed).run(asked);
   };
   if (query.question->type != Type::kAny) return run(query);
   // One of the name's record sets answers ANY (RFC 8482 section 4.1).

@@ -1,4 +1,4 @@
-// From a question to the records that answer it, out of a mirror's tree (directory.h: its keys).
+// From a question to the records that answer it, using the index (directory.h: its keys).
 //
 //   question    answer
 //   A AAAA      the addresses. Host names in our zones are followed; where there is only one of
@@ -26,10 +26,8 @@
 #include <functional>
 
 #include "common/log/log.h"
+#include "proxy/dns/index.h"
 #include "proxy/dns/message.h"
-#include "proxy/dns/vicinity.h"
-#include "proxy/dns/zones.h"
-#include "proxy/mirror/store.h"
 
 namespace gatehouse::dns {
 
@@ -41,8 +39,8 @@ inline constexpr uint32_t kNegativeTtlS = 5;
 using SecondsLeft = std::function<uint32_t(int64_t lease)>;
 
 // `query` has a question and no fault. One outside of the zones is refused.
-Response look_up(const Query& query, const Zones& zones, const mirror::View& view,
-                 const SecondsLeft& seconds_left, const log::Logger& logger,
-                 const Vicinity& vicinity = {});
+// `seed` chooses the subset of a name that has too many services.
+Response look_up(const Query& query, const Index& index, int64_t revision,
+                 const SecondsLeft& seconds_left, const log::Logger& logger, uint32_t seed);
 
 }  // namespace gatehouse::dns

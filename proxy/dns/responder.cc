@@ -9,17 +9,19 @@ namespace gatehouse::dns {
 
 namespace {
 
-// That of the configuration, which stays.
-std::shared_ptr<const mirror::Mirror> mirror_of(const mirror::Mirrors& mirrors,
-                                                const Zones& zones) {
+// A wider mirror matters when only it has a copy on disk, as after an upgrade.
+mirror::MirrorList::Items mirrors_of(const mirror::Mirrors& mirrors, const Zones& zones) {
+  mirror::MirrorList::Items found;
   const std::string begin = zones.prefix + '/';
   const std::string end = prefix_end(begin);
   const auto list = mirrors.list();
   for (const auto& mirror : *list) {
-    if (!mirror->by_use() && mirror->range().covers({begin, end})) return mirror;
+    if (!mirror->by_use() && mirror->range().covers({begin, end})) {
+      found.insert(found.begin(), mirror);
+    }
   }
-  CHECK_MSG(false, "no mirror has the keys of DNS");
-  return nullptr;
+  CHECK_MSG(!found.empty(), "no mirror has the keys of DNS");
+  return found;
 }
 
 }  // namespace
@@ -29,11 +31,21 @@ Responder::Responder(env::Executor& executor, Zones zones, const mirror::Mirrors
     : executor_(executor),
       zones_(std::move(zones)),
       max_stale_ms_(mirrors.options().max_stale_ms),
-      mirror_(mirror_of(mirrors, zones_)),
+      mirrors_(mirrors_of(mirrors, zones_)),
       metrics_(registry),
       logger_(std::move(logger)),
       leases_(executor, members),
-      seconds_left_([this](int64_t lease) { return leases_.seconds_left(lease); }) {}
+      seconds_left_([this](int64_t lease) { return leases_.seconds_left(lease); }),
+      wake_(std::make_shared<mirror::Wake>(executor, [this] { update_index(); })),
+      random_(executor.now_us()) {
+  mirrors_.front()->listeners.add(wake_);
+  update_index();
+}
+
+Responder::~Responder() {
+  mirrors_.front()->listeners.remove(wake_);
+  wake_->close();
+}
 
 std::string Responder::respond(std::string_view message, Transport transport,
                                std::string* awaited) {
@@ -57,16 +69,16 @@ Response Responder::answer(const Query& query) {
   Response response;
   response.rcode = query.fault;
   if (query.fault != Rcode::kNoError) return response;
-  const int64_t age_ms = static_cast<int64_t>(executor_.now_ms()) - mirror_->fresh_ms();
+  const mirror::Mirror& source = update_index();
+  const int64_t age_ms = static_cast<int64_t>(executor_.now_ms()) - source.fresh_ms();
   const bool stale = max_stale_ms_ != 0 && age_ms > static_cast<int64_t>(max_stale_ms_);
-  const bool readable =
-      mirror_->serving(zones_.is_public) || mirror_->state() == mirror::State::kFromDisk;
   // What is not ours is refused whatever the mirror has.
-  if ((readable && !stale) || zones_.around(query.question->name) == nullptr) {
-    return look_up(query, zones_, *mirror_->store.view(), seconds_left_, logger_, vicinity());
+  if ((is_readable(source) && !stale) || zones_.around(query.question->name) == nullptr) {
+    return look_up(query, index_, indexed_->revision, seconds_left_, logger_,
+                   static_cast<uint32_t>(random_()));
   }
   LOG_WARN_LIMITED(logger_, "cannot answer DNS queries: the mirror of the DNS keys is unavailable",
-                   {"prefix", mirror_->prefix()}, {"state", mirror::state_name(mirror_->state())},
+                   {"prefix", source.prefix()}, {"state", mirror::state_name(source.state())},
                    {"stale", stale});
   response.rcode = Rcode::kServFail;
   return response;
@@ -98,13 +110,27 @@ bool Responder::follow_external_alias(const Query& query, Response& response,
   return true;
 }
 
-const Vicinity& Responder::vicinity() {
+bool Responder::is_readable(const mirror::Mirror& mirror) const {
+  return mirror.serving(zones_.is_public) || mirror.state() == mirror::State::kFromDisk;
+}
+
+const mirror::Mirror& Responder::update_index() {
   constexpr uint64_t kKeepMs = 30'000;
   if (executor_.now_ms() >= vicinity_until_ms_) {
-    vicinity_ = Vicinity::of_this_host();
+    index_.set_vicinity(Vicinity::of_this_host());
     vicinity_until_ms_ = executor_.now_ms() + kKeepMs;
   }
-  return vicinity_;
+  const mirror::Mirror* source = mirrors_.front().get();
+  for (const auto& wider : mirrors_) {
+    const bool never_loaded =
+        source->state() == mirror::State::kLoading && source->store.revision() == 0;
+    if (never_loaded && is_readable(*wider)) source = wider.get();
+  }
+  if (auto view = source->store.view(); view != indexed_) {
+    index_.update(view->tree);
+    indexed_ = std::move(view);
+  }
+  return *source;
 }
 
 void Responder::count(const Query& query, Rcode rcode) {

@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <random>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -32,6 +33,7 @@ class Responder {
   // `mirrors` has one with all keys of the zones. All that is referred to outlives it.
   Responder(env::Executor& executor, Zones zones, const mirror::Mirrors& mirrors,
             rpc::CallTarget& members, metrics::Registry& registry, log::Logger logger);
+  ~Responder();
 
   // From now on, a CNAME that leaves the zones is followed for queries that ask for recursion.
   void resolve_external_hosts(ExternalHosts::Resolve resolve) {
@@ -55,19 +57,24 @@ class Responder {
   Response answer(const Query& query);
   // False if the response has to wait.
   bool follow_external_alias(const Query& query, Response& response, std::string* awaited);
-  const Vicinity& vicinity();
+  bool is_readable(const mirror::Mirror& mirror) const;
+  // Brings the index up to date, and returns the mirror that it follows.
+  const mirror::Mirror& update_index();
   void count(const Query& query, Rcode rcode);
 
   env::Executor& executor_;
   const Zones zones_;
   const uint64_t max_stale_ms_;  // 0: however old
-  const std::shared_ptr<const mirror::Mirror> mirror_;
+  const mirror::MirrorList::Items mirrors_;  // those that have the keys, the smallest first
   const Metrics metrics_;
   const log::Logger logger_;
   LeaseTimes leases_;
   const SecondsLeft seconds_left_;
   std::optional<ExternalHosts> external_;
-  Vicinity vicinity_;
+  Index index_{zones_, logger_};
+  std::shared_ptr<const mirror::View> indexed_;
+  const std::shared_ptr<mirror::Wake> wake_;
+  std::minstd_rand random_;
   uint64_t vicinity_until_ms_ = 0;
   std::map<std::pair<std::string_view, Rcode>, metrics::Counter> counters_;  // those used so far
 };

@@ -14,6 +14,8 @@ struct Vicinity {
   struct Interface {
     std::string address;  // 4 or 16 bytes
     std::string mask;     // as many
+
+    bool operator==(const Interface&) const = default;
   };
 
   // As they are now; none where the kernel does not say.

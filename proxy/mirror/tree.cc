@@ -1,6 +1,7 @@
 #include "proxy/mirror/tree.h"
 
 #include <algorithm>
+#include <vector>
 
 #include "common/base/check.h"
 
@@ -211,6 +212,40 @@ Node* cut(Node* node, const KeyRange& range, bool from_start, bool to_end) {
   return nullptr;
 }
 
+// The subtrees and entries of a tree that a comparison has not passed yet.
+class Remainder {
+ public:
+  struct Item {
+    const Entry* first;
+    const Node* node;  // null for a single entry
+
+    size_t weight() const { return node == nullptr ? 0 : node->keys; }
+    bool operator==(const Item&) const = default;
+  };
+
+  explicit Remainder(const Node* root) {
+    if (root != nullptr) items_.push_back({root->least[0].get(), root});
+  }
+
+  bool empty() const { return items_.empty(); }
+  const Item& next() const { return items_.back(); }
+  void skip() { items_.pop_back(); }
+  // Takes the next item if it is an entry. Otherwise replaces it by its children and returns null.
+  const Entry* advance() {
+    const auto [first, node] = items_.back();
+    skip();
+    if (node == nullptr) return first;
+    for (size_t i = node->used; i-- > 0;) {
+      items_.push_back({node->least[i].get(),
+                        node->leaf ? nullptr : static_cast<const InnerNode*>(node)->children[i]});
+    }
+    return nullptr;
+  }
+
+ private:
+  std::vector<Item> items_;  // in descending key order
+};
+
 }  // namespace
 
 size_t lower_slot(const Tree::Node& node, std::string_view key) {
@@ -276,6 +311,36 @@ size_t Tree::rank(std::string_view key) const {
     node = inner.children[at];
   }
   return below + lower_slot(*node, key);
+}
+
+const Entry& Tree::at(size_t position) const {
+  CHECK(position < size());
+  const Node* node = root_;
+  while (!node->leaf) {
+    const Node* const* child = static_cast<const InnerNode*>(node)->children;
+    for (; position >= (*child)->keys; ++child) position -= (*child)->keys;
+    node = *child;
+  }
+  return *node->least[position];
+}
+
+void Tree::diff(const Tree& newer, const std::function<void(const Entry&, bool)>& report) const {
+  Remainder before(root_);
+  Remainder after(newer.root_);
+  while (!before.empty() || !after.empty()) {
+    bool added = before.empty();
+    if (!before.empty() && !after.empty()) {
+      if (before.next() == after.next()) {
+        before.skip();
+        after.skip();
+        continue;
+      }
+      // Of two that begin with the same key, the larger may contain the smaller.
+      const int order = before.next().first->key().compare(after.next().first->key());
+      added = order != 0 ? order > 0 : after.next().weight() > before.next().weight();
+    }
+    if (const Entry* const entry = (added ? after : before).advance()) report(*entry, added);
+  }
 }
 
 size_t Tree::count(const KeyRange& range) const {

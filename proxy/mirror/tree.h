@@ -11,6 +11,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string_view>
 #include <utility>
 
@@ -45,6 +46,14 @@ class Tree {
   EntryRef get(std::string_view key) const;
 
   size_t count(const KeyRange& range) const;
+  // The number of keys below this one.
+  size_t rank(std::string_view key) const;
+  // The entry of this rank, which must be less than size().
+  const Entry& at(size_t position) const;
+
+  // Reports the entries that only this tree has as removed, and those that only `newer` has as
+  // added, in key order with a key's removal first. Shared subtrees are skipped.
+  void diff(const Tree& newer, const std::function<void(const Entry&, bool added)>& report) const;
 
   // The keys of the range as a tree of their own, which keeps nothing alive beside them. It shares
   // this one's nodes and copies those at the two edges.
@@ -64,7 +73,6 @@ class Tree {
 
  private:
   const EntryRef* slot(std::string_view key) const;  // null when absent
-  size_t rank(std::string_view key) const;           // keys below
 
   Node* root_ = nullptr;
 };

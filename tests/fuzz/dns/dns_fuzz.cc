@@ -40,11 +40,13 @@ void run(std::string_view input) {
                   {"/skydns/local/b/2", R"({"host":"10.0.0.1","text":"t","group":"g"})"},
                   {"/skydns/local/b/3", value},
                   {"/skydns/local/dns/ns/1", R"({"host":"10.0.0.2"})"}})};
+  Index index(zones, log::Logger());
+  index.update(view.tree);
   Response response;
   response.rcode = query->fault;
   if (query->fault == Rcode::kNoError) {
     response = look_up(
-        *query, zones, view, [](int64_t) { return 3U; }, log::Logger());
+        *query, index, view.revision, [](int64_t) { return 3U; }, log::Logger(), query->id);
   }
   for (const size_t limit : {size_t{512}, udp_limit(*query), kMaxTcpBytes}) {
     const std::string bytes = encode_response(*query, response, limit);

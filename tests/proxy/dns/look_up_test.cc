@@ -18,20 +18,21 @@ using ::testing::IsEmpty;
 using ::testing::SizeIs;
 using ::testing::UnorderedElementsAre;
 
-constexpr int kOk = 0, kNxDomain = 3, kRefused = 5;
+constexpr int kOk = 0, kServFail = 2, kNxDomain = 3, kRefused = 5;
 
 class LookUp : public ::testing::Test {
  protected:
-  void serve(std::vector<Written> pairs) { view_ = {42, tree_of(pairs)}; }
+  void serve(const std::vector<Written>& pairs) { index_.update(tree_of(pairs)); }
 
   Told ask(std::string_view name, Type type, uint16_t id = 0) {
     const std::optional<Query> query = parse_query(query_bytes(name, type, id));
     EXPECT_TRUE(query && query->fault == Rcode::kNoError);
+    index_.set_vicinity(vicinity_);
     const Response response = look_up(
-        *query, zones_, view_, [this](int64_t lease) { return seconds_left_[lease]; },
-        log::Logger(), vicinity_);
+        *query, index_, 42, [this](int64_t lease) { return seconds_left_[lease]; }, log::Logger(),
+        id);
     const Told told = read_response(encode_response(*query, response, kMaxTcpBytes));
-    EXPECT_EQ(told.authoritative, told.rcode != kRefused);
+    EXPECT_EQ(told.authoritative, told.rcode != kRefused && told.rcode != kServFail);
     return told;
   }
   std::vector<std::string> answers(std::string_view name, Type type) {
@@ -41,7 +42,7 @@ class LookUp : public ::testing::Test {
   }
 
   Zones zones_{{*Name::parse("cluster.local"), *Name::parse("10.in-addr.arpa")}, "/skydns"};
-  mirror::View view_;
+  Index index_{zones_, log::Logger()};
   Vicinity vicinity_;
   std::map<int64_t, uint32_t> seconds_left_;
 };
@@ -315,6 +316,88 @@ TEST_F(LookUp, WhatOneQuestionCostsIsBounded) {
   EXPECT_THAT(answers("db.cluster.local", Type::kA), SizeIs(1000));
   EXPECT_THAT(answers("x2999.db.cluster.local", Type::kA), SizeIs(1));
   EXPECT_THAT(answers("x2999.*.cluster.local", Type::kA), SizeIs(1));
+}
+
+std::vector<Written> many_instances(int count, const std::string& service = "db") {
+  std::vector<Written> pairs;
+  pairs.reserve(count);
+  for (int i = 0; i < count; ++i) {
+    pairs.push_back({"/skydns/local/cluster/" + service + "/x" + std::to_string(i),
+                     R"({"tags":["all"],"host":"10.0.)" + std::to_string(i / 250) + "." +
+                         std::to_string(i % 250) + R"("})"});
+  }
+  return pairs;
+}
+
+TEST_F(LookUp, FindsRareRecordsOfALargeService) {
+  using ::testing::EndsWith;
+  std::vector<Written> pairs = many_instances(12'000);
+  pairs.push_back({"/skydns/local/cluster/db/y", R"({"host":"10.9.9.9","tags":["all","rare"]})"});
+  pairs.push_back(
+      {"/skydns/local/cluster/db/z", R"({"host":"fd00::1","priority":1,"text":"t","mail":true})"});
+  serve(pairs);
+  EXPECT_THAT(answers("9.9.9.10.in-addr.arpa", Type::kPtr),
+              ElementsAre(EndsWith("y.db.cluster.local.")));
+  for (const std::string name :
+       {"rare._tag.db", "all._tag._rare._tag._db._tcp", "y.*", "rare._tag.*"}) {
+    EXPECT_THAT(answers(name + ".cluster.local", Type::kA), ElementsAre(EndsWith("10.9.9.9")))
+        << name;
+  }
+  for (const Type type : {Type::kAaaa, Type::kTxt, Type::kMx}) {
+    EXPECT_THAT(answers("db.cluster.local", type), SizeIs(1));
+  }
+  EXPECT_THAT(ask("db.cluster.local", Type::kSrv, 77).answers.at(0),
+              EndsWith("z.db.cluster.local."));
+  vicinity_.interfaces = {{"\x0a\x09\x09\x01", std::string("\xff\xff\xff\0", 4)}};
+  EXPECT_THAT(answers("_near.db.cluster.local", Type::kA).at(0), EndsWith("10.9.9.9"));
+
+  serve({{"/skydns/local/cluster/db/y", R"({"host":"10.9.9.8"})"}});
+  EXPECT_EQ(ask("9.9.9.10.in-addr.arpa", Type::kPtr).rcode, kNxDomain);
+  EXPECT_THAT(answers("8.9.9.10.in-addr.arpa", Type::kPtr), SizeIs(1));
+  EXPECT_THAT(answers("rare._tag.db.cluster.local", Type::kA), IsEmpty());
+  EXPECT_TRUE(index_.tags().empty());
+}
+
+TEST_F(LookUp, SubsetsCoverALargeService) {
+  serve(many_instances(2500));
+  for (const char* name : {"db.cluster.local", "all._tag.db.cluster.local", "*.cluster.local"}) {
+    std::set<std::string> seen;
+    for (const uint16_t seed : {400, 1300, 2200}) {
+      const std::vector<std::string> subset = ask(name, Type::kA, seed).answers;
+      EXPECT_THAT(subset, SizeIs(1000));
+      seen.insert(subset.begin(), subset.end());
+    }
+    EXPECT_THAT(seen, SizeIs(2500));
+  }
+}
+
+TEST_F(LookUp, ALargeNestedServiceHidesNothing) {
+  std::vector<Written> pairs = many_instances(1500, "db/admin");
+  for (Written& pair : pairs) pair.value.insert(1, R"("group":"other",)");
+  pairs.push_back({"/skydns/local/cluster/db/z", R"({"host":"10.9.9.9","group":"g"})"});
+  serve(pairs);
+  EXPECT_THAT(answers("db.cluster.local", Type::kA), SizeIs(1));
+  EXPECT_THAT(answers("_db._tcp.cluster.local", Type::kSrv), SizeIs(1));
+}
+
+TEST_F(LookUp, FollowsTheHostNamesOfALargeService) {
+  std::vector<Written> pairs = many_instances(1500);
+  for (int i = 0; i < 1500; ++i) {
+    pairs.push_back({"/skydns/local/cluster/web/" + std::to_string(i),
+                     R"({"host":"x)" + std::to_string(i) + R"(.db.cluster.local"})"});
+  }
+  serve(pairs);
+  EXPECT_THAT(answers("web.cluster.local", Type::kA), SizeIs(1000));
+}
+
+TEST_F(LookUp, AnUnfinishedSearchIsNotANegativeAnswer) {
+  std::vector<Written> pairs = {{"/skydns/local/cluster/5000", R"({"host":"10.0.0.1"})"}};
+  for (int i = 0; i < 5000; ++i) {
+    pairs.push_back({"/skydns/local/cluster/" + std::to_string(i),
+                     R"({"host":")" + std::to_string(i + 1) + R"(.cluster.local"})"});
+  }
+  serve(pairs);
+  EXPECT_EQ(ask("0.cluster.local", Type::kA).rcode, kServFail);
 }
 
 TEST_F(LookUp, Rfc2782NamesHaveDeclaredWeightsAndNoNestedServices) {

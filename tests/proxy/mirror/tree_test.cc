@@ -47,6 +47,34 @@ void expect_same(const Tree& tree, const MapModel& model, const std::string& key
   ASSERT_EQ(tree.count(range), expected.size());
 }
 
+TEST(Tree, DiffReportsExactlyTheChanges) {
+  const unsigned seed = std::random_device()();
+  SCOPED_TRACE("seed " + std::to_string(seed));
+  std::mt19937 random(seed);
+  Tree tree;
+  Tree before;
+  MapModel model;
+  for (int round = 0; round < 100; ++round) {
+    const size_t changes = random() % (round % 10 == 0 ? 3000 : 5);
+    for (size_t i = 0; i < changes; ++i) {
+      const std::string key = std::to_string(random() % 4000);
+      random() % 3 == 0 ? tree.erase(key) : tree.put(entry(key, std::to_string(random())));
+    }
+    const Tree after = tree.part({"11", "8"});
+    size_t reports = 0;
+    before.diff(after, [&](const Entry& changed, bool added) {
+      ++reports;
+      const std::string key(changed.key());
+      EXPECT_TRUE(added ? model.emplace(key, changed.value()).second : model.erase(key) == 1);
+    });
+    EXPECT_LE(reports, 2 * changes);
+    expect_same(after, model, "0", "a");
+    size_t position = 0;
+    for (const auto& [key, value] : model) ASSERT_EQ(after.at(position++).key(), key);
+    before = after;
+  }
+}
+
 TEST(Tree, DoesAsAMapDoesAndItsCopiesStayAsTheyAre) {
   for (uint32_t seed = 1; seed <= 12; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
