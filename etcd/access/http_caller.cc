@@ -34,7 +34,8 @@ void HttpCaller::call(std::string_view method, std::string_view message, rpc::Un
     options.metadata.emplace_back("authorization", authorization_of(stream_));
     options.peer = &stream_.peer();
   }
-  call_ = rpc::call_unary(target_, method, options, message, std::move(done));
+  call_ = rpc::call_unary(target_, method, options, message, std::move(done),
+                          [this](const rpc::Metadata& initial) { source_.note(initial); });
 }
 
 }  // namespace gatehouse::etcd

@@ -13,6 +13,7 @@
 #include "common/rpc/client.h"
 #include "etcd/access/credentials.h"
 #include "etcd/access/password_target.h"
+#include "etcd/access/source_headers.h"
 
 namespace gatehouse::etcd {
 
@@ -24,6 +25,8 @@ class HttpCaller {
   // One at a time. `done` is not called if this is destroyed or cancelled first.
   void call(std::string_view method, std::string_view message, rpc::UnaryDone done);
   void cancel() { call_.reset(); }
+  // Marks the HTTP response as stale if a mirror has marked one of the calls.
+  void add_source_headers(http::Headers& headers) const { source_.add_to(headers); }
 
   // Options without a deadline, for a stream. Use them after a call has succeeded.
   rpc::CallOptions watch_options() const;
@@ -35,6 +38,7 @@ class HttpCaller {
   PasswordTarget& target_;
   const uint64_t timeout_ms_;
   const Credentials credentials_;
+  SourceHeaders source_;
   std::unique_ptr<rpc::ClientCall> call_;
 };
 

@@ -11,6 +11,7 @@
 #include "common/http/exchange.h"
 #include "common/rpc/client.h"
 #include "common/web/answer.h"
+#include "etcd/access/source_headers.h"
 #include "etcd/gateway/gateway.h"
 #include "etcd/gateway/query_fields.h"
 #include "etcd/transcode/transcoder.h"
@@ -62,5 +63,8 @@ void add_unbuffered(http::Headers& headers);
 
 // ResourceExhausted in gRPC's words for a body over the limit.
 Status body_too_large(size_t limit);
+
+// Adds a successful call's metadata as Grpc-Metadata-*, and the source headers as they are.
+void add_metadata(const etcd::SourceHeaders& source, http::Headers& headers);
 
 }  // namespace gatehouse::gateway

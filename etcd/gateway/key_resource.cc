@@ -102,15 +102,19 @@ class KeyResource final : public http::StreamHandler {
     const Status fits =
         rpc::check_send_size(request.ByteSizeLong(), context_.limits.max_send_bytes);
     if (!fits.ok()) return reject(key_error(fits));
-    call_ = rpc::call_unary_typed<Response>(
-        context_.info.target, method, context_.options, request,
-        [this, next](const rpc::CallResult& result, const Response& response) {
-          if (result.status.ok()) return (this->*next)(response);
-          web::Answer error = key_error(result.status);
+    call_ = rpc::call_unary(
+        context_.info.target, method, context_.options, rpc::serialize_message(request),
+        [this, next](const rpc::CallResult& result, std::string_view bytes) {
+          Response response;
+          const Status status =
+              result.status.ok() ? rpc::parse_message(bytes, response) : result.status;
+          if (status.ok()) return (this->*next)(response);
+          web::Answer error = key_error(status);
           // Otherwise the write may have happened, and revoking its lease would delete the key.
           const bool refused = error.status == 401 || error.status == 403 || error.status == 413;
           refused ? reject(std::move(error)) : respond(std::move(error));
-        });
+        },
+        [this](const rpc::Metadata& initial) { source_.note(initial); });
   }
 
   void read() {
@@ -237,6 +241,7 @@ class KeyResource final : public http::StreamHandler {
     answer.headers.add("cache-control", "private, no-cache");
     answer.headers.add("access-control-expose-headers",
                        "etag, x-gatehouse-revision, x-gatehouse-lease");
+    source_.add_to(answer.headers);
     // Values are untrusted and share an origin with the API: a browser must not render them, run
     // them as scripts, or let another site embed them.
     answer.headers.add("x-content-type-options", "nosniff");
@@ -255,6 +260,7 @@ class KeyResource final : public http::StreamHandler {
   client_memory::Hold memory_;  // of value_
   std::string value_;
   int64_t store_revision_ = 0;
+  etcd::SourceHeaders source_;
   bool request_ended_ = false;
   bool owns_lease_ = false;
   std::unique_ptr<http::StreamHandler> refusal_;  // discards the body after an early error

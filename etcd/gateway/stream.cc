@@ -5,7 +5,6 @@
 #include "common/web/answer.h"
 #include "etcd/gateway/exchange.h"
 #include "etcd/transcode/envelope.h"
-#include "etcd/transcode/headers.h"
 #include "etcd/transcode/json_splitter.h"
 
 namespace gatehouse::gateway {
@@ -63,6 +62,7 @@ class Stream final : public http::StreamHandler {
  private:
   struct FromMember final : rpc::ClientHandler {
     explicit FromMember(Stream& owner) : self(owner) {}
+    void on_initial_metadata(const rpc::Metadata& initial) override { self.source_.note(initial); }
     void on_message(std::string_view message) override { self.on_message(message); }
     void on_can_send() override { self.send_waiting(); }
     void on_finish(const rpc::CallResult& result) override { self.finish(result.status); }
@@ -137,7 +137,7 @@ class Stream final : public http::StreamHandler {
     context_.cors.add_to(headers, context_.stream.request());
     headers.add("content-type", "application/json");
     add_unbuffered(headers);
-    for (const auto& [name, value] : transcode::response_headers({})) headers.add(name, value);
+    add_metadata(source_, headers);
     context_.stream.send_head(200, headers);
     context_.info.count(200);
   }
@@ -169,6 +169,7 @@ class Stream final : public http::StreamHandler {
 
   const Context context_;
   transcode::JsonSplitter splitter_;
+  etcd::SourceHeaders source_;
   FromMember from_member_;
   std::unique_ptr<rpc::ClientCall> call_;
   std::unique_ptr<http::StreamHandler> rest_;  // after an early error: reads what still comes

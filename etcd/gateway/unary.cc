@@ -85,6 +85,7 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
   }
 
   // rpc::ClientHandler
+  void on_initial_metadata(const rpc::Metadata& metadata) override { source_.note(metadata); }
   bool accepts_parts() const override { return streamed_type() != nullptr; }
 
   void on_message(std::string_view message) override {
@@ -123,7 +124,7 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
     http::Headers headers;
     context_.cors.add_to(headers, context_.stream.request());
     headers.add("content-type", "application/json");
-    for (const auto& [name, value] : transcode::response_headers({})) headers.add(name, value);
+    add_metadata(source_, headers);
     context_.stream.send_head(200, headers);
   }
 
@@ -186,8 +187,7 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
       fail(status);
       return;
     }
-    static const transcode::Headers good = transcode::response_headers({});
-    for (const auto& [name, value] : good) answer.headers.add(name, value);
+    add_metadata(source_, answer.headers);
     web::send(context_.stream, answer, context_.cors);
     count(answer.status);
   }
@@ -215,6 +215,7 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
   client_memory::Hold body_memory_;
   std::unique_ptr<http::StreamHandler> rest_;  // once the body is too large: reads what still comes
   std::unique_ptr<rpc::ClientCall> call_;
+  etcd::SourceHeaders source_;
   size_t messages_ = 0;
   std::string response_;
   client_memory::Hold response_memory_;
@@ -237,6 +238,13 @@ web::Answer error_answer(const Status& status, std::string body) {
     answer.headers.add("www-authenticate", status.message());
   }
   return answer;
+}
+
+void add_metadata(const etcd::SourceHeaders& source, http::Headers& headers) {
+  for (const auto& [name, value] : transcode::response_headers(source.metadata())) {
+    headers.add(name, value);
+  }
+  source.add_to(headers);
 }
 
 void add_unbuffered(http::Headers& headers) { headers.add("x-accel-buffering", "no"); }
