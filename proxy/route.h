@@ -54,6 +54,7 @@ struct RouteOptions {
   rpc::SubchannelOptions connection;
   services::Options services;
   rpc::ServerLimits server;
+  std::shared_ptr<etcd::TokenCache::Tokens> shared_tokens;  // null: each loop has its own
   gateway::Limits gateway;
   uint64_t connect_timeout_ms = 5000;
   std::string name = "loop 0";  // on the pages below /debug/
@@ -177,7 +178,7 @@ class Route {
   // mirrors, a namespace, an order or spans, or the call lasts: a stream is to outlast its member,
   // and all of them end with the proxy.
   rpc::LocalTarget local_;
-  etcd::TokenCache tokens_{local_};
+  etcd::TokenCache tokens_{local_, options_.shared_tokens};
   etcd::PasswordTarget with_passwords_{loop_, local_, tokens_};
   gateway::Gateway gateway_;
   // Where v2 is served, out of our own services.

@@ -70,6 +70,10 @@ RouteOptions route_options(const Options& options, const Destination& destinatio
   route.connection = connection_options(destination);
   route.services.limits = {destination.max_send_bytes, destination.max_recv_bytes};
   route.services.advertise_client_url = destination.advertise_client_url;
+  if (const uint64_t max_age_ms = ms(destination.max_stale_permissions); max_age_ms > 0) {
+    route.services.stale_permissions = std::make_shared<services::StalePermissions>(max_age_ms);
+    route.shared_tokens = std::make_shared<etcd::TokenCache::Tokens>();
+  }
   route.key_namespace = destination.key_namespace;
   route.server.max_receive_bytes = options.max_receive_bytes();
   route.gateway.max_send_bytes = route.services.limits.max_send_bytes;
@@ -98,13 +102,12 @@ mirror::MirrorsOptions mirrors_options(const Destination& destination) {
   return mirrors;
 }
 
-// DNS is answered out of a mirror.
-void add_names(const Options& options, std::vector<std::string>& prefixes) {
-  const std::string names = dns_zones(options).prefix + '/';
-  const bool there = std::any_of(prefixes.begin(), prefixes.end(), [&](const std::string& prefix) {
-    return names.starts_with(prefix);
-  });
-  if (!there) prefixes.push_back(names);
+// DNS has its own mirror even within a wider one, which other keys can push over the limit.
+void add_dns_mirror(const Options& options, mirror::MirrorsOptions& mirrors) {
+  mirrors.dns_prefix = dns_zones(options).prefix + '/';
+  if (std::ranges::count(mirrors.prefixes, mirrors.dns_prefix) == 0) {
+    mirrors.prefixes.push_back(mirrors.dns_prefix);
+  }
 }
 
 // Where the mirrors of a route leave their copies; each has a place of its own.
@@ -231,7 +234,7 @@ Result<Routes> load_routes(const Options& options, Process& process, env::FileSy
       route.local_services = agent_options(options);
     }
     mirror::MirrorsOptions mirrors = mirrors_options(destination);
-    if (name.empty() && options.dns_address) add_names(options, mirrors.prefixes);
+    if (name.empty() && options.dns_address) add_dns_mirror(options, mirrors);
     routes.push_back(
         std::make_unique<Shared>(process, std::move(name), std::move(route), mirrors));
     Shared& shared = *routes.back();

@@ -7,8 +7,10 @@
 namespace gatehouse::etcd {
 
 std::string TokenCache::find(std::string_view credentials) const {
-  const auto found = tokens_.find(codec::sha256(credentials));
-  return found == tokens_.end() ? "" : found->second;
+  const Key key = codec::sha256(credentials);
+  const MutexLock lock(tokens_->mutex);
+  const auto found = tokens_->by_key.find(key);
+  return found == tokens_->by_key.end() ? "" : found->second;
 }
 
 std::shared_ptr<Login> TokenCache::log_in(std::string_view credentials,
@@ -31,17 +33,19 @@ std::shared_ptr<Login> TokenCache::log_in(std::string_view credentials,
 
 void TokenCache::store(const Key& key, Result<std::string>& token) {
   CHECK(logins_.erase(key) == 1);
-  tokens_.erase(key);
+  const MutexLock lock(tokens_->mutex);
+  std::map<Key, std::string>& tokens = tokens_->by_key;
+  tokens.erase(key);
   if (!token.ok() && token.status().message().find("authentication failed") != std::string::npos) {
     token = Status(StatusCode::kUnauthenticated, token.status().message());
   }
   if (!token.ok() || token->empty()) return;
-  if (tokens_.size() >= kMaxTokens) {
-    const auto victim = tokens_.upper_bound(key);  // effectively random, as the keys are hashes
-    tokens_.erase(victim == tokens_.end() ? tokens_.begin() : victim);
+  if (tokens.size() >= kMaxTokens) {
+    const auto victim = tokens.upper_bound(key);  // effectively random, as the keys are hashes
+    tokens.erase(victim == tokens.end() ? tokens.begin() : victim);
   }
-  tokens_[key] = *token;
-  CHECK(tokens_.size() <= kMaxTokens);
+  tokens[key] = *token;
+  CHECK(tokens.size() <= kMaxTokens);
 }
 
 }  // namespace gatehouse::etcd

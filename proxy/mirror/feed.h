@@ -63,6 +63,8 @@ class Feed final : private rpc::ClientHandler,
 
   // What was there `age_ms` ago. Not taken where there is a whole list already.
   void restore(Copy copy, uint64_t age_ms);
+  // Drops the mirror, and returns true, if the others have left it too little room.
+  bool drop_if_too_large() { return too_large(mirror_.store.bytes()); }
   // How often the mirror was found to be wrong; so is any copy that was made before.
   uint64_t histories_lost() const { return histories_lost_; }
   // Of the mirror's contents; 0: unknown.

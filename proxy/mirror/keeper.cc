@@ -54,6 +54,7 @@ Keeper::Kept& Keeper::keep(std::shared_ptr<Mirror> mirror) {
 void Keeper::look() {
   timer_.arm(kLookMs);
   for (Kept& kept : kept_) observe(kept);
+  make_room_for_dns();
   if (!mirrors_.options().by_use) return;
   if (++looks_ % kLooksToFade == 0) mirrors_.census.fade();
   std::erase_if(resting_, [&](const Resting& one) { return one.until_ms <= executor_.now_ms(); });
@@ -94,6 +95,21 @@ std::string_view Keeper::reason_to_drop(const Kept& kept) const {
     if (other.mirror->extent().has(mirror.extent())) return kWithin;
   }
   return {};
+}
+
+// A feed checks its size only when it receives something, which an idle one may never do.
+void Keeper::make_room_for_dns() {
+  if (mirrors_.options().dns_prefix.empty()) return;
+  while (true) {
+    const Kept* largest = nullptr;
+    for (const Kept& kept : kept_) {
+      if (kept.mirror->by_use() || mirrors_.serves_dns(*kept.mirror)) continue;
+      if (largest == nullptr || kept.mirror->store.bytes() > largest->mirror->store.bytes()) {
+        largest = &kept;
+      }
+    }
+    if (largest == nullptr || !largest->feed->drop_if_too_large()) return;
+  }
 }
 
 void Keeper::make_room() {

@@ -75,6 +75,7 @@ class Keeper {
   void look();
   void observe(Kept& kept);
   std::string_view reason_to_drop(const Kept& kept) const;  // "": none
+  void make_room_for_dns();
   void make_room();
   void make_one();
   std::optional<Extent> choose(const Census::Candidate& candidate) const;

@@ -171,7 +171,10 @@ Mirror* MirrorList::find(const KeyRange& range) const {
     Mirror& mirror = *mirrors_[at - 1];
     if (!mirror.range().covers(range)) continue;
     if (mirror.serving(/*named=*/true)) return &mirror;
-    if (found == nullptr) found = &mirror;
+    if (found == nullptr ||
+        (mirror.state() == State::kFromDisk && found->state() == State::kLoading)) {
+      found = &mirror;
+    }
   }
   return found;
 }
@@ -180,6 +183,7 @@ Mirrors::Mirrors(const MirrorsOptions& options) : options_(options) {
   MirrorList::Items mirrors;
   for (const std::string& prefix : options_.prefixes) {
     mirrors.push_back(std::make_shared<Mirror>(Extent{prefix}));
+    if (serves_dns(*mirrors.back())) mirrors.back()->store.set_max_bytes(options_.max_bytes);
   }
   list_ = std::make_shared<const MirrorList>(std::move(mirrors));
 }
@@ -220,6 +224,7 @@ size_t Mirrors::bytes() const {
 }
 
 size_t Mirrors::room_for(const Mirror& mirror) const {
+  if (serves_dns(mirror)) return options_.max_bytes;
   size_t taken = 0;
   const std::shared_ptr<const MirrorList> now = list();
   for (const auto& other : *now) {

@@ -230,8 +230,8 @@ class MirrorList {
   bool empty() const { return mirrors_.empty(); }
   bool has(const Mirror& mirror) const;
 
-  // Of those that have all of the range the smallest that serves; if none does, the smallest. Null
-  // when none has it.
+  // Of those that have all of the range the smallest that serves; if none does, one from disk, or
+  // else the smallest. Null when none has it.
   Mirror* find(const KeyRange& range) const;
 
  private:
@@ -245,6 +245,8 @@ struct MirrorsOptions {
   uint64_t max_stale_ms = 0;  // 0: however old
   bool by_use = false;        // others are made of what is read often
   uint64_t idle_ms = 300'000;  // how long such a one is kept when nobody uses it
+  // One of `prefixes`, or "". DNS cannot fall back on members, so other mirrors yield to this one.
+  std::string dns_prefix;
 };
 
 class Mirrors {
@@ -270,8 +272,11 @@ class Mirrors {
   }
 
   size_t bytes() const;
+  bool serves_dns(const Mirror& mirror) const {
+    return !mirror.by_use() && !mirror.whole() && mirror.prefix() == options_.dns_prefix;
+  }
   // How much this one may have: all that the others of the configuration leave; made by use, all
-  // that there is for such.
+  // that there is for such. That of DNS may have all of max_bytes.
   size_t room_for(const Mirror& mirror) const;
   void suspect();
   void doubt();

@@ -144,7 +144,9 @@ void Store::publish(int64_t revision) {
 }
 
 void Store::trim() {
-  while (steps_.size() > kMaxSteps || (window_bytes_ > kMaxWindowBytes && !steps_.empty())) {
+  const size_t tree_bytes = record_bytes_ + Tree::node_bytes(tree_.size());
+  const size_t room = std::min(kMaxWindowBytes, max_bytes_ - std::min(max_bytes_, tree_bytes));
+  while (steps_.size() > kMaxSteps || (window_bytes_ > room && !steps_.empty())) {
     drop_oldest_step();
   }
 }

@@ -65,6 +65,8 @@ class Store {
 
   // --- The feed's thread.
 
+  // Shortens the window whenever bytes() would exceed this.
+  void set_max_bytes(size_t bytes) { max_bytes_ = bytes; }
   // All anew: a list at one revision. The window begins there. `new_history`: it may not continue
   // what the store held, as after a restore.
   void reset(Tree tree, int64_t revision, bool new_history = false);
@@ -109,6 +111,7 @@ class Store {
   // The feed's.
   Tree tree_;
   size_t record_bytes_ = 0;
+  size_t max_bytes_ = SIZE_MAX;
   std::vector<std::shared_ptr<Step>> pending_;
 
   std::atomic<int64_t> revision_{0};

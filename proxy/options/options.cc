@@ -423,6 +423,7 @@ class Translator {
                               ": automatic mirrors are not saved");
     }
     options_.max_stale = duration("max-stale");
+    options_.max_stale_permissions = duration("max-stale-permissions");
     if (settings_.is_set("experimental-leasing-prefix") &&
         !settings_.string("experimental-leasing-prefix").empty()) {
       warn(called("experimental-leasing-prefix") +
@@ -471,7 +472,12 @@ class Translator {
     options_.services_domain = settings_.string("services-domain");
     if (options_.services_domain.empty()) {
       const std::vector<std::string>& zones = settings_.list("dns-zones");
-      options_.services_domain = zones.empty() ? "cluster.local" : zones.front();
+      const auto forward = std::ranges::find_if(zones, [](const std::string& text) {
+        const dns::Name zone = dns::Name::parse(text).value_or(dns::Name());
+        return !zone.within(*dns::Name::parse("in-addr.arpa")) &&
+               !zone.within(*dns::Name::parse("ip6.arpa"));
+      });
+      options_.services_domain = forward == zones.end() ? "cluster.local" : *forward;
     }
     options_.services_domain = dns::fold(options_.services_domain);
     options_.services_ttl =

@@ -81,6 +81,7 @@ struct Destination {
   size_t mirror_max_bytes = size_t{1} << 30;
   std::string mirror_dir;  // "": nothing on disk
   std::chrono::milliseconds max_stale{0};  // 0: without end
+  std::chrono::milliseconds max_stale_permissions{0};  // 0: disabled
 
   bool nowhere() const { return endpoints.empty() && discovery_srv.empty(); }
 };

@@ -323,6 +323,13 @@ OptionList mirrors() {
        .help = "how long mirrors keep serving serializable reads while no member is reachable; 0 "
                "means indefinitely",
        .validate = not_negative},
+      {.name = "max-stale-permissions",
+       .type = Type::kDuration,
+       .default_text = "0",
+       .group = group,
+       .help = "while no member is available, let a client read mirrored keys if a member verified "
+               "its permission within this period; 0 disables this",
+       .validate = not_negative},
       {"mirror-dir", Type::kString, "", group,
        "save the --mirror prefixes in this directory so that a proxy restarted during an outage "
        "can serve them"},
@@ -367,8 +374,8 @@ OptionList services() {
       {.name = "services-domain",
        .type = Type::kString,
        .group = group,
-       .help =
-           "DNS domain of service names; defaults to the first of --dns-zones, or cluster.local",
+       .help = "DNS domain of service names; defaults to the first forward zone of --dns-zones, or "
+               "cluster.local",
        .validate = services_domain},
       {"services-address", Type::kString, "", group,
        "address at which other hosts reach this one; defaults to the local address of the "

@@ -20,6 +20,8 @@ namespace fields = etcd::fields;
 
 constexpr std::string_view kTxnPath = "/etcdserverpb.KV/Txn";
 constexpr size_t kAsWanted = std::string::npos;
+// A mirror is confirmed every second. An election is no outage.
+constexpr int64_t kOutageMs = 3000;
 
 // All that says who the caller is, as one text: a value has no line ends.
 std::string_view credentials_of(const rpc::Metadata& metadata) {
@@ -102,12 +104,19 @@ bool has_credentials(const rpc::Metadata& metadata) {
 
 Authorizer::Authorizer(upstream::Upstream& upstream, const mirror::Metrics& metrics,
                        UpstreamLimits limits)
-    : executor_(upstream.executor()),
+    : upstream_(upstream),
+      executor_(upstream.executor()),
       metrics_(metrics),
       questions_(upstream, kTxnPath, limits, mirror::Reader::kPatienceMs) {}
 
 bool Authorizer::allows(const rpc::Metadata& metadata, const KeyRange& range) {
-  return knows(credentials_of(metadata), range, /*allowed=*/true);
+  return recent_.knows(credentials_of(metadata), range, /*allowed=*/true, executor_.now_ms());
+}
+
+bool Authorizer::allows_in_outage(const rpc::Metadata& metadata, const mirror::Mirror& mirror,
+                                  const KeyRange& range) {
+  return static_cast<int64_t>(executor_.now_ms()) - mirror.fresh_ms() > kOutageMs &&
+         !upstream_.usable() && has_stale_permission(credentials_of(metadata), range);
 }
 
 void Authorizer::ask(const rpc::Metadata& metadata, const mirror::Mirror& mirror,
@@ -133,8 +142,8 @@ void Authorizer::cancel(Waiter& waiter) {
 
 void Authorizer::ask_next(PermissionQuestion& question) {
   question.choose();
-  while (question.cut != kAsWanted &&
-         knows(question.credentials, question.asked(), /*allowed=*/false)) {
+  while (question.cut != kAsWanted && recent_.knows(question.credentials, question.asked(),
+                                                    /*allowed=*/false, executor_.now_ms())) {
     question.narrow();
     question.choose();
   }
@@ -148,66 +157,42 @@ void Authorizer::on_answer(PermissionQuestion& question, const rpc::CallResult& 
                            std::string_view response) {
   const bool allowed = result.status.ok();
   const bool refused = result.status.code() == StatusCode::kPermissionDenied;
-  const size_t bytes = question.asked_key.size() + question.asked_end.size();
-  if ((allowed || refused) && bytes <= kMaxRangeBytes) {
-    remember(question.credentials, {question.asked_key, question.asked_end, allowed,
-                                    question.asked_ms + (allowed ? kValidMs : kNarrowMs)});
+  if (allowed || refused) {
+    recent_.remember(question.credentials, question.asked(), allowed,
+                     question.asked_ms + (allowed ? kValidMs : kNarrowMs));
   }
+  update_stale_permissions(question, result.status);
   if (refused && question.cut != kAsWanted) {
     question.narrow();
     return ask_next(question);
   }
   const std::unique_ptr<PermissionQuestion> done = std::move(question.waiter.question_);
+  const bool unanswered = result.status.code() == StatusCode::kUnavailable ||
+                          result.status.code() == StatusCode::kDeadlineExceeded;
+  if (unanswered && done->serializable &&
+      has_stale_permission(done->credentials, {done->key, done->end})) {
+    return done->waiter.on_stale_permission();
+  }
   done->waiter.on_authorized(allowed ? etcd::header_revision(response) : 0);
 }
 
-// ---- what members have said
-
-Authorizer::Client* Authorizer::find(std::string_view credentials) {
-  const auto found = by_credentials_.find(credentials);
-  if (found == by_credentials_.end()) return nullptr;
-  clients_.splice(clients_.begin(), clients_, found->second);
-  return &clients_.front();
+bool Authorizer::has_stale_permission(std::string_view credentials, const KeyRange& range) {
+  if (!stale_) return false;
+  const MutexLock lock(stale_->mutex);
+  return stale_->cache.knows(credentials, range, /*allowed=*/true, executor_.now_ms());
 }
 
-// Who may read a range may read what is within; who may not read it may not read what has it.
-bool Authorizer::knows(std::string_view credentials, const KeyRange& range, bool allowed) {
-  const Client* const client = find(credentials);
-  if (client == nullptr) return false;
-  const uint64_t now = executor_.now_ms();
-  return std::any_of(client->known.begin(), client->known.end(), [&](const Known& known) {
-    if (known.allowed != allowed || known.until_ms <= now) return false;
-    return allowed ? known.range().covers(range) : range.covers(known.range());
-  });
-}
-
-void Authorizer::remember(const std::string& credentials, Known known) {
-  Client* client = find(credentials);
-  if (client == nullptr) {
-    if (clients_.size() == kMaxClients) {
-      by_credentials_.erase(clients_.back().credentials);
-      clients_.pop_back();
-    }
-    client = &clients_.emplace_front();
-    client->credentials = credentials;
-    by_credentials_[client->credentials] = clients_.begin();
-  }
-  // A yes is over with the first refusal within it.
-  if (!known.allowed) {
-    std::erase_if(client->known, [&](const Known& each) {
-      return each.allowed && each.range().covers(known.range());
-    });
-  }
-  const auto same =
-      std::find_if(client->known.begin(), client->known.end(), [&](const Known& each) {
-        return each.key == known.key && each.end == known.end;
-      });
-  if (same != client->known.end()) {
-    *same = std::move(known);
-  } else if (client->known.size() < kMaxRanges) {
-    client->known.push_back(std::move(known));
-  } else {
-    client->known[client->oldest++ % kMaxRanges] = std::move(known);
+void Authorizer::update_stale_permissions(const PermissionQuestion& question,
+                                          const Status& answer) {
+  if (!stale_) return;
+  const MutexLock lock(stale_->mutex);
+  if (answer.ok()) {
+    stale_->cache.remember(question.credentials, question.asked(), /*allowed=*/true,
+                           question.asked_ms + stale_->max_age_ms);
+  } else if (answer.code() == StatusCode::kPermissionDenied) {
+    stale_->cache.revoke(question.credentials, question.asked());
+  } else if (etcd::is_token_error(answer.message())) {
+    stale_->cache.forget(question.credentials);
   }
 }
 

@@ -19,18 +19,17 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <list>
 #include <memory>
 #include <string>
 #include <string_view>
-#include <unordered_map>
-#include <vector>
+#include <utility>
 
 #include "common/rpc/metadata.h"
 #include "etcd/key_range.h"
 #include "proxy/mirror/metrics.h"
 #include "proxy/mirror/mirror.h"
 #include "proxy/services/misses.h"
+#include "proxy/services/permission_cache.h"
 
 namespace gatehouse::services {
 
@@ -45,16 +44,14 @@ class Authorizer {
   static constexpr uint64_t kValidMs = 1000;
   static constexpr uint64_t kNarrowMs = 60'000;
   static constexpr size_t kMaxDirectories = 4;
-  // Tokens that something is known of, and ranges of each. Who has not been here for longest goes.
-  static constexpr size_t kMaxClients = 4096;
-  static constexpr size_t kMaxRanges = 32;
-  static constexpr size_t kMaxRangeBytes = 1024;  // of its keys; a longer one is not remembered
 
   class Waiter {
    public:
     // From a later turn, once. The caller may read the range as of this revision; 0: a member is to
     // be asked for the range itself, and to refuse it in its own words.
     virtual void on_authorized(int64_t revision) = 0;
+    // Instead of that, for a serializable read: no member answered, but a stale permission holds.
+    virtual void on_stale_permission() { on_authorized(0); }
 
    protected:
     Waiter();
@@ -67,9 +64,14 @@ class Authorizer {
 
   // Both outlive it. Nobody waits when it is destroyed.
   Authorizer(upstream::Upstream& upstream, const mirror::Metrics& metrics, UpstreamLimits limits);
+  // Null, the default, disables them.
+  void set_stale_permissions(std::shared_ptr<StalePermissions> stale) { stale_ = std::move(stale); }
 
   // Whether a member has said yes a moment ago. `metadata` is the caller's.
   bool allows(const rpc::Metadata& metadata, const etcd::KeyRange& range);
+  // Whether the members are known to be unavailable, and a stale permission holds.
+  bool allows_in_outage(const rpc::Metadata& metadata, const mirror::Mirror& mirror,
+                        const etcd::KeyRange& range);
   // `range` is within the mirror.
   void ask(const rpc::Metadata& metadata, const mirror::Mirror& mirror, const etcd::KeyRange& range,
            bool serializable, Waiter& waiter);
@@ -78,33 +80,18 @@ class Authorizer {
  private:
   friend struct PermissionQuestion;
 
-  // What a member has said of a range.
-  struct Known {
-    std::string key;
-    std::string end;
-    bool allowed;
-    uint64_t until_ms;
-
-    etcd::KeyRange range() const { return {key, end}; }
-  };
-  struct Client {
-    std::string credentials;
-    std::vector<Known> known;
-    size_t oldest = 0;
-  };
-
-  Client* find(std::string_view credentials);
-  bool knows(std::string_view credentials, const etcd::KeyRange& range, bool allowed);
-  void remember(const std::string& credentials, Known known);
+  bool has_stale_permission(std::string_view credentials, const etcd::KeyRange& range);
+  void update_stale_permissions(const PermissionQuestion& question, const Status& answer);
   void ask_next(PermissionQuestion& question);
   void on_answer(PermissionQuestion& question, const rpc::CallResult& result,
                  std::string_view response);
 
+  const upstream::Upstream& upstream_;
   env::Executor& executor_;
   const mirror::Metrics& metrics_;
   Misses questions_;
-  std::list<Client> clients_;  // the last used first
-  std::unordered_map<std::string_view, std::list<Client>::iterator> by_credentials_;
+  PermissionCache recent_;
+  std::shared_ptr<StalePermissions> stale_;
 };
 
 }  // namespace gatehouse::services

@@ -80,7 +80,9 @@ class Range : public rpc::ServerHandler,
     }
     if (!query_.serializable && !can_wait()) return ask_member(true);
     if (!named_) return query_.serializable ? read_now() : wait_current();
-    if (query_.serializable && authorizer_.allows(call_.metadata(), query_.range())) {
+    if (query_.serializable &&
+        (authorizer_.allows(call_.metadata(), query_.range()) ||
+         authorizer_.allows_in_outage(call_.metadata(), *mirror_, query_.range()))) {
       return read_now();
     }
     started_us_ = reader_.executor().now_us();
@@ -180,6 +182,15 @@ class Range : public rpc::ServerHandler,
     as_of_ = revision;
     if (query_.revision > 0) return wait_current();
     wait_for(revision);
+  }
+  void on_stale_permission() override {
+    mirror_ = reader_.find(query_.range());
+    // If the mirror was confirmed meanwhile, a member is there to decide.
+    if (mirror_ == nullptr || !mirror_->serving(named_) ||
+        mirror_->fresh_ms() > static_cast<int64_t>(started_us_ / 1000)) {
+      return ask_member(true);
+    }
+    read_now();
   }
 
   // The mirror gets to any revision that there is.

@@ -47,6 +47,7 @@ rpc::Server::HandlerFactory kv_factory(const Rpc& rpc, upstream::Upstream& upstr
 void add_services(rpc::Server& server, upstream::Upstream& upstream, const Options& options,
                   KeepAlives& keep_alives, FromMirrors& from_mirrors) {
   FromMirrors* const mirrors = from_mirrors.reader.mirrors().any() ? &from_mirrors : nullptr;
+  from_mirrors.authorizer.set_stale_permissions(options.stale_permissions);
   for (const Rpc& rpc : all_rpcs()) {
     if (rpc.name == "Watch") {
       from_mirrors.watch.add_to(server);

@@ -1,6 +1,7 @@
 // All gRPC services of the proxy on one server.
 #pragma once
 
+#include <memory>
 #include <string>
 
 #include "common/rpc/server.h"
@@ -22,6 +23,7 @@ struct Options {
   // server.
   const registration::Addresses* registered = nullptr;
   Order* order = nullptr;  // null: serializable reads come as they come; outlives the server
+  std::shared_ptr<StalePermissions> stale_permissions;  // may be null
 };
 
 // What one loop's services have of the mirrors, which may be none. Members are destroyed after the

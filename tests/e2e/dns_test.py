@@ -17,6 +17,7 @@ from dns_message import ask, question
 
 QUERY = os.environ.get("GATEHOUSE_DNS_QUERY", cluster.ROOT / "build/release/tests/dns_query")
 NOERROR, SERVFAIL, REFUSED = 0, 2, 5
+PTR = 12
 
 
 def port_of(endpoint):
@@ -126,6 +127,52 @@ class Dns(Case):
         self.assertTrue(answer[2] & 2, "truncated")
         self.assertEqual(self.query("db.cluster.local")[1], sorted(f"10.0.2.{i} 300" for i in range(150)))
         self.assertEqual(len(self.query("db.cluster.local", "SRV")[1]), 150)
+
+    def register_many(self, count):
+        for first in range(0, count, 100):
+            puts = [{"request_put": {"key": b64(f"/skydns/local/cluster/db/x{i:05}"), "value": b64(f'{{"host":"10.0.{i // 250}.{i % 250}"}}')}}
+                    for i in range(first, first + 100)]
+            self.assertEqual(rest(self.member, "/v3/kv/txn", {"success": puts})[0], 200)
+
+    def test_every_instance_of_a_large_service_is_found(self):
+        self.serving("--dns-zones=cluster.local,10.in-addr.arpa")
+        self.register_many(11_000)
+        self.register("z.db.cluster.local", host="10.9.9.9", tags=["canary"])
+        wait_for(lambda: self.rcode("z.db.cluster.local") == NOERROR, "the last instance")
+        self.assertEqual(self.query("canary._tag.db.cluster.local")[1], ["10.9.9.9 300"])
+        self.assertIn(b"\1z\2db", self.raw(question("9.9.9.10.in-addr.arpa", PTR)))
+        self.assertGreater(len({record for _ in range(5) for record in self.query("db.cluster.local", "A", "tcp")[1]}), 1000)
+
+    def check_that_another_mirror_yields(self, flag, prefix):
+        self.assertEqual(support.put(self.member, "/other/large", "v" * 950_000)[0], 200)
+        proxy = self.serving(flag, "--mirror-max-bytes=1MiB")
+
+        def serving(which):
+            return support.total(support.metrics(proxy.port), "gatehouse_proxy_cache_serving", prefix=which)
+
+        wait_for(lambda: serving(prefix), "the other mirror")
+        self.register_many(2000)  # the history of these changes alone would exceed the limit
+        wait_for(lambda: self.rcode("x01999.db.cluster.local") == NOERROR, "the last instance", 20)
+        wait_for(lambda: not serving(prefix), "the other mirror to be dropped")
+        self.assertEqual(serving("/skydns/"), 1)
+        self.assertEqual(support.get(proxy.port, "/other/large")[1]["count"], "1")
+
+    def test_another_mirror_yields_to_dns(self):
+        self.check_that_another_mirror_yields("--mirror=/other/", "/other/")
+
+    def test_a_mirror_of_all_keys_yields_to_dns(self):
+        self.check_that_another_mirror_yields("--mirror=*", "")
+
+    def test_names_come_from_the_disk_copy_of_a_wider_mirror(self):
+        self.register("x1.db.cluster.local", host="10.0.0.1", port=80)
+        flags = ["--mirror=*", f"--mirror-dir={self.scratch()}/copies"]
+        first = self.proxy(self.members.endpoints, *flags)
+        wait_for(lambda: support.total(support.metrics(first.port), "gatehouse_proxy_cache_serving"), "the mirror")
+        first.stop()
+        self.server = f"127.0.0.1:{cluster.free_port()}"
+        second = self.proxy([first.endpoint], f"--dns-addr={self.server}", "--dns-zones=cluster.local", *flags)
+        wait_for(lambda: self.rcode("db.cluster.local") == NOERROR, "the copy")
+        self.assertIn(b"10.0.0.1:80", cluster.http_get(second.port, "/services")[1])
 
     def test_garbage_harms_nobody(self):
         proxy = self.serving()

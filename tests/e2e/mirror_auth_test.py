@@ -3,6 +3,9 @@
 what is taken back is gone when it should be. On etcd 3.4 and 3.7, and on ours.
 """
 
+import contextlib
+import http.client
+import json
 import pathlib
 import sys
 import time
@@ -293,6 +296,42 @@ class WithEtcd37(MirrorAuth, Case):
 
 class WithOurs(MirrorAuth, Case):
     KIND = cluster.OURS
+
+    def fetch(self, user, path, body=None):
+        """The response on a new connection, which may reach any of the proxy's threads."""
+        with contextlib.closing(http.client.HTTPConnection(self.proxy_.endpoint, timeout=30)) as connection:
+            connection.request("POST" if body else "GET", path, body and json.dumps(body),
+                               {"authorization": "Basic " + support.b64(user), "content-type": "application/json"})
+            response = connection.getresponse()
+            response.read()
+            return response
+
+    def test_stale_permissions_hold_during_an_outage(self):
+        self.start_cluster()
+        self.member.put("/a/large", "v" * 1_000_000)
+        self.enable()
+        self.start_proxy(f"--user=root:{PASSWORD}", "--max-stale-permissions=1h", "--threads=3")
+        wait_for(lambda: self.state() == "guarded", "the mirror")
+        alice, root, key = f"alice:{PASSWORD}", f"root:{PASSWORD}", "/v3/key?key=/a/1&serializable=true"
+        self.assertEqual(self.fetch(alice, key).status, 200)
+        self.assertEqual(self.fetch(root, "/services").status, 200)
+        self.cluster.members[0].kill()
+
+        def marked_as_stale():
+            response = self.fetch(alice, key)
+            self.assertEqual(response.status, 200)
+            return response.headers["x-gatehouse-source"] == "mirror"
+
+        wait_for(marked_as_stale, "a stale response")
+        for _ in range(6):
+            self.assertEqual(self.fetch(root, "/services").status, 200)
+        for name in ("/a/2", "/a/large"):
+            headers = self.fetch(alice, "/v3/kv/range", {"key": support.b64(name), "serializable": True}).headers
+            for prefix in ("", "grpc-metadata-"):
+                self.assertEqual(headers[prefix + "x-gatehouse-source"], "mirror")
+                self.assertGreater(int(headers[prefix + "x-gatehouse-age"].removesuffix("ms")), 3000)
+        self.assertEqual(self.fetch(alice, "/services").status, 503)
+        self.assertEqual(self.fetch("alice:wrong", key).status, 503)
 
 
 if __name__ == "__main__":

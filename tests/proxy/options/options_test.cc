@@ -93,6 +93,12 @@ TEST(Options, HaveEtcdsDefaults) {
   EXPECT_EQ(made.max_requests_per_member, parsed.max_requests_per_member);
 }
 
+TEST(Options, ReverseZonesAreNotTheServicesDomain) {
+  EXPECT_EQ(options({"--dns-zones=10.IN-ADDR.arpa.,ip6.arpa,home.arpa"}).services_domain,
+            "home.arpa");
+  EXPECT_EQ(options({"--dns-zones=in-addr.arpa"}).services_domain, "cluster.local");
+}
+
 TEST(Options, OfDns) {
   EXPECT_FALSE(options({"--dns-zones=cluster.local"}).dns_address);
   const Options o = options({"--dns-addr=:1053", "--dns-zones=cluster.local,svc.local."});

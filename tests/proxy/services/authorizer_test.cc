@@ -28,6 +28,8 @@ struct Reader final : Authorizer::Waiter {
     ++answers;
     told = revision;
   }
+  void on_stale_permission() override { on_authorized(kStale); }
+  static constexpr int64_t kStale = -2;
   int answers = 0;
   int64_t told = -1;
 };
@@ -182,6 +184,33 @@ TEST_F(AuthorizerTest, AMemberThatSaysNothingIsNotWaitedForForEver) {
   EXPECT_EQ(reader.told, 0);
 }
 
+TEST_F(AuthorizerTest, StalePermissionsHoldOnlyAsLastVerified) {
+  authorizer_.set_stale_permissions(std::make_shared<StalePermissions>(60'000));
+  may_read_["revoked"] = may_read_["expired"] = {"/a/"};
+  for (const char* user : {"alice", "revoked", "expired"})
+    EXPECT_GT(ask(token(user), {"/a/1", ""}), 0);
+  may_read_["revoked"].clear();
+  may_read_.erase("expired");
+  for (const char* user : {"revoked", "expired"})
+    EXPECT_EQ(ask(token(user), {"/a/1", ""}, true), 0);
+
+  member_.rig.network.partition("client", "m1:1");
+  const auto read = [&](const char* user, const char* key, bool serializable = true) {
+    Reader reader;
+    begin(reader, token(user), {key, ""}, serializable);
+    member_.rig.sim.advance(mirror::Reader::kPatienceMs);
+    return reader.told;
+  };
+  EXPECT_EQ(read("alice", "/a/2"), Reader::kStale);
+  EXPECT_EQ(read("alice", "/a/2", /*serializable=*/false), 0);
+  EXPECT_EQ(read("alice", "/b/1"), 0);
+  for (const char* user : {"revoked", "expired", "root"}) EXPECT_EQ(read(user, "/a/1"), 0) << user;
+  EXPECT_TRUE(authorizer_.allows_in_outage(token("alice"), mirror_, {"/a/2", ""}));
+  member_.rig.sim.advance(60'000);
+  EXPECT_FALSE(authorizer_.allows_in_outage(token("alice"), mirror_, {"/a/2", ""}));
+  EXPECT_EQ(read("alice", "/a/2"), 0);
+}
+
 TEST_F(AuthorizerTest, WhoGivesUpIsNotTold) {
   Reader gone;
   Reader stays;
@@ -196,7 +225,7 @@ TEST_F(AuthorizerTest, WhoGivesUpIsNotTold) {
 
 TEST_F(AuthorizerTest, ForgetsWhoHasNotBeenHereForLongest) {
   const auto name = [](size_t i) { return "token" + std::to_string(i); };
-  for (size_t i = 0; i <= Authorizer::kMaxClients; ++i) {
+  for (size_t i = 0; i <= PermissionCache::kMaxClients; ++i) {
     may_read_[name(i)] = {""};
     EXPECT_NE(ask(token(name(i)), {"k", ""}), 0);
     EXPECT_TRUE(authorizer_.allows(token(name(0)), {"k", ""}));
@@ -207,13 +236,13 @@ TEST_F(AuthorizerTest, ForgetsWhoHasNotBeenHereForLongest) {
 }
 
 TEST_F(AuthorizerTest, RangesOfOneClientAreBounded) {
-  for (size_t i = 0; i < 3 * Authorizer::kMaxRanges; ++i) {
+  for (size_t i = 0; i < 3 * PermissionCache::kMaxRanges; ++i) {
     const std::string key = "k" + std::to_string(i) + "/";
     may_read_["alice"].push_back(key);
     EXPECT_NE(ask(token("alice"), {key + "1", ""}), 0);
     EXPECT_TRUE(authorizer_.allows(token("alice"), {key, ""}));
   }
-  const std::string largest(Authorizer::kMaxRangeBytes, 'k');
+  const std::string largest(PermissionCache::kMaxRangeBytes, 'k');
   const std::string larger = largest + "k";
   may_read_["alice"].push_back("kk");
   EXPECT_NE(ask(token("alice"), {largest, ""}), 0);

@@ -1,0 +1,64 @@
+// What members have said about the ranges that clients may read.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "common/base/mutex.h"
+#include "etcd/key_range.h"
+
+namespace gatehouse::services {
+
+// Thread: one.
+class PermissionCache {
+ public:
+  static constexpr size_t kMaxClients = 4096;     // the least recently used one is evicted
+  static constexpr size_t kMaxRanges = 32;        // per client
+  static constexpr size_t kMaxRangeBytes = 1024;  // a range with longer keys is not remembered
+
+  // A permission applies to all within its range, and a refusal to all that contains its range.
+  bool knows(std::string_view credentials, const etcd::KeyRange& range, bool allowed,
+             uint64_t now_ms);
+  void remember(std::string_view credentials, const etcd::KeyRange& range, bool allowed,
+                uint64_t until_ms);
+  // Forgets the permissions that a refusal of this range contradicts.
+  void revoke(std::string_view credentials, const etcd::KeyRange& range);
+  void forget(std::string_view credentials);
+
+ private:
+  struct Known {
+    std::string key;
+    std::string end;
+    bool allowed;
+    uint64_t until_ms;
+
+    etcd::KeyRange range() const { return {key, end}; }
+  };
+  struct Client {
+    std::string credentials;
+    std::vector<Known> known;
+    size_t oldest = 0;
+  };
+
+  Client* find(std::string_view credentials);
+
+  std::list<Client> clients_;  // most recently used first
+  std::unordered_map<std::string_view, std::list<Client>::iterator> by_credentials_;
+};
+
+// The permissions that hold during an outage (--max-stale-permissions). The loops of a route share
+// them, because a client that reconnects may reach another loop.
+struct StalePermissions {
+  explicit StalePermissions(uint64_t age_ms) : max_age_ms(age_ms) {}
+
+  const uint64_t max_age_ms;
+  Mutex mutex;
+  PermissionCache cache GUARDED_BY(mutex);
+};
+
+}  // namespace gatehouse::services
