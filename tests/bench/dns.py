@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The proxy's CPU time per DNS query with 1,000 and with 100,000 instances. Fails if they differ by more than a factor of two.
+"""CPU time per DNS query with 1,000 and 100,000 instances. Fails if they differ by more than a factor of two.
 
 One service has 990 instances, or half of all if that is more, so its answers are about equally long at both sizes. The other
 services have five each. Every instance has its own address, and ten share a lease.
@@ -72,11 +72,12 @@ class Site:
                 self.post("/v3/kv/txn", {"success": [self.put(i, lease) for i in range(first, first + 10)]})
         port = cluster.free_port()
         self.proxy = cluster.Proxy(members.endpoints, programs / "gatehouse-proxy",
-                                   flags=[f"--dns-addr=127.0.0.1:{port}", "--dns-zones=cluster.local,10.in-addr.arpa", "--threads=1"])
+                                   flags=[f"--dns-addr=127.0.0.1:{port}", "--dns-zones=cluster.local,10.in-addr.arpa",
+                                          "--threads=1"])
         ending.callback(self.proxy.stop)
         self.proxy.start()
         cluster.wait_for(lambda: dns_message.ask(port, dns_message.question("cluster.local"))[3] & 15 == 0, "the mirror")
-        self.startup = f"{size:,} instances: {self.cpu_s():.2f} s of CPU to start, {cluster.memory(self.proxy) / 2**20:.0f} MiB resident"
+        self.startup = f"{size:,} instances: {self.cpu_s():.2f} s of CPU to start, {cluster.memory(self.proxy) / 2**20:.0f} MiB"
         self.client = ending.enter_context(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
         self.client.settimeout(10)
         self.client.connect(("127.0.0.1", port))
@@ -106,7 +107,7 @@ class Site:
         _, flags, _, answers = struct.unpack_from("!4H", self.client.recv(65_535))
         expected = min(self.large, 1000) if query.answers is None else query.answers
         if flags & 15 or answers != expected:
-            sys.exit(f"{query.name(instance)}, {self.size:,} instances: response code {flags & 15}, {answers} records instead of {expected}")
+            sys.exit(f"{query.name(instance)}, size {self.size}: rcode {flags & 15}, {answers} records instead of {expected}")
 
     def cost_us(self, query: Query, seconds: float) -> float:
         sent, cpu_s, until = self.sent, self.cpu_s(), time.monotonic() + seconds
@@ -129,8 +130,10 @@ def main() -> None:
             rows.append(f"| {title} | {few:,.1f} | {many:,.1f} | {many / few:.2f} |")
             if many > MAX_RATIO * few:
                 missed.append(title)
-    side_by_side.finish("DNS queries", [f"CPU of the proxy per UDP query in µs, median of {options.rounds} rounds", *(site.startup for site in sites)],
-                        [f"| | {SIZES[0]:,} instances | {SIZES[1]:,} instances | ratio |", "|---|---:|---:|---:|", *rows], options.record)
+    side_by_side.finish("DNS queries", [f"CPU of the proxy per UDP query in µs, median of {options.rounds} rounds",
+                                        *(site.startup for site in sites)],
+                        [f"| | {SIZES[0]:,} instances | {SIZES[1]:,} instances | ratio |", "|---|---:|---:|---:|", *rows],
+                        options.record)
     if missed:
         sys.exit(f"more than {MAX_RATIO} times the CPU: {'; '.join(missed)}")
 

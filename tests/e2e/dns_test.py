@@ -130,7 +130,8 @@ class Dns(Case):
 
     def register_many(self, count):
         for first in range(0, count, 100):
-            puts = [{"request_put": {"key": b64(f"/skydns/local/cluster/db/x{i:05}"), "value": b64(f'{{"host":"10.0.{i // 250}.{i % 250}"}}')}}
+            puts = [{"request_put": {"key": b64(f"/skydns/local/cluster/db/x{i:05}"),
+                                     "value": b64(f'{{"host":"10.0.{i // 250}.{i % 250}"}}')}}
                     for i in range(first, first + 100)]
             self.assertEqual(rest(self.member, "/v3/kv/txn", {"success": puts})[0], 200)
 
