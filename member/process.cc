@@ -14,6 +14,7 @@
 #include "common/env/watchdog.h"
 #include "common/loop/signals.h"
 #include "common/metrics/limits.h"
+#include "member/backup/open_target.h"
 #include "member/node.h"
 
 namespace gatehouse::member {

@@ -13,7 +13,7 @@
 
 #include "common/loop/loop_threads.h"
 #include "member/autopilot/autopilot.h"
-#include "member/backup/service.h"
+#include "member/backup/writer/service.h"
 #include "member/history/agreement.h"
 #include "member/history/participant.h"
 #include "member/integrity/monitor.h"

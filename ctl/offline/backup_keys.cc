@@ -8,7 +8,7 @@
 #include "ctl/cli/progress.h"
 #include "ctl/offline/backup_reader.h"
 #include "member/backup/clock.h"
-#include "member/backup/selection.h"
+#include "member/backup/reader/selection.h"
 
 namespace gatehouse::ctl {
 namespace {

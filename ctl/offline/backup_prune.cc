@@ -8,9 +8,9 @@
 #include "ctl/commands/backup_commands.h"
 #include "ctl/offline/backup_reader.h"
 #include "member/backup/clock.h"
-#include "member/backup/log_merger.h"
-#include "member/backup/retention.h"
-#include "member/backup/selection.h"
+#include "member/backup/reader/selection.h"
+#include "member/backup/writer/log_merger.h"
+#include "member/backup/writer/retention.h"
 
 namespace gatehouse::ctl {
 namespace {

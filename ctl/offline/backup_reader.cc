@@ -10,7 +10,8 @@
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/progress.h"
 #include "member/backup/clock.h"
-#include "member/backup/selection.h"
+#include "member/backup/open_target.h"
+#include "member/backup/reader/selection.h"
 
 namespace gatehouse::ctl {
 namespace {

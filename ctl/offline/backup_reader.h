@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "member/backup/replayer.h"
+#include "member/backup/reader/replayer.h"
 
 namespace gatehouse::ctl {
 

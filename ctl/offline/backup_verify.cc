@@ -8,8 +8,8 @@
 #include "ctl/commands/backup_commands.h"
 #include "ctl/offline/backup_reader.h"
 #include "member/backup/clock.h"
-#include "member/backup/selection.h"
-#include "member/backup/snapshot_reader.h"
+#include "member/backup/reader/selection.h"
+#include "member/backup/reader/snapshot_reader.h"
 
 namespace gatehouse::ctl {
 namespace {

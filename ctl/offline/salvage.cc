@@ -14,7 +14,7 @@
 #include "ctl/offline/data_directory.h"
 #include "ctl/offline/database_file.h"
 #include "etcd/key_value.h"
-#include "member/backup/database.h"
+#include "member/backup/reader/database.h"
 #include "member/membership/database_history.h"
 #include "member/schema/meta.h"
 #include "member/snap/snap.h"

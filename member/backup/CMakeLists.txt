@@ -1,10 +1,17 @@
-# Continuous backup: the member writes it, gatehousectl reads it.
-gatehouse_library(member_backup COLD
-  SOURCES ages.cc catalog.cc chain_checker.cc clock.cc database.cc format.cc log_buffer.cc
-          log_merger.cc log_reader.cc log_shipper.cc maintainer.cc metadata.cc metrics.cc replayer.cc retention.cc
-          s3_client.cc s3_config.cc s3_credentials.cc s3_profile.cc s3_protocol.cc s3_target.cc s3_transport.cc
-          selection.cc service.cc snapshot_reader.cc snapshot_uploader.cc state_hash.cc target.cc
+# Continuous backup: the member writes it, gatehousectl reads it. This directory has the format and the targets.
+gatehouse_library(member_backup_format COLD
+  SOURCES clock.cc format.cc metadata.cc state_hash.cc target.cc
+  DEPS common_base common_env etcd member_backend member_mvcc member_raft
+  PRIVATE_DEPS common_codec member_schema PkgConfig::zstd)
+add_subdirectory(s3)
+gatehouse_library(member_backup_targets COLD
+  SOURCES open_target.cc
   CATCHING_SOURCES directory_target.cc
-  DEPS common_base common_env common_httpio common_log common_metrics etcd member_apply member_backend member_mvcc member_raft
-  PRIVATE_DEPS common_codec common_loop common_net common_tls member_replica member_schema PkgConfig::expat
-               PkgConfig::nettle PkgConfig::zstd Threads::Threads)
+  DEPS member_backup_format member_backup_s3
+  PRIVATE_DEPS Threads::Threads)
+add_subdirectory(reader)
+add_subdirectory(writer)
+
+add_library(member_backup INTERFACE)
+target_link_libraries(member_backup INTERFACE member_backup_reader member_backup_targets member_backup_writer)
+set_property(GLOBAL PROPERTY GATEHOUSE_EXPOSES_PROTOBUF_member_backup TRUE)

@@ -34,10 +34,6 @@ class Target {
   virtual void cancel() = 0;
 };
 
-// Checks the options and the AWS_* variables without accessing the target. `attempts` is how often
-// an S3 request is sent if it fails for a transient reason.
-Result<std::unique_ptr<Target>> open_target(const TargetOptions& options, int attempts = 1);
-
 // NotFound, "PATH is missing", or DataLoss, "PATH is damaged: ...", or the target's error.
 Result<Object> read_object(Target& target, Kind kind, const std::string& path);
 // The same for a result of Target::get().

@@ -12,10 +12,10 @@
 #include "common/codec/fixed.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
-#include "member/backup/maintainer.h"
-#include "member/backup/replayer.h"
-#include "member/backup/snapshot_uploader.h"
+#include "member/backup/reader/replayer.h"
 #include "member/backup/state_hash.h"
+#include "member/backup/writer/maintainer.h"
+#include "member/backup/writer/snapshot_uploader.h"
 #include "member/schema/meta.h"
 #include "tests/member/backup/memory_target.h"
 

@@ -47,7 +47,7 @@ foreach(source ${edited})
   list(APPEND copies ${overlay}/${source})
 endforeach()
 set(planted_units)
-foreach(library member_autopilot_policy member_backup member_bootstrap member_history member_mvcc member_peers member_raft
+foreach(library member_autopilot_policy member_backup_writer member_bootstrap member_history member_mvcc member_peers member_raft
                 member_replica member_transport member_wal proxy_feed proxy_upstream)
   get_target_property(sources ${library} GATEHOUSE_SOURCES)
   get_target_property(directory ${library} SOURCE_DIR)

@@ -6,8 +6,8 @@
 #include "common/codec/fixed.h"
 #include "member/backup/format.h"
 #include "member/backup/metadata.h"
-#include "member/backup/s3_profile.h"
-#include "member/backup/s3_protocol.h"
+#include "member/backup/s3/profile.h"
+#include "member/backup/s3/protocol.h"
 
 namespace gatehouse::backup {
 namespace {

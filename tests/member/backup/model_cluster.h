@@ -5,9 +5,9 @@
 #include <set>
 
 #include "common/sim/file_system.h"
-#include "member/backup/maintainer.h"
-#include "member/backup/snapshot_reader.h"
-#include "member/backup/snapshot_uploader.h"
+#include "member/backup/reader/snapshot_reader.h"
+#include "member/backup/writer/maintainer.h"
+#include "member/backup/writer/snapshot_uploader.h"
 #include "member/schema/meta.h"
 #include "tests/member/backup/support.h"
 

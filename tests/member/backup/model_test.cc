@@ -6,7 +6,7 @@
 #include <random>
 
 #include "member/backup/clock.h"
-#include "member/backup/retention.h"
+#include "member/backup/writer/retention.h"
 #include "tests/member/backup/model_cluster.h"
 
 namespace gatehouse::backup {

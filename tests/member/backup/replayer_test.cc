@@ -1,5 +1,5 @@
 // Snapshots that SnapshotUploader writes, read by Replayer.
-#include "member/backup/replayer.h"
+#include "member/backup/reader/replayer.h"
 
 #include <cstdlib>
 #include <filesystem>
@@ -7,8 +7,8 @@
 
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
-#include "member/backup/log_merger.h"
-#include "member/backup/snapshot_uploader.h"
+#include "member/backup/writer/log_merger.h"
+#include "member/backup/writer/snapshot_uploader.h"
 #include "member/schema/meta.h"
 #include "tests/member/backup/support.h"
 

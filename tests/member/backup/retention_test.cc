@@ -1,8 +1,8 @@
 // Retention, merging and checking, as a member performs them.
-#include "member/backup/retention.h"
+#include "member/backup/writer/retention.h"
 
 #include "member/backup/clock.h"
-#include "member/backup/selection.h"
+#include "member/backup/reader/selection.h"
 #include "tests/member/backup/model_cluster.h"
 
 namespace gatehouse::backup {

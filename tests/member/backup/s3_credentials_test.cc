@@ -1,10 +1,10 @@
-#include "member/backup/s3_credentials.h"
+#include "member/backup/s3/credentials.h"
 
 #include <fstream>
 #include <thread>
 
 #include "member/backup/clock.h"
-#include "member/backup/s3_profile.h"
+#include "member/backup/s3/profile.h"
 #include "tests/common/loop/support.h"
 #include "tests/member/backup/s3_support.h"
 

@@ -8,7 +8,7 @@
 #include <deque>
 #include <map>
 
-#include "member/backup/s3_target.h"
+#include "member/backup/s3/target.h"
 
 namespace gatehouse::backup {
 

@@ -1,4 +1,4 @@
-#include "member/backup/s3_protocol.h"
+#include "member/backup/s3/protocol.h"
 #include "tests/member/backup/s3_support.h"
 
 namespace gatehouse::backup {

@@ -7,8 +7,8 @@
 #include <functional>
 #include <map>
 
-#include "member/backup/catalog.h"
-#include "member/backup/log_shipper.h"
+#include "member/backup/reader/catalog.h"
+#include "member/backup/writer/log_shipper.h"
 #include "tests/member/backup/memory_target.h"
 
 namespace gatehouse::backup {

@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "member/backup/replayer.h"
+#include "member/backup/reader/replayer.h"
 
 namespace gatehouse::system_sim {
 namespace {

@@ -5,7 +5,7 @@
 #include <memory>
 #include <vector>
 
-#include "member/backup/catalog.h"
+#include "member/backup/reader/catalog.h"
 #include "tests/sim/system/clients.h"
 
 namespace gatehouse::system_sim {

@@ -1,0 +1,14 @@
+// Opens the directory or the S3 prefix that a location names.
+#pragma once
+
+#include <memory>
+
+#include "member/backup/target.h"
+
+namespace gatehouse::backup {
+
+// Checks the options and the AWS_* variables without accessing the target. `attempts` is how often
+// an S3 request is sent if it fails for a transient reason.
+Result<std::unique_ptr<Target>> open_target(const TargetOptions& options, int attempts = 1);
+
+}  // namespace gatehouse::backup

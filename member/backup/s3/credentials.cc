@@ -1,0 +1,195 @@
+#include "member/backup/s3/credentials.h"
+
+#include <algorithm>
+
+#include "common/base/saved_text.h"
+#include "common/base/trim.h"
+#include "common/env/whole_file.h"
+#include "member/backup/s3/profile.h"
+#include "member/backup/s3/protocol.h"
+
+namespace gatehouse::backup {
+namespace {
+
+constexpr uint64_t kRefreshAheadMs = uint64_t{15} * 60 * 1000;
+// These bound the load on a source that fails or returns useless credentials.
+constexpr uint64_t kPauseAfterFetchMs = 1'000;
+constexpr uint64_t kPauseAfterFailedFetchMs = 5'000;
+constexpr uint64_t kCredentialProcessTimeoutMs = 30'000;
+constexpr uint64_t kStsTimeoutMs = 10'000;
+constexpr uint64_t kStsBackoffMs = 250;
+constexpr int kStsAttempts = 3;
+constexpr size_t kMaxWebTokenBytes = size_t{64} << 10;
+
+Result<S3Credentials> validated_credentials(Result<S3Credentials> credentials) {
+  if (!credentials.ok()) return credentials;
+  if (credentials->access_key.empty() || credentials->secret_key.empty()) {
+    return invalid_argument("both an access key id and a secret access key are required");
+  }
+  if (!is_header_safe(credentials->access_key + credentials->session_token)) {
+    return invalid_argument("the access key id or session token contains an invalid character");
+  }
+  return credentials;
+}
+
+std::optional<S3Credentials> keys_of_profile(AwsProfile profile) {
+  if (!profile.contains("aws_access_key_id") && !profile.contains("aws_secret_access_key"))
+    return std::nullopt;
+  return S3Credentials{profile["aws_access_key_id"], profile["aws_secret_access_key"],
+                       profile["aws_session_token"]};
+}
+
+// Ignoring these settings would use another identity or server than the profile's author intends.
+Status check_profile_is_supported(const AwsProfile& profile, bool has_endpoint) {
+  for (const std::string name :
+       {"source_profile", "credential_source", "sso_session", "sso_start_url"}) {
+    if (profile.contains(name) && !profile.contains("credential_process")) {
+      return invalid_argument(name + " is not supported; use credential_process");
+    }
+  }
+  if (profile.contains("role_arn") && !profile.contains("web_identity_token_file")) {
+    return invalid_argument("role_arn requires web_identity_token_file");
+  }
+  for (const std::string name : {"endpoint_url", "s3.endpoint_url", "services"}) {
+    if (profile.contains(name) && !has_endpoint) {
+      return invalid_argument(name + " is not supported; set AWS_ENDPOINT_URL");
+    }
+  }
+  return {};
+}
+
+// NotFound would be taken for a missing object.
+Status credentials_error(const Status& cause) {
+  if (cause.code() == StatusCode::kCanceled) return cause;
+  return {StatusCode::kFailedPrecondition, cause.message()};
+}
+
+}  // namespace
+
+Result<S3Credentials> S3CredentialProvider::get(uint64_t now_ms) {
+  const Result<Source> source = find_source();
+  if (!source.ok()) return credentials_error(source.status());
+  Result<S3Credentials> credentials =
+      source->keys ? validated_credentials(*source->keys) : get_cached(*source, now_ms);
+  if (credentials.ok()) return credentials;
+  return credentials_error(credentials.status().with_context(source->name));
+}
+
+bool S3CredentialProvider::reject(const S3Credentials& credentials) {
+  const MutexLock lock(mutex_);
+  if (cached_ == credentials) cached_->expires_ms = 0;
+  return cached_.has_value();
+}
+
+Result<S3CredentialProvider::Source> S3CredentialProvider::find_source() const {
+  const CredentialSettings& settings = config_.credentials;
+  if (!settings.keys.access_key.empty() || !settings.keys.secret_key.empty()) {
+    return Source{"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", settings.keys};
+  }
+  // Unlike in the AWS SDKs, these keys precede a web identity. Otherwise an upgrade would change
+  // the identity of a member that has both.
+  const Result<AwsProfile> shared = read_aws_profile(settings.credentials_file, settings.profile);
+  AwsProfile profile = shared.ok() ? *shared : AwsProfile();
+  if (const auto keys = keys_of_profile(profile)) {
+    return Source{settings.credentials_file + ", profile " + settings.profile, keys};
+  }
+  if (!settings.web_identity.token_file.empty()) {
+    return Source{.name = "AWS_WEB_IDENTITY_TOKEN_FILE", .web_identity = settings.web_identity};
+  }
+
+  const Result<AwsProfile> configured =
+      read_aws_profile(settings.config_file, config_section(settings.profile));
+  if (configured.ok()) profile.insert(configured->begin(), configured->end());
+  std::string name = shared.ok() ? settings.credentials_file + ", " : "";
+  name += (configured.ok() ? settings.config_file + ", " : "") + "profile " + settings.profile;
+  GATEHOUSE_RETURN_IF_ERROR(
+      check_profile_is_supported(profile, config_.custom_endpoint.has_value()).with_context(name));
+  if (profile.contains("web_identity_token_file")) {
+    return Source{.name = name + ": web_identity_token_file",
+                  .web_identity = {profile["web_identity_token_file"], profile["role_arn"],
+                                   profile["role_session_name"]}};
+  }
+  if (profile.contains("credential_process")) {
+    return Source{.name = name + ": credential_process", .process = profile["credential_process"]};
+  }
+  if (const auto keys = keys_of_profile(profile)) return Source{name, keys};
+
+  std::string message =
+      "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or "
+      "AWS_WEB_IDENTITY_TOKEN_FILE, or add keys or credential_process to " +
+      name;
+  if (!shared.ok()) message += "; AWS_SHARED_CREDENTIALS_FILE: " + shared.status().message();
+  if (!configured.ok()) message += "; AWS_CONFIG_FILE: " + configured.status().message();
+  return invalid_argument(message);
+}
+
+Result<S3Credentials> S3CredentialProvider::get_cached(const Source& source, uint64_t now_ms) {
+  const MutexLock lock(mutex_);
+  if (source != source_) {
+    source_ = source;
+    fetch_ = {};
+    cached_.reset();
+    next_fetch_ms_ = 0;
+  }
+  if (fetch_.valid() && fetch_.wait_for(std::chrono::seconds(0)) == std::future_status::ready)
+    finish_fetch();
+  const uint64_t remaining_ms = cached_ ? std::max(cached_->expires_ms, now_ms) - now_ms : 0;
+  const uint64_t uptime_ms = transport_.monotonic_ms();
+  // Short-lived credentials are due halfway through their lifetime.
+  const bool due = remaining_ms <= std::min(kRefreshAheadMs, uptime_ms - fetched_ms_);
+  if (due && !fetch_.valid() && uptime_ms >= next_fetch_ms_) {
+    fetch_ = std::async(std::launch::async, [this, from = source] {
+      return validated_credentials(from.process.empty() ? assume_role(from.web_identity)
+                                                        : run_process(from.process));
+    });
+  }
+  if (remaining_ms > 0) return *cached_;
+  if (fetch_.valid()) finish_fetch();
+  GATEHOUSE_RETURN_IF_ERROR(failure_);
+  // If new credentials appear to have expired, the local clock may be wrong. The server decides.
+  return *cached_;
+}
+
+void S3CredentialProvider::finish_fetch() {
+  Result<S3Credentials> fetched = fetch_.get();
+  failure_ = fetched.status();
+  const uint64_t uptime_ms = transport_.monotonic_ms();
+  next_fetch_ms_ = uptime_ms + (fetched.ok() ? kPauseAfterFetchMs : kPauseAfterFailedFetchMs);
+  if (!fetched.ok()) return;
+  cached_ = *std::move(fetched);
+  fetched_ms_ = uptime_ms;
+}
+
+Result<S3Credentials> S3CredentialProvider::run_process(const std::string& line) const {
+  const Result<std::vector<std::string>> words = split_credential_process(line);
+  GATEHOUSE_RETURN_IF_ERROR(words.status());
+  const Result<std::string> output = transport_.run(*words, kCredentialProcessTimeoutMs);
+  GATEHOUSE_RETURN_IF_ERROR(output.status());
+  return parse_process_output(*output);
+}
+
+Result<S3Credentials> S3CredentialProvider::assume_role(const WebIdentity& identity) const {
+  if (identity.role_arn.empty())
+    return invalid_argument("a role is required (AWS_ROLE_ARN, or role_arn in a profile)");
+  const Result<S3Endpoint> sts = config_.sts_endpoint();
+  GATEHOUSE_RETURN_IF_ERROR(sts.status());
+  const Result<env::WholeFile> file = env::read_whole_file(identity.token_file, kMaxWebTokenBytes);
+  GATEHOUSE_RETURN_IF_ERROR(file.status());
+  const std::string token(trim(utf8_of_saved_text(file->bytes)));
+  if (token.empty() || !is_header_safe(token)) {
+    return invalid_argument(identity.token_file + " must contain one token on one line");
+  }
+  for (int attempt = 1;; ++attempt) {
+    const Result<httpio::Response> response =
+        transport_.send(sts->address, sts_request(*sts, identity, token), kStsTimeoutMs);
+    if (response.ok() && response->status == 200) return parse_sts_response(response->body);
+    const Status status =
+        response.ok() ? parse_s3_error(*response, token).status : response.status();
+    if (status.code() != StatusCode::kUnavailable || attempt == kStsAttempts) {
+      return status.with_context("assuming " + identity.role_arn + " at " + sts->host);
+    }
+    transport_.back_off(kStsBackoffMs << attempt);
+  }
+}
+
+}  // namespace gatehouse::backup

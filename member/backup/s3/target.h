@@ -1,0 +1,16 @@
+// A Target in an S3 bucket. It needs only PutObject, GetObject, DeleteObject and ListObjectsV2.
+#pragma once
+
+#include "member/backup/s3/config.h"
+#include "member/backup/s3/transport.h"
+#include "member/backup/target.h"
+
+namespace gatehouse::backup {
+
+// Starts one thread for the connections. Missing credentials or CA certificates fail each call
+// until they appear. See S3Client for `attempts`.
+std::unique_ptr<Target> open_s3_target(S3Config config, int attempts);
+std::unique_ptr<Target> open_s3_target(S3Config config, int attempts,
+                                       std::unique_ptr<S3Transport> transport);
+
+}  // namespace gatehouse::backup
