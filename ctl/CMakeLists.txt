@@ -10,7 +10,7 @@ gatehouse_library(ctl
           client/session.cc client/tls.cc client/watcher.cc commands/auth.cc commands/check_disk.cc commands/check_load.cc
           commands/backup_commands.cc commands/rollback.cc offline/backup.cc offline/backup_keys.cc offline/backup_reader.cc
           offline/backup_verify.cc offline/backup_prune.cc
-          commands/rollback_changes.cc commands/rollback_state.cc offline/backup_lineage.cc
+          transfer/planner.cc transfer/saved_base.cc offline/backup_lineage.cc
           commands/command_table.cc commands/compaction.cc commands/endpoint.cc commands/kv.cc commands/lease.cc
           commands/lock.cc commands/maintenance.cc commands/member.cc commands/mirror.cc commands/role.cc
           commands/service.cc commands/snapshot.cc commands/table_access.cc commands/table_cluster.cc

@@ -5,7 +5,7 @@
 #include "ctl/client/methods.h"
 #include "ctl/commands/backup_commands.h"
 #include "ctl/commands/kv.h"
-#include "ctl/commands/rollback_changes.h"
+#include "ctl/transfer/planner.h"
 #include "ctl/offline/backup_keys.h"
 #include "etcd/errors.h"
 

@@ -6,7 +6,7 @@
 
 #include "ctl/cli/invocation.h"
 #include "ctl/client/key_cursor.h"
-#include "ctl/commands/rollback_state.h"
+#include "ctl/transfer/saved_base.h"
 
 namespace gatehouse::ctl {
 

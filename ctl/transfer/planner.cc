@@ -1,4 +1,4 @@
-#include "ctl/commands/rollback_changes.h"
+#include "ctl/transfer/planner.h"
 
 #include <cstdio>
 #include <optional>

@@ -1,4 +1,4 @@
-#include "ctl/commands/rollback_state.h"
+#include "ctl/transfer/saved_base.h"
 
 #include <cstdlib>
 #include <fstream>
