@@ -14,6 +14,7 @@
 #include <cstdio>
 
 #include "common/env/file_error.h"
+#include "common/env/replace_file.h"
 
 namespace gatehouse::env {
 namespace {
@@ -211,6 +212,26 @@ Status remove_entry(const std::string& path, bool directory) {
   return Status();
 }
 
+// A command that runs as root must not lock a service out of its own files. Other users may not
+// change an owner, so a refusal is not an error.
+Status inherit_owner(const std::string& path, const std::string& replaced) {
+  struct stat old {};
+  struct stat directory {};
+  if (::lstat(replaced.c_str(), &old) != 0 || !S_ISREG(old.st_mode) ||
+      ::stat(parent_directory(replaced).c_str(), &directory) != 0)
+    return {};
+  // In a shared directory such as /tmp, anyone could have created the file to obtain its successor.
+  if (directory.st_uid != old.st_uid && (directory.st_mode & (S_IWGRP | S_IWOTH)) != 0) return {};
+  const int fd = ::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+  if (fd < 0) return {};
+  struct stat own {};
+  const bool changed = ::fstat(fd, &own) == 0 && S_ISREG(own.st_mode) && own.st_nlink == 1 &&
+                       own.st_uid != old.st_uid && ::fchown(fd, old.st_uid, old.st_gid) == 0;
+  Status status = changed && ::fsync(fd) != 0 ? file_error("fsync", path, errno) : Status();
+  ::close(fd);
+  return status;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<File>> DiskFileSystem::open(const std::string& path, OpenMode mode,
@@ -264,6 +285,7 @@ Status DiskFileSystem::remove_tree(const std::string& path) {
 }
 
 Status DiskFileSystem::rename(const std::string& from, const std::string& to) {
+  GATEHOUSE_RETURN_IF_ERROR(inherit_owner(from, to));
   if (::rename(from.c_str(), to.c_str()) != 0) {
     return file_error("rename", from + " to " + to, errno);
   }

@@ -15,6 +15,7 @@ class DiskFileSystem final : public FileSystem {
   Result<bool> exists(const std::string& path) override;
   Status remove_file(const std::string& path) override;
   Status remove_tree(const std::string& path) override;
+  // A file takes the owner of the one that it replaces, if this process may change owners.
   Status rename(const std::string& from, const std::string& to) override;
   Status create_directories(const std::string& path, uint32_t permissions = 0700) override;
   Result<std::vector<DirectoryEntry>> list(const std::string& path) override;

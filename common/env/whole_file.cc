@@ -8,6 +8,7 @@
 
 #include "common/env/disk_file_system.h"
 #include "common/env/file_error.h"
+#include "common/env/replace_file.h"
 
 namespace gatehouse::env {
 namespace {
@@ -16,10 +17,6 @@ namespace {
 size_t name_offset(const std::string& path) {
   const size_t slash = path.rfind('/');
   return slash == std::string::npos ? 0 : slash + 1;
-}
-
-Status sync_directory_of(const std::string& path) {
-  return DiskFileSystem().sync_directory(path.substr(0, name_offset(path)) + '.');
 }
 
 Result<WholeFile> read_opened(int fd, const std::string& path, size_t max_bytes) {
@@ -69,12 +66,12 @@ Status write_new_file(const std::string& path, std::string_view bytes, uint32_t 
 }
 
 Status rename_durably(const std::string& from, const std::string& to) {
-  GATEHOUSE_RETURN_IF_ERROR(DiskFileSystem().rename(from, to));
-  return sync_directory_of(to);
+  DiskFileSystem files;
+  return rename_durably(files, from, to);
 }
 
 Status remove_durably(const std::string& path) {
-  if (::unlink(path.c_str()) == 0) return sync_directory_of(path);
+  if (::unlink(path.c_str()) == 0) return DiskFileSystem().sync_directory(parent_directory(path));
   return errno == ENOENT ? Status() : file_error("remove", path, errno);
 }
 

@@ -3,14 +3,14 @@ gatehouse_library(common_tls_shared COLD
   SOURCES certificate_writer.cc cipher_suites.cc context.cc credentials.cc error_text.cc faults.cc files.cc names.cc
           random.cc reloading_context.cc self_signed.cc session.cc verifier.cc web_signature.cc
   DEPS common_base
-  PRIVATE_DEPS common_codec mbedtls PkgConfig::hogweed)
+  PRIVATE_DEPS common_codec common_env mbedtls PkgConfig::hogweed)
 
 # An engine and the shared code call each other, so each engine's archive includes the shared objects.
 function(gatehouse_tls_engine engine library)
   list(TRANSFORM ARGN PREPEND ${engine}/ OUTPUT_VARIABLE sources)
   gatehouse_library(common_tls_${engine} SOURCES ${sources}
     DEPS common_base
-    PRIVATE_DEPS common_codec mbedtls PkgConfig::hogweed ${library})
+    PRIVATE_DEPS common_codec common_env mbedtls PkgConfig::hogweed ${library})
   target_sources(common_tls_${engine} PRIVATE $<TARGET_OBJECTS:common_tls_shared>)
   add_dependencies(common_tls_${engine} common_tls_shared)
 endfunction()

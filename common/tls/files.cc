@@ -9,6 +9,7 @@
 #include <system_error>
 
 #include "common/base/plain_text.h"
+#include "common/env/whole_file.h"
 #include "common/tls/mbedtls_compat.h"
 
 namespace gatehouse::tls {
@@ -33,19 +34,6 @@ Status file_error(const std::string& what, int error) {
   if (error == ENOENT || error == ENOTDIR) code = StatusCode::kNotFound;
   if (error == EACCES || error == EPERM) code = StatusCode::kPermissionDenied;
   return Status(code, what + ": " + std::generic_category().message(error));
-}
-
-Status write_all(int descriptor, std::string_view bytes, const std::string& what) {
-  while (!bytes.empty()) {
-    const ssize_t written = ::write(descriptor, bytes.data(), bytes.size());
-    if (written < 0) {
-      if (errno == EINTR) continue;
-      return file_error(what, errno);
-    }
-    bytes.remove_prefix(static_cast<size_t>(written));
-  }
-  if (::fsync(descriptor) != 0) return file_error(what, errno);
-  return Status();
 }
 
 // PEM in another encoding, or with other line ends, becomes what the library reads. DER stays.
@@ -96,23 +84,9 @@ void wipe(std::string& secret) {
 }
 
 Status write_file(const std::string& path, std::string_view bytes, unsigned mode) {
-  const std::string aside = path + ".tmp";
-  const std::string what = "tls: " + aside;
-  // One may be left from a crash, with another mode; O_EXCL then keeps the key from following a
-  // planted link.
-  ::unlink(aside.c_str());
-  {
-    const Descriptor file(
-        ::open(aside.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, mode));
-    if (file.number() < 0) return file_error(what, errno);
-    Status status = write_all(file.number(), bytes, what);
-    if (!status.ok()) {
-      ::unlink(aside.c_str());
-      return status;
-    }
-  }
-  if (::rename(aside.c_str(), path.c_str()) != 0) return file_error("tls: " + path, errno);
-  return Status();
+  const std::string temporary = path + ".tmp";
+  GATEHOUSE_RETURN_IF_ERROR(env::write_new_file(temporary, bytes, mode).with_context("tls"));
+  return env::rename_durably(temporary, path).with_context("tls");
 }
 
 }  // namespace gatehouse::tls

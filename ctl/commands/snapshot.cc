@@ -11,6 +11,7 @@
 #include <filesystem>
 
 #include "common/base/ascii.h"
+#include "common/env/whole_file.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/progress.h"
 #include "ctl/client/methods.h"
@@ -106,16 +107,32 @@ class SnapshotOutput {
   Exit finish() {
     if (fsync(fd_) != 0 && !(direct() && errno == EINVAL))
       return interrupted("fsync " + part_ + ": " + error_text());
-    Exit result;
-    if (!direct() && rename(part_.c_str(), name_.c_str()) != 0)
-      result =
-          interrupted("could not rename " + part_ + " to " + name_ + " (" + error_text() + ")");
+    Exit result = direct() ? Exit() : rename_part();
     close(fd_);
     fd_ = -1;
     return result;
   }
 
  private:
+  Exit rename_part() const {
+    const Status status = env::rename_durably(part_, name_);
+    if (status.ok()) return {};
+    if (!has_name(name_))
+      return interrupted("could not rename " + part_ + " to " + name_ + " (" + status.message() +
+                         ")");
+    // A write-only directory cannot be synced, nor can those of some network file systems.
+    std::fprintf(stderr, "Warning: a power failure may still lose the snapshot: %s\n",
+                 status.message().c_str());
+    return {};
+  }
+
+  bool has_name(const std::string& path) const {
+    struct stat opened {};
+    struct stat named {};
+    return fstat(fd_, &opened) == 0 && stat(path.c_str(), &named) == 0 &&
+           opened.st_ino == named.st_ino;
+  }
+
   // The lock is held until the file is renamed or removed. Leaves fd_ negative if open() fails.
   Exit open_part() {
     fd_ = ::open(part_.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
@@ -123,9 +140,7 @@ class SnapshotOutput {
     const bool busy = flock(fd_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
     // The previous holder may have renamed the file since it was opened.
     struct stat opened {};
-    struct stat named {};
-    if (busy || fstat(fd_, &opened) != 0 || stat(part_.c_str(), &named) != 0 ||
-        opened.st_ino != named.st_ino) {
+    if (busy || fstat(fd_, &opened) != 0 || !has_name(part_)) {
       close(fd_);
       fd_ = -1;
       return interrupted("another snapshot save is writing " + part_ +

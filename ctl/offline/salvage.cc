@@ -6,6 +6,7 @@
 
 #include "common/codec/sha256.h"
 #include "common/env/disk_file_system.h"
+#include "common/env/replace_file.h"
 #include "ctl/cli/findings.h"
 #include "ctl/cli/go_text.h"
 #include "ctl/cli/invocation.h"
@@ -222,7 +223,8 @@ class Salvage {
     GATEHOUSE_RETURN_IF_ERROR((*file)->write_at(size, std::string(digest.begin(), digest.end())));
     findings_.push_back({Verdict::kOk, "snapshot", output_ + ": " + *summary,
                          "snapshot restore, with --bump-revision and --mark-compacted"});
-    return (*file)->sync_data();
+    GATEHOUSE_RETURN_IF_ERROR((*file)->sync_data());
+    return files_.sync_directory(env::parent_directory(output_));
   }
 
   env::FileSystem& files_;

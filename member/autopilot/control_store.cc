@@ -4,6 +4,8 @@
 #include <span>
 #include <utility>
 
+#include "common/env/replace_file.h"
+
 namespace gatehouse::autopilot {
 
 namespace {
@@ -24,14 +26,7 @@ Result<Control> read_control(env::FileSystem& files, const std::string& path) {
 }
 
 Status write_control(env::FileSystem& files, const std::string& directory, const Control& control) {
-  const std::string path = env::join_path(directory, kControlFile);
-  const auto file = files.open(path + ".tmp", env::OpenMode::kCreate);
-  GATEHOUSE_RETURN_IF_ERROR(file.status());
-  GATEHOUSE_RETURN_IF_ERROR((*file)->truncate(0));
-  GATEHOUSE_RETURN_IF_ERROR((*file)->write_at(0, encode_control(control)));
-  GATEHOUSE_RETURN_IF_ERROR((*file)->sync_data());
-  GATEHOUSE_RETURN_IF_ERROR(files.rename(path + ".tmp", path));
-  return files.sync_directory(directory);
+  return env::replace_file(files, env::join_path(directory, kControlFile), encode_control(control));
 }
 
 }  // namespace

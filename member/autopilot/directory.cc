@@ -3,6 +3,7 @@
 #include <span>
 #include <utility>
 
+#include "common/env/replace_file.h"
 #include "member/wal/log.h"
 
 namespace gatehouse::autopilot {
@@ -53,14 +54,7 @@ Result<std::optional<autopilotpb::Candidate>> DataDirectory::read_record() const
 Status DataDirectory::write_record(const autopilotpb::Candidate& record) const {
   GATEHOUSE_RETURN_IF_ERROR(unused_name().status());
   GATEHOUSE_RETURN_IF_ERROR(env::create_directories_durably(files_, data_));
-  const std::string temporary = record_ + ".tmp";
-  const auto file = files_.open(temporary, env::OpenMode::kCreate);
-  GATEHOUSE_RETURN_IF_ERROR(file.status());
-  GATEHOUSE_RETURN_IF_ERROR((*file)->truncate(0));
-  GATEHOUSE_RETURN_IF_ERROR((*file)->write_at(0, record.SerializeAsString()));
-  GATEHOUSE_RETURN_IF_ERROR((*file)->sync_data());
-  GATEHOUSE_RETURN_IF_ERROR(files_.rename(temporary, record_));
-  return files_.sync_directory(data_);
+  return env::replace_file(files_, record_, record.SerializeAsString());
 }
 
 Status DataDirectory::remove_record() const {
@@ -117,8 +111,7 @@ Result<std::string> DataDirectory::set_aside() const {
   GATEHOUSE_RETURN_IF_ERROR(env::create_directories_durably(files_, member));
   GATEHOUSE_RETURN_IF_ERROR(env::create_directories_durably(files_, target));
   if (!wal_.empty()) GATEHOUSE_RETURN_IF_ERROR(move_log(*name));
-  GATEHOUSE_RETURN_IF_ERROR(files_.rename(member, env::join_path(target, "member")));
-  GATEHOUSE_RETURN_IF_ERROR(files_.sync_directory(target));
+  GATEHOUSE_RETURN_IF_ERROR(env::rename_durably(files_, member, env::join_path(target, "member")));
   GATEHOUSE_RETURN_IF_ERROR(files_.sync_directory(data_));
   return target;
 }

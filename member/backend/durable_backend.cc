@@ -6,6 +6,7 @@
 
 #include "common/base/check.h"
 #include "common/base/thread_name.h"
+#include "common/env/replace_file.h"
 #include "member/backend/catch_up.h"
 #include "member/backend/copy.h"
 
@@ -347,7 +348,7 @@ Status DurableBackend::take_over(const std::string& path) {
 // Gives the file at `path` the database's name. When OK, `store` is the one that was replaced.
 Status DurableBackend::swap_in(std::unique_ptr<Store>& store, const std::string& path) {
   GATEHOUSE_RETURN_IF_ERROR(files_.rename(path, path_));
-  Status status = options_.no_sync ? Status() : files_.sync_directory(directory_of(path_));
+  Status status = options_.no_sync ? Status() : files_.sync_directory(env::parent_directory(path_));
   const MutexLock lock(mutex_);
   if (!status.ok()) {
     // Which of the two files a power loss would leave is not known: commits to neither are safe.

@@ -2,6 +2,7 @@
 #include <chrono>
 #include <thread>
 
+#include "common/env/replace_file.h"
 #include "member/backend/backend.h"
 #include "member/backend/durable_backend.h"
 #include "member/backend/store.h"
@@ -48,7 +49,7 @@ Result<std::unique_ptr<env::File>> open_locked(env::FileSystem& files, const std
 
 // What a crash left while a file was made or defragmented. Only with the lock of `path`.
 Status remove_leftovers(env::FileSystem& files, const std::string& path) {
-  const std::string directory = directory_of(path);
+  const std::string directory = env::parent_directory(path);
   const std::string prefix = path.substr(path.rfind('/') + 1) + ".tmp.";
   Result<std::vector<env::DirectoryEntry>> entries = files.list(directory);
   GATEHOUSE_RETURN_IF_ERROR(entries.status());

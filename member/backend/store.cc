@@ -5,6 +5,7 @@
 #include <chrono>
 
 #include "common/base/check.h"
+#include "common/env/replace_file.h"
 #include "member/backend/cursor.h"
 #include "member/backend/validate.h"
 
@@ -28,12 +29,6 @@ Result<BucketValues> read_buckets(const TreeState& state) {
 }
 
 }  // namespace
-
-std::string directory_of(const std::string& path) {
-  const size_t slash = path.rfind('/');
-  if (slash == std::string::npos) return ".";
-  return slash == 0 ? "/" : path.substr(0, slash);
-}
 
 Result<std::shared_ptr<env::Mapping>> map_file(const env::File& file, uint64_t bytes,
                                                size_t initial) {
@@ -80,8 +75,7 @@ Status create_file(env::FileSystem& files, const std::string& path, bool no_sync
   GATEHOUSE_RETURN_IF_ERROR(made.status());
   if (*made) return Status();
   GATEHOUSE_RETURN_IF_ERROR(fill_new_file(**file, no_sync));
-  GATEHOUSE_RETURN_IF_ERROR(files.rename(temporary, path));
-  return no_sync ? Status() : files.sync_directory(directory_of(path));
+  return no_sync ? files.rename(temporary, path) : env::rename_durably(files, temporary, path);
 }
 
 Result<std::unique_ptr<Store>> Store::open(std::unique_ptr<env::File> file,

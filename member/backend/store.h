@@ -91,6 +91,4 @@ Status create_file(env::FileSystem& files, const std::string& path, bool no_sync
 Result<std::shared_ptr<env::Mapping>> map_file(const env::File& file, uint64_t bytes,
                                                size_t initial);
 
-std::string directory_of(const std::string& path);
-
 }  // namespace gatehouse::backend

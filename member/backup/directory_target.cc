@@ -10,6 +10,7 @@
 
 #include "common/env/disk_file_system.h"
 #include "common/env/entropy.h"
+#include "common/env/replace_file.h"
 #include "common/env/whole_file.h"
 #include "member/backup/clock.h"
 #include "member/backup/waiter.h"
@@ -32,9 +33,8 @@ Status write_atomically(const std::string& root, const std::string& path, std::s
       env::join_path(incoming, generation_name(wall_clock_ms(), env::SystemEntropy().next()));
   GATEHOUSE_RETURN_IF_ERROR(env::write_new_file(temporary, bytes, 0600));
   Status status = env::create_directories_durably(files, parent_of(path));
-  if (status.ok()) status = files.rename(temporary, path);
-  if (status.ok()) return files.sync_directory(parent_of(path));
-  static_cast<void>(files.remove_file(temporary));
+  if (status.ok()) status = env::rename_durably(files, temporary, path);
+  if (!status.ok()) static_cast<void>(files.remove_file(temporary));
   return status;
 }
 

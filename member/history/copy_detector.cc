@@ -4,6 +4,8 @@
 #include <span>
 #include <utility>
 
+#include "common/env/replace_file.h"
+
 namespace gatehouse::history {
 
 namespace {
@@ -36,17 +38,13 @@ Result<Provenance> read_provenance(const Disk& disk, const std::string& path) {
 Status write_provenance(const Disk& disk, const std::string& directory, Provenance record) {
   const std::string path = env::join_path(directory, kProvenanceFile);
   const std::string temporary = path + ".tmp";
-  const auto file = disk.files.open(temporary, env::OpenMode::kCreate);
-  GATEHOUSE_RETURN_IF_ERROR(file.status());
-  const Result<FileIdentity> identity = disk.identify(temporary);
-  GATEHOUSE_RETURN_IF_ERROR(identity.status());
-  record.set_inode(identity->inode);
-  record.set_birth_ns(identity->birth_ns);
-  GATEHOUSE_RETURN_IF_ERROR((*file)->truncate(0));
-  GATEHOUSE_RETURN_IF_ERROR((*file)->write_at(0, record.SerializeAsString()));
-  GATEHOUSE_RETURN_IF_ERROR((*file)->sync_data());
-  GATEHOUSE_RETURN_IF_ERROR(disk.files.rename(temporary, path));
-  return disk.files.sync_directory(directory);
+  return env::replace_file(disk.files, path, temporary, [&](env::File& file) -> Status {
+    const Result<FileIdentity> identity = disk.identify(temporary);
+    GATEHOUSE_RETURN_IF_ERROR(identity.status());
+    record.set_inode(identity->inode);
+    record.set_birth_ns(identity->birth_ns);
+    return file.write_at(0, record.SerializeAsString());
+  });
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include "common/base/check.h"
 #include "common/codec/crc32c.h"
 #include "common/codec/fixed.h"
+#include "common/env/replace_file.h"
 #include "member/schema/member_json.h"
 
 namespace gatehouse::membership {
@@ -61,14 +62,7 @@ Result<std::optional<HistoryRecord>> HistoryFile::read() const {
 }
 
 Status HistoryFile::write(const HistoryRecord& record) const {
-  const std::string temporary = path_ + ".tmp";
-  const auto file = files_.open(temporary, env::OpenMode::kCreate);
-  GATEHOUSE_RETURN_IF_ERROR(file.status());
-  GATEHOUSE_RETURN_IF_ERROR((*file)->truncate(0));
-  GATEHOUSE_RETURN_IF_ERROR((*file)->write_at(0, frame(encode_record(record), 0)));
-  GATEHOUSE_RETURN_IF_ERROR((*file)->sync_data());
-  GATEHOUSE_RETURN_IF_ERROR(files_.rename(temporary, path_));
-  return files_.sync_directory(directory_);
+  return env::replace_file(files_, path_, frame(encode_record(record), 0));
 }
 
 Result<uint64_t> HistoryFile::read_seal() const {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/env/replace_file.h"
 #include "member/apply/supported.h"
 #include "member/membership/ids.h"
 #include "member/replica/inherited_log.h"
@@ -236,8 +237,7 @@ class Opener {
     LOG_INFO(logger_, "applying the snapshot database that was received", {"path", received});
     LOG_INFO(logger_, "Recovering from snapshot backend", {"snapshot-index", index});
     storage_.backend.reset();  // lets go of the file
-    GATEHOUSE_RETURN_IF_ERROR(files_.rename(received, path));
-    GATEHOUSE_RETURN_IF_ERROR(files_.sync_directory(storage_.snap_directory));
+    GATEHOUSE_RETURN_IF_ERROR(env::rename_durably(files_, received, path));
     GATEHOUSE_RETURN_IF_ERROR(open_backend_here());
     return true;
   }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/env/replace_file.h"
 #include "member/snap/snap.h"
 
 namespace gatehouse::snap {
@@ -76,9 +77,10 @@ Status DatabaseReceiver::finish(uint64_t index) {
   GATEHOUSE_RETURN_IF_ERROR(there.status());
   if (*there) return Status();
   GATEHOUSE_RETURN_IF_ERROR(file_->sync_data());
-  GATEHOUSE_RETURN_IF_ERROR(files_.rename(file_->path(), database_path(directory_, index)));
+  GATEHOUSE_RETURN_IF_ERROR(
+      env::rename_durably(files_, file_->path(), database_path(directory_, index)));
   finished_ = true;
-  return files_.sync_directory(directory_);
+  return Status();
 }
 
 Result<std::vector<std::string>> remove_unfinished(env::FileSystem& files,

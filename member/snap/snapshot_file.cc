@@ -5,6 +5,7 @@
 
 #include "common/base/check.h"
 #include "common/codec/crc32c.h"
+#include "common/env/replace_file.h"
 #include "member/raft/wire.h"
 #include "member/snap/snap.h"
 #include "proto/snap.pb.h"
@@ -71,22 +72,18 @@ Status save(env::FileSystem& files, const std::string& directory,
   const std::string bytes = encode(snapshot);
   const Clock::time_point encoded = Clock::now();
   Clock::time_point written;
-  Clock::time_point synced;
   const std::string name = file_name(snapshot.term, snapshot.index);
   // etcd removes files of this prefix at start, as we do.
   const std::string building = env::join_path(directory, "tmp" + name.substr(0, name.rfind('.')));
-  {
-    Result<std::unique_ptr<env::File>> file = files.open(building, env::OpenMode::kCreate);
-    GATEHOUSE_RETURN_IF_ERROR(file.status());
-    GATEHOUSE_RETURN_IF_ERROR((*file)->truncate(0));
-    GATEHOUSE_RETURN_IF_ERROR((*file)->write_at(0, bytes));
+  const auto fill = [&](env::File& file) {
+    Status status = file.write_at(0, bytes);
     written = Clock::now();
-    GATEHOUSE_RETURN_IF_ERROR((*file)->sync_data());
-    synced = Clock::now();
-  }
-  GATEHOUSE_RETURN_IF_ERROR(files.rename(building, env::join_path(directory, name)));
-  GATEHOUSE_RETURN_IF_ERROR(files.sync_directory(directory));
-  if (times != nullptr) *times = {encoded - start, synced - written, Clock::now() - start};
+    return status;
+  };
+  GATEHOUSE_RETURN_IF_ERROR(
+      env::replace_file(files, env::join_path(directory, name), building, fill));
+  const Clock::time_point synced = Clock::now();
+  if (times != nullptr) *times = {encoded - start, synced - written, synced - start};
   return Status();
 }
 

@@ -1,16 +1,10 @@
 #include <utility>
 
+#include "common/env/replace_file.h"
 #include "member/wal/log.h"
 
 namespace gatehouse::wal {
 namespace {
-
-std::string parent_of(std::string path) {
-  while (path.size() > 1 && path.back() == '/') path.pop_back();
-  const size_t slash = path.rfind('/');
-  if (slash == std::string::npos) return ".";
-  return slash == 0 ? "/" : path.substr(0, slash);
-}
 
 Status write_first_segment(env::FileSystem& files, const std::string& path,
                            const Identity& identity, const Options& options,
@@ -39,11 +33,9 @@ Status create_within(env::FileSystem& files, const std::string& directory, const
   GATEHOUSE_RETURN_IF_ERROR(left.status());
   if (*left) GATEHOUSE_RETURN_IF_ERROR(files.remove_file(building));
   GATEHOUSE_RETURN_IF_ERROR(write_first_segment(files, building, identity, options, entries));
-  GATEHOUSE_RETURN_IF_ERROR(
-      files.rename(building, env::join_path(directory, to_string(SegmentName{}))));
   // Who made the directory may not have made it durable, nor may we have the right to.
-  static_cast<void>(files.sync_directory(parent_of(directory)));
-  return files.sync_directory(directory);
+  static_cast<void>(files.sync_directory(env::parent_directory(directory)));
+  return env::rename_durably(files, building, env::join_path(directory, to_string(SegmentName{})));
 }
 
 }  // namespace
@@ -71,13 +63,13 @@ Status create(env::FileSystem& files, const std::string& directory, const Identi
   while (building.size() > 1 && building.back() == '/') building.pop_back();
   building += ".tmp";
   GATEHOUSE_RETURN_IF_ERROR(files.remove_tree(building));
-  GATEHOUSE_RETURN_IF_ERROR(env::create_directories_durably(files, parent_of(building)));
+  GATEHOUSE_RETURN_IF_ERROR(
+      env::create_directories_durably(files, env::parent_directory(building)));
   GATEHOUSE_RETURN_IF_ERROR(files.create_directories(building));
   GATEHOUSE_RETURN_IF_ERROR(write_first_segment(
       files, env::join_path(building, to_string(SegmentName{})), identity, options, entries));
   GATEHOUSE_RETURN_IF_ERROR(files.sync_directory(building));
-  GATEHOUSE_RETURN_IF_ERROR(files.rename(building, directory));
-  return files.sync_directory(parent_of(directory));
+  return env::rename_durably(files, building, directory);
 }
 
 }  // namespace gatehouse::wal

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/env/replace_file.h"
 #include "member/wal/spare.h"
 
 namespace gatehouse::wal {
@@ -132,8 +133,7 @@ Status Log::cut() {
 
   Segment next{{segments_.back().name.sequence + 1, last_index_ + 1}, nullptr};
   const std::string path = env::join_path(directory_, to_string(next.name));
-  GATEHOUSE_RETURN_IF_ERROR(files_.rename((*spare)->path(), path));
-  GATEHOUSE_RETURN_IF_ERROR(files_.sync_directory(directory_));
+  GATEHOUSE_RETURN_IF_ERROR(env::rename_durably(files_, (*spare)->path(), path));
   // Anew, so that errors name it as it is called now.
   Result<std::unique_ptr<env::File>> file = files_.open(path, env::OpenMode::kReadWrite);
   GATEHOUSE_RETURN_IF_ERROR(file.status());
