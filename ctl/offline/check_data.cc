@@ -12,6 +12,7 @@
 #include "ctl/offline/packed_snapshot.h"
 #include "member/backend/read_file.h"
 #include "member/membership/database_history.h"
+#include "member/replica/restored_database.h"
 #include "member/schema/meta.h"
 #include "member/snap/snap.h"
 #include "member/wal/log.h"
@@ -78,6 +79,10 @@ class Inspection {
     const Status status =
         backend::Backend::inspect(files_, paths_.database, [this](const backend::Reader& rows) {
           applied_ = meta_number(rows, schema::kConsistentIndex);
+          if (start_ && last_index_) {
+            restored_ = replica::check_restored_database(files_, paths_.database, rows,
+                                                         {paths_.wal, start_->index, *last_index_});
+          }
           const Result<std::string> text = describe_rows(rows);
           GATEHOUSE_RETURN_IF_ERROR(text.status());
           add(Verdict::kOk, "database",
@@ -118,6 +123,7 @@ class Inspection {
   // The log must go on where the database ends.
   void look_at_both() {
     if (!start_ || !applied_ || !last_index_) return;
+    if (!restored_.ok()) return add(Verdict::kProblem, "log, database", restored_.message());
     if (const auto own = membership::check_database_history(files_, paths_.member); !own.ok())
       return add(Verdict::kProblem, "log, database", own.status().message(), kReplace);
     if (*applied_ < start_->index) {
@@ -146,6 +152,7 @@ class Inspection {
   std::optional<wal::SnapshotRecord> start_;
   std::optional<uint64_t> last_index_;
   std::optional<uint64_t> applied_;
+  Status restored_;
 };
 
 std::vector<Finding> inspect_backup(env::FileSystem& files, const std::string& path) {

@@ -13,6 +13,7 @@
 #include "ctl/commands/families.h"
 #include "ctl/offline/database_file.h"
 #include "member/backend/backend.h"
+#include "member/backend/history_mark.h"
 #include "member/membership/conf_change.h"
 #include "member/membership/history_file.h"
 #include "member/membership/ids.h"
@@ -20,6 +21,7 @@
 #include "member/membership/peer_urls.h"
 #include "member/membership/v2.h"
 #include "member/mvcc/file_rows.h"
+#include "member/replica/restored_database.h"
 #include "member/schema/member_json.h"
 #include "member/schema/meta.h"
 #include "member/schema/revision.h"
@@ -209,6 +211,7 @@ Status rewrite_database(env::FileSystem& files, const Plan& plan) {
   auto opened = backend::Backend::open(files, plan.new_snap() + "/db", {});
   GATEHOUSE_RETURN_IF_ERROR(opened.status());
   backend::Backend& database = **opened;
+  backend::mark_commits(database, [] { return replica::kRestoredMark; });
   GATEHOUSE_RETURN_IF_ERROR(write_history(files, plan, *database.read()));
   backend::Writer& writer = database.writer();
   clear(database, Bucket::kMembers);

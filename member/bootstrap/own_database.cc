@@ -49,9 +49,13 @@ Status check_own_database(env::FileSystem& files, const std::string& member_dire
     }
     if (*same) return {};
   }
-  // A full disk must not prevent the start. The next commit replaces the mark.
+  // A full disk must not prevent the start. The next commit replaces the mark. Only a restore's
+  // mark has to be gone before the log grows (replica/restored_database.h).
+  const raft::Restored& log = storage.restored;
+  const bool just_restored =
+      log.snapshot != nullptr && log.snapshot->term == 1 && log.entries.empty();
   const Status cleared = backend::clear_history_mark(*storage.backend);
-  return cleared.code() == StatusCode::kResourceExhausted ? Status() : cleared;
+  return cleared.code() == StatusCode::kResourceExhausted && !just_restored ? Status() : cleared;
 }
 
 }  // namespace gatehouse::member

@@ -8,6 +8,7 @@
 #include "member/membership/ids.h"
 #include "member/replica/inherited_log.h"
 #include "member/replica/lost_entries.h"
+#include "member/replica/restored_database.h"
 #include "member/replica/snapshot_transfer.h"
 #include "member/schema/member_json.h"
 #include "member/schema/meta.h"
@@ -194,6 +195,7 @@ class Opener {
     }
     GATEHOUSE_RETURN_IF_ERROR(defragment(*storage_.backend));
     if (index < start.index) {
+      GATEHOUSE_RETURN_IF_ERROR(check_restored(start.index, start.index));
       return Status(
           StatusCode::kDataLoss,
           path + ": holds everything up to index " + std::to_string(index) +
@@ -209,6 +211,12 @@ class Opener {
       storage_.storage_version = version;
     }
     return Status();
+  }
+
+  Status check_restored(uint64_t snapshot_index, uint64_t last_index) const {
+    return check_restored_database(files_, env::join_path(storage_.snap_directory, "db"),
+                                   *storage_.backend->read(),
+                                   {storage_.wal_directory, snapshot_index, last_index});
   }
 
   Status defragment(backend::Backend& database) const {
@@ -254,6 +262,7 @@ class Opener {
     }
     restored.applied = applied_position(*storage_.backend->read()).index;
     const uint64_t last = start.index + restored.entries.size();
+    GATEHOUSE_RETURN_IF_ERROR(check_restored(start.index, last));
     if (restored.applied > last) {
       return Status(StatusCode::kDataLoss,
                     storage_.wal_directory + ": the log ends at index " + std::to_string(last) +
