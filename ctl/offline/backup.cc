@@ -169,11 +169,13 @@ Exit run_backup_restore(Invocation& in) {
     point.revision = database.revision();
     if (!in.flags.given("bump-revision")) bump = bump_past_backup(reader, point.revision, bump);
     // Raft would not notice that members start from different data. With the point in the cluster
-    // id, they refuse each other instead. Alarms name members of the old cluster.
+    // id, they refuse each other instead. Alarms name members of the old cluster. A replay outruns
+    // its compactions, and the log has no defragmentations, so the file may exceed the quota.
     changes = {.bump = bump,
                .revision = point.revision,
                .cluster_id_mask = point.fingerprint + bump,
                .clear_alarms = true,
+               .shrink = true,
                .parent = (*generation)->label.history};
     return Exit();
   };

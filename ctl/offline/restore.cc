@@ -6,10 +6,12 @@
 #include <filesystem>
 #include <optional>
 #include <span>
+#include <thread>
 
 #include "common/env/disk_file_system.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/json.h"
+#include "ctl/cli/progress.h"
 #include "ctl/commands/families.h"
 #include "ctl/offline/database_file.h"
 #include "member/backend/backend.h"
@@ -205,6 +207,43 @@ Result<etcd::History> read_snapshot_history(env::FileSystem& files, const std::s
   return membership::history_of_snapshot(head);
 }
 
+bool is_compaction_pending(const backend::Reader& rows) {
+  const auto revision = [&rows](std::string_view name) -> int64_t {
+    std::string_view value;
+    rows.get(Bucket::kMeta, name, value);
+    const auto key = schema::parse_revision_key(value);
+    return key ? key->revision.main : 0;
+  };
+  return revision(schema::kScheduledCompaction) > revision(schema::kFinishedCompaction);
+}
+
+// A store resumes the scheduled compaction when it is opened.
+Status finish_compaction(backend::Backend& database) {
+  if (!is_compaction_pending(*database.read())) return {};
+  const auto store =
+      mvcc::Store::open(database, {.compaction_batch = 50'000, .compaction_sleep_ms = 0});
+  GATEHOUSE_RETURN_IF_ERROR(store.status());
+  while (is_compaction_pending(*database.read())) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    (*store)->publish();
+    GATEHOUSE_RETURN_IF_ERROR(database.commit());
+    GATEHOUSE_RETURN_IF_ERROR(database.damage());
+  }
+  return {};
+}
+
+Status shrink_database(backend::Backend& database) {
+  const Waiting waiting("compacting and defragmenting the database");
+  GATEHOUSE_RETURN_IF_ERROR(finish_compaction(database));
+  Status status = database.defragment();
+  if (status.code() != StatusCode::kResourceExhausted) return status;
+  log_line("warn",
+           "no space to defragment the database, which may exceed its quota; free some and run "
+           "`gatehousectl defrag --data-dir`",
+           JsonObject().text("error", status.message()));
+  return database.health();
+}
+
 // The backup's cluster is forgotten, the new one's members are who there is. Its confState stays,
 // as etcdutl leaves it: a member starts from the snapshot's.
 Status rewrite_database(env::FileSystem& files, const Plan& plan) {
@@ -238,7 +277,8 @@ Status rewrite_database(env::FileSystem& files, const Plan& plan) {
     writer.put(Bucket::kMeta, schema::kScheduledCompaction, last);
   }
   writer.end();
-  return database.commit();
+  GATEHOUSE_RETURN_IF_ERROR(database.commit());
+  return plan.changes.shrink ? shrink_database(database) : Status();
 }
 
 Status write_log(env::FileSystem& files, const Plan& plan) {

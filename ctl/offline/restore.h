@@ -18,6 +18,7 @@ struct RestoreChanges {
   int64_t revision = 0;          // to add it to; 0: that of the last row
   uint64_t cluster_id_mask = 0;  // XORed into the cluster id
   bool clear_alarms = false;
+  bool shrink = false;   // remove the compacted revisions, and defragment
   etcd::History parent;  // of the restored data
 };
 
