@@ -2,24 +2,45 @@
 
 #include <algorithm>
 
+#include "member/apply/request.h"
+
 namespace gatehouse::backup {
 namespace {
 
 constexpr size_t kRecordsPerLock = 1024;
+constexpr size_t kMaxLogins = 65'536;
 
 // Includes the record and the allocator's overhead.
 size_t footprint(const Record& record) { return record.request.size() + 2 * sizeof(Record); }
 
+bool is_login(const raft::Entry& entry) {
+  if (entry.type != raft::EntryType::kNormal) return false;
+  const std::optional<apply::Request> request = apply::parse_request(entry.data.view());
+  return request && request->kind == apply::Kind::kAuthenticate;
+}
+
 }  // namespace
+
+bool is_request(const raft::Entry& entry) {
+  return entry.type == raft::EntryType::kNormal && entry.data.size() > 0 && !is_login(entry);
+}
 
 void LogBuffer::append(const raft::Entry& entry, int64_t revision, uint64_t time_ms,
                        uint64_t earliest_ms) {
   const MutexLock lock(mutex_);
   if (std::exchange(applied_, entry.index) + 1 != entry.index) {
     records_.clear();
+    logins_.clear();
     bytes_ = 0;
   }
-  if (!is_request(entry)) return;
+  if (!is_request(entry)) {
+    if (!is_login(entry)) return;
+    if (logins_.size() == kMaxLogins) {
+      logins_.erase(logins_.begin() + (logins_.front().index == released_index_ ? 1 : 0));
+    }
+    logins_.push_back(Record{entry.index, entry.term, revision, time_ms, entry.data}.point());
+    return;
+  }
   while (bytes_ > max_bytes_) pop();
   records_.push_back({entry.index, entry.term, revision, time_ms, entry.data, earliest_ms});
   bytes_ += footprint(records_.back());
@@ -33,15 +54,18 @@ std::optional<Record> LogBuffer::at(uint64_t index) const {
 }
 
 LogBuffer::Match LogBuffer::match(const Point& point) const {
+  std::optional<Point> login;
   {
     const MutexLock lock(mutex_);
     if (point.index > applied_) return Match::kTooNew;
+    const auto found = std::ranges::lower_bound(logins_, point.index, {}, &Point::index);
+    if (found != logins_.end() && found->index == point.index) login = *found;
   }
   const std::optional<Record> record = at(point.index);
   if (!record) return Match::kTooOld;
+  const Point own = login ? *login : record->point();
   // With equal logs, different revisions mean that a member's data has diverged.
-  const bool same =
-      record->point().fingerprint == point.fingerprint && record->revision == point.revision;
+  const bool same = own.fingerprint == point.fingerprint && own.revision == point.revision;
   return same ? Match::kSame : Match::kDifferent;
 }
 
@@ -70,10 +94,13 @@ void LogBuffer::release_before(uint64_t index) {
   do {
     released.clear();  // outside the lock
     const MutexLock lock(mutex_);
-    while (!held_ && released.size() < kRecordsPerLock && !records_.empty() &&
-           records_.front().index < index) {
+    released_index_ = index;
+    while (!held_ && released.size() < kRecordsPerLock && records_.size() > 1 &&
+           records_[1].index <= index) {
       released.push_back(pop());
     }
+    while (!logins_.empty() && !records_.empty() && logins_.front().index < records_.front().index)
+      logins_.pop_front();
   } while (released.size() == kRecordsPerLock);
 }
 

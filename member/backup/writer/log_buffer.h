@@ -15,10 +15,9 @@
 
 namespace gatehouse::backup {
 
-// Other entries change nothing that a restore keeps, and look the same in every history.
-inline bool is_request(const raft::Entry& entry) {
-  return entry.type == raft::EntryType::kNormal && entry.data.size() > 0;
-}
+// Whether the entry belongs in a backup. The others change nothing that a restore keeps, and a
+// login contains a token that the cluster accepts.
+bool is_request(const raft::Entry& entry);
 
 class LogBuffer {
  public:
@@ -46,7 +45,7 @@ class LogBuffer {
   std::vector<Record> read(uint64_t after, uint64_t last, size_t max_bytes) const;
   size_t bytes() const;
 
-  // Drops the records before `index`, unless the buffer is held.
+  // Drops the records before at(index), unless the buffer is held.
   void release_before(uint64_t index);
   void hold(bool held) { held_ = held; }
 
@@ -58,6 +57,9 @@ class LogBuffer {
   std::atomic<bool> held_{false};
   mutable Mutex mutex_;
   std::deque<Record> records_ GUARDED_BY(mutex_);
+  // Releases up to 0.2.0 also ship logins, so the head that they write may name one.
+  std::deque<Point> logins_ GUARDED_BY(mutex_);
+  uint64_t released_index_ GUARDED_BY(mutex_) = 0;  // a login at this index is never dropped
   size_t bytes_ GUARDED_BY(mutex_) = 0;
   uint64_t applied_ GUARDED_BY(mutex_) = 0;
 };
