@@ -78,6 +78,35 @@ std::string find_later_writes(const Generation& chosen, const Generation& other,
   return "";
 }
 
+// Why the goal may refer to the cluster of `other`, which cannot restore it, or "".
+std::string find_rival(const Generation& chosen, const Generation& other, const Goal& goal) {
+  const bool different = are_different_clusters(chosen, other);
+  if (other.snapshots.empty() || !(different || chosen.label.forked || other.label.forked))
+    return "";
+  const std::string name = "generation " + other.name + " of another cluster";
+  const etcd::History& history = other.label.history;
+  if (goal.revision == INT64_MAX) {
+    // The first generations of its history may have expired.
+    const bool existed =
+        started_ms(other) <= goal.time_ms ||
+        (different && history.start_unix_ms > 0 && history.start_unix_ms <= goal.time_ms);
+    if (existed) return name + " does not reach back to that time, at which its cluster existed";
+    if (goal.time_ms <= chosen.covered_ms() || !are_unrelated(other, chosen)) return "";
+    return "generation " + chosen.name + " ends before that time, and " + name + " begins after it";
+  }
+  if (chosen.updated_ms() > started_ms(other) && other.updated_ms() > started_ms(chosen) &&
+      other.updated_ms() + kLongestSilenceMs > chosen.updated_ms())
+    return name + " was written at the same time as the one that has this revision";
+  // A restore normally skips the later revisions of its ancestor, whereas a force reuses them.
+  const etcd::History::Ancestor* fork = history.find_ancestor(chosen.label.history.id);
+  const bool own_revision = fork == nullptr ? are_unrelated(other, chosen)
+                                            : history.origin == etcd::History::Origin::kForced &&
+                                                  goal.revision > fork->revision;
+  if (own_revision && is_more_recent(other, chosen) && goal.revision <= other.end().revision)
+    return name + " is more recent, but does not reach back to this revision";
+  return "";
+}
+
 // The cluster may have been written to between two generations.
 Status check_gap(const std::vector<Generation>& catalog, const Generation& chosen,
                  const Goal& goal) {
@@ -180,8 +209,9 @@ Result<const Generation*> select_generation(const std::vector<Generation>& catal
   }
   for (const Generation& other : catalog) {
     if (&other == chosen) continue;
-    const std::string doubt = contains(other) ? find_doubt(*chosen, other, goal)
-                                              : find_later_writes(*chosen, other, goal);
+    std::string doubt = contains(other) ? find_doubt(*chosen, other, goal)
+                                        : find_later_writes(*chosen, other, goal);
+    if (doubt.empty() && !contains(other)) doubt = find_rival(*chosen, other, goal);
     if (!doubt.empty())
       return invalid_argument(doubt +
                               "; choose one with --generation:" + describe_windows(catalog));
@@ -191,7 +221,13 @@ Result<const Generation*> select_generation(const std::vector<Generation>& catal
     if (other.snapshots.empty() && other.updated_ms() > chosen->updated_ms()) {
       warn("generation " + other.name + " is more recent, but has no complete snapshot");
     }
-    if (!contains(other)) continue;
+    if (!contains(other)) {
+      if (are_different_clusters(*chosen, other) && is_more_recent(other, *chosen)) {
+        warn("using generation " + chosen->name + " of an earlier cluster, because " + other.name +
+             " does not have this point");
+      }
+      continue;
+    }
     if (other.updated_ms() > started_ms(*chosen)) {
       warn("generation " + other.name + " was written at the same time as " + chosen->name);
     } else if (are_different_clusters(*chosen, other) &&
