@@ -106,6 +106,8 @@ uint64_t bump_past_backup(const BackupReader& reader, int64_t revision, uint64_t
   int64_t highest = revision;
   for (const backup::Generation& each : reader.catalog())
     highest = std::max(highest, each.end().revision);
+  for (const backup::UnreadableGeneration& each : reader.unreadable())
+    highest = std::max(highest, each.end.revision);
   const uint64_t bump = ((static_cast<uint64_t>(highest - revision) + step / 2) / step + 1) * step;
   if (bump != step) {
     BackupReader::warn("the backup has already reached revision " + std::to_string(highest) +

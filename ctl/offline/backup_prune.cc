@@ -40,6 +40,7 @@ Result<Retention::Paths> plan_retention(BackupReader& reader, const Retention::R
   std::set<std::string> seen;
   for (const backup::Generation& generation : reader.generations()) {
     const Result<Retention::Paths> expired = retention.expired(generation);
+    if (reader.skip_unreadable(generation, expired.status())) continue;
     GATEHOUSE_RETURN_IF_ERROR(expired.status());
     for (const std::string& path : *expired) {
       if (seen.insert(path).second) paths.push_back(path);
@@ -103,6 +104,7 @@ Exit run_backup_prune(Invocation& in) {
     return {kExitError, "the backup may belong to several clusters; choose one with --generation:" +
                             backup::describe_windows(catalog)};
   }
+  CTL_RETURN_IF_ERROR(reader.check_readable_after(reader.updated_ms()));
   Exit outcome;
   const Result<Retention::Paths> paths =
       all ? plan_whole_generation(catalog.front()) : plan_retention(reader, rules, outcome);

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
@@ -37,6 +38,10 @@ Status with_backup_progress(const std::string& title, const std::string& unit, W
   });
 }
 
+void warn_of_unreadable(const std::string& generation, const Status& error) {
+  BackupReader::warn("skipping the unreadable generation " + generation + ": " + error.message());
+}
+
 }  // namespace
 
 BackupReader::~BackupReader() {
@@ -59,20 +64,47 @@ Status BackupReader::open(const Invocation& in, const std::string& location) {
   GATEHOUSE_RETURN_IF_ERROR(target.status());
   target_ = *std::move(target);
   const Waiting waiting("listing the backup");
-  auto catalog = backup::read_catalog(*target_);
+  auto catalog = backup::read_catalog(*target_, &unreadable_);
   GATEHOUSE_RETURN_IF_ERROR(catalog.status());
+  const std::string& wanted = in.flags.text("generation");
+  named_ = !wanted.empty();
+  for (const backup::UnreadableGeneration& each : unreadable_) {
+    if (catalog->empty() || each.name == wanted) return each.error;
+    warn_of_unreadable(each.name, each.error);
+  }
   if (catalog->empty()) {
     return not_found("no backup found in " + go_quote(location) +
                      "; use the value of the members' --backup-to");
   }
   catalog_ = *catalog;
-  const std::string& wanted = in.flags.text("generation");
   for (backup::Generation& generation : *catalog) {
     if (wanted.empty() || generation.name == wanted) generations_.push_back(std::move(generation));
   }
   if (!generations_.empty()) return {};
   return not_found("--generation " + go_quote(wanted) +
                    " does not exist; the backup has:" + describe_windows(*catalog));
+}
+
+uint64_t BackupReader::updated_ms() const {
+  return std::ranges::max_element(generations_, {}, &backup::Generation::updated_ms)->updated_ms();
+}
+
+Status BackupReader::check_readable_after(uint64_t time_ms) const {
+  for (const backup::UnreadableGeneration& each : unreadable_) {
+    if (named_ || !each.may_outlast(time_ms)) continue;
+    return invalid_argument(
+        "the unreadable generation " + each.name +
+        " may be more recent; make it readable, or choose another with --generation:" +
+        describe_windows(catalog_));
+  }
+  return {};
+}
+
+bool BackupReader::skip_unreadable(const backup::Generation& generation,
+                                   const Status& error) const {
+  if (!backup::is_unreadable(error) || generation.updated_ms() == updated_ms()) return false;
+  warn_of_unreadable(generation.name, error);
+  return true;
 }
 
 void BackupReader::update(const backup::Generation& generation) {
@@ -87,6 +119,7 @@ Result<const backup::Generation*> BackupReader::select(const backup::Goal& goal)
   const auto selected = backup::select_generation(generations_, goal, warn);
   GATEHOUSE_RETURN_IF_ERROR(selected.status());
   const backup::Generation* chosen = *selected;
+  GATEHOUSE_RETURN_IF_ERROR(check_readable_after(std::min(goal.time_ms, chosen->updated_ms())));
   if (!chosen->head_status.ok()) {
     if (goal.revision == INT64_MAX && goal.time_ms > chosen->updated_ms()) {
       return backup::data_loss(chosen->head_status.message() +

@@ -19,11 +19,19 @@ class BackupReader {
   BackupReader(const BackupReader&) = delete;
   BackupReader& operator=(const BackupReader&) = delete;
 
-  // Uses --s3-endpoint and --generation. Fails if there is no backup at the location.
+  // Uses --s3-endpoint and --generation. Fails if there is no backup at the location. Skips
+  // unreadable generations with a warning.
   Status open(const Invocation& in, const std::string& location);
   const std::vector<backup::Generation>& generations() const { return generations_; }
   // All generations, regardless of --generation.
   const std::vector<backup::Generation>& catalog() const { return catalog_; }
+  const std::vector<backup::UnreadableGeneration>& unreadable() const { return unreadable_; }
+  // When the most recent of generations() was last written.
+  uint64_t updated_ms() const;
+  // Without --generation, fails if an unreadable generation may have been written after that time.
+  Status check_readable_after(uint64_t time_ms) const;
+  // Whether the error only makes a generation other than the most recent unreadable. Warns if so.
+  bool skip_unreadable(const backup::Generation& generation, const Status& error) const;
   // Replaces the generation of that name with a later listing.
   void update(const backup::Generation& generation);
 
@@ -53,6 +61,8 @@ class BackupReader {
   std::unique_ptr<backup::Target> target_;
   std::vector<backup::Generation> generations_;
   std::vector<backup::Generation> catalog_;
+  std::vector<backup::UnreadableGeneration> unreadable_;
+  bool named_ = false;  // --generation is set
   std::string scratch_directory_;
 };
 

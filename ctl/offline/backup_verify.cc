@@ -25,6 +25,7 @@ class BackupVerifier {
   Status verify(const backup::Generation& generation, bool latest) {
     print("Generation " + generation.name);
     last_.reset();
+    replay_.reset();
     if (!generation.head_status.ok()) report(generation.head_status.message());
     if (generation.snapshots.empty() && latest) {
       report(generation.name + "/snapshots: the first snapshot is missing or unfinished");
@@ -169,15 +170,16 @@ Exit run_backup_verify(Invocation& in) {
   CTL_RETURN_IF_ERROR(reader.open(in, in.words[0]));
   const Result<backup::Replayer::Options> options = reader.scratch(in);
   CTL_RETURN_IF_ERROR(options.status());
-  uint64_t latest_ms = 0;
-  for (const backup::Generation& generation : reader.generations()) {
-    latest_ms = std::max(latest_ms, generation.updated_ms());
-  }
+  const uint64_t latest_ms = reader.updated_ms();
+  bool complete = reader.unreadable().empty();
   BackupVerifier verifier(reader, *options, in.out);
   if (in.flags.given("max-age")) verifier.verify_age(*max_age);
   for (const backup::Generation& generation : reader.generations()) {
-    CTL_RETURN_IF_ERROR(verifier.verify(generation, generation.updated_ms() == latest_ms));
+    const Status status = verifier.verify(generation, generation.updated_ms() == latest_ms);
+    if (!reader.skip_unreadable(generation, status)) CTL_RETURN_IF_ERROR(status);
+    complete = complete && status.ok();
   }
+  CTL_RETURN_IF_ERROR(reader.check_readable_after(latest_ms));
   if (verifier.problems() > 0) {
     return {kExitError, "problems found in the backup: " + std::to_string(verifier.problems())};
   }
@@ -186,7 +188,7 @@ Exit run_backup_verify(Invocation& in) {
       !selected.ok())
     BackupReader::warn("a restore of the latest state would be refused: " +
                        selected.status().message());
-  in.out.line("The backup is intact.");
+  in.out.line(complete ? "The backup is intact." : "The generations that were read are intact.");
   return {};
 }
 

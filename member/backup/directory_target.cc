@@ -70,12 +70,19 @@ Result<Listing> list_with_linked_generations(const std::string& directory) {
     if (entry.directory || !is_generation_name(entry.name)) continue;
     const std::string path = env::join_path(directory, entry.name);
     std::error_code error;
-    if (!std::filesystem::is_symlink(path, error)) continue;
-    entry.directory = std::filesystem::is_directory(path, error);
-    if (!entry.directory)
-      return unavailable(path + " is a link to no accessible directory; repair or remove it");
+    entry.directory = std::filesystem::is_symlink(path, error);
   }
   return entries;
+}
+
+// The objects behind a broken link must not pass for deleted.
+Status check_generation_link(const std::string& root, const std::string& path) {
+  const std::string link = env::join_path(root, path.substr(0, path.find('/')));
+  std::error_code error;
+  if (!std::filesystem::is_symlink(link, error) || std::filesystem::is_directory(link, error))
+    return {};
+  return {StatusCode::kFailedPrecondition,
+          link + " is a link to no accessible directory; repair or remove it"};
 }
 
 // When a share is unmounted, its mount point remains as a directory of the local disk. A backup
@@ -128,8 +135,9 @@ class DirectoryTarget final : public Target {
 
   Result<std::string> get(const std::string& path, size_t expected_bytes) override {
     return run<Result<std::string>>(
-        path, expected_bytes, [](const auto& file) -> Result<std::string> {
+        path, expected_bytes, [root = root_, path](const auto& file) -> Result<std::string> {
           Result<env::WholeFile> whole = env::read_whole_file(file, kMaxObjectBytes);
+          if (!whole.ok()) GATEHOUSE_RETURN_IF_ERROR(check_generation_link(root, path));
           GATEHOUSE_RETURN_IF_ERROR(whole.status());
           return std::move(whole->bytes);
         });

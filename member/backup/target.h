@@ -45,7 +45,15 @@ inline bool is_damage(const Status& status) {
   return status.code() == StatusCode::kNotFound || status.code() == StatusCode::kDataLoss;
 }
 
-// The time limit for transferring an object: 5 s, plus 1 s per 128 kB.
+// Whether the target responds, but the object cannot be read until an operator acts: it is
+// forbidden, in an archive storage class, or in a newer format.
+inline bool is_unreadable(const Status& status) {
+  return status.code() == StatusCode::kPermissionDenied ||
+         status.code() == StatusCode::kFailedPrecondition ||
+         status.code() == StatusCode::kUnimplemented;
+}
+
+// How long a transfer may show no progress: 5 s, plus 1 s per 128 kB.
 inline uint64_t transfer_timeout_ms(size_t bytes) { return 5'000 + bytes / 128; }
 
 }  // namespace gatehouse::backup

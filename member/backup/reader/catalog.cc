@@ -31,6 +31,15 @@ Status add_snapshots(Target& target, Generation& generation, bool archived) {
   return {};
 }
 
+Point listed_end(Target& target, const std::string& generation) {
+  const auto snapshots = list_snapshots(target, generation);
+  const auto segments = list_segments(target, generation);
+  if (!snapshots.ok() || !segments.ok()) return {};
+  const Point snapshot = snapshots->empty() ? Point() : snapshots->back().point;
+  return segments->empty() || segments->back().last.index < snapshot.index ? snapshot
+                                                                           : segments->back().last;
+}
+
 }  // namespace
 
 Point Generation::end() const {
@@ -198,12 +207,21 @@ Result<Generation> read_generation(Target& target, const std::string& name) {
   return generation;
 }
 
-Result<std::vector<Generation>> read_catalog(Target& target) {
+bool UnreadableGeneration::may_outlast(uint64_t time_ms) const {
+  return end.index > 0 ? end.time_ms > time_ms : name > format_basic_time(time_ms);
+}
+
+Result<std::vector<Generation>> read_catalog(Target& target,
+                                             std::vector<UnreadableGeneration>* unreadable) {
   const Result<std::vector<std::string>> names = list_generations(target);
   GATEHOUSE_RETURN_IF_ERROR(names.status());
   std::vector<Generation> catalog;
   for (const std::string& name : *names) {
     Result<Generation> generation = read_generation(target, name);
+    if (unreadable != nullptr && is_unreadable(generation.status())) {
+      unreadable->push_back({name, generation.status(), listed_end(target, name)});
+      continue;
+    }
     GATEHOUSE_RETURN_IF_ERROR(generation.status());
     // Some S3 servers keep listing a prefix after its last object is deleted.
     if (generation->end().index > 0 || generation->bytes > 0) {

@@ -76,6 +76,18 @@ Result<std::vector<SnapshotName>> list_snapshots(Target& target, const std::stri
                                                  bool archived = false);
 Result<std::vector<SegmentName>> list_segments(Target& target, const std::string& generation);
 Result<Generation> read_generation(Target& target, const std::string& name);
-Result<std::vector<Generation>> read_catalog(Target& target);
+
+struct UnreadableGeneration {
+  std::string name;
+  Status error;
+  Point end;  // by the names of its objects; zero if they cannot be listed
+
+  // Whether it may have been written after that time.
+  bool may_outlast(uint64_t time_ms) const;
+};
+
+// With `unreadable`, a generation whose error is_unreadable() is added there and is not a failure.
+Result<std::vector<Generation>> read_catalog(
+    Target& target, std::vector<UnreadableGeneration>* unreadable = nullptr);
 
 }  // namespace gatehouse::backup

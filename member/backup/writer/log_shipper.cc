@@ -111,7 +111,7 @@ Status LogShipper::merge() {
   // Never trade a generation that can be restored for one that cannot.
   const auto snapshots = list_snapshots(target_, found->generation);
   if (snapshots.ok() && !snapshots->empty()) join(found->generation, found->head);
-  return snapshots.status();
+  return is_unreadable(snapshots.status()) ? Status() : snapshots.status();
 }
 
 Result<LogShipper::Search> LogShipper::search(std::span<const std::string> generations) {
@@ -119,13 +119,15 @@ Result<LogShipper::Search> LogShipper::search(std::span<const std::string> gener
   for (const std::string& generation : generations) {
     const Result<Object> object = read_object(target_, Kind::kHead, head_path(generation));
     const Status status = object.status();
-    if (is_damage(status) || status.code() == StatusCode::kUnimplemented) continue;
+    if (is_damage(status) || is_unreadable(status)) continue;
     GATEHOUSE_RETURN_IF_ERROR(status);
     if (object->header.cluster_id != member_.cluster_id) continue;
     const Result<Label> label = read_label(target_, generation);
+    if (is_unreadable(label.status())) continue;
     GATEHOUSE_RETURN_IF_ERROR(label.status());
     if (!may_continue(*label)) continue;
     const Result<Header> second = read_second_head(target_, generation);
+    if (is_unreadable(second.status())) continue;
     GATEHOUSE_RETURN_IF_ERROR(second.status());
     const Header head = effective_head(object->header, *second);
     const Result<Match> result = match(head.last);

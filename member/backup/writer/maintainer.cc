@@ -175,7 +175,7 @@ Result<std::vector<Generation>> Maintainer::survey() {
     if (name == generation_) continue;
     const Result<Label> label = read_label(*target_, name);
     const Status status = label.status();
-    if (status.code() == StatusCode::kUnimplemented) continue;
+    if (skip_unreadable(name, status)) continue;
     GATEHOUSE_RETURN_IF_ERROR(status);
     if (history != 0 && label->history.id == history) related.push_back(name);
   }
@@ -183,7 +183,7 @@ Result<std::vector<Generation>> Maintainer::survey() {
   std::vector<Generation> catalog;
   for (const std::string& name : related) {
     Result<Generation> generation = read_generation(*target_, name);
-    if (name != generation_ && generation.status().code() == StatusCode::kUnimplemented) continue;
+    if (skip_unreadable(name, generation.status())) continue;
     GATEHOUSE_RETURN_IF_ERROR(generation.status());
     catalog.push_back(*std::move(generation));
   }
@@ -199,7 +199,7 @@ Status Maintainer::watch_others_if_due() {
   GATEHOUSE_RETURN_IF_ERROR(names.status());
   for (const std::string& name : *names) {
     Status status = name == generation_ ? Status() : watch_head(name);
-    if (!status.ok() && status.code() != StatusCode::kUnimplemented) return status;
+    if (!status.ok() && !skip_unreadable(name, status)) return status;
   }
   std::erase_if(others_,
                 [&](const auto& each) { return !std::ranges::binary_search(*names, each.first); });
@@ -236,10 +236,22 @@ Status Maintainer::watch_head(const std::string& generation) {
   return {};
 }
 
+bool Maintainer::skip_unreadable(const std::string& generation, const Status& error) {
+  if (generation == generation_ || !is_unreadable(error)) return false;
+  if (unreadable_.insert(generation).second) {
+    LOG_WARN(logger_, "skipping an unreadable backup generation", {"generation", generation},
+             {"error", error.message()});
+  }
+  return true;
+}
+
 Status Maintainer::prune(const std::vector<Generation>& catalog, bool in_charge) {
   Retention retention(*target_, catalog, ages_,
                       {.minimum = Policy::of(options_), .merge_grace = merge_batch(options_)});
   GATEHOUSE_RETURN_IF_ERROR(retention.update_ages());
+  for (const auto& [name, error] : retention.unreadable()) {
+    if (!skip_unreadable(name, error)) return error;
+  }
   if (!in_charge || options_.never_delete) return {};
   const Result<Retention::Paths> expired = retention.expired(catalog.front());
   GATEHOUSE_RETURN_IF_ERROR(expired.status());

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "member/backup/writer/ages.h"
@@ -52,6 +53,8 @@ class Maintainer {
   Result<std::vector<Generation>> survey();
   Status watch_others_if_due();
   Status watch_head(const std::string& generation);
+  // Whether the error only makes another generation unreadable. Warns once per generation.
+  bool skip_unreadable(const std::string& generation, const Status& error);
   Status prune(const std::vector<Generation>& catalog, bool in_charge);
 
   const Options options_;
@@ -67,6 +70,7 @@ class Maintainer {
   Verdict stored_;  // as last read or written
   uint64_t snapshot_index_ = 0;
   std::map<std::string, OtherHead> others_;
+  std::set<std::string> unreadable_;
   size_t other_writers_ = 0;
   // On the monotonic clock.
   uint64_t verdict_ms_ = 0;

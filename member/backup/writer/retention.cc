@@ -53,6 +53,10 @@ Status Retention::update_ages() {
     if (generation.snapshots.empty()) continue;
     const SnapshotName& latest = generation.snapshots.back();
     const Result<Manifest> manifest = read_manifest(target_, generation.name, latest);
+    if (is_unreadable(manifest.status())) {
+      unreadable_[generation.name] = manifest.status();
+      continue;
+    }
     if (is_damage(manifest.status())) continue;
     GATEHOUSE_RETURN_IF_ERROR(manifest.status());
     ages_.load(latest.path(generation.name), manifest->body.ages_ms);
@@ -77,7 +81,12 @@ Result<Retention::Paths> Retention::expired(const Generation& own) {
   GATEHOUSE_RETURN_IF_ERROR(expire_merged(own, *base, paths));
   GATEHOUSE_RETURN_IF_ERROR(expire_archive(own, 0, paths).status());
   for (const Generation& other : catalog_) {
-    if (is_superseded(other, own)) GATEHOUSE_RETURN_IF_ERROR(expire_superseded(other, own, paths));
+    if (!is_superseded(other, own) || unreadable_.contains(other.name)) continue;
+    Paths superseded;
+    const Status status = expire_superseded(other, own, superseded);
+    if (is_unreadable(status)) continue;
+    GATEHOUSE_RETURN_IF_ERROR(status);
+    paths.insert(paths.end(), superseded.begin(), superseded.end());
   }
   std::set<std::string> seen;
   std::erase_if(paths, [&seen](const std::string& path) { return !seen.insert(path).second; });

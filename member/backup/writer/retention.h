@@ -7,6 +7,7 @@
 // - An object is given up only after the one that replaces it has been read back.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -42,6 +43,8 @@ class Retention {
   static Paths all_objects(const Generation& generation);
   // The damage because of which expired() kept older objects.
   const std::set<std::string>& damage() const { return damage_; }
+  // The generations whose latest manifest update_ages() found unreadable. They are kept whole.
+  const std::map<std::string, Status>& unreadable() const { return unreadable_; }
 
  private:
   Result<Policy> policy_of(const Generation& generation, const SnapshotName& snapshot);
@@ -59,6 +62,7 @@ class Retention {
   Ages& ages_;
   const Rules rules_;
   std::set<std::string> damage_;
+  std::map<std::string, Status> unreadable_;
   Policy current_;  // of the latest snapshot, so that a longer retention applies to earlier ones
 };
 
