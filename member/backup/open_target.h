@@ -7,7 +7,10 @@
 
 namespace gatehouse::backup {
 
-// Checks the options and the AWS_* variables without accessing the target. `attempts` is how often
+// Checks the options and the AWS_* variables.
+Status check_target(const TargetOptions& options);
+
+// Fails like check_target(), and does not access the target. `attempts` is how often
 // an S3 request is sent if it fails for a transient reason.
 Result<std::unique_ptr<Target>> open_target(const TargetOptions& options, int attempts = 1);
 

@@ -1,11 +1,16 @@
 #include "member/options/files.h"
 
+#include <arpa/inet.h>
+
 #include <algorithm>
 #include <filesystem>
 #include <string>
 #include <system_error>
 
 #include "common/tls/faults.h"
+#include "member/auth/web_tokens.h"
+#include "member/backup/open_target.h"
+#include "member/membership/initial_cluster.h"
 
 namespace gatehouse::member {
 
@@ -49,6 +54,35 @@ void check_dialing(const Options& options, config::Mistakes* mistakes) {
   }
 }
 
+Status check_token_keys(const Options::AuthToken& token) {
+  if (token.kind != Options::AuthToken::Kind::kJwt) return {};
+  const auto tokens = auth::WebTokens::open(
+      {token.sign_method, token.public_key_file, token.private_key_file, token.ttl},
+      [] { return int64_t{0}; });
+  return tokens.status().with_context("--auth-token");
+}
+
+bool has_only_ipv4_hosts(const std::vector<Url>& urls) {
+  return std::ranges::all_of(urls, [](const Url& url) {
+    in_addr address{};
+    return inet_pton(AF_INET, url.address().host.c_str(), &address) == 1;
+  });
+}
+
+Status check_initial_cluster(const Options& options) {
+  const auto cluster = membership::parse_initial_cluster(options.initial_cluster);
+  if (!cluster.ok()) return {};  // reported when the option was translated
+  GATEHOUSE_RETURN_IF_ERROR(membership::check_existing_cluster(*cluster, options.name));
+  // Other hosts have several spellings, which only the resolver can compare.
+  const std::vector<Url>& advertised = options.initial_advertise_peer_urls;
+  if (!options.new_cluster || options.autopilot || options.advertises_default_route ||
+      advertised.empty() || !has_only_ipv4_hosts(advertised) ||
+      !options.initial_members.contains(options.name) ||
+      !has_only_ipv4_hosts(options.initial_members.at(options.name)))
+    return {};
+  return membership::check_new_cluster(*cluster, options.name, url_texts(advertised));
+}
+
 }  // namespace
 
 void check_files(const Options& options, config::Mistakes* mistakes) {
@@ -59,6 +93,11 @@ void check_files(const Options& options, config::Mistakes* mistakes) {
   }
   mistakes->add("data-dir", config::check_directory(options.data_dir).with_context("--data-dir"));
   mistakes->add("wal-dir", config::check_directory(options.wal_dir).with_context("--wal-dir"));
+  if (!options.backup.target.location.empty()) {
+    mistakes->add("backup-to",
+                  backup::check_target(options.backup.target).with_context("--backup-to"));
+  }
+  mistakes->add("auth-token", check_token_keys(options.auth_token));
   check_server(options.client_tls, "", mistakes);
   check_server(options.peer_tls, "peer-", mistakes);
   check_dialing(options, mistakes);
@@ -77,9 +116,8 @@ void check_files(const Options& options, config::Mistakes* mistakes) {
   std::error_code error;
   const bool first_start = !fs::exists(log, error) || fs::is_empty(log, error);
   if (first_start && options.discovery_srv.empty() && options.discovery.endpoints.empty() &&
-      !options.initial_members.empty() && !options.initial_members.contains(options.name)) {
-    mistakes->add("initial-cluster", "couldn't find local name \"" + options.name +
-                                         "\" in the initial cluster configuration");
+      !options.initial_members.empty()) {
+    mistakes->add("initial-cluster", check_initial_cluster(options));
   }
 }
 
