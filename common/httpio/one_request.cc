@@ -33,13 +33,15 @@ class OneRequest::Exchange final : public ClientConnection::Listener,
       : content_(std::move(content)),
         done_(std::move(done)),
         deadline_(executor, [this] { fail("no answer in time"); }),
+        progress_timer_(executor, [this] { check_progress(); }),
         connection_(executor, dialer, address, http1_options(), *this) {
-    deadline_.arm(timeout_ms);
+    start_timers(timeout_ms);
   }
 
   void give_up() {
     done_ = nullptr;
     deadline_.cancel();
+    progress_timer_.cancel();
     if (stream_ != nullptr) std::exchange(stream_, nullptr)->cancel();
   }
 
@@ -50,11 +52,28 @@ class OneRequest::Exchange final : public ClientConnection::Listener,
     content_ = std::move(content);
     done_ = std::move(done);
     response_ = {};
-    deadline_.arm(timeout_ms);
+    start_timers(timeout_ms);
     send();
   }
 
  private:
+  static constexpr uint64_t kProgressCheckMs = 250;
+
+  void start_timers(uint64_t timeout_ms) {
+    timeout_ms_ = timeout_ms;
+    deadline_.arm(timeout_ms);
+    progress_ = {};
+    if (content_.timeout_on_silence) progress_timer_.arm(kProgressCheckMs);
+  }
+
+  // Polled, because no callback reports that the peer has acknowledged output.
+  void check_progress() {
+    progress_timer_.arm(kProgressCheckMs);
+    if (stream_ == nullptr) return;
+    const std::pair now(stream_->unsent(), response_.body.size());
+    if (std::exchange(progress_, now) != now || connection_.uploading()) deadline_.arm(timeout_ms_);
+  }
+
   void send() {
     const Content content = std::move(content_);
     http::RequestHead head;
@@ -119,7 +138,10 @@ class OneRequest::Exchange final : public ClientConnection::Listener,
   Content content_;  // until it is sent
   Done done_;
   Response response_;
+  uint64_t timeout_ms_ = 0;
+  std::pair<size_t, size_t> progress_;  // bytes unsent and received at the last check
   env::Timer deadline_;
+  env::Timer progress_timer_;
   http::ClientStream* stream_ = nullptr;
   ClientConnection connection_;
 };

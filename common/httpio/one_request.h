@@ -33,6 +33,8 @@ class OneRequest {
     std::string path;
     http::Headers headers;
     std::string body;
+    // The timeout limits the time without progress in either direction, not the whole exchange.
+    bool timeout_on_silence = false;
   };
 
   using Done = UniqueFunction<void(Result<Response>)>;

@@ -6,6 +6,8 @@
 #include <chrono>
 #include <ctime>
 
+#include "common/base/trim.h"
+
 namespace gatehouse::backup {
 namespace {
 
@@ -37,7 +39,15 @@ std::string format_basic_time(uint64_t time_ms) {
 
 std::optional<uint64_t> parse_time(std::string_view text) {
   using google::protobuf::util::TimeUtil;
-  std::string normal(text);
+  constexpr size_t kDateLength = 10;
+  text = trim(text);
+  const size_t zone_start = text.find_first_of("+-ZU", kDateLength);
+  if (zone_start == std::string_view::npos) return std::nullopt;
+  std::string zone(text.substr(zone_start));
+  if (zone == "UTC") zone = "Z";
+  if (zone.size() == 3) zone += "00";  // as PostgreSQL prints it
+  if (zone.size() == 5 && zone.find(':') == std::string::npos) zone.insert(3, ":");  // `date +%z`
+  std::string normal = std::string(trim(text.substr(0, zone_start))) + zone;
   std::replace(normal.begin(), normal.end(), ' ', 'T');
   std::replace(normal.begin(), normal.end(), ',', '.');  // as `date -Ins` prints it
   google::protobuf::Timestamp time;

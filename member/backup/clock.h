@@ -31,7 +31,7 @@ inline uint64_t distance_ms(uint64_t a, uint64_t b) { return a > b ? a - b : b -
 std::string format_time(uint64_t time_ms);
 // "20260301T120000Z"
 std::string format_basic_time(uint64_t time_ms);
-// RFC 3339, with "T" or a space. The time zone is required.
+// RFC 3339, with "T" or a space. The time zone is required: Z, UTC, +02:00, +0200 or +02.
 std::optional<uint64_t> parse_time(std::string_view text);
 
 }  // namespace gatehouse::backup

@@ -43,10 +43,10 @@ Result<httpio::Response> S3Client::send(const S3Request& request, size_t bytes) 
 
 Result<httpio::Response> S3Client::send_with_retries(const S3Request& request,
                                                      uint64_t timeout_ms) {
-  const uint64_t start_ms = transport_.monotonic_ms();
   const auto attempts = static_cast<uint64_t>(attempts_);
   uint64_t backoff_ms = kS3FirstBackoffMs;
   uint64_t total_backoff_ms = 0;
+  uint64_t waited_ms = 0;
   int corrections = 0;
   while (true) {
     const Signing used = signing();
@@ -54,8 +54,11 @@ Result<httpio::Response> S3Client::send_with_retries(const S3Request& request,
     const Result<S3Credentials> credentials = credentials_.get(server_ms());
     GATEHOUSE_RETURN_IF_ERROR(credentials.status());
     const S3Endpoint bucket = config_.bucket_endpoint(used.region);
+    const uint64_t sent_ms = transport_.monotonic_ms();
     Result<httpio::Response> response = transport_.send(
         bucket.address, sign(request, bucket, used.region, *credentials, server_ms()), timeout_ms);
+    // A long transfer that breaks counts as one attempt.
+    waited_ms += std::min(transport_.monotonic_ms() - sent_ms, timeout_ms);
 
     Status status = response.status();
     bool retry = status.code() == StatusCode::kUnavailable;
@@ -78,8 +81,8 @@ Result<httpio::Response> S3Client::send_with_retries(const S3Request& request,
     total_backoff_ms += backoff_ms;
     const uint64_t budget_ms =
         has_responded_ ? attempts * kS3BackoffPerAttemptMs : kS3BackoffUntilFirstResponseMs;
-    const uint64_t resume_ms = transport_.monotonic_ms() + backoff_ms;
-    if (!retry || total_backoff_ms > budget_ms || resume_ms - start_ms >= attempts * timeout_ms)
+    if (!retry || total_backoff_ms > budget_ms ||
+        waited_ms + total_backoff_ms >= attempts * timeout_ms)
       return status;
     transport_.back_off(backoff_ms);
     backoff_ms *= 2;

@@ -127,11 +127,7 @@ Result<S3Credentials> parse_process_output(std::string_view json) {
                             fields["SessionToken"].string_value()};
   const google::protobuf::Value& expiration = fields["Expiration"];
   if (!expiration.string_value().empty() || expiration.has_number_value()) {
-    std::string text = expiration.string_value();
-    // date +%z prints the offset without a colon.
-    if (text.size() > 5 && text.find_last_of("+-") == text.size() - 5)
-      text.insert(text.size() - 2, ":");
-    const std::optional<uint64_t> expires_ms = parse_time(text);
+    const std::optional<uint64_t> expires_ms = parse_time(expiration.string_value());
     if (!expires_ms)
       return invalid_argument("\"Expiration\" must be an RFC 3339 time with a time zone");
     credentials.expires_ms = *expires_ms;

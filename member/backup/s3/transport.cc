@@ -31,8 +31,9 @@ class PooledS3Transport final : public S3Transport {
 
   Result<httpio::Response> send(const std::string& address, httpio::OneRequest::Content content,
                                 uint64_t timeout_ms) override {
+    content.timeout_on_silence = true;
     return waiter_.wait<Result<httpio::Response>>(
-        address, timeout_ms + kGraceMs, [&](const auto& deliver) {
+        address, kMaxTransferMs, [&](const auto& deliver) {
           thread_[0].post([this, to = address, request = std::move(content), timeout_ms,
                            done = deliver]() mutable {
             start_request(to, std::move(request), timeout_ms, std::move(done));
@@ -66,6 +67,8 @@ class PooledS3Transport final : public S3Transport {
  private:
   // A firewall may drop an idle connection silently, which would cost the next request a timeout.
   static constexpr uint64_t kMaxIdleMs = 15'000;
+  // Ends a transfer that only trickles: a snapshot part at less than about 2 kB/s.
+  static constexpr uint64_t kMaxTransferMs = 3'600'000;
   // Lets the loop's own timeout, which has the better message, expire first.
   static constexpr uint64_t kGraceMs = 500;
 

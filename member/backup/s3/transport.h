@@ -15,7 +15,8 @@ class S3Transport {
  public:
   virtual ~S3Transport() = default;
 
-  // `address` is scheme://host:port. Unavailable if there is no complete response in time.
+  // `address` is scheme://host:port. Unavailable if the exchange makes no progress for
+  // `timeout_ms`.
   virtual Result<httpio::Response> send(const std::string& address,
                                         httpio::OneRequest::Content content,
                                         uint64_t timeout_ms) = 0;
