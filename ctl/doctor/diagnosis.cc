@@ -21,6 +21,7 @@ constexpr double kMinSyncSamples = 100;
 constexpr double kDiskHeadroomBytes = 256e6;  // for new WAL segments
 constexpr double kWorthDefragBytes = 100e6;
 constexpr double kMaxBackupAgeSeconds = 60;
+constexpr double kMaxSnapshotFailures = 1;
 constexpr char kRestoreQuorum[] =
     "start or reconnect the missing members. If they are lost, restore a backup or restart the "
     "member that has the highest revision with --force-new-cluster";
@@ -275,7 +276,7 @@ class Diagnosis {
     bool observed = false, restorable = false, shared = false;
     double age = INFINITY;
     size_t writers = 0;
-    std::string unaware;
+    std::string unaware, failing;
     for (const SurveyedMember& member : members_) {
       observed = observed || !member.metrics.empty();
       if (member.metrics.value("gatehouse_backup_enabled") != 1.0) continue;
@@ -283,6 +284,9 @@ class Diagnosis {
       restorable = restorable || member.metrics.value("gatehouse_backup_revision") > 0.0;
       if (member.metrics.value("gatehouse_backup_writer") == 1.0) ++writers;
       if (member.metrics.value("gatehouse_backup_revision") == 0.0) unaware = member.name;
+      if (member.metrics.value("gatehouse_backup_snapshot_consecutive_failures") >
+          kMaxSnapshotFailures)
+        failing = member.name;
       shared = shared || member.metrics.value("gatehouse_backup_other_writers") > 0.0;
     }
     if (!observed) return;
@@ -302,6 +306,12 @@ class Diagnosis {
                                         : "nothing is restorable yet";
     const char* const remedy = "look for \"backup failed\" in the members' logs";
     if (age > kMaxBackupAgeSeconds) return problem("backup", text, remedy);
+    if (!failing.empty()) {
+      return problem("backup",
+                     text + "; every new snapshot of " + failing +
+                         " fails, so the log grows and cannot expire",
+                     remedy);
+    }
     if (writers > 1 || (restorable && !unaware.empty())) {
       return note("backup",
                   text + ", but " +

@@ -11,6 +11,9 @@ ServiceMetrics::ServiceMetrics(metrics::Registry& registry, bool enabled)
                             "Whether this member is the one that writes the backup.")),
       snapshot_time(registry.gauge("gatehouse_backup_snapshot_timestamp_seconds",
                                    "Unix time of the backup's latest snapshot; 0 if none.")),
+      snapshot_failures(
+          registry.gauge("gatehouse_backup_snapshot_consecutive_failures",
+                         "Failed attempts at the snapshot that is due; 0 once it is saved.")),
       verified_revision(
           registry.gauge("gatehouse_backup_verified_revision",
                          "Last revision whose snapshot and log were read back intact; 0 if none.")),

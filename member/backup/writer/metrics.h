@@ -15,6 +15,7 @@ struct ServiceMetrics {
   metrics::Gauge revision;
   metrics::Gauge writer;
   metrics::Gauge snapshot_time;
+  metrics::Gauge snapshot_failures;
   metrics::Gauge verified_revision;
   metrics::Gauge damage_time;
   metrics::Gauge other_writers;

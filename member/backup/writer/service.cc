@@ -164,6 +164,7 @@ class ThreadedService final : public Service, private Source {
       lock.unlock();
       report(uploader.upload_if_due(state, verdict), warned_ms);
       metrics_.snapshot_time.set(static_cast<double>(uploader.latest().time_ms) / 1000);
+      metrics_.snapshot_failures.set(static_cast<double>(uploader.failures()));
       lock.lock();
       snapshot_generation_ = state.generation;
       snapshot_index_ = uploader.latest().index;

@@ -45,6 +45,7 @@ Status SnapshotUploader::upload_if_due(const ShipperState& shipper, const Verdic
   if (generation_.empty() || distance_ms(now_ms, listed_ms_) < pause_ms) return {};
   listed_ms_ = now_ms;
   GATEHOUSE_RETURN_IF_ERROR(find_latest());
+  const uint64_t failures = std::exchange(failures_, 0);
   if (!shipper.writer) return {};
 
   // A longer retention binds others only once a manifest records it.
@@ -55,6 +56,7 @@ Status SnapshotUploader::upload_if_due(const ShipperState& shipper, const Verdic
   const Result<bool> archived = is_archive_due(shipper);
   if (!regular && !(archived.ok() && *archived)) return archived.status();
   const Result<bool> claimed = is_claimed();
+  if (!claimed.ok()) failures_ = failures + 1;
   if (!claimed.ok() || *claimed) return claimed.status();
 
   const bool repairs = needs_repair();
@@ -70,6 +72,7 @@ Status SnapshotUploader::upload_if_due(const ShipperState& shipper, const Verdic
   }
   if (status.ok() && archived.ok() && *archived) status = upload(/*archived=*/true);
   listed_ms_ = deps_.source.now_ms();
+  if (!status.ok()) failures_ = failures + 1;
   backoff_ms_ = status.ok() ? 0 : 2 * pause_ms;
   return status.with_context("snapshot");
 }

@@ -34,6 +34,8 @@ class SnapshotUploader {
 
   // Zero if the generation has no snapshot.
   const Point& latest() const { return latest_; }
+  // Consecutive failed attempts at the snapshot that is due; 0 unless this member is the writer.
+  uint64_t failures() const { return failures_; }
 
  private:
   Status find_latest();
@@ -55,6 +57,7 @@ class SnapshotUploader {
   uint64_t latest_writer_ = 0;
   Point latest_;
   Policy latest_policy_;
+  uint64_t failures_ = 0;
   uint64_t listed_ms_ = 0;
   uint64_t repaired_ms_ = 0;  // on the monotonic clock
   uint64_t repair_pause_ms_ = 0;
