@@ -3,5 +3,5 @@ gatehouse_test(test_member_backup
   DEPS member_backup common_codec common_sim)
 
 gatehouse_test(test_member_backup_s3
-  SOURCES s3_credentials_test.cc s3_test.cc
+  SOURCES s3_credentials_test.cc s3_test.cc s3_transport_test.cc
   DEPS member_backup common_loop)

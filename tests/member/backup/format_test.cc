@@ -1,5 +1,6 @@
 #include "common/codec/crc32c.h"
 #include "common/codec/fixed.h"
+#include "member/backup/clock.h"
 #include "member/backup/waiter.h"
 #include "tests/member/backup/support.h"
 
@@ -55,6 +56,16 @@ TEST(BackupWaiter, AbandonsAnOperationThatHangs) {
     EXPECT_EQ(waiter.wait<Status>("x", 3'600'000, cancel).code(), StatusCode::kCanceled);
   }
   late(Status());
+}
+
+TEST(BackupClockTest, ParsesTheCommonSpellingsOfATimeZone) {
+  for (const char* text :
+       {"2023-11-14T22:13:20Z", "2023-11-15T00:13:20+0200", "2023-11-14 22:13:20.000+00",
+        "2023-11-14 18:43:20 -0330", "2023-11-14T17:13:20,0-05:00", "2023-11-14 22:13:20 UTC"})
+    EXPECT_EQ(parse_time(text), kTestStartMs) << text;
+  for (const char* text : {"", "2023-11-14", "2023-11-14T22:13:20", "2023-11-14T22:13:20+020",
+                           "2023-11-14T22:13:20+2500", "2023-11-14 22:13:20 UTC+2"})
+    EXPECT_EQ(parse_time(text), std::nullopt) << text;
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 #include <random>
 #include <set>
 
+#include "member/apply/request.h"
 #include "tests/member/backup/support.h"
 
 namespace gatehouse::backup {
@@ -59,6 +60,29 @@ TEST_F(LogShipperTest, OneMemberWritesAndAllKnowTheAge) {
     EXPECT_LE(now_ms_ - member.shipper.state().complete_ms, 1'000u);
     EXPECT_LT(member.buffer.bytes(), 100u);
   }
+}
+
+TEST_F(LogShipperTest, OmitsLoginsButContinuesAHeadThatNamesOne) {
+  add_members(1);
+  run(3'000);
+  run(3'000, /*load=*/false);
+  FakeMember& member = members_[0];
+  const raft::Payload login =
+      apply::make_payload({.kind = apply::Kind::kAuthenticate, .body = "token"});
+  member.apply(login.view());
+  member.apply(login.view());
+  const uint64_t index = member.state.applied_index;
+  const Point head = Record{index, 1, static_cast<int64_t>(index), now_ms_, login}.point();
+  target_.objects[head_path(generation(0))] = encode_object(Kind::kHead, {1, 2, now_ms_, head});
+  run(3'000, /*load=*/false);
+  for (int i = 0; i < 70'000; ++i) member.apply(login.view());
+  member.apply("put");
+  run(3'000, /*load=*/false);
+  ASSERT_EQ(catalog().size(), 1U);
+  const Object last =
+      *read_object(target_, Kind::kSegment, catalog()[0].segments.back().path(generation(0)));
+  EXPECT_EQ(last.header.after, head);
+  EXPECT_EQ(decode_records(last)->size(), 1U);
 }
 
 TEST_F(LogShipperTest, TheBackupStaysRecentWhileWritersFail) {

@@ -143,6 +143,35 @@ TEST_F(BackupUpkeepTest, AnExpiredTimeDoesNotRestoreTheAncestor) {
               testing::HasSubstr("does not reach back"));
 }
 
+TEST_F(BackupUpkeepTest, AnExpiredPointDoesNotRestoreARetiredCluster) {
+  run(2 * kHourMs);
+  const Generation retired = own();
+  restart({{.id = 2, .origin = etcd::History::Origin::kFounded}});
+  run(10 * kHourMs);
+  for (const Goal& goal :
+       {Goal{.time_ms = now_ms_ - 8 * kHourMs}, Goal{.time_ms = retired.updated_ms() + 1},
+        Goal{.revision = retired.end().revision}})
+    EXPECT_THAT(select(goal), testing::HasSubstr("choose one with --generation"));
+  EXPECT_EQ(select({.time_ms = retired.snapshots[0].point.time_ms}), retired.name);
+  EXPECT_EQ(select({.revision = own().end().revision}), own().name);
+}
+
+TEST_F(BackupUpkeepTest, AnUnreadableGenerationIsKeptAndDoesNotStopTheRetention) {
+  for (const char* objects : {"", "/snapshots/"}) {
+    target_.objects.clear();
+    restart({{.id = 1}});
+    run(2 * kHourMs);
+    const auto before = target_.objects;
+    target_.before_read = [prefix = own().name + objects](const std::string& path) {
+      return path.starts_with(prefix) ? Status(StatusCode::kPermissionDenied, path) : Status();
+    };
+    restart({{.id = 1}, /*index=*/100});
+    run(10 * kHourMs);
+    EXPECT_EQ(hours_kept(), 4U);
+    EXPECT_TRUE(std::ranges::includes(target_.objects, before));
+  }
+}
+
 TEST_F(BackupUpkeepTest, ClockJumpsExpireNothingAndAmbiguousTimesAreRefused) {
   run(kHourMs);
   const uint64_t before_ms = now_ms_ - 30 * kMinuteMs;

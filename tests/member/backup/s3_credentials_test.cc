@@ -99,6 +99,21 @@ TEST_F(S3CredentialsTest, NamesUnsupportedSettings) {
   }
 }
 
+TEST_F(S3CredentialsTest, KeysDoNotHideARoleOrAnEndpoint) {
+  const std::string keys = "[default]\naws_access_key_id = file\naws_secret_access_key = s\n";
+  for (const std::string name : {"role_arn", "endpoint_url"}) {
+    const std::string setting = name + " = x";
+    write("config", "");
+    write("credentials", keys + setting);
+    EXPECT_THAT(get(), testing::HasSubstr("profile default: " + name));
+    write("credentials", keys);
+    write("config", "[default]\n" + setting);
+    EXPECT_THAT(get(), testing::HasSubstr("profile default: " + name));
+  }
+  config_.custom_endpoint.emplace();
+  EXPECT_EQ(get(), "file");
+}
+
 TEST_F(S3CredentialsTest, ASlowRefreshDelaysNoRequest) {
   use_process();
   EXPECT_EQ(get(), "1");
