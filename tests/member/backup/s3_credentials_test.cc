@@ -1,9 +1,8 @@
-#include "member/backup/s3/credentials.h"
-
 #include <fstream>
 #include <thread>
 
 #include "member/backup/clock.h"
+#include "member/backup/s3/credentials.h"
 #include "member/backup/s3/profile.h"
 #include "tests/common/loop/support.h"
 #include "tests/member/backup/s3_support.h"
