@@ -8,9 +8,9 @@ gatehouse_library(ctl
           cli/words.cc client/connections.cc client/http_get.cc client/key_pair.cc client/lease_renewer.cc
           client/network.cc client/rpc.cc
           client/session.cc client/tls.cc client/watcher.cc commands/auth.cc commands/check_disk.cc commands/check_load.cc
-          commands/backup_commands.cc commands/rollback.cc offline/backup.cc offline/backup_keys.cc offline/backup_reader.cc
+          commands/backup_commands.cc offline/backup.cc offline/backup_reader.cc
           offline/backup_verify.cc offline/backup_prune.cc
-          transfer/planner.cc transfer/saved_base.cc offline/backup_lineage.cc
+          offline/backup_lineage.cc
           commands/command_table.cc commands/compaction.cc commands/endpoint.cc commands/kv.cc commands/lease.cc
           commands/lock.cc commands/maintenance.cc commands/member.cc commands/mirror.cc commands/role.cc
           commands/service.cc commands/snapshot.cc commands/table_access.cc commands/table_cluster.cc
@@ -26,7 +26,15 @@ gatehouse_library(ctl
   DEPS common_base common_tls etcd_usage_report proto_etcd
   PRIVATE_DEPS common_codec common_decompressor common_env common_httpio common_log common_loop common_net common_rpc etcd_transcode
                etcd_services etcd_v2keys_layout etcd member_apply member_backend member_backup member_membership member_mvcc member_options
-               member_replica member_schema member_snap member_wal PkgConfig::openssl Threads::Threads)
+               member_replica member_schema member_snap member_wal PkgConfig::openssl rapidjson Threads::Threads)
+# changes, export, import and rollback are compiled as a unit of their own.
+set(transfer client/key_cursor.cc commands/rollback.cc offline/backup_changes.cc offline/backup_keys.cc transfer/bursts.cc
+             transfer/changes.cc transfer/cluster_changes.cc transfer/cluster_keys.cc transfer/entry_sorter.cc transfer/export.cc
+             transfer/guarded_run.cc transfer/import.cc transfer/json_records.cc transfer/key_file.cc transfer/planner.cc
+             transfer/saved_base.cc transfer/text_input.cc transfer/value_text.cc)
+gatehouse_units(transfer_units ctl_transfer ${transfer})
+target_sources(ctl PRIVATE ${transfer_units})
+set_property(TARGET ctl APPEND PROPERTY GATEHOUSE_SOURCES ${transfer})
 # The tool waits for servers, so -O2 would only lengthen the build.
 target_compile_options(ctl PRIVATE $<$<CONFIG:Release>:-O1>)
 

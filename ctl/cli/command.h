@@ -45,6 +45,8 @@ struct Command {
   int word_count = -1;                         // that many words or a usage error; -1: run() checks
   std::vector<std::string_view> choices = {};  // the only words there are
   Heading heading = Heading::kUtility;         // of the root's commands
+  // Keeps abbreviations of older commands, such as `ch` for `check`, unambiguous.
+  bool full_name_only = false;
 };
 
 // From the root to a command; never empty.

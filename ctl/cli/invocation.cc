@@ -120,6 +120,7 @@ Exit Invocation::read_environment() {
     }
     // What cannot be read leaves the initial value, as it does with etcdctl.
     (void)flags.set(flag, value).ok();
+    flags_from_environment_.push_back(flag.name);
   }
   for (char** entry = environ; *entry != nullptr; ++entry) {
     const std::string_view text(*entry);
@@ -130,6 +131,10 @@ Exit Invocation::read_environment() {
     }
   }
   return {};
+}
+
+bool Invocation::on_command_line(std::string_view flag) const {
+  return flags.given(flag) && std::ranges::count(flags_from_environment_, flag) == 0;
 }
 
 Exit Invocation::prepare_output() {

@@ -34,6 +34,7 @@ class Invocation {
 
   // Global flags that the command line does not give come from ETCDCTL_<NAME>. Both: an error.
   Exit read_environment();
+  bool on_command_line(std::string_view flag) const;
   // Reads the output's flags. Commands that need no cluster call this, others connect().
   Exit prepare_output();
   // The output, then the cluster of the global flags. kExitBadConnection, kExitBadArguments.
@@ -49,6 +50,7 @@ class Invocation {
   Exit endpoints(std::vector<std::string>& list) const;
 
   std::unique_ptr<Client> client_;
+  std::vector<std::string_view> flags_from_environment_;
 };
 
 // --timeout of the commands on files, for a backend; 0: for ever.

@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "ctl/cli/json.h"
+#include "ctl/cli/progress.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -51,8 +52,15 @@ Exit unsupported(Format format) {
                      " not supported as output format");
 }
 
+void warn_user(const std::string& message) {
+  std::fflush(stdout);
+  const auto hidden = hide_progress(stderr);
+  std::fprintf(stderr, "Warning: %s\n", message.c_str());
+}
+
 void Output::write(std::string_view bytes) { std::fwrite(bytes.data(), 1, bytes.size(), stdout); }
 void Output::line(std::string_view text) {
+  const auto hidden = hide_progress(stdout);
   write(text);
   write("\n");
 }

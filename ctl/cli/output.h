@@ -44,6 +44,9 @@ class Output {
   void header_fields(const etcdserverpb::ResponseHeader& header);
 };
 
+// Prints "Warning: <message>" on stderr.
+void warn_user(const std::string& message);
+
 // How a response looks. `json` and `protobuf` are the message itself unless said otherwise; formats
 // without a function are refused, kExitBadFeature.
 struct Look {

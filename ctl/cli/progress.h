@@ -1,11 +1,12 @@
-// Progress on stderr, where that is a terminal, of what takes longer than a second; elsewhere and
-// before that, nothing.
+// Shows the progress of work that takes longer than a second on stderr, by default only if that is
+// a terminal.
 #pragma once
 
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
+#include <cstdio>
 #include <mutex>
 #include <string>
 #include <thread>
@@ -15,8 +16,11 @@ namespace gatehouse::ctl {
 // A bar, for what has a known end. set() is cheap and may be called from any thread.
 class ProgressBar {
  public:
+  // kAlsoInLogs prints a line every five seconds if stderr is not a terminal.
+  enum Where : uint8_t { kOnTerminal, kAlsoInLogs };
+
   // `unit`: "keys", "bytes", … total 0: not known yet, set_total() tells.
-  ProgressBar(std::string title, uint64_t total, std::string unit);
+  ProgressBar(std::string title, uint64_t total, std::string unit, Where where = kOnTerminal);
   ~ProgressBar();  // removes the bar
   ProgressBar(const ProgressBar&) = delete;
   ProgressBar& operator=(const ProgressBar&) = delete;
@@ -30,7 +34,7 @@ class ProgressBar {
 
   const std::string title_;
   const std::string unit_;
-  const bool shown_;
+  const bool terminal_;
   std::atomic<uint64_t> total_;
   std::atomic<uint64_t> done_{0};
   std::mutex mutex_;
@@ -47,6 +51,9 @@ class Waiting {
  private:
   ProgressBar bar_;
 };
+
+// If `stream` shares the terminal, erases the bar and keeps it hidden while the lock is held.
+[[nodiscard]] std::unique_lock<std::mutex> hide_progress(std::FILE* stream);
 
 // "title  [#####     ]  50%  500 / 1000 keys  3 s"; without a total "title  3 s".
 std::string bar_text(const std::string& title, uint64_t done, uint64_t total,

@@ -1,8 +1,12 @@
 // KeyCursor: iterates over a key range, one page at a time.
+//
+// For each page, a server counts all keys up to the end of the request, which would make a long
+// range take quadratic time. Requests therefore cover only a window, whose width follows the
+// density of the keys. Windows are adjacent, so their width never affects the result.
 #pragma once
 
-#include <algorithm>
 #include <functional>
+#include <string>
 
 #include "common/base/result.h"
 #include "proto/rpc.pb.h"
@@ -14,41 +18,23 @@ class KeyCursor {
   using ReadPage =
       std::function<Status(const etcdserverpb::RangeRequest&, etcdserverpb::RangeResponse&)>;
 
-  KeyCursor(ReadPage read, etcdserverpb::RangeRequest range, int64_t revision)
-      : read_(std::move(read)), request_(std::move(range)) {
-    request_.set_revision(revision);
-    request_.set_limit(kMinPageKeys);
-    page_.set_more(true);
-  }
+  KeyCursor(ReadPage read, etcdserverpb::RangeRequest range, int64_t revision);
 
   // The current pair, or null at the end. Valid until the first peek() after next().
-  Result<const mvccpb::KeyValue*> peek() {
-    if (position_ == page_.kvs_size() && page_.more()) GATEHOUSE_RETURN_IF_ERROR(read_page());
-    return position_ < page_.kvs_size() ? &page_.kvs(position_) : nullptr;
-  }
+  Result<const mvccpb::KeyValue*> peek();
   void next() { ++position_; }
 
  private:
-  // The API limits pages by keys, so the limit follows the size of the previous page.
-  static constexpr int64_t kMinPageKeys = 16;
-  static constexpr int64_t kMaxPageKeys = 1024;
-  static constexpr size_t kPageBytes = size_t{4} << 20;
-
-  Status read_page() {
-    if (position_ > 0) {
-      const int64_t limit = page_.ByteSizeLong() < kPageBytes ? 2 * request_.limit() : kMinPageKeys;
-      request_.set_limit(std::min(limit, kMaxPageKeys));
-      request_.set_key(page_.kvs(position_ - 1).key() + '\0');
-    }
-    position_ = 0;
-    page_.Clear();
-    return read_(request_, page_);
-  }
+  void prepare_next_request();
 
   const ReadPage read_;
+  const std::string end_;
   etcdserverpb::RangeRequest request_;
   etcdserverpb::RangeResponse page_;
   int position_ = 0;
+  bool more_ = true;
+  int64_t window_bit_ = -1;   // the width, as a bit position in a key; negative: unlimited
+  int64_t sparse_pages_ = 0;  // consecutive
 };
 
 }  // namespace gatehouse::ctl

@@ -3,6 +3,7 @@
 #include "ctl/cert/commands.h"
 #include "ctl/commands/autopilot.h"
 #include "ctl/commands/diagnostics.h"
+#include "ctl/transfer/commands.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -61,6 +62,8 @@ const Command& command_table() {
         .summary = "Command-line client and administration tool for Gatehouse and etcd clusters."};
     root.shared_flags = global_flags();
     append(root.commands, key_value_commands(), Heading::kKeyValue);
+    append(root.commands, {changes_command(), export_command(), import_command()},
+           Heading::kKeyValue);
     append(root.commands, maintenance_commands(), Heading::kMaintenance);
     append(root.commands, {autopilot_command()}, Heading::kMaintenance);
     append(root.commands, diagnostic_commands(), Heading::kMaintenance);

@@ -1,12 +1,15 @@
 #include "ctl/offline/backup_keys.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <map>
 #include <thread>
 
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/progress.h"
 #include "ctl/offline/backup_reader.h"
+#include "ctl/offline/database_file.h"
+#include "member/backend/read_file.h"
 #include "member/backup/clock.h"
 #include "member/backup/reader/selection.h"
 
@@ -50,16 +53,17 @@ Result<std::vector<backup::Generation>> closest_generations(const BackupReader& 
 Status read_backup_page(backup::Database& database, const etcdserverpb::RangeRequest& request,
                         etcdserverpb::RangeResponse& page) {
   const auto view = database.view();
+  GATEHOUSE_RETURN_IF_ERROR(view->check_revision(request.revision()));
+  if (request.count_only()) {
+    page.set_count(view->count(request.key(), request.range_end(), request.revision()));
+    return {};
+  }
   std::vector<mvcc::Item> items;
-  view->items(request.key(), request.range_end(), 0, request.limit() + 1, items);
+  view->items(request.key(), request.range_end(), request.revision(), request.limit() + 1, items);
   page.set_more(std::ssize(items) > request.limit());
   if (page.more()) items.pop_back();
   for (const mvcc::Item& item : items) {
-    const Result<std::string_view> record = view->record(item);
-    GATEHOUSE_RETURN_IF_ERROR(record.status());
-    if (!page.add_kvs()->ParseFromArray(record->data(), static_cast<int>(record->size()))) {
-      return backup::data_loss("the backup contains an invalid key-value pair");
-    }
+    GATEHOUSE_RETURN_IF_ERROR(parse_stored_pair(view->record(item), *page.add_kvs()));
   }
   return {};
 }
@@ -180,28 +184,109 @@ Status check_past_state(Client& client, const RunningCluster& cluster,
   return {};
 }
 
+struct ReplayedBackup {
+  BackupReader reader;
+  backup::Generation generation;
+  backup::Replayer::Options options;
+  BackupReader::Replay replay;
+};
+
+// The reader is open. The result keeps `state` alive.
+Result<PastKeys> replay_backup_keys(const Invocation& in,
+                                    const std::shared_ptr<ReplayedBackup>& state,
+                                    const backup::Generation& generation,
+                                    const backup::Goal& goal) {
+  state->generation = generation;
+  const Result<backup::Replayer::Options> options = state->reader.scratch(in);
+  GATEHOUSE_RETURN_IF_ERROR(options.status());
+  state->options = *options;
+  Result<BackupReader::Replay> replay = state->reader.replay(state->generation, goal, *options);
+  GATEHOUSE_RETURN_IF_ERROR(replay.status());
+  state->replay = *std::move(replay);
+  return PastKeys{state->replay->database().revision(), [state](const auto& request, auto& page) {
+                    return read_backup_page(state->replay->database(), request, page);
+                  }};
+}
+
+// Opening a database writes to it, so this reads a copy, which has no name after the return.
+Result<PastKeys> open_snapshot_keys(const Invocation& in, const std::string& path) {
+  if (in.flags.given("to-time"))
+    return invalid_argument("a snapshot records no times; use --to-revision");
+  env::DiskFileSystem files;
+  const auto original = files.open(path, env::OpenMode::kRead);
+  GATEHOUSE_RETURN_IF_ERROR(original.status());
+  GATEHOUSE_RETURN_IF_ERROR(wait_for_lock(**original, in.flags.duration("timeout")));
+  BackupReader directory;
+  const Result<backup::Replayer::Options> copy = directory.scratch(in);
+  GATEHOUSE_RETURN_IF_ERROR(copy.status());
+  GATEHOUSE_RETURN_IF_ERROR(
+      copy_database(files, path, copy->path, !in.flags.boolean("skip-hash-check")));
+  const Waiting waiting("reading the snapshot");
+  // An empty file would otherwise open as a new database.
+  GATEHOUSE_RETURN_IF_ERROR(backend::read_file(files, copy->path).status());
+  auto opened = backup::Database::open(copy->path, 1);
+  GATEHOUSE_RETURN_IF_ERROR(opened.status());
+  const std::shared_ptr<backup::Database> database = *std::move(opened);
+  return PastKeys{
+      in.flags.given("to-revision") ? in.flags.integer("to-revision") : database->revision(),
+      [database](const auto& request, auto& page) {
+        return read_backup_page(*database, request, page);
+      }};
+}
+
 }  // namespace
 
-Exit check_backup_time(const std::string& text) {
-  if (backup::parse_time(text)) return {};
-  return bad_arguments("--to-time must be an RFC 3339 time with a time zone, such as " +
+Exit check_point_flags(const FlagValues& flags, const std::string& name) {
+  const std::string revision = name + "-revision";
+  const std::string time = name + "-time";
+  if (flags.given(revision) && flags.integer(revision) < 1)
+    return bad_arguments("--" + revision + " must be 1 or greater");
+  if (!flags.given(time)) return {};
+  if (flags.given(revision)) return bad_arguments("use either --" + time + " or --" + revision);
+  if (!flags.given("from"))
+    return bad_arguments("--" + time + " requires --from, because only a backup records times");
+  if (backup::parse_time(flags.text(time))) return {};
+  return bad_arguments("--" + time + " must be an RFC 3339 time with a time zone, such as " +
                        backup::format_time(backup::wall_clock_ms()));
+}
+
+backup::Goal goal_of_flags(const FlagValues& flags) {
+  if (flags.given("to-time")) return {.time_ms = *backup::parse_time(flags.text("to-time"))};
+  if (flags.given("to-revision")) return {.revision = flags.integer("to-revision")};
+  return {};
+}
+
+Status parse_stored_pair(const Result<std::string_view>& record, mvccpb::KeyValue& pair) {
+  GATEHOUSE_RETURN_IF_ERROR(record.status());
+  if (pair.ParseFromArray(record->data(), static_cast<int>(record->size()))) return {};
+  return backup::data_loss("the backup contains an invalid key-value pair");
+}
+
+Result<PastKeys> open_stored_keys(const Invocation& in) {
+  const std::string& location = in.flags.text("from");
+  std::error_code error;
+  // A path that cannot be examined is reported by the attempt to open it.
+  if (std::filesystem::is_regular_file(location, error) ||
+      (error && location.find(":/") == std::string::npos)) {
+    Result<PastKeys> keys = open_snapshot_keys(in, location);
+    GATEHOUSE_RETURN_IF_ERROR(keys.status().with_context("--from " + go_quote(location)));
+    return keys;
+  }
+  const auto state = std::make_shared<ReplayedBackup>();
+  GATEHOUSE_RETURN_IF_ERROR(state->reader.open(in, location));
+  const backup::Goal goal = goal_of_flags(in.flags);
+  const Result<const backup::Generation*> selected = state->reader.select(goal);
+  GATEHOUSE_RETURN_IF_ERROR(selected.status());
+  return replay_backup_keys(in, state, **selected, goal);
 }
 
 Result<PastKeys> open_backup_keys(const Invocation& in, Client& client,
                                   const RunningCluster& cluster,
-                                  const etcdserverpb::RangeRequest& range) {
-  struct State {
-    BackupReader reader;
-    backup::Generation generation;
-    BackupReader::Replay replay;
-  };
-  const auto state = std::make_shared<State>();
+                                  const etcdserverpb::RangeRequest& range, int64_t revision) {
+  const auto state = std::make_shared<ReplayedBackup>();
   const bool checked = !in.flags.boolean("allow-foreign-backup");
   const backup::Goal goal =
-      in.flags.given("to-time")
-          ? backup::Goal{.time_ms = *backup::parse_time(in.flags.text("to-time"))}
-          : backup::Goal{.revision = in.flags.integer("to-revision")};
+      revision == 0 ? goal_of_flags(in.flags) : backup::Goal{.revision = revision};
   const uint64_t now_ms = backup::wall_clock_ms();
   GATEHOUSE_RETURN_IF_ERROR(state->reader.open(in, in.flags.text("from")));
   if (checked) GATEHOUSE_RETURN_IF_ERROR(await_backup(state->reader, cluster, goal, now_ms));
@@ -210,29 +295,22 @@ Result<PastKeys> open_backup_keys(const Invocation& in, Client& client,
   GATEHOUSE_RETURN_IF_ERROR(candidates.status());
   const auto selected = backup::select_generation(*candidates, goal, BackupReader::warn);
   GATEHOUSE_RETURN_IF_ERROR(selected.status());
-  state->generation = **selected;
-  const backup::Generation& generation = state->generation;
+  const backup::Generation& generation = **selected;
   BackupPoint point = point_of_goal(generation, goal);
   // An earlier state is good enough for a restore, but here it would undo writes that should stay.
   if (point.time_ms > generation.covered_ms()) {
     return not_found("the backup does not cover --to-time; the last point before it is " +
                      backup::describe(generation.end()) + ", which --to-revision accepts");
   }
-  const Result<backup::Replayer::Options> options = state->reader.scratch(in);
-  GATEHOUSE_RETURN_IF_ERROR(options.status());
-  Result<BackupReader::Replay> replay = state->reader.replay(generation, goal, *options);
-  GATEHOUSE_RETURN_IF_ERROR(replay.status());
-  state->replay = *std::move(replay);
-
-  point.revision = state->replay->database().revision();
-  PastKeys keys{point.revision, [state](const auto& request, auto& page) {
-                  return read_backup_page(state->replay->database(), request, page);
-                }};
+  Result<PastKeys> keys = replay_backup_keys(in, state, generation, goal);
+  GATEHOUSE_RETURN_IF_ERROR(keys.status());
+  point.revision = keys->revision;
   const auto compare_later = [&](int64_t limit) {
-    return compare_later_state(client, range, state->reader, generation, *options, limit);
+    return compare_later_state(client, range, state->reader, generation, state->options, limit);
   };
   if (checked)
-    GATEHOUSE_RETURN_IF_ERROR(check_past_state(client, cluster, range, point, keys, compare_later));
+    GATEHOUSE_RETURN_IF_ERROR(
+        check_past_state(client, cluster, range, point, *keys, compare_later));
   return keys;
 }
 

@@ -11,27 +11,21 @@
 namespace gatehouse::ctl {
 namespace {
 
-class Rollback {
+class Planner {
  public:
-  Rollback(Invocation& in, Client& client, const RollbackState& state)
+  Planner(Invocation& in, Client& client, const SavedBase& state)
       : in_(in), client_(client), state_(state), applies_(in.flags.boolean("yes")) {}
 
-  Status run(KeyCursor old_keys, KeyCursor base_keys) {
-    while (true) {
-      const Result<const Pair*> next_old = old_keys.peek();
-      GATEHOUSE_RETURN_IF_ERROR(next_old.status());
-      const Result<const Pair*> next_base = base_keys.peek();
-      GATEHOUSE_RETURN_IF_ERROR(next_base.status());
-      const Pair* old = *next_old;
-      const Pair* base = *next_base;
-      if (old == nullptr && base == nullptr) return flush();
-      found_keys_ = true;
-      const int order = old == nullptr ? 1 : base == nullptr ? -1 : old->key().compare(base->key());
-      GATEHOUSE_RETURN_IF_ERROR(compare(order <= 0 ? old : nullptr, order >= 0 ? base : nullptr));
-      if (order <= 0) old_keys.next();
-      if (order >= 0) base_keys.next();
-    }
+  PlanResult run(const ListPairs& pairs, const std::string& guard) {
+    Status status =
+        pairs([this](const Pair* wanted, const Pair* base) { return compare(wanted, base); });
+    if (status.ok()) status = flush();
+    return {status.ok() ? summarize(guard) : failed(status), status.ok(), may_have_written_,
+            conflicts_ > 0};
   }
+
+ private:
+  using Pair = mvccpb::KeyValue;
 
   Exit summarize(const std::string& guard) {
     if (expired_ > 0) {
@@ -49,13 +43,6 @@ class Rollback {
     }
     if (changed_ == 0 && conflicts_ == 0) {
       in_.out.line("Nothing to change.");
-      if (!found_keys_ && !in_.flags.boolean("prefix")) {
-        in_.out.flush();
-        std::fputs(
-            "Warning: the key exists at neither revision. To revert all keys that start with it, "
-            "add --prefix.\n",
-            stderr);
-      }
     } else if (applies_) {
       in_.out.line("Changed " + count(changed_) + ".");
     } else {
@@ -64,11 +51,6 @@ class Rollback {
     if (conflicts_ == 0) return {};
     return {kExitError, "skipped " + count(conflicts_) + " that another client changed"};
   }
-
-  bool may_have_written() const { return may_have_written_; }
-
- private:
-  using Pair = mvccpb::KeyValue;
 
   // Within the servers' default limits. A batch that is refused is split.
   static constexpr size_t kBatchKeys = 100;
@@ -104,14 +86,14 @@ class Rollback {
   }
 
   // One of the two may be null.
-  Status compare(const Pair* old, const Pair* base) {
+  Status compare(const Pair* wanted, const Pair* base) {
     Change change;
-    change.key = (old != nullptr ? old : base)->key();
-    if (old != nullptr) change.wanted = *old;
+    change.key = (wanted != nullptr ? wanted : base)->key();
+    if (wanted != nullptr) change.wanted = *wanted;
     if (base != nullptr) change.mod_revision = base->mod_revision();
     if (change.is_satisfied_by(base)) return {};
-    if (old != nullptr && old->lease() != 0) {
-      const Result<bool> exists = lease_exists(old->lease());
+    if (wanted != nullptr && wanted->lease() != 0) {
+      const Result<bool> exists = lease_exists(wanted->lease());
       GATEHOUSE_RETURN_IF_ERROR(exists.status());
       if (!*exists && (!detach_or_skip(change) || change.is_satisfied_by(base))) return {};
     }
@@ -123,12 +105,12 @@ class Rollback {
         return {};
       }
     }
-    change.description = old == nullptr ? "delete  " : base == nullptr ? "create  " : "update  ";
+    change.description = wanted == nullptr ? "delete  " : base == nullptr ? "create  " : "update  ";
     change.description += quote(change.key) + ": ";
-    if (base != nullptr) change.description += show(*base) + (old != nullptr ? " -> " : "");
-    if (old != nullptr) change.description += show(*change.wanted);
+    if (base != nullptr) change.description += show(*base) + (wanted != nullptr ? " -> " : "");
+    if (wanted != nullptr) change.description += show(*change.wanted);
 
-    const size_t bytes = 2 * change.key.size() + (old != nullptr ? old->value().size() : 0);
+    const size_t bytes = 2 * change.key.size() + (wanted != nullptr ? wanted->value().size() : 0);
     if (batch_.size() == kBatchKeys || batch_bytes_ + bytes > kBatchBytes) {
       GATEHOUSE_RETURN_IF_ERROR(flush());
     }
@@ -304,13 +286,12 @@ class Rollback {
 
   Invocation& in_;
   Client& client_;
-  const RollbackState& state_;
+  const SavedBase& state_;
   const bool applies_;
   std::unordered_map<int64_t, bool> leases_;
   std::vector<Change> batch_;
   size_t batch_bytes_ = 0;
   bool may_have_written_ = false;
-  bool found_keys_ = false;
   size_t changed_ = 0;
   size_t conflicts_ = 0;
   size_t expired_ = 0;
@@ -319,16 +300,26 @@ class Rollback {
 
 }  // namespace
 
-RollbackResult revert_keys(Invocation& in, Client& client, const RollbackState& state,
-                           KeyCursor old_keys, KeyCursor base_keys, const std::string& guard) {
-  Rollback rollback(in, client, state);
-  const Status status = rollback.run(std::move(old_keys), std::move(base_keys));
-  RollbackResult result{status.ok() ? rollback.summarize(guard) : failed(status), status.ok(),
-                        rollback.may_have_written()};
-  if (!result.finished && result.may_have_written) {
-    result.exit.message += "\nThe rollback is incomplete. To finish, run it again with " + guard;
+Status compare_through(const mvccpb::KeyValue* wanted, KeyCursor& base_keys,
+                       const ComparePair& compare) {
+  while (true) {
+    const Result<const mvccpb::KeyValue*> next = base_keys.peek();
+    GATEHOUSE_RETURN_IF_ERROR(next.status());
+    const mvccpb::KeyValue* base = *next;
+    if (base == nullptr && wanted == nullptr) return {};
+    const int order = wanted == nullptr ? 1
+                      : base == nullptr ? -1
+                                        : wanted->key().compare(base->key());
+    if (order < 0) return compare(wanted, nullptr);
+    base_keys.next();
+    if (order == 0) return compare(wanted, base);
+    GATEHOUSE_RETURN_IF_ERROR(compare(nullptr, base));
   }
-  return result;
+}
+
+PlanResult run_planner(Invocation& in, Client& client, const SavedBase& state,
+                       const ListPairs& pairs, const std::string& guard) {
+  return Planner(in, client, state).run(pairs, guard);
 }
 
 }  // namespace gatehouse::ctl

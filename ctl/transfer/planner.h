@@ -1,7 +1,9 @@
-// Merges the keys at the old revision with those at a base revision, normally the current one, and
-// reverts each difference on the condition that the key is still as it was at the base.
+// The planner of `rollback` and `import`. It compares the wanted keys with those at a base
+// revision, normally the current one, and applies each difference on the condition that the key is
+// still as it was at the base.
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "ctl/cli/invocation.h"
@@ -10,15 +12,27 @@
 
 namespace gatehouse::ctl {
 
-struct RollbackResult {
+// Takes both states of one key. Null means absent; at most one is null.
+using ComparePair =
+    std::function<Status(const mvccpb::KeyValue* wanted, const mvccpb::KeyValue* base)>;
+// Calls `compare` once for each key, and stops at the first error.
+using ListPairs = std::function<Status(const ComparePair& compare)>;
+
+// Compares `wanted` and all keys of `base_keys` that precede it. Call it for each wanted key in
+// ascending order, and finally with null for the rest of `base_keys`.
+Status compare_through(const mvccpb::KeyValue* wanted, KeyCursor& base_keys,
+                       const ComparePair& compare);
+
+struct PlanResult {
   Exit exit;
   bool finished = false;  // all keys were considered
   bool may_have_written = false;
+  bool conflicts = false;  // another client's write was kept
 };
 
 // Prints the changes and a summary, and applies them with --yes. `guard` is the flag that repeats
-// this rollback with the same base revision.
-RollbackResult revert_keys(Invocation& in, Client& client, const RollbackState& state,
-                           KeyCursor old_keys, KeyCursor base_keys, const std::string& guard);
+// the command with the same base revision. Also uses --keep-leased and --detach-expired-leases.
+PlanResult run_planner(Invocation& in, Client& client, const SavedBase& state,
+                       const ListPairs& pairs, const std::string& guard);
 
 }  // namespace gatehouse::ctl

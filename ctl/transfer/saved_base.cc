@@ -9,8 +9,8 @@
 
 namespace gatehouse::ctl {
 
-RollbackState::RollbackState(uint64_t cluster_id, uint64_t history_id,
-                             const etcdserverpb::RangeRequest& range, int64_t revision)
+SavedBase::SavedBase(const std::string& command, uint64_t cluster_id, uint64_t history_id,
+                     const etcdserverpb::RangeRequest& range, int64_t source)
     : history_id_(history_id) {
   const char* state = std::getenv("XDG_STATE_HOME");
   const char* home = std::getenv("HOME");
@@ -21,37 +21,37 @@ RollbackState::RollbackState(uint64_t cluster_id, uint64_t history_id,
   } else {
     return;
   }
-  path_ /= "gatehouse/rollback-" + hex16(cluster_id) + "-" + std::to_string(revision) + "-" +
+  path_ /= "gatehouse/" + command + "-" + hex16(cluster_id) + "-" + std::to_string(source) + "-" +
            std::to_string(codec::crc32c(range.SerializeAsString()));
 }
 
-int64_t RollbackState::read() const {
-  int64_t base = 0;
+SavedBase::Run SavedBase::read() const {
+  Run run;
   uint64_t history_id = 0;
-  std::ifstream(path_) >> base >> history_id;
-  return etcd::histories_differ(history_id, history_id_) ? 0 : base;
+  std::ifstream(path_) >> run.base >> history_id >> run.conflicts;
+  return etcd::histories_differ(history_id, history_id_) ? Run() : run;
 }
 
-bool RollbackState::abandoned() const {
+bool SavedBase::abandoned() const {
   std::error_code error;
   const auto written = std::filesystem::last_write_time(path_, error);
   return !error && std::chrono::file_clock::now() - written > kAbandonedAfter;
 }
 
-bool RollbackState::write(int64_t base) const {
+bool SavedBase::write(Run run) const {
   std::error_code ignored;
   std::filesystem::create_directories(path_.parent_path(), ignored);
   std::ofstream file(path_);
-  file << base << '\n' << history_id_ << '\n';
+  file << run.base << '\n' << history_id_ << '\n' << run.conflicts << '\n';
   return file.flush().good();
 }
 
-void RollbackState::touch() const {
+void SavedBase::touch() const {
   std::error_code ignored;
   std::filesystem::last_write_time(path_, std::chrono::file_clock::now(), ignored);
 }
 
-void RollbackState::remove() const {
+void SavedBase::remove() const {
   std::error_code ignored;
   std::filesystem::remove(path_, ignored);
 }

@@ -3,6 +3,7 @@ gatehouse_test(test_ctl
           watch_language_test.cc words_test.cc diagnosis_test.cc
   DEPS ctl common_codec common_env common_httpio common_loop common_net common_rpc member_backend member_mvcc
   LABELS ctl)
+gatehouse_test(test_ctl_transfer SOURCES transfer_test.cc DEPS ctl LABELS ctl)
 
 # The programs themselves run only in builds without a sanitizer.
 if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE)

@@ -90,6 +90,23 @@ class Rollback(backup_support.Case):
         self.assertIn("skipped 3 keys", self.rollback(member, old, "--yes", "--if-unchanged-since", previewed, code=1))
         self.assertEqual(values(member), {"app/a": "kept", "app/c": "kept", "app/e": "kept"})
 
+    def test_repeated_run_keeps_the_writes_that_it_skipped(self):
+        member = self.member(backup=False)
+        old = put(member, "app/a", "old")
+        previewed = put(member, "app/a", "bad")
+        kept = {"app/a": "kept", "app/new": "kept"}
+        put_all(member, kept)
+        self.rollback(member, old, "--yes", "--if-unchanged-since", previewed, code=1)
+        self.assertIn("skipped 1 key", self.rollback(member, old, "--yes", code=1))
+        (state,) = pathlib.Path(self.environment["XDG_STATE_HOME"]).glob("*/*")
+        os.utime(state, (time.time() - 3700,) * 2)
+        self.assertIn("This preview overwrites", self.rollback(member, old))
+        start_over = self.rollback(member, old, "--yes", code=1).partition("add: ")[2].split()[:2]
+        self.assertEqual(values(member), kept)
+        self.rollback(member, old, "--yes", *start_over)
+        self.assertEqual(values(member), {"app/a": "old"})
+        self.assertFalse(state.exists())
+
     def test_leases(self):
         member = self.member(backup=False)
         for lease in (1, 2):

@@ -21,6 +21,7 @@ add_subdirectory(wal)
 add_subdirectory(member)
 add_subdirectory(mirror)
 add_subdirectory(membership)
+add_subdirectory(key_file)
 add_subdirectory(key_space)
 add_subdirectory(v2keys)
 

@@ -1,0 +1,156 @@
+#include "ctl/transfer/value_text.h"
+
+#include <algorithm>
+#include <span>
+
+#include "common/base/utf8.h"
+#include "common/codec/base64.h"
+#include "ctl/cli/go_text.h"
+
+namespace gatehouse::ctl {
+namespace {
+
+constexpr size_t kExcerptBytes = 80;
+constexpr size_t kContextBytes = 24;
+constexpr size_t kShownDiffLines = 20;
+constexpr size_t kDiffLookahead = 64;  // lines; bounds the time that a diff takes
+
+using TextLines = std::span<const std::string_view>;
+
+std::vector<std::string_view> split_value_lines(std::string_view text) {
+  std::vector<std::string_view> lines;
+  while (true) {
+    const size_t end = text.find('\n');
+    lines.push_back(text.substr(0, end));
+    if (end == std::string_view::npos) return lines;
+    text.remove_prefix(end + 1);
+  }
+}
+
+// Where excerpts have to start to show the first difference.
+size_t excerpt_start(std::string_view a, std::string_view b) {
+  if (std::max(a.size(), b.size()) <= kExcerptBytes) return 0;
+  return std::max(common_prefix_size(a, b), kContextBytes) - kContextBytes;
+}
+
+// The fewest lines to drop from each side so that both continue with the same line.
+std::pair<size_t, size_t> lines_until_match(TextLines a, TextLines b) {
+  for (size_t sum = 1; sum <= kDiffLookahead; ++sum) {
+    for (size_t i = 0; i <= sum && i < a.size(); ++i) {
+      if (sum - i < b.size() && a[i] == b[sum - i]) return {i, sum - i};
+    }
+  }
+  return {a.size(), b.size()};
+}
+
+std::vector<std::string> diff_lines(TextLines before, TextLines after) {
+  while (!before.empty() && !after.empty() && before.back() == after.back()) {
+    before = before.first(before.size() - 1);
+    after = after.first(after.size() - 1);
+  }
+  std::vector<std::string> shown;
+  for (size_t i = 0, j = 0; i < before.size() || j < after.size();) {
+    const bool both = i < before.size() && j < after.size();
+    if (both && before[i] == after[j]) {
+      ++i;
+      ++j;
+      continue;
+    }
+    if (shown.size() >= kShownDiffLines) {
+      shown.emplace_back("... more differences");
+      break;
+    }
+    const auto [removed, added] = lines_until_match(before.subspan(i), after.subspan(j));
+    const size_t from = removed == 1 && added == 1 ? excerpt_start(before[i], after[j]) : 0;
+    const auto show = [&](const std::string& sign, TextLines lines, size_t first, size_t count) {
+      const size_t listed = std::min(count, kShownDiffLines / 2);
+      for (size_t at = first; at < first + listed; ++at) {
+        shown.push_back(sign + std::to_string(at + 1) + ": " +
+                        value_excerpt(lines[at], false, from));
+      }
+      if (listed < count) shown.push_back(sign + "... " + count_of(count - listed, "more line"));
+    };
+    show("- ", before, i, removed);
+    show("+ ", after, j, added);
+    i += removed;
+    j += added;
+  }
+  return shown;
+}
+
+}  // namespace
+
+bool is_readable_text(std::string_view bytes) {
+  unsigned char previous = 0;
+  for (const char c : bytes) {
+    const auto byte = static_cast<unsigned char>(c);
+    if ((byte < 0x20 && c != '\t' && c != '\n' && c != '\r') || byte == 0x7f) return false;
+    if (previous == 0xc2 && byte < 0xa0) return false;  // terminals also obey U+0080 to U+009F
+    previous = byte;
+  }
+  return is_utf8(bytes);
+}
+
+void write_bytes_field(codec::JsonWriter& json, const std::string& name, std::string_view bytes) {
+  if (is_readable_text(bytes)) {
+    json.field(name, bytes);
+  } else {
+    json.field(name + "_base64", codec::base64_encode(bytes));
+  }
+}
+
+std::string count_of(uint64_t count, const std::string& noun) {
+  std::string digits = std::to_string(count);
+  for (size_t at = digits.size(); at > 3; at -= 3) digits.insert(at - 3, ",");
+  return digits + " " + noun + (count == 1 ? "" : "s");
+}
+
+std::string shell_word(std::string_view bytes) {
+  constexpr std::string_view kPlain =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/_-.,:@+";
+  std::string word(bytes);
+  if (!word.empty() && word.find_first_not_of(kPlain) == std::string::npos) return word;
+  if (go_quote(word) == '"' + word + '"' && word.find('\'') == std::string::npos)
+    return "'" + word + "'";
+  word = "$'";
+  for (const char c : bytes) {
+    word += kPlain.find(c) == std::string_view::npos ? hex_escapes({&c, 1}) : std::string(1, c);
+  }
+  return word + "'";
+}
+
+size_t common_prefix_size(std::string_view a, std::string_view b) {
+  return static_cast<size_t>(std::mismatch(a.begin(), a.end(), b.begin(), b.end()).first -
+                             a.begin());
+}
+
+std::string value_excerpt(std::string_view value, bool hex, size_t from) {
+  const auto character_start = [&](size_t at) {
+    for (int i = 0; i < 3 && at > 0 && at < value.size() && (value[at] & 0xc0) == 0x80; ++i) --at;
+    return std::min(at, value.size());
+  };
+  from = character_start(from);
+  const size_t end = character_start(from + kExcerptBytes);
+  const std::string_view part = value.substr(from, end - from);
+  std::string text = (from > 0 ? "..." : "") + (hex ? hex_escapes(part) : go_quote(part));
+  if (end < value.size()) text += "...";
+  if (part.size() < value.size()) text += " (" + humanize_bytes(value.size()) + ")";
+  return text;
+}
+
+std::vector<std::string> diff_values(std::string_view before, std::string_view after, bool hex) {
+  if (before == after) return {value_excerpt(after, hex) + " (same value)"};
+  const auto has_lines = [](std::string_view text) {
+    return !text.empty() && text.find('\n') < text.size() - 1 && is_readable_text(text);
+  };
+  if (hex || !has_lines(before) || !has_lines(after)) {
+    const size_t from = excerpt_start(before, after);
+    return {value_excerpt(before, hex, from) + " -> " + value_excerpt(after, hex, from)};
+  }
+  std::vector<std::string> lines = diff_lines(split_value_lines(before), split_value_lines(after));
+  lines.insert(lines.begin(),
+               humanize_bytes(before.size()) + " -> " + humanize_bytes(after.size()));
+  return lines;
+}
+
+}  // namespace gatehouse::ctl

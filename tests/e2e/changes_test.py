@@ -1,0 +1,122 @@
+#!/usr/bin/env python3
+"""`gatehousectl changes`."""
+
+import json
+
+import backup_support
+from backup_support import call, program, put, put_all, values, wait_for_backup
+
+import support
+from support import b64, cluster, go_cases
+
+
+class Changes(backup_support.Case):
+    def changes(self, server, *flags, code=0):
+        return self.ctl(server, "changes", "app/", "--prefix", *flags, code=code)
+
+    def listed(self, server, *flags):
+        """The changes, followed by the summary."""
+        return [json.loads(line) for line in self.changes(server, "-wjson", *flags).splitlines() if line.startswith("{")]
+
+    def undo(self, burst, code=0):
+        """Runs the printed command in a shell."""
+        status, out, err = support.command("env", f"PATH={program('gatehousectl').parent}", f"XDG_STATE_HOME={self.scratch()}",
+                                           "/bin/bash", "-c", burst["undo"] + " --yes", timeout_s=60)
+        self.assertEqual(status, code, out + err)
+
+    def etcd(self, kind):
+        (server,) = self.members(1, backup=False)
+        server.argv[0] = str(cluster.server_binary(kind))
+        backup_support.start(server)
+        return server
+
+    def find_and_undo(self, server):
+        self.assertIn("No changes", self.changes(server))
+        wanted = {f"app/it's $x\x1b/{i}": "v" * 2000 for i in range(1012)}
+        deleted = put_all(server, wanted) + 1
+        self.ctl(server, "del", "app/", "--prefix")
+        self.assertEqual(len(self.listed(server)), 2025)  # Gatehouse sends the last revision in fragments
+        later = {min(wanted): "later", min(wanted) + "new": "later"}
+        put_all(server, later)
+        last = put(server, "other")
+        text = self.changes(server)
+        self.assertNotIn("\x1b", text)
+        self.assertIn(f"2,026 changes in revisions 2 to {last}.", text)
+        self.assertIn(f"1,012 keys deleted at revision {deleted}\n", text)
+        self.assertIn("No changes", self.ctl(server, "changes", "app/"))
+        (summary,) = self.listed(server, "--summary", "--since-revision", deleted, "--to-revision", deleted)
+        self.assertEqual(put(server, "other"), last + 1)
+        self.undo(*summary["bursts"], code=1)
+        self.assertTrue(values(server) == wanted | later | {"other": "v"})
+        call(server, "kv/compaction", revision=deleted)
+        self.assertEqual(self.listed(server)[0]["revision"], deleted + 1)
+        self.assertIn("compacted", self.changes(server, "--since-revision", deleted, code=1))
+        self.assertIn("future", self.changes(server, "--to-revision=999", code=1))
+
+    def restricted(self, server):
+        self.assertIn(" --user=app\n", self.changes(server, "--user=app:pw2", "--summary"))
+        self.assertIn("permission denied", self.ctl(server, "changes", "", "--prefix", "--user=app:pw2", code=1))
+
+    def test_gatehouse(self):
+        member = self.member(backup=False)
+        self.find_and_undo(member)
+        put(member, "other")
+        self.enable_auth(member)
+        self.restricted(member)
+        self.restricted(self.proxy([member.endpoint]))
+
+    @go_cases.needs_go
+    def test_etcd(self):
+        server = self.etcd(cluster.ETCD_37)
+        self.find_and_undo(server)
+        put(server, "other")
+        self.enable_auth(server)
+        self.restricted(server)
+
+    def test_etcd_without_reliable_progress(self):
+        self.find_and_undo(self.etcd(cluster.ETCD_34))
+
+    def test_diffs(self):
+        member = self.member(backup=False)
+        put_all(member, {"app/a": "1", "app/b": "a\nb\nc\nd\n", "app/c": "x" * 500 + "old"})
+        put_all(member, {"app/a": "\x1b[2J\x9b", "app/b": "a\nB\nc\nd\ne\n", "app/c": "x" * 500 + "new"})
+        self.assertEqual(self.changes(member).splitlines()[3:9], [
+            r'3  update  "app/a": "1" -> "\x1b[2J\u009b"', '3  update  "app/b": 8 B -> 10 B',
+            '    - 2: "b"', '    + 2: "B"', '    + 5: "e"',
+            f'3  update  "app/c": ..."{"x" * 24}old" (503 B) -> ..."{"x" * 24}new" (503 B)'])
+        self.assertEqual(self.listed(member)[3], {"revision": 3, "operation": "update", "key": "app/a",
+                                                  "value_base64": b64("\x1b[2J\x9b"), "prev_value": "1"})
+
+    def test_loop_of_deletions_in_a_backup(self):
+        member = self.member()
+        wanted = {f"app/k/{i}": str(i) for i in range(20)}
+        wait_for_backup(member, put_all(member, wanted))
+        for key in wanted:
+            call(member, "kv/deleterange", key=b64(key))
+            last = put(member, "app/heartbeat")
+        *live, summary = self.listed(member)
+        self.assertEqual([each["keys"] for each in summary["bursts"] if each["operation"] != "create"], [20, 1, 1, 1])
+        call(member, "kv/compaction", revision=last)
+        wait_for_backup(member, put(member, "other"))
+        source = f"--from={self.target}"
+        *saved, summary = self.listed(member, source)
+        self.assertEqual([{name: value for name, value in each.items() if name not in ("time", "recorded_late")} for each in saved], live)
+        self.assertEqual(self.listed(member, source, "--since-revision=4", "--to-revision=6")[:-1], saved[21:24])
+        first, end = saved[25]["time"], saved[40]["time"]
+        selected = self.listed(member, source, "--since-time", first, "--to-time", end)[:-1]
+        self.assertEqual([each for each in selected if each["time"] <= end or "recorded_late" not in each],
+                         [each for each in saved if first <= each["time"] <= end])
+        self.changes(member, "--since-time", first, code=128)
+        for burst in summary["bursts"]:
+            if burst["operation"] == "delete":
+                self.undo(burst)
+        self.assertEqual(values(member), wanted | {"app/heartbeat": "v", "other": "v"})
+
+        member.kill()
+        for segment in self.target.glob("*/log/*"):
+            segment.write_bytes(b"damaged")
+        self.assertIn("incomplete", self.changes(member, source, code=1))
+
+
+if __name__ == "__main__":
+    support.main()

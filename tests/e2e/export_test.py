@@ -1,0 +1,200 @@
+#!/usr/bin/env python3
+"""`gatehousectl export` and `import`. GATEHOUSE_SEED repeats a round trip."""
+
+import gzip
+import json
+import os
+import random
+import subprocess
+
+import backup_support
+from backup_support import call, pairs, program, put, put_all, values, wait_for_backup
+
+import support
+from support import b64, cluster, go_cases
+
+CONTROL = "[\x00-\x09\x0b-\x1f\x7f-\x9f]"
+
+
+class Export(backup_support.Case):
+    def setUp(self):
+        super().setUp()
+        self.environment["XDG_STATE_HOME"] = str(self.scratch())
+        self.file = self.scratch() / "keys.jsonl"
+
+    def export(self, server, *flags, prefix="app/"):
+        self.ctl(server, "export", prefix, self.file, *flags)
+        return self.file.read_text()
+
+    def load(self, server, content, *flags, code=0):
+        self.file.write_bytes(content if isinstance(content, bytes) else content.encode())
+        return self.ctl(server, "import", self.file, *flags, code=code)
+
+    def round_trip(self, source, destination):
+        seed = int(os.environ.get("GATEHOUSE_SEED", random.randrange(1 << 32)))
+        print("seed", seed)
+        rng = random.Random(seed)
+
+        def data():
+            text = "".join(rng.choices('ab/"\\\r\n\t é😀\u2028\ufeff\ufffd\x1b\x9b\0', k=rng.randrange(9)))
+            return rng.choice([text.encode(), rng.randbytes(rng.randrange(40))])
+
+        put_all(source, {data() or b"\0": data() for _ in range(12_000)} | {b"\xff\xff": rng.randbytes(1 << 20)})
+        put(destination, "stale")
+        text = self.export(source, prefix="")
+        self.assertNotRegex(text + self.load(destination, text, "--yes", "--prune"), CONTROL)
+        self.assertTrue(values(destination) == values(source))
+        self.assertTrue(self.export(destination, prefix="").split("\n")[1:] == text.split("\n")[1:])
+        self.assertIn("Nothing to change", self.load(destination, text))
+        snapshot = self.scratch() / "db"
+        self.ctl(source, "snapshot", "save", snapshot)
+        self.assertTrue(self.export(source, "--from", snapshot, prefix="") == text)
+
+    def test_round_trip(self):
+        self.round_trip(self.member(backup=False), self.member("--max-txn-ops=60", backup=False))
+
+    @go_cases.needs_go
+    def test_round_trip_on_etcd(self):
+        servers = [self.members(1, backup=False)[0] for _ in range(2)]
+        for server in servers:
+            server.argv[0] = str(cluster.server_binary(cluster.ETCD_37))
+        backup_support.start(*servers)
+        self.round_trip(*servers)
+        _, text, _ = support.command(cluster.oracle_go_bin() / "etcdctl", "--endpoints", servers[0].endpoint,
+                                     "get", "", "--prefix", "-wjson")
+        self.ctl(servers[1], "del", "", "--prefix")
+        self.load(servers[1], text, "--yes")
+        self.assertTrue(values(servers[0]) == values(servers[1]))
+
+    def test_file_and_sources(self):
+        member = self.member()
+        put_all(member, {"app/a": "é<\n", b"app/\xff": "\x1b", "other": ""})
+        self.file.touch(0o644)
+        text = self.export(member)
+        self.assertEqual(text.splitlines(), [
+            '{"format":"gatehouse-export","version":1,"prefix":"app/","revision":2}', r'{"key":"app/a","value":"é<\n"}',
+            '{"key_base64":"YXBwL/8=","value_base64":"Gw=="}', '{"end":true,"keys":2}'])
+        self.assertEqual(self.file.stat().st_mode & 0o777, 0o600)
+        self.assertEqual(self.ctl(member, "export", "app/", "-"), text + "Exported 2 keys at revision 2.\n")
+        wait_for_backup(member, put(member, "app/a", "later"))
+        snapshot, work = self.scratch() / "db", self.scratch()
+        self.ctl(member, "snapshot", "save", snapshot)
+        snapshot.write_bytes(gzip.compress(snapshot.read_bytes()))
+        for source in ([], ["--from", self.target], ["--from", snapshot]):
+            self.assertIn("later", self.export(member, *source))
+            self.assertEqual(self.export(member, *source, "--to-revision=2", "--work-dir", work), text)
+            self.ctl(member, "export", "app/", self.file, *source, "--to-revision=9", code=1)
+        self.tool("export", "", snapshot, "--from", snapshot, code=128)
+        snapshot.write_bytes(b"")
+        self.tool("export", "", self.file, "--from", snapshot, "--skip-hash-check", code=1)
+        self.assertEqual([each.read_text() for each in (*self.file.parent.iterdir(), *work.iterdir())], [text])
+
+    def test_preview_move_and_prune(self):
+        member = self.member(backup=False)
+        put_all(member, {"app/a": "1", "app/sub/b": "2", "new/a": "0", "new/extra": "x"})
+        text, before = self.export(member), values(member)
+        self.assertEqual(self.load(member, text, "--dest-prefix=new/", "--prune").splitlines()[1:], [
+            'update  "new/a": "0" -> "1"', 'delete  "new/extra": "x"', 'create  "new/sub/b": "2"',
+            "Would change 3 keys. To apply this, add: --yes --if-unchanged-since 2"])
+        for prefix in ("", "new/", "app/typo"):
+            self.load(member, text, f"--prefix={prefix}", "--dest-prefix=new/", "--prune", "--yes", code=128)
+        self.load(member, text, "--dest-prefix=", "--prune", "--yes", code=128)
+        self.assertIn("ends with a slash", self.load(member, text, "--dest-prefix=new"))
+        self.assertEqual(values(member), before)
+        subprocess.run([program("gatehousectl"), "--endpoints", member.endpoint, "import", "-", "--dest-prefix=new/", "--yes"],
+                       input=text.encode(), env=self.environment, capture_output=True, timeout=60, check=True)
+        self.assertEqual(values(member), before | {"new/a": "1", "new/sub/b": "2"})
+        self.load(member, text, "--prefix=app/sub/", "--dest-prefix=new/", "--prune", "--yes")
+        self.assertEqual(values(member), {"app/a": "1", "app/sub/b": "2", "new/b": "2"})
+
+    def test_keeps_concurrent_writes_when_repeated(self):
+        member = self.member(backup=False)
+        put_all(member, {"app/a": "file", "app/b": "file"})
+        text = self.export(member)
+        for flags in ([], ["--prune"]):
+            previewed = put_all(member, {"app/a": "bad", "app/b": "bad"})
+            put_all(member, {"app/a": "kept", "app/c": "kept"})
+            self.load(member, text, *flags, "--yes", "--if-unchanged-since", previewed, code=1)
+            self.assertIn("another client changed", self.load(member, text, *flags, "--yes", code=1))
+            self.assertEqual(values(member), {"app/a": "kept", "app/b": "file", "app/c": "kept"})
+
+    def test_incomplete_file_deletes_nothing(self):
+        member = self.member(backup=False)
+        put_all(member, {"app/a": "1", "app/b": "2"})
+        text = self.export(member).rstrip()
+        put_all(member, {"app/a": "new", "app/extra": ""})
+        before, lines = pairs(member), text.splitlines()
+        damaged = [text[:i] for i in range(len(text))] + [text[i:] for i in range(1, len(text), 7)]
+        damaged += ["\n".join(lines[:i] + lines[i + 1:]) for i in range(len(lines))]
+        for content in (*damaged, text.replace("app/b", "app/a"), text.replace("app/b", "b"), text + text):
+            self.load(member, content, "--prune", "--yes", code=3)
+        self.assertIn("truncated", self.load(member, "\n".join(lines[:-1]), "--yes", code=3))
+        self.assertEqual(pairs(member), before)
+        self.load(member, text, "--prune", "--yes")
+        self.assertEqual(values(member), {"app/a": "1", "app/b": "2"})
+
+    def test_edited_and_malformed_files(self):
+        member = self.member(backup=False)
+        put_all(member, {"app/a": "x😀" * 50_000, "app/b": "line\r\n", "app/c": ""})
+        text, before = self.export(member), pairs(member)
+        pretty = "\n".join(json.dumps(dict(reversed(json.loads(line).items())), indent=2) for line in text.splitlines())
+        for content in (text.replace("\n", "\r\n"), text.replace("\n", "\n \n\n"), pretty, "\n".join(reversed(text.splitlines())),
+                        *(("\ufeff" + text).encode(name) for name in ("utf-8", "utf-16-le", "utf-16-be"))):
+            self.assertIn("Nothing to change", self.load(member, content, "--prune"))
+        valid = b"".join(b'{"key":"k%d","value":""}\r\n' % i for i in range(300))
+        for line, cause in {
+            b'{"key":"x"}': '"value" is missing', b'{"key":"x","value":1}': "must be a string", b'{"key":"","value":""}': "empty",
+            b'{"key":"x","value":{}}': "must be strings", b'{"key":"x","value":""': "invalid JSON", b"\0": "invalid JSON",
+            b'{"key":"x","value":"\xe9"}': "UTF-8", rb'{"key":"x","value":"\udc00"}': "", b'{"key":"x","key":"y"}': "twice",
+            b'{"key":"x","value_base64":"!"}': "base64", b'{"key":"k0","value":""}': "also on line 1", b"[" * 9999: "deeply",
+            rb'{"key":"x","value":"","\u001b":1}': r'x1b" is unknown', b'[{"key":"x","value":"test"}]': "consul",
+        }.items():
+            self.assertRegex(self.load(member, valid + line + b'\n{"key":"z","value":""}', "--yes", code=3), f"line 301: .*{cause}")
+        self.assertIn("compressed", self.load(member, gzip.compress(valid), "--yes", code=3))
+        self.assertTrue(pairs(member) == before)
+
+    def test_other_formats(self):
+        member = self.member(backup=False)
+        consul = json.dumps([{"key": "b", "flags": 2**64 - 1, "value": b64(b"\xff")}, {"key": "a/", "flags": 0, "value": ""}], indent="\t")
+        self.assertIn("flags of 1 key", self.load(member, consul, "--dest-prefix=c/", "--yes"))
+        get = ("get", "c/", "--prefix", "-wjson")
+        etcdctl = self.ctl(member, *get)
+        self.load(member, etcdctl, "--prefix=c/", "--dest-prefix=e/", "--yes")
+        self.assertIn("--keys-only", self.load(member, self.ctl(member, *get, "--keys-only"), "--yes", code=3))
+        for content in (consul, etcdctl, "[]"):
+            self.assertIn("complete export", self.load(member, content, "--prune", "--yes", code=3))
+        self.assertEqual(values(member), {"c/a/": "", "c/b": "\xff", "e/a/": "", "e/b": "\xff"})
+
+    def test_leases(self):
+        member = self.member(backup=False)
+        call(member, "lease/grant", ID=31, TTL=600)
+        put(member, "app/lock", lease=31)
+        self.assertIn("Not pruning 1 key", self.load(member, self.export(member), "--prune", "--yes"))
+        text = self.export(member, "--include-leased")
+        self.load(member, text, "--dest-prefix=new/", "--yes")
+        self.assertEqual([pair["lease"] for pair in pairs(member)], ["31", "31"])
+        call(member, "lease/revoke", ID=31)
+        self.assertIn("lease no longer exists", self.load(member, text, "--yes"))
+        self.assertEqual(pairs(member), [])
+        self.load(member, text, "--yes", "--detach-expired-leases")
+        self.assertEqual(values(member), {"app/lock": "v"})
+
+    def test_restricted_user_through_a_proxy(self):
+        member = self.member(backup=False)
+        put_all(member, {"app/a": "1", "secret/a": "2"})
+        self.enable_auth(member)
+        proxy, user = self.proxy([member.endpoint]), "--user=app:pw2"
+        text = self.export(proxy, user)
+        self.assertIn("permission denied", self.ctl(proxy, user, "export", "", "-", code=1))
+        self.assertIn("permission denied", self.load(proxy, text, user, "--dest-prefix=secret/", code=1))
+        self.assertIn("Changed 1 key", self.load(proxy, text, user, "--dest-prefix=app/copy/", "--yes"))
+        self.assertIn('delete  "app/copy/a"', self.load(proxy, text, user, "--prune", "--yes"))
+
+    def test_older_abbreviations(self):
+        self.assertEqual(self.tool("ch", "--help"), self.tool("check", "--help"))
+        for words in (["imp"], ["import", "--data-dir=x"]):
+            self.assertEqual(self.tool(*words, "--help"), self.tool("import-v2", "--help"))
+
+
+if __name__ == "__main__":
+    support.main()
