@@ -12,6 +12,7 @@
 #include "common/env/resource_limits.h"
 #include "common/env/service.h"
 #include "common/env/watchdog.h"
+#include "common/log/reopen.h"
 #include "common/loop/signals.h"
 #include "common/metrics/limits.h"
 #include "member/backup/open_target.h"
@@ -55,8 +56,10 @@ class Process final : private Environment {
   env::DiskFileSystem files_;
   env::SystemEntropy entropy_;
   int signal_ = 0;
-  loop::StopSignals signals_{{SIGUSR1},
-                             [this](int) { log::toggle_debug(logger_, options_.log.level); }};
+  loop::StopSignals signals_{{SIGHUP, SIGUSR1}, [this](int signal) {
+                               if (signal == SIGHUP) return log::reopen_files(logger_);
+                               log::toggle_debug(logger_, options_.log.level);
+                             }};
 };
 
 Ended Process::run() {

@@ -31,7 +31,7 @@ config::Manual member_manual() {
            "replace etcd on the same data directory with the same flags, and you can switch back.",
            "Without flags, it starts a single-member cluster on http://localhost:2379 and stores "
            "its data in default.etcd in the working directory."},
-          {{"SIGNALS", kSignals + ".TP\n\\fBSIGHUP\\fR\nIgnored.\n"},
+          {{"SIGNALS", kSignals + ".TP\n\\fBSIGHUP\\fR\nReopen the log files.\n"},
            {"EXIT STATUS",
             ".TP\n0\nThe member was removed from its cluster, or the help or version was "
             "printed.\n.TP\n1\nInvalid configuration or a fatal error; see the last log "
@@ -55,8 +55,9 @@ config::Manual proxy_manual() {
            "\"gatehouse-proxy grpc-proxy start\" accepts the command line of \"etcd grpc-proxy "
            "start\". \"gatehouse-proxy gateway start\" forwards TCP connections; run it with "
            "--help for its flags."},
-          {{"SIGNALS", kSignals + ".TP\n\\fBSIGHUP\\fR\nReload \\fB\\-\\-config\\-file\\fR and "
-                                  "apply changes to the endpoints and log level.\n"},
+          {{"SIGNALS", kSignals +
+                           ".TP\n\\fBSIGHUP\\fR\nReload \\fB\\-\\-config\\-file\\fR and "
+                           "apply changes to the endpoints and log level. Reopen the log files.\n"},
            {"EXIT STATUS",
             ".TP\n0\nGraceful shutdown, or the help or version was printed.\n.TP\n1\nInvalid "
             "configuration or a fatal error; see the last log line.\n.TP\n2\nThe command line "

@@ -11,6 +11,7 @@
 #include "common/env/service.h"
 #include "common/env/watchdog.h"
 #include "common/httpio/server.h"
+#include "common/log/reopen.h"
 #include "common/loop/event_loop.h"
 #include "common/loop/loop_threads.h"
 #include "common/loop/signals.h"
@@ -265,7 +266,8 @@ Status run(const Options& options, loop::ListeningSockets& sockets, const log::L
     }
   }
   if (failed.ok()) failed = sockets.check_all_claimed();
-  loop::SignalWatcher signals(loop, {SIGTERM, SIGINT, SIGUSR1}, [&](int signal) {
+  loop::SignalWatcher signals(loop, {SIGTERM, SIGINT, SIGHUP, SIGUSR1}, [&](int signal) {
+    if (signal == SIGHUP) return log::reopen_files(logger);
     if (signal == SIGUSR1) return log::toggle_debug(logger, options.log.level);
     LOG_INFO(logger, "received signal; shutting down",
              {"signal", signal == SIGTERM ? "terminated" : "interrupt"},

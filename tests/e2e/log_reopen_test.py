@@ -35,6 +35,9 @@ class Reopen(support.Case):
         self.check(self.daemon(support.PROXY, f"--endpoints=127.0.0.1:{cluster.free_port()}",
                                f"--listen-addr=127.0.0.1:{cluster.free_port()}", f"--log-outputs={self.log}"))
 
+    def test_member(self):
+        self.check(self.enterContext(cluster.EtcdCluster(1, self.scratch(), [f"--log-outputs={self.log}"], kind=cluster.OURS)).members[0])
+
 
 if __name__ == "__main__":
     support.main()
