@@ -47,7 +47,9 @@ class ClusterServices final : public http::StreamHandler {
     const Status status = listing_.finish_prefix(read_status);
     if (!status.ok()) return web::send(stream_, gateway::error_answer(status), web::Cors::none());
     if (const std::optional<std::string> prefix = listing_.next_prefix()) return read(*prefix);
-    web::send(stream_, format_(listing_), web::Cors::none());
+    web::Answer answer = format_(listing_);
+    caller_.add_source_headers(answer.headers);
+    web::send(stream_, answer, web::Cors::none());
   }
 
   http::ServerStream& stream_;

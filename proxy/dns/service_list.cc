@@ -122,7 +122,9 @@ class ServiceList final : public http::StreamHandler {
       items.push_back(
           target_item(std::string_view(pair.key()).substr(prefix_.size()), pair.value(), options_));
     }
-    web::send(stream_, answer_of(items), web::Cors::none());
+    web::Answer list = answer_of(items);
+    caller_.add_source_headers(list.headers);
+    web::send(stream_, list, web::Cors::none());
   }
 
   http::ServerStream& stream_;

@@ -324,7 +324,8 @@ class WithOurs(MirrorAuth, Case):
 
         wait_for(marked_as_stale, "a stale response")
         for _ in range(6):
-            self.assertEqual(self.fetch(root, "/services").status, 200)
+            response = self.fetch(root, "/services")
+            self.assertEqual((response.status, response.headers["x-gatehouse-source"]), (200, "mirror"))
         for name in ("/a/2", "/a/large"):
             headers = self.fetch(alice, "/v3/kv/range", {"key": support.b64(name), "serializable": True}).headers
             for prefix in ("", "grpc-metadata-"):
