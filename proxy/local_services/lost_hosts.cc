@@ -1,9 +1,8 @@
 #include "proxy/local_services/lost_hosts.h"
 
-#include <fmt/chrono.h>
-
 #include <algorithm>
 #include <chrono>
+#include <ctime>
 #include <set>
 #include <utility>
 
@@ -34,7 +33,9 @@ const etcdserverpb::RangeResponse& range_at(const TxnResponse& txn, int index) {
 
 std::string utc_now() {
   const std::time_t now = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
-  return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(now));
+  std::tm fields{};
+  char text[sizeof("2006-01-02T15:04:05Z")];
+  return {text, std::strftime(text, sizeof(text), "%FT%TZ", gmtime_r(&now, &fields))};
 }
 
 }  // namespace
