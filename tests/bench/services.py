@@ -48,6 +48,7 @@ def main() -> None:
     side_by_side.add_options(parser)
     parser.add_argument("--hosts", type=int, default=500)
     parser.add_argument("--services", type=int, default=10, help="of each host")
+    parser.add_argument("--retention", default="72h", help="of lost instances; compare with 0s for the cost of tracking them")
     options = parser.parse_args()
     total = options.hosts * options.services
     with (tempfile.TemporaryDirectory() as work, cluster.EtcdCluster(3, kind=str(options.bin / "gatehouse-member")) as members,
@@ -58,7 +59,7 @@ def main() -> None:
             file.write_text("services:\n" + "".join(f"- {{name: s{i}, instance: h{host}, port: 80, check: none}}\n"
                                                     for i in range(options.services)))
             proxies.append(cluster.Proxy(members.endpoints, options.bin / "gatehouse-proxy", file.with_suffix(""),
-                                         [f"--config-file={file}", "--threads=1"]))
+                                         [f"--config-file={file}", "--threads=1", f"--services-retention={options.retention}"]))
             ending.callback(proxies[-1].kill)
 
         def start_all() -> None:
@@ -73,7 +74,7 @@ def main() -> None:
         rows.append(row(f"nothing changes, median of {options.rounds}", *map(statistics.median, zip(*quiet, strict=True))))
         rows.append(row("all proxies restart in turn", *cost(members, start_all)))
         time.sleep(TTL_S)
-        if cluster.http_get(members.members[0].health_port, "/cluster/services")[1].count(b'"healthy"') != total:
+        if cluster.http_get(proxies[0].port, "/cluster/services")[1].count(b'"healthy"') != total:
             sys.exit("services were lost")
     side_by_side.finish("Services of many hosts", [f"{total:,} services on {options.hosts} proxies, three members"],
                         ["| | s | writes | writes a second | keep-alives a second | CPU of all members, ms a second |",
