@@ -18,6 +18,11 @@ Status compare_revisions(KeyCursor old_keys, KeyCursor base_keys, const CompareP
   }
 }
 
+// The revisions of a foreign backup say nothing about this cluster.
+bool reads_own_backup(const Invocation& in) {
+  return in.flags.given("from") && !in.flags.boolean("allow-foreign-backup");
+}
+
 Exit roll_back_range(Invocation& in, Client& client, const etcdserverpb::RangeRequest& range) {
   // Reading a backup can take minutes. Writes during that time count as concurrent.
   const Result<RunningCluster> cluster = describe_running_cluster(client, range);
@@ -31,9 +36,10 @@ Exit roll_back_range(Invocation& in, Client& client, const etcdserverpb::RangeRe
   const Result<int64_t> base = choose_base(in, client, range, state, cluster->revision);
   CTL_RETURN_IF_ERROR(base.status());
   Result<PastKeys> base_keys = PastKeys{*base, read_from_cluster(client, kCompactedBaseAdvice)};
-  // The revisions of a foreign backup say nothing about this cluster.
-  if (in.flags.given("from") && !in.flags.boolean("allow-foreign-backup") &&
-      is_compacted(client, range.key(), *base)) {
+  if (in.flags.boolean("base-in-backup")) {
+    base_keys = open_backup_keys(in, client, *cluster, range, *base);
+    CTL_RETURN_IF_ERROR(base_keys.status().with_context("--base-in-backup"));
+  } else if (reads_own_backup(in) && is_compacted(client, range.key(), *base)) {
     base_keys = open_backup_keys(in, client, *cluster, range, *base);
     CTL_RETURN_IF_ERROR(base_keys.status().with_context(
         "revision " + std::to_string(*base) + " has been compacted; " + kCompactedBaseAdvice));
@@ -65,6 +71,12 @@ Exit run_rollback(Invocation& in) {
     return {kExitError, R"(required flag(s) "to-revision" not set; or use --to-time with --from)",
             true};
   }
+  if (in.flags.boolean("base-in-backup") &&
+      !(reads_own_backup(in) && in.flags.given("if-unchanged-since"))) {
+    return bad_arguments(
+        "--base-in-backup requires --if-unchanged-since and this cluster's backup in --from. With "
+        "--allow-foreign-backup, omit --base-in-backup and --if-unchanged-since");
+  }
   std::unique_ptr<Client> client;
   CTL_RETURN_IF_FAILED(connect_for_planner(in, client));
   return roll_back_range(in, *client, range_of_key(in.words[0], in.flags.boolean("prefix")));
@@ -80,21 +92,24 @@ Command rollback_command() {
           "deletes keys that were created since. Prints the changes, and applies them only "
           "with --yes.\n\nKeys that another client changes meanwhile are skipped. An "
           "interrupted rollback can be run again.",
-      .flags = {{"to-revision", FlagKind::kInt, "", "revision to revert to"},
-                {"to-time", FlagKind::kString, "",
-                 "RFC 3339 time to revert to, such as 2026-03-01T12:00:00Z; requires --from"},
-                {"prefix", FlagKind::kBool, "", "revert all keys with this prefix"},
-                kYesFlag,
-                kIfUnchangedSinceFlag,
-                kDetachExpiredLeasesFlag,
-                kKeepLeasedFlag,
-                {"allow-foreign-backup", FlagKind::kBool, "",
-                 "accept a point of a backup that is not a past state of this cluster"},
-                {"from", FlagKind::kString, "",
-                 "read the old keys from this backup, a directory or s3://bucket/prefix"},
-                kGenerationFlag,
-                kS3EndpointFlag,
-                kWorkDirFlag},
+      .flags =
+          {{"to-revision", FlagKind::kInt, "", "revision to revert to"},
+           {"to-time", FlagKind::kString, "",
+            "RFC 3339 time to revert to, such as 2026-03-01T12:00:00Z; requires --from"},
+           {"prefix", FlagKind::kBool, "", "revert all keys with this prefix"},
+           kYesFlag,
+           kIfUnchangedSinceFlag,
+           {"base-in-backup", FlagKind::kBool, "",
+            "--if-unchanged-since is a revision of the backup; fail unless the cluster shares it"},
+           kDetachExpiredLeasesFlag,
+           kKeepLeasedFlag,
+           {"allow-foreign-backup", FlagKind::kBool, "",
+            "accept a point of a backup that is not a past state of this cluster"},
+           {"from", FlagKind::kString, "",
+            "read the old keys from this backup, a directory or s3://bucket/prefix"},
+           kGenerationFlag,
+           kS3EndpointFlag,
+           kWorkDirFlag},
       .run = run_rollback,
       .word_count = 1};
 }

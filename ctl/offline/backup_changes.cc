@@ -120,7 +120,7 @@ Result<RevisionSpan> list_log_changes(BackupReader& reader, const backup::Genera
 
 Result<RevisionSpan> read_backup_changes(const Invocation& in,
                                          const etcdserverpb::RangeRequest& range,
-                                         const TakeChange& take) {
+                                         const TakeChange& take, std::string& generation_name) {
   const ChangeSelection selection{in.flags.integer("since-revision"),
                                   backup::parse_time(in.flags.text("since-time")).value_or(0),
                                   goal_of_flags(in.flags)};
@@ -131,6 +131,7 @@ Result<RevisionSpan> read_backup_changes(const Invocation& in,
   const Result<const backup::Generation*> selected = reader.select(selection.goal);
   GATEHOUSE_RETURN_IF_ERROR(selected.status());
   const backup::Generation& generation = **selected;
+  generation_name = generation.name;
   if (selection.starts_after(generation.end().revision + 1, generation.updated_ms())) {
     warn_user("the backup ends at " + backup::describe(generation.end()) +
               ", before the requested start");

@@ -15,7 +15,7 @@ class Invocation;
 // Returns the revisions that were read; success means that no change in them is missing.
 Result<RevisionSpan> read_backup_changes(const Invocation& in,
                                          const etcdserverpb::RangeRequest& range,
-                                         const TakeChange& take);
+                                         const TakeChange& take, std::string& generation_name);
 
 std::string format_backup_time(uint64_t time_ms);
 

@@ -210,11 +210,11 @@ Result<PastKeys> replay_backup_keys(const Invocation& in,
 
 // Opening a database writes to it, so this reads a copy, which has no name after the return.
 Result<PastKeys> open_snapshot_keys(const Invocation& in, const std::string& path) {
-  if (in.flags.given("to-time"))
-    return invalid_argument("a snapshot records no times; use --to-revision");
   env::DiskFileSystem files;
   const auto original = files.open(path, env::OpenMode::kRead);
   GATEHOUSE_RETURN_IF_ERROR(original.status());
+  if (in.flags.given("to-time"))
+    return invalid_argument("a snapshot records no times; use --to-revision");
   GATEHOUSE_RETURN_IF_ERROR(wait_for_lock(**original, in.flags.duration("timeout")));
   BackupReader directory;
   const Result<backup::Replayer::Options> copy = directory.scratch(in);

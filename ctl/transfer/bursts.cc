@@ -23,6 +23,7 @@ void extend_burst(Burst& burst, const Burst& next) {
   burst.prefix.resize(common_prefix_size(burst.prefix, next.prefix));
   burst.revisions.last = next.revisions.last;
   burst.last_ms = next.last_ms;
+  burst.shared_within = burst.shared_since;
   burst.replaced_revision = std::max(burst.replaced_revision, next.replaced_revision);
 }
 
@@ -41,6 +42,10 @@ bool continues_burst(const Burst& burst, uint64_t batch, const Burst& next) {
 
 void BurstFinder::add(const KeyChange& change) {
   if (change.revision() != revision_.revisions.last) end_revision();
+  for (size_t kind = 0; kind < open_.size(); ++kind) {
+    const size_t bytes = common_prefix_size(open_[kind].prefix, change.event.kv().key());
+    shared_[kind] = std::max(shared_[kind], static_cast<int64_t>(bytes));
+  }
   extend_burst(revision_, {change.operation(),
                            1,
                            change.event.kv().key(),
@@ -56,6 +61,11 @@ void BurstFinder::end_revision() {
   if (!continues_burst(open_[kind], latest_keys_[kind], revision_)) end_burst(kind);
   extend_burst(open_[kind], revision_);
   latest_keys_[kind] = revision_.keys;
+  for (size_t other = 0; other < open_.size(); ++other) {
+    if (other != kind)
+      open_[other].shared_since = std::max(open_[other].shared_since, shared_[other]);
+  }
+  shared_ = {};
   revision_ = {};
 }
 

@@ -20,6 +20,13 @@ struct Burst {
   uint64_t first_ms = 0;
   uint64_t last_ms = 0;
   int64_t replaced_revision = 0;  // of the latest value that it replaced
+  // The most bytes of `prefix` that a change of another kind shares, within the burst's revisions
+  // and since its start. -1: there is no such change.
+  int64_t shared_within = -1;
+  int64_t shared_since = -1;
+
+  // Whether other changes to `prefix` lie between those of the burst.
+  bool includes_others() const { return shared_within >= std::ssize(prefix); }
 };
 
 class BurstFinder {
@@ -33,6 +40,7 @@ class BurstFinder {
   void end_burst(size_t kind);
 
   Burst revision_;
+  std::array<int64_t, Burst::kMixed + 1> shared_{};  // by revision_ with the prefixes of open_
   // By kind, so that unrelated updates do not split a series of deletions.
   std::array<Burst, Burst::kMixed + 1> open_;
   std::array<uint64_t, Burst::kMixed + 1> latest_keys_{};  // in the last revision of open_

@@ -59,11 +59,13 @@ void print_change_json(Output& out, const KeyChange& change) {
 }
 
 // The flags that lead another command to the same cluster and backup, without secrets.
-std::string repeated_flags(const Invocation& in) {
-  std::string text;
+std::string repeated_flags(const Invocation& in, const std::string& generation) {
+  // A restored cluster can reuse the numbers of these revisions for other writes.
+  std::string text =
+      generation.empty() ? "" : " --base-in-backup --generation=" + shell_word(generation);
   for (const std::string name :
-       {"from", "generation", "s3-endpoint", "work-dir", "endpoints", "discovery-srv",
-        "discovery-srv-name", "cacert", "cert", "key", "insecure-transport", "insecure-discovery",
+       {"from", "s3-endpoint", "work-dir", "endpoints", "discovery-srv", "discovery-srv-name",
+        "cacert", "cert", "key", "insecure-transport", "insecure-discovery",
         "insecure-skip-tls-verify", "user"}) {
     // Giving both a flag and its variable is an error.
     if (!in.on_command_line(name)) continue;
@@ -76,13 +78,13 @@ std::string repeated_flags(const Invocation& in) {
 }
 
 // With the burst's last revision as its base, the rollback keeps all later writes.
-std::string undo_command(const Invocation& in, const Burst& burst) {
+std::string undo_command(const Invocation& in, const Burst& burst, const std::string& source) {
   const std::string key =
       burst.prefix.substr(0, burst.prefix.find('\0'));  // no argument holds a NUL
   const bool prefix = in.flags.boolean("prefix") && (burst.keys > 1 || key != burst.prefix);
   const std::string flags = std::string(prefix ? " --prefix" : "") + " --to-revision " +
                             std::to_string(burst.revisions.first - 1) + " --if-unchanged-since " +
-                            std::to_string(burst.revisions.last) + repeated_flags(in);
+                            std::to_string(burst.revisions.last) + source;
   return shell_word(in.program) + " rollback" +
          (key.starts_with('-') ? flags + " -- " + shell_word(key) : " " + shell_word(key) + flags);
 }
@@ -94,7 +96,7 @@ std::string describe_revisions(RevisionSpan span) {
 }
 
 void print_change_summary(Invocation& in, uint64_t changes, RevisionSpan span,
-                          const std::vector<Burst>& bursts) {
+                          const std::vector<Burst>& bursts, const std::string& source) {
   if (changes == 0) {
     in.out.line("No changes " + describe_revisions(span) + "." +
                 (in.flags.boolean("prefix")
@@ -108,13 +110,16 @@ void print_change_summary(Invocation& in, uint64_t changes, RevisionSpan span,
   for (const Burst& burst : bursts) {
     in.out.line(count_of(burst.keys, "key") + " " + kOperationNames[burst.kind] + "d " +
                 describe_revisions(burst.revisions) +
-                (burst.first_ms == 0 ? "" : " (" + format_backup_time(burst.first_ms) + ")"));
-    in.out.line("    " + undo_command(in, burst));
+                (burst.first_ms == 0 ? "" : " (" + format_backup_time(burst.first_ms) + ")") +
+                (burst.includes_others()
+                     ? "; the command also reverts other changes in those revisions"
+                     : ""));
+    in.out.line("    " + undo_command(in, burst, source));
   }
 }
 
 void print_change_summary_json(Invocation& in, uint64_t changes, RevisionSpan span,
-                               const std::vector<Burst>& bursts) {
+                               const std::vector<Burst>& bursts, const std::string& source) {
   codec::JsonWriter json(codec::JsonEscaping::kMinimal);
   json.begin_object()
       .field("changes", changes)
@@ -126,7 +131,8 @@ void print_change_summary_json(Invocation& in, uint64_t changes, RevisionSpan sp
     json.field("first_revision", burst.revisions.first)
         .field("last_revision", burst.revisions.last);
     if (burst.first_ms != 0) json.field("time", format_backup_time(burst.first_ms));
-    json.field("undo", undo_command(in, burst)).end_object();
+    if (burst.includes_others()) json.field("undo_reverts_others", true);
+    json.field("undo", undo_command(in, burst, source)).end_object();
   }
   in.out.line(json.end_array().end_object().take());
 }
@@ -152,12 +158,14 @@ Exit run_changes(Invocation& in) {
     return std::ferror(stdout) == 0 ? Status() : unavailable("the list is incomplete");
   };
   const etcdserverpb::RangeRequest range = range_of_key(in.words[0], in.flags.boolean("prefix"));
+  std::string generation;
   const Result<RevisionSpan> span = offline
-                                        ? read_backup_changes(in, range, take)
+                                        ? read_backup_changes(in, range, take, generation)
                                         : read_cluster_changes(in.client(), range, wanted, take);
   if (!span.ok())
     return failed(span.status(), std::ferror(stdout) == 0 ? kExitError : kExitInputOutput);
-  (json ? print_change_summary_json : print_change_summary)(in, changes, *span, bursts.finish());
+  (json ? print_change_summary_json : print_change_summary)(in, changes, *span, bursts.finish(),
+                                                            repeated_flags(in, generation));
   return {};
 }
 

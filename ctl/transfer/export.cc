@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 
 #include "common/env/disk_file_system.h"
 #include "common/env/file_error.h"
@@ -51,12 +52,24 @@ Status fill_private_file(const std::string& path, const FillExport& fill) {
   return status;
 }
 
+// Snapshots have NUL bytes near their start, also when compressed, and no byte order mark.
+bool is_binary_file(const std::string& path) {
+  std::string start(4096, ' ');
+  std::ifstream(path).read(start.data(), std::ssize(start));
+  return start.find('\0') != std::string::npos && !start.starts_with("\xff\xfe") &&
+         !start.starts_with("\xfe\xff");
+}
+
 // Only a regular file is replaced; a link to one is followed.
 Status fill_destination(const std::string& path, const FillExport& fill) {
   if (path == "-" || path == "/dev/stdout") return fill_stream(stdout, "standard output", fill);
   struct stat found {};
   if (stat(path.c_str(), &found) != 0) return fill_private_file(path, fill);
   if (S_ISREG(found.st_mode)) {
+    if (is_binary_file(path)) {
+      return invalid_argument(
+          path + " is a binary file, and is not replaced; to read a snapshot, use --from");
+    }
     std::error_code error;
     const std::string target = std::filesystem::canonical(path, error);
     return error ? env::file_error("open", path, error.value()) : fill_private_file(target, fill);

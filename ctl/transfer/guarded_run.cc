@@ -69,8 +69,9 @@ Exit run_guarded(Invocation& in, Client& client, const SavedBase& state, int64_t
   in.out.flush();
   if (!applies) return result.exit;
   if (!result.finished && result.may_have_written) {
-    result.exit.message +=
-        "\nThe " + command + " is incomplete. To finish, run it again with " + guard;
+    const bool compacted = result.exit.message.ends_with(kCompactedBaseAdvice);
+    result.exit.message += "\nThe " + command + " is incomplete. To finish, run it again " +
+                           (compacted ? "without --yes, and apply that preview" : "with " + guard);
   }
   // A command that fails may be run again, and must then keep later writes.
   if (result.conflicts) {

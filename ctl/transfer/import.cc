@@ -77,6 +77,10 @@ class Import {
       return bad_arguments("no key of " + name_ + " starts with --prefix " + go_quote(source_) +
                            "; to move keys to a prefix, use --dest-prefix");
     }
+    if (prunes_ && keys_ == 0 && destination_ != source_) {
+      return bad_arguments(name_ + " has no keys, so --prune would empty " +
+                           go_quote(destination_) + "; if you intend that, use del --prefix");
+    }
     if (prunes_ && destination_.empty() && !source_.empty()) {
       return bad_arguments(
           "--prune with an empty --dest-prefix would delete all other keys of the cluster");

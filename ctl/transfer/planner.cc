@@ -48,7 +48,7 @@ class Planner {
     } else {
       in_.out.line("Would change " + count(changed_) + ". To apply this, add: --yes " + guard);
     }
-    if (conflicts_ == 0) return {};
+    if (conflicts_ == 0 || !applies_) return {};
     return {kExitError, "skipped " + count(conflicts_) + " that another client changed"};
   }
 
@@ -143,7 +143,7 @@ class Planner {
   }
 
   Status flush() {
-    if (!applies_) {
+    if (!applies_ && !in_.flags.given("if-unchanged-since")) {
       report(batch_);
     } else if (!batch_.empty()) {
       GATEHOUSE_RETURN_IF_ERROR(commit(batch_));
@@ -187,6 +187,7 @@ class Planner {
   template <typename Request, typename Response>
   Status write(const Method<Request, Response>& method, const Request& request,
                Response* response) {
+    CHECK(applies_);
     state_.touch();
     Status status = client_.call(method, request, response);
     const bool refused = status.code() == StatusCode::kPermissionDenied ||
@@ -197,7 +198,11 @@ class Planner {
 
   Status commit(std::span<Change> changes) {
     etcdserverpb::TxnResponse response;
-    const Status status = write(rpc::kTxn, transaction(changes), &response);
+    etcdserverpb::TxnRequest txn = transaction(changes);
+    // A preview from an earlier base runs only the comparisons, to show what would be skipped.
+    if (!applies_) txn.clear_success();
+    const Status status =
+        applies_ ? write(rpc::kTxn, txn, &response) : client_.call(rpc::kTxn, txn, &response);
     if (status.ok()) {
       if (!response.succeeded()) return commit_unchanged(changes, response);
       report(changes);
@@ -210,6 +215,7 @@ class Planner {
       return commit(changes.subspan(changes.size() / 2));
     }
     Change& first = changes.front();
+    if (!applies_) return status.with_context("reading " + quote(first.key));
     if (first.wanted && etcd::errors::kRequestTooLarge.matches(status)) {
       return commit_large(first).with_context("writing " + quote(first.key));
     }

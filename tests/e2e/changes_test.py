@@ -2,6 +2,7 @@
 """`gatehousectl changes`."""
 
 import json
+import shutil
 
 import backup_support
 from backup_support import call, program, put, put_all, values, wait_for_backup
@@ -23,6 +24,7 @@ class Changes(backup_support.Case):
         status, out, err = support.command("env", f"PATH={program('gatehousectl').parent}", f"XDG_STATE_HOME={self.scratch()}",
                                            "/bin/bash", "-c", burst["undo"] + " --yes", timeout_s=60)
         self.assertEqual(status, code, out + err)
+        return err
 
     def etcd(self, kind):
         (server,) = self.members(1, backup=False)
@@ -76,6 +78,34 @@ class Changes(backup_support.Case):
     def test_etcd_without_reliable_progress(self):
         self.find_and_undo(self.etcd(cluster.ETCD_34))
 
+    def test_undo_of_a_burst_that_a_restored_cluster_never_had(self):
+        member, snapshot = self.member(), self.scratch() / "db"
+        wait_for_backup(member, put(member, "app/a", "good"))
+        self.ctl(member, "snapshot", "save", snapshot)
+        wait_for_backup(member, put(member, "app/a", "bad"))
+        burst = self.listed(member, f"--from={self.target}")[-1]["bursts"][-1]
+        self.assertIn(" is a binary file", self.ctl(member, "export", "app/", snapshot, code=1))
+        member.stop()
+        shutil.rmtree(member.data_dir)
+        self.tool("snapshot", "restore", snapshot, f"--data-dir={member.data_dir}", f"--name={member.name}",
+                  f"--initial-cluster={member.name}={member.peer_url}", f"--initial-advertise-peer-urls={member.peer_url}")
+        backup_support.start(member)
+        self.assertEqual(put(member, "app/a", "wanted"), burst["last_revision"])
+        self.assertIn("never had the backup's revision", self.undo(burst, code=1))
+        self.assertEqual(values(member), {"app/a": "wanted"})
+
+    def test_summary_and_preview_show_the_writes_of_others(self):
+        member = self.member(backup=False)
+        put_all(member, {"app/a": "1", "app/b": "1"})
+        self.ctl(member, "del", "app/a")
+        put(member, "app/order")
+        self.ctl(member, "del", "app/b")
+        self.assertIn("2 keys deleted in revisions 3 to 5; the command also reverts other changes", self.changes(member))
+        put(member, "app/b", "later")
+        preview = self.ctl(member, "rollback", "app/", "--prefix", "--to-revision=2", "--if-unchanged-since=5")
+        self.assertRegex(preview, r'(?s)skip    "app/b".*Would change 2 keys')
+        self.assertEqual(values(member), {"app/b": "later", "app/order": "v"})
+
     def test_diffs(self):
         member = self.member(backup=False)
         put_all(member, {"app/a": "1", "app/b": "a\nb\nc\nd\n", "app/c": "x" * 500 + "old"})
@@ -109,6 +139,7 @@ class Changes(backup_support.Case):
         self.changes(member, "--since-time", first, code=128)
         for burst in summary["bursts"]:
             if burst["operation"] == "delete":
+                self.assertNotIn("undo_reverts_others", burst)
                 self.undo(burst)
         self.assertEqual(values(member), wanted | {"app/heartbeat": "v", "other": "v"})
 
