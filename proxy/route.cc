@@ -285,7 +285,8 @@ std::unique_ptr<http::StreamHandler> Route::start_local_services(http::ServerStr
   if (!options_.local_services) return nullptr;
   return local_services::start_api(
       stream, {loop_, local(), *shared_.process.catalog, options_.service_prefix,
-               options_.local_services->services.domain});
+               options_.local_services->services.domain,
+               options_.local_services->services.lease.lifetime_ms()});
 }
 
 net::Dialer& Route::dialer_for(const std::string& address, net::TcpDialer& over_tls) {

@@ -1,5 +1,6 @@
 // service add, list, drain, resume, remove, pass, fail: the services of this host, by the local API
 // of its proxy (proxy/local_services/api.h).
+#include <algorithm>
 #include <cctype>
 #include <chrono>
 #include <set>
@@ -7,6 +8,7 @@
 
 #include "common/base/duration.h"
 #include "common/codec/json_writer.h"
+#include "ctl/cli/progress.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/service_support.h"
 
@@ -153,6 +155,38 @@ Exit wait_for_cluster(LocalProxy& proxy, const std::string& id, bool drained) {
   }
 }
 
+// After a restart with other declarations or another host name, the cluster has records that the
+// proxy does not know. Waits until none can be left.
+Exit wait_for_leftovers(LocalProxy& proxy, const Struct& host) {
+  const std::chrono::duration<double, std::milli> at_most(
+      json_member(host, "leftovers_ms").number_value());
+  const auto deadline = std::chrono::steady_clock::now() + at_most;
+  const auto ip_of = [](const google::protobuf::Value& instance) {
+    const std::string& address = json_member(instance.struct_value(), "address").string_value();
+    return address.substr(0, address.rfind(':'));
+  };
+  Struct local;
+  CTL_RETURN_IF_FAILED(proxy.list(local));
+  std::set<std::string> own;
+  for (const auto& item : json_member(local, "items").list_value().values())
+    own.insert(ip_of(item));
+  const auto may_be_ours = [&](const google::protobuf::Value& instance) {
+    const std::string& name = json_member(instance.struct_value(), "host_name").string_value();
+    return json_member(instance.struct_value(), "state").string_value() == "healthy" &&
+           (name.empty() || name == json_member(host, "host").string_value() || own.empty() ||
+            own.contains(ip_of(instance)));
+  };
+  const Waiting waiting("waiting for any records from before the proxy's restart to expire");
+  while (std::chrono::steady_clock::now() < deadline) {
+    Struct page;
+    const bool read = proxy.send({.path = "/cluster/services?state=all"}, page).ok();
+    const auto& instances = json_member(page, "instances").list_value().values();
+    if (read && std::none_of(instances.begin(), instances.end(), may_be_ours)) break;
+    std::this_thread::sleep_for(std::chrono::seconds(1));
+  }
+  return {};
+}
+
 Exit set_drained(Invocation& in, bool drained) {
   const bool whole_host = in.flags.boolean("host");
   if (in.words.size() != (whole_host ? 0U : 1U) || (whole_host && in.flags.given("instance"))) {
@@ -164,6 +198,7 @@ Exit set_drained(Invocation& in, bool drained) {
   CTL_RETURN_IF_FAILED(send_change(in, proxy, drained ? "PUT" : "DELETE", "/drain",
                                    drained ? in.flags.text("reason") : "", changed));
   CTL_RETURN_IF_FAILED(wait_for_cluster(proxy, whole_host ? "" : service_id(changed), drained));
+  if (whole_host && drained) CTL_RETURN_IF_FAILED(wait_for_leftovers(proxy, changed));
   return report_change(in, changed, drained ? "drained" : "resumed");
 }
 

@@ -58,14 +58,13 @@ Exit list_from_endpoints(Invocation& in, const etcd::ServiceFilter& filter, Stru
   return parsed.ok() ? Exit{} : Exit{kExitError, parsed.ToString()};
 }
 
-Exit list_from_proxy(Invocation& in, const etcd::ServiceFilter& filter, Struct& page) {
+Exit list_from_proxy(Invocation& in, LocalProxy& proxy, const etcd::ServiceFilter& filter,
+                     Struct& page) {
   std::string path = "/cluster/services";
   add_parameter(path, "prefix", in.flags.text("dns-prefix"));
   for (const std::string& value : filter.services) add_parameter(path, "service", value);
   for (const std::string& value : filter.tags) add_parameter(path, "tag", value);
   for (const std::string& value : filter.states) add_parameter(path, "state", value);
-  LocalProxy proxy;
-  CTL_RETURN_IF_FAILED(proxy.connect(in));
   return proxy.send({.path = path}, page);
 }
 
@@ -90,6 +89,8 @@ Exit store_remainder(Client& client, const etcd::ServiceKeys& keys, const mvccpb
 Exit forget_host(Invocation& in, Client& client) {
   etcd::ServiceFilter filter;
   CTL_RETURN_IF_FAILED(service_filter_of(in, {"service"}, filter));
+  if (in.flags.given("service") && filter.services.empty())
+    return bad_arguments("--service is empty");
   const etcd::ServiceKeys keys(dns_prefix_of(in));
   etcdserverpb::RangeResponse hosts;
   CTL_RETURN_IF_ERROR(read_service_keys(client, keys.hosts(), /*serializable=*/false, hosts)
@@ -130,10 +131,14 @@ Exit forget_host(Invocation& in, Client& client) {
 Exit run_service_list_cluster(Invocation& in) {
   etcd::ServiceFilter filter;
   CTL_RETURN_IF_FAILED(service_filter_of(in, {"service", "tag", "state"}, filter));
-  if (uses_endpoints(in)) CTL_RETURN_IF_FAILED(in.connect());
-  const auto list = uses_endpoints(in) ? list_from_endpoints : list_from_proxy;
+  LocalProxy proxy;
+  CTL_RETURN_IF_FAILED(uses_endpoints(in) ? in.connect() : proxy.connect(in));
+  const auto list = [&](Struct& result) {
+    return uses_endpoints(in) ? list_from_endpoints(in, filter, result)
+                              : list_from_proxy(in, proxy, filter, result);
+  };
   Struct page;
-  CTL_RETURN_IF_FAILED(list(in, filter, page));
+  CTL_RETURN_IF_FAILED(list(page));
   const std::string& warning = json_member(page, "warning").string_value();
   for (const auto& state : json_member(page, "unlisted").list_value().values()) {
     // An empty list would say that nothing is lost.
@@ -143,7 +148,7 @@ Exit run_service_list_cluster(Invocation& in) {
   if (filter.states.empty() && warning.empty()) {
     filter.states = {"lost"};
     Struct lost;
-    static_cast<void>(list(in, filter, lost));  // a proxy of 0.2.0 refuses that state
+    static_cast<void>(list(lost));  // a proxy of 0.2.0 refuses that state
     if (const int count = json_member(lost, "instances").list_value().values_size(); count > 0) {
       warn_escaped("lost instances are not shown (" + std::to_string(count) + "); add --state all");
     }

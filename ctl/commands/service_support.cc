@@ -44,6 +44,11 @@ Exit LocalProxy::ask(httpio::OneRequest::Content request, Struct& answer) {
     return {kExitError, proxy + " is no gatehouse-proxy of this host: HTTP " +
                             std::to_string(response->status)};
   }
+  if (const auto age = response->headers.get("x-gatehouse-age");
+      age && !std::exchange(warned_of_age_, true)) {
+    warn_escaped("the proxy has lost contact with the members; this list is " + std::string(*age) +
+                 " old");
+  }
   if (response->status == 200) return {};
   return {kExitError, json_member(answer, "message").string_value()};
 }

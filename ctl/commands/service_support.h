@@ -25,6 +25,7 @@ class LocalProxy {
   Exit ask(httpio::OneRequest::Content request, google::protobuf::Struct& answer);
 
   ClientOptions options_;
+  bool warned_of_age_ = false;
 };
 
 // An empty value if the object has no such member.

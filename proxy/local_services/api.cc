@@ -251,6 +251,8 @@ class ApiRequest final : public http::StreamHandler {
       json.begin_object();
       if (change.whole_host()) {
         json.field("host", context.catalog.host_name());
+        const uint64_t up_ms = context.catalog.executor().now_ms() - context.catalog.started_ms();
+        json.field("leftovers_ms", std::max(context.record_lifetime_ms, up_ms) - up_ms);
       } else {
         json.field("service", change.service.name).field("instance", change.service.instance);
       }

@@ -13,7 +13,8 @@
 //
 // The answer is {"service":…,"instance":…}, or an error as the gateway's. Other hosts and pages in
 // browsers get 403. The members decide whether the client may write the service's key or, for
-// the whole host, all keys of the domain. The answer for the host is {"host":…}.
+// the whole host, all keys of the domain. The answer for the host is {"host":…,"leftovers_ms":…}:
+// for that long, the cluster may have records that only the previous process declared.
 //
 // Thread: the stream's.
 #pragma once
@@ -35,6 +36,7 @@ struct ApiContext {
   Catalog& catalog;
   const std::string& prefix;  // of the records' keys, as clients see them
   const std::string& domain;
+  uint64_t record_lifetime_ms;  // how long records can outlive their process
 };
 
 // For the paths above.

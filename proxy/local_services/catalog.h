@@ -35,6 +35,7 @@ class Catalog {
 
   env::Executor& executor() const { return executor_; }
   const std::string& host_name() const { return sources_.host_name; }
+  uint64_t started_ms() const { return started_ms_; }
   const Heartbeats& heartbeats() const { return heartbeats_; }
 
   // Once, before any change. `on_change` comes from inside it if anything is declared, from inside
@@ -70,6 +71,7 @@ class Catalog {
   Declared all();
 
   env::Executor& executor_;
+  const uint64_t started_ms_ = executor_.now_ms();
   const Sources sources_;
   const std::string directory_;
   const log::Logger logger_;

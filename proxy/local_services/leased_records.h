@@ -19,6 +19,7 @@
 // Thread: the executor's.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -52,6 +53,11 @@ class LeasedRecords {
     // For status records, which the proxy's role need not allow. After a denial the lease is
     // abandoned, and only reads are tried until one succeeds: a denied write is a Raft entry too.
     bool optional = false;
+
+    // How long keys can outlive their process. Members take up to two seconds to expire a lease.
+    uint64_t lifetime_ms() const {
+      return static_cast<uint64_t>(std::max(ttl_s, linger_s) + 2) * 1000;
+    }
   };
 
   // `members` take calls that may be sent twice. `written` counts the keys there, except the

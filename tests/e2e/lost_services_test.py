@@ -69,6 +69,7 @@ class Lost(HostCase):
         wait_for(lambda: gauges() == (0, 0) and self.leases() == 2, "the loss to leave no trace")
         two.kill()
         self.settle(a_web="healthy", b_web="lost", b_db="lost")
+        self.assertEqual(self.service(one, "forget", HOST, "--service=")[0], 128)
         self.assertEqual(self.service(one, "forget", HOST, "--service=db")[1], f"Forgot 1 lost instance of {HOST}\n")
         self.settle(a_web="healthy", b_web="lost")
         self.admin(f"service forget {HOST}")
@@ -145,6 +146,13 @@ class Drains(HostCase):
         self.assertIn("resume --host", self.service(proxy, "resume", "web")[2])
         self.assertIn("a.db was drained separately", self.service(proxy, "resume", "--host")[2])
         self.settle(a_web="healthy", a_db="drained", a_new="healthy")
+
+    def test_the_whole_host_after_a_restart_with_other_services(self):
+        before = self.host(unchecked("web", instance="old"), "--services-linger=3s")
+        self.settle(old_web="healthy")
+        before.stop()
+        self.assertEqual(self.service(self.host(unchecked("web", instance="new")), "drain", "--host")[0], 0)
+        self.assertEqual(self.admin("get --prefix /skydns/"), "")
 
     def test_a_drain_survives_a_new_host_name(self):
         services = [{"name": "web", "check": "none"}, {"name": "db", "check": "none", "instance": "former"}]
