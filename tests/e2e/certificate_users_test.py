@@ -68,8 +68,14 @@ class CertificateUsers(Case):
         self.check_in_front_of(cluster.ETCD_37)
 
     def test_a_member_takes_no_certificate_from_another_origin(self):
+        self.check_origins("*", 403)
+
+    def test_a_member_takes_a_certificate_from_a_named_origin(self):
+        self.check_origins("https://named.test:1", 200)
+
+    def check_origins(self, cors, named):
         made = certificates.make(self.directory / "root", subject="/CN=root", authority=self.server)
-        etcd = self.enterContext(cluster.EtcdCluster(1, self.scratch(), [*FLAGS, "--enable-v2", "--cors=*,https://named.test:1"],
+        etcd = self.enterContext(cluster.EtcdCluster(1, self.scratch(), [*FLAGS, "--enable-v2", f"--cors={cors}"],
                                                      kind=cluster.OURS, tls=self.server))
         url = etcd.members[0].client_url
         for line in ("user add root:secret", "auth enable"):
@@ -84,7 +90,7 @@ class CertificateUsers(Case):
         self.assertEqual(status("PUT", "/v2/keys/a?value=1", {}), 201)
         for browser in BROWSERS:
             for request in (("GET", "/v2/keys/a"), ("PUT", "/v2/keys/a?value=2"), ("GET", "/cluster/services")):
-                self.assertEqual([status(*request, browser | {"Origin": f"https://{host}.test:1"}) for host in ("other", "named")], [403, 200])
+                self.assertEqual([status(*request, browser | {"Origin": f"https://{host}.test:1"}) for host in ("other", "named")], [403, named])
 
     def check_in_front_of(self, kind):
         for mirror in ((), ("--mirror=*", "--user=root:secret")):
