@@ -89,9 +89,11 @@ uint64_t BackupReader::updated_ms() const {
   return std::ranges::max_element(generations_, {}, &backup::Generation::updated_ms)->updated_ms();
 }
 
-Status BackupReader::check_readable_after(uint64_t time_ms) const {
+Status BackupReader::check_readable_after(uint64_t time_ms, bool restores) const {
   for (const backup::UnreadableGeneration& each : unreadable_) {
-    if (named_ || !each.may_outlast(time_ms)) continue;
+    // If not even its objects can be listed, it may be production beside a finished restore drill.
+    const bool unknown = restores && each.end.index == 0;
+    if (named_ || !(unknown || each.may_outlast(time_ms))) continue;
     return invalid_argument(
         "the unreadable generation " + each.name +
         " may be more recent; make it readable, or choose another with --generation:" +
@@ -119,7 +121,8 @@ Result<const backup::Generation*> BackupReader::select(const backup::Goal& goal)
   const auto selected = backup::select_generation(generations_, goal, warn);
   GATEHOUSE_RETURN_IF_ERROR(selected.status());
   const backup::Generation* chosen = *selected;
-  GATEHOUSE_RETURN_IF_ERROR(check_readable_after(std::min(goal.time_ms, chosen->updated_ms())));
+  GATEHOUSE_RETURN_IF_ERROR(
+      check_readable_after(std::min(goal.time_ms, chosen->updated_ms()), /*restores=*/true));
   if (!chosen->head_status.ok()) {
     if (goal.revision == INT64_MAX && goal.time_ms > chosen->updated_ms()) {
       return backup::data_loss(chosen->head_status.message() +

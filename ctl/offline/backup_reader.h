@@ -29,7 +29,8 @@ class BackupReader {
   // When the most recent of generations() was last written.
   uint64_t updated_ms() const;
   // Without --generation, fails if an unreadable generation may have been written after that time.
-  Status check_readable_after(uint64_t time_ms) const;
+  // A caller that `restores` data also fails if that cannot be determined.
+  Status check_readable_after(uint64_t time_ms, bool restores = false) const;
   // Whether the error only makes a generation other than the most recent unreadable. Warns if so.
   bool skip_unreadable(const backup::Generation& generation, const Status& error) const;
   // Replaces the generation of that name with a later listing.

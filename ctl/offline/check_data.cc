@@ -9,10 +9,10 @@
 #include "ctl/commands/families.h"
 #include "ctl/offline/data_directory.h"
 #include "ctl/offline/database_file.h"
+#include "ctl/offline/own_log.h"
 #include "ctl/offline/packed_snapshot.h"
 #include "member/backend/read_file.h"
 #include "member/membership/database_history.h"
-#include "member/replica/restored_database.h"
 #include "member/schema/meta.h"
 #include "member/snap/snap.h"
 #include "member/wal/log.h"
@@ -79,9 +79,8 @@ class Inspection {
     const Status status =
         backend::Backend::inspect(files_, paths_.database, [this](const backend::Reader& rows) {
           applied_ = meta_number(rows, schema::kConsistentIndex);
-          if (start_ && last_index_) {
-            restored_ = replica::check_restored_database(files_, paths_.database, rows,
-                                                         {paths_.wal, start_->index, *last_index_});
+          if (const Result<wal::Remains> log = wal::salvage(files_, paths_.wal); log.ok()) {
+            own_log_ = check_own_log(files_, paths_, rows, *log);
           }
           const Result<std::string> text = describe_rows(rows);
           GATEHOUSE_RETURN_IF_ERROR(text.status());
@@ -123,9 +122,9 @@ class Inspection {
   // The log must go on where the database ends.
   void look_at_both() {
     if (!start_ || !applied_ || !last_index_) return;
-    if (!restored_.ok()) return add(Verdict::kProblem, "log, database", restored_.message());
     if (const auto own = membership::check_database_history(files_, paths_.member); !own.ok())
       return add(Verdict::kProblem, "log, database", own.status().message(), kReplace);
+    if (!own_log_.ok()) return add(Verdict::kProblem, "log, database", own_log_.message());
     if (*applied_ < start_->index) {
       const Result<bool> received = files_.exists(snap::database_path(paths_.snap, start_->index));
       if (received.ok() && *received) {
@@ -152,7 +151,7 @@ class Inspection {
   std::optional<wal::SnapshotRecord> start_;
   std::optional<uint64_t> last_index_;
   std::optional<uint64_t> applied_;
-  Status restored_;
+  Status own_log_;
 };
 
 std::vector<Finding> inspect_backup(env::FileSystem& files, const std::string& path) {

@@ -14,6 +14,7 @@
 #include "ctl/commands/families.h"
 #include "ctl/offline/data_directory.h"
 #include "ctl/offline/database_file.h"
+#include "ctl/offline/own_log.h"
 #include "etcd/key_value.h"
 #include "member/backup/reader/database.h"
 #include "member/membership/database_history.h"
@@ -149,7 +150,8 @@ class Salvage {
     }
     for (const backend::Remains::Gap& gap : remains.gaps) fill(gap, writer);
     writer.end();
-    return (*database)->commit();
+    GATEHOUSE_RETURN_IF_ERROR((*database)->commit());
+    return check_own_log(files_, paths_, *(*database)->read(), log_);
   }
 
   // Lost changes become deletions, so that older values of their keys do not reappear.

@@ -68,8 +68,12 @@ class LogSalvager {
     if (codec::crc32c(record.data, before) != record.crc) return false;
     if (record.type == RecordType::kEntry) return take_entry(record.data);
     if (record.type == RecordType::kSnapshot) return take_snapshot(record.data);
-    Identity identity;
-    if (record.type == RecordType::kMetadata) return decode_identity(record.data, identity);
+    if (record.type == RecordType::kMetadata) {
+      Identity identity;
+      if (!decode_identity(record.data, identity)) return false;
+      remains_.member_id = identity.node_id;
+      return true;
+    }
     raft::HardState state;
     if (!decode_state(record.data, state)) return false;
     // A commit index after the damage may refer to entries that replaced the ones read so far.

@@ -17,6 +17,7 @@ struct Remains {
   uint64_t reach_from(uint64_t index) const;
 
   std::map<uint64_t, raft::Entry> entries;  // verified, by index
+  uint64_t member_id = 0;                   // 0: unknown
   uint64_t last_index = 0;                  // the highest that is known to have existed
   uint64_t snapshot_index = 0;              // of the last snapshot record
   // Entry 1 applies to an empty database, unlike in the log of a restored cluster.

@@ -37,10 +37,36 @@ class Restore(backup_support.Case):
             for _ in range(2):
                 self.assertRaisesRegex(cluster.StartError, OLD_LOG, member.start)
             self.assertIn(OLD_LOG, self.tool("check", "data-dir", member.data_dir, "--wal-dir", wal, code=1))
+            self.assertIn(OLD_LOG, self.tool("snapshot", "salvage", member.data_dir, self.scratch() / "s.db", "--wal-dir", wal, code=1))
             shutil.rmtree(wal)
             self.restore(member, *point, "--wal-dir", wal)
             member.start()
             self.assertEqual(values(member), {"k": "good"}, log)
+
+    def test_salvage_refuses_the_log_of_another_cluster(self) -> None:
+        one, other = self.member(backup=False), self.member(backup=False)
+        for member in (one, other, other, other):
+            put(member, "k")
+        for member in (one, other):
+            member.stop()
+        output = self.scratch() / "s.db"
+        for words in (("snapshot", "salvage", one.data_dir, output), ("check", "data-dir", one.data_dir)):
+            self.assertIn("is from another cluster", self.tool(*words, "--wal-dir", other.data_dir / "member/wal", code=1))
+        self.assertFalse(output.exists())
+
+    def test_a_drill_does_not_stand_in_for_a_damaged_generation(self) -> None:
+        production = self.member()
+        wait_for_backup(production, put(production, "k"))
+        name = self.generations()[0]["generation"]
+        (drill,) = self.members(1)
+        self.restore(drill)
+        backup_support.start(drill)
+        wait_for_backup(drill, put(drill, "k", "drill"))
+        drill.stop()
+        wait_for_backup(production, put(production, "k", "later"))
+        production.stop()
+        shutil.rmtree(self.target / name / "snapshots")
+        self.assertIn("choose one with --generation", self.attempt(code=1))
 
     def test_a_restored_database_in_the_old_directory_is_refused(self) -> None:
         member, saved = self.member(backup=False), self.scratch() / "s.db"

@@ -66,10 +66,11 @@ std::string find_later_writes(const Generation& chosen, const Generation& other,
   const int64_t last = chosen.end().revision;
   const std::string name = "generation " + other.name;
   if (other.snapshots.empty()) {
-    const bool later = chosen.same_history(other) && !other.label.forked
-                           ? other.end().revision > last
-                           : is_more_recent(other, chosen) && other.end().revision != last &&
-                                 started_ms(other) <= goal.time_ms;
+    const bool later =
+        chosen.same_history(other) && !other.label.forked
+            ? other.end().revision > last
+            : (is_more_recent(other, chosen) || other.updated_ms() > chosen.updated_ms()) &&
+                  other.end().revision != last && started_ms(other) <= goal.time_ms;
     return later ? name + " is more recent, but has no complete snapshot" : "";
   }
   // Ancestors outlive the retention, and their last state must not stand in for a later one.
