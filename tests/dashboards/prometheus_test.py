@@ -10,16 +10,17 @@ import subprocess
 import time
 import unittest
 
-import support
-from support import wait_for
-
-import certificates
-import cluster
 import community
 import grafana
 import load
 import panels
 import promql
+
+import support
+from support import wait_for
+
+import certificates
+import cluster
 
 DATA_TIMEOUT_S = 90.0  # for all queries together: some histograms fill slowly, such as that of the round trips
 
