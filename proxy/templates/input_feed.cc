@@ -38,6 +38,11 @@ PrefixSet::Copies InputFeed::wanted_copies(const Sightings& saved) const {
       if (saved.contains(prefix)) copy.sighting = saved.at(prefix);
     }
   }
+  const auto all = copies.find(prefix_of_service(std::string(local_services::kAllServices)));
+  if (all != copies.end()) {
+    Sightings& services = all->second.directories.emplace(saved);
+    std::erase_if(services, [&](const auto& each) { return !each.first.starts_with(all->first); });
+  }
   return copies;
 }
 
@@ -48,6 +53,7 @@ Input InputFeed::input_of(const TemplateDeclaration& declared,
     const PrefixSet::Copy& copy = copies.at(prefix);
     if (!copy.refusal.ok()) return {.error = copy.refusal};
     if (copy.sighting) input.sightings[prefix] = *copy.sighting;
+    if (copy.directories) input.sightings.merge(Sightings(*copy.directories));
     input.modified = std::max(input.modified, copy.modified);
   }
   const bool layered = std::set(declared.keys.begin(), declared.keys.end()).size() > 1;

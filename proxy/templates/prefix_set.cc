@@ -28,6 +28,11 @@ bool has_keys(const std::string& prefix, const PrefixSet::Copy& copy) {
   });
 }
 
+bool has_directory(const PrefixSet::Copy& copy, const std::string& relative) {
+  const auto first = copy.values.lower_bound(relative);
+  return first != copy.values.end() && first->first.starts_with(relative);
+}
+
 void assign(PrefixSet::Copy& copy, const std::string& prefix,
             const etcdserverpb::RangeResponse& range) {
   Input::Values values;
@@ -96,6 +101,10 @@ void PrefixSet::list_prefix(Copies::iterator entry) {
     }
     assign(copy, prefix, range);
     if (copy.sighting && !has_keys(prefix, copy)) check_if_lost(prefix, *copy.sighting);
+    if (!copy.directories) return;
+    for (auto& [directory, sighting] : *copy.directories) {
+      if (!has_directory(copy, directory.substr(prefix.size()))) check_if_lost(directory, sighting);
+    }
   };
   read(entry->first, revision_, /*count_only=*/false, done);
 }
@@ -237,17 +246,37 @@ void PrefixSet::apply_events(int64_t revision) {
   publish();
 }
 
+// Returns whether the sighting has changed.
+bool PrefixSet::refresh(std::optional<Sighting>& sighting, bool has_keys, int64_t modified) const {
+  const std::optional<Sighting> before = sighting;
+  if (!has_keys) {
+    if (before && !before->lost) sighting.reset();
+  } else if (!before || before->lost || before->history_id != history_.id || !history_.known()) {
+    // Within a known history the revision is not needed, which saves a write for each change.
+    sighting = Sighting{cluster_id_, history_.id, modified};
+  }
+  return sighting != before;
+}
+
+void PrefixSet::refresh_directories(const std::string& prefix, Copy& copy) const {
+  std::map<std::string, std::optional<Sighting>> all(copy.directories->begin(),
+                                                     copy.directories->end());
+  for (const auto& [name, value] : copy.values) {
+    all.try_emplace(prefix + name.substr(0, name.rfind('/') + 1));
+  }
+  copy.directories->clear();
+  for (auto& [directory, sighting] : all) {
+    const bool exists = has_directory(copy, directory.substr(prefix.size()));
+    if (refresh(sighting, exists, copy.modified)) copy.changed = true;
+    if (sighting) copy.directories->emplace(directory, *sighting);
+  }
+}
+
 void PrefixSet::publish() {
   for (const Copies::iterator entry : watched_) {
     auto& [prefix, copy] = *entry;
-    const std::optional<Sighting> before = copy.sighting;
-    if (!has_keys(prefix, copy)) {
-      if (before && !before->lost) copy.sighting.reset();
-    } else if (!before || before->lost || before->history_id != history_.id || !history_.known()) {
-      // Within a known history the revision is not needed, which saves a write for each change.
-      copy.sighting = Sighting{cluster_id_, history_.id, copy.modified};
-    }
-    if (copy.sighting != before) copy.changed = true;
+    if (refresh(copy.sighting, has_keys(prefix, copy), copy.modified)) copy.changed = true;
+    if (copy.directories) refresh_directories(prefix, copy);
   }
   on_change_(copies_);
   for (auto& [prefix, copy] : copies_) copy.changed = false;

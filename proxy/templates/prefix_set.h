@@ -33,6 +33,9 @@ class PrefixSet final : private rpc::ClientHandler {
   struct Copy {
     bool whole_names = true;  // only keys that pass is_below() count as a sighting
     std::optional<Sighting> sighting;
+    // If set, each directory with keys has its own sighting too, so that one service which returns
+    // to an empty cluster does not stand for all.
+    std::optional<Sightings> directories;
     Input::Values values;
     int64_t modified = 0;  // the revision of the last known change
     Status refusal;        // not OK while the members deny access
@@ -40,8 +43,8 @@ class PrefixSet final : private rpc::ClientHandler {
   };
   using Copies = std::map<std::string, Copy>;  // by prefix
 
-  // `wanted` is not empty, and has only the first two fields set. `on_change` is called from later
-  // turns and must not destroy the set. The upstream outlives it.
+  // `wanted` is not empty, and has only the first three fields set. `on_change` is called from
+  // later turns and must not destroy the set. The upstream outlives it.
   PrefixSet(upstream::Upstream& upstream, Copies wanted,
             std::function<void(const Copies&)> on_change);
 
@@ -63,6 +66,8 @@ class PrefixSet final : private rpc::ClientHandler {
   void ask_version();
   void synchronize();
   void apply_events(int64_t revision);
+  bool refresh(std::optional<Sighting>& sighting, bool has_keys, int64_t modified) const;
+  void refresh_directories(const std::string& prefix, Copy& copy) const;
   void publish();
   void retry(const std::string& why);
 

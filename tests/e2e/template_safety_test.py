@@ -70,6 +70,23 @@ class OnGatehouse(support.Case):
         (self.files / ".b.origin").unlink()
         self.expect("b", "<>")
 
+    def test_one_returning_service_does_not_stand_for_all(self):
+        db, web = (f"skydns/local/cluster/{name}" for name in ("db", "web"))
+        record = '{"host":"127.0.0.1"}'
+        self.put(record, db, web)
+        self.render("a", services=["*"])
+        (self.files / "in").write_text("{{#services}}<{{name}}>{{/services}}")
+        self.expect("a", "<db><web>")
+        self.front.kill()
+        self.wipe()
+        self.put(record, db)
+        self.front.start()
+        wait_for(lambda: f"until /{web}/ has keys" in support.curl(f"{self.front.url}/debug/templates")[2], "the report")
+        self.assertEqual(self.text("a"), "<db><web>")
+        self.put(record, web)
+        support.rest(self.port, "/v3/kv/deleterange", {"key": b64(f"/{db}/v")})
+        self.expect("a", "<web>")
+
     def test_a_restarted_proxy_distinguishes_loss_from_deletion(self):
         self.put("old", "a")
         self.render("a")
