@@ -176,7 +176,7 @@ Exit run_backup_verify(Invocation& in) {
   if (in.flags.given("max-age")) verifier.verify_age(*max_age);
   for (const backup::Generation& generation : reader.generations()) {
     const Status status = verifier.verify(generation, generation.updated_ms() == latest_ms);
-    if (!reader.skip_unreadable(generation, status)) CTL_RETURN_IF_ERROR(status);
+    if (!status.ok() && !reader.skip_unreadable(generation, status)) return failed(status);
     complete = complete && status.ok();
   }
   CTL_RETURN_IF_ERROR(reader.check_readable_after(latest_ms));

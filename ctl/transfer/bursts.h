@@ -15,7 +15,7 @@ struct Burst {
 
   size_t kind = kMixed;  // a KeyChange::Operation, or kMixed
   uint64_t keys = 0;
-  std::string prefix = {};  // common to all keys
+  std::string prefix;  // common to all keys
   RevisionSpan revisions = {};
   uint64_t first_ms = 0;
   uint64_t last_ms = 0;

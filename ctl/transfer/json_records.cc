@@ -18,6 +18,7 @@ class RecordHandler : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, Rec
   RecordHandler(TextInput& input, const std::function<Status(JsonRecord&)>& take)
       : input_(input), take_(take) {}
 
+  // NOLINTBEGIN(bugprone-derived-method-shadowing-base-method): RapidJSON dispatches statically
   bool Null() { return add(Type::kLiteral, "null"); }
   bool Bool(bool value) { return add(Type::kLiteral, value ? "true" : "false"); }
   bool RawNumber(const char* text, size_t size, bool) { return add(Type::kNumber, {text, size}); }
@@ -28,6 +29,7 @@ class RecordHandler : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, Rec
   }
   bool StartObject() { return open(false); }
   bool StartArray() { return open(true); }
+  // NOLINTEND(bugprone-derived-method-shadowing-base-method)
   bool EndObject(size_t) {
     JsonRecord& record = open_.back().record;
     if (const Status taken = take_(record); !taken.ok()) {

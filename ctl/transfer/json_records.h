@@ -19,7 +19,7 @@ struct JsonRecord {
   // "" for a document, "[]" for an element of a top-level array, ".kvs[]" for one of that field.
   std::string path;
   uint64_t line = 0;  // where it starts
-  std::map<std::string, Field> fields = {};
+  std::map<std::string, Field> fields;
 };
 
 // Calls `take` at the end of each object, so inner ones come first. Arrays may hold only objects.

@@ -51,7 +51,7 @@ void expect_linear_paging(std::vector<std::string> keys, const std::string& firs
 }
 
 TEST(KeyCursor, ReadsLongRangesExactlyAndInLinearTime) {
-  std::mt19937 random(kTransferSeed);
+  std::mt19937 random(kTransferSeed);  // NOLINT(bugprone-random-generator-seed): repeatable
   const auto bytes_from = [&](std::string_view alphabet) {
     std::string key(1 + random() % 24, '\0');
     for (char& c : key)
@@ -80,7 +80,7 @@ TEST(KeyCursor, ReadsLongRangesExactlyAndInLinearTime) {
 
 TEST(EntrySorter, MergesRunsRepeatedly) {
   SCOPED_TRACE(testing::Message() << "seed " << kTransferSeed);
-  std::mt19937 random(kTransferSeed);
+  std::mt19937 random(kTransferSeed);  // NOLINT(bugprone-random-generator-seed): repeatable
   EntrySorter sorter(testing::TempDir(), 100'000);
   std::vector<std::tuple<std::string, uint64_t, std::string, int64_t>> expected;
   for (uint64_t line = 1; line <= 5'000; ++line) {
