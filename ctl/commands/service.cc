@@ -155,33 +155,53 @@ Exit wait_for_cluster(LocalProxy& proxy, const std::string& id, bool drained) {
   }
 }
 
+// Whether a healthy instance of the cluster may be what `drain` covers, as the previous process
+// registered it. `local` is the list of this host.
+bool may_be_leftover(const Struct& instance, const Struct& drain, const Struct& local) {
+  const auto text = [](const Struct& object, const char* name) {
+    return json_member(object, name).string_value();
+  };
+  const auto without_port = [](const std::string& full) { return full.substr(0, full.rfind(':')); };
+  const auto& items = json_member(local, "items").list_value().values();
+  const auto any_item = [&](const auto& test) {
+    return std::any_of(items.begin(), items.end(),
+                       [&](const auto& item) { return test(item.struct_value()); });
+  };
+  if (text(instance, "state") != "healthy") return false;
+  const std::string host = text(instance, "host_name");
+  const std::string address = text(instance, "address");
+  if (text(drain, "service").empty()) {
+    return host.empty() || host == text(drain, "host") || items.empty() ||
+           any_item([&](const Struct& item) {
+             return without_port(text(item, "address")) == without_port(address);
+           });
+  }
+  return host != text(drain, "host") &&
+         text(instance, "service").starts_with(text(drain, "service") + '.') &&
+         any_item([&](const Struct& item) {
+           return service_id(item) == service_id(drain) && text(item, "address") == address;
+         });
+}
+
 // After a restart with other declarations or another host name, the cluster has records that the
 // proxy does not know. Waits until none can be left.
-Exit wait_for_leftovers(LocalProxy& proxy, const Struct& host) {
+Exit wait_for_leftovers(LocalProxy& proxy, const Struct& drain, bool whole_host) {
   const std::chrono::duration<double, std::milli> at_most(
-      json_member(host, "leftovers_ms").number_value());
+      json_member(drain, "leftovers_ms").number_value());
   const auto deadline = std::chrono::steady_clock::now() + at_most;
-  const auto ip_of = [](const google::protobuf::Value& instance) {
-    const std::string& address = json_member(instance.struct_value(), "address").string_value();
-    return address.substr(0, address.rfind(':'));
-  };
-  Struct local;
-  CTL_RETURN_IF_FAILED(proxy.list(local));
-  std::set<std::string> own;
-  for (const auto& item : json_member(local, "items").list_value().values())
-    own.insert(ip_of(item));
-  const auto may_be_ours = [&](const google::protobuf::Value& instance) {
-    const std::string& name = json_member(instance.struct_value(), "host_name").string_value();
-    return json_member(instance.struct_value(), "state").string_value() == "healthy" &&
-           (name.empty() || name == json_member(host, "host").string_value() || own.empty() ||
-            own.contains(ip_of(instance)));
-  };
   const Waiting waiting("waiting for any records from before the proxy's restart to expire");
   while (std::chrono::steady_clock::now() < deadline) {
+    Struct local;
+    CTL_RETURN_IF_FAILED(proxy.list(local));
     Struct page;
-    const bool read = proxy.send({.path = "/cluster/services?state=all"}, page).ok();
-    const auto& instances = json_member(page, "instances").list_value().values();
-    if (read && std::none_of(instances.begin(), instances.end(), may_be_ours)) break;
+    // A user who may write only one service cannot list, and must not wait at every deployment.
+    const bool known =
+        proxy.send({.path = "/cluster/services?state=all"}, page).ok() || !whole_host;
+    const auto& all = json_member(page, "instances").list_value().values();
+    const auto is_left = [&](const auto& each) {
+      return may_be_leftover(each.struct_value(), drain, local);
+    };
+    if (known && std::none_of(all.begin(), all.end(), is_left)) break;
     std::this_thread::sleep_for(std::chrono::seconds(1));
   }
   return {};
@@ -198,7 +218,7 @@ Exit set_drained(Invocation& in, bool drained) {
   CTL_RETURN_IF_FAILED(send_change(in, proxy, drained ? "PUT" : "DELETE", "/drain",
                                    drained ? in.flags.text("reason") : "", changed));
   CTL_RETURN_IF_FAILED(wait_for_cluster(proxy, whole_host ? "" : service_id(changed), drained));
-  if (whole_host && drained) CTL_RETURN_IF_FAILED(wait_for_leftovers(proxy, changed));
+  if (drained) CTL_RETURN_IF_FAILED(wait_for_leftovers(proxy, changed, whole_host));
   return report_change(in, changed, drained ? "drained" : "resumed");
 }
 

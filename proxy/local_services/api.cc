@@ -249,11 +249,12 @@ class ApiRequest final : public http::StreamHandler {
       const Status status = change.apply(context.catalog);
       codec::JsonWriter json;
       json.begin_object();
-      if (change.whole_host()) {
-        json.field("host", context.catalog.host_name());
+      if (change.whole_host() || change.action == Change::Action::kDrain) {
         const uint64_t up_ms = context.catalog.executor().now_ms() - context.catalog.started_ms();
+        json.field("host", context.catalog.host_name());
         json.field("leftovers_ms", std::max(context.record_lifetime_ms, up_ms) - up_ms);
-      } else {
+      }
+      if (!change.whole_host()) {
         json.field("service", change.service.name).field("instance", change.service.instance);
       }
       web::Answer answer{.body = json.end_object().take() + '\n'};

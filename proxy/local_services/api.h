@@ -13,7 +13,7 @@
 //
 // The answer is {"service":…,"instance":…}, or an error as the gateway's. Other hosts and pages in
 // browsers get 403. The members decide whether the client may write the service's key or, for
-// the whole host, all keys of the domain. The answer for the host is {"host":…,"leftovers_ms":…}:
+// the whole host, all keys of the domain. The answer to a drain also has "host" and "leftovers_ms":
 // for that long, the cluster may have records that only the previous process declared.
 //
 // Thread: the stream's.

@@ -82,6 +82,12 @@ class LeasedRecords {
   // Why the cluster may not have a wanted key as it was set; empty if nothing is known against it.
   std::string problem(const std::string& key) const;
 
+  // Whether the lease has gone unrenewed for so long that a working cluster has ended it.
+  bool overdue() const {
+    return lease_ != 0 && renew_at_ms_ != 0 &&
+           executor_.now_ms() > renew_at_ms_ + static_cast<uint64_t>(options_.ttl_s) * 1000;
+  }
+
   // Audits now: the cluster may have been restored.
   void reconcile();
 

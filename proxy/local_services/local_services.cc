@@ -251,7 +251,13 @@ void LocalServices::describe(debug::Part& part) const {
                                 ? records_.written(record) || records_.inherited(record)
                                 : records_.confirmed(record);
     part.add("registered", registered && problem.empty());
-    if (!presence_->problem().empty()) part.add("host_error", presence_->problem());
+    if (records_.overdue()) {
+      part.add("host_error",
+               "the proxy cannot renew its lease; unless the whole cluster is down, these services "
+               "are no longer registered");
+    } else if (!presence_->problem().empty()) {
+      part.add("host_error", presence_->problem());
+    }
     if (!problem.empty()) part.add("error", problem);
     const std::string unpublished = statuses_.problem(status_key(key));
     if (!unpublished.empty()) part.add("status_error", status_key(key) + ": " + unpublished);

@@ -147,12 +147,13 @@ class Drains(HostCase):
         self.assertIn("a.db was drained separately", self.service(proxy, "resume", "--host")[2])
         self.settle(a_web="healthy", a_db="drained", a_new="healthy")
 
-    def test_the_whole_host_after_a_restart_with_other_services(self):
-        before = self.host(unchecked("web", instance="old"), "--services-linger=3s")
-        self.settle(old_web="healthy")
-        before.stop()
-        self.assertEqual(self.service(self.host(unchecked("web", instance="new")), "drain", "--host")[0], 0)
-        self.assertEqual(self.admin("get --prefix /skydns/"), "")
+    def test_after_a_restart_with_another_instance_name(self):
+        for what in ("--host", "web"):
+            before = self.host(unchecked("web", instance="old"), "--services-linger=3s", "--services-retention=0s")
+            wait_for(lambda: "old_web" in self.listed(), "the record")
+            before.stop()
+            self.assertEqual(self.service(self.host(unchecked("web", instance="new")), "drain", what)[0], 0)
+            self.assertEqual(self.admin("get --prefix /skydns/"), "")
 
     def test_a_drain_survives_a_new_host_name(self):
         services = [{"name": "web", "check": "none"}, {"name": "db", "check": "none", "instance": "former"}]
