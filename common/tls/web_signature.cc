@@ -14,6 +14,7 @@
 #include "common/codec/base64.h"
 #include "common/tls/error_text.h"
 #include "common/tls/files.h"
+#include "common/tls/key_ring.h"
 #include "common/tls/mbedtls_compat.h"
 #include "common/tls/octets.h"
 
@@ -96,11 +97,8 @@ Status read_public(const std::string& path, Keys& keys) {
                     : wrong_file(kPublic, path, "not a public key: " + error_text(error));
 }
 
-Status read_private(const std::string& path, Keys& keys) {
-  Result<std::string> file = read_file(kPrivate, path);
-  if (!file.ok()) return file.status();
-  const int error = parse_key(keys.private_key.get(), octets(*file), file->size() + 1);
-  wipe(*file);
+Status parse_private(const std::string& path, const std::string& pem, Keys& keys) {
+  const int error = parse_key(keys.private_key.get(), octets(pem), pem.size() + 1);
   if (error != 0) {
     return wrong_file(kPrivate, path, "not a private key: " + error_text(error));
   }
@@ -280,6 +278,30 @@ Result<std::unique_ptr<WebSignature>> open_ed25519(const std::string& public_key
   return std::unique_ptr<WebSignature>(std::make_unique<Ed25519>(public_key, private_key));
 }
 
+Result<std::unique_ptr<WebSignature>> open_rsa_or_ecdsa(std::string_view algorithm, Digest digest,
+                                                        const std::string& public_key_file,
+                                                        const std::string& private_key_file,
+                                                        const std::string& private_pem) {
+  auto keys = std::make_unique<Keys>();
+  if (!public_key_file.empty()) GATEHOUSE_RETURN_IF_ERROR(read_public(public_key_file, *keys));
+  if (!private_key_file.empty()) {
+    GATEHOUSE_RETURN_IF_ERROR(parse_private(private_key_file, private_pem, *keys));
+  }
+  const bool rsa = !algorithm.starts_with("ES");
+  if (mbedtls_pk_can_do(keys->verifier, rsa ? MBEDTLS_PK_RSA : MBEDTLS_PK_ECKEY) == 0) {
+    const bool by_public = !public_key_file.empty();
+    return wrong_file(by_public ? kPublic : kPrivate,
+                      by_public ? public_key_file : private_key_file,
+                      "not a key for " + std::string(algorithm));
+  }
+  if (rsa) {
+    return std::unique_ptr<WebSignature>(
+        std::make_unique<Rsa>(std::move(keys), digest, algorithm.starts_with("PS")));
+  }
+  const size_t bits = digest.size == 64 ? 521 : digest.size * 8;
+  return std::unique_ptr<WebSignature>(std::make_unique<Ecdsa>(std::move(keys), digest, bits));
+}
+
 std::optional<Digest> digest_of(std::string_view bits) {
   if (bits == "256") return Digest{MBEDTLS_MD_SHA256, 32};
   if (bits == "384") return Digest{MBEDTLS_MD_SHA384, 48};
@@ -314,22 +336,16 @@ Result<std::unique_ptr<WebSignature>> WebSignature::open(std::string_view algori
   }
   if (edwards) return open_ed25519(public_key_file, private_key_file);
 
-  auto keys = std::make_unique<Keys>();
-  if (!public_key_file.empty()) GATEHOUSE_RETURN_IF_ERROR(read_public(public_key_file, *keys));
-  if (!private_key_file.empty()) GATEHOUSE_RETURN_IF_ERROR(read_private(private_key_file, *keys));
-  const bool rsa = family != "ES";
-  if (mbedtls_pk_can_do(keys->verifier, rsa ? MBEDTLS_PK_RSA : MBEDTLS_PK_ECKEY) == 0) {
-    const bool by_public = !public_key_file.empty();
-    return wrong_file(by_public ? kPublic : kPrivate,
-                      by_public ? public_key_file : private_key_file,
-                      "not a key for " + std::string(algorithm));
-  }
-  if (rsa) {
-    return std::unique_ptr<WebSignature>(
-        std::make_unique<Rsa>(std::move(keys), *digest, family == "PS"));
-  }
-  const size_t bits = digest->size == 64 ? 521 : digest->size * 8;
-  return std::unique_ptr<WebSignature>(std::make_unique<Ecdsa>(std::move(keys), *digest, bits));
+  const auto parse = [=, name = std::string(algorithm), hash = *digest](const std::string& pem) {
+    return open_rsa_or_ecdsa(name, hash, public_key_file, private_key_file, pem);
+  };
+  if (private_key_file.empty()) return parse("");
+  Result<std::string> text = read_file(kPrivate, private_key_file);
+  if (!text.ok()) return text.status();
+  auto signature =
+      text->starts_with(kKeyRingHeader) ? open_key_ring(private_key_file, parse) : parse(*text);
+  wipe(*text);
+  return signature;
 }
 
 }  // namespace gatehouse::tls

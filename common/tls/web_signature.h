@@ -22,6 +22,7 @@ class WebSignature {
  public:
   // Files are PEM; a secret is its file's bytes as they are. "" where there is none: without a
   // private key nothing can be signed, without a public one that of the private key is taken.
+  // With RSA or ECDSA and no public key, the private file may be a key ring (key_ring.h).
   // InvalidArgument names the option ("priv-key") and the file.
   static Result<std::unique_ptr<WebSignature>> open(std::string_view algorithm,
                                                     const std::string& public_key_file,
