@@ -151,6 +151,43 @@ Exit run_renew(Invocation& in) {
   return result;
 }
 
+Exit create_lists(Invocation& in, Directory& directory) {
+  for (const char* ca : {kClientCa, kPeerCa}) {
+    std::error_code ignored;
+    const bool present = std::filesystem::exists(directory.list_file(ca), ignored);
+    if (!present) CTL_RETURN_IF_ERROR(directory.extend_list(ca, {}));
+    in.out.line((present ? "kept " : "wrote ") + directory.list_file(ca));
+  }
+  return {};
+}
+
+Exit run_revoke(Invocation& in) {
+  CTL_RETURN_IF_FAILED(prepare(in));
+  if (in.words.empty() != in.flags.boolean("create-lists")) {
+    return bad_arguments("give either names, such as client-app, or --create-lists");
+  }
+  Directory directory(in.flags.text("dir"));
+  CTL_RETURN_IF_ERROR(directory.lock());
+  if (in.words.empty()) return create_lists(in, directory);
+  std::vector<std::string> names;
+  CTL_RETURN_IF_FAILED(select_names(in, {}, names));
+  std::vector<Chain> issued;
+  for (const std::string& name : names) {
+    Result<Chain> all = directory.issued_as(name);
+    if (!all.ok()) return {kExitError, "nothing was revoked: " + all.status().message()};
+    issued.push_back(*std::move(all));
+  }
+  for (size_t i = 0; i < names.size(); ++i) {
+    CTL_RETURN_IF_ERROR(directory.revoke(names[i]));
+    for (const Certificate& each : issued[i]) {
+      in.out.line("revoked " + names[i] + " in " + directory.list_file(names[i]) + ": " +
+                  describe(each));
+    }
+  }
+  in.out.line("Install the lists on all hosts. Open connections last until their server restarts.");
+  return {};
+}
+
 Finding inspect(const Directory& directory, const std::string& name) {
   const Result<Chain> chain = read_chain(directory.certificate_file(name));
   if (!chain.ok()) return {Verdict::kProblem, name, chain.status().message(), "check the file"};
@@ -208,7 +245,7 @@ Command command() {
   const Flag days{"days", FlagKind::kInt, "", "days of validity; 365 if omitted, or 3650 for a CA"};
   Command family{
       .name = "cert",
-      .summary = "Creates, inspects and renews TLS certificates",
+      .summary = "Creates, inspects, renews and revokes TLS certificates",
       .shared_flags = {{"dir", FlagKind::kString, "pki", "directory of certificates and keys"}}};
   family.commands.push_back(
       {.name = "create-ca",
@@ -245,6 +282,15 @@ Command command() {
        .summary = "Renews certificates with the same keys; by default, all except the CAs",
        .flags = {{"days", FlagKind::kInt, "", "days of validity; as many as before if omitted"}},
        .run = run_renew});
+  family.commands.push_back(
+      {.name = "revoke",
+       .arguments = "[name...]",
+       .summary = "Adds certificates to the revocation lists",
+       .details = "Adds every certificate that was issued under these names to ca.crl or "
+                  "peer-ca.crl, and deletes NAME.crt and NAME.key. Servers read the lists with "
+                  "--client-crl-file and --peer-crl-file.",
+       .flags = {{"create-lists", FlagKind::kBool, "", "only create the missing lists, empty"}},
+       .run = run_revoke});
   return family;
 }
 

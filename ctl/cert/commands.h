@@ -1,4 +1,4 @@
-// gatehousectl cert: creates, inspects and renews certificates. It contacts no cluster.
+// gatehousectl cert: creates, inspects, renews and revokes certificates. It contacts no cluster.
 #pragma once
 
 #include "ctl/cli/command.h"

@@ -70,6 +70,14 @@ std::string Directory::key_file(const std::string& name) const {
   return env::join_path(path_, name + ".key");
 }
 
+std::string Directory::list_file(const std::string& name) const {
+  return env::join_path(path_, std::string(issuer_of(name)) + ".crl");
+}
+
+std::string Directory::record_file(const std::string& name) const {
+  return env::join_path(path_, "." + name + ".issued");
+}
+
 bool Directory::has(const std::string& name) const { return is_present(certificate_file(name)); }
 
 std::vector<std::string> Directory::leaves() const {
@@ -218,6 +226,68 @@ Result<Certificate> Directory::renew(const std::string& name, int days) {
   return store(name, *chain, nullptr);
 }
 
+// Includes the current certificate, which an earlier release may have issued without a record.
+Result<Chain> Directory::read_record(const std::string& name) const {
+  Result<Chain> all =
+      is_present(record_file(name)) ? read_chain(record_file(name)) : Result<Chain>(Chain());
+  if (!all.ok() || !has(name)) return all;
+  const Result<Chain> current = read_chain(certificate_file(name));
+  if (!current.ok()) return current.status();
+  if (to_pem(*all).find(to_pem(Chain{current->front()})) == std::string::npos) {
+    all->push_back(current->front());
+  }
+  return all;
+}
+
+Status Directory::record(const std::string& name, const Certificate& certificate) {
+  Result<Chain> all = read_record(name);
+  if (!all.ok()) return all.status();
+  if (certificate) all->push_back(certificate);
+  return write_atomically(record_file(name), to_pem(*all), 0644);
+}
+
+Result<Chain> Directory::issued_as(const std::string& name) const {
+  Result<Chain> all = read_record(name);
+  if (!all.ok()) return all;
+  const std::string file = certificate_file(name);
+  if (all->empty()) return error_in(file, "no such certificate; cert inspect lists the names");
+  if (is_authority(all->back())) return error_in(file, "a CA cannot be revoked; replace it");
+  const Result<Signer> signer = signer_of(issuer_of(name));
+  if (!signer.ok()) return signer.status();
+  if (!is_signed_by(all->back(), signer->certificate)) {
+    return error_in(file, "not issued by " + certificate_file(issuer_of(name)));
+  }
+  return all;
+}
+
+Status Directory::revoke(const std::string& name) {
+  const Result<Chain> all = issued_as(name);
+  if (!all.ok()) return all.status();
+  GATEHOUSE_RETURN_IF_ERROR(record(name, nullptr));
+  GATEHOUSE_RETURN_IF_ERROR(extend_list(issuer_of(name), *all));
+  for (const std::string& file : {key_file(name), certificate_file(name)}) {
+    std::error_code error;
+    std::filesystem::remove(file, error);
+    if (error) return error_in(file, "cannot delete it: " + error.message());
+  }
+  return env::DiskFileSystem().sync_directory(path_);
+}
+
+Status Directory::extend_list(const std::string& ca, const Chain& revoked) {
+  CHECK(lock_ != nullptr);
+  const Result<Signer> signer = signer_of(ca);
+  if (!signer.ok()) return signer.status();
+  const std::string file = list_file(ca);
+  std::string previous;
+  if (is_present(file)) {
+    if (const Exit read = read_file(file, previous); !read.ok()) return not_found(read.message);
+    if (previous.empty()) return error_in(file, "the file is empty; restore it");
+  }
+  const Result<std::string> list = extend_revocation_list(previous, revoked, *signer);
+  if (!list.ok()) return error_in(file, list.status().message());
+  return write_atomically(file, *list, 0644);
+}
+
 Result<Signer> Directory::signer_of(const std::string& ca) const {
   if (!has(ca)) return error_in(certificate_file(ca), "missing; run cert create-ca first");
   const Result<Chain> chain = read_chain(certificate_file(ca));
@@ -261,6 +331,7 @@ Result<Chain> Directory::checked_chain(const Certificate& leaf, const std::strin
 
 Result<Certificate> Directory::store(const std::string& name, const Chain& chain, const Key& key) {
   CHECK(lock_ != nullptr);
+  if (!is_authority(chain.front())) GATEHOUSE_RETURN_IF_ERROR(record(name, chain.front()));
   if (key && !is_present(key_file(name))) {
     GATEHOUSE_RETURN_IF_ERROR(write_atomically(key_file(name), to_pem(key), 0600));
   }

@@ -4,6 +4,9 @@
 //   peer-ca       signs peer certificates only, so that no other opens the peer port
 //   ca-chain.crt  an imported CA, followed by its issuers. They are kept out of ca.crt, or every
 //                 CA below them could issue a certificate for the user root
+//   CA.crl        the revocation list of ca or peer-ca
+//   .NAME.issued  every certificate issued as NAME. A renewal leaves the earlier ones valid, so a
+//                 revocation needs their serial numbers
 //
 // No key is ever replaced. Files are renamed into place, a key before its certificate, so an
 // interrupted operation can be repeated. Errors name the file.
@@ -31,6 +34,8 @@ class Directory {
 
   std::string certificate_file(const std::string& name) const;
   std::string key_file(const std::string& name) const;
+  // The revocation list of the CA that issues `name`.
+  std::string list_file(const std::string& name) const;
   bool has(const std::string& name) const;
   // The names of all certificates except the CAs', sorted.
   std::vector<std::string> leaves() const;
@@ -50,8 +55,18 @@ class Directory {
   Status check_issuer(const std::string& name) const;
   // Keeps the key, so that one rename completes the renewal.
   Result<Certificate> renew(const std::string& name, int days);
+  // Every known certificate of this name, including replaced and deleted ones. Never empty.
+  Result<Chain> issued_as(const std::string& name) const;
+  // Lists all of issued_as(), then deletes the pair, so that its key is never certified again.
+  Status revoke(const std::string& name);
+  // Creates the list if it is missing.
+  Status extend_list(const std::string& ca, const Chain& revoked);
 
  private:
+  std::string record_file(const std::string& name) const;
+  Result<Chain> read_record(const std::string& name) const;
+  // Adds the current certificate to the record, and `certificate` unless it is null.
+  Status record(const std::string& name, const Certificate& certificate);
   Status check_unused(const std::string& ca) const;
   Result<Signer> signer_of(const std::string& ca) const;
   Result<Key> key_for(const std::string& name) const;

@@ -69,6 +69,10 @@ int whole_days_of(const X509* certificate) {
   return seconds == 0 || seconds == kBackdateSeconds ? std::max(days, 0) : 0;
 }
 
+const EVP_MD* digest_for(const EVP_PKEY* key) {
+  return EVP_PKEY_is_a(key, "ED25519") == 1 ? nullptr : EVP_sha256();
+}
+
 Result<Certificate> sign(X509* draft, const Signer& signer, int days) {
   const X509* const issuer = signer.certificate ? signer.certificate.get() : draft;
   const auto serial = allocated(BN_new(), BN_free);
@@ -88,7 +92,7 @@ Result<Certificate> sign(X509* draft, const Signer& signer, int days) {
     }
   }
   EVP_PKEY* const key = signer.key.get();
-  if (X509_sign(draft, key, EVP_PKEY_is_a(key, "ED25519") == 1 ? nullptr : EVP_sha256()) <= 0) {
+  if (X509_sign(draft, key, digest_for(key)) <= 0) {
     return invalid_argument("cannot sign with the CA's key; use an RSA, ECDSA or Ed25519 key");
   }
   return Certificate(allocated(X509_dup(draft), X509_free));
@@ -201,6 +205,37 @@ Result<Certificate> reissue(const Certificate& old, const Signer& signer, int da
     CHECK(X509_add_ext(draft.get(), X509_get_ext(old.get(), i), -1) == 1);
   }
   return sign(draft.get(), signer, days);
+}
+
+Result<std::string> extend_revocation_list(std::string_view previous, const Chain& revoked,
+                                           const Signer& signer) {
+  EVP_PKEY* const key = signer.key.get();
+  const unsigned char* at = octets_of(previous);
+  const std::unique_ptr<X509_CRL, decltype(&X509_CRL_free)> list(
+      previous.empty() ? X509_CRL_new()
+                       : d2i_X509_CRL(nullptr, &at, static_cast<long>(previous.size())),
+      X509_CRL_free);
+  if (!list || (!previous.empty() && X509_CRL_verify(list.get(), key) != 1)) {
+    return invalid_argument("not a revocation list of this CA in DER format; restore it");
+  }
+  const auto now = allocated(ASN1_TIME_set(nullptr, std::time(nullptr)), ASN1_TIME_free);
+  CHECK(X509_CRL_set_version(list.get(), X509_CRL_VERSION_2) == 1);
+  CHECK(X509_CRL_set_issuer_name(list.get(), X509_get_subject_name(signer.certificate.get())) == 1);
+  CHECK(X509_CRL_set1_lastUpdate(list.get(), now.get()) == 1);
+  for (const Certificate& each : revoked) {
+    ASN1_INTEGER* const serial = X509_get_serialNumber(each.get());
+    if (X509_CRL_get0_by_serial(list.get(), nullptr, serial) != 0) continue;
+    auto entry = allocated(X509_REVOKED_new(), X509_REVOKED_free);
+    CHECK(X509_REVOKED_set_serialNumber(entry.get(), serial) == 1);
+    CHECK(X509_REVOKED_set_revocationDate(entry.get(), now.get()) == 1);
+    CHECK(X509_CRL_add0_revoked(list.get(), entry.release()) == 1);
+  }
+  if (X509_CRL_sign(list.get(), key, digest_for(key)) <= 0) {
+    return invalid_argument("cannot sign with the CA's key");
+  }
+  const auto out = allocated(BIO_new(BIO_s_mem()), BIO_free);
+  CHECK(i2d_X509_CRL_bio(out.get(), list.get()) == 1);
+  return contents_of(out.get());
 }
 
 Status verify(const Chain& chain, const Chain& anchors) {

@@ -45,6 +45,11 @@ Result<Certificate> create(const Profile& profile, const Key& key, const Signer&
 // The same subject, key and extensions with a new serial number and validity.
 Result<Certificate> reissue(const Certificate& old, const Signer& signer, int days);
 
+// A CRL with the entries of `previous`, which may be empty, and `revoked`. Both lists are DER,
+// which etcd requires. It has no nextUpdate, so that the CA's key can stay offline.
+Result<std::string> extend_revocation_list(std::string_view previous, const Chain& revoked,
+                                           const Signer& signer);
+
 // Checks the first certificate as a TLS peer that trusts `anchors` would, for each of its uses.
 Status verify(const Chain& chain, const Chain& anchors);
 bool is_signed_by(const Certificate& certificate, const Certificate& issuer);

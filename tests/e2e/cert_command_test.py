@@ -42,6 +42,34 @@ class Cert(support.Case):
         self.assertEqual({file.stat().st_mode & 0o777 for file in self.dir.glob("*.key")}, {0o600})
         self.assertIn("no user; hosts ::1,*.example.com", self.cert("inspect", "member-root.crt"))
 
+    def test_revocation_covers_earlier_certificates_of_the_name(self) -> None:
+        def verdict(certificate: bytes) -> bytes:
+            (self.dir / "list.pem").write_bytes(pki.openssl("crl", "-inform", "DER", "-in", self.dir / "ca.crl"))
+            return subprocess.run(["openssl", "verify", "-crl_check", "-CRLfile", "list.pem", "-CAfile", "ca.crt"], input=certificate,
+                                  cwd=self.dir, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False).stdout
+
+        self.cert("create-ca")
+        for name in ("app", "other"):
+            self.cert("issue", "client", name)
+        first = self.files()
+        (self.dir / ".client-app.issued").unlink()  # 0.2.0 kept no record
+        self.cert("renew")
+        second = self.files()
+        for words in (["client-app", "typo"], ["ca"]):
+            self.assertIn("nothing was revoked", self.cert("revoke", *words, code=1))
+        self.assertEqual(self.files(), second)
+        for word in ("client-app", "client-app.crt", "--create-lists"):
+            self.cert("revoke", word)
+        self.assertIn(b"OK", verdict(first["client-other.crt"]))
+        self.cert("revoke", "client-other")
+        for files in (first, second):
+            self.assertIn(b"revoked", verdict(files["client-app.crt"]))
+        self.cert("issue", "client", "app")
+        self.assertIn(b"OK", verdict(self.files()["client-app.crt"]))
+        self.assertNotEqual(self.files()["client-app.key"], first["client-app.key"])
+        (self.dir / "ca.crl").write_bytes(self.files()["peer-ca.crl"])
+        self.assertIn("not a revocation list of this CA", self.cert("revoke", "client-app", code=1))
+
     def test_mistakes_change_nothing(self) -> None:
         self.cert("create-ca")
         self.cert("issue", "client", "app")
