@@ -142,8 +142,12 @@ class NetworkClient final : public Client {
         if (!options_.user.empty()) GATEHOUSE_RETURN_IF_ERROR(authenticate());
         continue;
       }
-      if (status.code() != StatusCode::kUnavailable || !is_repeatable(path) ||
-          attempt == kMaxAttempts ||
+      // A proxy that signs tokens for certificates needs a moment to learn of a change to the
+      // users.
+      const bool outdated =
+          status.message().ends_with(etcd::errors::kOldAuthRevision.text) && token().empty();
+      const bool unavailable = status.code() == StatusCode::kUnavailable && is_repeatable(path);
+      if ((!outdated && !unavailable) || attempt == kMaxAttempts ||
           (deadline && steady_clock::now() + kCallRetryPause > *deadline)) {
         return status;
       }

@@ -38,6 +38,11 @@ Exit LocalProxy::ask(httpio::OneRequest::Content request, Struct& answer) {
   const Result<httpio::Response> response = http_ask(proxy, options_.tls, std::move(request));
   if (!response.ok()) return failed(response.status().with_context("--proxy"), kExitBadConnection);
   if (!google::protobuf::util::JsonStringToMessage(response->body, &answer).ok()) {
+    if (response->status == 400 && response->body.find("HTTPS server") != std::string::npos) {
+      return {kExitError, proxy +
+                              " requires TLS: pass --cacert, --cert and --key, or set "
+                              "ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY"};
+    }
     if (response->status == 404) {
       return {kExitError, proxy + " is no gatehouse-proxy of this host, or is too old: HTTP 404"};
     }
