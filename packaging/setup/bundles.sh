@@ -73,16 +73,21 @@ check_backup_target() {
   esac
 }
 
-# Accepts a byte-order mark, CRLF and "export", with which systemd would ignore or misread a line.
+# Accepts a byte-order mark, CRLF or CR, and "export", with which systemd would ignore or misread a line.
 read_more_settings() {
   extra=$(recall settings)
   [ -n "$more_settings" ] || return 0
-  LC_ALL=C sed -E '1s/^\xef\xbb\xbf//; s/\r$//; s/^[[:space:]]*(export[[:space:]]+)?//' -- "$more_settings" >"$work/settings"
+  LC_ALL=C sed -E '1s/^\xef\xbb\xbf//; s/\r$//; s/\r/\n/g' -- "$more_settings" >"$work/lines"
+  [ "$(tr -cd '\000' <"$work/lines" | wc -c)" = 0 ] || fail "$more_settings has zero bytes, as in UTF-16; save it as UTF-8"
+  LC_ALL=C sed -E 's/^[[:space:]]*(export[[:space:]]+)?//; s/[[:space:]]+$//' "$work/lines" >"$work/settings"
   # Only the number is reported, because the line may hold a secret.
   line=$(grep -anEv '^(#|$|[A-Z_][A-Z0-9_]*=)' "$work/settings" | head -n 1 | cut -d : -f 1)
   [ -z "$line" ] || fail "$more_settings, line $line: expected NAME=value"
   line=$(grep -anE "^[A-Z0-9_]*=(\"[^\"]*|'[^']*)\$" "$work/settings" | head -n 1 | cut -d : -f 1)
   [ -z "$line" ] || fail "$more_settings, line $line: the quotation mark is not closed"
+  # A shell would drop it and systemd would keep it, so either guess could change a secret.
+  line=$(LC_ALL=C grep -anE "^[A-Z0-9_]*=(\"([^\"\\\\]|\\\\.)*\"|'[^']*'|[^\"'].*)?[[:space:]]+#" "$work/settings" | head -n 1 | cut -d : -f 1)
+  [ -z "$line" ] || fail "$more_settings, line $line: put the comment on its own line, or quote a value that contains \" #\""
   owned='NAME|BACKUP_TO|JOIN|INITIAL_CLUSTER[A-Z_]*|[A-Z_]*(CLIENT|PEER)_URLS|(PEER_)?(CERT_FILE|KEY_FILE|TRUSTED_CA_FILE|CLIENT_CERT_AUTH)'
   line=$(grep -aE "^ETCD_($owned)=" "$work/settings" | head -n 1 | cut -d = -f 1)
   [ -z "$line" ] || fail "$more_settings: remove $line, which gatehouse-setup sets"
@@ -108,7 +113,7 @@ read_more_settings() {
 secret() { # NAME: generated on first use
   if [ ! -s "$dir/state/$1" ]; then
     [ -z "$known" ] || fail "$dir/state/$1 is missing; restore $dir from your copy"
-    remember "$1" "$(od -An -N24 -tx1 /dev/urandom | tr -d ' \n')"
+    remember "$1" "$(random_hex 24)"
   fi
   cat "$dir/state/$1"
 }
@@ -169,7 +174,7 @@ GATEHOUSE_PROXY_TRUSTED_CA_FILE=$tls/ca.crt
 GATEHOUSE_PROXY_CERT=$tls/proxy.crt
 GATEHOUSE_PROXY_KEY=$tls/proxy.key
 GATEHOUSE_PROXY_CACERT=$tls/ca.crt
-GATEHOUSE_PROXY_USER=proxy
+GATEHOUSE_PROXY_USER=$(proxy_user "$dir/pki")
 GATEHOUSE_PROXY_PASSWORD=$proxy_password
 END
 }
@@ -185,7 +190,7 @@ stage_bundle() {
   issue peer "$address" --hosts "$peer_hosts"
   stage=$work/$address
   mkdir "$stage"
-  cp "$dir/pki/ca.crt" "$dir/pki/peer-ca.crt" "$stage"
+  cp "$work"/trust/* "$stage"
   for suffix in crt key; do
     for kind in member peer proxy; do cp "$dir/pki/$kind-$address.$suffix" "$stage/$kind.$suffix"; done
     cp "$dir/pki/client-prometheus.$suffix" "$stage/prometheus.$suffix"
@@ -201,9 +206,11 @@ $(grep -v ^ok "$work/report")"
   echo "$addresses" >"$stage/addresses"
 }
 
+optional_checksums() { (cd "$work/optional" && find . -type f -exec sha256sum {} +); }
+
 # Sets $serial, which orders the bundles. It advances only with what --install updates, so an old copy of DIR keeps writing old bundles.
 choose_serial() {
-  content=$({ echo "$cluster $cluster_state" && for host in $addresses; do cat "$work/$host"/*.crt; done; } | LC_ALL=C sort | sha256sum)
+  content=$({ echo "$cluster $cluster_state" && optional_checksums && for host in $addresses; do cat "$work/$host"/*.crt; done; } | LC_ALL=C sort | sha256sum)
   serial=$(recall serial)
   [ "$content" != "$(recall content)" ] || return 0
   serial=$((${serial:-0} + 1))
@@ -215,17 +222,22 @@ choose_serial() {
 write_bundle() {
   stage=$work/$address
   echo "$address $token $serial" >"$stage/bundle-id"
-  (cd "$stage" && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS . && tar -cf ../bundle.tar -- *)
+  (cd "$stage" && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .)
+  cp -R "$work/optional/." "$stage"
+  [ -z "$(optional_checksums)" ] || optional_checksums >"$stage/SHA256SUMS.optional"
+  (cd "$stage" && tar -cf ../bundle.tar -- *)
   write "$dir/$address.tar" <"$work/bundle.tar"
 }
 
 write_ctl() {
+  write "$dir/trust.crt" 644 <"$work/trust/ca.crt"
+  if is_rotating; then trusted="\${pki%/pki}/trust.crt"; else trusted="\$pki/ca.crt"; fi
   write "$dir/ctl" 700 <<END
 #!/bin/sh
 # Written by gatehouse-setup. Runs gatehousectl as the root user of this cluster.
 pki=\$(dirname "\$(readlink -f "\$0")")/pki
 unset ETCDCTL_USER ETCDCTL_PASSWORD ETCDCTL_AUTH_JWT_TOKEN ETCDCTL_DISCOVERY_SRV ETCDCTL_INSECURE_SKIP_TLS_VERIFY
-export ETCDCTL_CACERT="\$pki/ca.crt" ETCDCTL_CERT="\$pki/client-root.crt" ETCDCTL_KEY="\$pki/client-root.key"
+export ETCDCTL_CACERT="$trusted" ETCDCTL_CERT="\$pki/client-root.crt" ETCDCTL_KEY="\$pki/client-root.key"
 export ETCDCTL_ENDPOINTS=$endpoints
 for word; do
   case \$word in --) break ;; --endpoints | --endpoints=*) unset ETCDCTL_ENDPOINTS ;; esac
@@ -236,7 +248,7 @@ END
 }
 
 run_bundles() { # DIR ADDRESS...
-  allow_flags --bundles --backup-to --settings --ca-cert --ca-key --retire
+  allow_flags --bundles --backup-to --settings --ca-cert --ca-key --retire --certificate-users
   dir=${1%/} scheme=https tls=/etc/gatehouse/tls
   shift
   case $dir in *[!0-9.]*) ;; '' | *.*.*.*) fail "--bundles takes a directory before the addresses; see --help" ;; esac
@@ -244,8 +256,9 @@ run_bundles() { # DIR ADDRESS...
   check_backup_target
   read_more_settings
   mkdir -p "$dir/state"
-  exec 9>"$dir/state/lock"
-  if ! flock -n 9 || [ "$known" != "$(recall addresses)" ]; then fail "another gatehouse-setup is using $dir; try again"; fi
+  lock_directory
+  [ "$known" = "$(recall addresses)" ] || fail "another gatehouse-setup is using $dir; try again"
+  [ -d "$dir/pki" ] || [ ! -d "$dir/pki.old" ] || fail "a rotation was interrupted; repeat --rotate $dir --step switch"
 
   for name in ca peer-ca; do
     [ -z "$known" ] || [ -e "$dir/pki/$name.crt" ] || fail "$dir/pki/$name.crt is missing; restore $dir from your copy"
@@ -253,6 +266,11 @@ run_bundles() { # DIR ADDRESS...
   gatehousectl cert create-ca --dir "$dir/pki" ${ca_cert:+"--ca-cert=$ca_cert"} ${ca_key:+"--ca-key=$ca_key"}
   token=$(secret token)
   proxy_password=$(secret proxy-password)
+  [ -n "$known" ] || touch "$dir/pki/.has-all-serials"
+  for address in $retire; do
+    for each in $(generations); do revoke_host "$dir/$each" "$address"; done
+  done
+  stage_trust
   issue client root
   issue client prometheus --no-user
 
@@ -271,8 +289,8 @@ run_bundles() { # DIR ADDRESS...
   write_ctl
   for address in $retire; do
     rm -f "$dir/$address.tar"
-    for kind in member peer proxy; do rm -f "$dir/pki/$kind-$address.crt" "$dir/pki/$kind-$address.key"; done
     echo "retired $address. If $dir/ctl member list still shows $(name_of "$address"), run member remove with its ID. Then erase the host"
+    echo "Install the other bundles to apply the revocation. If the host was stolen, also run --rotate: it has secrets that all hosts share"
   done
   cat <<END
 

@@ -33,15 +33,16 @@ create_users() {
   ensure role grant-permission proxy readwrite --prefix /skydns/
   ensure role grant-permission proxy readwrite --prefix /skydns-status/
   ensure role grant-permission proxy readwrite --prefix /skydns-hosts/
-  ensure user add proxy --interactive=false <"$dir/state/proxy-password"
-  if grep -q 'already exists' "$work/output"; then ensure user passwd proxy --interactive=false <"$dir/state/proxy-password"; fi
-  ensure user grant-role proxy proxy
+  ensure user add "$user" --interactive=false <"$dir/state/proxy-password"
+  if grep -q 'already exists' "$work/output"; then ensure user passwd "$user" --interactive=false <"$dir/state/proxy-password"; fi
+  ensure user grant-role "$user" proxy
   ensure auth enable
 }
 
 run_init() { # DIR
   allow_flags --init
   dir=${1%/}
+  user=$(proxy_user "$dir/pki")
   for file in ctl state/proxy-password pki/client-root.key; do
     [ -s "$dir/$file" ] || fail "cannot read $dir/$file; --init takes the directory that --bundles wrote"
   done
@@ -50,13 +51,13 @@ The cluster has not started. Install the bundle on every host, open ports 2379 a
 Then run --init again."
   if grep -q 'Status: true' "$work/output"; then
     echo "authentication is already enabled; users and roles were not changed"
-    if ! ctl user get proxy && grep -q 'not found' "$work/output"; then
-      warn "the user proxy is missing, so the proxies cannot log in. To create it again:
-$dir/ctl user add proxy --interactive=false < $dir/state/proxy-password && $dir/ctl user grant-role proxy proxy"
+    if ! ctl user get "$user" && grep -q 'not found' "$work/output"; then
+      warn "the user $user is missing, so the proxies cannot log in. To create it again:
+$dir/ctl user add $user --interactive=false < $dir/state/proxy-password && $dir/ctl user grant-role $user proxy"
     fi
   else
     create_users
-    echo "created the users root and proxy, and enabled authentication"
+    echo "created the users root and $user, and enabled authentication"
   fi
   # An empty host that started a second cluster would serve it without authentication.
   write "$dir/state/started" </dev/null >/dev/null

@@ -15,6 +15,7 @@ unpack() { # BUNDLE
     tar -xOf "$work/bundle.tar" "$name" >"$work/$name" 2>/dev/null || fail "$damaged"
   done
   (cd "$work" && sha256sum --check --strict --status SHA256SUMS) || fail "$damaged"
+  unpack_optional
   gatehousectl cert inspect --dir "$work" >"$work/report" || fail "the bundle's certificates are not valid; check this host's clock, or renew them:
 $(grep ^problem "$work/report")"
   read -r address token serial <"$work/bundle-id"
@@ -141,8 +142,13 @@ update_hosts() {
   before=$(setting ETCD_INITIAL_CLUSTER "$current" | sed -E 's|[^,]*//([^:,]*)[^,]*|\1|g; s/,/ /g')
   if [ "$before" != "$addresses" ]; then
     name=GATEHOUSE_PROXY_ENDPOINTS file=$etc/gatehouse/prometheus.yml
-    update_list "$proxy" "$name=$(host_list "$before" https:// 2379)" "$name=$(host_list "$addresses" https:// 2379)" &&
-      echo "Updated the endpoints in $proxy. To apply them: systemctl try-restart gatehouse-proxy"
+    old=$(host_list "$before" https:// 2379) new=$(host_list "$addresses" https:// 2379)
+    if is_in_proxy_file ENDPOINTS; then
+      update_list "$proxy_file" "endpoints: $old" "endpoints: $new" && echo "Updated the endpoints in $proxy_file, which the proxy reloads."
+    else
+      update_list "$proxy" "$name=$old" "$name=$new" &&
+        echo "Updated the endpoints in $proxy. To apply them: systemctl try-restart gatehouse-proxy"
+    fi
     for port in 2379 23791; do
       [ -e "$file" ] && update_list "$file" "$(targets "$(host_list "$before" '' $port)")" "$(targets "$(host_list "$addresses" '' $port)")" &&
         echo "Updated the targets on port $port in $file. Reload Prometheus if it runs here."
@@ -158,18 +164,23 @@ report_kept_settings() {
   [ -z "$names" ] || warn "not applied from the bundle: $names. To change an installed host, edit $current and restart the member"
 }
 
+# for_group GROUP write|replace FILE: only that group may read the file.
+for_group() {
+  if on_real_host && getent group "$1" >/dev/null; then "$2" "$3" 640 "$1"; else "$2" "$3" 600; fi
+}
+
+# ca.crt is the last of the trusted files, and the member's is the last pair: --rotate takes them as evidence of the rest.
 install_certificates() {
-  replace "$tls/ca.crt" 644
-  replace "$tls/peer-ca.crt" 644
-  for pair in member:gatehouse peer:gatehouse proxy:gatehouse-proxy prometheus:prometheus; do
-    name=${pair%:*} group=${pair#*:}
-    if on_real_host && getent group "$group" >/dev/null; then
-      replace "$tls/$name.key" 640 "$group"
-    else
-      replace "$tls/$name.key" 600
-    fi
-    replace "$tls/$name.crt" 644
-  done
+  {
+    install_access_files
+    replace "$tls/peer-ca.crt" 644
+    replace "$tls/ca.crt" 644
+  } >"$work/written"
+  update_proxy_account
+  for pair in prometheus:prometheus proxy:gatehouse-proxy peer:gatehouse member:gatehouse; do
+    for_group "${pair#*:}" replace "$tls/${pair%:*}.key"
+    replace "$tls/${pair%:*}.crt" 644
+  done >>"$work/written"
 }
 
 unit_settings() {
@@ -204,7 +215,8 @@ install_settings() {
     tls_config: {ca_file: $tls/ca.crt, cert_file: $tls/prometheus.crt, key_file: $tls/prometheus.key}"
   fi
   has_settings "$current" || install_member_settings
-  has_settings "$proxy" || write "$proxy" <"$work/gatehouse-proxy"
+  has_settings "$proxy" || install_proxy_settings
+  add_access_settings
   if on_real_host && [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 }
 
@@ -235,13 +247,14 @@ start_units() { # UNIT...
 
 refresh() {
   changed=
-  install_certificates >"$work/written"
+  install_certificates
   if [ -n "$changed" ]; then
     grep -hv '^ ' "$work/written" "$work/report"
     echo "Running services load the certificates within five seconds."
   else
     echo "The certificates are unchanged. To renew them, run gatehousectl cert renew and --bundles first."
   fi
+  add_access_settings
   update_hosts
   report_kept_settings
   write "$id_file" <"$work/bundle-id" >/dev/null
@@ -257,6 +270,7 @@ install_missing() {
   write "$id_file.pending" <"$work/bundle-id" >/dev/null
   rm -f "$id_file"
   install_certificates
+  cat "$work/written"
   install_settings
   update_hosts
   report_kept_settings
@@ -268,7 +282,7 @@ install_missing() {
 run_install() { # BUNDLE
   allow_flags --install --no-start
   ! on_real_host || [ "$(id -u)" = 0 ] || fail "--install must run as root"
-  tls=$etc/gatehouse/tls id_file=$etc/gatehouse/bundle-id proxy=$etc/default/gatehouse-proxy
+  tls=$etc/gatehouse/tls id_file=$etc/gatehouse/bundle-id proxy=$etc/default/gatehouse-proxy proxy_file=$etc/gatehouse/proxy.yaml
   current=$etc/default/gatehouse-member drop_in=$etc/systemd/system/gatehouse-member.service.d/gatehouse-setup.conf
   state=/var/lib/gatehouse systemctl=systemctl timer=''
   on_real_host || state=$etc$state systemctl=${GATEHOUSE_SETUP_SYSTEMCTL-}
@@ -278,5 +292,6 @@ run_install() { # BUNDLE
   if [ "$address" = "${addresses%% *}" ]; then timer=gatehouse-backup-verify.timer; fi
   check_host
   if is_same_member "$id_file" || is_same_member "$id_file.pending"; then check_not_older; else check_unclaimed; fi
+  check_no_revocation_is_lost
   if [ ! -e "$id_file.pending" ] && has_settings "$current" && has_settings "$proxy"; then refresh; else install_missing; fi
 }

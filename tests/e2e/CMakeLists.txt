@@ -64,6 +64,10 @@ if(TEST e2e/heavy_requests)
   set_property(TEST e2e/heavy_requests APPEND PROPERTY ENVIRONMENT GATEHOUSE_SLOW_SYNC=$<TARGET_FILE:slow_sync>)
 endif()
 
+if(TEST e2e/stolen_host)
+  set_tests_properties(e2e/stolen_host e2e/setup PROPERTIES TIMEOUT 900)
+endif()
+
 if(TEST e2e/watch_resume)
   add_test(NAME e2e/watch_resume-soak
     COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/watch_resume_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)

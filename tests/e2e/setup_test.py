@@ -76,6 +76,16 @@ class Mistakes(SetupCase):
         self.assertEqual(self.files("cluster") | self.files(HOSTS[0]), {})
         self.assertNotIn(S3_SECRET, self.output)
 
+    def test_settings_as_editors_save_them(self) -> None:
+        for text, cause in ((b"# a\rAWS_REGION=a # b", "line 2: put the comment"), (b'AWS_REGION="a"\t# b', "comment"),
+                            (b"AWS_REGION= # b", "comment"), ("# a\nAWS_REGION=a".encode("utf-16-le"), "UTF-16")):
+            (self.home / "bad").write_bytes(text)
+            self.assertIn(cause, self.sh("gatehouse-setup --bundles cluster --backup-to /b --settings bad 127.0.0.1", 1))
+        (self.home / "s3.env").write_bytes(b'# note\rAWS_REGION=a#b \r export AWS_PROFILE="c #d"\r')
+        self.bundles()
+        self.install()
+        self.assertEqual([self.settings("member")[name] for name in ("AWS_REGION", "AWS_PROFILE")], ["a#b", '"c #d"'])
+
     def test_repeated_steps_and_wrong_bundles(self) -> None:
         (self.home / "s3.env").write_bytes(b"\xef\xbb\xbfexport AWS_REGION=here\r\n\r\n# note\r\nAWS_PROFILE=last")
         self.bundles()
