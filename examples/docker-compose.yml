@@ -3,6 +3,7 @@
 #   docker compose -f examples/docker-compose.yml up --build
 #   etcdctl --endpoints=127.0.0.1:23790 member list
 #
+# Let your application depend on the proxy with `condition: service_healthy`. Revisions older than an hour are compacted.
 # Settings come from the environment, as is usual for containers; the flags of examples/Procfile do as well.
 # tests/examples/compose_test.py starts what this file says, without Docker.
 services:
@@ -11,6 +12,12 @@ services:
     build: {context: .., dockerfile: examples/Dockerfile}
     command: gatehouse-member
     restart: unless-stopped
+    healthcheck: &health
+      test: [CMD, gatehousectl, endpoint, health]  # not CMD-SHELL: the image has no shell
+      interval: 10s
+      timeout: 10s
+      retries: 3
+      start_period: 1m
     volumes: ["etcd1:/var/lib/etcd"]
     environment:
       ETCD_NAME: etcd1
@@ -23,10 +30,13 @@ services:
       ETCD_INITIAL_CLUSTER_STATE: new
       ETCD_INITIAL_CLUSTER_TOKEN: etcd-cluster
       ETCD_AUTOPILOT: "true"
+      ETCD_AUTO_COMPACTION_MODE: periodic
+      ETCD_AUTO_COMPACTION_RETENTION: 1h
   etcd2:
     image: gatehouse
     command: gatehouse-member
     restart: unless-stopped
+    healthcheck: *health
     volumes: ["etcd2:/var/lib/etcd"]
     environment:
       ETCD_NAME: etcd2
@@ -39,10 +49,13 @@ services:
       ETCD_INITIAL_CLUSTER_STATE: new
       ETCD_INITIAL_CLUSTER_TOKEN: etcd-cluster
       ETCD_AUTOPILOT: "true"
+      ETCD_AUTO_COMPACTION_MODE: periodic
+      ETCD_AUTO_COMPACTION_RETENTION: 1h
   etcd3:
     image: gatehouse
     command: gatehouse-member
     restart: unless-stopped
+    healthcheck: *health
     volumes: ["etcd3:/var/lib/etcd"]
     environment:
       ETCD_NAME: etcd3
@@ -55,11 +68,16 @@ services:
       ETCD_INITIAL_CLUSTER_STATE: new
       ETCD_INITIAL_CLUSTER_TOKEN: etcd-cluster
       ETCD_AUTOPILOT: "true"
+      ETCD_AUTO_COMPACTION_MODE: periodic
+      ETCD_AUTO_COMPACTION_RETENTION: 1h
   proxy:
     image: gatehouse
     command: gatehouse-proxy grpc-proxy start --endpoints=etcd1:2379,etcd2:2379,etcd3:2379 --listen-addr=0.0.0.0:23790 --advertise-client-url=127.0.0.1:23790
     restart: unless-stopped
-    depends_on: [etcd1, etcd2, etcd3]
+    healthcheck:
+      <<: *health
+      test: [CMD, gatehousectl, "--endpoints=127.0.0.1:23790", endpoint, health]
+    depends_on: [etcd1, etcd2, etcd3]  # not service_healthy: the proxy must also start while a member is down
     ports: ["127.0.0.1:23790:23790"]  # local only: this cluster has no authentication
 
 volumes: {etcd1: {}, etcd2: {}, etcd3: {}}

@@ -26,7 +26,8 @@ def read(ports):
                  for outside, inside in [mapping.split(":")[-2:] for mapping in service.get("ports", [])]}
     services = []
     for name, service in file["services"].items():
-        unknown = set(service) - {"image", "build", "command", "restart", "volumes", "environment", "depends_on", "ports"}
+        unknown = set(service) - {"image", "build", "command", "restart", "volumes", "environment", "depends_on", "ports",
+                                  "healthcheck"}  # tests/packages/compose_test.py runs the health checks
         if unknown:
             raise AssertionError(f"this test does not know what {unknown} of {name} would do")
 
