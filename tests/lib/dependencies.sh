@@ -33,5 +33,5 @@ optional_packages=(
 )
 
 tests_packages=("${test_packages[@]}" "${optional_test_packages[@]}")
-image_packages=(umoci dnsmasq-base)
+image_packages=(umoci dnsmasq-base busybox-static)
 guest_packages=(qemu-system-x86 qemu-utils e2fsprogs openssh-client)

@@ -175,7 +175,7 @@ class Case(unittest.TestCase):
 
 
 def tool_directory() -> pathlib.Path:
-    """Where kubeadm, kube-apiserver and kubectl are. Call it before the test leaves the machine's network."""
+    """Where kubeadm, kube-apiserver, kubectl and helm are. Call it before the test leaves the machine's network."""
     done = subprocess.run([cluster.ROOT / "tests/packages/fetch_kubernetes"], capture_output=True, text=True, check=False)
     if done.returncode != 0:
         raise (cluster.NotHere if done.returncode == cluster.SKIPPED else RuntimeError)(done.stderr.strip())

@@ -1,0 +1,52 @@
+{{- /* Restores the first pod's volume as a cluster of one, which the other pods then join. */}}
+{{- if .Values.restore.enabled }}
+{{- $name := include "gatehouse.name" . }}
+{{- $pod := print $name "-member-0" }}
+{{- $url := include "gatehouse.peerURL" (list . $pod) }}
+{{- $labels := include "gatehouse.labels" (list . "restore") -}}
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: data-{{ $pod }}
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{ include "gatehouse.labels" (list . "member") }}
+  annotations: {helm.sh/resource-policy: keep}
+spec: {{- include "gatehouse.claim" . | nindent 2 }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-restore-{{ include "gatehouse.jobSuffix" . }}
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{ $labels }}
+spec:
+  backoffLimit: 0
+  template:
+    metadata:
+      labels: {{ $labels }}
+    spec: {{- include "gatehouse.pod" (list . .Values.member) | nindent 6 }}
+      restartPolicy: Never
+      containers:
+        - name: restore
+          {{- include "gatehouse.container" . | nindent 10 }}
+          {{- include "gatehouse.resources" . | nindent 10 }}
+          {{- include "gatehouse.backupCredentials" . | nindent 10 }}
+          env: {{- include "gatehouse.extraEnv" .Values.member.env | nindent 12 }}
+          command:
+            - gatehousectl
+            - backup
+            - restore
+            - {{ .Values.restore.from | default .Values.backup.to | required "restore.enabled requires restore.from or backup.to" | quote }}
+            - --data-dir=/var/lib/etcd/data
+            - --name={{ $pod }}
+            - --initial-cluster={{ $pod }}={{ $url }}
+            - --initial-cluster-token={{ $name }}.{{ .Release.Namespace }}
+            - --initial-advertise-peer-urls={{ $url }}
+            {{- range .Values.restore.flags }}
+            - {{ quote . }}
+            {{- end }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/etcd}
+      volumes:
+        - {name: data, persistentVolumeClaim: {claimName: data-{{ $pod }}}}
+{{- end }}
