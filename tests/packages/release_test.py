@@ -18,7 +18,7 @@ class Release(unittest.TestCase):
         self.output = self.work / "any place"
 
     def release(self, build: pathlib.Path) -> None:
-        run(cluster.ROOT / "packaging/release", "--native-only", "--build", build, f"--output={self.output}")
+        run(cluster.ROOT / "packaging/release", "--native-only", "--allow-outdated", "--build", build, f"--output={self.output}")
 
     def test_files(self) -> None:
         self.release(BUILD)
@@ -36,6 +36,17 @@ class Release(unittest.TestCase):
         libraries = {each["name"]: each["version"] for each in sbom["components"]}
         for package in ("libc6-dev", "libssl-dev", "libnghttp2-dev"):
             self.assertEqual(libraries[package], run("dpkg-query", "-W", "-f=${Version}", package))
+
+    def test_outdated_libraries_are_refused(self) -> None:
+        for update, newest, message in (("true", "3.0.22", "libssl-dev: 3.0.9 -> 3.0.22"), ("false", "3.0.9", "cannot check"),
+                                        ("true", "3.0.9", "gatehouse-member is missing")):
+            for name, script in (("apt-get", update), ("apt-cache", f"echo 'libssl-dev:\n Installed: 3.0.9\n Candidate: {newest}'")):
+                (self.work / name).write_text(f"#!/bin/sh\n{script}\n")
+                (self.work / name).chmod(0o755)
+            with self.assertRaisesRegex(AssertionError, message) as refusal:
+                run("env", f"PATH={self.work}:{os.environ['PATH']}", cluster.ROOT / "packaging/release", "--build", self.work,
+                    f"--output={self.output}")
+            self.assertEqual("--allow-outdated" in str(refusal.exception), "missing" not in message)
 
     def test_missing_and_stale_programs_are_refused(self) -> None:
         with self.assertRaisesRegex(AssertionError, "gatehouse-member is missing"):
