@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 namespace gatehouse {
 
@@ -15,6 +16,12 @@ inline std::string redact_url_password(std::string text) {
   if (colon < at && colon + 1 < at && text[colon] == ':')
     text.replace(colon + 1, at - colon - 1, "***");
   return text;
+}
+
+// A malformed "-name=value" for an error message: without the value, which may be a password.
+inline std::string without_flag_value(std::string_view word) {
+  const size_t equals = word.find('=');
+  return std::string(equals == word.find_first_not_of('-') ? word : word.substr(0, equals));
 }
 
 }  // namespace gatehouse

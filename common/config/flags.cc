@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/redact.h"
 #include "common/config/option_value.h"
 
 namespace gatehouse::config {
@@ -74,7 +75,8 @@ class Parser {
         // pflag's shorthands: none but -h is defined.
         flags_.help = word[1] == 'h';
         if (!flags_.help) {
-          fail("unknown shorthand flag: '" + std::string(1, word[1]) + "' in " + std::string(word));
+          fail("unknown shorthand flag: '" + std::string(1, word[1]) + "' in " +
+               without_flag_value(word));
         }
       }
     }
@@ -127,7 +129,7 @@ class Parser {
   // https://pkg.go.dev/flag#hdr-Command_line_flag_syntax
   void go_flag(std::string_view text) {
     const std::optional<Word> word = split_word(text.substr(text[1] == '-' ? 2 : 1));
-    if (!word.has_value()) return fail("bad flag syntax: " + std::string(text));
+    if (!word.has_value()) return fail("bad flag syntax: " + without_flag_value(text));
     const std::string name(word->name);
     const size_t index = find(name);
     if (index == SIZE_MAX) {
@@ -155,7 +157,7 @@ class Parser {
   // github.com/spf13/pflag, which cobra uses.
   void cobra_flag(std::string_view text) {
     const std::optional<Word> word = split_word(text.substr(2));
-    if (!word.has_value()) return fail("bad flag syntax: " + std::string(text));
+    if (!word.has_value()) return fail("bad flag syntax: " + without_flag_value(text));
     const size_t index = find(word->name);
     if (index == SIZE_MAX) {
       flags_.help = word->name == "help";

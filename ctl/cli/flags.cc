@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/duration.h"
+#include "common/base/redact.h"
 #include "ctl/cli/go_text.h"
 
 namespace gatehouse::ctl {
@@ -217,7 +218,7 @@ Status parse_long(std::string_view argument, const std::string* next, FlagValues
                   ParsedWords& parsed, size_t& used) {
   const std::string_view body = argument.substr(2);
   if (body[0] == '-' || body[0] == '=') {
-    return invalid_argument("bad flag syntax: " + std::string(argument));
+    return invalid_argument("bad flag syntax: " + without_flag_value(argument));
   }
   const size_t equals = body.find('=');
   const std::string_view name = body.substr(0, equals);
@@ -243,7 +244,7 @@ Status parse_short(std::string_view argument, const std::string* next, FlagValue
     const Flag* flag = values.find(letter);
     if (flag == nullptr) {
       if (letter == 'h') return parsed.help = true, Status();
-      return invalid_argument("unknown shorthand flag: " + in);
+      return invalid_argument("unknown shorthand flag: " + without_flag_value(in));
     }
     if (letters.size() > 1 && letters[0] == '=') {
       return set_named(*flag, letters.substr(1), values);

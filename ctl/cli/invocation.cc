@@ -142,7 +142,11 @@ Exit Invocation::prepare_output() {
   if (flags.boolean("debug")) {
     std::map<std::string, std::string> in_force;
     for (const Flag& flag : path.front()->shared_flags) {
-      in_force[variable_of(flag)] = flags.printed(flag.name);
+      std::string value = flags.printed(flag.name);
+      const std::string_view name = flag.name;
+      const bool secret = name == "password" || name == "auth-jwt-token" ||
+                          (name == "user" && value.find(':') != std::string::npos);
+      in_force[variable_of(flag)] = secret && !value.empty() ? "***" : std::move(value);
     }
     for (const auto& [name, value] : in_force) {
       std::fprintf(stderr, "%s=%s\n", name.c_str(), value.c_str());
