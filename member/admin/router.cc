@@ -85,10 +85,10 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
   const auto answer = [&](const web::Answer& with, const web::Cors& cors) {
     return web::answer_now(stream, with, cors);
   };
-  const bool forged =
-      has_certificate_user(stream) && gateway::may_forge_certificate_user(stream, access_);
-  if (surface == Surface::kGrpcOnly ||
-      (surface == Surface::kAll && rpc::Server::is_grpc(head))) {
+  // A certificate without a name counts too: its holder may list members and grant leases.
+  const bool forged = access_.client_cert_auth && stream.peer().certificate_verified &&
+                      state_.auth_enabled() && gateway::may_forge_certificate_user(stream, access_);
+  if (surface == Surface::kGrpcOnly || (surface == Surface::kAll && rpc::Server::is_grpc(head))) {
     if (forged) return answer(gateway::forged_certificate_answer(), web::Cors::none());
     return grpc_.start(stream, executor_);
   }
@@ -113,7 +113,9 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
   }
   if (head.method == "OPTIONS") return answer({.content_type = ""}, cors_);
   if (const auto refusal = access_.refuse_origin(head)) return answer(*refusal, cors_);
-  if (forged && row != nullptr && row->permission != etcd::HttpPermission::kPublic) {
+  // The gateway ignores certificates, and other origins log in through it.
+  if (forged && row != nullptr && !row->options.gateway &&
+      row->permission != etcd::HttpPermission::kPublic) {
     return answer(gateway::forged_certificate_answer(), web::Cors::none());
   }
   return serve(cors_);

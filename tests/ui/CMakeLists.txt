@@ -19,7 +19,9 @@ foreach(name banners keys scale)
   set_tests_properties(ui/${name} PROPERTIES TIMEOUT 600 LABELS ui SKIP_RETURN_CODE 77)
 endforeach()
 
-add_test(NAME ui/event_source
-  COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/event_source_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
-set_tests_properties(ui/event_source PROPERTIES TIMEOUT 300 LABELS ui SKIP_RETURN_CODE 77
-  ENVIRONMENT GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>)
+foreach(name event_source origins)
+  add_test(NAME ui/${name}
+    COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
+  set_tests_properties(ui/${name} PROPERTIES TIMEOUT 300 LABELS ui SKIP_RETURN_CODE 77
+    ENVIRONMENT GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>)
+endforeach()
