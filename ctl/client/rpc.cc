@@ -9,6 +9,7 @@
 #include "common/rpc/typed.h"
 #include "ctl/client/connections.h"
 #include "ctl/client/methods.h"
+#include "ctl/client/password.h"
 #include "etcd/errors.h"
 #include "etcd/rpcs.h"
 
@@ -105,9 +106,19 @@ class NetworkClient final : public Client {
         token_(options_.token) {}
 
   Status authenticate() {
+    const std::string password(password_in(options_.password));
+    Status status = log_in(password);
+    // Earlier releases stored the whole line of a password file.
+    if (password != options_.password && etcd::errors::kLoginFailed.matches(status)) {
+      return log_in(options_.password);
+    }
+    return status;
+  }
+
+  Status log_in(const std::string& password) {
     etcdserverpb::AuthenticateRequest request;
     request.set_name(options_.user);
-    request.set_password(options_.password);
+    request.set_password(password);
     etcdserverpb::AuthenticateResponse response;
     Status status = call_once(rpc::kAuthenticate.path, request, &response,
                               steady_clock::now() + options_.dial_timeout);

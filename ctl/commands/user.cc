@@ -1,5 +1,6 @@
 #include "ctl/cli/invocation.h"
 #include "ctl/client/methods.h"
+#include "ctl/client/password.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/role.h"
 
@@ -18,14 +19,18 @@ Exit user_done(Invocation& in, const Response& response, const std::string& text
 
 // From a terminal, twice; or with --interactive=false a line of stdin.
 Exit new_password(const Invocation& in, const std::string& user, std::string& password) {
-  if (!in.flags.boolean("interactive")) {
-    password = read_line().value_or("");
-    return {};
+  const bool interactive = in.flags.boolean("interactive");
+  const std::string line =
+      interactive ? ask_password("Password of " + user + ": ") : read_line().value_or("");
+  if (line.starts_with("\xFF\xFE") || line.starts_with("\xFE\xFF") ||
+      line.find('\0') != std::string::npos) {
+    return bad_arguments("the password is in UTF-16 or contains a NUL byte; save it as UTF-8");
   }
-  password = ask_password("Password of " + user + ": ");
+  password = password_in(line);
+  if (!interactive) return {};
   if (password.empty()) return bad_arguments("empty password");
   const std::string again = ask_password("Type password of " + user + " again for confirmation: ");
-  if (password != again) return bad_arguments("given passwords are different");
+  if (password != password_in(again)) return bad_arguments("given passwords are different");
   return {};
 }
 
