@@ -1,14 +1,32 @@
 #include "member/listeners.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <string>
 #include <utility>
 
+#include "common/tls/credentials.h"
 #include "common/tls/faults.h"
 #include "common/tls/file_metrics.h"
+#include "common/tls/files.h"
 #include "member/settings.h"
 
 namespace gatehouse::member {
+namespace {
+
+// The certificates that are now in a listener's CA file, in DER.
+std::vector<std::string> authorities_of(const tls::ReloadingContext* context) {
+  if (context == nullptr) return {};
+  for (const auto& file : context->file_statuses()) {
+    std::error_code ignored;
+    if (file.kind != "ca" || !std::filesystem::is_regular_file(file.path, ignored)) continue;
+    const Result<std::string> text = tls::read_file("trusted_ca_file", file.path);
+    if (text.ok()) return tls::der_blocks(*text, "CERTIFICATE");
+  }
+  return {};
+}
+
+}  // namespace
 
 Status TlsContexts::load(const Options& options, const log::Logger& logger) {
   const auto keep = [&](auto loaded, std::unique_ptr<tls::ReloadingContext>& context) -> Status {
@@ -28,6 +46,9 @@ Status TlsContexts::load(const Options& options, const log::Logger& logger) {
       keep(listener_tls(options, options.client_tls, client_urls, "client"), client));
   GATEHOUSE_RETURN_IF_ERROR(
       keep(listener_tls(options, options.peer_tls, options.listen_peer_urls, "peer"), peer));
+  if (const auto& server = options.peer_tls.server) {
+    checks_peer_names = !server->allowed_cn.empty() || !server->allowed_hostname.empty();
+  }
   return keep(dialing_tls(options, logger), dialing);
 }
 
@@ -35,6 +56,16 @@ void TlsContexts::add_metrics(metrics::Registry& registry) const {
   tls::add_file_metrics(registry, "client", client.get());
   tls::add_file_metrics(registry, "peer", peer.get());
   tls::add_file_metrics(registry, "peer-dial", dialing.get());
+  registry.computed_gauge(
+      "gatehouse_tls_shared_ca",
+      "1 if the peer port trusts a CA of the client port and does not check certificate names.",
+      [this] {
+        if (checks_peer_names) return 0.0;
+        const std::vector<std::string> of_peers = authorities_of(peer.get());
+        return std::ranges::find_first_of(of_peers, authorities_of(client.get())) != of_peers.end()
+                   ? 1.0
+                   : 0.0;
+      });
 }
 
 Status listen_at(httpio::HttpServer& server, const std::vector<Url>& urls,

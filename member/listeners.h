@@ -22,6 +22,7 @@ struct TlsContexts {
   std::unique_ptr<tls::ReloadingContext> client;  // null if no client or metrics URL uses TLS
   std::unique_ptr<tls::ReloadingContext> peer;    // null if no peer URL uses TLS
   std::unique_ptr<tls::ReloadingContext> dialing;
+  bool checks_peer_names = false;
 };
 
 // An address that is listed with and without TLS serves both on one socket.

@@ -27,7 +27,7 @@ bool lacks_peer_ca(const MetricsPage& metrics) {
 
 std::vector<Finding> diagnose_exposure(const Survey& survey) {
   bool networked = false;
-  std::string clear_clients, clear_peers, open_peers;
+  std::string clear_clients, clear_peers, open_peers, shared_ca;
   for (const SurveyedMember& member : survey.members) {
     const auto any = [](const std::vector<std::string>& urls, std::string_view scheme) {
       return std::any_of(urls.begin(), urls.end(), [&](const std::string& url) {
@@ -41,13 +41,20 @@ std::vector<Finding> diagnose_exposure(const Survey& survey) {
     if (any(member.client_urls, "http://")) add_to(clear_clients);
     if (any(member.peer_urls, "http://")) add_to(clear_peers);
     if (any(member.peer_urls, "https://") && lacks_peer_ca(member.metrics)) add_to(open_peers);
+    for (const auto& shared : member.metrics.samples("gatehouse_tls_shared_ca")) {
+      if (shared.value != 0) add_to(shared_ca);
+    }
   }
   std::vector<Finding> findings;
-  if (!networked) return findings;
-
   const auto warn = [&](const std::string& names, const char* text, const char* remedy) {
     if (!names.empty()) findings.push_back({Verdict::kNote, "tls", names + text, remedy});
   };
+  warn(shared_ca,
+       ": clients and peers share a CA, so a client can act as a peer and change all data",
+       "set --peer-trusted-ca-file to a CA that signs only peer certificates, or set "
+       "--peer-cert-allowed-cn");
+  if (!networked) return findings;
+
   warn(clear_clients, ": client traffic crosses the network unencrypted",
        "use https client URLs with --cert-file and --key-file; see gatehousectl cert");
   warn(clear_peers, ": the peer port has no TLS, so anyone who reaches it can change all data",

@@ -8,7 +8,7 @@
 
 namespace gatehouse::ctl {
 
-// Nothing for a cluster whose URLs are all local. Never a problem: a firewall may protect the
+// Only a shared CA is reported if all URLs are local. Never a problem: a firewall may protect the
 // cluster, and scripts take doctor's exit code for its health.
 std::vector<Finding> diagnose_exposure(const Survey& survey);
 
