@@ -56,9 +56,9 @@ groups:
         labels: {severity: critical}
         annotations: *failed
       - alert: etcdGRPCRequestsSlow
-        # Defragment is expected to be slow.
+        # Lock and Campaign wait for other clients, Authenticate hashes a password, and the others read the whole database.
         expr: >-
-          histogram_quantile(0.99, sum by (job, instance, grpc_service, grpc_method, le) (rate(grpc_server_handling_seconds_bucket{job=~".*etcd.*",grpc_type="unary",grpc_method!="Defragment"}[5m])))
+          histogram_quantile(0.99, sum by (job, instance, grpc_service, grpc_method, le) (rate(grpc_server_handling_seconds_bucket{job=~".*etcd.*",grpc_type="unary",grpc_method!~"Lock|Campaign|Authenticate|Defragment|Hash|HashKV"}[5m])))
           > 0.15
         for: 10m
         labels: {severity: critical}
@@ -204,3 +204,20 @@ groups:
           description: "{{ $value | humanizePercentage }} on {{ $labels.instance }}."
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#memory-and-descriptors'
           action: Find the clients with `gatehousectl top`, or give the process more memory.
+      - alert: GatehouseAuthenticationDisabled
+        # A cluster that has never had users may be protected by certificates or a firewall.
+        expr: max by (job) (gatehouse_auth_enabled) == 0 and max by (job) (max_over_time(gatehouse_auth_enabled[7d])) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: Authentication has been disabled.
+          description: "Every client that can connect to {{ $labels.job }} has full access."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#authentication-and-audit'
+          action: Run `gatehousectl auth enable`, and search the audit log for Auth/AuthDisable.
+      - alert: GatehouseAuditLinesDropped
+        expr: increase(gatehouse_audit_dropped_lines_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The audit log of a member or proxy is incomplete.
+          description: "{{ $labels.instance }} dropped {{ $value | humanize }} lines in 15 minutes."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#authentication-and-audit'
+          action: Check the free space and the speed of the device or pipe that --audit-log names.

@@ -88,7 +88,6 @@ Feed::~Feed() {
 
 void Feed::list() {
   phase_ = Phase::kListing;
-  metrics_.reloads.add();
   listing_doubts_ = mirror_.doubts();
   listed_sources_ = {};
   ask_version();
@@ -139,6 +138,8 @@ bool Feed::on_page(std::string_view header, size_t bytes, size_t to_come) {
 }
 
 void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
+  // Automatic mirrors come and go on a healthy proxy, and have a counter of their own.
+  if (!mirror_.by_use() || mirror_.store.revision() != 0) metrics_.reloads.add();
   const size_t count = keys.size();
   if (signed_in(upstream_)) mirror_.suspect();  // until the check below says who may read this
   const bool new_history = !mirror_.verified() || revision < mirror_.store.revision();

@@ -25,8 +25,9 @@ struct Metrics {
         authorizations(registry.counter("gatehouse_proxy_authorizations_total",
                                         "Permission checks sent to members, one per batch of "
                                         "mirrored reads with the same token.")),
-        reloads(registry.counter("gatehouse_proxy_cache_reloads_total",
-                                 "Full loads of a mirrored range.")),
+        reloads(
+            registry.counter("gatehouse_proxy_cache_reloads_total",
+                             "Completed loads of a mirror, except the first of an automatic one.")),
         comparisons(registry.counter("gatehouse_proxy_cache_comparisons_total",
                                      "Times a mirror was compared with the cluster because no "
                                      "connection to a member had survived.")),

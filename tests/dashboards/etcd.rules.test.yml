@@ -187,3 +187,37 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 15m
         exp_samples: [{labels: 'ALERTS{alertname="etcdDatabaseHighFragmentationRatio",alertstate="firing",severity="warning",job="etcd",instance="a"}', value: 1}]
+
+  - name: calls that are slow by design
+    interval: 1m
+    input_series:
+      - {series: 'grpc_server_handling_seconds_bucket{job="etcd",instance="a",grpc_type="unary",grpc_method="Lock",le="0.25"}', values: 0+0x20}
+      - {series: 'grpc_server_handling_seconds_bucket{job="etcd",instance="a",grpc_type="unary",grpc_method="Lock",le="+Inf"}', values: 0+100x20}
+      - {series: 'grpc_server_handling_seconds_bucket{job="etcd",instance="a",grpc_type="unary",grpc_method="Campaign",le="0.25"}', values: 0+0x20}
+      - {series: 'grpc_server_handling_seconds_bucket{job="etcd",instance="a",grpc_type="unary",grpc_method="Campaign",le="+Inf"}', values: 0+100x20}
+      - {series: 'grpc_server_handling_seconds_bucket{job="etcd",instance="a",grpc_type="unary",grpc_method="Authenticate",le="0.25"}', values: 0+0x20}
+      - {series: 'grpc_server_handling_seconds_bucket{job="etcd",instance="a",grpc_type="unary",grpc_method="Authenticate",le="+Inf"}', values: 0+100x20}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 15m, exp_samples: []}
+
+  - name: authentication is disabled in one cluster, was never enabled in another, and has not reached a new member of a third
+    interval: 1m
+    input_series:
+      - {series: 'gatehouse_auth_enabled{job="etcd",instance="a"}', values: 1 1 0+0x20}
+      - {series: 'gatehouse_auth_enabled{job="etcd-open",instance="a"}', values: 0+0x20}
+      - {series: 'gatehouse_auth_enabled{job="etcd-growing",instance="a"}', values: 1+0x20}
+      - {series: 'gatehouse_auth_enabled{job="etcd-growing",instance="b"}', values: 0+0x20}
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 15m
+        exp_samples: [{labels: 'ALERTS{alertname="GatehouseAuthenticationDisabled",alertstate="firing",severity="critical",job="etcd"}', value: 1}]
+
+  - name: audit lines are dropped once
+    interval: 1m
+    input_series:
+      - {series: 'gatehouse_audit_dropped_lines_total{instance="a"}', values: 0 0 3+0x20}
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 5m
+        exp_samples: [{labels: 'ALERTS{alertname="GatehouseAuditLinesDropped",alertstate="firing",severity="warning",instance="a"}', value: 1}]
+      - {expr: ALERTS, eval_time: 20m, exp_samples: []}
