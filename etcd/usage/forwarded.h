@@ -1,5 +1,6 @@
 // How a proxy names its client to a member. Any client can send this metadata, so it grants nothing
-// and is always reported together with the address of the connection.
+// and is always reported together with the address of the connection. Its presence, even without
+// an address, keeps a member from accepting the proxy's certificate as the client's credentials.
 #pragma once
 
 #include <string>
@@ -20,7 +21,7 @@ inline rpc::Metadata forwarded_metadata(const rpc::Metadata& metadata, std::stri
   }
   // The path of a socket may hold bytes that a header cannot.
   if (address.starts_with("unix") || address.starts_with('@')) address = "unix";
-  if (!address.empty()) onward.emplace_back(kForwardedFor, address);
+  onward.emplace_back(kForwardedFor, address);
   return onward;
 }
 

@@ -6,6 +6,7 @@
 #include "etcd/access/credentials.h"
 #include "etcd/errors.h"
 #include "etcd/rpcs.h"
+#include "etcd/usage/forwarded.h"
 
 namespace gatehouse::api {
 namespace {
@@ -66,6 +67,8 @@ Result<Identity> Callers::identify(const rpc::Metadata& metadata, const env::Pee
   }
   if (credentials.kind == Kind::kCertificate && options_.certificates &&
       !rpc::find(metadata, "grpcgateway-accept")) {
+    // A proxy's certificate has no name, and does not vouch for the clients behind it.
+    if (credentials.value.empty() && rpc::find(metadata, usage::kForwardedFor)) return Identity();
     return Identity{true, std::string(credentials.value), revision};
   }
   if (peer.address == kInternalAddress) {

@@ -7,6 +7,7 @@
 #include "common/httpio/one_request.h"
 #include "common/web/answer.h"
 #include "etcd/access/http_caller.h"
+#include "etcd/errors.h"
 #include "etcd/gateway/on_behalf.h"
 #include "etcd/ui/member_urls.h"
 #include "etcd/ui/members.h"
@@ -39,7 +40,7 @@ class Statuses final : public http::StreamHandler {
 
  private:
   void on_member_list(const Status& status, std::string_view list) {
-    if (status.code() == StatusCode::kUnauthenticated) {
+    if (status.code() == StatusCode::kUnauthenticated || etcd::errors::kUserEmpty.matches(status)) {
       return web::send(stream_, gateway::error_answer(status), web::Cors::none());
     }
     if (etcd::credentials_of(stream_).kind == etcd::Credentials::Kind::kPassword) login_ = status;

@@ -8,6 +8,7 @@
 #include "etcd/access/credentials.h"
 #include "etcd/errors.h"
 #include "etcd/fields.h"
+#include "etcd/usage/forwarded.h"
 #include "proto/rpc.pb.h"
 #include "proxy/services/authorizer.h"
 #include "proxy/services/resumption.h"
@@ -98,7 +99,8 @@ KeepAlives::KeepAlives(upstream::Upstream& upstream, UpstreamLimits limits,
     : upstream_(upstream),
       limits_(limits),
       metrics_(metrics),
-      options_{.max_receive_bytes = limits.max_receive_bytes} {}
+      options_{.metadata = usage::forwarded_metadata({}, ""),
+               .max_receive_bytes = limits.max_receive_bytes} {}
 
 KeepAlives::KeepAlives(upstream::Upstream& upstream, UpstreamLimits limits,
                        const mirror::Metrics& metrics, rpc::CallOptions options,
