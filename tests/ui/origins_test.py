@@ -99,8 +99,8 @@ class Origins(AuthCase):
         page.goto(self.site)
         read = page.evaluate(CALL, [origin, lines, BODY])
         self.assertIn("/version", dict(read), "the other site reaches the server")
-        # A stream reports a refusal in its body.
-        self.assertFalse({path: text[:200] for path, text in read if not re.fullmatch(PUBLIC, path) and not re.search(REFUSED, text)})
+        # A stream reports a refusal in its body; Observe just ends.
+        self.assertFalse({path: text[:200] for path, text in read if text and not re.fullmatch(PUBLIC, path) and not re.search(REFUSED, text)})
         self.assertEqual(self.state(), before)
 
     def test_member(self) -> None:
