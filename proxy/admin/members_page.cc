@@ -7,7 +7,6 @@
 #include "common/httpio/one_request.h"
 #include "common/web/answer.h"
 #include "etcd/access/http_caller.h"
-#include "etcd/errors.h"
 #include "etcd/gateway/on_behalf.h"
 #include "etcd/ui/member_urls.h"
 #include "etcd/ui/members.h"
@@ -40,7 +39,7 @@ class Statuses final : public http::StreamHandler {
 
  private:
   void on_member_list(const Status& status, std::string_view list) {
-    if (status.code() == StatusCode::kUnauthenticated || etcd::errors::kUserEmpty.matches(status)) {
+    if (status.code() == StatusCode::kUnauthenticated) {
       return web::send(stream_, gateway::error_answer(status), web::Cors::none());
     }
     if (etcd::credentials_of(stream_).kind == etcd::Credentials::Kind::kPassword) login_ = status;

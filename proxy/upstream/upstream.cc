@@ -7,7 +7,6 @@
 
 #include "common/base/check.h"
 #include "etcd/rpcs.h"
-#include "etcd/usage/forwarded.h"
 #include "proxy/upstream/call.h"
 #include "proxy/upstream/endpoint.h"
 #include "proxy/upstream/held_call.h"
@@ -46,10 +45,6 @@ Upstream::~Upstream() {
 std::unique_ptr<rpc::ClientCall> Upstream::start(std::string_view path, CallKind kind,
                                                  rpc::CallOptions options,
                                                  rpc::ClientHandler& handler) {
-  // Pages that call the members directly also do so for a client.
-  if (options.peer != nullptr && !rpc::find(options.metadata, usage::kForwardedFor)) {
-    options.metadata.emplace_back(usage::kForwardedFor, "");
-  }
   if (kind.own && sign_in_) {
     if (!kind.stream) {
       return std::make_unique<OwnCall>(*this, *sign_in_, path, kind, std::move(options), handler);
@@ -323,7 +318,8 @@ Endpoint* Upstream::pick(CallKind kind, bool for_leader,
   preference_.keep_preferred(candidates_);
   slow_start_.thin_out(candidates_, executor_.now_ms());
   Endpoint& picked = *endpoints_[picker_.pick(candidates_, stream)];
-  const bool to_leader = leader != nullptr && leader->calls() <= picked.calls() + kLeaderHandicap;
+  const bool to_leader =
+      leader != nullptr && leader->calls() <= picked.calls() + kLeaderHandicap;
   return to_leader ? leader : &picked;
 }
 

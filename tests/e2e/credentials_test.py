@@ -82,7 +82,7 @@ class SharedAuthority(AuthCase):
         self.assert_logs(member, "serving client traffic", 30)
         code, out, err = support.command(TOOL, f"--endpoints={url}", f"--cacert={clients.ca}", f"--cert={clients.cert}",
                                          f"--key={clients.key}", "doctor")
-        self.assertRegex(out, "ok +quorum", (code, err))
+        self.assertRegex(out, "1 of 1 voters", (code, err))
         return out
 
     def test_doctor_reports_it(self) -> None:
