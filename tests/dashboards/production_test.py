@@ -22,8 +22,9 @@ from auth_support import etcd_grpc, grpc
 from setup_test import HOSTS, MEMBER, SetupCase
 
 import support
-from etcd_grpc import message, one
 from support import cluster, wait_for
+
+from etcd_grpc import message, one
 
 # Rules that wait for ten minutes first need a few scrapes.
 DURATION_S = 660
@@ -84,7 +85,7 @@ class Production(SetupCase):
             self.install(host)
             self.daemon(MEMBER, environment=self.settings("member", host), name="member")
         for host in HOSTS:
-            self.serving(support.PROXY, environment=self.settings("proxy", host))
+            self.serving(self.home / "bin/gatehouse-proxy", environment=self.settings("proxy", host))
         self.sh("""gatehouse-setup --init cluster; gatehousectl cert issue client app --dir cluster/pki; PATH=cluster:$PATH
             ctl role add app; ctl role grant-permission app readwrite --prefix /; ctl user add app:pw; ctl user grant-role app app""")
         self.start_prometheus()

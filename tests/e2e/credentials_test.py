@@ -9,9 +9,10 @@ from auth_support import AuthCase, RpcError, basic, fetch
 from cert_command_test import TOOL
 from route_tables_test import get_paths
 
-import certificates
 import support
 from support import cluster
+
+import certificates
 
 
 class ProxyCertificate(AuthCase):

@@ -8,9 +8,9 @@ import subprocess
 from auth_support import AuthCase, basic, fetch
 from cert_command_test import TOOL
 from route_tables_test import get_paths
+from s3_server import S3Server
 
 import support
-from s3_server import S3Server
 from support import b64, cluster, wait_for
 
 MARK = "MarkedSecret"

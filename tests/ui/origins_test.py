@@ -20,9 +20,10 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 from auth_support import PASSWORD, AuthCase, fetch
 from route_tables_test import AGENT_WRITES, HTTP_WRITES, REFUSED, get_paths
 
-import certificates
 import support
 from support import b64, cluster, wait_for
+
+import certificates
 
 PUBLIC = r"/(proxy/)?(health|metrics)|/(livez|readyz).*|/version|/openapi.json|/ui|/debug/vars|/v3/auth/status"
 # Valid for most RPCs at once, as unknown fields are ignored.
