@@ -96,7 +96,7 @@ void Metrics::set_known_peers(uint64_t local, const membership::Members& members
 }
 
 void Metrics::set_alarm(const alarm::Alarm& alarm, bool on) const {
-  const char* type = alarm.type == alarm::kNoSpace   ? "NOSPACE"
+  const char* type = alarm.type == alarm::kNoSpace ? "NOSPACE"
                      : alarm.type == alarm::kCorrupt ? "CORRUPT"
                                                      : "UNKNOWN";
   alarms_.with({hex(alarm.member), type}).set(on ? 1 : 0);
@@ -141,7 +141,8 @@ void add_server_metrics(metrics::Registry& registry, const replica::Replica& rep
   gauge("etcd_mvcc_db_total_size_in_use_in_bytes",
         "Total size of the underlying database logically in use in bytes.",
         [&backend = state.backend] { return static_cast<double>(backend.size_in_use_bytes()); });
-  gauge("etcd_mvcc_db_open_read_transactions", "The number of currently open read transactions",
+  gauge("etcd_mvcc_db_open_read_transactions",
+        "The number of currently open read transactions",
         [&backend = state.backend] { return static_cast<double>(backend.open_readers()); });
   gauge("etcd_disk_defrag_inflight",
         "Whether or not defrag is active on the member. 1 means active, 0 means not.",
@@ -154,19 +155,16 @@ void add_server_metrics(metrics::Registry& registry, const replica::Replica& rep
   gauge("os_fd_used", "The number of used file descriptors.", open_descriptors);
 
   const auto features = registry.gauge_family(
-      "etcd_server_feature_enabled", "Whether or not a feature is enabled. 1 is enabled, 0 is not.",
-      {"name", "stage"});
+      "etcd_server_feature_enabled",
+      "Whether or not a feature is enabled. 1 is enabled, 0 is not.", {"name", "stage"});
   for (const FeatureGate& gate : feature_gate_table()) {
     features.with({gate.name, gate.alpha ? "ALPHA" : "BETA"}).set(facts.gates.*gate.field ? 1 : 0);
   }
   // The groups are switches for others, which say themselves what they are.
   features.with({"AllAlpha", "ALPHA"}).set(0);
   features.with({"AllBeta", "BETA"}).set(0);
-  registry
-      .gauge_family("etcd_server_id",
-                    "Server or member ID in hexadecimal format. 1 for "
-                    "'server_id' label with current ID.",
-                    {"server_id"})
+  registry.gauge_family("etcd_server_id", "Server or member ID in hexadecimal format. 1 for "
+                        "'server_id' label with current ID.", {"server_id"})
       .with({hex(facts.member_id)})
       .set(1);
   registry
@@ -176,11 +174,9 @@ void add_server_metrics(metrics::Registry& registry, const replica::Replica& rep
                     {"server_go_version"})
       .with({go_version()})
       .set(1);
-  registry
-      .gauge_family("etcd_server_version",
-                    "Which version is running. 1 for 'server_version' label with current "
-                    "version.",
-                    {"server_version"})
+  registry.gauge_family("etcd_server_version",
+                        "Which version is running. 1 for 'server_version' label with current "
+                        "version.", {"server_version"})
       .with({facts.version})
       .set(1);
 }
