@@ -63,7 +63,7 @@ STAGES = {
         r"e2e/(lifecycle|slow_clients|discovery|gateway|registration|proxy_weaknesses|proxy_faults|mirror_consistency)",
         r"e2e/(client_limits|range_stream|serializable_ordering|tracing|compaction|balancing|mirrors_by_use|gone_clients)",
         r"e2e/(frozen_members|mirror_truth|odd_requests|memory|deadlines|rolling|faults)",
-        r"examples/.*", r"dashboards/(?!.*soak).*", r"bench/operations", r"e2e/(openapi|backup_faults)",
+        r"examples/.*", r"dashboards/(?!.*soak).*", r"bench/operations", r"e2e/(openapi|backup_faults|stolen_host)",
     ), packages=("node",), needs=(ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER, DASHBOARD_VALIDATOR, NGINX_HAPROXY_PROMETHEUS),
         targets=("all",)),
     "clients": Stage("Go, Python, Node.js and Java clients during faults and beside demanding readers",
