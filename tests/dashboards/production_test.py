@@ -36,7 +36,8 @@ class Production(SetupCase):
         config = self.home / HOSTS[0] / "gatehouse/prometheus.yml"
         config.write_text(f"{config.read_text()}rule_files: ['{cluster.ROOT}/dashboards/prometheus/*.rules.yml']\n")
         self.port = cluster.free_port()
-        self.daemon(f"{programs}/prometheus", f"--config.file={config}", f"--web.listen-address=127.0.0.1:{self.port}", name="prometheus")
+        self.daemon(f"{programs}/prometheus", f"--config.file={config}", "--storage.tsdb.path=data",
+                    f"--web.listen-address=127.0.0.1:{self.port}", name="prometheus")
 
     def series(self, query: str) -> list[dict[str, str]]:
         status, body = cluster.http_get(self.port, f"/api/v1/query?query={urllib.parse.quote(query)}", 20)
