@@ -161,12 +161,24 @@ Exit create_lists(Invocation& in, Directory& directory) {
   return {};
 }
 
+Exit print_revoked(Invocation& in, const Directory& directory) {
+  for (const char* ca : {kClientCa, kPeerCa}) {
+    std::string der;
+    CTL_RETURN_IF_FAILED(read_file(directory.list_file(ca), der));
+    const Result<std::vector<std::string>> serials = revoked_serials(der);
+    CTL_RETURN_IF_ERROR(serials.status().with_context(directory.list_file(ca)));
+    for (const std::string& serial : *serials) in.out.line(std::string(ca) + ' ' + serial);
+  }
+  return {};
+}
+
 Exit run_revoke(Invocation& in) {
   CTL_RETURN_IF_FAILED(prepare(in));
-  if (in.words.empty() != in.flags.boolean("create-lists")) {
-    return bad_arguments("give either names, such as client-app, or --create-lists");
+  if (in.words.empty() != (in.flags.boolean("create-lists") || in.flags.boolean("list"))) {
+    return bad_arguments("give either names, such as client-app, or --create-lists or --list");
   }
   Directory directory(in.flags.text("dir"));
+  if (in.flags.boolean("list")) return print_revoked(in, directory);
   CTL_RETURN_IF_ERROR(directory.lock());
   if (in.words.empty()) return create_lists(in, directory);
   std::vector<std::string> names;
@@ -289,7 +301,8 @@ Command command() {
        .details = "Adds every certificate that was issued under these names to ca.crl or "
                   "peer-ca.crl, and deletes NAME.crt and NAME.key. Servers read the lists with "
                   "--client-crl-file and --peer-crl-file.",
-       .flags = {{"create-lists", FlagKind::kBool, "", "only create the missing lists, empty"}},
+       .flags = {{"create-lists", FlagKind::kBool, "", "only create the missing lists, empty"},
+                 {"list", FlagKind::kBool, "", "only print the revoked serial numbers"}},
        .run = run_revoke});
   return family;
 }

@@ -238,6 +238,21 @@ Result<std::string> extend_revocation_list(std::string_view previous, const Chai
   return contents_of(out.get());
 }
 
+Result<std::vector<std::string>> revoked_serials(std::string_view der) {
+  const unsigned char* at = octets_of(der);
+  const std::unique_ptr<X509_CRL, decltype(&X509_CRL_free)> list(
+      d2i_X509_CRL(nullptr, &at, static_cast<long>(der.size())), X509_CRL_free);
+  if (!list) return invalid_argument("not a revocation list in DER format; restore it");
+  const auto* const entries = X509_CRL_get_REVOKED(list.get());
+  std::vector<std::string> serials;
+  for (int i = 0; i < sk_X509_REVOKED_num(entries); ++i) {
+    const auto out = allocated(BIO_new(BIO_s_mem()), BIO_free);
+    i2a_ASN1_INTEGER(out.get(), X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(entries, i)));
+    serials.push_back(contents_of(out.get()));
+  }
+  return serials;
+}
+
 Status verify(const Chain& chain, const Chain& anchors) {
   const uint32_t uses =
       is_authority(chain.front()) ? 0 : X509_get_extended_key_usage(chain.front().get());

@@ -50,6 +50,9 @@ Result<Certificate> reissue(const Certificate& old, const Signer& signer, int da
 Result<std::string> extend_revocation_list(std::string_view previous, const Chain& revoked,
                                            const Signer& signer);
 
+// The serial numbers in a DER CRL, in hexadecimal. Its signature is not checked.
+Result<std::vector<std::string>> revoked_serials(std::string_view der);
+
 // Checks the first certificate as a TLS peer that trusts `anchors` would, for each of its uses.
 Status verify(const Chain& chain, const Chain& anchors);
 bool is_signed_by(const Certificate& certificate, const Certificate& issuer);

@@ -3,7 +3,11 @@
 #include <google/protobuf/util/json_util.h>
 
 #include <cctype>
+#include <chrono>
 #include <cstdio>
+#include <thread>
+
+#include "etcd/errors.h"
 
 namespace gatehouse::ctl {
 
@@ -30,12 +34,19 @@ Exit LocalProxy::send(httpio::OneRequest::Content request, Struct& answer) {
   if (!client.ok()) return failed(client.status(), kExitBadConnection);
   const std::string token = (*client)->token();
   if (!token.empty()) request.headers.add("authorization", token);
-  return ask(std::move(request), answer);
+  return ask(request, answer);
 }
 
-Exit LocalProxy::ask(httpio::OneRequest::Content request, Struct& answer) {
+Exit LocalProxy::ask(const httpio::OneRequest::Content& request, Struct& answer) {
   const std::string& proxy = options_.endpoints.front();
-  const Result<httpio::Response> response = http_ask(proxy, options_.tls, std::move(request));
+  const auto deadline = std::chrono::steady_clock::now() + options_.command_timeout;
+  Result<httpio::Response> response = http_ask(proxy, options_.tls, request);
+  // A proxy that signs tokens for certificates needs a moment to learn of a change to the users.
+  while (response.ok() && response->status != 200 && std::chrono::steady_clock::now() < deadline &&
+         response->body.find(etcd::errors::kOldAuthRevision.text) != std::string::npos) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    response = http_ask(proxy, options_.tls, request);
+  }
   if (!response.ok()) return failed(response.status().with_context("--proxy"), kExitBadConnection);
   if (!google::protobuf::util::JsonStringToMessage(response->body, &answer).ok()) {
     if (response->status == 400 && response->body.find("HTTPS server") != std::string::npos) {

@@ -22,7 +22,7 @@ class LocalProxy {
   Exit send(httpio::OneRequest::Content request, google::protobuf::Struct& answer);
 
  private:
-  Exit ask(httpio::OneRequest::Content request, google::protobuf::Struct& answer);
+  Exit ask(const httpio::OneRequest::Content& request, google::protobuf::Struct& answer);
 
   ClientOptions options_;
   bool warned_of_age_ = false;

@@ -39,7 +39,7 @@ purge_certificates() {
   for name in "$@"; do rm -f "/etc/gatehouse/tls/$name.token.key" "/etc/gatehouse/tls/$name.crl" "/etc/gatehouse/tls/$name.account.pending"; done
   if ! ls /etc/gatehouse/tls/*.key >/dev/null 2>&1; then
     rm -f /etc/gatehouse/tls/ca.crt /etc/gatehouse/tls/peer-ca.crt /etc/gatehouse/tls/ca.crt.old /etc/gatehouse/tls/peer-ca.crt.old
-    rm -f /etc/gatehouse/tls/ca.crl /etc/gatehouse/tls/peer-ca.crl /etc/gatehouse/tls/ca.crl.old /etc/gatehouse/tls/peer-ca.crl.old
+    rm -f /etc/gatehouse/tls/withdrawals /etc/gatehouse/tls/ca.crl /etc/gatehouse/tls/peer-ca.crl /etc/gatehouse/tls/ca.crl.old /etc/gatehouse/tls/peer-ca.crl.old
     rm -f /etc/gatehouse/bundle-id /etc/gatehouse/bundle-id.pending
     rmdir /etc/gatehouse/tls /etc/gatehouse 2>/dev/null || true
   fi

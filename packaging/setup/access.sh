@@ -3,26 +3,31 @@
 
 # These files have their own checksums, so that the --install of 0.2.0 can ignore them.
 unpack_optional() {
+  echo 0 >"$work/withdrawals"
   tar -tf "$work/bundle.tar" >"$work/names" 2>/dev/null || fail "$damaged"
   grep -qx SHA256SUMS.optional "$work/names" || return 0
-  for name in SHA256SUMS.optional ca.crl peer-ca.crl token.key; do
+  for name in SHA256SUMS.optional ca.crl peer-ca.crl token.key withdrawals; do
     if grep -qxF "$name" "$work/names"; then tar -xOf "$work/bundle.tar" "$name" >"$work/$name" || fail "$damaged"; fi
   done
   (cd "$work" && sha256sum --check --strict --status SHA256SUMS.optional) || fail "$damaged"
 }
 
-# The list of a CA only grows. An entry takes over 30 bytes, and the size of a signature varies by a few.
-check_no_revocation_is_lost() {
-  for name in ca peer-ca; do
-    if [ -e "$tls/$name.crl" ] && [ -e "$work/$name.crl" ] && cmp -s "$tls/$name.crt" "$work/$name.crt" &&
-      [ $(($(wc -c <"$tls/$name.crl") - $(wc -c <"$work/$name.crl"))) -gt 16 ] && ! grep -q 'BEGIN X509 CRL' "$tls/$name.crl"; then
-      fail "this bundle would undo a revocation. Use the current directory of --bundles.
+# A bundle from an old copy of the directory can be newer than the installed one. See print_withdrawals in keys.sh.
+check_no_withdrawal_is_lost() {
+  [ -e "$tls/withdrawals" ] || return 0
+  read -r steps <"$work/withdrawals"
+  [ "$steps" -ge "$(head -n 1 "$tls/withdrawals")" ] ||
+    fail "this bundle would undo a step of --rotate. Use the current directory of --bundles.
+A copy from before the rotation lacks the current keys; if only that remains, see \"Regain root\" in docs/credentials.md."
+  # Revocations no longer matter once their CA is not trusted.
+  if awk -v oldest=$((steps / 3)) 'NR > 1 && $1 >= oldest' "$tls/withdrawals" | grep -qvxFf "$work/withdrawals"; then
+    fail "this bundle would undo a revocation. Use the current directory of --bundles.
 If only an old copy remains, copy $tls/*ca.crl into its pki, and repeat the --retire and cert revoke commands that it lacks."
-    fi
-  done
+  fi
 }
 
 install_access_files() {
+  write "$tls/withdrawals" <"$work/withdrawals" >/dev/null
   for name in peer-ca.crl ca.crl; do
     if [ -e "$work/$name" ]; then for_group gatehouse replace "$tls/$name"; fi
   done
@@ -109,7 +114,7 @@ update_proxy_account() {
   fi
   [ -e "$marker" ] || return 0
   apply_proxy_account || fail "the proxy did not take its new user; read its log, and install this bundle again"
-  rm "$marker"
+  [ -z "$start" ] || rm "$marker"
 }
 
 apply_proxy_account() {

@@ -291,7 +291,11 @@ run_install() { # BUNDLE
   sed -i "s|=/etc/gatehouse/tls/|=$tls/|" "$work/gatehouse-member" "$work/gatehouse-proxy"
   if [ "$address" = "${addresses%% *}" ]; then timer=gatehouse-backup-verify.timer; fi
   check_host
-  if is_same_member "$id_file" || is_same_member "$id_file.pending"; then check_not_older; else check_unclaimed; fi
-  check_no_revocation_is_lost
+  if is_same_member "$id_file" || is_same_member "$id_file.pending"; then
+    check_not_older
+    check_no_withdrawal_is_lost
+  else
+    check_unclaimed
+  fi
   if [ ! -e "$id_file.pending" ] && has_settings "$current" && has_settings "$proxy"; then refresh; else install_missing; fi
 }

@@ -52,6 +52,21 @@ ensure_token_key() { # PKI
   rm -r "$work/discarded"
 }
 
+# How many rotations led to this PKI.
+number_of() { if [ -e "$1/number" ]; then cat "$1/number"; else echo 0; fi; }
+
+# What no later bundle may undo: the count of rotation steps, three per rotation, and then a line "PKI-NUMBER CA SERIAL" per revocation.
+print_withdrawals() {
+  steps=$(($(number_of "$dir/pki") * 3))
+  if [ -d "$dir/pki.next" ]; then steps=$((steps + 1)); elif [ -d "$dir/pki.old" ]; then steps=$((steps - 1)); fi
+  echo "$steps"
+  for generation in $(generations); do
+    [ -e "$dir/$generation/.has-lists" ] || continue
+    gatehousectl cert revoke --dir "$dir/$generation" --list >"$work/serials"
+    sed "s/^/$(number_of "$dir/$generation") /" "$work/serials"
+  done
+}
+
 # Writes the files that are the same in all bundles. Those in $work/optional are unknown to the --install of 0.2.0.
 stage_trust() {
   mkdir "$work/trust" "$work/optional"
@@ -61,6 +76,7 @@ stage_trust() {
     print_lists "$name.crl" >"$work/optional/$name.crl"
     [ -s "$work/optional/$name.crl" ] || rm "$work/optional/$name.crl"
   done
+  print_withdrawals >"$work/optional/withdrawals"
   if [ -n "$certificate_users" ] && [ ! -e "$dir/state/certificate-users" ]; then
     for each in $(generations); do ensure_token_key "$dir/$each"; done
     touch "$dir/state/certificate-users"

@@ -46,6 +46,7 @@ rotate_trust() {
   gatehousectl cert issue client root --dir "$draft" >/dev/null
   ensure_lists "$draft"
   touch "$draft/.has-all-serials"
+  echo $(($(number_of "$dir/pki") + 1)) | write "$draft/number" >/dev/null
   if [ -e "$dir/state/certificate-users" ]; then ensure_token_key "$draft"; fi
   # A user has one password, so the old and the new one need different users while both are in use.
   echo "proxy-$(random_hex 4)" | write "$draft/proxy-user" >/dev/null

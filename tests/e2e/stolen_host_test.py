@@ -98,7 +98,7 @@ class Procedures(SetupCase):
         service = f"gatehousectl service --proxy {FIRST}:23790"
         self.assertIn("requires TLS", self.sh(f"{service} list", 1))
         shell = self.block("production.md", "Commands on a host")
-        self.sh(f"{shell}{service} add web --port 80 --check none")
+        self.sh(f"{shell}cluster/ctl user add other --no-password; {service} add web --port 80 --check none")
         self.assertIn("drained", self.sh(f"{shell}{service} drain web; {service} drain --host; {service} list --cluster --state all"))
         self.sh(f"{shell}{service} resume --host; {service} resume web; {service} add worker --port 81 --check ttl:1h")
         self.sh(f"{shell}{service} pass worker\n" + self.block("checks.md", "TTL checks").replace("http:", "https:").replace("curl", "tlscurl -f"))
@@ -187,6 +187,9 @@ class Procedures(SetupCase):
         self.assertIn("ca.crl is missing", self.sh("cp -r cluster copy; rm copy/pki/ca.crl; gatehouse-setup --bundles copy", 1))
         self.assertIn("undo a revocation", self.sh(f"gatehouse-setup --bundles before; gatehouse-setup --install before/{FIRST}.tar", 1))
 
+        self.sh(f"cp -r before stale; gatehouse-setup --rotate stale --step trust {new_ca}")
+        self.assertIn("undo a revocation", self.sh(f"gatehouse-setup --install stale/{FIRST}.tar", 1))
+
         self.sh("rm cluster/pki/client-root.key" + self.block("credentials.md", "Regain root"))
         self.sh("rm cluster/pki/*ca.key cluster/pki/client-root.key")
         self.assertIn("begin with --step trust", self.rotate("finish", 1))
@@ -198,6 +201,8 @@ class Procedures(SetupCase):
                 self.assertIn("interrupted", self.sh("mv cluster/pki cluster/pki.next; gatehouse-setup --bundles cluster", 1))
                 self.rotate(step)
             self.apply([FIRST])
+        self.sh("gatehousectl cert renew --dir stale/pki; gatehouse-setup --bundles stale")
+        self.assertIn("undo a step of --rotate", self.sh(f"gatehouse-setup --install stale/{FIRST}.tar", 1))
         self.restart([FIRST])
         self.check_old_credentials_are_refused()
         self.assertIn("kept", self.sh(f"cluster/ctl --endpoints {FIRST}:23790 get key"))
