@@ -135,11 +135,14 @@ class Chart(workloads.Case):
         self.refuses("restore.enabled=false", "has not succeeded")
         self.finish(self.start_job())
         self.kubectl("patch", "job", *self.objects("jobs"), "--subresource=status", '--patch={"status": {"succeeded": 1}}')
+        self.refuses("restore.enabled=false,restore.flags={--to-revision=2}", "the next restore")
         self.deploy("restore.enabled=false")
         self.restart_cluster()
         self.finish(self.start_job())
         self.settle("restored")
         self.check_access()
+        self.assertRaises(AssertionError, self.helm, "rollback", "gatehouse", "1", "--timeout=3s")
+        self.assertEqual(self.get(MEMBERS)["spec"]["replicas"], 3)
         self.helm("uninstall", "gatehouse")
         self.assertNotIn("deletionTimestamp", self.get("pvc/data-gatehouse-member-0")["metadata"])
 
@@ -213,6 +216,7 @@ class Chart(workloads.Case):
         self.assertEqual(self.get("pdb/gatehouse-member")["spec"], {"maxUnavailable": 1, "selector": members["selector"]})
         self.assertEqual({rule["topologyKey"]: rule["labelSelector"] for rule in pod["topologySpreadConstraints"]},
                          dict.fromkeys(("kubernetes.io/hostname", "topology.kubernetes.io/zone"), members["selector"]))
+        self.assertGreaterEqual(pod["topologySpreadConstraints"][0]["minDomains"], members["replicas"])
         self.assertEqual(pod["containers"][0]["resources"]["limits"], {"memory": "8Gi"})
         self.assertEqual(members["persistentVolumeClaimRetentionPolicy"]["whenDeleted"], "Retain")
         policy = self.get("networkpolicy/gatehouse-member")["spec"]
@@ -232,6 +236,7 @@ class Chart(workloads.Case):
         self.check_defaults()
         for value, reason in (("member.replicas=3", "one at a time"), ("member.storage=9Gi", "expand the claims"),
                               ("tls.enabled=false,auth.enabled=false", "peer URLs"), ("auth.enabled=false", "turned off"),
+                              ("member.replicas=4,member.cpu=400m", "nothing else"),
                               ("restore.enabled=true,restore.from=s3://a", "running members")):
             self.refuses(value, reason)
         self.kubectl("delete", "secret/gatehouse-peer-ca")

@@ -21,10 +21,14 @@ fi
 
 # Without a password, nobody can log in as root through a proxy.
 ensure user add root --no-password
-ensure role add proxy
-for prefix in /skydns/ /skydns-status/ /skydns-hosts/; do
-  ensure role grant-permission proxy readwrite --prefix "$prefix"
-done
+# Once the user exists, the role is complete and belongs to the operator.
+if ! ctl --command-timeout=30s user get proxy; then
+  printed 'not found' || fail user get proxy
+  ensure role add proxy
+  for prefix in /skydns/ /skydns-status/ /skydns-hosts/; do
+    ensure role grant-permission proxy readwrite --prefix "$prefix"
+  done
+fi
 # A restored cluster can have this user with another password.
 for verb in add passwd; do
   printf '%s\n' "$PROXY_PASSWORD" | ensure user "$verb" proxy --interactive=false

@@ -170,3 +170,8 @@ client:
       {{- end }}
   {{- end }}
 {{- end }}
+
+{{- /* Changes with everything that can restart the members. */}}
+{{- define "gatehouse.settingsHash" -}}
+{{ list .Chart.Version (omit .Values "member") (omit .Values.member "replicas") | toJson | sha256sum }}
+{{- end }}

@@ -28,6 +28,9 @@
 {{- if and $tls.issuers.peer $tls.issuers.client (eq $tls.issuers.peer.name $tls.issuers.client.name) }}
   {{- fail "tls.issuers.peer must differ from tls.issuers.client, or any client could join the cluster" }}
 {{- end }}
+{{- if and $tls.secrets.peer (eq $tls.secrets.peer $tls.secrets.member) }}
+  {{- fail "tls.secrets.peer must differ from tls.secrets.member, or any client could join the cluster" }}
+{{- end }}
 
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print $name "-member") }}
   {{- if ne (dig "annotations" "gatehouse/scheme" "" .metadata) (include "gatehouse.scheme" $) }}
@@ -38,6 +41,9 @@
   {{- end }}
   {{- if gt (sub .spec.replicas $member.replicas) 1 }}
     {{- fail (printf "member.replicas is now %v. Lower it by one at a time, and run `gatehousectl member remove` after each step" .spec.replicas) }}
+  {{- end }}
+  {{- if and (gt (sub .spec.replicas $member.replicas) 0) (ne (dig "annotations" "gatehouse/settings" "" .metadata) (include "gatehouse.settingsHash" $)) }}
+    {{- fail "member.replicas: lower it in an upgrade that changes nothing else, or two members would stop at once" }}
   {{- end }}
   {{- if ne $storage (include "gatehouse.mebibytes" (first .spec.volumeClaimTemplates).spec.resources.requests.storage) }}
     {{- fail (printf "member.storage: first expand the claims, and run `kubectl delete statefulset %s-member --cascade=orphan`" $name) }}
@@ -53,6 +59,8 @@
       {{- fail (printf "restore.enabled: the claim %s exists. Restore into a new release, or delete the old claims" .metadata.name) }}
     {{- end }}
   {{- end }}
+{{- else if or .Values.restore.from .Values.restore.flags }}
+  {{- fail `restore.from and restore.flags would silently apply to the next restore. Clear them: --set-json 'restore={"enabled":false,"from":"","flags":[]}'` }}
 {{- else }}
   {{- /* Members that started on an unfinished restore would form an empty cluster. */}}
   {{- range (lookup "batch/v1" "Job" .Release.Namespace "").items }}

@@ -81,6 +81,7 @@ metadata: {{- include "gatehouse.metadata" (list . "member") | nindent 2 }}
   annotations:  # read by the checks of the next upgrade
     gatehouse/scheme: {{ include "gatehouse.scheme" . }}
     gatehouse/auth: {{ quote .Values.auth.enabled }}
+    gatehouse/settings: {{ include "gatehouse.settingsHash" . | quote }}
 spec:
   serviceName: {{ $name }}-member
   replicas: {{ ternary 0 .Values.member.replicas .Values.restore.enabled }}
@@ -98,6 +99,9 @@ spec:
         {{- range $value, $key := dict "nodes" "kubernetes.io/hostname" "zones" "topology.kubernetes.io/zone" }}
         - topologyKey: {{ $key }}
           maxSkew: 1
+          {{- if and (eq $value "nodes") (eq $.Values.member.spread.nodes "DoNotSchedule") }}
+          minDomains: 9  # the most replicas. Without it, two members share a node when there are too few
+          {{- end }}
           whenUnsatisfiable: {{ get $.Values.member.spread $value }}
           labelSelector: {matchLabels: {{ $labels }}}
         {{- end }}

@@ -49,4 +49,21 @@ spec:
             - {name: data, mountPath: /var/lib/etcd}
       volumes:
         - {name: data, persistentVolumeClaim: {claimName: data-{{ $pod }}}}
+---
+# A rollback skips the chart's checks, and one to this revision would stop all members.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-no-rollback-to-restore
+  namespace: {{ quote .Release.Namespace }}
+  annotations: {helm.sh/hook: pre-rollback, helm.sh/hook-delete-policy: "before-hook-creation,hook-failed"}
+spec:
+  backoffLimit: 0
+  template:
+    spec: {{- include "gatehouse.pod" (list . .Values.member) | nindent 6 }}
+      restartPolicy: Never
+      containers:
+        - name: refuse
+          {{- include "gatehouse.container" . | nindent 10 }}
+          command: [gatehousectl, --cannot-roll-back-to-a-restore]  # fails; the image has no shell
 {{- end }}
