@@ -23,7 +23,8 @@ def always_valued(query):
     for found in _COMPARISON.finditer(masked):
         out += [query[at:found.end()], " bool"]
         at = found.end()
-    return "".join(out) + query[at:]
+    # Both sides now have values, so one must not remove the other.
+    return ("".join(out) + query[at:]).replace(" unless ", " and ")
 
 
 def metrics_of(query):
