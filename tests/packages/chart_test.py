@@ -239,8 +239,12 @@ class Chart(workloads.Case):
                               ("member.replicas=4,member.cpu=400m", "nothing else"),
                               ("restore.enabled=true,restore.from=s3://a", "running members")):
             self.refuses(value, reason)
+        claim = self.get(MEMBERS)["spec"]["volumeClaimTemplates"][0] | {"metadata": {"name": "data-gatehouse-member-5"}}
+        (self.work / "claim.json").write_text(json.dumps(claim))
+        self.kubectl("create", "-f", self.work / "claim.json")
+        self.refuses("member.cpu=400m", "member remove")
         self.kubectl("delete", "secret/gatehouse-peer-ca")
-        self.refuses("tls.renewal=1", "Restore the CA")
+        self.refuses("tls.renewal=1,member.replicas=6", "Restore the CA")
 
         self.helm("uninstall", "gatehouse")
         (self.work / "values.json").write_text(json.dumps({

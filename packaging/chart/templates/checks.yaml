@@ -45,6 +45,11 @@
   {{- if and (gt (sub .spec.replicas $member.replicas) 0) (ne (dig "annotations" "gatehouse/settings" "" .metadata) (include "gatehouse.settingsHash" $)) }}
     {{- fail "member.replicas: lower it in an upgrade that changes nothing else, or two members would stop at once" }}
   {{- end }}
+  {{- if ge (sub .spec.replicas $member.replicas) 0 }}
+    {{- with lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-member-%v" $name .spec.replicas) }}
+      {{- fail (printf "member.replicas was lowered, and the stopped member may still count for the quorum. Run `gatehousectl member remove` for it, and delete the claim %s" .metadata.name) }}
+    {{- end }}
+  {{- end }}
   {{- if ne $storage (include "gatehouse.mebibytes" (first .spec.volumeClaimTemplates).spec.resources.requests.storage) }}
     {{- fail (printf "member.storage: first expand the claims, and run `kubectl delete statefulset %s-member --cascade=orphan`" $name) }}
   {{- end }}
