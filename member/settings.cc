@@ -165,6 +165,8 @@ Result<std::unique_ptr<tls::ReloadingContext>> dialing_tls(const Options& option
   look_at(options.initial_advertise_peer_urls);
   for (const auto& [name, urls] : options.initial_members) look_at(urls);
   tls::ClientOptions client = options.peer_dialing;
+  // Raft works over connections in either direction, so a revoked peer must not be dialed either.
+  if (options.peer_tls.server) client.crl_file = options.peer_tls.server->crl_file;
   client.alpn = {"http/1.1"};
   const auto on_reload = [logger](const Status& result) {
     tls::log_reload(logger, "dialing", result);

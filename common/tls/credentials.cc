@@ -160,6 +160,9 @@ std::vector<CredentialSource> sources_of(const ClientOptions& options) {
   }
   if (!options.insecure_skip_verify) {
     sources.push_back({SourceKind::kTrusted, "ca_file", options.ca_file});
+    if (!options.crl_file.empty()) {
+      sources.push_back({SourceKind::kRevoked, "crl_file", options.crl_file});
+    }
   }
   return sources;
 }

@@ -75,6 +75,9 @@ struct ClientOptions {
 
   // Offered in this order. A server that answers none leaves alpn() empty, which the caller judges.
   std::vector<std::string> alpn = {"h2", "http/1.1"};
+
+  // Revoked server certificates, as ServerOptions::crl_file. Not read under insecure_skip_verify.
+  std::string crl_file;
 };
 
 }  // namespace gatehouse::tls

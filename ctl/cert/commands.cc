@@ -172,6 +172,22 @@ Exit print_revoked(Invocation& in, const Directory& directory) {
   return {};
 }
 
+// During gatehouse-setup's rotation, which numbers its directories, DIR.old is still trusted.
+void revoke_predecessors(Invocation& in, const std::vector<std::string>& names) {
+  std::error_code ignored;
+  const std::string current = std::filesystem::canonical(in.flags.text("dir"), ignored);
+  if (!std::filesystem::exists(current + "/number", ignored)) return;
+  for (const std::string& name : names) {
+    Directory previous(current + ".old");
+    if (!previous.has(name)) continue;
+    Status status = previous.lock();
+    if (status.ok()) status = previous.revoke(name);
+    in.out.line(status.ok() ? "revoked its predecessor in " + previous.list_file(name)
+                            : "NOT revoked: the previous " + name +
+                                  " is valid until the rotation is finished: " + status.message());
+  }
+}
+
 Exit run_revoke(Invocation& in) {
   CTL_RETURN_IF_FAILED(prepare(in));
   if (in.words.empty() != (in.flags.boolean("create-lists") || in.flags.boolean("list"))) {
@@ -196,7 +212,10 @@ Exit run_revoke(Invocation& in) {
                   describe(each));
     }
   }
-  in.out.line("Install the lists on all hosts. Open connections last until their server restarts.");
+  revoke_predecessors(in, names);
+  in.out.line(
+      "Install the lists on all hosts; with gatehouse-setup, run --bundles first. Open connections "
+      "last until their server restarts.");
   return {};
 }
 

@@ -54,7 +54,7 @@ class Reload(support.Case):
     def gauges(self, name: str, kind: str, only: str = "") -> set[float]:
         """The values of all series that must exist."""
         file = {"certificate": self.own.file, "ca": self.root.file, "crl": self.crl}[kind]
-        unused = {"certificate": ["member-dial"], "ca": [], "crl": ["member-dial", "peer-dial"]}[kind]
+        unused = {"certificate": ["member-dial"], "ca": [], "crl": ["member-dial"]}[kind]
         return {support.metrics(port, path)[f'gatehouse_tls_{name}{{file="{file}",kind="{kind}",use="{use}"}}']
                 for engine, port, path, use in self.pages if use not in unused and only in ("", engine)}
 

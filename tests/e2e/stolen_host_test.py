@@ -142,6 +142,26 @@ class Procedures(SetupCase):
         self.eventually("cluster/ctl doctor > report && ! grep -v ^ok report && echo healthy-cluster", "healthy-cluster")
         self.assertNotIn((self.home / "cluster/state/proxy-password").read_text().strip(), self.output + self.sh("cat argv */*.log"))
 
+    def test_a_revoked_member_is_cut_off_before_it_is_removed(self) -> None:
+        self.bundles(EXTRA)
+        self.apply([*HOSTS, EXTRA])
+        self.sh(f"gatehouse-setup --init cluster; gatehouse-setup --bundles cluster --retire {EXTRA}")
+        self.apply(HOSTS)
+        for host in HOSTS:
+            self.sh("systemctl restart gatehouse-member", host=host)
+        self.eventually("cluster/ctl put key later-secret", "OK")
+        self.eventually(f"cluster/ctl --endpoints {EXTRA}:2379 endpoint status -w json", "no leader")
+        self.sh(f"grep -r later-secret {EXTRA}/data", 1)
+
+        self.sh("gatehousectl cert issue client app --dir cluster/pki; cp cluster/pki/client-app.* .")
+        self.rotate("trust")
+        self.apply(HOSTS)
+        self.rotate("switch")
+        self.assertTrue(self.admits(2379, "client-app"))
+        self.sh("gatehousectl cert revoke client-app --dir cluster/pki/; gatehouse-setup --bundles cluster")
+        self.apply([FIRST])
+        wait_for(lambda: not self.admits(2379, "client-app"), "the revocation of the old certificate")
+
     def check_empty_host_cannot_join(self) -> None:
         self.sh(f"rm -r {EXTRA}/data {EXTRA}/*.log; gatehouse-setup --install before/{EXTRA}.tar; systemctl start gatehouse-member", host=EXTRA)
         serial = self.sh(f"openssl x509 -noout -serial -in {EXTRA}/gatehouse/tls/peer.crt").strip()[-20:].lower()
