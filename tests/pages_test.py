@@ -80,7 +80,7 @@ def options() -> set[str]:
     for directory in ("member/options", "proxy/options", "proxy/layer4", "common/otlp", "ctl"):
         for file in (ROOT / directory).rglob("*.cc"):
             names.update(re.findall(r'"([a-z][a-z0-9-]+)"', file.read_text(encoding="utf-8")))
-    for script in ("packaging/gatehouse-setup", "tests/bench/side_by_side.py", "tests/run"):
+    for script in ("packaging/gatehouse-setup", "packaging/release", "tests/bench/side_by_side.py", "tests/run"):
         names.update(re.findall(r"--([a-z][a-z0-9-]+)", (ROOT / script).read_text(encoding="utf-8")))
     return names
 
