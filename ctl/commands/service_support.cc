@@ -4,7 +4,6 @@
 
 #include <cctype>
 #include <chrono>
-#include <cstdio>
 #include <thread>
 
 #include "etcd/errors.h"
@@ -113,7 +112,7 @@ std::string escape_cell(const std::string& text) {
 }
 
 void warn_escaped(const std::string& text) {
-  if (!text.empty()) std::fprintf(stderr, "Warning: %s\n", escape_cell(text).c_str());
+  if (!text.empty()) warn_user(escape_cell(text));
 }
 
 }  // namespace gatehouse::ctl

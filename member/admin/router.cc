@@ -132,12 +132,8 @@ std::unique_ptr<http::StreamHandler> Router::start_debug(http::ServerStream& str
 // The gateway's calls do not carry the client's certificate. One who has a name there and a cluster
 // that asks for names must not take silence for consent.
 bool Router::name_would_be_lost(const http::ServerStream& stream) const {
-  return gateway_ != nullptr && has_certificate_user(stream);
-}
-
-bool Router::has_certificate_user(const http::ServerStream& stream) const {
   const env::PeerInfo& peer = stream.peer();
-  return access_.client_cert_auth && peer.tls && peer.certificate_verified &&
+  return access_.client_cert_auth && gateway_ != nullptr && peer.tls && peer.certificate_verified &&
          !peer.certificate_common_name.empty() && state_.auth_enabled();
 }
 

@@ -66,7 +66,6 @@ class Router {
   Table make_table();
   std::unique_ptr<http::StreamHandler> dispatch(http::ServerStream& stream, Surface surface);
   std::unique_ptr<http::StreamHandler> start_debug(http::ServerStream& stream);
-  bool has_certificate_user(const http::ServerStream& stream) const;
   bool name_would_be_lost(const http::ServerStream& stream) const;
 
   const rpc::Server& grpc_;

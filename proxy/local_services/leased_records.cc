@@ -195,28 +195,24 @@ bool LeasedRecords::write_some() {
   if (batch.empty()) return false;
   const bool was_alive = written_.contains(alive_key);
   for (const auto& [key, value] : batch) written_[key].reset();
-  call<etcdserverpb::TxnResponse>(kTxnPath, request,
-                                  [this, batch = std::move(batch), alive_key, was_alive](
-                                      const Status& status, const etcdserverpb::TxnResponse& txn) {
-                                    if (status.code() == StatusCode::kNotFound)
-                                      return on_lease_lost();
-                                    if (!alive_key.empty() && is_rejection(status)) {
-                                      if (!was_alive) written_.erase(alive_key);
-                                      presence_->suspend(status, executor_.now_ms());
-                                      return step();
-                                    }
-                                    if (!status.ok())
-                                      return on_failure("the records were not written", status);
-                                    for (const auto& [key, value] : batch) on_written(key, value);
-                                    count();
-                                    for (const auto& response : txn.responses()) {
-                                      const auto& lost =
-                                          response.response_delete_range().prev_kvs();
-                                      if (!lost.empty() && lost[0].lease() != 0)
-                                        return release(lost[0].lease());
-                                    }
-                                    step();
-                                  });
+  auto done = [this, batch = std::move(batch), alive_key, was_alive](
+                  const Status& status, const etcdserverpb::TxnResponse& txn) {
+    if (status.code() == StatusCode::kNotFound) return on_lease_lost();
+    if (!alive_key.empty() && is_rejection(status)) {
+      if (!was_alive) written_.erase(alive_key);
+      presence_->suspend(status, executor_.now_ms());
+      return step();
+    }
+    if (!status.ok()) return on_failure("the records were not written", status);
+    for (const auto& [key, value] : batch) on_written(key, value);
+    count();
+    for (const auto& response : txn.responses()) {
+      const auto& lost = response.response_delete_range().prev_kvs();
+      if (!lost.empty() && lost[0].lease() != 0) return release(lost[0].lease());
+    }
+    step();
+  };
+  call<etcdserverpb::TxnResponse>(kTxnPath, request, std::move(done));
   return true;
 }
 
