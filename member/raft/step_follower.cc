@@ -85,7 +85,14 @@ Status Core::handle_append(const Message& message) {
     }
     log_.append(std::span(message.entries).subspan(conflict - message.index - 1));
   }
-  log_.commit_to(std::min(message.commit, last_new));
+  const uint64_t commit = std::min(message.commit, last_new);
+  // An entry of this term was acknowledged when it arrived, so a second response would only wake
+  // the leader. If the first was lost, the leader repeats this append after a heartbeat, and the
+  // repetition is answered because it commits nothing.
+  const bool only_commits =
+      message.entries.empty() && message.log_term == term_ && commit > log_.committed();
+  log_.commit_to(commit);
+  if (only_commits) return {};
   response.index = last_new;
   send(std::move(response));
   return Status();
