@@ -11,6 +11,11 @@
 namespace gatehouse::wal {
 namespace {
 
+// With concurrent writers, the thread yields this often before it sleeps, so that on busy cores the
+// loops gather a larger group. A thread that sleeps at once is woken for the first entry, and three
+// members then sync a third more often. After a lone entry there is no group to wait for.
+constexpr int kYieldsAfterGroup = 4;
+
 // All batches as one write and, if one of them needs it, one sync.
 Status write_together(Log& log, std::span<const Batch> batches) {
   bool must_sync = false;
@@ -40,9 +45,11 @@ ThreadWriter::ThreadWriter(std::unique_ptr<Log> log, WriterCallbacks callbacks,
 }
 
 ThreadWriter::~ThreadWriter() {
-  stopping_.store(true);
-  signal_.fetch_add(1);
-  signal_.notify_one();
+  {
+    const MutexLock lock(mutex_);
+    stopping_ = true;
+  }
+  work_.notify_one();
   thread_.join();
 }
 
@@ -61,11 +68,7 @@ bool ThreadWriter::append(Batch batch, uint64_t sequence) {
     waiting_.push_back(std::move(batch));
     waiting_sequence_ = sequence;
   }
-  // Who finds something waiting has been preceded by one that woke the thread up.
-  if (first) {
-    signal_.fetch_add(1);
-    signal_.notify_one();
-  }
+  if (first) work_.notify_one();
   return false;
 }
 
@@ -98,29 +101,30 @@ Status ThreadWriter::write(std::span<const Batch> batches) {
   return status;
 }
 
+uint64_t ThreadWriter::take(std::vector<Batch>& batches, int yields) {
+  MutexLock lock(mutex_);
+  busy_ = false;
+  for (; yields > 0 && waiting_.empty(); --yields) {
+    lock.unlock();
+    std::this_thread::yield();
+    lock.lock();
+  }
+  work_.wait(lock, [this]() REQUIRES(mutex_) { return stopping_ || !waiting_.empty(); });
+  batches.swap(waiting_);
+  busy_ = true;
+  return waiting_sequence_;
+}
+
 void ThreadWriter::run() {
   name_this_thread("wal-writer");
   std::vector<Batch> batches;
   bool told_of_failure = false;
+  size_t entries = 0;  // in the previous write
   for (;;) {
-    // The order matters: whatever is appended after this load changes the signal.
-    const int seen = signal_.load();
-    const bool stopping = stopping_.load();
-    uint64_t sequence;
-    {
-      const MutexLock lock(mutex_);
-      batches.swap(waiting_);
-      sequence = waiting_sequence_;
-      busy_ = !batches.empty();
-    }
-    if (batches.empty()) {
-      if (stopping) return;
-      // Not a condition variable: this wait yields before it sleeps, so on busy cores the loops
-      // gather a larger group. A thread that sleeps at once is woken for the first entry, and three
-      // members then sync a third more often.
-      signal_.wait(seen);
-      continue;
-    }
+    const uint64_t sequence = take(batches, entries > 1 ? kYieldsAfterGroup : 0);
+    if (batches.empty()) return;
+    entries = 0;
+    for (const Batch& batch : batches) entries += batch.entries.size();
     const Status status = write(batches);
     // Payloads go before the owner is told, which may wait for just that.
     batches.clear();

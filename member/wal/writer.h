@@ -12,6 +12,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -82,6 +83,8 @@ class ThreadWriter final : public LogWriter {
 
  private:
   void run();
+  // Waits for batches, and returns the sequence of the last one. Takes none only when stopping.
+  uint64_t take(std::vector<Batch>& batches, int yields);
   bool idle();
   bool may_write_directly(const Batch& batch) const;
   Status write(std::span<const Batch> batches);
@@ -97,9 +100,8 @@ class ThreadWriter final : public LogWriter {
   bool busy_ GUARDED_BY(mutex_) = false;  // the thread has batches; else the log is the owner's
   uint64_t appended_sequence_ = 0;  // the owner's
   std::atomic<int64_t> usual_sync_us_{0};  // of the last ones, the newest counting an eighth
-  // Changes with each append into an empty queue, and at the end: the thread waits on it.
-  std::atomic<int> signal_{0};
-  std::atomic<bool> stopping_{false};
+  bool stopping_ GUARDED_BY(mutex_) = false;
+  std::condition_variable work_;
 
   std::thread thread_;
 };
