@@ -103,7 +103,7 @@ WITH_GO_CASES = (r"e2e/(auth_callers|auth_streams|certificate_users|impaired_mem
                  r"option_logs|restore|changes|export)|cluster/(graceful_stop|integrity|replaced)")
 # Other scripts may start any of the programs without naming it on their command line.
 PROGRAMS = {"gatehouse-member", "gatehouse-proxy", "gatehousectl"}
-WITHOUT_PROGRAMS = r"lint/.*|runner/.*|pages|compatibility/differences|conformance/transcript|bench/(paired|side_by_side)"
+WITHOUT_PROGRAMS = r"lint/.*|runner/.*|pages|messages|compatibility/differences|conformance/transcript|bench/(paired|side_by_side)"
 WITH_BOTH_TLS_ENGINES = r"e2e/(cert_command|certificate_reload|certificate_table|setup)|compatibility/end_to_end"
 WITH_ALL_INSTALLED_PROGRAMS = r"packages/(deb|release|source_install)|guest/.*|e2e/lifecycle|compatibility/end_to_end"
 
