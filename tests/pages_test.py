@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """That the pages say what is so: links lead somewhere, the programs of printed commands exist, the README lists each page,
-and sources, options and tests that they name are there."""
+and sources, options and tests that they name are there. Links that ship outside the manual lead somewhere too, and its first
+two parts stay short."""
 
 import os
 import pathlib
@@ -11,6 +12,8 @@ from collections.abc import Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 BUILT = {"build", ".git", "node_modules"}
+SHIPPED = ("common", "ctl", "dashboards", "etcd", "examples", "member", "packaging", "proxy")
+MAX_START_AND_OPERATE_WORDS = 20_000
 
 
 def main() -> int:
@@ -28,6 +31,9 @@ def main() -> int:
     problems += [f"docs/architecture.md: the map names {place}, which is not there"
                  for place in places(architecture) if not (ROOT / place).exists()]
     problems += [f"docs/testing.md: there is no test {name}" for name in unknown_tests(testing)]
+    problems += [f"{file}: {problem}" for file, link in shipped_links()
+                 for problem in broken_links(pathlib.Path("README.md"), f"[](docs/{link})", pages)]
+    problems += [f"README.md: {problem}" for problem in length_problems(readme, pages)]
     for problem in problems:
         print(problem, file=sys.stderr)
     return 1 if problems else 0
@@ -65,6 +71,30 @@ def broken_links(page: pathlib.Path, text: str, pages: dict[pathlib.Path, str]) 
             yield f"{link} leads nowhere"
         elif heading and heading not in headings(pages[target.relative_to(ROOT)]):
             yield f"{link}: there is no such heading"
+
+
+def shipped_links() -> Iterator[tuple[pathlib.Path, str]]:
+    """Each file that names a page, with the link relative to docs/. Alerts and dashboards put a variable in place of docs/."""
+    files = [file for directory in SHIPPED for file in sorted((ROOT / directory).rglob("*"))
+             if file.is_file() and file.suffix not in (".md", ".pyc") and BUILT.isdisjoint(file.relative_to(ROOT).parts)]
+    for file in [*files, ROOT / "tests/lib/released_links"]:
+        for link in sorted(set(re.findall(r"(?:docs|\})/([\w-]+\.md(?:#[\w-]+)?)", file.read_text(encoding="latin-1")))):
+            if link != "README.md":
+                yield file.relative_to(ROOT), link
+
+
+def length_problems(readme: str, pages: dict[pathlib.Path, str]) -> Iterator[str]:
+    """Words are counted as by `wc -w`."""
+    listed: set[str] = set()
+    for part in ("Start", "Operate"):
+        row = "".join(line for line in readme.splitlines() if line.startswith(f"| {part} |"))
+        links = re.findall(r"\]\(([^)#]+\.md)", row)
+        if not links:
+            yield f"its table has no row {part} with pages"
+        listed.update(links)
+    words = sum(len(pages.get(pathlib.Path(link), "").split()) for link in listed)
+    if words > MAX_START_AND_OPERATE_WORDS:
+        yield f"Start and Operate have {words} words, more than {MAX_START_AND_OPERATE_WORDS}; move details to the reference"
 
 
 def missing_files(text: str) -> Iterator[str]:
