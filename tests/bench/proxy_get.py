@@ -1,74 +1,86 @@
 #!/usr/bin/env python3
-"""What a linearizable get costs in the proxy: gatehouse-proxy beside `etcd grpc-proxy`, in front of one stock etcd.
+"""Linearizable gets forwarded to one member by gatehouse-proxy, HAProxy, nginx and `etcd grpc-proxy`. Only the proxy's CPU counts.
 
-    cmake --build build/release --target gatehouse-bench gatehouse-proxy
-    tests/bench/proxy_get.py [--record]
-
-etcd's proxy answers only serializable reads from its cache, and ours has no mirror here: each get goes through to the member.
-Both run at the same time in front of the same member, with the same keys. Target: <= 1/4 of the CPU a request.
+Mirrors are off, and keys are chosen at random from enough of them that concurrent reads do not share a response.
 """
 
 import argparse
 import contextlib
+import functools
 import os
 import pathlib
+import re
 import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import cluster  # noqa: E402
-import side_by_side as bench  # noqa: E402
+import load_balancers
+import paired
+import proxy_mirror
+import publish
+import side_by_side as bench
+import spread
 
-TITLE = "Linearizable get through the proxy"
-KEYS = 10000
-VALUE_BYTES = 256
-OURS, THEIRS = "gatehouse-proxy", "etcd grpc-proxy"
+import cluster
 
-
-def measure(options, load, ours, theirs):
-    """The JSON that gatehouse-bench writes for one shape of load."""
-    return bench.run(options, "get", "--endpoint", ours.endpoint, "--pid", str(ours.process.pid), "--vs", theirs.endpoint,
-                     "--vs-pid", str(theirs.process.pid), "-c", str(load.connections), "-s", str(load.streams),
-                     "--keys", str(KEYS), "--value-size", str(VALUE_BYTES), "--rounds", str(options.rounds))
-
-
-def table(results):
-    lines = ["| load | proxy | requests/s | lowest..highest | p50 us | p99 us | CPU us a request |",
-             "|---|---|---:|---:|---:|---:|---:|"]
-    for load, result in results:
-        for name, target in zip((OURS, THEIRS), result["targets"]):
-            middle = target["median"]
-            rates = [one["requests_per_s"] for one in target["rounds"]]
-            lines.append(f"| {load.name} | {name} | {middle['requests_per_s']:,.0f} | {min(rates):,.0f}..{max(rates):,.0f} | "
-                         f"{middle['p50_us']:,.0f} | {middle['p99_us']:,.0f} | {middle['server_cpu_us_each']:.2f} |")
-        ratio = result["median_ratio"]
-        lines.append(f"| {load.name} | ratio | {ratio['requests_per_s']:.2f} | | {ratio['p50_us']:.2f} | "
-                     f"{ratio['p99_us']:.2f} | {ratio['server_cpu_us_each']:.3f} |")
-    lines.append("")
-    for load, result in results:
-        lines.append(bench.verdict(f"{load.name}, CPU a request to etcd grpc-proxy",
-                                   result["median_ratio"]["server_cpu_us_each"], 0.25, False))
-    return lines
+KEYS = 100_000
+OURS = "gatehouse-proxy"
+SHAPES = {f"{connections}x{streams}": [f"-c{connections}", f"-s{streams}"] for connections, streams in ((1, 1), (64, 1), (16, 16))}
+MAX_CPU_TO_HAPROXY = 0.5
+MAX_UNFORWARDED = 0.001
 
 
-def main():
+def measure(options: argparse.Namespace, shape: str, member: cluster.Member, proxy: bench.Server) -> spread.Figures:
+    bench.show_progress(f"{shape}, {proxy.name}")
+    ranges = 'grpc_server_started_total{.*"Range".*}'
+    words = ["get", *SHAPES[shape], f"--keys={KEYS}", "--no-fill", f"--endpoint={proxy.url}", "--warm-up=0s"]
+    bench.run(options, *words, f"--duration={bench.WARM_UP_MS}ms")  # a separate run, so that its requests are not counted below
+    before = proxy_mirror.metric(member, ranges)
+    [result] = bench.run(options, *words, *(f"--pid={pid}" for pid in proxy.pids))["targets"][0]["rounds"]
+    forwarded = proxy_mirror.metric(member, ranges) - before
+    if forwarded < result["completed"] * (1 - MAX_UNFORWARDED):
+        raise RuntimeError(f"{proxy.name} forwarded only {forwarded:.0f} of {result['completed']} gets")
+    return spread.of_load(result)
+
+
+def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     bench.add_options(parser)
-    options = parser.parse_args()
+    bench.add_peer_option(parser)
+    parser.add_argument("--member", help="a kind (tests/lib/cluster.py) or a program (default: the static member in --bin)")
+    parser.add_argument("--threads", type=int, default=min(4, len(os.sched_getaffinity(0))), help="per proxy (default: %(default)s)")
+    parser.add_argument("--only", choices=SHAPES, action="append", help="connections x streams; may be repeated")
+    return parser.parse_args()
+
+
+def main() -> None:
+    options = parse_arguments()
     bench.require_program(options.bin / "gatehouse-bench")
-    os.environ.pop("GATEHOUSE_PROXY", None)  # it would take the place of both
-    etcd = cluster.oracle_go_bin("newest") / "etcd"
+    os.environ.pop("GATEHOUSE_PROXY", None)  # it would replace the programs below
     with contextlib.ExitStack() as stack:
         directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="gatehouse-bench-")))
-        member = stack.enter_context(cluster.EtcdCluster(1, directory / "member", flags=["--log-level", "error"], kind=str(etcd)))
-        ours = stack.enter_context(cluster.Proxy(member.endpoints, bench.shipped(options, OURS), directory / "ours",
-                                                 ["--mirror-by-use=false"]))
-        theirs = stack.enter_context(cluster.Proxy(member.endpoints, etcd, directory / "theirs"))
-        results = [(load, measure(options, load, ours, theirs)) for load in bench.SHAPES]
-    facts = [f"{options.rounds} alternating rounds of {options.seconds:g} s each, {KEYS:,} keys of {VALUE_BYTES} bytes "
-             "in one stock etcd; load by gatehouse-bench, one thread, C x S: connections x streams",
-             f"etcd {bench.first_line(etcd, '--version').rpartition(' ')[2]}"]
-    bench.finish(TITLE, facts, table(results), options.record)
+        [member] = stack.enter_context(cluster.EtcdCluster(1, directory / "member", ["--log-level=error"],
+                                                           kind=options.member or bench.shipped(options))).members
+        bench.load(options, member, "get", f"--keys={KEYS}", "--requests=1")
+
+        def start(name: str, program: str) -> bench.Server:
+            flags = [] if bench.is_etcd(name) else ["--mirror-by-use=false", f"--threads={options.threads}"]
+            proxy = cluster.Proxy([member.endpoint], program, flags=flags)
+            proxy.environment["GOMAXPROCS"] = str(options.threads)
+            stack.enter_context(proxy)
+            return bench.Server(re.sub("^etcd", "etcd grpc-proxy", name), proxy.endpoint, [proxy.process.pid])
+
+        peer, program = bench.peer(options.vs)
+        haproxy, nginx = stack.enter_context(load_balancers.running(member.endpoint, options.threads, directory))
+        proxies = [start(OURS, bench.shipped(options, OURS)), haproxy, nginx, start(program if peer == OURS else peer, program)]
+        loads = {}
+        for shape in options.only or SHAPES:
+            rounds = paired.by_turns(proxies, options.rounds, functools.partial(measure, options, shape, member))
+            loads[f"Get, {shape.replace('x', ' × ')}"] = {proxy.name: each for proxy, each in zip(proxies, rounds)}
+    verdicts = [bench.verdict(f"{load}, CPU relative to HAProxy", spread.ratio(servers[OURS], servers[haproxy.name], spread.CPU),
+                              MAX_CPU_TO_HAPROXY, False) for load, servers in loads.items()]
+    facts = [f"{options.rounds} alternating rounds of {options.seconds:g} s; {KEYS:,} keys of 256 bytes; {options.threads} threads per proxy"]
+    bench.finish(publish.FORWARDED, facts, [*spread.table(loads), "", *verdicts], options.record)
 
 
 if __name__ == "__main__":
