@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
-"""The highest rate of Kubernetes writes with p99 under 50 ms, on three members with mutual TLS (gatehouse-bench kubernetes)."""
+"""The Kubernetes workload (gatehouse-bench kubernetes) on three members with mutual TLS: CPU and p99 at a fixed rate.
+
+With --search: the highest rate with p99 under 50 ms, with a compaction every five seconds. That threshold varies widely between runs.
+"""
 
 import argparse
 import json
 import pathlib
-import statistics
 import subprocess
 import sys
 import tempfile
@@ -14,43 +16,52 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import paired
 import publish
 import side_by_side as bench
+import spread
 import target
 
-WANTED_RATIO = 10
 SLOW_SYNC = bench.ROOT / "build/release/bin/slow_sync"
 DISKS = {"local disk": [], "2 ms added to each sync": [str(SLOW_SYNC), "2000"]}
 
 
-def search(options: argparse.Namespace, program: str, wrapper: Sequence[str], first_rate: float) -> float:
+def run(options: argparse.Namespace, program: str, wrapper: Sequence[str], *flags: str) -> dict:
     with target.running(program, 3, options.directory, wrapper) as three, tempfile.NamedTemporaryFile() as report:
-        subprocess.run([options.bin / "gatehouse-bench", "kubernetes", *three.flags(three.members), f"--rate={first_rate:.0f}",
+        subprocess.run([options.bin / "gatehouse-bench", "kubernetes", *three.flags(three.members), *flags,
                         f"--duration={options.seconds:g}s", f"--json={report.name}"], stdout=sys.stderr, check=True)
-        return json.load(report)["targets"][0]["highest_rate"]
+        return json.load(report)["targets"][0]
+
+
+def search(options: argparse.Namespace, name: str, program: str, wrapper: Sequence[str]) -> spread.Figures:
+    return {"Writes per second": run(options, program, wrapper, f"--rate={500 if bench.is_etcd(name) else 8000}")["highest_rate"]}
+
+
+def fixed_rate(options: argparse.Namespace, name: str, program: str, wrapper: Sequence[str]) -> spread.Figures:
+    [step] = run(options, program, wrapper, f"--rate={options.rate}", "--no-search", "--compaction-interval=5m")["steps"]
+    if step["result"] not in ("sustained", "too slow"):  # "too slow" keeps up, but with p99 over 50 ms
+        raise RuntimeError(f"{name} did not sustain --rate={options.rate}: {step['result']}")
+    return {"CPU per write, µs": step["server_cpu_us_each"],
+            **{f"{kind.title()} p99, ms": step[f"{kind}_p99_us"] / 1000 for kind in ("write", "event")}}
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     bench.add_options(parser)
     bench.add_peer_option(parser)
-    parser.add_argument("--previous", help="the previous release's static member, for a third column")
+    parser.add_argument("--rate", type=int, default=300, help="writes per second (default: %(default)s)")
+    parser.add_argument("--search", action="store_true", help="find the highest rate instead, also with 2 ms added to each sync")
+    parser.add_argument("--previous", help="the previous release's static member, as a third server")
     parser.add_argument("--directory", type=pathlib.Path, default=bench.ROOT / "build", help="on the disk to measure")
     options = parser.parse_args()
-    bench.require_program(SLOW_SYNC)
+    if options.search:
+        bench.require_program(SLOW_SYNC)
     programs = bench.contestants(options) | dict([bench.peer(options.previous)] if options.previous else [])
-    first_rates = {name: 500.0 if bench.is_etcd(name) else 8000.0 for name in programs}
-    lines = [f"| Writes per second | {' | '.join(programs)} |", "|---|" + "---:|" * len(programs)]
-    verdicts = []
-    for disk, wrapper in DISKS.items():
-        rates: dict[str, list[float]] = {name: [] for name in programs}
+    measure, wrappers = (search, DISKS) if options.search else (fixed_rate, {f"{options.rate:,} writes per second": []})
+    loads: dict[str, dict[str, list[spread.Figures]]] = {load: {name: [] for name in programs} for load in wrappers}
+    for load, wrapper in wrappers.items():
         for number, name in paired.turns(list(programs), options.rounds):
-            print(f"{disk}, round {number}: {name}", file=sys.stderr)
-            rates[name].append(search(options, programs[name], wrapper, first_rates[name]))
-        lines += [f"| {disk} | {' | '.join(f'{statistics.median(each):,.0f}' for each in rates.values())} |",
-                  f"| {disk}, range | {' | '.join(f'{min(each):,.0f} to {max(each):,.0f}' for each in rates.values())} |"]
-        ours, theirs, *_ = rates.values()
-        verdicts.append(bench.verdict(disk, paired.ratio(ours, theirs).median, WANTED_RATIO, True))
-    facts = [f"medians of {options.rounds} alternating searches on new clusters, in steps of {options.seconds:g} s"]
-    bench.finish(publish.KUBERNETES, facts, [*lines, "", *verdicts], options.record)
+            print(f"{load}, round {number}: {name}", file=sys.stderr)
+            loads[load][name].append(measure(options, name, programs[name], wrapper))
+    facts = [f"{options.rounds} alternating rounds on new clusters; {options.seconds:g} s at each rate"]
+    bench.finish("Kubernetes, highest rate" if options.search else publish.KUBERNETES, facts, spread.table(loads), options.record)
 
 
 if __name__ == "__main__":

@@ -12,6 +12,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import cluster  # noqa: E402
@@ -114,6 +115,15 @@ def round_without_an_answer(program: pathlib.Path, member: cluster.Member, repor
     check(only["completed"] > 0, f"it did not wait: {only}")
 
 
+def fixed_rate(program: pathlib.Path, member: cluster.Member, report: pathlib.Path) -> None:
+    """A busy machine can only lower the count, because no request is sent before it is due."""
+    began = time.monotonic()
+    subprocess.run([program, "put", "--endpoint", member.endpoint, "-c1", "-s1", "--no-fill", "--interval=50ms", "--warm-up=0s",
+                    "--duration=500ms", "--json", report], stdout=subprocess.DEVNULL, timeout=60, check=True)
+    [only] = json.loads(report.read_text())["targets"][0]["rounds"]
+    check(0 < only["completed"] <= (time.monotonic() - began) * 20 + 2, f"more than 20 requests per second: {only}")
+
+
 def failures(program, member, report):
     def fails(arguments, *texts):
         done = subprocess.run([program, *arguments, *SMALL], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
@@ -147,6 +157,8 @@ def kubernetes(program, report):
         check("compacted" in etcdctl(etcd, "get", "--rev=2", "key").stderr, "the history is compacted")
         counts = step(etcd, "--keys=1", "--rate=10000", "--duration=2ms")
         check(counts["writes"] == 20 and counts["conflicts"] > 0, counts)
+        counts = step(etcd, "--keys=1", "--rate=20", "--duration=2s", "--compaction-interval=1500ms")
+        check(counts["compactions"] == 1, counts)
 
 
 def main():
@@ -160,6 +172,7 @@ def main():
         two_by_turns(program, member, report)
         echo(program, echo_bare, directory, report)
         round_without_an_answer(program, member, report)
+        fixed_rate(program, member, report)
         failures(program, member, report)
         kubernetes(program, report)
 

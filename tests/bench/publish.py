@@ -18,6 +18,8 @@ MISSING = "not measured"
 ONE, THREE, MIRRORS = "One member beside stock etcd", "Three members beside stock etcd", "Mirrors beside stock etcd"
 FORWARDED, LARGE, CLIENTS, TLS = "Linearizable get through the proxy", "Large databases", "Many clients", "TLS"
 RESPONSES, KUBERNETES, PREVIOUS = "Large responses", "Kubernetes", "One member beside 5d0c108"
+WRITES, ETCD_TOOL = "Puts on three members", "etcd's benchmark tool"
+FIXED_PUTS, SEQUENTIAL_PUTS, SATURATED_PUTS = "200 puts per second", "One sequential writer", "Saturated, 16 × 16"
 SUSTAINED = {"one": "Sustained updates", "three": "Sustained updates, three members", "long": "Sustained updates, long run"}
 
 # A label, then the section of results.md and the leading cells of the rows to take from it.

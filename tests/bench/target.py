@@ -1,4 +1,4 @@
-"""A cluster to put load on: one member, or several with mutual TLS on the client and peer ports."""
+"""A cluster to put load on: one member, or several, by default with mutual TLS on the client and peer ports."""
 
 import contextlib
 import dataclasses
@@ -37,9 +37,9 @@ class Target:
 
 
 @contextlib.contextmanager
-def running(program: str, size: int, parent: pathlib.Path, wrapper: Sequence[str] = ()) -> Iterator[Target]:
+def running(program: str, size: int, parent: pathlib.Path, wrapper: Sequence[str] = (), plaintext: bool = False) -> Iterator[Target]:
     with tempfile.TemporaryDirectory(prefix="bench-", dir=parent) as directory, contextlib.ExitStack() as stack:
-        tls = certificates.make(directory) if size > 1 else None
+        tls = certificates.make(directory) if size > 1 and not plaintext else None
         scheme = "https" if tls else "http"
         flags = [f"--quota-backend-bytes={8 << 30}", "--log-level=error"]
         if tls:

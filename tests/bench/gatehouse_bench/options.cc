@@ -95,6 +95,14 @@ Status check_options(const Options& options) {
   if (options.requests == 0 && options.duration_ms == 0) {
     return invalid_argument("--duration: must be at least 1ms");
   }
+  if (options.compaction_interval_ms == 0) {
+    return invalid_argument("--compaction-interval: must be at least 1ms");
+  }
+  if (options.interval_ms != 0 && (kubernetes || options.operation == Operation::kWatch ||
+                                   options.operation == Operation::kKeepalive)) {
+    return invalid_argument("--interval does not apply to " +
+                            std::string(operation_name(options.operation)));
+  }
   if (options.cert_file.empty() != options.key_file.empty()) {
     return invalid_argument("--cert and --key go together");
   }
@@ -114,6 +122,8 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   TargetOptions second;
   std::string duration = "5s";
   std::string warm_up = "1s";
+  std::string interval = "0s";
+  std::string compaction_interval = "5s";
   size_t rounds = 0;
 
   CLI::App app("Generates load on an etcd v3 endpoint, or compares two.", "gatehouse-bench");
@@ -157,11 +167,16 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
       ->capture_default_str();
   app.add_option("--requests", options.requests, "end a round after this many requests");
   app.add_option("--pause-ms", options.pause_ms, "pause after each response");
+  app.add_option("--interval", interval, "fixed rate: each stream sends one request per interval")
+      ->excludes("--pause-ms");
   app.add_option("--warm-up", warm_up, "unmeasured load before each round")->capture_default_str();
   app.add_option("--rounds", rounds, "number of rounds (default: 1, or 5 with --vs)");
   app.add_option("--rate", options.rate, "kubernetes: writes per second to try first")
       ->capture_default_str();
   app.add_flag("!--no-search", options.search, "kubernetes: measure only --rate");
+  app.add_option("--compaction-interval", compaction_interval,
+                 "kubernetes: time between compactions; kube-apiserver uses 5m")
+      ->capture_default_str();
   app.add_option("--cacert", options.ca_file,
                  "CA bundle for https endpoints (default: the system's)");
   app.add_option("--cert", options.cert_file, "client certificate");
@@ -197,6 +212,13 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
 
   Status status = to_ms("--duration", duration, options.duration_ms);
   if (status.ok()) status = to_ms("--warm-up", warm_up, options.warm_up_ms);
+  if (status.ok()) status = to_ms("--interval", interval, options.interval_ms);
+  if (status.ok() && app.count("--interval") != 0 && options.interval_ms == 0) {
+    status = invalid_argument("--interval: must be at least 1ms");
+  }
+  if (status.ok()) {
+    status = to_ms("--compaction-interval", compaction_interval, options.compaction_interval_ms);
+  }
   if (status.ok() && !compares && !second.pids.empty()) {
     status = invalid_argument("--vs-pid needs --vs");
   }

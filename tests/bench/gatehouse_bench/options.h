@@ -89,9 +89,11 @@ struct Options {
   uint64_t requests = 0;  // when not 0, a round ends after about this many instead
   uint64_t warm_up_ms = 1000;
   uint64_t pause_ms = 0;
+  uint64_t interval_ms = 0;
   size_t rounds = 1;
   uint64_t rate = 1000;  // writes per second in the first step of kKubernetes
   bool search = true;    // false: there is no other step
+  uint64_t compaction_interval_ms = 5000;
 
   std::string ca_file, cert_file, key_file;  // TLS for https endpoints
   std::string authorization;                 // the token, sent as it is

@@ -62,12 +62,19 @@ void UnaryLane::judge(const http::Headers& trailers) {
                                                 std::to_string(load_.plan.least_answer_bytes) +
                                                 " or more: are the keys there?");
   }
-  recorder.success(load_.executor.now_us() - started_us_, answer_bytes_);
+  recorder.success(load_.executor.now_us() - started_us_ + late_us_, answer_bytes_);
 }
 
 void UnaryLane::finish() {
   stream_ = nullptr;
-  load_.pause_ms == 0 ? go_on() : pause_.arm(load_.pause_ms);
+  uint64_t pause_ms = load_.pause_ms;
+  if (load_.interval_ms != 0) {
+    const uint64_t now_us = load_.executor.now_us();
+    due_us_ = (due_us_ == 0 ? started_us_ : due_us_) + load_.interval_ms * 1000;
+    late_us_ = now_us > due_us_ ? now_us - due_us_ : 0;
+    pause_ms = now_us > due_us_ ? 0 : (due_us_ - now_us) / 1000;
+  }
+  pause_ms == 0 ? go_on() : pause_.arm(pause_ms);
 }
 
 void UnaryLane::go_on() {

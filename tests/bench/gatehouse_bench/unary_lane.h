@@ -22,6 +22,9 @@ struct UnaryLoad {
   bool rest = false;
   size_t under_way = 0;
   uint64_t pause_ms = 0;  // between an answer and the lane's next request
+  // If not 0, each lane's requests are due at this interval. The time that a request waits for the
+  // previous response counts toward its latency.
+  uint64_t interval_ms = 0;
 };
 
 class UnaryLane final : public Lane, private http::ClientStreamHandler {
@@ -48,6 +51,8 @@ class UnaryLane final : public Lane, private http::ClientStreamHandler {
   env::Timer pause_;
   http::ClientStream* stream_ = nullptr;
   uint64_t started_us_ = 0;
+  uint64_t due_us_ = 0;
+  uint64_t late_us_ = 0;
   size_t answer_bytes_ = 0;
   int http_status_ = 0;
   std::optional<Status> head_status_;  // of a trailers-only answer

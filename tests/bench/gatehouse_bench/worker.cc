@@ -35,7 +35,10 @@ Worker::Worker(env::Executor& executor, net::Dialer& dialer, Round& round, size_
     }
     unary_ = std::make_unique<UnaryLoad>(UnaryLoad{executor_, phase_, std::move(plan), *keys_,
                                                    recorder_, load && is_rest(options.operation)});
-    if (load) unary_->pause_ms = options.pause_ms;
+    if (load) {
+      unary_->pause_ms = options.pause_ms;
+      unary_->interval_ms = options.interval_ms;
+    }
   } else if (options.operation == Operation::kKeepalive) {
     keepalive_ = std::make_unique<KeepaliveLoad>(
         KeepaliveLoad{executor_, phase_, options, round_.origin, recorder_});

@@ -19,7 +19,6 @@ namespace {
 constexpr uint64_t kSecondUs = 1'000'000;
 constexpr uint64_t kWritesPerEvent = 10;
 constexpr uint64_t kListIntervalUs = kSecondUs;
-constexpr uint64_t kCompactionIntervalUs = 5 * kSecondUs;
 constexpr uint64_t kResponseLimitMs = 30'000;
 constexpr size_t kCreatedAtOnce = 128;
 
@@ -136,7 +135,7 @@ class ControlPlane {
     for (; lists_ * kListIntervalUs < elapsed_us; ++lists_) {
       servers_[lists_ % servers_.size()].list(lists_ % kResources);
     }
-    if (compactions_ * kCompactionIntervalUs < elapsed_us) {
+    if (compactions_ * options_.compaction_interval_ms * 1000 < elapsed_us) {
       ++compactions_;
       servers_.front().compact();
     }
