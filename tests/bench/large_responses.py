@@ -46,7 +46,8 @@ def servers(options: argparse.Namespace, keys: int, proxies: list[str]) -> Itera
                        "--warm-up=0s")
             started[name] = member
             for proxy in proxies if name == bench.OURS else []:
-                started[proxy] = stack.enter_context(cluster.Proxy([member.endpoint], options.bin / "gatehouse-proxy", flags=PROXIES[proxy]))
+                program = bench.shipped(options, "gatehouse-proxy")
+                started[proxy] = stack.enter_context(cluster.Proxy([member.endpoint], program, flags=PROXIES[proxy]))
         if isinstance(mirror := started.get("mirror"), cluster.Proxy):
             cluster.wait_for(lambda: re.search(rb"cache_serving\S* 1", cluster.http_get(mirror.port, "/proxy/metrics")[1]), "the mirror")
         yield started

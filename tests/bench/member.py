@@ -23,6 +23,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import cluster  # noqa: E402
 import paired  # noqa: E402
 import side_by_side as bench  # noqa: E402
+import spread
 
 TITLE = "One member"
 KEYS = 10000
@@ -166,7 +167,7 @@ class Report:
         self.tables += ["", f"| {title} | {' | '.join(self.names)} | ratio |", "|---|---:|---:|---:|"]
         for name, (ours, theirs) in rows.items():
             ratio = self.tally.judge(name, paired.ratio(ours, theirs), name in more_is_better)
-            self.tables.append(f"| {name} | {statistics.median(ours):,.2f} | {statistics.median(theirs):,.2f} | {ratio} |")
+            self.tables.append(f"| {name} | {spread.cell(ours)} | {spread.cell(theirs)} | {ratio} |")
 
     def tell(self, name: str, values: Sequence[float]) -> None:
         """One more row of the last compare(), which has no rounds to be judged by."""
@@ -201,7 +202,7 @@ class Report:
 
 
 def report_of_members(options):
-    options.member = options.member or bench.shipped(options)
+    options.member = bench.measured(cluster.server_binary(options.member)) if options.member else bench.shipped(options)
     peer, options.vs = bench.peer(options.vs)
     names = ["gatehouse-member", peer]
     return Report(options, names, [cluster.server_binary(kind) for kind in (options.member, options.vs)])
@@ -226,7 +227,7 @@ def large_store(report, options, directory):
             report.add(load, measure(options, load, *members))
             for which in (0, 1):
                 memory[which].append(resident_mb(members[which]))
-            for which, took in enumerate(paired.by_turns(members, RESTARTS, restart_seconds)):
+            for which, took in enumerate(paired.by_turns(members, min(RESTARTS, options.rounds), restart_seconds)):
                 seconds[which].extend(took)
                 after[which].append(resident_mb(members[which]))
     report.compare(f"{options.many:,} keys of {VALUE_BYTES} bytes", {

@@ -16,39 +16,33 @@ CHART = "docs/images/throughput.svg"
 MISSING = "not measured"
 
 ONE, THREE, MIRRORS = "One member beside stock etcd", "Three members beside stock etcd", "Mirrors beside stock etcd"
-FORWARDED, LARGE, CLIENTS, TLS = "Linearizable get through the proxy", "Large databases", "Many clients", "TLS"
-RESPONSES, KUBERNETES, PREVIOUS = "Large responses", "Kubernetes", "One member beside 5d0c108"
+FORWARDED, LARGEST, TLS = "Linearizable get through the proxy", "Largest database", "TLS"
+RESPONSES, KUBERNETES = "Large responses", "Kubernetes"
 WRITES, ETCD_TOOL = "Puts on three members", "etcd's benchmark tool"
 FIXED_PUTS, SEQUENTIAL_PUTS, SATURATED_PUTS = "200 puts per second", "One sequential writer", "Saturated, 16 × 16"
 SUSTAINED = {"one": "Sustained updates", "three": "Sustained updates, three members", "long": "Sustained updates, long run"}
+# The sections whose tables are published unchanged, by the name in the marker.
+COPIED = {"kubernetes": KUBERNETES, "writes": WRITES, "etcd_tool": ETCD_TOOL, "proxy": FORWARDED, "responses": RESPONSES, "largest": LARGEST}
 
 # A label, then the section of results.md and the leading cells of the rows to take from it.
 Selection = tuple[str, ...]
 MEMBER_LOADS = [
     ("Put, 1 × 1", ONE, "put", "1 x 1"),
-    ("Put, 64 × 1", ONE, "put", "64 x 1"),
     ("Put, 16 × 16", ONE, "put", "16 x 16"),
     ("Get, 1 × 1", ONE, "get, linearizable", "1 x 1"),
-    ("Get, 64 × 1", ONE, "get, linearizable", "64 x 1"),
     ("Get, 16 × 16", ONE, "get, linearizable", "16 x 16"),
     ("Range of 1,000 keys, 16 × 1", ONE, "range of 1,000 keys", "16 x 1"),
     ("REST put, 64 × 1", ONE, "put, REST", "64 x 1"),
     ("REST get, 64 × 1", ONE, "get, REST", "64 x 1"),
     ("Events to 10,000 watchers", ONE, "events to 10,000 watchers", "16 x 1"),
     ("3 members: put, 64 × 1", THREE, "put", "64 x 1"),
-    ("3 members: put, 16 × 16", THREE, "put", "16 x 16"),
     ("3 members: follower get, 16 × 16", THREE, "get of a follower, linearizable", "16 x 16"),
 ]
-PROXY_LOADS = [
-    ("Forwarded get, 16 × 16", FORWARDED, "16 x 16"),
+MIRROR_LOADS = [
     ("Mirrored get, 64 × 1", MIRRORS, "get, linearizable", "64 x 1"),
     ("Mirrored get, 16 × 16", MIRRORS, "get, linearizable", "16 x 16"),
     ("Mirrored serializable range of 1,000 keys, 16 × 1", MIRRORS, "range of 1,000 keys, serializable", "16 x 1"),
     ("Mirrored events to 10,000 watchers", MIRRORS, "events to 10,000 watchers of one range", "16 x 1"),
-]
-HEADLINES = [
-    ("Kubernetes writes per second with p99 under 50 ms, three members, mutual TLS", KUBERNETES, "local disk"),
-    ("The same with 2 ms added to each sync, as on a cloud disk", KUBERNETES, "2 ms added to each sync"),
 ]
 FAILOVER = ("Leader killed: median time to the next write, s", THREE, "to the first accepted write, median, s")
 MEMORY = [
@@ -60,15 +54,6 @@ RECOVERY = [
     ("Time from that restart to the first read, s", ONE, "restart to the first linearizable answer, s"),
     FAILOVER,
     ("Leader killed: longest time to the next write, s", THREE, "at worst, s"),
-    ("New member: database to transfer, MB", THREE, "database, MB"),
-    ("New member: time to the first read, s", THREE, "start of a new member to its first linearizable answer, s"),
-    ("Put p99 before the transfer, ms", THREE, "put p99 of the leader before, ms"),
-    ("Put p99 during the transfer, shared disk, ms", THREE, "put p99 meanwhile, ms"),
-]
-CROWDS = [
-    ("Event, 100,000 watchers", CLIENTS, "an event, 100,000 watchers"),
-    ("Get, 10,000 connections", CLIENTS, "a get, 10,000 connections"),
-    ("Event, 1,000 simulated proxies", CLIENTS, "an event, 1,000 proxies"),
 ]
 TLS_COSTS = [
     ("Handshake", TLS, "handshake"),
@@ -95,53 +80,71 @@ class Results:
         """All tables of a section, unchanged."""
         return "\n".join(re.findall(r"(?m)(?:^\|.*\n)+", self.sections.get(section, ""))) or MISSING + "\n"
 
+    def sources(self, *sections: str) -> str:
+        """The command, date and commits of each section."""
+        return "".join(f"\nMeasured with {line}.\n" for section in sections
+                       for line in re.findall(r"(?m)^- (`.*)", self.sections.get(section, ""))[:1])
+
     def figure(self, selection: Selection, row: int, column: int) -> str:
         try:
             text = self.rows(*selection[1:])[row][column]
             value = float(text.replace(",", ""))
-        except (IndexError, ValueError):
+        except IndexError:
             return MISSING
+        except ValueError:  # it has a range
+            return text
         return f"{value:,.0f}" if value >= 100 else text
 
     def across(self, selection: Selection, columns: int = 2, row: int = 0) -> list[str]:
         """For tables with one column per server."""
         return [selection[0], *(self.figure(selection, row, column) for column in range(columns))]
 
+    def down(self, selection: Selection, column: int) -> list[str]:
+        """For tables with one row per server: ours, then theirs."""
+        return [selection[0], *(self.figure(selection, row, column) for row in (0, 1))]
+
+    def rates(self, selection: Selection) -> list[str]:
+        """Like down(), for rates whose range is in the next column."""
+        sides = zip(self.down(selection, 1)[1:], self.down(selection, 2)[1:])
+        return [selection[0], *(rate if rate == MISSING else f"{rate} ({span.replace('..', '–')})" for rate, span in sides)]
+
     def paired(self, selection: Selection, columns: Sequence[int]) -> list[str]:
         """For tables with one row per server: "ours / theirs" for each column."""
-        return [selection[0], *(" / ".join(self.figure(selection, row, column) for row in (0, 1)) for column in columns)]
+        return [selection[0], *(" / ".join(self.down(selection, column)[1:]) for column in columns)]
 
 
 def table(head: list[str], rows: list[list[str]]) -> str:
     return "".join(f"| {' | '.join(row)} |\n" for row in [head, ["---", *["---:"] * (len(head) - 1)], *rows])
 
 
+def summary(results: Results) -> str:
+    etcd = re.search(r"etcd \d[\d.]+", results.sections.get(WRITES, ""))
+    rate = next((row[0] for row in results.rows(KUBERNETES)[2:]), "a fixed rate")
+    return table(["Median (range of the rounds)", "Gatehouse", etcd[0] if etcd else "etcd"], [
+        results.down((f"Kubernetes at {rate}, three members, mutual TLS: CPU per write, µs", KUBERNETES, rate), 1),
+        results.down(("The same: p99 latency, ms", KUBERNETES, rate), 2),
+        results.down((f"{FIXED_PUTS}, three members: CPU per put, µs", WRITES, FIXED_PUTS), 3),
+        results.down(("The same: p99 latency, ms", WRITES, FIXED_PUTS), 2),
+        results.down(("Puts per second, three members, 256 in flight", WRITES, SATURATED_PUTS), 1),
+        results.rates(("Puts per second, one member, 256 in flight", ONE, "put", "16 x 16")),
+        results.rates(("Linearizable gets per second, one member, 256 in flight", ONE, "get, linearizable", "16 x 16")),
+        *(results.across(each) for each in (FAILOVER, *MEMORY))])
+
+
+def load_table(results: Results, loads: Sequence[Selection]) -> str:
+    return table(["Workload", "Gatehouse, per second", "etcd, per second", "p99 latency, µs", "CPU per operation, µs"],
+                 [results.rates(load) + results.paired(load, (4, 5))[1:] for load in loads])
+
+
 def tables(results: Results) -> dict[str, str]:
-    loads = ["Workload", "Per second", "p99 latency, µs", "CPU per operation, µs"]
-    rates = [(f"{name} per second, one member, 256 in flight", ONE, key, "16 x 16")
-             for name, key in (("Puts", "put"), ("Linearizable gets", "get, linearizable"))]
-    sizes = [row[0] for row in results.rows(LARGE) if row[1] == "Gatehouse"]
-    etcd = re.search(r"etcd \d[\d.]+", results.sections.get(ONE, ""))
     return {
-        "summary": table(["", "Gatehouse", etcd[0] if etcd else "etcd"],
-                         [results.across(each) for each in HEADLINES]
-                         + [[rate[0], results.figure(rate, 0, 1), results.figure(rate, 1, 1)] for rate in rates]
-                         + [results.across(each) for each in (FAILOVER, *MEMORY)]),
-        "members": table(loads, [results.paired(load, (1, 4, 5)) for load in MEMBER_LOADS]),
-        "proxy": table(loads, [results.paired(load, (1, 4, 5)) for load in PROXY_LOADS]),
+        "summary": summary(results),
+        "members": load_table(results, MEMBER_LOADS) + results.sources(ONE, THREE),
+        "mirrors": load_table(results, MIRROR_LOADS) + results.sources(MIRRORS),
         "recovery": table(["", "Gatehouse", "etcd"], [results.across(each) for each in RECOVERY]),
-        "databases": table(["Database", "Put CPU, µs", "Get CPU, µs", "Startup, s", "Compaction, s", "Heap per key, bytes"],
-                           [results.paired((size, LARGE, size), range(1, 6)) for size in sizes]),
-        "clients": table(["Workload", "CPU per operation, µs", "p99 latency, ms", "Peak memory, MB"],
-                         [results.paired(crowd, (1, 2, 3)) for crowd in CROWDS]),
         "tls": table(["Server CPU, µs", "mbed TLS build", "OpenSSL build", "etcd"],
-                     [results.across(cost, 3) for cost in TLS_COSTS]),
-        "sustained": table(["", "One member", "Three members, mutual TLS"],
-                           [[name, *(" / ".join(results.across((name, SUSTAINED[run], name))[1:]) for run in ("one", "three"))]
-                            for name, *_ in results.rows(SUSTAINED["one"])[2:]]),
-        "kubernetes": results.tables(KUBERNETES),
-        "previous": results.tables(PREVIOUS),
-        "responses": results.tables(RESPONSES),
+                     [results.across(cost, 3) for cost in TLS_COSTS]) + results.sources(TLS),
+        **{name: results.tables(section) + results.sources(section) for name, section in COPIED.items()},
     }
 
 

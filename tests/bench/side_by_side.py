@@ -32,6 +32,7 @@ CLOCK_TICKS = os.sysconf("SC_CLK_TCK")
 MIN_ROUNDS = 5
 WARM_UP_MS = 300
 OURS = "Gatehouse"
+_measured_commits: set[str] = set()
 
 
 def cores_in_use(seconds: float = 0.5) -> float:
@@ -161,13 +162,19 @@ def is_etcd(name: str) -> bool:
     return name.startswith("etcd")
 
 
+def measured(program: str | pathlib.Path) -> str:
+    """Returns the path of one of our programs, and notes its commit for the heading of the results."""
+    _measured_commits.update(re.findall(r"Git SHA: ([0-9a-f]+|unknown)", subprocess.check_output([program, "--version"], text=True)))
+    return str(program)
+
+
 def shipped(options: argparse.Namespace, name: str = "gatehouse-member") -> str:
     """The static program, if --bin has one."""
     static = options.bin / "static" / name
     if static.exists():
-        return str(static)
+        return measured(static)
     print(f"Note: {static} does not exist; measuring {options.bin / name}.", file=sys.stderr)
-    return str(options.bin / name)
+    return measured(options.bin / name)
 
 
 def contestants(options: argparse.Namespace) -> dict[str, str]:
@@ -235,14 +242,35 @@ def machine():
     return f"{os.cpu_count()} cores ({model[1].strip() if model else os.uname().machine}), Linux {os.uname().release}"
 
 
-def revision():
-    return first_line("git", "-C", str(ROOT), "describe", "--always", "--dirty")
+def uncommitted(root: pathlib.Path = ROOT) -> str:
+    """Git's list of changed files, except for those that --record writes."""
+    outputs = (f":!{path}" for path in (publish.RESULTS, *publish.PAGES, publish.CHART))
+    return subprocess.check_output(["git", "-C", root, "status", "--porcelain", "--", *outputs], text=True).rstrip()
+
+
+def require_clean_tree(root: pathlib.Path = ROOT) -> None:
+    if changes := uncommitted(root):
+        sys.exit(f"Results are recorded only from a clean work tree. Commit these changes and rebuild:\n{changes}")
+
+
+class RecordAction(argparse.Action):
+    """Checks the work tree before anything is measured."""
+
+    def __call__(self, _parser: argparse.ArgumentParser, namespace: argparse.Namespace, *_: object, **__: object) -> None:
+        require_clean_tree()
+        namespace.record = True
+
+
+def revision() -> str:
+    tree = first_line("git", "-C", str(ROOT), "rev-parse", "--short=9", "HEAD") + ("-dirty" if uncommitted() else "")
+    programs = f"programs built from {' and '.join(sorted(_measured_commits))}, " if _measured_commits else ""
+    return f"{programs}scripts from {tree}"
 
 
 def section(title, facts, lines):
     """The text of a section of results.md."""
     command = shlex.join([os.path.relpath(sys.argv[0], ROOT), *sys.argv[1:]])
-    head = [f"## {title}", "", f"- `{command}`, {datetime.date.today().isoformat()}, Gatehouse {revision()}",
+    head = [f"## {title}", "", f"- `{command}`, {datetime.date.today().isoformat()}, {revision()}",
             f"- {machine()}; cores in use when it began: {IN_USE_WHEN_BEGUN:.2f}"]
     if IN_USE_WHEN_BEGUN > BUSY_CORES:
         head.append("- the machine was busy with other things: of these figures only the CPU a request is worth something")
@@ -291,9 +319,10 @@ def add_options(parser, build=True):
     if build:
         parser.add_argument("--bin", type=lambda given: pathlib.Path(given).resolve(), default=ROOT / "build/release/bin",
                             help="where the binaries are (default: build/release/bin)")
-    parser.add_argument("--rounds", type=int, default=MIN_ROUNDS, help=f"alternating rounds (default: {MIN_ROUNDS})")
+    parser.add_argument("--rounds", type=int, default=MIN_ROUNDS, help="alternating rounds (default: %(default)s)")
     parser.add_argument("--seconds", type=float, default=10.0, help="length of each round (default: %(default)g)")
-    parser.add_argument("--record", action="store_true", help="save the tables in results.md and update docs/performance.md")
+    parser.add_argument("--record", action=RecordAction, nargs=0, default=False,
+                        help="save the tables in results.md and update docs/performance.md; needs a clean work tree")
     parser.set_defaults(idle_load=False)
 
 

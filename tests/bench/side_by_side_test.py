@@ -5,6 +5,7 @@ import argparse
 import os
 import pathlib
 import shutil
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -12,6 +13,7 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import publish
 import side_by_side
+import spread
 
 # In the place of gatehouse-bench: reports the scheduling policy that it was started with.
 TOOL = f"""#!{sys.executable}
@@ -53,16 +55,35 @@ class RecordTest(unittest.TestCase):
         for path in paths:
             (root / path).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(publish.ROOT / path, root / path)
+        (root / publish.RESULTS).write_text(f"## {publish.ONE}\n| put | 1 x 1 | ours | 9 |\n## {publish.THREE}\n")
         lines = [f"## {publish.ONE}", "| put | 16 x 16 | ours | 77,700 | 1..2 | 3 | 4 | 5.00 |",
                  "| put | 16 x 16 | etcd 9.9.9 | 1,000 | 1..2 | 6 | 7 | 8.00 |", "| put | 16 x 16 | ratio | 77.70 | | 1 | 1 | 1 |",
                  side_by_side.verdict("put", 1, 2, at_least=True), ""]
         side_by_side.record(publish.ONE, "\n".join(lines), root)
         results, readme, page, chart = ((root / path).read_text(encoding="utf-8") for path in paths)
         self.assertEqual((results.count(publish.ONE), results.count(publish.THREE), results.count("MISSED")), (1, 1, 0))
-        self.assertIn("| 77,700 | 1,000 |", readme)
-        self.assertIn("| Put, 16 × 16 | 77,700 / 1,000 | 4 / 7 | 5.00 / 8.00 |", page)
+        self.assertIn("| 77,700 (1–2) | 1,000 (1–2) |", readme)
+        self.assertIn("| Put, 16 × 16 | 77,700 (1–2) | 1,000 (1–2) | 4 / 7 | 5.00 / 8.00 |", page)
         self.assertIn("| Put, 1 × 1 | not measured", page)
         self.assertIn(">77.7×<", chart)
+
+    def test_the_summary_has_medians_and_ranges(self) -> None:
+        def rounds(*costs: float) -> list[spread.Figures]:
+            return [spread.of_load({"requests_per_s": 200, "p99_us": cost * 10, "server_cpu_us_each": cost}) for cost in costs]
+        lines = spread.table({publish.FIXED_PUTS: {"Gatehouse": rounds(300, 100, 150), "etcd 9.9.9": rounds(900, 2000, 1000)}})
+        summary = publish.summary(publish.Results("\n".join([f"## {publish.WRITES}", *lines])))
+        self.assertIn("| Gatehouse | etcd 9.9.9 |", summary)
+        self.assertIn("CPU per put, µs | 150 (100–300) | 1,000 (900–2,000) |", summary)
+        self.assertIn("p99 latency, ms | 1.50 (1.00–3.00) | 10.0 (9.00–20.0) |", summary)
+
+    def test_only_the_outputs_may_be_uncommitted(self) -> None:
+        root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        subprocess.run(["git", "init", "-q", root], check=True)
+        (root / "README.md").touch()
+        side_by_side.require_clean_tree(root)
+        (root / "member.cc").touch()
+        with self.assertRaisesRegex(SystemExit, "member.cc"):
+            side_by_side.require_clean_tree(root)
 
 
 if __name__ == "__main__":

@@ -38,7 +38,7 @@ class Target:
 
 @contextlib.contextmanager
 def running(program: str, size: int, parent: pathlib.Path, wrapper: Sequence[str] = (), plaintext: bool = False) -> Iterator[Target]:
-    with tempfile.TemporaryDirectory(prefix="bench-", dir=parent) as directory, contextlib.ExitStack() as stack:
+    with tempfile.TemporaryDirectory(prefix="bench-", dir=parent.resolve()) as directory, contextlib.ExitStack() as stack:
         tls = certificates.make(directory) if size > 1 and not plaintext else None
         scheme = "https" if tls else "http"
         flags = [f"--quota-backend-bytes={8 << 30}", "--log-level=error"]

@@ -71,7 +71,7 @@ def main() -> None:
     options = parser.parse_args()
     ours = {"mbed TLS": options.bin / "mbedtls/gatehouse-member",
             "OpenSSL": options.openssl or options.bin / "static/gatehouse-member"}
-    kinds = ours | dict([bench.peer(options.vs)])
+    kinds = {name: bench.measured(program) for name, program in ours.items()} | dict([bench.peer(options.vs)])
     samples: dict[str, dict[str, list[float]]] = {name: {kind: [] for kind in kinds} for name in (ONE_SIDED, MUTUAL, *LOADS)}
     with contextlib.ExitStack() as stack:
         directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="gatehouse-bench-")))
