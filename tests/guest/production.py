@@ -32,8 +32,8 @@ def production(guest: Guest) -> None:
     purge(guest)
 
 
-def follow(workstation: Guest, heading: str) -> str:
-    (block,) = manual.blocks(PAGE, heading)
+def follow(workstation: Guest, heading: str, page: str = PAGE) -> str:
+    (block,) = manual.blocks(page, heading)
     return workstation.run(block)
 
 
@@ -62,7 +62,7 @@ def users(hosts: list[Guest]) -> None:
 def renew(hosts: list[Guest]) -> None:
     stored = "openssl x509 -noout -serial -in /etc/gatehouse/tls/member.crt"
     before = [(host.unit(SERVICES, "MainPID"), host.run(stored)) for host in hosts]
-    follow(hosts[0], "Renew certificates")
+    follow(hosts[0], "Renew certificates", "credentials.md")
     for host, (pids, serial) in zip(hosts, before, strict=True):
         assert host.run(stored) != serial
         host.wait_for(f"openssl s_client -connect {host.address}:2379 | openssl x509 -noout -serial | grep $({stored})")
