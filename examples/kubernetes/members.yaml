@@ -118,6 +118,6 @@ spec:
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
-        accessModes: [ReadWriteOnce]  # of a class with local, fast fsync: see docs/operate.md
+        accessModes: [ReadWriteOnce]  # of a class with local, fast fsync: see docs/production.md
         resources:
           requests: {storage: 8Gi}
