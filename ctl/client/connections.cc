@@ -154,9 +154,12 @@ class Connections::Loop::Running final : private wire::ClientHandler {
     if (status.code() != StatusCode::kDeadlineExceeded || result.executed == wire::Executed::kYes) {
       return loop_.end(call_, status);
     }
+    const char* const silent = plan_.path.ends_with("/Authenticate")
+                                   ? " does not answer the login, which needs a quorum"
+                                   : " does not answer";
     const std::string why = result.executed == wire::Executed::kNo
                                 ? loop_.reasons()
-                                : ": " + loop_.endpoints_[endpoint_].text + " does not answer";
+                                : ": " + loop_.endpoints_[endpoint_].text + silent;
     loop_.end(call_, Status(status.code(), "context deadline exceeded" + why));
   }
 

@@ -23,8 +23,9 @@ constexpr double kWorthDefragBytes = 100e6;
 constexpr double kMaxBackupAgeSeconds = 60;
 constexpr double kMaxSnapshotFailures = 1;
 constexpr char kRestoreQuorum[] =
-    "start or reconnect the missing members. If they are lost, restore a backup or restart the "
-    "member that has the highest revision with --force-new-cluster";
+    "start or reconnect the missing members. If their data is lost, do not start them on empty "
+    "directories; restore every member from a survivor's snapshot or a backup, as in "
+    "docs/recovery.md#lost-majority";
 constexpr char kLetItJoin[] =
     "follow that message. If the cluster has a leader, `autopilot status` shows why the member "
     "is not admitted";
@@ -138,7 +139,11 @@ class Diagnosis {
       return otherwise_ok("quorum", text + "; " + std::to_string(healthy - needed) + " may fail");
     }
     text += "; the next failure stops the cluster";
-    if (healthy == voters) return note("quorum", text, "run three members to tolerate a failure");
+    if (healthy == voters) {
+      return note("quorum", text,
+                  "run three members to tolerate a failure. Add each one as in "
+                  "docs/operate.md#add-a-member");
+    }
     problem("quorum", text, "repair the members below before you restart any other");
   }
 
@@ -152,9 +157,10 @@ class Diagnosis {
       }
       if (!member.status) {
         if (member.error.empty()) continue;
-        problem("members", member.name + " does not answer: " + member.error,
-                "check its process and log. If it is lost and a quorum remains: member remove " +
-                    hex(member.id) + ", then member add");
+        problem(
+            "members", member.name + " does not answer: " + member.error,
+            "check its process and log. If its data is lost and a quorum remains, replace member " +
+                hex(member.id) + " as in docs/recovery.md#lost-disk");
         continue;
       }
       versions.insert(member.status->version());
@@ -262,12 +268,12 @@ class Diagnosis {
       }
       const bool fragmented = unused > size / 2;
       if (share < kQuotaNoteShare && !(fragmented && unused > kWorthDefragBytes)) continue;
-      findings_.push_back({share >= kQuotaProblemShare ? Verdict::kProblem : Verdict::kNote,
-                           "quota", member.name + ": " + text,
-                           fragmented
-                               ? "run defrag on this member to free " + size_text(unused)
-                               : "delete keys (see du), then run compaction and defrag; or raise "
-                                 "--quota-backend-bytes"});
+      findings_.push_back(
+          {share >= kQuotaProblemShare ? Verdict::kProblem : Verdict::kNote, "quota",
+           member.name + ": " + text,
+           fragmented ? "run defrag on this member to free " + size_text(unused)
+                      : "run du, compaction and defrag, and if necessary delete keys or raise "
+                        "--quota-backend-bytes, as in docs/recovery.md#full-quota"});
     }
     if (!summary.empty()) otherwise_ok("quota", summary);
   }
@@ -326,8 +332,9 @@ class Diagnosis {
   void check_alerts() {
     for (const SurveyedMember& member : members_) {
       if (member.metrics.value("gatehouse_autopilot_blocked") == 1.0) {
-        problem("autopilot", member.name + " needs an operator",
-                survey_.has_stopped_member() ? kSeeCondition : "read the reason in its log");
+        problem(
+            "autopilot", member.name + " needs an operator",
+            survey_.has_stopped_member() ? kSeeCondition : "`autopilot status` gives the reason");
       }
       const double dropped =
           member.metrics.value("gatehouse_audit_dropped_lines_total").value_or(0);
@@ -354,7 +361,9 @@ class Diagnosis {
       if (left > kExpiryNoteDays * kSecondsPerDay) return otherwise_ok("certificates", text);
       findings_.push_back(
           {left < kExpiryProblemDays * kSecondsPerDay ? Verdict::kProblem : Verdict::kNote,
-           "certificates", text, "renew it and replace the file"});
+           "certificates", text,
+           "renew it and replace the file, without a restart, as in "
+           "docs/credentials.md#renew-certificates"});
     }
     if (!members_.empty()) otherwise_ok("certificates", "none seen");
   }

@@ -333,7 +333,7 @@ Action resolve_nospace(const ClusterState& state) {
                    (each.report->disk_low() || each.report->standby()
                         ? " is low on disk space. Free space there"
                         : " has reached its quota. Raise --quota-backend-bytes") +
-                   ", or delete keys and run `gatehousectl compact`");
+                   ", or compact and delete keys as in docs/recovery.md#full-quota");
   }
   Action waiting;
   for (const uint64_t id : state.nospace) {
@@ -368,9 +368,8 @@ Action next_repair(const ClusterState& state) {
   if (state.leader == 0 || voting <= voters(state) / 2) {
     return blocked(
         "there is no healthy majority. Start the members that are down. If a majority has lost its "
-        "data, restart the member with the highest revision once with --force-new-cluster, or "
-        "restore a "
-        "backup");
+        "data, restore every member from a survivor's snapshot or a backup, as in "
+        "docs/recovery.md#lost-majority");
   }
   for (const MemberState& each : state.members) {
     if (each.report && each.report->defragmenting() && each.report->working()) return {};

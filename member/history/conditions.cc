@@ -131,7 +131,8 @@ Condition other_side(const Situation& s, const PeerHistory& peer) {
     return {"foreign_peer",
             false,
             peer.url + " has " + sides,
-            {"Follow the remedy that the member at " + peer.url + " reports"}};
+            {"Follow the remedy that the member at " + peer.url +
+             " reports, or docs/recovery.md#members-have-different-histories"}};
   }
   return {"forced_peer",
           false,

@@ -173,7 +173,7 @@ TEST_F(PolicyTest, NeedsAHealthyMajority) {
   EXPECT_TRUE(advises("no healthy majority"));
   m(2).report->set_working(true);
   state_.leader = 0;
-  EXPECT_TRUE(advises("--force-new-cluster"));
+  EXPECT_TRUE(advises("recovery.md#lost-majority"));
 }
 
 TEST_F(PolicyTest, AddsAndPromotesOneLearnerAtATime) {
