@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string_view>
 
 #include "member/backend/backend.h"
 
@@ -28,14 +29,24 @@ class PinnedPages {
   }
 
   // Half of the room stays with the writers. A database that is already full must still be
-  // readable, above all for a snapshot, so a small amount is always allowed.
+  // readable, above all for a snapshot, so a small amount is always allowed. During an alarm any
+  // amount is: writes that add data are refused already.
   bool threatens(uint64_t quota) {
     const uint64_t pinned = bytes();
     return least_in_use_ < quota && pinned > quota / 64 &&
-           backend_->size_in_use_bytes() + pinned > quota;
+           backend_->size_in_use_bytes() + pinned > quota && !has_alarm();
   }
 
  private:
+  bool has_alarm() const {
+    bool found = false;
+    backend_->read()->scan(Bucket::kAlarm, {}, {}, [&found](std::string_view, std::string_view) {
+      found = true;
+      return false;
+    });
+    return found;
+  }
+
   const Backend* backend_;
   uint64_t least_in_use_;
 };

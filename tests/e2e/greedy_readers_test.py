@@ -4,10 +4,12 @@
     greedy_readers_test.py [--proxy PROGRAM] [TEST]
 """
 
+import functools
 import hashlib
 import random
 import struct
 
+import grpc
 import h2
 from auth_support import AuthCase
 from large_responses_test import LIST, LIST_IN_TXN, MB, RANGE_STREAM, PausedCall, metric, pairs, port_of, range_in
@@ -101,6 +103,24 @@ class GreedyReaders(AuthCase):
         self.assertEqual(metric(member, "gatehouse_limits_reached_total", limit="response_time"), 4)
         finished, = [answer for call in lists if (answer := call.finish())]
         self.assert_pairs(finished.fields[2], self.data)
+
+    def test_a_snapshot_completes_while_keys_are_deleted_during_nospace(self):
+        member, = self.start_members([300] * 25_000, f"--quota-backend-bytes={20 * MB}")
+        with self.assertRaisesRegex(grpc.RpcError, "database space exceeded"):
+            for i in range(20):
+                self.kv.put(f"large/{i}", bytes(MB))
+        in_use = functools.partial(metric, member, "etcd_mvcc_db_total_size_in_use_in_bytes")
+        for i in range(4):
+            self.compact(member, self.kv.delete(f"large/{i}").revision)
+        self.assertLess(in_use(), 20 * MB)
+        call = PausedCall(self, member, SNAPSHOT, b"")
+        deletes = [message(f2=message(f3=message(f1=key))) for key, _ in self.data[::10]]  # from every page
+        for at in range(0, len(deletes), 125):
+            self.compact(member, self.kv.call(TXN, b"".join(deletes[at:at + 125])).revision)
+        peak = in_use()
+        *blobs, digest = [one(piece, 3) for piece in messages_of(call)]
+        self.assertTrue(hashlib.sha256(b"".join(blobs)).digest() == digest, "the snapshot is incomplete")
+        self.assertGreater(peak, 20 * MB)
 
     def test_transactions_neither_wait_nor_are_refused(self):
         member, = self.start_members([30] * 10_100, "--response-memory-bytes=1")
