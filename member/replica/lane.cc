@@ -30,6 +30,13 @@ bool stores_nothing(const apply::Request& request) {
          (request.kind == apply::Kind::kAlarm && request.body.empty());
 }
 
+// Requests that relieve an overloaded member are still accepted when others are refused.
+uint64_t max_backlog(apply::Kind kind) {
+  const bool relieves = kind == apply::Kind::kLeaseRevoke || kind == apply::Kind::kCompaction ||
+                        kind == apply::Kind::kAlarm;
+  return relieves ? 2 * kMaxApplyBacklog : kMaxApplyBacklog;
+}
+
 }  // namespace
 
 Lane::Lane(env::Executor& executor, const Options& options, RequestIds& ids,
@@ -72,7 +79,7 @@ uint64_t Lane::propose(apply::Request request, Done done) {
     return id;
   }
   const uint64_t applied = progress_.applied.load(std::memory_order_relaxed);
-  if (progress_.committed.load(std::memory_order_relaxed) > applied + kMaxApplyBacklog) {
+  if (progress_.committed.load(std::memory_order_relaxed) > applied + max_backlog(request.kind)) {
     refuse_later(id, too_many_requests());
     return id;
   }

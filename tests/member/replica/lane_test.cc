@@ -194,6 +194,26 @@ TEST_F(LaneTest, ABacklogOfCommittedEntriesRefusesMore) {
   EXPECT_EQ(batches_.size(), 1U);
 }
 
+TEST_F(LaneTest, ABacklogLeavesRoomForRevocationsCompactionsAndAlarms) {
+  using apply::Kind;
+  const auto proposes = [&](Kind kind, uint64_t backlog) {
+    progress_.committed = backlog;
+    batches_.clear();
+    apply::Request request;
+    request.kind = kind;
+    lane_.propose(request, [](const apply::Outcome&) {});
+    executor_.run_until_idle();
+    return !batches_.empty();
+  };
+  for (const Kind kind : {Kind::kLeaseRevoke, Kind::kCompaction, Kind::kAlarm}) {
+    EXPECT_TRUE(proposes(kind, 2 * kMaxApplyBacklog));
+    EXPECT_FALSE(proposes(kind, 2 * kMaxApplyBacklog + 1));
+  }
+  for (const Kind kind : {Kind::kTxn, Kind::kDeleteRange, Kind::kLeaseGrant}) {
+    EXPECT_FALSE(proposes(kind, kMaxApplyBacklog + 1));
+  }
+}
+
 TEST_F(LaneTest, ReadsGoOnUpToTheirTicket) {
   std::vector<int> read;
   lane_.read_index([&](const Status&) { read.push_back(1); });
