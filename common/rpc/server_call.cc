@@ -1,9 +1,11 @@
 #include "common/rpc/server_call.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/check.h"
 #include "common/base/limit.h"
+#include "common/base/request_memory.h"
 #include "common/codec/gzip_encoder.h"
 #include "common/rpc/framing.h"
 #include "common/rpc/gzip.h"
@@ -68,8 +70,9 @@ ServerStreamCall::ServerStreamCall(http::ServerStream& stream, env::Executor& ex
       method_(method),
       observer_(observer),
       reply_gzip_(head.request_gzip && head.accepts_gzip),
+      limited_by_memory_(client_memory::max_bytes() < limits.max_receive_bytes),
       subtype_(head.subtype),
-      inbound_(limits.max_receive_bytes) {
+      inbound_(std::min(limits.max_receive_bytes, client_memory::max_bytes())) {
   if (head.request_gzip) inbound_.allow_gzip();
   if (head.timeout_ms) deadline_ms_ = executor.now_ms() + *head.timeout_ms;
 }
@@ -133,6 +136,7 @@ void ServerStreamCall::pump(std::string_view bytes) {
   if (outcome == Inbound::Outcome::kFailed) {
     if (inbound_.error().code() == StatusCode::kResourceExhausted) {
       count_reached(Limit::kRequestBytes);
+      if (limited_by_memory_) return fail(client_memory::request_too_large());
     }
     fail(inbound_.error());
   } else if (outcome == Inbound::Outcome::kOk) {
@@ -342,7 +346,10 @@ void ServerStreamCall::fail(const Status& status) {
 
 bool ServerStreamCall::end_with_error(const Status& why) {
   // etcd's clients resume a watch or a keep-alive after Unavailable, but not after other codes.
-  const Status status = one_request() ? why : unavailable(why.message());
+  Status status = one_request() ? why : unavailable(why.message());
+  if (inbound_.incomplete_bytes() > client_memory::max_request_bytes()) {
+    status = client_memory::request_too_large();
+  }
   if (state_ != State::kFinished) {
     fail(status);
   } else {

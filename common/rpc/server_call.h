@@ -102,6 +102,7 @@ class ServerStreamCall final : public http::StreamHandler,
   bool half_close_told_ = false;
   bool blocked_ = false;  // the handler may be waiting for on_can_send
   bool reply_gzip_ = false;
+  const bool limited_by_memory_;  // rather than by ServerLimits::max_receive_bytes
   bool inside_message_ = false;  // more parts must follow
   bool observed_ = false;  // the observer waits for on_call_finished
   bool compression_rests_ = false;  // until the next turn

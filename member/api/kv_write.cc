@@ -102,6 +102,10 @@ class Txn final : public Unary {
 
  private:
   void run() override {
+    if (const Status fits = check_encoded_txn(request(), context().limits.max_txn_ops);
+        !fits.ok()) {
+      return fail(fits);
+    }
     if (!parse_or_fail(txn_)) return;
     Status status = check_quota(context(), apply::txn_cost(txn_));
     if (status.ok()) status = validate(txn_, context().limits.max_txn_ops);
@@ -123,9 +127,7 @@ class Txn final : public Unary {
     if (!apply::is_read_only(txn_)) GATEHOUSE_RETURN_IF_ERROR(check_weight(weight_));
     const size_t decoded_bytes = weight_.operation_bytes + request().size();
     if (decoded_bytes <= client_memory::kSmallBytes) return Status();
-    if (!client_memory::has_room(decoded_bytes + client_memory::max_bytes() / 8)) {
-      return client_memory::refusal();
-    }
+    GATEHOUSE_RETURN_IF_ERROR(check_room(weight_.operation_bytes, request().size()));
     operations_.set(decoded_bytes);
     return Status();
   }

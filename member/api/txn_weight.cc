@@ -1,10 +1,14 @@
 #include "member/api/txn_weight.h"
 
 #include <algorithm>
+#include <array>
 #include <string>
 
 #include "common/base/client_memory.h"
 #include "common/base/limit.h"
+#include "common/codec/proto_fields.h"
+#include "etcd/errors.h"
+#include "etcd/fields.h"
 #include "member/apply/put.h"
 #include "member/mvcc/range.h"
 
@@ -29,6 +33,36 @@ TxnWeight weight_of(const mvcc::ReadTxn& state, const etcdserverpb::RequestOp& o
 Status too_heavy(const std::string& work) {
   count_reached(Limit::kOperations);
   return resource_exhausted("gatehouse: this transaction " + work + "; split it into smaller ones");
+}
+
+Status too_many_for_memory() {
+  return too_heavy("has too many operations for the member's memory");
+}
+
+struct OperationCount {
+  uint64_t total = 0;    // compares and operations at all levels
+  uint64_t limited = 0;  // what counts toward --max-txn-ops: each level's longest list, on one path
+};
+
+// The canonical encoding bounds the depth.
+OperationCount count_operations(std::string_view txn) {
+  using Field = etcd::fields::TxnRequest;
+  OperationCount count;
+  std::array<uint64_t, Field::kFailure + 1> lengths{};
+  for (codec::ProtoFields fields(txn); fields.next();) {
+    if (fields.number() >= lengths.size() || !fields.is_bytes()) continue;
+    ++lengths[fields.number()];
+    ++count.total;
+    if (fields.number() == Field::kCompare) continue;
+    for (codec::ProtoFields op(fields.bytes()); op.next();) {
+      if (op.number() != etcd::fields::RequestOp::kRequestTxn || !op.is_bytes()) continue;
+      const OperationCount nested = count_operations(op.bytes());
+      count.total += nested.total;
+      count.limited = std::max(count.limited, nested.limited);
+    }
+  }
+  count.limited += std::ranges::max(lengths);
+  return count;
 }
 
 }  // namespace
@@ -69,10 +103,30 @@ Status check_weight(const TxnWeight& weight) {
     return too_heavy("rewrites more than " + std::to_string(max_rewritten) +
                      " bytes with ignore_value");
   }
-  if (weight.operation_bytes > client_memory::max_bytes() / 2) {
-    return too_heavy("has too many operations for the member's memory");
-  }
+  if (weight.operation_bytes > client_memory::max_bytes() / 2) return too_many_for_memory();
   return Status();
+}
+
+Status check_room(size_t operation_bytes, size_t request_bytes) {
+  const size_t needed = operation_bytes + request_bytes + client_memory::max_bytes() / 8;
+  if (client_memory::has_room(needed)) return Status();
+  // The account already holds the encoded request.
+  return needed + request_bytes > client_memory::max_bytes() ? too_many_for_memory()
+                                                             : client_memory::refusal();
+}
+
+Status check_encoded_txn(std::string_view txn, uint64_t max_ops) {
+  // Up to this many are left to validate(), which reports several errors in etcd's order.
+  constexpr uint64_t kFewOperations = 4096;
+  constexpr size_t kMinOperationBytes = 2;
+  if (txn.size() <= kFewOperations * kMinOperationBytes) return Status();
+  const OperationCount count = count_operations(txn);
+  if (count.total <= kFewOperations) return Status();
+  if (count.limited > max_ops) {
+    count_reached(Limit::kOperations);
+    return etcd::errors::kTooManyOps.status();
+  }
+  return check_room(count.total * kDecodedOperationBytes, txn.size());
 }
 
 }  // namespace gatehouse::api

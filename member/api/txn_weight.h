@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string_view>
 
 #include "common/base/status.h"
 #include "member/mvcc/store.h"
@@ -23,5 +24,13 @@ TxnWeight weight_of(const mvcc::ReadTxn& state, const etcdserverpb::TxnRequest& 
 
 // ResourceExhausted for a transaction that is too heavy to go through the log.
 Status check_weight(const TxnWeight& weight);
+
+// ResourceExhausted if the client memory has no room for a decoded transaction. The error says
+// whether a retry can help.
+Status check_room(size_t operation_bytes, size_t request_bytes);
+
+// Refuses a canonically encoded TxnRequest that would be costly to decode and then be refused for
+// the number of its operations. Decoding can take forty times the size of a request.
+Status check_encoded_txn(std::string_view txn, uint64_t max_ops);
 
 }  // namespace gatehouse::api

@@ -2,10 +2,26 @@
 
 #include <algorithm>
 
+#include "common/base/limit.h"
+#include "common/base/request_memory.h"
 #include "member/api/long_read.h"
 #include "member/api/response_cost.h"
 
 namespace gatehouse::api {
+
+void Unary::on_message(std::string_view message) {
+  too_large_ = message.size() > client_memory::max_request_bytes();
+  if (!too_large_) request_.assign(message);
+}
+
+void Unary::on_half_close() {
+  if (too_large_) {
+    count_reached(Limit::kRequestBytes);
+    return fail(client_memory::request_too_large());
+  }
+  const Status allowed = context_.callers.check(call_, access_);
+  allowed.ok() ? run() : fail(allowed);
+}
 
 bool Unary::wait_for_memory(size_t cost, UniqueFunction<void()> resume) {
   if (memory_ != nullptr || !needs_reservation(context_, cost)) return false;

@@ -31,11 +31,8 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   // What the caller needs before run(); set by add_method().
   void require(Access access) { access_ = access; }
 
-  void on_message(std::string_view message) final { request_.assign(message); }
-  void on_half_close() final {
-    const Status allowed = context_.callers.check(call_, access_);
-    allowed.ok() ? run() : fail(allowed);
-  }
+  void on_message(std::string_view message) final;
+  void on_half_close() final;
   Status too_late() const final {
     return proposal_ != 0 ? etcd::errors::kTimedOut.status() : rpc::ServerHandler::too_late();
   }
@@ -210,6 +207,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   Context& context_;
   std::string request_;
   Access access_ = Access::kAdmin;
+  bool too_large_ = false;
   bool proposed_ = false;
   int64_t applied_revision_ = 0;  // of a write whose response still has to be read
   Identity caller_;

@@ -10,6 +10,7 @@ import gzip
 import http.client
 import json
 import os
+import resource
 
 import grpc
 import h2
@@ -147,6 +148,37 @@ class HeavyRequests(SmallServers):
         self.assert_refused(nested(gets) * 5, "too many operations")
         calls = [self.kv.channel.unary_unary(TXN).future(gets, 120) for _ in range(40)]
         self.assertLessEqual({call.code() for call in calls}, {grpc.StatusCode.OK, grpc.StatusCode.RESOURCE_EXHAUSTED})
+
+    def test_operations_are_counted_before_they_are_decoded(self):
+        member, proxy = self.servers([])
+        get, empty = message(f2=[message(f1=[b""])]), message(f2=[b""])
+        before = [cluster.memory(server, "VmHWM") for server in (member, proxy)]
+        for txn in (get * 500_000, nested(get * 500_000), message(f1=[b""]) * 1_000_000):
+            self.assert_refused(txn, "etcdserver: too many operations in txn request")
+        self.assert_refused(nested(nested(nested(empty * 30) * 30) * 30) * 30, "too many operations for the member's memory")
+        self.kv = self.client(proxy.endpoint)
+        self.assert_refused(get * 350_000, "etcdserver: too many operations in txn request")
+        for server, peak in zip((member, proxy), before):
+            self.assertLess(cluster.memory(server, "VmHWM") - peak, 32 * MB)
+
+        gets = nested(message(f2=message(f1=message(f1="a"))) * 64)
+        self.kv.call(TXN, gets * 64)
+        self.assert_refused(gets * 65, "etcdserver: too many operations in txn request")
+
+    def test_a_request_that_can_never_fit_is_not_told_to_retry(self):
+        limit = f"--max-request-bytes={200 * MB}"
+        with cluster.sized_for(HEAP_BYTES // 2):
+            member = self.start_member(limit, "--max-txn-ops=1000000")
+            proxy = self.proxy([member.endpoint], "--threads=2", limit, f"--max-send-bytes={200 * MB}")
+        for server in (member, proxy):
+            resource.prlimit(server.process.pid, resource.RLIMIT_DATA, resource.getrlimit(resource.RLIMIT_DATA))
+            self.kv = self.client(server.endpoint)
+            for size, compression in ((40, None), (80, None), (100, None), (100, grpc.Compression.Gzip)):
+                with self.assertRaisesRegex(grpc.RpcError, "too large for this server's memory"):
+                    self.kv.channel.unary_unary(PUT)(message(f1="k", f2=bytes(size * MB)), 120, compression=compression)
+            self.assert_refused(put("k", f2=bytes(40 * MB)), "too large for this server's memory")
+            self.assert_refused(message(f2=message(f1=message(f1="a"))) * 100_000, "too many operations for the member's memory")
+        self.kv.put("k", bytes(20 * MB))
 
     def test_abandoned_writes_do_not_pile_up_without_a_quorum(self):
         with cluster.sized_for(HEAP_BYTES):

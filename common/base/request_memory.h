@@ -1,0 +1,24 @@
+// Requests that are too large for the memory of this process even when it is idle, which a raised
+// --max-request-bytes can admit. Unlike client_memory::refusal(), their error invites no retry.
+//
+// Thread: any.
+#pragma once
+
+#include <cstddef>
+#include <string>
+
+#include "common/base/client_memory.h"
+#include "common/base/status.h"
+
+namespace gatehouse::client_memory {
+
+// An eighth of the memory by default. A member makes up to seven copies of a write.
+inline size_t max_request_bytes() { return max_bytes() / 8 * 3; }
+
+inline Status request_too_large() {
+  return resource_exhausted(
+      "gatehouse: request is too large for this server's memory, which allows " +
+      std::to_string(max_request_bytes()) + " bytes; send a smaller request or add memory");
+}
+
+}  // namespace gatehouse::client_memory
