@@ -244,13 +244,15 @@ Status DurableBackend::commit() {
 Result<uint64_t> DurableBackend::scrub(uint64_t position, uint64_t bytes) {
   GATEHOUSE_RETURN_IF_ERROR(damage());
   std::shared_ptr<const TreeState> state = view()->tree;
+  Image image = state->image().for_scan(state->meta().high_water);
   for (uint64_t verified = 0; position < state->meta().high_water; ++position) {
     if (!state->checksums().starts[position]) continue;
     if (verified >= bytes) return position;
-    const Result<size_t> size = state->verify_run(position);
+    const Result<size_t> size = state->verify_run(image, position);
     GATEHOUSE_RETURN_IF_ERROR(size.status());
     verified += *size;
   }
+  image = {};
   state.reset();
   // A commit in progress writes a new meta page anyway.
   if (view()->sealed != nullptr) return uint64_t{0};

@@ -1,5 +1,7 @@
 #include "member/backend/image.h"
 
+#include <sys/mman.h>
+
 #include <atomic>
 
 #include "common/base/check.h"
@@ -14,6 +16,16 @@ uint64_t next_serial() {
 }
 
 }  // namespace
+
+Image Image::for_scan(PageId high_water) const {
+  Result<std::unique_ptr<env::Mapping>> own = file->map(high_water * page_bytes);
+  if (!own.ok()) return *this;  // the address space may be limited
+  void* const begin = const_cast<std::byte*>((*own)->data());
+  // This fails for locked memory. With --memory-mlock, the database is meant to stay resident.
+  if (::msync(begin, page_bytes, MS_ASYNC | MS_INVALIDATE) != 0) return *this;
+  ::madvise(begin, (*own)->size(), MADV_SEQUENTIAL);
+  return {file, std::move(*own), page_bytes};
+}
 
 BucketRoot decode_bucket(std::string_view value) {
   BucketRoot bucket;
@@ -80,8 +92,8 @@ Status TreeState::check(PageId id, std::string_view run) const {
   return error;
 }
 
-Result<size_t> TreeState::verify_run(PageId id) const {
-  const std::string_view run = image_.run(id, meta_.high_water);
+Result<size_t> TreeState::verify_run(const Image& image, PageId id) const {
+  const std::string_view run = image.run(id, meta_.high_water);
   GATEHOUSE_RETURN_IF_ERROR(check(id, run));
   return run.size();
 }

@@ -36,6 +36,9 @@ struct Image {
     const uint64_t count = uint64_t{page(id).overflow()} + 1;
     return pages(id, count <= high_water - id ? count : 1);
   }
+  // The same file through a temporary mapping, for reading pages that no client has asked for. They
+  // neither stay in the resident set nor count as recently used when the kernel needs memory.
+  Image for_scan(PageId high_water) const;
 };
 
 // The first damage found in a file. Any thread.
@@ -132,8 +135,8 @@ class TreeState {
   }
 
   // These take the first page of one of this state's runs, and record any damage that they find.
-  // Verifies the run in place and returns its size.
-  Result<size_t> verify_run(PageId id) const;
+  // Verifies the run in `image`, which is of the same file, and returns its size.
+  Result<size_t> verify_run(const Image& image, PageId id) const;
   // Appends the run to `out` and verifies that copy, which cannot change afterwards.
   Status append_run(PageId id, std::string& out) const;
 

@@ -1,6 +1,6 @@
 gatehouse_test(test_member_backend
   SOURCES backend_test.cc crash_test.cc damage_test.cc deep_tree_test.cc freelist_test.cc lockstep_test.cc readers_test.cc
-    retired_files_test.cc
+    retired_files_test.cc scrub_test.cc
   DEPS member_backend
   TIMEOUT 300)
 
