@@ -31,11 +31,14 @@ class Queue {
     large_.append(message);
     messages_.emplace_back().large_bytes = message.size();
   }
-  void adopt(std::string message) {
+  // `rest`: see front_rest().
+  void adopt(std::string message, size_t rest = 0) {
     bytes_ += message.size();
     client_memory::Hold memory(message.size() > kIdleBufferBytes ? message.size() : 0);
-    messages_.push_back({std::move(message), 0, std::move(memory)});
+    messages_.push_back({std::move(message), 0, std::move(memory), rest});
   }
+  // If the next entry is a part, the bytes from its start to the end of its message; otherwise 0.
+  size_t front_rest() const { return messages_[at_].rest; }
   std::string pop() {
     Message front = std::move(messages_[at_]);
     std::string message = std::move(front.bytes);
@@ -67,6 +70,7 @@ class Queue {
     std::string bytes;
     size_t large_bytes = 0;  // instead, in large_
     client_memory::Hold memory;
+    size_t rest = 0;
   };
 
   std::vector<Message> messages_;
@@ -200,17 +204,16 @@ class LocalTarget::Call final : private ServerCall {
   void send_part(std::string&& bytes, size_t remaining) override {
     if (finished_) return;
     head_sent_ = true;
-    if (parts_left_ == 0) {
-      parts_left_ = bytes.size() + remaining;
-      if (observed_) target_.server_.observer()->on_message_sent(*method_, parts_left_);
-    }
-    to_client_.adopt(std::move(bytes));
+    const size_t rest = bytes.size() + remaining;
+    if (!inside_message_ && observed_) target_.server_.observer()->on_message_sent(*method_, rest);
+    inside_message_ = remaining > 0;
+    to_client_.adopt(std::move(bytes), rest);
     if (!can_send()) server_blocked_ = true;
     schedule();
   }
 
   bool can_send() const override {
-    return to_client_.bytes() <= (parts_left_ > 0 ? kPartWindowBytes : ServerCall::kSendWindow);
+    return to_client_.bytes() <= (inside_message_ ? kPartWindowBytes : ServerCall::kSendWindow);
   }
 
   void finish(const Status& status, const Metadata& trailing) override {
@@ -284,15 +287,16 @@ class LocalTarget::Call final : private ServerCall {
       client_.on_initial_metadata(head_);
     }
     while (handle_ != nullptr && client_wants_ && !to_client_.empty()) {
+      const size_t rest = to_client_.front_rest();
       const std::string message = to_client_.pop();
-      const size_t size = parts_left_ > 0 ? parts_left_ : message.size();
+      const size_t size = rest > 0 ? rest : message.size();
       if (size > max_to_client_) {
         end_client(too_large(size, max_to_client_));
         cancel(Status(StatusCode::kCanceled, "context canceled"));
         break;
       }
       client_wants_ = false;
-      parts_left_ > 0 ? deliver_part(message) : client_.on_message(message);
+      rest > 0 ? deliver_part(message, rest - message.size()) : client_.on_message(message);
     }
     if (handle_ != nullptr && client_blocked_ && to_server_.bytes() <= kLowWater) {
       client_blocked_ = false;
@@ -305,12 +309,11 @@ class LocalTarget::Call final : private ServerCall {
     client_.on_finish(*result_);
   }
 
-  void deliver_part(std::string_view part) {
+  void deliver_part(std::string_view part, size_t remaining) {
     target_.rounds_ += kRoundsPerPart;
-    parts_left_ -= part.size();
-    if (client_.accepts_parts()) return client_.on_part(part, parts_left_);
+    if (client_.accepts_parts()) return client_.on_part(part, remaining);
     if (assembled_.empty()) {
-      const size_t size = part.size() + parts_left_;
+      const size_t size = part.size() + remaining;
       if (!client_memory::has_room(4 * size)) {  // the client converts it
         end_client(client_memory::cancellation());
         return cancel(Status(StatusCode::kCanceled, "context canceled"));
@@ -319,8 +322,10 @@ class LocalTarget::Call final : private ServerCall {
       assembled_memory_.set(size);
     }
     assembled_ += part;
-    if (parts_left_ == 0) return client_.on_message(std::exchange(assembled_, {}));
-    client_wants_ = true;
+    client_wants_ = remaining > 0;
+    if (remaining > 0) return;
+    client_.on_message(std::exchange(assembled_, {}));
+    assembled_memory_.set(0);
   }
 
   bool half_close_due() const {
@@ -412,7 +417,7 @@ class LocalTarget::Call final : private ServerCall {
   client_memory::Hold request_;  // as in ServerStreamCall
   Queue to_server_;
   Queue to_client_;
-  size_t parts_left_ = 0;  // undelivered bytes of a response in parts
+  bool inside_message_ = false;  // the handler must send more parts
   std::string assembled_;  // for a client that does not accept parts
   client_memory::Hold assembled_memory_;
   Metadata head_;

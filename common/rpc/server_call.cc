@@ -255,8 +255,12 @@ void ServerStreamCall::send_part(std::string&& bytes, size_t remaining) {
   if (!inside_message_) begin_message(size, size, /*compressed=*/false);
   inside_message_ = remaining > 0;
   stream_.give_body(std::move(bytes));
-  const bool frugal = client_memory::over_budget() && stream_.notify_when_sent();
-  window_bytes_ = frugal ? 0 : kPartWindowBytes;
+  if (inside_message_) {
+    const bool frugal = client_memory::over_budget() && stream_.notify_when_sent();
+    window_bytes_ = frugal ? 0 : kPartWindowBytes;
+  } else {
+    window_bytes_ = kSendWindow;
+  }
   if (!can_send()) blocked_ = true;
 }
 
@@ -284,6 +288,7 @@ void ServerStreamCall::compress_part(std::string_view bytes, bool last) {
   work.memory.reset();
   begin_message(work.input_bytes, size_of(work.output), /*compressed=*/true);
   for (std::string& piece : std::exchange(work.output, {})) stream_.give_body(std::move(piece));
+  if (!can_send()) blocked_ = true;
 }
 
 void ServerStreamCall::finish(const Status& status, const Metadata& trailing) {
