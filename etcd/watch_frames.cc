@@ -34,16 +34,29 @@ void EventFrames::clear() {
   marks_.clear();
 }
 
-void EventFrames::append(const EventView& event) {
+void append_pair_prefix(std::string& out, const EventView& event) {
   const bool previous = !event.previous.empty();
   const size_t size =
       (event.deleted ? 2 : 0) + codec::bytes_field_size(Event::kKv, event.pair.size()) +
       (previous ? codec::bytes_field_size(Event::kPrevKv, event.previous.size()) : 0);
-  codec::append_tag(bytes_, WatchResponse::kEvents, codec::WireType::kBytes);
-  codec::append_varint(bytes_, size);
-  codec::append_bool_field(bytes_, Event::kType, event.deleted);  // DELETE is 1
-  codec::append_bytes_field(bytes_, Event::kKv, event.pair);
-  if (previous) codec::append_bytes_field(bytes_, Event::kPrevKv, event.previous);
+  codec::append_tag(out, WatchResponse::kEvents, codec::WireType::kBytes);
+  codec::append_varint(out, size);
+  codec::append_bool_field(out, Event::kType, event.deleted);  // DELETE is 1
+  codec::append_tag(out, Event::kKv, codec::WireType::kBytes);
+  codec::append_varint(out, event.pair.size());
+}
+
+void append_previous_prefix(std::string& out, const EventView& event) {
+  if (event.previous.empty()) return;
+  codec::append_tag(out, Event::kPrevKv, codec::WireType::kBytes);
+  codec::append_varint(out, event.previous.size());
+}
+
+void EventFrames::append(const EventView& event) {
+  append_pair_prefix(bytes_, event);
+  bytes_ += event.pair;
+  append_previous_prefix(bytes_, event);
+  bytes_ += event.previous;
   marks_.push_back({bytes_.size(), event.revision});
 }
 

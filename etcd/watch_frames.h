@@ -41,6 +41,10 @@ struct EventView {
   std::string_view previous;
 };
 
+// The field of a WatchResponse for an event is: the first prefix, `pair`, the second, `previous`.
+void append_pair_prefix(std::string& out, const EventView& event);
+void append_previous_prefix(std::string& out, const EventView& event);
+
 // Events of one range in one shape, and responses made of them for one watcher after the other.
 class EventFrames {
  public:

@@ -6,6 +6,8 @@
 #include "etcd/gateway/exchange.h"
 #include "etcd/transcode/envelope.h"
 #include "etcd/transcode/json_splitter.h"
+#include "etcd/transcode/json_stream.h"
+#include "proto/rpc.pb.h"
 
 namespace gatehouse::gateway {
 
@@ -13,10 +15,21 @@ namespace {
 
 using transcode::Streaming;
 
-// Watching goes on after the client has said all it wants to say: "curl -d" ends its body at once
-// and listens. (A keep-alive stream ends when all that was asked is answered.)
-bool outlives_its_request(const transcode::Route& route) {
+bool is_watch(const transcode::Route& route) {
   return route.grpc_path == "/etcdserverpb.Watch/Watch";
+}
+
+// JsonStream writes enums as numbers. Quotes within keys and values are escaped, so only the type
+// of an event can match.
+std::string with_event_names(std::string_view json) {
+  constexpr std::string_view kNumeric = R"("type":"1")";
+  std::string named;
+  for (size_t at = json.find(kNumeric); at != std::string_view::npos; at = json.find(kNumeric)) {
+    named.append(json.substr(0, at)).append(R"("type":"DELETE")");
+    json.remove_prefix(at + kNumeric.size());
+  }
+  named += json;
+  return named;
 }
 
 class Stream final : public http::StreamHandler {
@@ -64,6 +77,10 @@ class Stream final : public http::StreamHandler {
     explicit FromMember(Stream& owner) : self(owner) {}
     void on_initial_metadata(const rpc::Metadata& initial) override { self.source_.note(initial); }
     void on_message(std::string_view message) override { self.on_message(message); }
+    bool accepts_parts() const override { return is_watch(self.context_.info.route); }
+    void on_part(std::string_view bytes, size_t remaining) override {
+      self.on_part(bytes, remaining);
+    }
     void on_can_send() override { self.send_waiting(); }
     void on_finish(const rpc::CallResult& result) override { self.finish(result.status); }
     Stream& self;
@@ -106,7 +123,8 @@ class Stream final : public http::StreamHandler {
       if (!request.ok()) return fail(request.status());
       if (!request->empty()) call_->send(*request);
     }
-    if (!outlives_its_request(context_.info.route)) call_->half_close();
+    // A watch outlives its request: "curl -d" ends its body at once and listens.
+    if (!is_watch(context_.info.route)) call_->half_close();
   }
 
   void on_message(std::string_view message) {
@@ -121,10 +139,29 @@ class Stream final : public http::StreamHandler {
     const Status status = transcode::append_result_line(context_.transcoder, context_.info.route,
                                                         message, line, context_.form);
     if (!status.ok()) return fail(status);
+    send_text(line, kMaxUnsentBytes);
+  }
+
+  void on_part(std::string_view bytes, size_t remaining) {
+    std::string json;
+    if (streamed_ == nullptr) {
+      streamed_ = std::make_unique<transcode::JsonStream>(
+          *etcdserverpb::WatchResponse::descriptor(), bytes.size() + remaining, context_.form);
+      json = R"({"result":)";
+    }
+    if (!streamed_->feed(bytes, json)) return fail(internal_error("malformed response"));
+    if (remaining == 0) {
+      std::exchange(streamed_, nullptr)->finish(json);
+      json += "}\n";
+    }
+    send_text(with_event_names(json), http::ServerStream::kLowWater);
+  }
+
+  void send_text(std::string_view text, size_t max_unsent_bytes) {
     send_head_once();
-    context_.stream.send_body(line);
+    context_.stream.send_body(text);
     if (!call_) return;  // who takes the lines has had enough
-    if (context_.stream.unsent() <= kMaxUnsentBytes) {
+    if (context_.stream.unsent() <= max_unsent_bytes) {
       call_->want_message();
     } else {
       member_waits_ = true;
@@ -149,6 +186,8 @@ class Stream final : public http::StreamHandler {
 
   void finish(const Status& status) {
     call_.reset();
+    // Within a line, only a broken transfer can report a failure.
+    if (streamed_ != nullptr) return context_.stream.abort(http::ErrorCode::kInternalError);
     std::string line;
     if (!status.ok()) transcode::append_error_line(status, line);
     if (!status.ok() && !head_sent_) {
@@ -173,6 +212,7 @@ class Stream final : public http::StreamHandler {
   FromMember from_member_;
   std::unique_ptr<rpc::ClientCall> call_;
   std::unique_ptr<http::StreamHandler> rest_;  // after an early error: reads what still comes
+  std::unique_ptr<transcode::JsonStream> streamed_;  // within a response that arrives in parts
   std::string waiting_;
   client_memory::Hold memory_;  // of requests
   bool body_ended_ = false;

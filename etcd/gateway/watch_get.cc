@@ -12,6 +12,7 @@
 
 #include "common/base/ascii.h"
 #include "common/base/buffers.h"
+#include "common/base/client_memory.h"
 #include "common/base/duration.h"
 #include "common/base/prefix.h"
 #include "common/base/result.h"
@@ -34,6 +35,9 @@ constexpr uint64_t kHeartbeatMs = 15'000;
 constexpr uint64_t kBacklogMs = 250;
 // How long a poll that has timed out waits for its resume point.
 constexpr uint64_t kProgressWaitMs = 1000;
+constexpr std::string_view kAheadLine =
+    R"({"result":{"canceled":true,"cancel_reason":"Last-Event-ID is ahead of the )"
+    R"(cluster, which may have been restored; read the keys again"}})";
 
 struct Asked {
   std::string key;
@@ -138,6 +142,13 @@ int64_t told_up_to(std::string_view line) {
   return number_after(line.substr(last), "\"mod_revision\":\"");
 }
 
+// Whether the start of a line shows that all its events have the revision of its header.
+bool has_one_revision(std::string_view start) {
+  constexpr size_t kSearchedBytes = size_t{64} * 1024;
+  start = start.substr(0, start.rfind(',', kSearchedBytes));  // not within a number
+  return has_events(start) && number_after(start, "\"mod_revision\":\"") == header_revision(start);
+}
+
 // ----
 
 class WatchGet final : public http::StreamHandler, private http::ServerStream {
@@ -187,7 +198,7 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
       return timer_.arm(std::exchange(grace_ms_, 0));
     }
     if (polls_) return time_out();
-    if (head_sent_) stream_.send_body(":\n\n");
+    if (head_sent_ && !relaying_) stream_.send_body(":\n\n");
     timer_.arm(kHeartbeatMs);
     if (!created_ || ended_) return;
     if (reliable_progress_) return request_progress();
@@ -230,8 +241,8 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
     probe_ = std::make_unique<Subrequest>(
         stream_, start_, "/v3/kv/range", range, [this](std::string_view response) {
           if (!has(response, "required revision is a future revision")) return;
-          on_line(R"({"result":{"canceled":true,"cancel_reason":"Last-Event-ID is ahead of the )"
-                  R"(cluster, which may have been restored; read the keys again"}})");
+          ahead_ = true;
+          if (!relaying_) on_line(kAheadLine);
         });
   }
 
@@ -267,11 +278,60 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
     if (refused_) return stream_.send_body(bytes);
     for (size_t end; !ended_ && (end = bytes.find('\n')) != std::string_view::npos;
          bytes.remove_prefix(end + 1)) {
+      if (relaying_) {
+        end_relay(bytes.substr(0, end + 1));
+        continue;
+      }
       line_.append(bytes.substr(0, end));
       on_line(line_);
       recycle_buffer(line_);
     }
+    if (relaying_) return stream_.send_body(bytes);
+    if (!ended_ && !bytes.empty()) on_incomplete_line(bytes);
+    line_memory_.set(line_.size());
+  }
+
+  // The resume point precedes a line, so the line is collected until that is known.
+  void on_incomplete_line(std::string_view bytes) {
     line_.append(bytes);
+    if (has_one_revision(line_)) {
+      begin_relay();
+    } else if (client_memory::has_room(2 * line_.size())) {  // it is copied twice
+      return;
+    } else {
+      std::string error;
+      transcode::append_error_line(client_memory::cancellation(), error);
+      error.pop_back();
+      on_line(error);
+    }
+    free_buffer(line_);
+  }
+
+  void begin_relay() {
+    relaying_ = true;
+    next_revision_ = header_revision(line_) + 1;
+    if (polls_) {
+      stop_waiting();
+      http::Headers headers;
+      cors_.add_to(headers, stream_.request());
+      headers.add("content-type", "application/json");
+      add_next_revision(headers);
+      stream_.send_head(200, headers);
+    } else {
+      stream_.send_body("id: " + std::to_string(next_revision_ - 1) + "\ndata: ");
+    }
+    stream_.send_body(line_);
+  }
+
+  void end_relay(std::string_view rest) {
+    relaying_ = false;
+    stream_.send_body(rest);
+    if (polls_) {
+      stream_.send_end();
+      return leave();
+    }
+    stream_.send_body("\n");
+    if (ahead_) on_line(kAheadLine);
   }
 
   void send_end(const http::Headers& trailers) override {
@@ -336,11 +396,14 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
     answer.status = status;
     if (line.empty()) answer.content_type = "";
     if (!line.empty()) answer.body.append(line).append("\n");
-    if (next_revision_ > 0) {
-      answer.headers.add("x-gatehouse-next-revision", std::to_string(next_revision_));
-      answer.headers.add("access-control-expose-headers", "x-gatehouse-next-revision");
-    }
+    add_next_revision(answer.headers);
     web::send(stream_, answer, cors_);
+  }
+
+  void add_next_revision(http::Headers& headers) const {
+    if (next_revision_ <= 0) return;
+    headers.add("x-gatehouse-next-revision", std::to_string(next_revision_));
+    headers.add("access-control-expose-headers", "x-gatehouse-next-revision");
   }
 
   // The watch has told what it had to tell.
@@ -369,6 +432,9 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
   int64_t next_revision_;
   std::unique_ptr<http::StreamHandler> handler_;
   std::string line_;  // of the answer, without its end
+  client_memory::Hold line_memory_;
+  bool relaying_ = false;  // the current line is passed on as it arrives
+  bool ahead_ = false;     // see cancel_if_ahead()
   bool head_sent_ = false;
   bool refused_ = false;
   bool ended_ = false;

@@ -131,7 +131,7 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
   void on_can_send() override {
     if (!stream_) return;
     stream_->on_can_send();
-    if (std::exchange(reading_paused_, false)) want_next();
+    resume_reading();
   }
 
   void on_cancel(const Status&) override { stream_.reset(); }
@@ -144,28 +144,45 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
             client_memory::held_bytes() < client_memory::budget_bytes() / 8);
   }
   void on_damage() override {
-    if (end_damaged_ || service_.context_.only_voter()) return;
-    end_damaged_ = std::make_unique<env::Timer>(call_.executor(), [this] {
-      if (open()) finish(unavailable(backend::damage_error("watch at another member").message()));
-    });
-    end_damaged_->arm(0);
+    if (!service_.context_.only_voter()) abort(backend::damage_error("watch at another member"));
+  }
+  void abort(const Status& why) override {
+    if (end_aborted_) return;
+    const bool retry = backend::is_damage(why) && !service_.context_.only_voter();
+    end_aborted_ = std::make_unique<env::Timer>(
+        call_.executor(), [this, status = retry ? unavailable(why.message()) : why] {
+          if (open()) finish(status);
+        });
+    end_aborted_->arm(0);
+  }
+  void on_streamed() override { resume_reading(); }
+  void send_part(std::string&& part, size_t remaining) override {
+    burst_ends_ms_ = 0;
+    if (!ending()) call_.send_part(std::move(part), remaining);
   }
   void send(std::string_view response) override {
-    if (end_damaged_) return;
-    // The watcher group is calling, so the stream cannot be destroyed here.
-    if (end_unauthorized_ && (end_unauthorized_->armed() || service_.context_.auth_enabled())) {
-      if (!end_unauthorized_->armed()) end_unauthorized_->arm(0);
-      return;
-    }
+    if (ending()) return;
     const bool had_room = call_.can_send();
     call_.send(response);
     burst_bytes_ = (had_room ? 0 : burst_bytes_) + response.size();
     if (had_room && !call_.can_send()) burst_ends_ms_ = call_.executor().now_ms() + kMaxBurstMs;
   }
 
+  // The watcher group is calling, so the stream cannot be destroyed here.
+  bool ending() {
+    if (end_aborted_) return true;
+    if (!end_unauthorized_) return false;
+    if (!end_unauthorized_->armed() && service_.context_.auth_enabled()) end_unauthorized_->arm(0);
+    return end_unauthorized_->armed();
+  }
+
+  void resume_reading() {
+    if (std::exchange(reading_paused_, false)) want_next();
+  }
+
   // A client that does not read its answers gets no more requests served: they would pile up.
   void want_next() {
-    if (call_.can_send()) {
+    if (call_.can_send() && !stream_->streaming()) {
       call_.want_message();
     } else {
       reading_paused_ = true;
@@ -210,7 +227,7 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
   size_t burst_bytes_ = 0;  // sent since the window last had room
   uint64_t burst_ends_ms_ = 0;
   std::unique_ptr<env::Timer> end_unauthorized_;  // see WatchContext::caught_up
-  std::unique_ptr<env::Timer> end_damaged_;
+  std::unique_ptr<env::Timer> end_aborted_;
 };
 
 WatchService::WatchService(watch::WatchGroup& group, WatchContext context)

@@ -155,10 +155,11 @@ class BackendLayer final : public Applier {
     etcdserverpb::LeaseRevokeRequest message;
     if (!decode(request, message)) return etcd::errors::kUndecodableEntry.status();
     if (!parts_.lessor.exists(message.id())) return etcd::errors::kLeaseNotFound.status();
-    const std::vector<std::string> keys = parts_.lessor.keys(message.id());
-    if (!keys.empty()) {
+    if (auto key = parts_.lessor.first_key(message.id(), {})) {
       const std::unique_ptr<mvcc::WriteTxn> txn = parts_.store.write();
-      for (const std::string& key : keys) txn->delete_range(key, {});
+      for (; key; key = parts_.lessor.first_key(message.id(), key->append(1, '\0'))) {
+        txn->delete_range(*key, {});
+      }
       txn->finish();
     }
     GATEHOUSE_RETURN_IF_ERROR(parts_.lessor.revoke(parts_.backend.writer(), message.id()));

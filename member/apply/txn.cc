@@ -65,16 +65,22 @@ bool compare_item(const mvcc::ReadTxn& state, const Compare& compare, const mvcc
 }
 
 bool compare_holds(const mvcc::ReadTxn& state, const Compare& compare, Status& damage) {
+  constexpr size_t kKeysPerStep = 1024;
   std::vector<mvcc::Item> items;
-  state.items(compare.key(), compare.range_end(), 0, 0, items);
+  state.items(compare.key(), compare.range_end(), 0, kKeysPerStep, items);
   if (items.empty()) {
     // What is not there has no value, whatever it is compared with, and zeros else.
     return compare.target() != Compare::VALUE && compare_item(state, compare, mvcc::Item(), damage);
   }
-  for (const mvcc::Item& item : items) {
-    if (!compare_item(state, compare, item, damage)) return false;
+  while (true) {
+    for (const mvcc::Item& item : items) {
+      if (!compare_item(state, compare, item, damage)) return false;
+    }
+    if (items.size() < kKeysPerStep) return true;
+    const std::string next = std::string(items.back().key) + '\0';
+    items.clear();
+    state.items(next, compare.range_end(), 0, kKeysPerStep, items);
   }
-  return true;
 }
 
 const Ops& branch(const TxnRequest& txn, bool succeeded) {

@@ -115,6 +115,16 @@ class Reader {
   virtual void report_damage(const Status& error) const = 0;
 };
 
+// Rows that are encoded on demand from data that their writer has in memory anyway. There is at
+// least one, and their keys ascend. Immutable; used and destroyed on any thread.
+class LazyRows {
+ public:
+  virtual ~LazyRows() = default;
+  virtual size_t size() const = 0;
+  // Overwrites `key` and `value` with row `index`.
+  virtual void encode(size_t index, std::string& key, std::string& value) const = 0;
+};
+
 // The single writer. Its changes are visible to readers made after end(). Keys are 1 to 32768 bytes
 // (the format's bounds): callers check what comes from outside, a put of another is a bug (CHECK);
 // nothing is found under such keys, and nothing removed.
@@ -125,6 +135,9 @@ class Writer {
   virtual void put(Bucket bucket, std::string_view key, std::string_view value) = 0;
   // For keys above all others of the bucket (revisions): saves the search.
   virtual void append(Bucket bucket, std::string_view key, std::string_view value) = 0;
+  // Appends rows to Bucket::kKey, under keys that were never used. Until they are committed, only
+  // scan() is certain to find them.
+  virtual void append_lazy(std::unique_ptr<const LazyRows> rows) = 0;
   virtual void remove(Bucket bucket, std::string_view key) = 0;
   // What this writer put is seen, too. Valid until the next change.
   virtual bool get(Bucket bucket, std::string_view key, std::string_view& value) const = 0;

@@ -85,6 +85,11 @@ void DurableBackend::append(Bucket bucket, std::string_view key, std::string_vie
   writing_->append(bucket, key, value);
 }
 
+void DurableBackend::append_lazy(std::unique_ptr<const LazyRows> rows) {
+  begin_change();
+  writing_->append_lazy(std::move(rows));
+}
+
 void DurableBackend::remove(Bucket bucket, std::string_view key) {
   begin_change();
   writing_->remove(bucket, key);
@@ -205,7 +210,7 @@ Status DurableBackend::commit_sealed(const WriteBuffer& sealed) {
   const auto start = std::chrono::steady_clock::now();
   if (confirmed_) store_->confirm();
   if (history_mark_) store_->set_history_mark(history_mark_());
-  GATEHOUSE_RETURN_IF_ERROR(store_->commit(batch_of(sealed)));
+  GATEHOUSE_RETURN_IF_ERROR(commit_buffer(sealed, *store_));
   // Before the sizes have it: counted twice, it might refuse a write that fits.
   waiting_.fetch_sub(sealed.estimated_bytes(), std::memory_order_relaxed);
   note_sizes();

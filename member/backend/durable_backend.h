@@ -59,6 +59,7 @@ class DurableBackend final : public Backend, private Writer {
  private:
   void put(Bucket bucket, std::string_view key, std::string_view value) override;
   void append(Bucket bucket, std::string_view key, std::string_view value) override;
+  void append_lazy(std::unique_ptr<const LazyRows> rows) override;
   void remove(Bucket bucket, std::string_view key) override;
   bool get(Bucket bucket, std::string_view key, std::string_view& value) const override;
   void end() override;

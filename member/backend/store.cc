@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <chrono>
+#include <utility>
 
 #include "common/base/check.h"
 #include "common/env/replace_file.h"
@@ -125,11 +126,11 @@ Status Store::make_buckets() {
 }
 
 BucketValues Store::update_trees(const Batch& batch, TreeUpdate& update, Meta& meta) {
-  BucketValues values = state_->bucket_values();
+  BucketValues values = base().bucket_values();
   std::vector<Change> roots;
   for (size_t i = 0; i < kBucketCount; ++i) {
     const auto bucket = static_cast<Bucket>(i);
-    const BucketRoot& root = state_->bucket(bucket);
+    const BucketRoot& root = base().bucket(bucket);
     if (batch[i].empty() && root.exists) continue;
     const double fill = bucket == Bucket::kKey ? kAppendFill : kFill;
     const std::string_view value = update.update_bucket(root, batch[i], fill);
@@ -144,8 +145,6 @@ BucketValues Store::update_trees(const Batch& batch, TreeUpdate& update, Meta& m
 
 // The pages of the freelist run, or nothing when it is not persisted.
 std::string Store::update_freelist(TreeUpdate& update, Meta& meta) {
-  for (const auto& [first, pages] : update.freed()) freelist_.add_pending(meta.txid, first, pages);
-  meta.freelist = kNoFreelist;
   if (!options_.persist_freelist) return {};
   const uint64_t pages =
       freelist_run_pages(freelist_.free_pages() + freelist_.pending_pages(), image_.page_bytes);
@@ -153,28 +152,34 @@ std::string Store::update_freelist(TreeUpdate& update, Meta& meta) {
   return encode_freelist(meta.freelist, freelist_.all(), image_.page_bytes, pages);
 }
 
-Status Store::commit(const Batch& batch) {
-  Meta meta = state_->meta();
-  // A page freed by commit T is used by states below T.
-  freelist_.release(live_->oldest(meta.txid));
-  ++meta.txid;
+Status Store::apply(const Batch& batch, bool last) {
+  Meta meta = base().meta();
+  if (staged_ == nullptr) {
+    // A page freed by commit T is used by states below T.
+    freelist_.release(live_->oldest(meta.txid));
+    ++meta.txid;
+    times_ = {};
+  }
   const auto start = std::chrono::steady_clock::now();
-  TreeUpdate update(*state_, freelist_, meta.high_water);
+  TreeUpdate update(base(), freelist_, meta.high_water);
   BucketValues buckets = update_trees(batch, update, meta);
   if (meta.freelist != kNoFreelist) update.release(meta.freelist);
   GATEHOUSE_RETURN_IF_ERROR(update.status());
-  const std::string freelist = update_freelist(update, meta);
+  for (const auto& [first, pages] : update.freed()) freelist_.add_pending(meta.txid, first, pages);
+  meta.freelist = kNoFreelist;
+  const std::string freelist = last ? update_freelist(update, meta) : std::string();
   if (!freelist.empty()) update.dirty().push_back({meta.freelist, freelist});
-  Checksums checksums = state_->checksums();
+  Checksums checksums = base().checksums();
   checksums.resize(meta.high_water);
   for (const auto& [first, pages] : update.freed()) checksums.remove(first);
   for (const DirtyRun& run : update.dirty()) checksums.add(run.first, run.bytes);
   if (confirmed_) checksums.seal.adopted = false;
   checksums.seal.history_mark = history_mark_;
   const auto spilled = std::chrono::steady_clock::now();
-  GATEHOUSE_RETURN_IF_ERROR(write(update, meta, checksums.seal));
-  times_.spill = spilled - start;
-  times_.write = std::chrono::steady_clock::now() - spilled;
+  GATEHOUSE_RETURN_IF_ERROR(write_pages(update, meta));
+  if (last) GATEHOUSE_RETURN_IF_ERROR(write_meta(meta, checksums.seal));
+  times_.spill += spilled - start;
+  times_.write += std::chrono::steady_clock::now() - spilled;
 
   if (meta.high_water * image_.page_bytes > image_.mapping->size()) {
     Result<std::shared_ptr<env::Mapping>> mapping =
@@ -182,8 +187,9 @@ Status Store::commit(const Batch& batch) {
     GATEHOUSE_RETURN_IF_ERROR(mapping.status());
     image_.mapping = std::move(*mapping);
   }
-  state_ =
+  staged_ =
       std::make_shared<TreeState>(image_, meta, std::move(checksums), std::move(buckets), live_);
+  if (last) state_ = std::exchange(staged_, nullptr);
   return Status();
 }
 
@@ -195,14 +201,16 @@ Status Store::grow(PageId high_water) {
   return Status();
 }
 
-Status Store::write(TreeUpdate& update, const Meta& meta, const Seal& seal) {
+Status Store::write_pages(TreeUpdate& update, const Meta& meta) {
   GATEHOUSE_RETURN_IF_ERROR(grow(meta.high_water));
   std::vector<DirtyRun>& runs = update.dirty();
   std::sort(runs.begin(), runs.end(),
             [](const DirtyRun& a, const DirtyRun& b) { return a.first < b.first; });
-  GATEHOUSE_RETURN_IF_ERROR(write_runs(runs));
-  GATEHOUSE_RETURN_IF_ERROR(sync());
+  return write_runs(runs);
+}
 
+Status Store::write_meta(const Meta& meta, const Seal& seal) {
+  GATEHOUSE_RETURN_IF_ERROR(sync());
   const PageId id = meta.txid % 2;
   meta_page_ = seal.meta_page(id, meta);
   GATEHOUSE_RETURN_IF_ERROR(image_.file->write_at(id * image_.page_bytes, meta_page_));

@@ -36,7 +36,10 @@ class Store {
 
   // Durable when OK; state() is then the new state. After an error the store must not be used for
   // commits any more; state() stays what it was. Buckets of the batch that do not exist are made.
-  Status commit(const Batch& batch);
+  Status commit(const Batch& batch) { return apply(batch, /*last=*/true); }
+  // Writes the pages for a part of the next commit. No meta page refers to them before commit(), so
+  // neither state() nor a crash shows the part. Errors as for commit().
+  Status stage(const Batch& batch) { return apply(batch, /*last=*/false); }
 
   // Makes the member's buckets that are not there. One commit, or none.
   Status make_buckets();
@@ -60,9 +63,13 @@ class Store {
  private:
   Store(Image image, const StoreOptions& options) : image_(std::move(image)), options_(options) {}
 
+  // The tree that the next batch changes.
+  const TreeState& base() const { return staged_ != nullptr ? *staged_ : *state_; }
+  Status apply(const Batch& batch, bool last);
   BucketValues update_trees(const Batch& batch, TreeUpdate& update, Meta& meta);
   std::string update_freelist(TreeUpdate& update, Meta& meta);
-  Status write(TreeUpdate& update, const Meta& meta, const Seal& seal);
+  Status write_pages(TreeUpdate& update, const Meta& meta);
+  Status write_meta(const Meta& meta, const Seal& seal);
   Status grow(PageId high_water);
   Status write_runs(std::span<const DirtyRun> runs);
   Status sync();
@@ -77,6 +84,7 @@ class Store {
   std::string meta_page_;  // as last written; empty before the first commit
   std::shared_ptr<LiveStates> live_ = std::make_shared<LiveStates>();
   std::shared_ptr<const TreeState> state_;
+  std::shared_ptr<const TreeState> staged_;  // between stage() and commit()
 };
 
 // The four pages of a new file.

@@ -1,6 +1,7 @@
 #include "member/backend/view.h"
 
 #include <array>
+#include <string>
 
 #include "member/backend/finder.h"
 
@@ -18,17 +19,34 @@ class BufferCursor {
   void seek(std::string_view key) {
     list_.seek(key);
     index_ = appended_.lower_bound(key, count_);
+    row_ = 0;
+    const LazyRows* rows = index_ < count_ ? appended_.at(index_).rows() : nullptr;
+    for (size_t last = rows != nullptr ? rows->size() - 1 : 0; row_ < last;) {
+      const size_t middle = row_ + (last - row_) / 2;
+      rows->encode(middle, lazy_key_, lazy_value_);
+      if (compare_keys(lazy_key_, key) < 0) {
+        row_ = middle + 1;
+      } else {
+        last = middle;
+      }
+    }
     choose();
   }
   bool valid() const { return valid_; }
   std::string_view key() const { return key_; }
   std::string_view value() const {
+    if (lazy()) return lazy_value_;
     return from_list_ ? list_.value() : appended_.at(index_).value();
   }
+  // If so, key() and value() are valid only until next().
+  bool lazy() const { return !from_list_ && rows_ != nullptr; }
   bool removed() const { return from_list_ && list_.removed(); }
 
   void next() {
-    if (both_ || !from_list_) ++index_;
+    if ((both_ || !from_list_) && (rows_ == nullptr || ++row_ == rows_->size())) {
+      ++index_;
+      row_ = 0;
+    }
     if (from_list_) list_.next();
     choose();
   }
@@ -39,17 +57,26 @@ class BufferCursor {
     const bool has_appended = index_ < count_;
     valid_ = has_list || has_appended;
     if (!valid_) return;
+    if (has_appended) {
+      rows_ = appended_.at(index_).rows();
+      if (rows_ != nullptr) rows_->encode(row_, lazy_key_, lazy_value_);
+      key_ = rows_ != nullptr ? lazy_key_ : appended_.at(index_).key();
+    }
     int order = has_list ? -1 : 1;
-    if (has_list && has_appended) order = compare_keys(list_.key(), appended_.at(index_).key());
+    if (has_list && has_appended) order = compare_keys(list_.key(), key_);
     both_ = order == 0;
     from_list_ = order <= 0;
-    key_ = from_list_ ? list_.key() : appended_.at(index_).key();
+    if (from_list_) key_ = list_.key();
   }
 
   SkipList::Iterator list_;
   const AppendList& appended_;
   const uint32_t count_;
   uint32_t index_ = 0;
+  const LazyRows* rows_ = nullptr;  // of the record at index_
+  size_t row_ = 0;
+  std::string lazy_key_;
+  std::string lazy_value_;
   std::string_view key_;
   bool valid_ = false;
   bool from_list_ = false;
@@ -166,18 +193,33 @@ CountedReader::CountedReader(std::shared_ptr<const View> view,
   count_->fetch_add(1, std::memory_order_relaxed);
 }
 
-Batch batch_of(const WriteBuffer& buffer) {
+Status commit_buffer(const WriteBuffer& buffer, Store& store) {
+  constexpr size_t kStageBytes = size_t{1} << 20;
+  Arena encoded;
+  const auto keep = [&encoded](std::string_view bytes) {
+    char* copy = encoded.allocate(bytes.size());
+    return std::string_view(copy, bytes.copy(copy, bytes.size()));
+  };
   Batch batch;
   for (size_t i = 0; i < kBucketCount; ++i) {
     const auto bucket = static_cast<Bucket>(i);
     if (bucket == Bucket::kKey) batch[i].reserve(buffer.moment().appended);
     BufferCursor cursor(buffer, bucket, buffer.moment());
     for (cursor.seek({}); cursor.valid(); cursor.next()) {
-      batch[i].push_back({cursor.key(), cursor.removed() ? std::string_view() : cursor.value(),
-                          cursor.removed(), 0});
+      if (!cursor.lazy()) {
+        batch[i].push_back({cursor.key(), cursor.removed() ? std::string_view() : cursor.value(),
+                            cursor.removed(), 0});
+        continue;
+      }
+      if (encoded.bytes() >= kStageBytes) {
+        GATEHOUSE_RETURN_IF_ERROR(store.stage(batch));
+        for (std::vector<Change>& changes : batch) changes.clear();
+        encoded = Arena();
+      }
+      batch[i].push_back({keep(cursor.key()), keep(cursor.value())});
     }
   }
-  return batch;
+  return store.commit(batch);
 }
 
 }  // namespace gatehouse::backend

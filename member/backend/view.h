@@ -62,7 +62,8 @@ class CountedReader final : public Reader {
   const std::shared_ptr<std::atomic<size_t>> count_;
 };
 
-// All that a buffer says, as one commit's changes. Views into the buffer.
-Batch batch_of(const WriteBuffer& buffer);
+// Writes the buffer's changes as one commit. Only a bounded part of its lazy rows is encoded at a
+// time.
+Status commit_buffer(const WriteBuffer& buffer, Store& store);
 
 }  // namespace gatehouse::backend

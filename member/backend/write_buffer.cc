@@ -135,13 +135,14 @@ std::string_view SkipList::Iterator::key() const { return node_->key(); }
 std::string_view SkipList::Iterator::value() const { return node_->value(); }
 bool SkipList::Iterator::removed() const { return node_->removed; }
 
-bool AppendList::add(Arena& arena, std::string_view key, std::string_view value) {
+bool AppendList::add(Arena& arena, std::string_view key, std::string_view value, bool lazy) {
+  static_assert(kMaxKeyBytes <= UINT16_MAX);
   if (count_ > 0 && compare_keys(at(count_ - 1).key(), key) >= 0) return false;
   const uint32_t chunk = count_ / kChunk;
   if (chunk == kChunks) return false;
   if (count_ % kChunk == 0) chunks_[chunk].reset(new Record[kChunk]);
   chunks_[chunk][count_ % kChunk] = {key_prefix(key), copy_pair(arena, key, value),
-                                     static_cast<uint32_t>(key.size()),
+                                     static_cast<uint16_t>(key.size()), lazy,
                                      static_cast<uint32_t>(value.size())};
   ++count_;
   return true;
@@ -167,7 +168,7 @@ Known AppendList::get(std::string_view key, uint32_t count, std::string_view& va
   // Most reads are of revisions long committed: below the first, no search.
   if (count == 0 || compare_keys(key, at(0).key()) < 0) return Known::kNothing;
   const uint32_t i = lower_bound(key, count);
-  if (i == count || at(i).key() != key) return Known::kNothing;
+  if (i == count || at(i).key() != key || at(i).lazy) return Known::kNothing;
   value = at(i).value();
   return Known::kValue;
 }
@@ -211,6 +212,26 @@ void WriteBuffer::append(Bucket bucket, std::string_view key, std::string_view v
   } else {
     put(bucket, key, value);
   }
+}
+
+void WriteBuffer::append_lazy(std::unique_ptr<const LazyRows> rows) {
+  CHECK(rows->size() > 0);
+  std::string key;
+  std::string value;
+  rows->encode(rows->size() - 1, key, value);
+  const AppendList::Address address{rows.get()};
+  const bool added = appended_.add(
+      arena_, key, {reinterpret_cast<const char*>(&address), sizeof(address)}, /*lazy=*/true);
+  for (size_t i = 0; i < rows->size(); ++i) {
+    rows->encode(i, key, value);
+    if (added) {
+      ++changes_;
+      estimated_bytes_ += file_bytes(Bucket::kKey, key, value);
+    } else {
+      put(Bucket::kKey, key, value);
+    }
+  }
+  lazy_.push_back(std::move(rows));
 }
 
 void WriteBuffer::publish() {

@@ -3,6 +3,7 @@
 //
 // Two shapes by how a bucket is written:
 // - AppendList: pairs above all before, for revisions. Chunks of records, found by binary search.
+//   One record can stand for many LazyRows, under the key of the last.
 // - SkipList: everything else, and removals. Versions of a key lie newest first, each with the
 //   number of its change, as in LevelDB's memtable; a reader skips what came after its moment.
 // What the skip list says of a key wins over the append list.
@@ -15,6 +16,7 @@
 #include <cstdint>
 #include <memory>
 #include <string_view>
+#include <vector>
 
 #include "member/backend/arena.h"
 #include "member/backend/backend.h"
@@ -83,18 +85,23 @@ class SkipList {
 
 class AppendList {
  public:
+  struct Address {
+    const LazyRows* rows;
+  };
   struct Record {
     uint64_t prefix;
     const char* bytes;  // key, then value
-    uint32_t key_bytes;
+    uint16_t key_bytes;
+    bool lazy;  // the value is the address of LazyRows
     uint32_t value_bytes;
 
+    const LazyRows* rows() const { return lazy ? load<Address>(bytes + key_bytes).rows : nullptr; }
     std::string_view key() const { return {bytes, key_bytes}; }
     std::string_view value() const { return {bytes + key_bytes, value_bytes}; }
   };
 
   // Writer. False when it is full or the key is not above the last.
-  bool add(Arena& arena, std::string_view key, std::string_view value);
+  bool add(Arena& arena, std::string_view key, std::string_view value, bool lazy = false);
   uint32_t count() const { return count_; }
 
   // Of the first `count`.
@@ -115,6 +122,7 @@ class WriteBuffer {
   // The writer's thread.
   void put(Bucket bucket, std::string_view key, std::string_view value);
   void append(Bucket bucket, std::string_view key, std::string_view value);
+  void append_lazy(std::unique_ptr<const LazyRows> rows);
   void remove(Bucket bucket, std::string_view key);
   // Makes what was written visible at moment().
   void publish();
@@ -133,6 +141,7 @@ class WriteBuffer {
   Arena arena_;
   std::array<SkipList, kBucketCount> lists_;
   AppendList appended_;
+  std::vector<std::unique_ptr<const LazyRows>> lazy_;
   uint32_t changes_ = 0;
   uint64_t estimated_bytes_ = 0;
   std::atomic<uint64_t> published_{0};

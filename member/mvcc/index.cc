@@ -92,6 +92,14 @@ void move_entries(Inner& from, uint32_t at, Inner& to) {
   from.count = at;
 }
 
+// Replaces a version without links by a copy that follows `older`.
+const KeyVersion* relink(const KeyVersion* v, const KeyVersion* older) {
+  const KeyVersion* copy =
+      KeyVersion::make(v->key(), v->modified(), v->created(), v->version(), older, v->checksum());
+  std::free(const_cast<KeyVersion*>(v));
+  return copy;
+}
+
 void collect_tree(const Node* node, Garbage& garbage) {
   if (node->leaf) {
     for (uint32_t i = 0; i < node->count; ++i) {
@@ -164,14 +172,12 @@ Index::Path Index::own_path(std::string_view key) {
   return path;
 }
 
-const KeyVersion& Index::put(std::string_view key, Revision at) {
+template <typename Make>
+const KeyVersion& Index::push(std::string_view key, const Make& make) {
   Path path = own_path(key);
   const uint32_t i = lower_bound(*path.leaf, key);
   const bool known = i < path.leaf->count && path.leaf->key(i) == key;
-  const KeyVersion* before = known ? path.leaf->newest[i] : nullptr;
-  const bool living = known && !before->deleted();
-  const KeyVersion* version = KeyVersion::make(key, at, living ? before->created() : at.main,
-                                               living ? before->version() + 1 : 1, before);
+  const KeyVersion* version = make(known ? path.leaf->newest[i] : nullptr);
   if (known) {
     set_version(path, i, version);
   } else {
@@ -180,11 +186,20 @@ const KeyVersion& Index::put(std::string_view key, Revision at) {
   return *version;
 }
 
-void Index::remove(std::string_view key, Revision at) {
+const KeyVersion& Index::put(std::string_view key, Revision at) {
+  return push(key, [&](const KeyVersion* before) {
+    const bool living = before != nullptr && !before->deleted();
+    return KeyVersion::make(key, at, living ? before->created() : at.main,
+                            living ? before->version() + 1 : 1, before);
+  });
+}
+
+const KeyVersion& Index::remove(std::string_view key, Revision at) {
   Path path = own_path(key);
   const uint32_t i = find_in(*path.leaf, key);
   CHECK(i < path.leaf->count && !path.leaf->newest[i]->deleted());
   set_version(path, i, KeyVersion::make(key, at, 0, 0, path.leaf->newest[i]));
+  return *path.leaf->newest[i];
 }
 
 void Index::set_version(Path& path, uint32_t i, const KeyVersion* version) {
@@ -330,6 +345,12 @@ void Index::build(std::vector<const KeyVersion*> versions) {
   constexpr uint32_t kFill = kWidth - kWidth / 8;  // room for the keys to come
   if (versions.empty()) return;
   sort_by_key(versions);
+  if (root_->count > 0) {
+    for (const KeyVersion* v : versions) {
+      push(v->key(), [v](const KeyVersion* older) { return older ? relink(v, older) : v; });
+    }
+    return;
+  }
   std::free(root_);
   std::vector<Sibling> nodes;
   Leaf* leaf = nullptr;
@@ -337,10 +358,7 @@ void Index::build(std::vector<const KeyVersion*> versions) {
     const KeyVersion* newest = versions[i];
     const std::string_view key = newest->key();
     for (++i; i < versions.size() && versions[i]->key() == key; ++i) {
-      const KeyVersion* v = versions[i];
-      newest =
-          KeyVersion::make(key, v->modified(), v->created(), v->version(), newest, v->checksum());
-      std::free(const_cast<KeyVersion*>(v));
+      newest = relink(versions[i], newest);
     }
     if (leaf == nullptr || leaf->count == kFill) {
       Leaf* next = make_node<Leaf>();

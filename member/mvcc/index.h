@@ -46,16 +46,19 @@ class Index {
 
   // `at` is above all revisions there are. Returns the new version.
   const KeyVersion& put(std::string_view key, Revision at);
-  // The key is living.
-  void remove(std::string_view key, Revision at);
+  // The key is living. Returns the deletion.
+  const KeyVersion& remove(std::string_view key, Revision at);
 
   // Forgets the key's versions that a compaction to `revision` takes away: those below the newest
   // that is not above it, and that one, too, when it is a deletion before it.
   void compact_key(std::string_view key, int64_t revision);
 
-  // Fills an empty index with these versions, which it takes over: each without links, in the order
-  // of revisions, of any keys.
+  // Adds these versions, which it takes over: each without links, of any keys, in the order of
+  // revisions and above all that it has. Fastest when the index is empty.
   void build(std::vector<const KeyVersion*> versions);
+
+  // While it is held, no version that the index has now or gets later is freed.
+  Epoch* epoch() const { return epoch_; }
 
   // Ends the generation.
   struct Published {
@@ -86,6 +89,9 @@ class Index {
   AnyNode* own(Node*& slot);
   Path own_path(std::string_view key);
   void retire(const void* memory) { retired_.push_back(memory); }
+  // Makes `make(the key's newest version, or null)` the newest.
+  template <typename Make>
+  const KeyVersion& push(std::string_view key, const Make& make);
   void set_version(Path& path, uint32_t i, const KeyVersion* version);
   Sibling insert_key(Leaf& leaf, uint32_t i, const KeyVersion* version);
   Sibling insert_child(Inner& inner, uint32_t i, Sibling child);

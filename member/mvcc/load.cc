@@ -37,6 +37,8 @@ Result<int64_t> read_compaction(const backend::Reader& reader, std::string_view 
 
 class Rows {
  public:
+  explicit Rows(Index& index) : index_(index) {}
+
   // Why the row makes no sense; "" when it does.
   std::string_view add(std::string_view row_key, std::string_view record) {
     const std::optional<schema::ParsedRevisionKey> row = schema::parse_revision_key(row_key);
@@ -46,7 +48,7 @@ class Rows {
     if (at == last_) return "both a put and a deletion";
     etcd::KeyValue pair;
     if (!etcd::parse_key_value(record, pair)) return "not a mvccpb.KeyValue";
-    if (pair.key.size() > INT32_MAX) return "key too large";
+    if (pair.key.size() > KeyVersion::kMaxKeyBytes) return "key too large";
     if (row->tombstone) {
       pair.created = pair.version = 0;
     } else if (record.empty()) {
@@ -63,6 +65,10 @@ class Rows {
     versions_.push_back(
         KeyVersion::make(pair.key, at, pair.created, pair.version, nullptr, codec::crc32c(record)));
     last_ = at;
+    // A deletion has its own copy of the key until it is indexed, so a large one goes in steps.
+    if (row->tombstone && (at.sub + 1) % kDeletionsPerStep == 0) {
+      index_.build(std::exchange(versions_, {}));
+    }
     return {};
   }
 
@@ -73,7 +79,7 @@ class Rows {
   int64_t last() const { return last_.main; }
 
   void finish(Loaded& loaded) {
-    loaded.index->build(std::exchange(versions_, {}));
+    index_.build(std::exchange(versions_, {}));
     if (leased_.empty()) return;
     loaded.index->tree().walk_living(
         kAllKeys, [&](const KeyVersion& newest) {
@@ -88,6 +94,9 @@ class Rows {
   }
 
  private:
+  static constexpr int64_t kDeletionsPerStep = 32'768;
+
+  Index& index_;
   std::vector<const KeyVersion*> versions_;
   std::vector<std::pair<Revision, int64_t>> leased_;  // puts under a lease, in order
   Revision last_;
@@ -101,7 +110,7 @@ Result<Loaded> load(const backend::Reader& reader) {
   GATEHOUSE_RETURN_IF_ERROR(finished.status());
   Result<int64_t> scheduled = read_compaction(reader, schema::kScheduledCompaction);
   GATEHOUSE_RETURN_IF_ERROR(scheduled.status());
-  Rows rows;
+  Rows rows(*loaded.index);
   Status status;
   reader.scan(backend::Bucket::kKey, {}, {}, [&](std::string_view key, std::string_view record) {
     const std::string_view why = rows.add(key, record);

@@ -131,11 +131,11 @@ bool StoreView::newest_records(std::span<const std::string_view> keys,
   return batch.fetch(*rows_, /*verify=*/true).ok();
 }
 
-bool StoreView::history(int64_t first, int64_t last,
-                        const std::function<bool(const Row&)>& visit) const {
+bool StoreView::history_from(Revision first, int64_t last,
+                             const std::function<bool(const Row&)>& visit) const {
   last = std::min(last, revision_);
-  if (first > last) return true;
-  const RevisionKey begin(Revision{std::max<int64_t>(first, 0), 0});
+  if (first.main > last) return true;
+  const RevisionKey begin(std::max(first, Revision{}));
   const RevisionKey end(Revision{last + 1, 0});
   return rows_->scan(Bucket::kKey, begin, end, [&](std::string_view key, std::string_view record) {
     const std::optional<schema::ParsedRevisionKey> row = schema::parse_revision_key(key);

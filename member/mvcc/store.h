@@ -109,8 +109,12 @@ class View : public ReadTxn {
     bool tombstone;
     std::string_view record;  // of a tombstone: only the key is set
   };
-  virtual bool history(int64_t first, int64_t last,
-                       const std::function<bool(const Row&)>& visit) const = 0;
+  bool history(int64_t first, int64_t last, const std::function<bool(const Row&)>& visit) const {
+    return history_from({first, 0}, last, visit);
+  }
+  // The same from a change that may lie within a revision.
+  virtual bool history_from(Revision first, int64_t last,
+                            const std::function<bool(const Row&)>& visit) const = 0;
 };
 
 // One change of a finished transaction, for watchers.
@@ -124,6 +128,10 @@ struct Change {
   uint32_t key_offset = 0;
   uint32_t key_bytes = 0;
   int64_t created = 0;  // of a put: create_revision; equal to revision.main for a creation
+
+  // If so, it stands for all changes of a revision that deleted too many keys to list them here.
+  // View::history() has them.
+  bool whole_revision() const { return record.empty(); }
 };
 
 // One transaction; all its changes get revision() + 1 of the store before it, whatever their

@@ -49,8 +49,8 @@ class StoreView final : public View {
   }
   bool newest_records(std::span<const std::string_view> keys,
                       std::span<std::string_view> records) const override;
-  bool history(int64_t first, int64_t last,
-               const std::function<bool(const Row&)>& visit) const override;
+  bool history_from(Revision first, int64_t last,
+                    const std::function<bool(const Row&)>& visit) const override;
 
   Tree tree() const { return index_.tree(); }
   const backend::Reader& rows() const { return *rows_; }

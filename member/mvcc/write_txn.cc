@@ -4,6 +4,7 @@
 #include "common/codec/varint.h"
 #include "etcd/key_value.h"
 #include "member/mvcc/metrics.h"
+#include "member/mvcc/tombstone_rows.h"
 
 namespace gatehouse::mvcc {
 
@@ -18,6 +19,7 @@ MvccStore::Txn::Txn(MvccStore& store) : store_(store) {
 }
 
 void MvccStore::Txn::put(std::string_view key, std::string_view value, int64_t lease) {
+  flush_deletions();
   const Revision at{next_revision(), changes_++};
   const KeyVersion& version = store_.index_->put(key, at);
   const etcd::KeyValue pair{key, version.created(), at.main, version.version(), value, lease};
@@ -46,33 +48,58 @@ void MvccStore::Txn::put(std::string_view key, std::string_view value, int64_t l
 
 int64_t MvccStore::Txn::delete_range(std::string_view key, std::string_view end) {
   std::vector<Item> items;
-  list_keys(store_.index_->tree(), {key, end}, kNow, 0, items);
-  KeyLeases* leases = store_.options_.leases;
-  std::string row;
-  for (const Item& item : items) {
-    const Revision at{next_revision(), changes_++};
-    row.clear();
-    etcd::append_key_value(row, {.key = item.key});
-    store_.backend_->writer().append(Bucket::kKey, RevisionKey(at, true), row);
-    std::string record = row;
-    record.reserve(row.size() + 1 + codec::kMaxVarintBytes);
-    etcd::append_key_value(record, {.modified = at.main});
-    if (leases != nullptr && leases->lease_of(item.key) != 0) leases->detach(item.key);
-    const auto key_bytes = static_cast<uint32_t>(item.key.size());
-    const auto key_offset = static_cast<uint32_t>(row.size() - item.key.size());
-    store_.changes_.push_back({at, true, std::move(record), key_offset, key_bytes, 0});
-    store_.index_->remove(item.key, at);
+  size_t deleted = 0;
+  while (true) {
+    list_keys(store_.index_->tree(), {key, end}, kNow, kKeysPerStep, items);
+    for (const Item& item : items) delete_key(item.key);
+    deleted += items.size();
+    if (items.size() < kKeysPerStep) break;
+    key = items.back().key;
+    items.clear();
   }
   if (const Metrics* metrics = store_.options_.metrics) {
-    metrics->deletes.add(items.size());
-    metrics->keys.sub(static_cast<int64_t>(items.size()));
+    metrics->deletes.add(deleted);
+    metrics->keys.sub(static_cast<int64_t>(deleted));
   }
-  return static_cast<int64_t>(items.size());
+  return static_cast<int64_t>(deleted);
+}
+
+void MvccStore::Txn::delete_key(std::string_view key) {
+  const Revision at{next_revision(), changes_++};
+  KeyLeases* leases = store_.options_.leases;
+  if (leases != nullptr && leases->lease_of(key) != 0) leases->detach(key);
+  const KeyVersion& deletion = store_.index_->remove(key, at);
+  deleted_bytes_ += sizeof(Change) + key.size();
+  if (large()) {
+    deletions_.push_back(&deletion);
+    if (deletions_.size() == kKeysPerStep) flush_deletions();
+    return;
+  }
+  std::string record;
+  record.reserve(etcd::key_value_size({.key = key, .modified = at.main}));
+  etcd::append_key_value(record, {.key = key});
+  store_.backend_->writer().append(Bucket::kKey, RevisionKey(at, true), record);
+  const auto key_bytes = static_cast<uint32_t>(key.size());
+  const auto key_offset = static_cast<uint32_t>(record.size() - key.size());
+  etcd::append_key_value(record, {.modified = at.main});
+  store_.changes_.push_back({at, true, std::move(record), key_offset, key_bytes, 0});
+}
+
+void MvccStore::Txn::flush_deletions() {
+  if (deletions_.empty()) return;
+  store_.backend_->writer().append_lazy(
+      std::make_unique<TombstoneRows>(*store_.index_, std::exchange(deletions_, {})));
 }
 
 void MvccStore::Txn::finish() {
   CHECK(!finished_);
   finished_ = true;
+  if (large()) {
+    flush_deletions();
+    std::vector<Change>& changes = store_.changes_;
+    while (!changes.empty() && changes.back().revision.main == next_revision()) changes.pop_back();
+    changes.push_back({.revision = {next_revision(), 0}});
+  }
   store_.in_txn_ = false;
   if (changed()) ++store_.revision_;
   if (store_.options_.metrics != nullptr) store_.options_.metrics->txns.add();

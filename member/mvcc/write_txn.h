@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "member/mvcc/store_impl.h"
 
@@ -35,8 +36,18 @@ class MvccStore::Txn final : public WriteTxn {
   void finish() override;
 
  private:
+  // Beyond this, deletions are copied neither into the backend's buffer nor for watchers.
+  static constexpr size_t kMaxCopiedBytes = size_t{256} * 1024;
+  static constexpr size_t kKeysPerStep = 1024;
+
+  bool large() const { return deleted_bytes_ > kMaxCopiedBytes; }
+  void delete_key(std::string_view key);
+  void flush_deletions();
+
   MvccStore& store_;
   int64_t changes_ = 0;
+  size_t deleted_bytes_ = 0;
+  std::vector<const KeyVersion*> deletions_;  // not yet given to the backend
   bool finished_ = false;
 };
 

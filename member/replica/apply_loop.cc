@@ -1,5 +1,6 @@
 #include "member/replica/apply_loop.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/check.h"
@@ -263,7 +264,11 @@ std::vector<mvcc::Change> ApplyLoop::publish() {
 
 void ApplyLoop::tell(std::vector<mvcc::Change> changes) {
   progress_.applied.store(index_, std::memory_order_release);
-  if (!changes.empty()) feed_.publish(std::move(changes), parts_.store.read().revision());
+  if (!changes.empty()) {
+    const bool needs_view = std::ranges::any_of(changes, &mvcc::Change::whole_revision);
+    feed_.publish(std::move(changes), parts_.store.read().revision(),
+                  needs_view ? parts_.store.view() : nullptr);
+  }
   for (size_t lane = 0; lane < answers_.size(); ++lane) {
     for (const Answer& answer : answers_[lane]) {
       if (answer.outcome.pending != nullptr) answer.outcome.pending->view = parts_.store.view();

@@ -25,4 +25,12 @@ std::string tombstone_record(std::string_view key, int64_t revision) {
   return out;
 }
 
+Result<std::string_view> previous_record(const mvcc::View& view, std::string_view key,
+                                         int64_t revision, std::vector<mvcc::Item>& scratch) {
+  scratch.clear();
+  if (revision > 1 && revision > view.compacted()) view.items(key, "", revision - 1, 1, scratch);
+  if (scratch.empty()) return std::string_view();
+  return view.record(scratch.front());
+}
+
 }  // namespace gatehouse::watch

@@ -4,12 +4,19 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
+
+#include "member/mvcc/store.h"
 
 namespace gatehouse::watch {
 
 // As a pass hands it on. The views must outlive the pass.
 struct WatchEvent {
   int64_t revision = 0;
+  int64_t sub = 0;
+  // It stands for the events of its range from `sub` to `last_sub`, for which the pass had no room.
+  bool placeholder = false;
+  int64_t last_sub = 0;
   bool deleted = false;
   bool creation = false;  // has no previous pair
   std::string_view key;
@@ -29,5 +36,10 @@ RecordParts parse_record(std::string_view record);
 
 // What a client gets of a deletion, from the stored row.
 std::string tombstone_record(std::string_view key, int64_t revision);
+
+// The record that `key` had before `revision`, valid as long as the view. Empty if there was none,
+// or if it is compacted. `scratch` only saves allocations.
+Result<std::string_view> previous_record(const mvcc::View& view, std::string_view key,
+                                         int64_t revision, std::vector<mvcc::Item>& scratch);
 
 }  // namespace gatehouse::watch

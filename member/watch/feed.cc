@@ -13,9 +13,10 @@ WatchFeed::WatchFeed(int64_t revision, const WatchMetrics* metrics)
 
 WatchFeed::~WatchFeed() { CHECK(links_.empty()); }
 
-void WatchFeed::publish(std::vector<mvcc::Change> changes, int64_t revision) {
+void WatchFeed::publish(std::vector<mvcc::Change> changes, int64_t revision,
+                        std::shared_ptr<const mvcc::View> view) {
   if (revision == revision_) return;
-  Batch made{revision_, revision, std::move(changes), 0};
+  Batch made{revision_, revision, std::move(changes), 0, std::move(view)};
   // A restored store: what lies between is in its history.
   if (made.changes.empty()) made.base = revision;
   for (const mvcc::Change& change : made.changes)

@@ -48,8 +48,9 @@ class WatchFeed {
 
   // After each Store::publish(), with what it returned and the revision of the store's view now.
   // Also after Store::restore(), with no changes: watchers then read from the new store what they
-  // have not had.
-  void publish(std::vector<mvcc::Change> changes, int64_t revision);
+  // have not had. `view` is that view; it is required if a change is a whole_revision().
+  void publish(std::vector<mvcc::Change> changes, int64_t revision,
+               std::shared_ptr<const mvcc::View> view = nullptr);
 
   // --- For WatchGroup.
 
@@ -58,6 +59,7 @@ class WatchFeed {
     int64_t last = 0;
     std::vector<mvcc::Change> changes;  // empty with base == last: they were left out
     size_t bytes = 0;
+    std::shared_ptr<const mvcc::View> view;  // see publish()
   };
 
   struct Link {

@@ -126,6 +126,22 @@ void WatchGroup::deliver_live(const WatchFeed::Batch& batch) {
   int64_t revision = 0;
   for (const mvcc::Change& change : batch.changes) {
     if (change.revision.main <= known_) continue;
+    if (change.whole_revision()) {
+      flush_live();
+      revision = change.revision.main;
+      const bool intact = batch.view->history(revision, revision, [&](const mvcc::View::Row& row) {
+        pass_.add(*synced_, row);
+        return true;
+      });
+      if (!intact) {
+        // Catching up meets the same damage, and cancels the watchers that it affects.
+        pass_.discard();
+        known_ = revision - 1;
+        return all_fall_behind(batch.last);
+      }
+      flush_live(batch.view);
+      continue;
+    }
     if (change.revision.main != revision && pass_.bytes() >= kPassBytes) flush_live();
     revision = change.revision.main;
     pass_.add(*synced_, change);
@@ -133,8 +149,8 @@ void WatchGroup::deliver_live(const WatchFeed::Batch& batch) {
   known_ = batch.last;
 }
 
-void WatchGroup::flush_live() {
-  const size_t parked = pass_.deliver(*synced_, 0, [this] { return store_.view(); });
+void WatchGroup::flush_live(const std::shared_ptr<const mvcc::View>& view) {
+  const size_t parked = pass_.deliver(*synced_, 0, [&] { return view ? view : store_.view(); });
   metrics_.slow_watchers.add(static_cast<int64_t>(parked));
 }
 

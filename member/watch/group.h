@@ -12,7 +12,7 @@
 //   parked   with its stream, whose client takes no more now (WatchSink::can_send): it holds only
 //            its place, no event. When the client reads again it goes to the cohort of its place.
 // So nobody waits for a slow client, and what is queued for one client is its send window and one
-// pass of events at most.
+// pass of events at most. A revision that is too large for a pass is streamed (outbox.h).
 //
 // A cohort whose place was compacted gives its watchers the cancel frame with compact_revision.
 //
@@ -51,12 +51,15 @@ struct WatchGroupOptions {
   uint64_t progress_interval_ms = 10 * 60 * 1000;
   env::Entropy* entropy = nullptr;        // for that; outlives the group
   const WatchMetrics* metrics = nullptr;  // may be null, else outlives the group
+  // Called when a stream starts to keep a view of a compacted revision. The function that it
+  // returns is polled, and its error ends the stream. Null: no limit.
+  std::function<std::function<Status()>()> limit_pin;
 };
 
 class WatchGroup final : private env::TurnEndHook {
  public:
   // Bounds of one step of catching up, and of one response of several revisions. A revision is
-  // never split: a transaction larger than that goes whole.
+  // never split: a transaction larger than that goes whole, or is streamed.
   static constexpr int64_t kStepRevisions = 1000;
   static constexpr size_t kPassBytes = 256 * 1024;        // of events that someone wants
   static constexpr size_t kScanBytes = 4 * 1024 * 1024;   // of rows read
@@ -82,6 +85,7 @@ class WatchGroup final : private env::TurnEndHook {
 
   // Of the store, now. At least what the group has delivered.
   int64_t store_revision() const;
+  std::shared_ptr<const mvcc::View> view() const { return store_.view(); }
   // L, above. 0 while there is no watcher.
   int64_t known_revision() const { return known_; }
   bool synced(const Watcher& watcher) const { return watcher.index == synced_.get(); }
@@ -110,7 +114,8 @@ class WatchGroup final : private env::TurnEndHook {
   // Live.
   void on_turn_end() override;
   void deliver_live(const WatchFeed::Batch& batch);
-  void flush_live();
+  // `view` supplies previous values; null: the newest.
+  void flush_live(const std::shared_ptr<const mvcc::View>& view = nullptr);
   void all_fall_behind(int64_t known);
   void tell_waiting();
 

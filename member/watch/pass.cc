@@ -1,7 +1,6 @@
 #include "member/watch/pass.h"
 
 #include <algorithm>
-#include <atomic>
 #include <utility>
 
 #include "common/base/client_memory.h"
@@ -15,33 +14,19 @@ namespace {
 // The size of a pass does not include previous values, which can be far larger.
 constexpr size_t kResponseBytes = 4 * WatchGroup::kPassBytes;
 
-// The events of a revision are one message, which exists twice while it is being queued. Event
-// loops build large ones in turns, and only when the queues have room.
-class BuildingTurn {
- public:
-  // Slow clients are canceled until half of client memory is free, so this much will fit.
-  static size_t max_bytes() { return client_memory::max_bytes() / 8 * 3; }
+// A revision up to this size is encoded once for all its watchers. A larger one is streamed to
+// each.
+constexpr size_t kMaxBuiltBytes = size_t{4} << 20;
 
-  explicit BuildingTurn(size_t bytes) {
-    const bool room = bytes <= WatchGroup::kPassBytes ||
-                      client_memory::has_room(bytes + client_memory::max_bytes() / 8);
-    const bool large = bytes > max_bytes() / 16;
-    exclusive_ = room && large && !taken_.exchange(true);
-    granted_ = large ? exclusive_ : room;
-  }
-  ~BuildingTurn() {
-    if (exclusive_) taken_ = false;
-  }
-  BuildingTurn(const BuildingTurn&) = delete;
-  BuildingTurn& operator=(const BuildingTurn&) = delete;
+// Slow clients are canceled until half of client memory is free, so a response will fit in the end.
+bool exceeds(size_t bytes, size_t limit) {
+  return bytes > WatchGroup::kPassBytes && bytes > std::min(limit, client_memory::max_bytes() / 16);
+}
 
-  bool granted() const { return granted_; }
-
- private:
-  static inline std::atomic<bool> taken_{false};
-  bool exclusive_;
-  bool granted_;
-};
+bool has_room_to_build(size_t bytes) {
+  return bytes <= WatchGroup::kPassBytes ||
+         client_memory::has_room(bytes + client_memory::max_bytes() / 8);
+}
 
 }  // namespace
 
@@ -62,6 +47,7 @@ void WatchPass::add(etcd::WatchIndex& index, const mvcc::Change& change) {
   if (!match(index, change.key())) return;
   WatchEvent& event = events_.emplace_back();
   event.revision = change.revision.main;
+  event.sub = event.last_sub = change.revision.sub;
   event.deleted = change.deleted;
   event.creation = !change.deleted && change.created == change.revision.main;
   event.key = change.key();
@@ -71,11 +57,15 @@ void WatchPass::add(etcd::WatchIndex& index, const mvcc::Change& change) {
 
 void WatchPass::add(etcd::WatchIndex& index, const mvcc::View::Row& row) {
   const RecordParts parts = parse_record(row.record);
+  if (bytes_ + events_.size() * sizeof(WatchEvent) > kMaxBuiltBytes) {
+    return add_placeholders(index, parts.key, row.revision);
+  }
   if (!match(index, parts.key)) return;
   const std::string& record = records_.emplace_back(
       row.tombstone ? tombstone_record(parts.key, row.revision.main) : std::string(row.record));
   WatchEvent& event = events_.emplace_back();
   event.revision = row.revision.main;
+  event.sub = event.last_sub = row.revision.sub;
   event.deleted = row.tombstone;
   event.creation = !row.tombstone && parts.created == row.revision.main;
   event.key = parse_record(record).key;
@@ -83,11 +73,27 @@ void WatchPass::add(etcd::WatchIndex& index, const mvcc::View::Row& row) {
   bytes_ += record.size();
 }
 
-size_t WatchPass::deliver(etcd::WatchIndex& index, int64_t header_revision, ViewSource view) {
+void WatchPass::add_placeholders(etcd::WatchIndex& index, std::string_view key,
+                                 mvcc::Revision change) {
+  index.for_each_match(key, [&](etcd::Interest& interest) {
+    if (interest.events.empty()) {
+      touched_.push_back(&interest);
+    } else if (WatchEvent& last = events_[interest.events.back()];
+               last.placeholder && last.revision == change.main) {
+      last.last_sub = change.sub;
+      return;
+    }
+    interest.events.push_back(static_cast<uint32_t>(events_.size()));
+    events_.push_back(
+        {.revision = change.main, .sub = change.sub, .placeholder = true, .last_sub = change.sub});
+  });
+}
+
+size_t WatchPass::deliver(etcd::WatchIndex& index, int64_t header_revision, ViewSource source) {
   if (events_.empty()) return 0;
   etcd::ResponseHeader header = options_.identity;
   header.raft_term = options_.term();
-  view_source_ = std::move(view);
+  view_source_ = std::move(source);
   const uint64_t sent_before = sent_events_;
   for (etcd::Interest* interest : touched_) {
     for (const etcd::Interest::Shaped& shaped : interest->shapes) {
@@ -106,8 +112,6 @@ size_t WatchPass::deliver(etcd::WatchIndex& index, int64_t header_revision, View
     index.remove(*watcher);
     watcher->stream->park(*watcher);
   }
-  for (Watcher* watcher : std::exchange(overwhelmed_, {}))
-    watcher->stream->cancel_oversized(*watcher);
   for (Watcher* watcher : std::exchange(damaged_, {})) watcher->stream->cancel_damaged(*watcher);
   if (options_.metrics != nullptr) options_.metrics->events.add(sent_events_ - sent_before);
   const size_t parked = stalled_.size();
@@ -130,8 +134,9 @@ void WatchPass::discard() {
 bool WatchPass::send_slice(const etcd::Interest& interest, const etcd::Interest::Shaped& shaped,
                            const Slice& slice, const etcd::ResponseHeader& header) {
   constexpr size_t kAhead = 8;  // watchers: thousands of them are in no cache
-  const bool oversized = slice.bytes > BuildingTurn::max_bytes();
-  const BuildingTurn turn(slice.bytes);
+  // If a compaction has overtaken a large revision, its watchers learn that when they resume.
+  const bool possible =
+      slice.large ? view()->compacted() <= slice.last_revision : has_room_to_build(slice.bytes);
   bool wanted = false;
   for (size_t i = 0; i < shaped.watchers.size(); ++i) {
     if (i + kAhead < shaped.watchers.size()) {
@@ -145,41 +150,61 @@ bool WatchPass::send_slice(const etcd::Interest& interest, const etcd::Interest:
     } else if (slice.damaged) {
       watcher->left_out = true;
       damaged_.push_back(watcher);
-    } else if (oversized) {
+    } else if (!possible || !watcher->stream->accepts(slice.bytes)) {
       watcher->left_out = true;
-      watcher->next = slice.last_revision;
-      overwhelmed_.push_back(watcher);
-    } else if (turn.granted() && watcher->stream->can_send()) {
+      watcher->next = std::max(watcher->next, slice.first_revision);
+      stalled_.push_back(watcher);
+      if (!possible) watcher->stream->resume_soon();
+    } else if (slice.large) {
+      send_large(*watcher, slice, header);
+      wanted = true;
+    } else {
       if (frames_.empty()) {
         encode(interest, shaped.shape, slice);
         frames_.set_header(header);
       }
       send(*watcher);
       wanted = true;
-    } else {
-      watcher->left_out = true;
-      watcher->next = std::max(watcher->next, slice.first_revision);
-      stalled_.push_back(watcher);
-      if (!turn.granted()) watcher->stream->resume_soon();
     }
   }
   frames_.clear();
   return wanted;
 }
 
-WatchPass::Slice WatchPass::slice_from(const etcd::Interest& interest,
-                                       const etcd::WatchShape& shape, size_t begin) {
+WatchPass::Slice WatchPass::revision_from(const etcd::Interest& interest,
+                                          const etcd::WatchShape& shape, size_t begin) {
   constexpr size_t kFramingBytes = 20;
   Slice slice{.begin = begin, .end = begin};
+  slice.first_revision = slice.last_revision = events_[interest.events[begin]].revision;
   for (; slice.end < interest.events.size(); ++slice.end) {
     WatchEvent& event = events_[interest.events[slice.end]];
-    if (slice.bytes >= kResponseBytes && event.revision != slice.last_revision) break;
-    if (shape.drops(event.deleted)) continue;
+    if (event.revision != slice.last_revision) break;
+    if (event.placeholder) slice.large = true;
+    if (slice.large || shape.drops(event.deleted)) continue;
     if (shape.prev_kv && !event.previous_known && !look_up_previous(event)) slice.damaged = true;
-    if (slice.bytes == 0) slice.first_revision = event.revision;
-    slice.last_revision = event.revision;
     slice.bytes +=
         kFramingBytes + event.record.size() + (shape.prev_kv ? event.previous.size() : 0);
+    slice.large = exceeds(slice.bytes, kMaxBuiltBytes);
+  }
+  if (slice.large) slice.bytes = sizeof(LargeRevision);
+  return slice;
+}
+
+WatchPass::Slice WatchPass::slice_from(const etcd::Interest& interest,
+                                       const etcd::WatchShape& shape, size_t begin) {
+  Slice slice = revision_from(interest, shape, begin);
+  while (slice.end < interest.events.size() && !slice.large &&
+         !exceeds(slice.bytes, kResponseBytes)) {
+    const Slice next = revision_from(interest, shape, slice.end);
+    if (slice.bytes == 0) {
+      slice = next;
+      continue;
+    }
+    if (next.large) break;
+    slice.end = next.end;
+    slice.bytes += next.bytes;
+    slice.damaged |= next.damaged;
+    if (next.bytes > 0) slice.last_revision = next.last_revision;
   }
   return slice;
 }
@@ -197,32 +222,42 @@ void WatchPass::encode(const etcd::Interest& interest, const etcd::WatchShape& s
   }
 }
 
+const std::shared_ptr<const mvcc::View>& WatchPass::view() {
+  if (view_ == nullptr) view_ = view_source_();
+  return view_;
+}
+
 bool WatchPass::look_up_previous(WatchEvent& event) {
   event.previous_known = true;
-  const int64_t at = event.revision - 1;
-  if (event.creation || at <= 0) return true;
-  if (view_ == nullptr) view_ = view_source_();
-  if (at < view_->compacted()) return true;
-  items_.clear();
-  view_->items(event.key, "", at, 1, items_);
-  if (items_.empty()) return true;
-  const Result<std::string_view> record = view_->record(items_.front());
+  if (event.creation) return true;
+  const Result<std::string_view> record =
+      previous_record(*view(), event.key, event.revision, items_);
   if (record.ok()) event.previous = *record;
   event.previous_known = record.ok();
   return record.ok();
 }
 
 void WatchPass::send(Watcher& watcher) {
-  WatchSink& sink = watcher.stream->sink();
+  WatchStream& stream = *watcher.stream;
   watcher.got_events = true;
   sent_events_ +=
       watcher.next <= frames_.first_revision() ? frames_.count() : frames_.count_from(watcher.next);
   if (watcher.fragment) {
     frames_.fragments(watcher.id, watcher.next, options_.fragment_bytes,
-                      [&](std::string_view piece) { sink.send(piece); });
+                      [&](std::string_view piece) { stream.send(piece); });
   } else {
-    sink.send(frames_.response(watcher.id, watcher.next));
+    stream.send(frames_.response(watcher.id, watcher.next));
   }
+}
+
+void WatchPass::send_large(Watcher& watcher, const Slice& slice, etcd::ResponseHeader header) {
+  const std::vector<uint32_t>& numbers = watcher.interest->events;
+  // Also while catching up: the REST gateway must know from the start where the response ends.
+  header.revision = slice.last_revision;
+  watcher.got_events = true;
+  watcher.stream->send(
+      std::make_unique<LargeRevision>(options_, watcher, header, events_[numbers[slice.begin]].sub,
+                                      events_[numbers[slice.end - 1]].last_sub, view()));
 }
 
 }  // namespace gatehouse::watch

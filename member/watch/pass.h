@@ -3,6 +3,8 @@
 //
 // An event is encoded once for each (range, shape) that wants it. A watcher whose client takes
 // nothing now is left out of the index with its place noted, and handed to its stream.
+// A pass holds a bounded number of bytes: of a larger revision it only notes where each range's
+// events are, and the watchers get a LargeRevision.
 //
 // Thread: the group's.
 #pragma once
@@ -36,17 +38,18 @@ class WatchPass {
   size_t bytes() const { return bytes_; }                // of records that someone wants
   uint64_t sent_events() const { return sent_events_; }  // by this pass, ever, per watcher
 
-  // Sends what was added to the watchers of that index and forgets it. `view` gives previous pairs
-  // and is asked for only when one is needed. `header_revision` 0: of the response's last event.
+  // Sends what was added to the watchers of that index and forgets it. `source` is called only if a
+  // view is needed. `header_revision` 0: of the response's last event.
   using ViewSource = UniqueFunction<std::shared_ptr<const mvcc::View>()>;
   // Returns the number of watchers that it has parked.
-  size_t deliver(etcd::WatchIndex& index, int64_t header_revision, ViewSource view);
+  size_t deliver(etcd::WatchIndex& index, int64_t header_revision, ViewSource source);
   // Forgets what was added.
   void discard();
 
  private:
   // Notes the event with all ranges that have the key; false when there is none.
   bool match(etcd::WatchIndex& index, std::string_view key);
+  void add_placeholders(etcd::WatchIndex& index, std::string_view key, mvcc::Revision change);
   // The whole revisions of one response, as positions in Interest::events.
   struct Slice {
     size_t begin = 0;
@@ -55,7 +58,9 @@ class WatchPass {
     int64_t first_revision = 0;
     int64_t last_revision = 0;
     bool damaged = false;  // a previous value
+    bool large = false;    // a single revision, which is streamed
   };
+  Slice revision_from(const etcd::Interest& interest, const etcd::WatchShape& shape, size_t begin);
   Slice slice_from(const etcd::Interest& interest, const etcd::WatchShape& shape, size_t begin);
   void encode(const etcd::Interest& interest, const etcd::WatchShape& shape, const Slice& slice);
   // Returns false once no watcher wants more of this pass.
@@ -63,6 +68,8 @@ class WatchPass {
                   const Slice& slice, const etcd::ResponseHeader& header);
   bool look_up_previous(WatchEvent& event);  // false if it is damaged
   void send(Watcher& watcher);
+  void send_large(Watcher& watcher, const Slice& slice, etcd::ResponseHeader header);
+  const std::shared_ptr<const mvcc::View>& view();
 
   const WatchGroupOptions& options_;
   std::vector<WatchEvent> events_;
@@ -73,7 +80,6 @@ class WatchPass {
   // While deliver() runs.
   etcd::EventFrames frames_;
   std::vector<Watcher*> stalled_;
-  std::vector<Watcher*> overwhelmed_;  // by a revision that is too large to send
   std::vector<Watcher*> damaged_;
   std::vector<mvcc::Item> items_;
   ViewSource view_source_;

@@ -35,7 +35,17 @@ WatchStream::~WatchStream() {
 void WatchStream::send_control(const etcd::ControlFrame& frame) {
   etcd::ResponseHeader header = group_.options().identity;
   header.raft_term = group_.options().term();
-  sink_.send(etcd::encode_control(header, frame));
+  send(etcd::encode_control(header, frame));
+}
+
+void WatchStream::send(std::unique_ptr<LargeRevision> revision) {
+  if (outbox_ == nullptr) {
+    outbox_ = std::make_unique<Outbox>(group_, sink_, [this] {
+      on_can_send();
+      sink_.on_streamed();
+    });
+  }
+  outbox_->push(std::move(revision));
 }
 
 void WatchStream::create(WatchRequest request) {
@@ -97,19 +107,6 @@ void WatchStream::cancel_compacted(Watcher& watcher, int64_t compacted) {
   send_control({.watch_id = id, .canceled = true, .compact_revision = compacted});
 }
 
-void WatchStream::cancel_oversized(Watcher& watcher) {
-  count_reached(Limit::kClientMemory);
-  const int64_t id = watcher.id;
-  const int64_t revision = watcher.next;
-  drop(watcher);
-  // Clients answer a compaction by listing again, which is the remedy here too.
-  const std::string reason =
-      "gatehouse: the events of revision " + std::to_string(revision) +
-      " are too large for this member's memory; list again, or watch without prev_kv";
-  send_control(
-      {.watch_id = id, .canceled = true, .compact_revision = revision + 1, .reason = reason});
-}
-
 void WatchStream::cancel_damaged(Watcher& watcher) {
   const int64_t id = watcher.id;
   drop(watcher);
@@ -143,6 +140,7 @@ bool WatchStream::resume(size_t limit) {
 }
 
 void WatchStream::on_can_send() {
+  if (streaming()) return outbox_->resume();
   if (!parked_.empty()) group_.resume_later(*this);
 }
 
@@ -187,7 +185,7 @@ void WatchStream::progress_tick() {
   const int64_t revision = group_.known_revision();
   for (auto& [id, watcher] : watchers_) {
     if (!watcher->progress_notify || std::exchange(watcher->got_events, false)) continue;
-    if (!group_.synced(*watcher) || watcher->start > revision || !sink_.can_send()) continue;
+    if (!group_.synced(*watcher) || watcher->start > revision || !can_send()) continue;
     send_control({.watch_id = id, .revision = revision});
   }
   if (const WatchMetrics* const metrics = group_.options().metrics; metrics != nullptr) {

@@ -17,25 +17,11 @@
 #include "common/env/executor.h"
 #include "etcd/watch_frames.h"
 #include "member/watch/group.h"
+#include "member/watch/outbox.h"
 #include "member/watch/parked_watchers.h"
+#include "member/watch/sink.h"
 
 namespace gatehouse::watch {
-
-// Towards the client.
-class WatchSink {
- public:
-  // False: events are kept back until WatchStream::on_can_send().
-  virtual bool can_send() const = 0;
-  // One encoded etcdserverpb.WatchResponse. Must not call back into the stream or its group.
-  virtual void send(std::string_view response) = 0;
-  // Called before a watcher is canceled because its events are damaged. If another member can
-  // serve it, the sink should drop all further frames and end the stream. The rule of send()
-  // applies.
-  virtual void on_damage() {}
-
- protected:
-  ~WatchSink() = default;
-};
 
 struct WatchRequest {
   std::string key;  // not empty: the least key is one zero byte
@@ -73,21 +59,28 @@ class WatchStream {
   // The sink's can_send() holds again.
   void on_can_send();
 
+  // A large revision is being sent, and further responses queue behind it.
+  bool streaming() const { return outbox_ != nullptr && !outbox_->empty(); }
   size_t watchers() const { return watchers_.size(); }
   size_t parked_watchers() const { return parked_.size(); }
   const std::map<int64_t, std::unique_ptr<Watcher>>& all() const { return watchers_; }
 
   // --- For WatchGroup and WatchPass.
-  WatchSink& sink() { return sink_; }
-  bool can_send() const { return sink_.can_send(); }
+  bool can_send() const { return !streaming() && sink_.can_send(); }
+  // Whether a response of this size may be sent or queued now.
+  bool accepts(size_t bytes) const {
+    return streaming() ? outbox_->has_room(bytes) : sink_.can_send();
+  }
+  void send(std::string_view response) {
+    streaming() ? outbox_->push(response) : sink_.send(response);
+  }
+  void send(std::unique_ptr<LargeRevision> revision);
   // The watcher was taken out of its index.
   void park(Watcher& watcher);
   // Gives up to `limit` parked watchers back to the group; whether more are left.
   bool resume(size_t limit);
   // Destroys the watcher.
   void cancel_compacted(Watcher& watcher, int64_t compacted);
-  // Destroys the watcher, for which the events of revision `next` do not fit in memory.
-  void cancel_oversized(Watcher& watcher);
   // Destroys the watcher, whose next events cannot be read.
   void cancel_damaged(Watcher& watcher);
   // Resumes its parked watchers after a moment, although the sink will not ask for it.
@@ -102,6 +95,7 @@ class WatchStream {
 
   WatchGroup& group_;
   WatchSink& sink_;
+  std::unique_ptr<Outbox> outbox_;  // from the first large revision on
   std::map<int64_t, std::unique_ptr<Watcher>> watchers_;
   client_memory::StandingHold memory_;  // of watchers_
   int64_t next_id_ = 0;

@@ -22,7 +22,7 @@ from small_servers import FORWARDING, HEAP_BYTES, SmallServers
 import support
 from support import wait_for
 
-from etcd_grpc import RANGE, TXN, Answer, message, one
+from etcd_grpc import RANGE, TXN, Answer, message
 from relay import Relay
 
 HELD = "gatehouse_client_memory_bytes"
@@ -119,10 +119,8 @@ class ClientMemory(SmallServers):
             events = len(next(frames).get(11, []))
             self.assertLessEqual(events, 2)
             received += events
-        revision = self.kv.delete("/k/", "/k0").revision
-        canceled = next(frames)
-        self.assertEqual((one(canceled, 4), one(canceled, 5)), (1, revision + 1))
-        self.assertIn(b"prev_kv", one(canceled, 6))
+        self.kv.delete("/k/", "/k0")
+        self.assertEqual(len(next(frames)[11]), 100)
 
     def test_a_steady_reader_finishes(self):
         """600 kB per timeout, like 20 kB/s with the default. A proxy cannot resume a Txn that its member has canceled."""

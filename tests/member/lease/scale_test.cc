@@ -24,6 +24,7 @@ class NoRows final : public backend::Writer {
  public:
   void put(backend::Bucket, std::string_view, std::string_view) override {}
   void append(backend::Bucket, std::string_view, std::string_view) override {}
+  void append_lazy(std::unique_ptr<const backend::LazyRows>) override {}
   void remove(backend::Bucket, std::string_view) override {}
   bool get(backend::Bucket, std::string_view, std::string_view&) const override { return false; }
   void end() override {}

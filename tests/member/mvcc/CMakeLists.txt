@@ -1,6 +1,6 @@
 gatehouse_test(test_member_mvcc
   SOURCES key_version_test.cc lockstep_test.cc range_test.cc readers_test.cc sort_by_key_test.cc
-          integrity_test.cc range_cursor_test.cc store_test.cc
+          integrity_test.cc large_delete_test.cc range_cursor_test.cc store_test.cc
   DEPS member_mvcc proto_etcd
   TIMEOUT 300)
 

@@ -80,12 +80,12 @@ class FakeView final : public View {
                       std::span<std::string_view> /*records*/) const override {
     CHECK_MSG(false, "watches do not ask for it");
   }
-  bool history(int64_t first, int64_t last,
-               const std::function<bool(const Row&)>& visit) const override {
-    CHECK(last <= revision_ && first >= compacted_);
+  bool history_from(Revision first, int64_t last,
+                    const std::function<bool(const Row&)>& visit) const override {
+    CHECK(last <= revision_ && first.main >= compacted_);
     auto it = std::lower_bound(
         log_->entries.begin(), log_->entries.end(), first,
-        [](const std::unique_ptr<LogEntry>& e, int64_t r) { return e->revision.main < r; });
+        [](const std::unique_ptr<LogEntry>& e, Revision r) { return e->revision < r; });
     for (; it != log_->entries.end() && (*it)->revision.main <= last; ++it) {
       const std::string copy = (*it)->record;  // valid during the visit only
       if (!visit({(*it)->revision, (*it)->deleted, copy})) break;

@@ -284,6 +284,8 @@ struct Counter final : WatchSink {
     ++frames;
     bytes += response.size();
   }
+  void send_part(std::string&&, size_t) override { FAIL(); }
+  void abort(const Status&) override { FAIL(); }
   size_t frames = 0;
   size_t bytes = 0;
 };

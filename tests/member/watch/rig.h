@@ -23,15 +23,22 @@ struct Client final : WatchSink {
 
   bool can_send() const override { return unread <= window; }
   void send(std::string_view response) override {
-    etcdserverpb::WatchResponse frame;
-    ASSERT_TRUE(frame.ParseFromArray(response.data(), static_cast<int>(response.size())));
-    frames.push_back(std::move(frame));
-    bytes += response.size();
+    ASSERT_EQ(missing, 0u) << "a response within another";
+    send_part(std::string(response), 0);
+  }
+  void send_part(std::string&& part, size_t remaining) override {
+    ASSERT_TRUE(missing == 0 || missing == part.size() + remaining);
+    missing = remaining;
+    bytes += part.size();
     if (stalled) {
-      unread += response.size();
+      unread += part.size();
       most_unread = std::max(most_unread, unread);
     }
+    incomplete += part;
+    if (remaining > 0) return;
+    ASSERT_TRUE(frames.emplace_back().ParseFromString(std::exchange(incomplete, {})));
   }
+  void abort(const Status& why) override { aborted = why; }
   void read_all() {
     const bool told = !can_send();
     unread = 0;
@@ -44,6 +51,9 @@ struct Client final : WatchSink {
   size_t unread = 0;
   size_t most_unread = 0;
   size_t bytes = 0;
+  std::string incomplete;
+  size_t missing = 0;
+  Status aborted;
   std::vector<etcdserverpb::WatchResponse> frames;
   std::unique_ptr<WatchStream> stream;
 };

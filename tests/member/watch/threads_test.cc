@@ -36,10 +36,10 @@ class EndlessView final : public View {
                       std::span<std::string_view> /*records*/) const override {
     CHECK_MSG(false, "watches do not ask for it");
   }
-  bool history(int64_t first, int64_t last,
-               const std::function<bool(const Row&)>& visit) const override {
+  bool history_from(Revision first, int64_t last,
+                    const std::function<bool(const Row&)>& visit) const override {
     CHECK(last <= revision_);
-    for (int64_t r = first; r <= last; ++r) {
+    for (int64_t r = first.main; r <= last; ++r) {
       const std::string record = record_of(r);
       if (!visit({{r, 0}, false, record})) break;
     }

@@ -1,0 +1,158 @@
+#include "member/watch/large_revision.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+#include <vector>
+
+#include "common/base/client_memory.h"
+#include "common/codec/proto_fields.h"
+#include "etcd/fields.h"
+#include "etcd/key_value.h"
+#include "etcd/watch_frames.h"
+#include "member/watch/event.h"
+
+namespace gatehouse::watch {
+namespace {
+
+constexpr size_t kRowsPerStep = 2048;
+// Each part verifies the whole event that it starts in, so parts are larger than those of a list.
+constexpr size_t kEventPartBytes = size_t{128} * 1024 - 1;
+constexpr size_t kFragmentFieldBytes = 2;
+
+using EventPieces = std::array<std::string_view, 4>;
+
+}  // namespace
+
+LargeRevision::LargeRevision(const WatchGroupOptions& options, const Watcher& watcher,
+                             const etcd::ResponseHeader& header, int64_t first_sub,
+                             int64_t last_sub, std::shared_ptr<const mvcc::View> view)
+    : range_(watcher.range),
+      shape_(watcher.shape),
+      fragment_bytes_(watcher.fragment ? options.fragment_bytes : SIZE_MAX),
+      metrics_(options.metrics),
+      revision_(header.revision),
+      last_sub_(last_sub),
+      view_(std::move(view)),
+      measured_sub_(first_sub),
+      sent_sub_(first_sub) {
+  etcd::append_header(head_, header);
+  codec::append_int64_field(head_, etcd::fields::WatchResponse::kWatchId, watcher.id);
+}
+
+bool LargeRevision::refresh(const std::shared_ptr<const mvcc::View>& view) {
+  // Even a compaction at this revision removes previous values, and rows of keys written twice.
+  if (view->compacted() >= revision_) return false;
+  view_ = view;
+  return true;
+}
+
+template <typename Visit>
+Status LargeRevision::scan(int64_t& sub, const Visit& visit) const {
+  Status status;
+  size_t rows = 0;
+  size_t bytes = 0;
+  std::string tombstone;
+  std::string prefixes;
+  std::vector<mvcc::Item> items;
+  const auto take = [&](const mvcc::View::Row& row) {
+    if (++rows > kRowsPerStep || bytes > WatchGroup::kScanBytes) return false;
+    bytes += row.record.size();
+    const RecordParts parts = parse_record(row.record);
+    if (shape_.drops(row.tombstone) || !range_->view().contains(parts.key)) return true;
+    etcd::EventView event{.deleted = row.tombstone, .pair = row.record};
+    if (row.tombstone) {
+      tombstone.clear();
+      etcd::append_key_value(tombstone, {.key = parts.key, .modified = revision_});
+      event.pair = tombstone;
+    }
+    if (shape_.prev_kv && parts.created != revision_) {
+      const Result<std::string_view> found = previous_record(*view_, parts.key, revision_, items);
+      if (!found.ok()) {
+        status = found.status();
+        return false;
+      }
+      event.previous = *found;
+      bytes += found->size();
+    }
+    prefixes.clear();
+    etcd::append_pair_prefix(prefixes, event);
+    const size_t split = prefixes.size();
+    etcd::append_previous_prefix(prefixes, event);
+    const std::string_view both = prefixes;
+    return visit(EventPieces{both.substr(0, split), event.pair, both.substr(split), event.previous},
+                 both.size() + event.pair.size() + event.previous.size());
+  };
+  const mvcc::Revision first{revision_, std::exchange(sub, last_sub_ + 1)};
+  const bool intact = view_->history_from(first, revision_, [&](const mvcc::View::Row& row) {
+    if (row.revision.sub > last_sub_) return false;
+    if (take(row)) return true;
+    sub = row.revision.sub;
+    return false;
+  });
+  return intact ? status : backend::damage_error("the next events of this watch cannot be read");
+}
+
+Status LargeRevision::step(WatchSink& sink) {
+  if (remaining_ == 0) GATEHOUSE_RETURN_IF_ERROR(measure());
+  return remaining_ > 0 ? send_part(sink) : Status();
+}
+
+Status LargeRevision::measure() {
+  const size_t head_bytes = head_.size() + kFragmentFieldBytes;
+  bool full = false;
+  const auto add = [&](const EventPieces&, size_t size) {
+    full = measured_bytes_ > 0 && head_bytes + measured_bytes_ + size >= fragment_bytes_;
+    if (!full) measured_bytes_ += size;
+    return !full;
+  };
+  GATEHOUSE_RETURN_IF_ERROR(scan(measured_sub_, add));
+  if (head_bytes + measured_bytes_ > UINT32_MAX) {
+    return resource_exhausted("grpc: message too large: the events of revision " +
+                              std::to_string(revision_) + " exceed 4 GiB; watch with fragment");
+  }
+  if (full || measured_sub_ > last_sub_) remaining_ = measured_bytes_;
+  return {};
+}
+
+Status LargeRevision::send_part(WatchSink& sink) {
+  const bool first = std::exchange(measured_bytes_, 0) > 0;
+  std::string part;
+  if (first) {
+    part = head_;
+    codec::append_bool_field(part, etcd::fields::WatchResponse::kFragment,
+                             measured_sub_ <= last_sub_);
+  }
+  const size_t total = part.size() + remaining_;
+  const size_t fill = std::min(total, kEventPartBytes / (client_memory::over_budget() ? 4 : 1));
+  part.reserve(fill);
+  uint64_t events = 0;
+  const auto copy = [&](const EventPieces& pieces, size_t size) {
+    size_t skip = sent_offset_;
+    for (std::string_view piece : pieces) {
+      const size_t skipped = std::min(skip, piece.size());
+      skip -= skipped;
+      piece = piece.substr(skipped, fill - part.size());
+      part += piece;
+      sent_offset_ += piece.size();
+    }
+    if (sent_offset_ < size) return false;
+    sent_offset_ = 0;
+    ++events;
+    return true;
+  };
+  GATEHOUSE_RETURN_IF_ERROR(scan(sent_sub_, copy));
+  remaining_ = total - part.size();
+  if (remaining_ > 0 && sent_sub_ >= measured_sub_) {
+    return internal_error("gatehouse: the response changed while it was being sent");
+  }
+  if (metrics_ != nullptr) metrics_->events.add(events);
+  if (first && remaining_ == 0) {
+    sink.send(part);
+  } else if (!part.empty()) {
+    sink.send_part(std::move(part), remaining_);
+  }
+  return {};
+}
+
+}  // namespace gatehouse::watch

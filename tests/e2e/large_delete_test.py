@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+"""A member streams a large deletion to its watchers, over every protocol and with etcd's results.
+
+    large_delete_test.py [--proxy PROGRAM] [TEST]
+"""
+
+import http.client
+import json
+
+import grpc
+from auth_support import AuthCase
+from greedy_readers_test import messages_of
+from large_responses_test import LIST, REST_LIST, PausedCall, metric, port_of
+
+import support
+
+import cluster
+import websocket
+from etcd_grpc import COMPACT, REVOKE, TXN, WATCH, Answer, fields, message, one
+
+KEYS = 6_000
+WITH_PREVIOUS = message(f1=LIST + message(f6=True))
+REST_WATCH = json.dumps({"create_request": {**REST_LIST, "prev_kv": True}})
+
+
+class LargeDelete(AuthCase):
+    def filled(self, kind=cluster.OURS):
+        """A member with 6 MB of keys under one lease, and its client."""
+        self.keep(member := cluster.EtcdCluster(1, self.scratch(), ["--max-txn-ops=1000"], kind=kind).start().members[0])
+        kv = self.client(member.endpoint)
+        kv.call("/etcdserverpb.Lease/LeaseGrant", message(f1=3600, f2=7))
+        puts = [message(f2=message(f1=b"/k/%05d" % i, f2=b"%05d" % i * 200, f3=7)) for i in range(KEYS)]
+        for first in range(0, KEYS, 1000):
+            kv.call(TXN, message(f2=puts[first:first + 1000]))
+        return member, kv
+
+    def open_http(self, member, *request, **more):
+        self.addCleanup((connection := http.client.HTTPConnection(member.endpoint, timeout=60)).close)
+        connection.request(*request, **more)
+        return connection.getresponse()
+
+    def test_a_revocation_equals_etcds(self):
+        def observe(kind):
+            member, kv = self.filled(kind)
+            rest = self.open_http(member, "POST", "/v3/watch", REST_WATCH)
+            rest.readline()
+            watch = kv.stream(WATCH)
+            watch.send(WITH_PREVIOUS)
+            watch.receive()
+            kv.call(REVOKE, message(f1=7))
+            return (fields(watch.receive())[11], json.loads(rest.readline())["result"]["events"],
+                    one(kv.call("/etcdserverpb.Maintenance/HashKV", b"").fields, 2))
+        for ours, etcds in zip(observe(cluster.OURS), observe(cluster.ETCD_34), strict=True):
+            self.assertTrue(ours == etcds)  # too large for a diff
+
+    def test_a_range_compare_reaches_the_last_key(self):
+        _, kv = self.filled()
+        all_first_versions = message(f1=message(f3="/k/", f4=1, f64="/k0"))
+        self.assertTrue(one(kv.call(TXN, all_first_versions).fields, 2))
+        kv.put(b"/k/%05d" % (KEYS - 1), "second")
+        self.assertFalse(one(kv.call(TXN, all_first_versions).fields, 2))
+
+    def test_fragments_and_gzip(self):
+        _, kv = self.filled()
+        (watch := kv.watch()).create("/k/", "/k0", prev_kv=True, fragment=True)
+        gzipped = kv.channel.stream_stream(WATCH)(iter([WITH_PREVIOUS]), timeout=60, compression=grpc.Compression.Gzip)
+        next(gzipped)
+        revision = kv.delete("/k/", "/k0").revision
+        watch.ask_progress()
+        frames = [watch.receive()]
+        while frames[-1].fragment:
+            frames.append(watch.receive())
+        self.assertGreater(len(frames), 2)
+        self.assertEqual(sum(len(frame.events) for frame in frames), KEYS)
+        self.assertEqual(watch.receive().revision, revision)
+        self.assertTrue(watch.create("other").created)
+        kv.put("/k/next", "v")
+        self.assertEqual([len(Answer(next(gzipped)).fields[11]) for _ in range(2)], [KEYS, 1])
+
+    def test_a_paused_client_holds_little_and_outlasts_a_compaction(self):
+        member, kv = self.filled()
+        paused = PausedCall(self, member, WATCH, WITH_PREVIOUS)
+        kv.delete("/k/", "/k0")
+        support.wait_for(lambda: metric(member, "etcd_debugging_mvcc_events_total"), "the first events")
+        kv.call(COMPACT, message(f1=kv.put("/k/next", "v").revision, f2=True))
+        self.assertLess(metric(member, "gatehouse_client_memory_bytes"), 1 << 20)
+        frames = (frame[11] for frame in messages_of(paused) if 11 in frame)
+        self.assertEqual(sum(3 in fields(event) for event in next(frames)), KEYS)
+        self.assertEqual(len(next(frames)), 1)
+
+    def test_websocket_event_source_and_poll(self):
+        member, kv = self.filled()
+        with websocket.WebSocket(port_of(member), "/v3/watch") as socket:
+            socket.send(REST_WATCH.encode())
+            socket.receive()
+            revision = kv.delete("/k/", "/k0").revision
+            kv.put("/k/next", "v")
+            line = socket.receive()[1]
+            while (frame := socket.receive())[0] != websocket.TEXT:
+                line += frame[1]
+        self.assertEqual([len(json.loads(text)["result"]["events"]) for text in (line, frame[1])], [KEYS, 1])
+        path = f"/v3/watch?key=/k/&prefix=true&prev_kv=true&start_revision={revision}"
+        poll = self.open_http(member, "GET", path)
+        self.assertEqual(poll.headers["x-gatehouse-next-revision"], str(revision + 1))
+        self.assertTrue(poll.read() == line + b"\n")
+        source = self.open_http(member, "GET", path, headers={"accept": "text/event-stream"})
+        lines = [source.readline() for _ in range(7)]
+        self.assertTrue(lines[3:] == [b"id: %d\n" % revision, b"data: " + line + b"\n", b"\n", b"id: %d\n" % (revision + 1)])
+
+
+if __name__ == "__main__":
+    support.main()
