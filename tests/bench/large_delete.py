@@ -105,7 +105,7 @@ def main() -> None:
         if part in MAX_ADDED_MB:
             verdicts.append(bench.verdict(f"{name}, MB added", figures[1], MAX_ADDED_MB[part], False))
     bench.show_progress(None)
-    facts = [f"one request deletes {options.keys:,} keys of {KEY_BYTES} bytes with values of {VALUE_BYTES} bytes; "
+    facts = [f"one request deletes {options.keys:,} keys of {KEY_BYTES} bytes with values of {VALUE_BYTES} bytes",
              f"{WATCHERS} `prev_kv` watchers, each on its own connection; RssAnon, one run"]
     bench.finish("Large delete", facts, [*lines, "", *verdicts], options.record)
 
