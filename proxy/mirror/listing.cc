@@ -32,14 +32,24 @@ void Listing::ask_page() {
   codec::append_int64_field(request, RangeRequest::kRevision, revision_);
   rpc::CallOptions options;
   options.deadline_ms = upstream_.executor().now_ms() + kPageTimeoutMs;
+  if (page_ > 1) options.max_receive_bytes = kMaxPageBytes;
   upstream::Target target(
       upstream_,
       {.repeat = upstream::Repeat::kUntilAnswered, .own = true, .max_connection = connection_});
   call_ = rpc::call_unary(target, kRangePath, options, request,
                           [this](const rpc::CallResult& result, std::string_view response) {
-                            if (!result.status.ok()) return owner_.on_list_failed(result.status);
+                            if (!result.status.ok()) return on_error(result.status);
                             on_response(response);
                           });
+}
+
+void Listing::on_error(const Status& status) {
+  if (status.code() != StatusCode::kResourceExhausted || page_ == 1) {
+    return owner_.on_list_failed(status);
+  }
+  // Steeply, because etcd builds each page that is refused.
+  page_ = std::max<int64_t>(page_ / 32, 1);
+  ask_page();
 }
 
 void Listing::on_response(std::string_view response) {

@@ -21,6 +21,8 @@ class Listing final {
  public:
   static constexpr int64_t kFirstPage = 500;  // keys; then so many as make some kPageBytes
   static constexpr size_t kPageBytes = 2 * 1024 * 1024;
+  // A larger page is refused before it is received, and requested again with fewer keys.
+  static constexpr size_t kMaxPageBytes = 4 * kPageBytes;
   static constexpr uint64_t kPageTimeoutMs = 10'000;
 
   // Never called before the constructor has returned. May destroy the listing in any of these.
@@ -46,6 +48,7 @@ class Listing final {
 
  private:
   void ask_page();
+  void on_error(const Status& status);
   void on_response(std::string_view response);
 
   const KeyRange range_;
