@@ -6,7 +6,6 @@
 #include "common/base/buffers.h"
 #include "common/base/check.h"
 #include "common/codec/fixed.h"
-#include "common/rpc/parts.h"
 
 namespace gatehouse::rpc {
 
@@ -55,7 +54,7 @@ MessageDecoder::Next MessageDecoder::next(std::string_view& in, Message& message
     if (prefix_have_ < kPrefixBytes) return Next::kNeedBytes;
     if (!read_prefix()) return Next::kError;
   }
-  if (length_ > kMaxWholeMessageBytes && parts_ && prefix_[0] == 0) return next_part(in, message);
+  if (length_ > max_whole_bytes_ && prefix_[0] == 0) return next_part(in, message);
   if (blocks_ == nullptr && kept_.empty() && in.size() >= length_) {
     message.bytes = in.substr(0, length_);
     in.remove_prefix(length_);

@@ -14,8 +14,14 @@
 #include "common/base/client_memory.h"
 #include "common/base/status.h"
 #include "common/http/body_queue.h"
+#include "common/rpc/parts.h"
 
 namespace gatehouse::rpc {
+
+// After its first message, a stream receives messages of up to this size whole. Such messages share
+// their memory with those of other streams, and a failure cannot cut them off. The size is above
+// the default limit of a request and below that of a watch fragment.
+inline constexpr size_t kMaxWholeStreamBytes = size_t{1600} * 1024;
 
 inline constexpr size_t kPrefixBytes = 5;
 
@@ -43,8 +49,10 @@ class MessageDecoder {
   // Messages longer than `max_bytes` are refused on their prefix, before any of them is kept.
   explicit MessageDecoder(size_t max_bytes) : max_bytes_(max_bytes) {}
 
-  // Uncompressed messages above kMaxWholeMessageBytes are returned in parts (parts.h).
-  void allow_parts() { parts_ = true; }
+  // Uncompressed messages above this size are returned in parts (parts.h). Not inside a message.
+  void allow_parts(size_t max_whole_bytes = kMaxWholeMessageBytes) {
+    max_whole_bytes_ = max_whole_bytes;
+  }
 
   // While large messages arrive, the decoders of a thread keep one copy of what they have in
   // common. A proxy receives the same events once for each watcher that it forwards.
@@ -85,7 +93,7 @@ class MessageDecoder {
   size_t prefix_have_ = 0;
   size_t length_ = 0;  // of the message, once the prefix is whole
   size_t returned_ = 0;  // of a message in parts
-  bool parts_ = false;
+  size_t max_whole_bytes_ = SIZE_MAX;
   bool handed_out_ = false;
   bool shares_ = false;
   std::unique_ptr<http::BodyQueue> blocks_;  // what precedes kept_, if it is shared

@@ -45,13 +45,13 @@ HttpCall::HttpCall(env::Executor& executor, Owner& owner, const CallOptions& opt
       deadline_ms_(options.deadline_ms),
       inbound_(max_message_bytes(options, accepts_parts_)),
       timer_(executor, [this] { on_timer(); }) {
-  if (accepts_parts_) inbound_.allow_parts();
+  if (accepts_parts_) inbound_.allow_parts(kMaxWholeMessageBytes);
   if (client_memory::max_bytes() != SIZE_MAX) inbound_.share_blocks();
 }
 
 HttpCall::~HttpCall() {
   if (gone_ != nullptr) *gone_ = true;
-  if (widened_ && accepts_parts_) --wide_part_calls;
+  if (counted_) --wide_part_calls;
   if (stream_ != nullptr) stream_->cancel();
   leave_owner();
 }
@@ -186,6 +186,8 @@ void HttpCall::on_body(std::string_view bytes) {
 }
 
 bool HttpCall::on_inbound(std::string_view message) {
+  if (bulk()) inbound_.allow_parts(kMaxWholeStreamBytes);
+  received_ = true;
   // The handler may destroy this object; the flag on the stack of pump() outlives it.
   bool* const gone = gone_;
   handler_.on_message(message);
@@ -193,6 +195,8 @@ bool HttpCall::on_inbound(std::string_view message) {
 }
 
 bool HttpCall::on_inbound_part(std::string_view bytes, size_t remaining) {
+  in_parts_ = remaining > 0;
+  if (!in_parts_) window_.reset();  // a stream must not keep the budget for its lifetime
   bool* const gone = gone_;
   handler_.on_part(bytes, remaining);
   return !*gone;
@@ -200,7 +204,7 @@ bool HttpCall::on_inbound_part(std::string_view bytes, size_t remaining) {
 
 void HttpCall::widen_window() {
   size_t bytes = kWideWindowBytes;
-  if (accepts_parts_) {
+  if (bulk()) {
     bytes = std::max(bytes, std::min(stream_->round_trip_ms(), kMaxWindowMs) * kWindowBytesPerMs);
     if (bytes == kWideWindowBytes && wide_part_calls >= kMaxWidePartCalls) return;
     // The window is held in memory whenever the call's own client is slow. Each call leaves as much
@@ -209,6 +213,10 @@ void HttpCall::widen_window() {
     window_ = client_memory::try_hold(bytes);
     if (window_ == nullptr) return;
     ++wide_part_calls;
+    counted_ = true;
+  } else if (in_parts_) {
+    window_ = client_memory::try_hold(bytes);
+    if (window_ == nullptr) return;
   } else if (client_memory::over_budget()) {
     return;
   }
@@ -226,12 +234,11 @@ void HttpCall::pump(std::string_view bytes) {
   if (stream_ != nullptr && credit > 0) {
     stream_->consumed(credit);
     consumed_bytes_ += credit;
-    if (!widened_ && consumed_bytes_ > (accepts_parts_ ? kPartBytes : kPartWindowBytes))
-      widen_window();
+    if (!widened_ && consumed_bytes_ > (bulk() ? kPartBytes : kPartWindowBytes)) widen_window();
   }
   if (outcome == Inbound::Outcome::kFailed) {
     fail(inbound_.error());
-  } else if (accepts_parts_ && inbound_.kept_bytes() > client_memory::kSmallBytes / 2 &&
+  } else if (bulk() && inbound_.kept_bytes() > client_memory::kSmallBytes / 2 &&
              !client_memory::has_room_for_requests()) {
     // A server interleaves its responses, so thousands can be incomplete at once.
     fail(client_memory::cancellation());

@@ -96,6 +96,8 @@ class HttpCall final : public ClientCall,
   void on_timer();
   void pump(std::string_view bytes);
   void widen_window();
+  // The call may receive its only message in parts. A stream begins with a short message.
+  bool bulk() const { return accepts_parts_ && !received_; }
   void finish_when_drained();
   // Gives the stream up and ends the call; must be the last thing a callback does.
   void fail(Status status);
@@ -111,7 +113,10 @@ class HttpCall final : public ClientCall,
   bool blocked_ = false;  // the caller may be waiting for on_can_send
   const bool accepts_parts_;
   bool widened_ = false;
-  client_memory::OptionalHold window_;  // of a call that accepts parts, once widened
+  bool received_ = false;               // a whole message
+  bool in_parts_ = false;               // a message is incomplete
+  bool counted_ = false;                // among the bulk calls with a wide window
+  client_memory::OptionalHold window_;  // if it was widened for parts
   size_t consumed_bytes_ = 0;
   http::ClientStream* stream_ = nullptr;
   std::optional<uint64_t> deadline_ms_;

@@ -39,7 +39,7 @@ class Inbound {
 
   // Compressed messages are gzip from here on; before, they are errors.
   void allow_gzip() { gzip_ = true; }
-  void allow_parts() { decoder_.allow_parts(); }
+  void allow_parts(size_t max_whole_bytes) { decoder_.allow_parts(max_whole_bytes); }
   void share_blocks() { decoder_.share_blocks(); }
 
   // `credit` is the number of bytes that are done with.

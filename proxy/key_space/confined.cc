@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "proto/rpc.pb.h"
 #include "proxy/key_space/prefix_stripper.h"
 #include "proxy/key_space/rewrite.h"
 
@@ -56,9 +57,11 @@ class Confined final : public rpc::ServerHandler, private rpc::ServerCall {
   }
   void send_part(std::string&& bytes, size_t remaining) override {
     if (finished_) return;
-    if (stripper_ == nullptr) {
-      stripper_ = std::make_unique<PrefixStripper>(
-          keys_, *transcode::streamed_response_type(method().path()), bytes.size() + remaining);
+    if (stripper_ == nullptr || stripper_->remaining() == 0) {
+      const auto* const type = method().name == "Watch"
+                                   ? etcdserverpb::WatchResponse::descriptor()
+                                   : transcode::streamed_response_type(method().path());
+      stripper_ = std::make_unique<PrefixStripper>(keys_, *type, bytes.size() + remaining);
     }
     std::string stripped;
     stripped.reserve(bytes.capacity());

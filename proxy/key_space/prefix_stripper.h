@@ -1,4 +1,4 @@
-// PrefixStripper: removes the namespace from the keys of a large KV response as its parts pass.
+// PrefixStripper: removes the namespace from the keys of a large response as its parts pass.
 //
 // gRPC announces a message's length first, when the number of keys is not known yet. Each pair
 // therefore keeps its length: the prefix is replaced by fields that set create_revision to 0. The

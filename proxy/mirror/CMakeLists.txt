@@ -5,7 +5,7 @@ gatehouse_library(proxy_mirror
 
 # Kept true by the members.
 gatehouse_library(proxy_feed
-  SOURCES disk_copy.cc feed.cc history_check.cc keeper.cc listing.cc mirror.cc reader.cc revision_check.cc
-          revision_question.cc sources.cc verifier.cc watch_group.cc
-  DEPS common_debug common_env common_metrics proxy_mirror proxy_upstream
+  SOURCES disk_copy.cc feed.cc feed_events.cc history_check.cc keeper.cc large_response.cc listing.cc mirror.cc
+          reader.cc revision_check.cc revision_question.cc sources.cc verifier.cc watch_group.cc
+  DEPS common_debug common_env common_metrics etcd_transcode proxy_mirror proxy_upstream
   PRIVATE_DEPS common_codec common_rpc proto_etcd)

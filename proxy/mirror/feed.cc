@@ -14,9 +14,7 @@ namespace gatehouse::mirror {
 
 namespace {
 
-using etcd::fields::WatchCreateRequest;
 using etcd::fields::WatchRequest;
-using etcd::fields::WatchResponse;
 
 constexpr std::string_view kWatchPath = "/etcdserverpb.Watch/Watch";
 constexpr std::string_view kStatusPath = "/etcdserverpb.Maintenance/Status";
@@ -36,19 +34,6 @@ bool is_denial(const Status& status) {
 bool signed_in(const upstream::Upstream& upstream) {
   const upstream::Account* const account = upstream.options().account;
   return account != nullptr && !account->token().empty();
-}
-
-std::string watch_request(const KeyRange& range, int64_t from) {
-  std::string create;
-  codec::append_bytes_field(create, WatchCreateRequest::kKey, range.key);
-  if (!range.end.empty())
-    codec::append_bytes_field(create, WatchCreateRequest::kRangeEnd, range.end);
-  codec::append_int64_field(create, WatchCreateRequest::kStartRevision, from);
-  codec::append_bool_field(create, WatchCreateRequest::kProgressNotify, true);
-  codec::append_bool_field(create, WatchCreateRequest::kFragment, true);
-  std::string request;
-  codec::append_bytes_field(request, WatchRequest::kCreateRequest, create);
-  return request;
 }
 
 }  // namespace
@@ -316,7 +301,6 @@ void Feed::cancel_unverified_watchers() {
 void Feed::watch() {
   phase_ = Phase::kWatching;
   watch_created_ = false;
-  events_.clear();
   // Authentication was enabled during the pause: what the account may read is not for everybody.
   if (mirror_.state() == State::kServing && signed_in(upstream_)) {
     mirror_.suspect();
@@ -329,7 +313,7 @@ void Feed::watch() {
   upstream::CallKind kind = kStream;
   kind.max_connection = verifier_->connection();
   watch_call_ = upstream_.start(kWatchPath, kind, std::move(options), *this);
-  watch_call_->send(watch_request(mirror_.range(), mirror_.store.revision() + 1));
+  watch_call_->send(feed_watch_request(mirror_.range(), mirror_.store.revision() + 1));
 }
 
 // A watch outlives "auth enable". After a partition, its backlog can arrive before the check that
@@ -341,142 +325,88 @@ bool Feed::must_hold(std::string_view response) const {
 }
 
 void Feed::release_held() {
-  if (held_ && !must_hold(*held_)) on_message(*std::exchange(held_, std::nullopt));
+  if (!held_ || must_hold(held_->bytes)) return;
+  const Part part = *std::exchange(held_, std::nullopt);
+  on_part(part.bytes, part.remaining);
 }
 
-void Feed::on_message(std::string_view response) {
-  if (must_hold(response)) {
-    held_ = response;
-    if (check_timer_.armed()) check_timer_.arm(0);
-    return;
+void Feed::on_part(std::string_view bytes, size_t remaining) {
+  if (!applier_) {
+    if (must_hold(bytes)) {
+      held_ = {std::string(bytes), remaining};
+      if (check_timer_.armed()) check_timer_.arm(0);
+      return;
+    }
+    applier_.emplace(mirror_.store, bytes.size() + remaining);
   }
-  if (take_response(response) && watch_call_) watch_call_->want_message();
+  if (!applier_->feed(bytes)) return reload(/*replaced=*/false);
+  if (remaining == 0) {
+    const FeedResponse response = applier_->response();
+    applier_.reset();
+    take_response(response);
+  }
+  if (watch_call_) watch_call_->want_message();
 }
 
 void Feed::end_watch() {
   if (watch_call_) metrics_.upstream_watches.sub();
   watch_call_.reset();
   held_.reset();
+  applier_.reset();
+  mirror_.store.discard();
   progress_timer_.cancel();
   if (mirror_.cut_off_since_ms() == 0) mirror_.set_cut_off(executor_.now_ms());
 }
 
 void Feed::on_finish(const rpc::CallResult& result) {
+  // A response beyond gRPC's size limit would fail again.
+  if (watch_created_ && result.status.code() == StatusCode::kResourceExhausted) {
+    return reload(/*replaced=*/false);
+  }
   end_watch();
   if (watch_created_) pause_ms_ = 0;
   metrics_.resumes.add();
   pause(Phase::kWatching, result.status.message());
 }
 
-// False when the watch is over.
-bool Feed::take_response(std::string_view response) {
-  etcd::ResponseHeader header;
-  int64_t watch_id = 0;
-  bool created = false;
-  bool canceled = false;
-  bool fragment = false;
-  bool events = false;
-  int64_t compact_revision = 0;
-  std::string reason;  // outlives the call
-  codec::ProtoFields fields(response);
-  bool good = true;
-  while (good && fields.next()) {
-    switch (fields.number()) {
-      case WatchResponse::kHeader:
-        header = etcd::parse_header(fields.bytes());
-        break;
-      case WatchResponse::kWatchId:
-        watch_id = fields.int64();
-        break;
-      case WatchResponse::kCreated:
-        created = fields.boolean();
-        break;
-      case WatchResponse::kCanceled:
-        canceled = fields.boolean();
-        break;
-      case WatchResponse::kCompactRevision:
-        compact_revision = fields.int64();
-        break;
-      case WatchResponse::kCancelReason:
-        reason = fields.bytes();
-        break;
-      case WatchResponse::kFragment:
-        fragment = fields.boolean();
-        break;
-      case WatchResponse::kEvents:
-        events = true;
-        good = take_event(fields.bytes());
-        break;
-      default:
-        break;
-    }
-  }
+void Feed::take_response(const FeedResponse& response) {
+  const etcd::ResponseHeader& header = response.header;
   const Position position = verifier_->position();
   const bool replaced = header.cluster_id != 0 && header.cluster_id != position.cluster_id;
-  if (!good || !fields.ok() || replaced || compact_revision != 0) {
-    reload(replaced);
-    return false;
-  }
-  if (events) verifier_->sources().add_member(header.member_id);
+  if (replaced || response.compact_revision != 0) return reload(replaced);
+  if (response.events > 0) verifier_->sources().add_member(header.member_id);
   learn(header);
-  if (canceled) {
+  if (response.canceled) {
+    const std::string& reason = response.reason;
     end_watch();
-    // For want of a permission, perhaps, or of a token that this member knows.
+    // A permission may be missing, or this member may not know the token.
     mirror_.suspect();
     if (upstream::Account* account = upstream_.options().account) account->on_refused(reason);
     check_timer_.arm(0);
-    pause(Phase::kWatching, reason.empty() ? "the watch was cancelled" : reason);
-    return false;
+    return pause(Phase::kWatching, reason.empty() ? "the watch was cancelled" : reason);
   }
-  if (created) {
+  if (response.created) {
     watch_created_ = true;
     mirror_.set_cut_off(0);
     if (mirror_.wanted() > mirror_.store.revision()) ask_progress();
-    return true;
+    if (response.events == 0) return;
   }
-  if (fragment) return true;
-  if (!events && watch_id >= 0) mirror_.tick();
+  if (response.events == 0 && response.watch_id >= 0) mirror_.tick();
   const int64_t before = mirror_.store.revision();
-  apply(events ? 0 : header.revision);
-  // Who waits for more may ask at once.
-  if (watch_id == -1 && mirror_.store.revision() > before) {
+  publish(response);
+  // Readers that wait for a later revision need not wait for the timer too.
+  if (response.watch_id == -1 && mirror_.store.revision() > before) {
     progress_timer_.cancel();
     ask_progress();
   }
-  return !too_large(mirror_.store.bytes());
+  drop_if_too_large();
 }
 
-bool Feed::take_event(std::string_view bytes) {
-  bool deleted = false;
-  std::string_view pair;
-  codec::ProtoFields fields(bytes);
-  while (fields.next()) {
-    if (fields.number() == etcd::fields::Event::kType) deleted = fields.int64() == 1;
-    if (fields.number() == etcd::fields::Event::kKv) pair = fields.bytes();
-  }
-  EntryRef entry = EntryRef::parse(pair);
-  if (!fields.ok() || !entry) return false;
-  events_.push_back({entry->revisions().modified, deleted, std::move(entry)});
-  return true;
-}
-
-// What has come whole. `progress`: a revision up to which all is told, where a response says one.
-void Feed::apply(int64_t progress) {
-  const int64_t before = mirror_.store.revision();
-  int64_t last = std::max(before, progress);
-  metrics_.events_in.add(events_.size());
-  mirror_.count_changes(events_.size());
-  for (Event& event : events_) {
-    // A second time, or out of order: not what a member sends.
-    if (event.revision <= before || event.revision < last) continue;
-    last = event.revision;
-    if (event.deleted) {
-      mirror_.store.erase(event.revision, std::move(event.entry));
-    } else {
-      mirror_.store.put(event.revision, std::move(event.entry));
-    }
-  }
-  events_.clear();
+void Feed::publish(const FeedResponse& response) {
+  const int64_t reached = response.events > 0 ? response.last_revision : response.header.revision;
+  const int64_t last = std::max(mirror_.store.revision(), reached);
+  metrics_.events_in.add(response.events);
+  mirror_.count_changes(response.events);
   mirror_.store.publish(last);
   if (confirmed_revision_ != 0 && last >= confirmed_revision_) {
     mirror_.confirm(confirmed_revision_, confirmed_ms_);

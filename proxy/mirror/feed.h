@@ -26,11 +26,11 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "common/env/executor.h"
 #include "common/rpc/client.h"
 #include "proxy/mirror/copy_file.h"
+#include "proxy/mirror/feed_events.h"
 #include "proxy/mirror/listing.h"
 #include "proxy/mirror/metrics.h"
 #include "proxy/mirror/mirror.h"
@@ -73,10 +73,9 @@ class Feed final : private rpc::ClientHandler,
  private:
   enum class Phase : uint8_t { kListing, kWatching, kPausing, kResuming, kComparing };
 
-  struct Event {
-    int64_t revision;
-    bool deleted;
-    EntryRef entry;
+  struct Part {
+    std::string bytes;
+    size_t remaining;
   };
 
   void list();
@@ -100,13 +99,14 @@ class Feed final : private rpc::ClientHandler,
   void go_on();
 
   // rpc::ClientHandler, of the watch
-  void on_message(std::string_view response) override;
+  void on_message(std::string_view response) override { on_part(response, 0); }
+  bool accepts_parts() const override { return true; }
+  void on_part(std::string_view bytes, size_t remaining) override;
   void on_finish(const rpc::CallResult& result) override;
   bool must_hold(std::string_view response) const;
   void release_held();
-  bool take_response(std::string_view response);
-  bool take_event(std::string_view bytes);
-  void apply(int64_t progress);
+  void take_response(const FeedResponse& response);
+  void publish(const FeedResponse& response);
 
   void learn(const etcd::ResponseHeader& header);
   void ask_version();
@@ -159,8 +159,8 @@ class Feed final : private rpc::ClientHandler,
   // The watch.
   std::unique_ptr<rpc::ClientCall> watch_call_;
   bool watch_created_ = false;
-  std::vector<Event> events_;  // until the last fragment of a response came
-  std::optional<std::string> held_;  // a response that waits for the next check
+  std::optional<EventApplier> applier_;  // of an incomplete response
+  std::optional<Part> held_;             // the start of a response that waits for the next check
   env::Timer progress_timer_;
 
   // The check.

@@ -19,16 +19,6 @@ size_t bytes_of(const EntryRef& entry) {
   return entry ? Entry::overhead() + entry->record().size() + kAllocation : 0;
 }
 
-// What it keeps that the newest tree does not.
-size_t bytes_of(const Step& step) {
-  size_t bytes = sizeof(Step) + step.replaced_bytes;
-  for (const Change& change : step.changes) {
-    bytes += sizeof(Change) + kCopiedNodes;
-    if (change.deleted) bytes += bytes_of(change.entry);
-  }
-  return bytes;
-}
-
 void charge_replaced(const Step& step) {
   for (const Change& change : step.changes) {
     // The reader's tree also keeps the leaf that the change has copied.
@@ -60,6 +50,7 @@ void Store::reset(Tree tree, int64_t revision, bool new_history) {
 
 void Store::install(Tree tree, int64_t revision, bool new_history) {
   pending_.clear();
+  unrecorded_.clear();
   tree_ = std::move(tree);
   record_bytes_ = 0;
   tree_.visit({std::string_view("\0", 1), std::string_view("\0", 1)}, [&](const Entry& entry) {
@@ -67,6 +58,7 @@ void Store::install(Tree tree, int64_t revision, bool new_history) {
     record_bytes_ += Entry::overhead() + entry.record().size() + kAllocation;
     return true;
   });
+  published_record_bytes_ = record_bytes_;
   auto view = std::make_shared<const View>(View{revision, tree_});
   const MutexLock lock(mutex_);
   if (new_history) ++history_;
@@ -99,15 +91,27 @@ EntryRef Store::before_step(const Step& step, std::string_view key,
   return before.get(key);
 }
 
+void Store::record(Step& step, Change change, const EntryRef& replaced) {
+  step.kept_bytes += sizeof(Change) + kCopiedNodes + bytes_of(replaced);
+  if (change.deleted) step.kept_bytes += bytes_of(change.entry);
+  step.record_bytes += bytes_of(change.entry) + bytes_of(change.previous);
+  step.changes.push_back(std::move(change));
+  if (step.kept_bytes <= kMaxWindowBytes) return;
+  // trim() will drop the step before any reader sees it.
+  for (Change& each : step.changes) {
+    if (each.previous) unrecorded_.push_back(std::move(each.previous));
+  }
+  step.changes.clear();
+}
+
 void Store::put(int64_t revision, EntryRef entry) {
   Step& step = pending(revision);
   record_bytes_ += bytes_of(entry);
   const EntryRef replaced = tree_.put(entry);
   record_bytes_ -= bytes_of(replaced);
-  step.replaced_bytes += bytes_of(replaced);
   const bool creation = entry->revisions().created == revision;
   EntryRef previous = creation ? EntryRef() : before_step(step, entry->key(), replaced);
-  step.changes.push_back({false, std::move(entry), std::move(previous)});
+  record(step, {false, std::move(entry), std::move(previous)}, replaced);
 }
 
 void Store::erase(int64_t revision, EntryRef tombstone) {
@@ -115,9 +119,8 @@ void Store::erase(int64_t revision, EntryRef tombstone) {
   const EntryRef replaced = tree_.erase(tombstone->key());
   if (!replaced) return;
   record_bytes_ -= bytes_of(replaced);
-  step.replaced_bytes += bytes_of(replaced);
   EntryRef previous = before_step(step, tombstone->key(), replaced);
-  step.changes.push_back({true, std::move(tombstone), std::move(previous)});
+  record(step, {true, std::move(tombstone), std::move(previous)}, replaced);
 }
 
 void Store::publish(int64_t revision) {
@@ -131,7 +134,7 @@ void Store::publish(int64_t revision) {
   {
     const MutexLock lock(mutex_);
     for (std::shared_ptr<Step>& step : pending_) {
-      window_bytes_ += bytes_of(*step);
+      window_bytes_ += step->kept_bytes;
       steps_.push_back(std::move(step));
     }
     trim();
@@ -141,6 +144,19 @@ void Store::publish(int64_t revision) {
                  std::memory_order_relaxed);
   }
   pending_.clear();
+  published_record_bytes_ = record_bytes_;
+  old.reset();
+  for (; !unrecorded_.empty(); unrecorded_.pop_front()) {
+    const EntryRef& entry = unrecorded_.front();
+    if (!entry.is_last()) entry->charge(bytes_of(entry));
+  }
+}
+
+void Store::discard() {
+  pending_.clear();
+  unrecorded_.clear();
+  tree_ = view()->tree;
+  record_bytes_ = published_record_bytes_;
 }
 
 void Store::trim() {
@@ -154,7 +170,7 @@ void Store::trim() {
 void Store::drop_oldest_step() {
   const std::shared_ptr<const Step> gone = std::move(steps_.front());
   steps_.pop_front();
-  window_bytes_ -= bytes_of(*gone);
+  window_bytes_ -= gone->kept_bytes;
   charge_replaced(*gone);
   oldest_ = gone->revision;
   oldest_tree_ = gone->tree;

@@ -13,7 +13,8 @@
 // a loop (ViewCache) for a mutex and one reference; reading it costs neither.
 //
 // The window is bounded by kMaxSteps and kMaxWindowBytes; the oldest step goes first. Entries that
-// readers keep beyond it count as client memory.
+// readers keep beyond it count as client memory. A revision that exceeds the window by itself is
+// applied without recording its changes, and the window begins after it.
 #pragma once
 
 #include <atomic>
@@ -45,7 +46,8 @@ struct Step {
   int64_t revision = 0;
   std::vector<Change> changes;
   Tree tree;
-  size_t replaced_bytes = 0;  // of entries that the tree before had, or an earlier change of this one
+  size_t kept_bytes = sizeof(Step);  // what it keeps alive that the newest tree does not
+  size_t record_bytes = 0;           // of the entries in `changes`
 };
 
 struct View {
@@ -76,6 +78,8 @@ class Store {
   void erase(int64_t revision, EntryRef tombstone);
   // Readers see what was applied, which is all up to `revision`.
   void publish(int64_t revision);
+  // Takes back what was applied since the last publish().
+  void discard();
 
   // --- Any thread.
 
@@ -103,6 +107,7 @@ class Store {
  private:
   void install(Tree tree, int64_t revision, bool new_history);
   Step& pending(int64_t revision);
+  void record(Step& step, Change change, const EntryRef& replaced);
   // What a change of the pending step that replaces `replaced` tells as the pair before.
   EntryRef before_step(const Step& step, std::string_view key, const EntryRef& replaced) const;
   void trim() REQUIRES(mutex_);
@@ -111,8 +116,10 @@ class Store {
   // The feed's.
   Tree tree_;
   size_t record_bytes_ = 0;
+  size_t published_record_bytes_ = 0;
   size_t max_bytes_ = SIZE_MAX;
   std::vector<std::shared_ptr<Step>> pending_;
+  std::deque<EntryRef> unrecorded_;  // replaced by pending steps that exceed the window
 
   std::atomic<int64_t> revision_{0};
   std::atomic<uint64_t> history_{0};

@@ -159,20 +159,22 @@ void WatchGroup::flush() {
         const Pending& event = pending_[number];
         if (shaped.shape.drops(event.change->deleted)) continue;
         append_event(*event.change, event.revision, shaped.shape.prev_kv);
+        if (frames_.bytes() > kMaxBuiltBytes) break;
       }
       if (frames_.empty()) continue;
+      const bool large = frames_.bytes() > kMaxBuiltBytes;
       frames_.set_header(mirror_.header(frames_.last_revision()));
       for (etcd::IndexedWatcher* each : shaped.watchers) {
         Watcher& watcher = static_cast<Watcher&>(*each);
-        if (watcher.next > frames_.last_revision()) continue;
-        if (watcher.owner->can_send()) {
+        if (!large && watcher.next > frames_.last_revision()) continue;
+        if (!large && watcher.owner->can_send()) {
           deliver(watcher);
         } else {
           watcher.next = std::max(watcher.next, frames_.first_revision());
           stalled_.push_back(&watcher);
         }
       }
-      metrics_.events_coalescing.add(frames_.count());
+      if (!large) metrics_.events_coalescing.add(frames_.count());
     }
     interest->events.clear();
   }
@@ -247,8 +249,25 @@ bool WatchGroup::catch_up(Watcher& watcher) {
                        read_.key == watcher.range->key && read_.end == watcher.range->end;
   if (!as_last && !read_for(watcher)) return false;
   if (!frames_.empty()) deliver(watcher);
+  if (large_) {
+    read_.from = 0;
+    watcher.got_events = true;
+    metrics_.events_out.add(large_->events());
+    watcher.owner->send_large(std::move(large_));
+  }
   watcher.next = std::max(watcher.next, read_.done + 1);
   return watcher.next > known_;
+}
+
+std::unique_ptr<LargeResponse> WatchGroup::large_response(
+    const Watcher& watcher, const std::shared_ptr<const Step>& step) const {
+  if (step->record_bytes <= kMaxBuiltBytes) return nullptr;
+  LargeResponse::Options options{mirror_.header(step->revision), watcher.id, watcher.range,
+                                 watcher.shape};
+  if (step->revision <= compacted_) options.shape.prev_kv = false;
+  if (watcher.fragment) options.fragment_bytes = kFragmentBytes;
+  auto response = std::make_unique<LargeResponse>(step, std::move(options));
+  return response->bytes() > kMaxBuiltBytes ? std::move(response) : nullptr;
 }
 
 // The frames of what comes next for the watcher; false where the window has left its place.
@@ -264,6 +283,14 @@ bool WatchGroup::read_for(const Watcher& watcher) {
   for (const auto& step : steps_) {
     if (step->revision > known_) break;
     if (frames_.bytes() >= kPassBytes) {
+      cut = true;
+      break;
+    }
+    if (std::unique_ptr<LargeResponse> large = large_response(watcher, step)) {
+      if (frames_.empty()) {
+        large_ = std::move(large);
+        done = step->revision;
+      }
       cut = true;
       break;
     }

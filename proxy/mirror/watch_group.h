@@ -10,7 +10,8 @@
 // (WatchOwner::on_left): a member still has what it has not had.
 //
 // An event is encoded once for all watchers of a range that want it in the same shape; a response
-// is a few bytes in front of such events.
+// is a few bytes in front of such events. Watchers of a large revision fall behind instead, and
+// each is sent the revision at its client's pace (large_response.h).
 //
 // Thread: the executor's.
 #pragma once
@@ -25,6 +26,7 @@
 #include "common/env/executor.h"
 #include "etcd/watch_frames.h"
 #include "etcd/watch_index.h"
+#include "proxy/mirror/large_response.h"
 #include "proxy/mirror/metrics.h"
 #include "proxy/mirror/mirror.h"
 
@@ -40,6 +42,8 @@ class WatchOwner {
   virtual bool can_send() const = 0;
   // One encoded etcdserverpb.WatchResponse. Must not call back into a group.
   virtual void send(std::string_view response) = 0;
+  // The same for a large one. can_send() is false until all of it has been sent.
+  virtual void send_large(std::unique_ptr<LargeResponse> response) = 0;
   // The group tells it no more, and `next` is the least revision that it has not had; 0: the
   // history that it had events of was replaced, as by a restore. The watcher is in no group any
   // more; it is the owner's to destroy.
@@ -70,6 +74,7 @@ class WatchGroup {
   static constexpr size_t kPassSteps = 1000;
   static constexpr size_t kBehindPerTurn = 256;  // watchers that are given a part
   static constexpr size_t kFragmentBytes = 2 * 1024 * 1024;
+  static constexpr size_t kMaxBuiltBytes = kFragmentBytes;  // of one revision's events
 
   // All outlive it.
   WatchGroup(env::Executor& executor, Mirror& mirror, const Metrics& metrics);
@@ -110,6 +115,9 @@ class WatchGroup {
   // Whether it got to the end of what there is.
   bool catch_up(Watcher& watcher);
   bool read_for(const Watcher& watcher);
+  // Null unless the watcher's events of this step exceed kMaxBuiltBytes.
+  std::unique_ptr<LargeResponse> large_response(const Watcher& watcher,
+                                                const std::shared_ptr<const Step>& step) const;
   void deliver(Watcher& watcher);
 
   Mirror& mirror_;
@@ -143,6 +151,7 @@ class WatchGroup {
     int64_t done = 0;
   };
   Read read_;
+  std::unique_ptr<LargeResponse> large_;  // read for one watcher, in place of frames
 };
 
 }  // namespace gatehouse::mirror

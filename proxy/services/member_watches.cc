@@ -9,12 +9,15 @@
 #include "etcd/history.h"
 #include "etcd/history_metadata.h"
 #include "proxy/identity/issued_token.h"
+#include "proxy/mirror/history_check.h"
 
 namespace gatehouse::services {
 
 namespace {
 
 constexpr std::string_view kWatchPath = "/etcdserverpb.Watch/Watch";
+// How long a member has to answer the client's progress request before the proxy sends its own.
+constexpr uint64_t kClientProgressMs = 5000;
 
 // The last revision that `history` has from its ancestor `id`; 0 if that is no ancestor.
 int64_t inherited_revision(const etcd::History& history, uint64_t id) {
@@ -30,11 +33,12 @@ int64_t inherited_revision(const etcd::History& history, uint64_t id) {
 
 }  // namespace
 
-MemberWatches::MemberWatches(Owner& owner, const rpc::ServerCall& client,
+MemberWatches::MemberWatches(Owner& owner, const rpc::ServerCall& client, WatchOutput& output,
                              upstream::Upstream& upstream, const mirror::Metrics& metrics,
                              UpstreamLimits limits)
     : owner_(owner),
       client_(client),
+      output_(output),
       upstream_(upstream),
       metrics_(metrics),
       limits_(limits),
@@ -49,12 +53,14 @@ MemberWatches::MemberWatches(Owner& owner, const rpc::ServerCall& client,
 void MemberWatches::open() {
   if (call_) return;
   resumption_.on_opened();
+  progress_ = {};
   rpc::CallOptions options = onward_options(client_, limits_);
   options.metadata.emplace_back(etcd::kAskHistoryKey, "true");
   call_ = upstream_.start(kWatchPath, {.stream = true, .repeat = upstream::Repeat::kUntilAnswered},
                           std::move(options), *this);
   const std::deque<Creation> unanswered = std::exchange(creations_, {});
-  for (const auto& [member_id, watched] : watchers_) {
+  for (auto& [member_id, watched] : watchers_) {
+    watched.progress_from = INT64_MAX;
     creations_.push_back({member_id, watched, true});
     call_->send(encode_create(watched.request, member_id, watched.next));
   }
@@ -77,6 +83,8 @@ void MemberWatches::close() {
   creations_.clear();
   asked_ = false;
   waits_ = false;
+  relayed_.reset();
+  held_.reset();
 }
 
 void MemberWatches::add(int64_t member_id, Watched watched) {
@@ -119,19 +127,53 @@ void MemberWatches::give_up(int64_t member_id) {
 
 void MemberWatches::ask_progress() {
   open();
+  progress_.own_from_ms = upstream_.executor().now_ms() + kClientProgressMs;
+  request_progress(/*own=*/false);
+}
+
+void MemberWatches::request_progress(bool own) {
+  progress_.own = own;
+  ++progress_.unanswered;
   call_->send(encode_progress());
 }
 
+void MemberWatches::refresh_positions() {
+  if (!call_ || !call_->can_send()) return;
+  const uint64_t now_ms = upstream_.executor().now_ms();
+  // The response to the client's request may be queued behind events.
+  if (!output_.can_send()) progress_.own_from_ms = now_ms + kClientProgressMs;
+  const std::optional<upstream::MemberStatus> status = upstream_.status_of(progress_.member);
+  if (status && status->reliable_progress) progress_.reliable = true;
+  if (!progress_.reliable || now_ms < progress_.own_from_ms) return;
+  const bool behind = std::ranges::any_of(watchers_, [&](const auto& entry) {
+    return !status || std::max(entry.second.next, entry.second.progress_from) <= status->revision;
+  });
+  if (behind) request_progress(/*own=*/true);
+}
+
+void MemberWatches::on_progress(int64_t revision, std::string_view response) {
+  if (progress_.unanswered > 0) --progress_.unanswered;
+  for (auto& [member_id, watched] : watchers_) {
+    if (progress_.reliable && revision >= watched.progress_from) {
+      watched.next = std::max(watched.next, revision + 1);
+    }
+  }
+  if (!progress_.own) owner_.on_member_progress(revision, response);
+}
+
 void MemberWatches::on_client_can_send() {
+  if (output_.sending_large() || !client_.can_send()) return;
+  if (const std::optional<Held> held = std::exchange(held_, std::nullopt)) {
+    return held->remaining == 0 ? on_message(held->bytes) : on_part(held->bytes, held->remaining);
+  }
   if (std::exchange(waits_, false) && call_) call_->want_message();
 }
 
-void MemberWatches::note_position(Watched& watched, const WatchResponseHead& head,
-                                  std::string_view response) {
-  watched.partial = head.fragment;
-  if (head.fragment) return;
-  const int64_t next = head.events ? next_revision(response) : head.revision + 1;
+void MemberWatches::on_events_sent(Watched& watched, bool fragment, int64_t next) {
+  watched.partial = fragment;
+  if (fragment || next == 0) return;
   watched.next = std::max(watched.next, next);
+  if (!asked_) owner_.on_member_told(watched.request, watched.id, next);
 }
 
 void MemberWatches::on_initial_metadata(const rpc::Metadata& metadata) {
@@ -139,11 +181,12 @@ void MemberWatches::on_initial_metadata(const rpc::Metadata& metadata) {
   for (const auto& [key, value] : metadata) {
     if (key == etcd::kHistoryKey) {
       note_history(value);
+      progress_.reliable = true;  // a Gatehouse member
     } else if (key != etcd::kHasLeaderKey) {
       for_client.emplace_back(key, value);
     }
   }
-  if (!for_client.empty()) owner_.on_member_metadata(for_client);
+  if (!for_client.empty()) output_.send_initial_metadata(for_client);
 }
 
 void MemberWatches::note_history(std::string_view encoded) {
@@ -158,11 +201,13 @@ void MemberWatches::note_history(std::string_view encoded) {
   }
 }
 
-void MemberWatches::on_resumed(int64_t member_id, const WatchResponseHead& head,
+void MemberWatches::on_resumed(const Creation& creation, const WatchResponseHead& head,
                                std::string_view response) {
+  const int64_t member_id = creation.member_id;
   const auto found = watchers_.find(member_id);
   if (found == watchers_.end()) return;
   if (head.canceled) return end(member_id, as_end_of(response, found->second.id));
+  found->second.progress_from = creation.watched.progress_from;
   if (!found->second.diverged) return;
   call_->send(encode_cancel(member_id));
   end(member_id, as_history_change(response, found->second.id));
@@ -177,7 +222,8 @@ void MemberWatches::end(int64_t member_id, std::string_view response) {
   const int64_t id = watchers_.at(member_id).id;
   remove(member_id);
   owner_.on_member_ended(id);
-  owner_.send(response);
+  // Otherwise the stream is ending in the middle of another response.
+  if (!relayed_ && !output_.sending_large()) output_.relay(response);
 }
 
 void MemberWatches::finish(const rpc::CallResult& result, std::string_view last_response) {
@@ -195,27 +241,62 @@ void MemberWatches::finish(const rpc::CallResult& result, std::string_view last_
 
 void MemberWatches::on_message(std::string_view response) {
   resumption_.on_heard();
+  if (hold(response, 0)) return;
   const WatchResponseHead head = parse_watch_response(response);
   if (head.created) {
     if (!creations_.empty()) on_created(head, response);
   } else if (head.watch_id == -1) {
-    owner_.on_member_progress(head.revision, response);
+    on_progress(head.revision, response);
   } else if (const auto found = watchers_.find(head.watch_id); found != watchers_.end()) {
     Watched& watched = found->second;
     const int64_t id = watched.id;
     if (head.canceled) {
       end(head.watch_id, with_watch_id(response, id));
+    } else if (head.events) {
+      output_.relay(with_watch_id(response, id), head.fragment);
+      on_events_sent(watched, head.fragment, next_revision(response));
     } else {
-      note_position(watched, head, response);
-      if (!head.progress() || watched.request.progress_notify) {
-        owner_.send(with_watch_id(response, id));
-      }
-      const int64_t next = next_revision(response);
-      if (next != 0 && !asked_) owner_.on_member_told(watched.request, id, next);
+      watched.next = std::max(watched.next, head.revision + 1);
+      if (watched.request.progress_notify) output_.relay(with_watch_id(response, id));
     }
   }
+  read_on();
+}
+
+void MemberWatches::on_part(std::string_view bytes, size_t remaining) {
+  if (hold(bytes, remaining)) return;
+  const bool first = relayed_ == nullptr;
+  if (first) relayed_ = std::make_unique<Relayed>(bytes.size() + remaining);
+  if (!relayed_->scanner.feed(bytes)) {
+    return finish({internal_error("gatehouse-proxy: the member's response is malformed"), {}});
+  }
+  const std::string_view head = bytes.substr(0, first ? relayed_->scanner.head_bytes() : 0);
+  if (first) {
+    const WatchResponseHead parsed = parse_watch_response(head);
+    relayed_->member_id = parsed.watch_id;
+    relayed_->fragment = parsed.fragment;
+  }
+  if (const auto found = watchers_.find(relayed_->member_id); found != watchers_.end()) {
+    Watched& watched = found->second;
+    std::string part = first ? with_watch_id(head, watched.id) : std::string();
+    part += bytes.substr(head.size());
+    output_.relay_part(std::move(part), remaining, relayed_->fragment);
+    on_events_sent(watched, relayed_->fragment || remaining > 0, relayed_->scanner.revision() + 1);
+  }
+  if (remaining == 0) relayed_.reset();
+  read_on();
+}
+
+bool MemberWatches::hold(std::string_view bytes, size_t remaining) {
+  // The rest of a response only meets a mirror's if it is being dropped.
+  if (!output_.sending_large() || relayed_) return false;
+  held_ = {std::string(bytes), remaining, client_memory::Hold(bytes.size())};
+  return true;
+}
+
+void MemberWatches::read_on() {
   if (!call_) return;
-  if (owner_.can_send()) {
+  if (client_.can_send()) {
     call_->want_message();
   } else {
     waits_ = true;
@@ -239,16 +320,20 @@ void MemberWatches::on_created(const WatchResponseHead& head, std::string_view r
   if (head.canceled && needs_new_token(creation, head.cancel_reason)) {
     return finish({must_reopen(), {}, rpc::Executed::kMaybe}, response);
   }
-  if (creation.quiet) return on_resumed(creation.member_id, head, response);
+  progress_.member = mirror::header_of(response).member_id;
+  // The response to an earlier progress request can follow this one, and does not cover the
+  // watcher.
+  creation.watched.progress_from = progress_.unanswered > 0 ? head.revision + 1 : 0;
+  if (creation.quiet) return on_resumed(creation, head, response);
   asked_ = false;
-  if (head.canceled) return owner_.send(response);
+  if (head.canceled) return output_.relay(response);
   const WatchCreate request = creation.watched.request;
   if (!owner_.on_member_created(request, id, creation.member_id)) {
     return call_->send(encode_cancel(creation.member_id));
   }
   creation.watched.next = request.start > 0 ? request.start : head.revision + 1;
   add(creation.member_id, std::move(creation.watched));
-  owner_.send(with_watch_id(response, id));
+  output_.relay(with_watch_id(response, id));
 }
 
 bool MemberWatches::in_fragments() const {
@@ -260,9 +345,11 @@ void MemberWatches::on_finish(const rpc::CallResult& result) {
   const rpc::CallResult kept = result;  // it may be the call's
   call_.reset();
   waits_ = false;
+  held_.reset();
   if (watchers_.empty() || in_fragments() || !resumption_.on_end(kept)) {
     return finish(kept);
   }
+  relayed_.reset();
   metrics_.resumes.add();
 }
 

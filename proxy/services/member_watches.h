@@ -5,7 +5,7 @@
 // When that stream ends, because its member dies, stops or does not answer, another one takes its
 // place, with all watchers from where the client has them: it misses nothing and is told nothing
 // twice. It hears of the end when no member takes them for too long (resumption.h), and when a
-// response was under way in fragments, whose rest would have to come from the same member. It also
+// response was in flight in parts or fragments, whose rest only the same member has. It also
 // ends when the new member refuses the stream's token, which may have expired long ago. A watcher
 // is canceled if the new member's history lacks revisions that the client has seen.
 //
@@ -18,13 +18,18 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
+#include <string>
 #include <string_view>
 
+#include "common/base/client_memory.h"
 #include "common/rpc/client.h"
 #include "common/rpc/server.h"
 #include "proxy/mirror/metrics.h"
 #include "proxy/services/passthrough.h"
 #include "proxy/services/resumption.h"
+#include "proxy/services/watch_output.h"
+#include "proxy/services/watch_scanner.h"
 #include "proxy/services/watch_wire.h"
 #include "proxy/upstream/upstream.h"
 
@@ -35,11 +40,6 @@ class MemberWatches final : private rpc::ClientHandler {
   // The client's stream. Ids without "member" are the client's.
   class Owner {
    public:
-    // What the member has put before its first response.
-    virtual void on_member_metadata(const rpc::Metadata& metadata) = 0;
-    virtual bool can_send() const = 0;
-    // One encoded etcdserverpb.WatchResponse for the client.
-    virtual void send(std::string_view response) = 0;
     // A creation that the client asked for was accepted; false: its id is taken by now, so that the
     // member is told to end it. Before the response is sent.
     virtual bool on_member_created(const WatchCreate& request, int64_t id, int64_t member_id) = 0;
@@ -57,8 +57,9 @@ class MemberWatches final : private rpc::ClientHandler {
   };
 
   // All outlive it.
-  MemberWatches(Owner& owner, const rpc::ServerCall& client, upstream::Upstream& upstream,
-                const mirror::Metrics& metrics, UpstreamLimits limits);
+  MemberWatches(Owner& owner, const rpc::ServerCall& client, WatchOutput& output,
+                upstream::Upstream& upstream, const mirror::Metrics& metrics,
+                UpstreamLimits limits);
   ~MemberWatches() { close(); }
 
   // What the client asks for; the answer goes to it as it comes. One at a time.
@@ -69,6 +70,9 @@ class MemberWatches final : private rpc::ClientHandler {
   }
   void cancel(int64_t member_id);
   void ask_progress();
+  // Requests progress for the proxy's own use if the member has moved on, so that idle watchers do
+  // not resume at a revision that has been compacted.
+  void refresh_positions();
   // The client's last request has no answer yet.
   bool asked() const { return asked_; }
   bool can_send() const { return !call_ || call_->can_send(); }
@@ -89,11 +93,25 @@ class MemberWatches final : private rpc::ClientHandler {
     int64_t next = 0;       // the client has all below
     bool partial = false;   // and a part of a response, of which more fragments follow
     bool diverged = false;  // some of that is not in the current history
+    int64_t progress_from = INT64_MAX;  // the stream's progress covers it from this revision on
   };
   struct Creation {
     int64_t member_id;
     Watched watched;
     bool quiet;  // the client has had its answer long ago
+  };
+  // A response that arrives in parts.
+  struct Relayed {
+    explicit Relayed(size_t size) : scanner(size) {}
+    WatchScanner scanner;
+    int64_t member_id = 0;
+    bool fragment = false;
+  };
+  // A message, or its first part, that arrived while a mirror's large response was being sent.
+  struct Held {
+    std::string bytes;
+    size_t remaining;
+    client_memory::Hold memory;
   };
 
   void create(const WatchCreate& request, int64_t id, int64_t member_id);
@@ -102,12 +120,18 @@ class MemberWatches final : private rpc::ClientHandler {
   bool in_fragments() const;
   // Ends the client's stream. `last_response` provides the header for cancellations.
   void finish(const rpc::CallResult& result, std::string_view last_response = {});
-  void note_position(Watched& watched, const WatchResponseHead& head, std::string_view response);
+  // `next` is ignored for a fragment. May give the watcher up.
+  void on_events_sent(Watched& watched, bool fragment, int64_t next);
+  void on_progress(int64_t revision, std::string_view response);
+  void request_progress(bool own);
+  bool hold(std::string_view bytes, size_t remaining);
+  void read_on();
   void add(int64_t member_id, Watched watched);
   void remove(int64_t member_id);
   bool needs_new_token(const Creation& creation, std::string_view refusal) const;
   void note_history(std::string_view encoded);
-  void on_resumed(int64_t member_id, const WatchResponseHead& head, std::string_view response);
+  void on_resumed(const Creation& creation, const WatchResponseHead& head,
+                  std::string_view response);
   // Sends `response` as the watcher's last.
   void end(int64_t member_id, std::string_view response);
   void on_created(const WatchResponseHead& head, std::string_view response);
@@ -115,11 +139,14 @@ class MemberWatches final : private rpc::ClientHandler {
   // rpc::ClientHandler
   void on_initial_metadata(const rpc::Metadata& metadata) override;
   void on_message(std::string_view response) override;
+  bool accepts_parts() const override { return true; }
+  void on_part(std::string_view bytes, size_t remaining) override;
   void on_can_send() override { owner_.on_member_ready(); }
   void on_finish(const rpc::CallResult& result) override;
 
   Owner& owner_;
   const rpc::ServerCall& client_;
+  WatchOutput& output_;
   upstream::Upstream& upstream_;
   const mirror::Metrics& metrics_;
   const UpstreamLimits limits_;
@@ -133,6 +160,19 @@ class MemberWatches final : private rpc::ClientHandler {
   uint64_t history_id_ = 0;  // of the watchers' positions; 0: unknown
   bool asked_ = false;
   bool waits_ = false;  // for room towards the client
+  std::unique_ptr<Relayed> relayed_;
+  std::optional<Held> held_;
+
+  // Progress requests on the current stream. A member ignores them while a watcher is behind, so
+  // responses cannot be matched to requests.
+  struct Progress {
+    uint64_t member = 0;    // its ID in the cluster
+    bool reliable = false;  // see etcd/watch_progress.h
+    size_t unanswered = 0;
+    bool own = false;          // the last request was the proxy's, so the client gets no response
+    uint64_t own_from_ms = 0;  // until then, the client may be waiting for one
+  };
+  Progress progress_;
 };
 
 }  // namespace gatehouse::services

@@ -5,6 +5,7 @@
 // Thread: the watcher's loop.
 #pragma once
 
+#include <memory>
 #include <string_view>
 
 #include "common/base/check.h"
@@ -28,6 +29,7 @@ class ProvisionalWatch final : public mirror::WatchOwner {
     return false;
   }
   void send(std::string_view) override { CHECK_MSG(false, "an event for an unconfirmed watcher"); }
+  void send_large(std::unique_ptr<mirror::LargeResponse>) override { send({}); }
   void on_left(mirror::Watcher& watcher) override { stream_.on_left(watcher); }
 
  private:

@@ -13,6 +13,7 @@
 #include "etcd/gateway/peer.h"
 #include "proxy/services/member_watches.h"
 #include "proxy/services/provisional_watch.h"
+#include "proxy/services/watch_output.h"
 #include "proxy/services/watch_wire.h"
 
 namespace gatehouse::services {
@@ -45,7 +46,10 @@ class WatchCall final : public rpc::ServerHandler,
         named_(has_credentials(call.metadata())),
         wants_leader_(rpc::find(call.metadata(), "hasleader") == "true"),
         place_(service.calls_.insert(service.calls_.end(), this)),
-        members_(*this, call, service.upstream_, service.reader_.metrics(), service.limits_) {
+        output_(call, [this] { on_can_send(); }),
+        members_(*this, call, output_, service.upstream_, service.reader_.metrics(),
+                 service.limits_) {
+    if (!service_.refresh_timer_.armed()) service_.refresh_timer_.arm(WatchService::kRefreshMs);
     if (wants_leader_ && !service_.leader_timer_.armed()) {
       service_.leader_timer_.arm(WatchService::kLeaderLookMs);
     }
@@ -78,10 +82,11 @@ class WatchCall final : public rpc::ServerHandler,
   }
 
   bool has_mirror_watchers() const { return mirror_watchers_ > 0; }
+  void refresh_positions() { members_.refresh_positions(); }
 
   void finish(const Status& status, const rpc::Metadata& trailing = {}) {
     abandon();
-    call_.finish(status, trailing);
+    output_.finish(status, trailing);
   }
 
   // The time for periodic progress, of watchers of one group or of all.
@@ -117,12 +122,14 @@ class WatchCall final : public rpc::ServerHandler,
 
   void on_can_send() override {
     if (!open_) return;
+    output_.resume();
+    members_.on_client_can_send();
+    if (!can_send()) return;
     for (auto& [id, slot] : slots_) {
       if (slot.watcher != nullptr && slot.watcher->parked) {
         slot.watcher->group->unpark(*slot.watcher);
       }
     }
-    members_.on_client_can_send();
     want_next();
   }
 
@@ -139,10 +146,10 @@ class WatchCall final : public rpc::ServerHandler,
   };
 
   // mirror::WatchOwner
-  bool can_send() const override { return call_.can_send(); }
-  void send(std::string_view response) override {
-    began_ = true;
-    call_.send(response);
+  bool can_send() const override { return output_.can_send(); }
+  void send(std::string_view response) override { output_.send(response); }
+  void send_large(std::unique_ptr<mirror::LargeResponse> response) override {
+    output_.send_large(std::move(response));
   }
   void on_left(Watcher& watcher) override {
     const int64_t id = watcher.id;
@@ -167,7 +174,7 @@ class WatchCall final : public rpc::ServerHandler,
   // answers pile up on either side.
   void want_next() {
     if (!open_ || waiting() || creating_ || members_.asked()) return;
-    if (!call_.can_send() || !members_.can_send()) return;
+    if (!can_send() || !members_.can_send()) return;
     call_.want_message();
   }
 
@@ -398,10 +405,6 @@ class WatchCall final : public rpc::ServerHandler,
 
   // ---- MemberWatches::Owner
 
-  void on_member_metadata(const rpc::Metadata& metadata) override {
-    if (!std::exchange(began_, true)) call_.send_initial_metadata(metadata);
-  }
-
   bool on_member_created(const WatchCreate& request, int64_t id, int64_t member_id) override {
     if (slots_.contains(id)) {
       // From a negative start: a member that refuses none would now look at the id.
@@ -463,7 +466,6 @@ class WatchCall final : public rpc::ServerHandler,
   const bool wants_leader_;
   const std::list<WatchCall*>::iterator place_;
   bool open_ = true;
-  bool began_ = false;  // to answer
   std::optional<WatchRequest> request_;  // came, and waits for its mirror
   std::map<int64_t, Slot> slots_;
   int64_t next_id_ = 0;
@@ -471,6 +473,7 @@ class WatchCall final : public rpc::ServerHandler,
   std::optional<Creating> creating_;
 
   int64_t progress_revision_ = INT64_MAX;  // what the mirrors have, while a member is asked
+  WatchOutput output_;
   MemberWatches members_;
   env::Timer provisional_timer_{service_.reader_.executor(),
                                 [this] { move_provisional_watchers(); }};
@@ -536,6 +539,14 @@ void WatchService::look_for_leader() {
   }
   for (WatchCall* call : ended) call->finish(etcd::errors::kNoLeader.status());
   if (any) leader_timer_.arm(kLeaderLookMs);
+}
+
+void WatchService::refresh_positions() {
+  for (size_t left = std::min(calls_.size(), kRefreshedStreams); left > 0; --left) {
+    calls_.splice(calls_.end(), calls_, calls_.begin());
+    calls_.back()->refresh_positions();
+  }
+  if (!calls_.empty()) refresh_timer_.arm(kRefreshMs);
 }
 
 WatchGroup& WatchService::group_of(Mirror& mirror) {

@@ -46,6 +46,9 @@ class WatchService final : private mirror::Reader::Listener {
   static constexpr uint64_t kProgressMs = 600'000;  // etcd's interval; members' own ticks come first
   static constexpr uint64_t kLeaderLookMs = 500;
   static constexpr uint64_t kLeaderlessMs = 3000;
+  // Resume points of forwarded watchers are refreshed this often, in turns of this many streams.
+  static constexpr uint64_t kRefreshMs = 1000;
+  static constexpr size_t kRefreshedStreams = 250;
 
   // All outlive it.
   WatchService(mirror::Reader& reader, Authorizer& authorizer, upstream::Upstream& upstream,
@@ -62,6 +65,7 @@ class WatchService final : private mirror::Reader::Listener {
   void on_mirrors_changed() override;
   void tick(const mirror::WatchGroup* only);
   void look_for_leader();
+  void refresh_positions();
   // Made when it is asked for first.
   mirror::WatchGroup& group_of(mirror::Mirror& mirror);
 
@@ -77,6 +81,7 @@ class WatchService final : private mirror::Reader::Listener {
   std::list<WatchCall*> calls_;
   env::Timer progress_timer_;
   env::Timer leader_timer_;
+  env::Timer refresh_timer_{reader_.executor(), [this] { refresh_positions(); }};
 };
 
 }  // namespace gatehouse::services

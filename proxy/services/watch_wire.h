@@ -50,9 +50,6 @@ struct WatchResponseHead {
   bool fragment = false;
   bool events = false;
   std::string_view cancel_reason;  // a view into the response
-
-  // Only tells how far the watcher is.
-  bool progress() const { return !created && !canceled && !events; }
 };
 WatchResponseHead parse_watch_response(std::string_view bytes);
 

@@ -121,6 +121,7 @@ void Call::on_message(std::string_view message) {
 
 // The call stays movable until the last part, so it is ended if its member hangs halfway.
 void Call::on_part(std::string_view bytes, size_t remaining) {
+  if (kind_.stream) return handler_.on_part(bytes, remaining);
   progress_us_ = upstream_.executor().now_us();
   if (!first_part_us_) first_part_us_ = progress_us_;
   paused_ = true;

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "common/rpc/typed.h"
+#include "etcd/watch_progress.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::upstream {
@@ -15,6 +16,8 @@ std::optional<MemberStatus> read_member_status(std::string_view response) {
   status.leader = message.leader();
   status.term = message.raftterm();
   status.applied_index = message.raftappliedindex();
+  status.revision = message.header().revision();
+  status.reliable_progress = etcd::has_reliable_progress(message.version());
   status.learner = message.islearner();
   for (std::string line : message.errors()) {
     if (line.starts_with("disk stalled") || line.starts_with("database damaged")) {

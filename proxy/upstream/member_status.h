@@ -18,6 +18,8 @@ struct MemberStatus {
   uint64_t leader = 0;  // 0: it has none
   uint64_t term = 0;
   uint64_t applied_index = 0;
+  int64_t revision = 0;
+  bool reliable_progress = false;  // see etcd/watch_progress.h
   bool learner = false;
   bool disk_stalled = false;  // only Gatehouse members report this
   bool corrupt = false;       // a CORRUPT alarm names this member

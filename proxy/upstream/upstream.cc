@@ -177,6 +177,13 @@ void Upstream::export_alarms() {
   metrics_.alarms.with({"CORRUPT"}).set(active.corrupt ? 1 : 0);
 }
 
+std::optional<MemberStatus> Upstream::status_of(uint64_t member_id) const {
+  for (const auto& endpoint : endpoints_) {
+    if (endpoint->status() && endpoint->status()->id == member_id) return endpoint->status();
+  }
+  return std::nullopt;
+}
+
 Alarms Upstream::alarms() const {
   Alarms active;
   for (const auto& endpoint : endpoints_) {

@@ -8,6 +8,7 @@
 #include <functional>
 #include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -115,6 +116,8 @@ class Upstream final : private env::TurnEndHook {
 
   // As reported by the members that are current.
   Alarms alarms() const;
+  // The response to the last probe of this member; empty if there is none.
+  std::optional<MemberStatus> status_of(uint64_t member_id) const;
 
   // Connections are numbered from 1. A new number means that the cluster behind it may have another
   // history than before, as after a restore. A connection that stays open is renumbered when the

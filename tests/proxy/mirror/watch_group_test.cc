@@ -58,6 +58,19 @@ class Client final : public WatchOwner {
     largest = std::max(largest, bytes.size());
     last[response.watch_id()] = response.events(response.events_size() - 1).kv().mod_revision();
   }
+  void send_large(std::unique_ptr<LargeResponse> response) override {
+    ++streamed;
+    while (!response->done()) {
+      auto [message, remaining] = response->next_part();
+      while (remaining > 0) {
+        const LargeResponse::Part part = response->next_part();
+        ASSERT_EQ(part.bytes.size() + part.remaining, remaining);
+        remaining = part.remaining;
+        message += part.bytes;
+      }
+      send(message);
+    }
+  }
   void on_left(Watcher& watcher) override { out.push_back({watcher.id, watcher.next}); }
 
   bool open = true;
@@ -66,6 +79,7 @@ class Client final : public WatchOwner {
   Left out;
   bool in_fragments = false;
   int fragments = 0;
+  int streamed = 0;
   size_t largest = 0;
 };
 
@@ -323,6 +337,7 @@ TEST_F(WatchGroupTest, LargeResponsesComeInFragmentsWhereAskedFor) {
     change(false, key, pair_of(key, value, next_, next_));
   }
   publish();
+  executor.advance(10);
   EXPECT_EQ(client.got[1].size(), 4u);
   EXPECT_EQ(client.fragments, 0);
   EXPECT_GT(client.largest, WatchGroup::kFragmentBytes);
@@ -338,6 +353,37 @@ TEST_F(WatchGroupTest, LargeResponsesComeInFragmentsWhereAskedFor) {
   EXPECT_EQ(other.fragments, 1);
   EXPECT_LT(other.largest, WatchGroup::kFragmentBytes);
   group.remove(whole);
+}
+
+TEST_F(WatchGroupTest, ALargeRevisionIsStreamedOnlyToWatchersWithALargeShare) {
+  const auto key = [](int i) { return "k" + std::to_string(1000 + i); };
+  Client client;
+  Watcher watchers[4];
+  for (int i = 0; i < 4; ++i) {
+    watchers[i].owner = &client;
+    watchers[i].id = i;
+    watchers[i].range = watched(key(10), key(i == 0 ? 20 : 990));
+    watchers[i].shape = {.no_put = i == 1, .prev_kv = i != 2};
+    watchers[i].fragment = i == 3;
+    group.add(watchers[i]);
+  }
+  for (int i = 0; i < 1000; ++i) {
+    change(false, key(i), pair_of(key(i), std::string(2000 + i, 'v'), next_, next_));
+  }
+  publish();
+  put(key(15));
+  publish();
+  for (int i = 0; i < 1000; ++i) erase(key(i));
+  publish();
+  put(key(15));
+  publish();
+  executor.advance(10);
+  EXPECT_EQ(client.streamed, 4);
+  for (Watcher& watcher : watchers) {
+    EXPECT_TRUE(client.got[watcher.id] == expected(watcher, 2)) << watcher.id;
+    EXPECT_TRUE(group.synced(watcher));
+    group.remove(watcher);
+  }
 }
 
 }  // namespace

@@ -65,6 +65,8 @@ class FakeMember {
   bool denies = false;
   int reads = 0;  // that asked for pairs
   int revisions_asked = 0;
+  int progress_requests = 0;
+  int64_t last_watch_start = 0;
   int64_t pairs_sent = 0;
 
  private:
@@ -88,6 +90,7 @@ class FakeMember {
       etcdserverpb::WatchResponse answer;
       member_.set_header(answer.mutable_header());
       answer.set_watch_id(-1);
+      if (request.has_progress_request()) ++member_.progress_requests;
       if (request.has_create_request()) {
         const auto& create = request.create_request();
         answer.set_created(true);
@@ -99,6 +102,7 @@ class FakeMember {
           const int64_t from =
               create.start_revision() > 0 ? create.start_revision() : member_.revision + 1;
           watchers[id] = {create.key(), create.range_end(), from};
+          member_.last_watch_start = from;
           answer.set_watch_id(id);
         }
       } else if (request.has_cancel_request()) {

@@ -64,6 +64,35 @@ TEST_F(WatchOfAMember, MissesNothingBeforeItsFirstEvent) {
   EXPECT_EQ(client.told(), expected);
 }
 
+TEST_F(WatchOfAMember, AnIdleWatcherResumesAtTheCurrentRevision) {
+  WatchClient client(rig, *proxy);
+  client.create("/k");
+  const int64_t revision = member.put("/other", "v");
+  rig.sim.advance(20'000);
+  EXPECT_EQ(member.progress_requests, 1);  // none while nothing changes
+  lose();
+  rig.hosts.at(kMember)->listen();
+  rig.sim.advance(1'000);
+  EXPECT_EQ(member.last_watch_start, revision + 1);
+
+  // The client sees only the progress that it asks for.
+  EXPECT_EQ(client.responses().size(), 1u);
+  etcdserverpb::WatchRequest request;
+  request.mutable_progress_request();
+  client.send(request);
+  EXPECT_EQ(client.responses().size(), 2u);
+}
+
+TEST_F(WatchOfAMember, UnreliableProgressIsNotRequested) {
+  member.version = "3.5.12";
+  rig.sim.advance(5'000);
+  WatchClient client(rig, *proxy);
+  client.create("/k");
+  member.put("/other", "v");
+  rig.sim.advance(20'000);
+  EXPECT_EQ(member.progress_requests, 0);
+}
+
 TEST_F(WatchOfAMember, HearsOfTheEndWhenNoMemberComes) {
   WatchClient patient(rig, *proxy);
   patient.create("/k");
