@@ -21,4 +21,9 @@ inline Status request_too_large() {
       std::to_string(max_request_bytes()) + " bytes; send a smaller request or add memory");
 }
 
+// The error for a request that finds no room after this many of its bytes have arrived.
+inline Status refusal_of_request(size_t bytes) {
+  return bytes > max_request_bytes() ? request_too_large() : refusal();
+}
+
 }  // namespace gatehouse::client_memory

@@ -7,6 +7,7 @@
 
 #include "common/base/check.h"
 #include "common/base/client_memory.h"
+#include "common/base/request_memory.h"
 #include "common/http/fields.h"
 #include "common/http/http1.h"
 #include "common/http/http1_parser.h"
@@ -191,7 +192,7 @@ void Http1ServerSession::on_message_body(std::string_view bytes) {
     if (!tunnel_) idle_ms_ = 0;
     if (enforces_memory_ && incomplete_request_bytes() > client_memory::kSmallBytes &&
         !client_memory::has_room_for_requests()) {
-      refuse(429, client_memory::refusal().message());
+      refuse(429, client_memory::refusal_of_request(incomplete_request_bytes()).message());
     }
   } else {
     discarded_ += bytes.size();

@@ -7,6 +7,7 @@
 #include "common/base/check.h"
 #include "common/base/client_memory.h"
 #include "common/base/limit.h"
+#include "common/base/request_memory.h"
 #include "common/http/fields.h"
 #include "common/http/http2.h"
 #include "common/http/http2_core.h"
@@ -216,7 +217,7 @@ void Http2ServerStream::check_request_memory() {
   }
   if (bytes + unread_.bytes() > client_memory::kSmallBytes &&
       !client_memory::has_room_for_requests()) {
-    cancel_exchange(client_memory::refusal());
+    cancel_exchange(client_memory::refusal_of_request(bytes));
   }
 }
 

@@ -25,7 +25,7 @@ constexpr GateNotEffective kGatesNotYetEffective[] = {
     {&FeatureGates::stop_grpc_service_on_defrag, "a member serves while it is defragmented"},
     {&FeatureGates::fast_lease_keep_alive, "lease renewals do not use ReadIndex"},
     {&FeatureGates::txn_mode_write_with_shared_buffer, "transactions never copy the buffer"},
-    {&FeatureGates::priority_request, "requests are served in the order of their arrival"},
+    {&FeatureGates::priority_request, "lease revocations always have priority"},
 };
 
 // Every option's default as text.

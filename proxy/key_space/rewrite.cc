@@ -1,7 +1,9 @@
 #include "proxy/key_space/rewrite.h"
 
+#include <optional>
 #include <unordered_map>
 
+#include "common/codec/proto_fields.h"
 #include "etcd/rpcs.h"
 #include "proto/rpc.pb.h"
 #include "proto/v3election.pb.h"
@@ -167,6 +169,45 @@ Result<std::string> rewritten(const KeySpace& keys, std::string_view bytes) {
   return message.SerializeAsString();
 }
 
+// The content of `message` if it consists of this one field.
+std::optional<std::string_view> sole_field(std::string_view message, uint32_t number) {
+  codec::ProtoFields fields(message);
+  if (!fields.next() || fields.number() != number || !fields.is_bytes()) return std::nullopt;
+  const std::string_view content = fields.bytes();
+  return content.end() == message.end() ? std::optional(content) : std::nullopt;
+}
+
+// A decoded transaction can take forty times its size, so a large one is rewritten one operation at
+// a time. Any sequence of its fields is itself a TxnRequest.
+Result<std::string> rewritten_txn(const KeySpace& keys, std::string_view txn) {
+  constexpr size_t kMaxDecodedBytes = size_t{32} * 1024;
+  if (txn.size() <= kMaxDecodedBytes) return rewritten<TxnRequest>(keys, txn);
+  std::string out;
+  for (codec::ProtoFields fields(txn); fields.next() && fields.is_bytes();) {
+    const std::string_view field(txn.begin(), fields.bytes().end());
+    txn.remove_prefix(field.size());
+    const bool is_operation = fields.number() == TxnRequest::kSuccessFieldNumber ||
+                              fields.number() == TxnRequest::kFailureFieldNumber;
+    // The canonical encoding bounds the depth.
+    const auto nested =
+        is_operation ? sole_field(fields.bytes(), RequestOp::kRequestTxnFieldNumber) : std::nullopt;
+    const Result<std::string> done =
+        nested ? rewritten_txn(keys, *nested) : rewritten<TxnRequest>(keys, field);
+    GATEHOUSE_RETURN_IF_ERROR(done.status());
+    if (nested) {
+      std::string operation;
+      codec::append_bytes_field(operation, RequestOp::kRequestTxnFieldNumber, *done);
+      codec::append_bytes_field(out, fields.number(), operation);
+    } else {
+      out += *done;
+    }
+  }
+  const Result<std::string> rest = rewritten<TxnRequest>(keys, txn);
+  GATEHOUSE_RETURN_IF_ERROR(rest.status());
+  out += *rest;
+  return out;
+}
+
 template <typename Request, typename Response>
 constexpr Rewrite both{rewritten<Request>, rewritten<Response>, false};
 template <typename Request>
@@ -182,7 +223,7 @@ const std::unordered_map<std::string_view, Rewrite>& table() {
       {"/etcdserverpb.KV/RangeStream", both<RangeRequest, RangeStreamResponse>},
       {"/etcdserverpb.KV/Put", both<PutRequest, PutResponse>},
       {"/etcdserverpb.KV/DeleteRange", both<DeleteRangeRequest, DeleteRangeResponse>},
-      {"/etcdserverpb.KV/Txn", both<TxnRequest, TxnResponse>},
+      {"/etcdserverpb.KV/Txn", {rewritten_txn, rewritten<TxnResponse>, false}},
       {"/etcdserverpb.Watch/Watch", both<WatchRequest, WatchResponse>},
       {"/etcdserverpb.Lease/LeaseTimeToLive", response_only<LeaseTimeToLiveResponse>},
       {"/etcdserverpb.Auth/RoleGet", response_only<AuthRoleGetResponse>},

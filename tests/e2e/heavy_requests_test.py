@@ -165,6 +165,19 @@ class HeavyRequests(SmallServers):
         self.kv.call(TXN, gets * 64)
         self.assert_refused(gets * 65, "etcdserver: too many operations in txn request")
 
+    def test_a_namespace_is_added_to_one_operation_at_a_time(self):
+        member, proxy = self.servers([], proxy_flag="--namespace=n/")
+        self.kv, get = self.client(proxy.endpoint), message(f2=message(f1=message(f1="a")))
+        before = cluster.memory(proxy, "VmHWM")
+        for txn in (get * 160_000, nested(get * 160_000)):
+            self.assert_refused(txn, "etcdserver: too many operations in txn request")
+        self.assertLess(cluster.memory(proxy, "VmHWM") - before, 24 * MB)
+
+        value = b"v" * 100_000
+        self.kv.call(TXN, put("a", f2=value) + nested(put("b", f2=value) + nested(put("c", f2=value))))
+        for key in ("n/a", "n/b", "n/c"):
+            self.assertEqual(self.client(member.endpoint).get(key)[0], value)
+
     def test_a_request_that_can_never_fit_is_not_told_to_retry(self):
         limit = f"--max-request-bytes={200 * MB}"
         with cluster.sized_for(HEAP_BYTES // 2):
