@@ -14,6 +14,7 @@ from collections.abc import Iterator
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 
+import publish
 import side_by_side as bench
 
 import cluster
@@ -68,7 +69,8 @@ def measure(options: argparse.Namespace, program: str, proxy_flag: str | None) -
         fill(writer := connect(member.endpoint), options.keys)
         server: cluster.Member | cluster.Proxy = member
         if proxy_flag:
-            server = proxy = stack.enter_context(cluster.Proxy([member.endpoint], options.bin / "gatehouse-proxy", flags=[proxy_flag]))
+            server = proxy = stack.enter_context(cluster.Proxy([member.endpoint], bench.shipped(options, "gatehouse-proxy"),
+                                                               flags=[proxy_flag]))
             if proxy_flag == PROXIES["mirror"]:
                 cluster.wait_for(lambda: re.search(rb"cache_serving\S* 1", cluster.http_get(proxy.port, "/proxy/metrics")[1]), "the mirror")
         create = message(f1=KEY_RANGE + message(f6=True, f8=options.fragment))
@@ -107,7 +109,7 @@ def main() -> None:
     bench.show_progress(None)
     facts = [f"one request deletes {options.keys:,} keys of {KEY_BYTES} bytes with values of {VALUE_BYTES} bytes",
              f"{WATCHERS} `prev_kv` watchers, each on its own connection; RssAnon, one run"]
-    bench.finish("Large delete", facts, [*lines, "", *verdicts], options.record)
+    bench.finish(publish.DELETE, facts, [*lines, "", *verdicts], options.record)
 
 
 if __name__ == "__main__":

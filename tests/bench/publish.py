@@ -17,12 +17,13 @@ MISSING = "not measured"
 
 ONE, THREE, MIRRORS = "One member beside stock etcd", "Three members beside stock etcd", "Mirrors beside stock etcd"
 FORWARDED, LARGEST, TLS = "Linearizable get through the proxy", "Largest database", "TLS"
-RESPONSES, KUBERNETES = "Large responses", "Kubernetes"
+RESPONSES, DELETE, KUBERNETES = "Large responses", "Large delete", "Kubernetes"
 WRITES, ETCD_TOOL = "Puts on three members", "etcd's benchmark tool"
 FIXED_PUTS, SEQUENTIAL_PUTS, SATURATED_PUTS = "200 puts per second", "One sequential writer", "Saturated, 16 × 16"
 SUSTAINED = {"one": "Sustained updates", "three": "Sustained updates, three members", "long": "Sustained updates, long run"}
 # The sections whose tables are published unchanged, by the name in the marker.
-COPIED = {"kubernetes": KUBERNETES, "writes": WRITES, "etcd_tool": ETCD_TOOL, "proxy": FORWARDED, "responses": RESPONSES, "largest": LARGEST}
+COPIED = {"kubernetes": KUBERNETES, "writes": WRITES, "etcd_tool": ETCD_TOOL, "proxy": FORWARDED, "responses": RESPONSES,
+          "delete": DELETE, "largest": LARGEST}
 
 # A label, then the section of results.md and the leading cells of the rows to take from it.
 Selection = tuple[str, ...]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Measures and records the tables of docs/performance.md. Needs a clean work tree and an idle machine.
 
 The part "largest" temporarily fills the disk of build/, except for 8 GB. A failed part does not stop the others.
@@ -27,6 +27,7 @@ PARTS = {
     "proxy": ("proxy_get.py --rounds 3 --seconds 2", ""),
     "mirrors": ("proxy_mirror.py --rounds 3 --seconds 2 --only '^get, lin|range'", ""),
     "responses": ("large_responses.py --rounds 3 --seconds 2 --megabytes 25", "--megabytes 1"),
+    "delete": ("large_delete.py", "--keys 20000"),
     "tls": ("tls.py --rounds 3 --seconds 1", ""),
     "largest": ("largest_database.py", "--gigabytes 0.1"),
 }
