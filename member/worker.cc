@@ -4,6 +4,7 @@
 #include "etcd/access/rpc_routes.h"
 #include "etcd/lasting_methods.h"
 #include "etcd/usage/http_audit.h"
+#include "member/api/pin_limit.h"
 #include "member/api/services.h"
 #include "member/debug_pages.h"
 
@@ -12,7 +13,8 @@ namespace gatehouse::member {
 namespace {
 
 watch::WatchGroupOptions watch_options(const Shared& shared, const WorkerOptions& options,
-                                       env::Entropy& entropy, const replica::Progress& progress) {
+                                       env::Entropy& entropy, const replica::Progress& progress,
+                                       api::Context& context) {
   watch::WatchGroupOptions watch;
   watch.identity = {.cluster_id = shared.cluster_id, .member_id = shared.member_id};
   watch.term = [&progress] { return progress.term.load(std::memory_order_relaxed); };
@@ -20,6 +22,9 @@ watch::WatchGroupOptions watch_options(const Shared& shared, const WorkerOptions
   watch.progress_interval_ms = options.progress_notify_interval_ms;
   watch.entropy = &entropy;
   watch.metrics = &shared.watch_metrics;
+  watch.limit_pin = [&context] {
+    return [pin = api::PinLimit::of_view(context)]() mutable { return pin.check(); };
+  };
   return watch;
 }
 
@@ -84,7 +89,7 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
                  : nullptr),
       server_(options.server, &request_metrics_),
       watches_(loop, shared.state.feed, shared.state.store,
-               watch_options(shared, options, entropy_, lane_->progress())),
+               watch_options(shared, options, entropy_, lane_->progress(), context_)),
       watch_service_(watches_, watch_context(options, lane_->progress(), callers_)),
       local_(server_, loop),
       internal_(server_, loop, api::internal_peer()),

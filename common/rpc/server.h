@@ -61,7 +61,7 @@ class ServerCall {
   // The same for a large message that was written in pieces, which are not copied if the transport
   // can keep them.
   virtual void send_pieces(std::vector<std::string>&& pieces);
-  // Sends the next part of a large unary response (parts.h). `remaining` bytes follow
+  // Sends the next part of a large response (parts.h). `remaining` bytes follow
   // it; until they have, can_send() uses kPartWindowBytes or less and the call can only be finished
   // with an error. No part is empty, and the first holds the response's header. The response is
   // compressed only if client memory has room for all of it.

@@ -8,4 +8,7 @@ from differences import Accepted
 FLAGS: list[Accepted] = []
 ROUTES: list[Accepted] = []
 METRICS: list[Accepted] = []
-END_TO_END: list[Accepted] = []
+END_TO_END: list[Accepted] = [
+    Accepted("client_memory/test_previous_values_are_bounded", r"one\(canceled, 4\).*Tuples differ",
+             "A large revision canceled its watchers as compacted. They now receive the events, as from etcd. See e2e/large_delete."),
+]

@@ -18,7 +18,7 @@ import support
 from support import wait_for
 
 import cluster
-from etcd_grpc import RANGE, TXN, Answer, Kv, fields, message, one
+from etcd_grpc import RANGE, TXN, WATCH, Answer, Kv, fields, message, one
 
 SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot"
 WATCH = "/etcdserverpb.Watch/Watch"
@@ -103,6 +103,15 @@ class GreedyReaders(AuthCase):
         self.assertEqual(metric(member, "gatehouse_limits_reached_total", limit="response_time"), 4)
         finished, = [answer for call in lists if (answer := call.finish())]
         self.assert_pairs(finished.fields[2], self.data)
+
+    def test_a_paused_watcher_of_a_large_revision_does_not_fill_the_quota(self):
+        member, = self.start_members([MB] * 8, f"--quota-backend-bytes={48 * MB}")
+        PausedCall(self, member, WATCH, message(f1=LIST + message(f6=True)))
+        self.kv.delete("/k/", "/k0")
+        wait_for(lambda: metric(member, "gatehouse_client_memory_bytes") > 0, "the first events")
+        for key, value in self.data * 10:
+            self.compact(member, self.kv.put(key, value).revision)
+        self.assertEqual(metric(member, "gatehouse_limits_reached_total", limit="response_time"), 1)
 
     def test_a_snapshot_completes_while_keys_are_deleted_during_nospace(self):
         member, = self.start_members([300] * 25_000, f"--quota-backend-bytes={20 * MB}")

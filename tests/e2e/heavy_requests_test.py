@@ -176,7 +176,7 @@ class HeavyRequests(SmallServers):
         value = b"v" * 100_000
         self.kv.call(TXN, put("a", f2=value) + nested(put("b", f2=value) + nested(put("c", f2=value))))
         for key in ("n/a", "n/b", "n/c"):
-            self.assertEqual(self.client(member.endpoint).get(key)[0], value)
+            self.assertEqual(self.client(member.endpoint).value(key), value)
 
     def test_a_request_that_can_never_fit_is_not_told_to_retry(self):
         limit = f"--max-request-bytes={200 * MB}"
