@@ -19,19 +19,6 @@ bool is_watch(const transcode::Route& route) {
   return route.grpc_path == "/etcdserverpb.Watch/Watch";
 }
 
-// JsonStream writes enums as numbers. Quotes within keys and values are escaped, so only the type
-// of an event can match.
-std::string with_event_names(std::string_view json) {
-  constexpr std::string_view kNumeric = R"("type":"1")";
-  std::string named;
-  for (size_t at = json.find(kNumeric); at != std::string_view::npos; at = json.find(kNumeric)) {
-    named.append(json.substr(0, at)).append(R"("type":"DELETE")");
-    json.remove_prefix(at + kNumeric.size());
-  }
-  named += json;
-  return named;
-}
-
 class Stream final : public http::StreamHandler {
  public:
   // Lines that wait for a slow client; the member is asked for no more until they are gone.
@@ -154,7 +141,7 @@ class Stream final : public http::StreamHandler {
       std::exchange(streamed_, nullptr)->finish(json);
       json += "}\n";
     }
-    send_text(with_event_names(json), http::ServerStream::kLowWater);
+    send_text(json, http::ServerStream::kLowWater);
   }
 
   void send_text(std::string_view text, size_t max_unsent_bytes) {

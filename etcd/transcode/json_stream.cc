@@ -80,6 +80,12 @@ class JsonStream::Converter final : private WireWalker::Visitor {
       writer_.Bool(true);
       return;
     }
+    if (field->type() == Descriptor::TYPE_ENUM) {
+      const auto* const known = field->enum_type()->FindValueByNumber(static_cast<int>(value));
+      if (known != nullptr) return write_plain_string(known->name());
+      writer_.Int(static_cast<int>(value));
+      return;
+    }
     char digits[20];
     const auto end = field->type() == Descriptor::TYPE_UINT64
                          ? std::to_chars(digits, std::end(digits), value)

@@ -1,4 +1,4 @@
-// JsonStream: converts a KV response to JSON as its parts arrive, straight from the wire format.
+// JsonStream: converts a KV or watch response from the wire format to JSON as its parts arrive.
 //
 // The text equals Transcoder::proto_to_json()'s, provided that the fields are in the order of their
 // numbers, as every encoder writes them. With BytesAs::kText one value is held at a time, because
