@@ -23,7 +23,7 @@ watch::WatchGroupOptions watch_options(const Shared& shared, const WorkerOptions
   watch.entropy = &entropy;
   watch.metrics = &shared.watch_metrics;
   watch.limit_pin = [&context] {
-    return [pin = api::PinLimit::of_view(context)]() mutable { return pin.check(); };
+    return [limit = api::PinLimit::of_view(context)]() mutable { return limit.check(); };
   };
   return watch;
 }

@@ -24,7 +24,7 @@ struct Event {
   std::set<std::string, std::less<>> gone_below;
 };
 
-// `changes` are all events of one revision, with prev_kv.
+// `changes` are the events of one revision, with prev_kv.
 std::vector<Event> events_of(const Layout& layout,
                              const std::vector<const mvccpb::Event*>& changes);
 

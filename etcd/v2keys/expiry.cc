@@ -75,12 +75,9 @@ void Expiry::on_read(std::string_view message, int64_t revision) {
   wait_for_next();
 }
 
-void Expiry::on_revision(int64_t, const std::vector<const mvccpb::Event*>& changes) {
-  for (const mvccpb::Event* change : changes) {
-    forget(change->kv().key());
-    if (change->type() == mvccpb::Event::PUT) note(change->kv());
-  }
-  wait_for_next();
+void Expiry::on_change(mvccpb::Event change) {
+  forget(change.kv().key());
+  if (change.type() == mvccpb::Event::PUT) note(change.kv());
 }
 
 void Expiry::on_watch_end(int64_t) {

@@ -51,7 +51,8 @@ class Expiry final : private StoreWatch::Reader {
   // Reads the keys from `key` on, as they were at the revision; 0: as they are.
   void read(const std::string& key, int64_t revision);
   void on_read(std::string_view message, int64_t revision);
-  void on_revision(int64_t revision, const std::vector<const mvccpb::Event*>& changes) override;
+  void on_change(mvccpb::Event change) override;
+  void on_revision_end() override { wait_for_next(); }
   void on_watch_end(int64_t compacted) override;
 
   void note(const mvccpb::KeyValue& kv);

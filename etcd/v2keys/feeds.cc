@@ -18,10 +18,11 @@ class Feed final : private StoreWatch::Reader {
         position_(from - 1),
         watch_(store, options, layout, from, *this) {}
 
-  // The last revision it has read, or that it began after.
+  // The last revision that it has begun to read, or the one before its first.
   int64_t position() const { return position_; }
   bool empty() const { return waiters_.empty(); }
   bool busy() const { return busy_; }
+  bool within_revision() const { return !kept_.changes.empty(); }
 
   void add(Waiter& waiter) {
     waiter.feed_ = this;
@@ -41,12 +42,61 @@ class Feed final : private StoreWatch::Reader {
  private:
   using Waiters = std::multimap<std::string, Waiter*, std::less<>>;
 
-  void on_revision(int64_t revision, const std::vector<const mvccpb::Event*>& changes) override {
+  // A revision is interpreted at its end, where its record is. Of a large deletion, only the first
+  // changes are kept until then, and those that a waiter needs.
+  struct Kept {
+    struct Share {
+      size_t line_bytes = 0;  // a lower bound
+      bool full = false;
+    };
+    std::vector<mvccpb::Event> changes;
+    size_t deletions = 0;
+    std::map<const Waiter*, Share> shares;
+  };
+
+  void on_change(mvccpb::Event change) override {
+    // A v2 write names a file or a directory, whose key is among its first deletions.
+    constexpr size_t kAlwaysKept = 4;
+    position_ = change.kv().mod_revision();
+    if (change.type() == mvccpb::Event::PUT || ++kept_.deletions <= kAlwaysKept ||
+        claim_for_waiters(change)) {
+      kept_.changes.push_back(std::move(change));
+    }
+  }
+
+  // Whether any waiter needs this deletion, as an event or as proof that its directory is gone.
+  bool claim_for_waiters(const mvccpb::Event& deletion) {
+    constexpr size_t kMinLineBytes = 100;
+    const std::optional<Layout::Place> place = layout_.place(deletion.kv().key());
+    if (!place) return false;
+    bool needed = false;
+    for (std::string_view at = place->path;; at = parent_of(at)) {
+      for (auto [each, end] = waiters_.equal_range(at); each != end; ++each) {
+        const Waiter& waiter = *each->second;
+        const auto [entry, first] = kept_.shares.try_emplace(&waiter);
+        needed |= first;
+        Kept::Share& share = entry->second;
+        const bool visible =
+            at == place->path || (waiter.recursive_ && !is_hidden_below(at, place->path));
+        if (!visible || place->directory || share.full) continue;
+        needed = true;
+        share.full = share.line_bytes > waiter.max_bytes_;  // this line makes the waiter leave
+        share.line_bytes += kMinLineBytes + place->path.size() + deletion.prev_kv().value().size();
+      }
+      if (at == "/") return needed;
+    }
+  }
+
+  void on_revision_end() override {
+    const Kept kept = std::exchange(kept_, {});
+    std::vector<const mvccpb::Event*> changes;
+    changes.reserve(kept.changes.size());
+    for (const mvccpb::Event& change : kept.changes) changes.push_back(&change);
     busy_ = true;
     for (const Event& event : events_of(layout_, changes)) {
       std::string line;
       for (Waiter* waiter : waiters_for(event)) {
-        if (waiter->from_ > revision) continue;
+        if (waiter->from_ > position_) continue;
         if (line.empty()) {
           const Node* previous = event.previous ? &*event.previous : nullptr;
           line = action_json(event.action, event.node, previous, unix_ms()) + "\n";
@@ -55,7 +105,6 @@ class Feed final : private StoreWatch::Reader {
       }
     }
     busy_ = false;
-    position_ = revision;
     feeds_.settle(*this);
   }
 
@@ -99,6 +148,7 @@ class Feed final : private StoreWatch::Reader {
   const Layout& layout_;
   Waiters waiters_;  // by their paths
   int64_t position_;
+  Kept kept_;
   bool busy_ = false;  // tells its waiters
   StoreWatch watch_;
 };
@@ -133,7 +183,7 @@ void Feeds::leave(Waiter& waiter) {
 
 void Feeds::settle(Feed& feed) {
   for (const auto& other : feeds_) {
-    if (other.get() != &feed && other->position() == feed.position()) {
+    if (other.get() != &feed && other->position() == feed.position() && !other->within_revision()) {
       feed.move_waiters_to(*other);
       break;
     }

@@ -21,8 +21,10 @@ class Feed;
 
 class Waiter {
  public:
-  // Recursive: all below the path, too, but for what is hidden there.
-  Waiter(std::string path, bool recursive) : path_(std::move(path)), recursive_(recursive) {}
+  // A recursive waiter also gets the events below the path, except hidden ones. The waiter must
+  // leave if the lines of one revision exceed `max_bytes`, because later ones may be missing.
+  Waiter(std::string path, bool recursive, size_t max_bytes)
+      : path_(std::move(path)), recursive_(recursive), max_bytes_(max_bytes) {}
 
   // One line of JSON. It may leave within the call.
   virtual void on_event(std::string_view line) = 0;
@@ -38,6 +40,7 @@ class Waiter {
   friend class Feeds;
   const std::string path_;
   const bool recursive_;
+  const size_t max_bytes_;
   int64_t from_ = 0;
   Feed* feed_ = nullptr;
 };

@@ -21,7 +21,7 @@ class Poll final : public Waiter {
 
   // Both outlive it.
   Poll(Service& service, http::ServerStream& stream, const Request& request)
-      : Waiter(request.path, request.recursive),
+      : Waiter(request.path, request.recursive, request.stream ? kMaxUnsentBytes : 0),
         service_(service),
         stream_(stream),
         streams_(request.stream) {}

@@ -1,9 +1,48 @@
 #include "etcd/v2keys/store_watch.h"
 
+#include <string>
+#include <utility>
+#include <vector>
+
 #include "common/rpc/typed.h"
+#include "etcd/transcode/wire_walker.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::v2keys {
+
+// Splits one response into its encoded events as its parts arrive.
+class StoreWatch::Decoder final : private transcode::WireWalker::Visitor {
+ public:
+  explicit Decoder(size_t size) : walker_(*Message::descriptor(), size, *this) {}
+
+  // False if the response is malformed or cancels the watch.
+  bool feed(std::string_view part) { return walker_.feed(part) && !canceled_; }
+  std::vector<std::string> take_events() { return std::exchange(events_, {}); }
+  int64_t compacted() const { return compacted_; }
+
+ private:
+  using Message = etcdserverpb::WatchResponse;
+  using Walker = transcode::WireWalker;
+
+  void on_number(Walker::Field field, std::string_view, uint64_t value) override {
+    const int number = field != nullptr ? field->number() : 0;
+    if (number == Message::kCanceledFieldNumber) canceled_ = value != 0;
+    if (number == Message::kCompactRevisionFieldNumber) compacted_ = static_cast<int64_t>(value);
+  }
+  Walker::Content on_length(Walker::Field field, std::string_view, size_t) override {
+    in_event_ = field != nullptr && field->number() == Message::kEventsFieldNumber;
+    return in_event_ ? Walker::Content::kWhole : Walker::Content::kChunks;
+  }
+  void on_bytes(std::string_view bytes, bool) override {
+    if (in_event_) events_.emplace_back(bytes);
+  }
+
+  Walker walker_;
+  std::vector<std::string> events_;
+  int64_t compacted_ = 0;
+  bool canceled_ = false;
+  bool in_event_ = false;
+};
 
 StoreWatch::StoreWatch(rpc::CallTarget& store, const rpc::CallOptions& options,
                        const Layout& layout, int64_t from, Reader& reader)
@@ -21,27 +60,31 @@ StoreWatch::~StoreWatch() {
   if (destroyed_ != nullptr) *destroyed_ = true;
 }
 
-void StoreWatch::on_message(std::string_view message) {
+void StoreWatch::on_part(std::string_view bytes, size_t remaining) {
   if (ended_) return;
-  etcdserverpb::WatchResponse response;
-  if (!rpc::parse_message(message, response).ok() || response.canceled()) {
-    return end(response.compact_revision());
-  }
+  if (decoder_ == nullptr) decoder_ = std::make_unique<Decoder>(bytes.size() + remaining);
+  if (!decoder_->feed(bytes)) return end(decoder_->compacted());
   call_->want_message();
+  for (const std::string& encoded : decoder_->take_events()) {
+    mvccpb::Event change;
+    if (!rpc::parse_message(encoded, change).ok()) return end(0);
+    if (change.kv().mod_revision() != revision_ && !end_revision()) return;
+    revision_ = change.kv().mod_revision();
+    reader_.on_change(std::move(change));
+  }
+  if (remaining > 0) return;
+  decoder_.reset();
+  end_revision();
+}
+
+bool StoreWatch::end_revision() {
+  if (std::exchange(revision_, 0) == 0) return true;
   bool destroyed = false;
   destroyed_ = &destroyed;
-  std::vector<const mvccpb::Event*> changes;
-  for (int i = 0; i < response.events_size(); ++i) {
-    const int64_t revision = response.events(i).kv().mod_revision();
-    changes.push_back(&response.events(i));
-    const bool last =
-        i + 1 == response.events_size() || response.events(i + 1).kv().mod_revision() != revision;
-    if (!last) continue;
-    reader_.on_revision(revision, changes);
-    if (destroyed) return;
-    changes.clear();
-  }
+  reader_.on_revision_end();
+  if (destroyed) return false;
   destroyed_ = nullptr;
+  return true;
 }
 
 void StoreWatch::on_finish(const rpc::CallResult&) {

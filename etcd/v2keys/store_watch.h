@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <memory>
 #include <string_view>
-#include <vector>
 
 #include "common/rpc/client.h"
 #include "etcd/v2keys/layout.h"
@@ -18,9 +17,10 @@ class StoreWatch final : private rpc::ClientHandler {
  public:
   class Reader {
    public:
-    // All that one revision changed, with prev_kv; valid during the call. Revisions come in order.
-    virtual void on_revision(int64_t revision,
-                             const std::vector<const mvccpb::Event*>& changes) = 0;
+    // Changes arrive in order and with prev_kv. A large revision can take many turns.
+    virtual void on_change(mvccpb::Event change) = 0;
+    // The changes since the previous call were one whole revision.
+    virtual void on_revision_end() = 0;
     // The last call: the connection broke, or the store refuses. `compacted`, unless 0: the history
     // begins after this revision, and the watch was to begin before.
     virtual void on_watch_end(int64_t compacted) = 0;
@@ -30,19 +30,27 @@ class StoreWatch final : private rpc::ClientHandler {
   };
 
   // From revision `from` on, which is above 0. What is referred to outlives it. The reader may
-  // destroy it within its callbacks.
+  // destroy it within on_revision_end() and on_watch_end().
   StoreWatch(rpc::CallTarget& store, const rpc::CallOptions& options, const Layout& layout,
              int64_t from, Reader& reader);
   ~StoreWatch();
 
  private:
-  void on_message(std::string_view message) override;
+  class Decoder;
+
+  bool accepts_parts() const override { return true; }
+  void on_message(std::string_view message) override { on_part(message, 0); }
+  void on_part(std::string_view bytes, size_t remaining) override;
   void on_finish(const rpc::CallResult& result) override;
+  // False if the reader has destroyed this object.
+  bool end_revision();
   void end(int64_t compacted);
 
   Reader& reader_;
   bool ended_ = false;
-  bool* destroyed_ = nullptr;  // where on_message wants to know it
+  bool* destroyed_ = nullptr;         // during end_revision()
+  int64_t revision_ = 0;              // that has begun and not ended; 0: none
+  std::unique_ptr<Decoder> decoder_;  // of an incomplete response
   std::unique_ptr<rpc::ClientCall> call_;
 };
 

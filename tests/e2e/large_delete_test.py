@@ -88,6 +88,33 @@ class LargeDelete(AuthCase):
         self.assertEqual(sum(3 in fields(event) for event in next(frames)), KEYS)
         self.assertEqual(len(next(frames)), 1)
 
+    def test_v2_waits_need_no_copy_of_the_revision(self):
+        self.keep(member := cluster.EtcdCluster(1, self.scratch(), ["--enable-v2", "--max-txn-ops=1000"], kind=cluster.OURS).start().members[0])
+        kv, proxy = self.client(member.endpoint), self.proxy([member.endpoint], "--enable-v2", "--mirror-by-use=false", "--threads=2")
+        names = [f"a/{i:05}" for i in range(50_000)] + ["y/_1", "y/_2", "y/_3", "y/file", "z/1", "z/2", "z/3"]
+        waits = {"d/a/49999?": ["a/49999"], "d/y?recursive=true&": ["y/file"], "d/z?recursive=true&stream=true&": names[-3:]}
+        for through_v2 in (False, True):
+            for first in range(0, len(names), 1000):
+                kv.call(TXN, message(f2=[message(f2=message(f1="/v2/d/" + name, f2=b"v" * 500)) for name in names[first:first + 1000]]))
+            before = cluster.memory(proxy, "VmHWM")
+            index = f"wait=true&waitIndex={kv.put('elsewhere', 'v').revision + 1}"
+            live = [(self.open_http(server, "GET", f"/v2/keys/{query}{index}"), keys)
+                    for server in (member, proxy) for query, keys in waits.items()]
+            if through_v2:
+                self.assertEqual(self.open_http(member, "DELETE", "/v2/keys/d?recursive=true").status, 200)
+            else:
+                kv.delete("/v2/d/", "/v2/d0")
+            for response, keys in live:
+                expected = ["/d"] if through_v2 else ["/d/" + key for key in keys]
+                self.assertEqual([json.loads(response.readline())["node"]["key"] for _ in expected], expected)
+            kv.put("/v2/other", "later")
+            for server in (member, proxy):
+                self.assertEqual(json.load(self.open_http(server, "GET", f"/v2/keys/other?{index}"))["node"]["value"], "later")
+            self.assertLess(cluster.memory(proxy, "VmHWM") - before, 48 << 20)
+            if not through_v2:  # a stream that cannot take all of the events breaks, so it skips none
+                with self.assertRaises((http.client.HTTPException, ConnectionError)):
+                    self.open_http(member, "GET", f"/v2/keys/d?recursive=true&stream=true&{index}").read()
+
     def test_websocket_event_source_and_poll(self):
         member, kv = self.filled()
         with websocket.WebSocket(port_of(member), "/v3/watch") as socket:
