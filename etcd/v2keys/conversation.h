@@ -78,7 +78,7 @@ class Conversation : public Operation {
 
   const Layout& layout_;
   const Request request_;
-  const int64_t now_ms_;
+  int64_t now_ms_;
 
  private:
   // Ancestors that one transaction looks at: with two reads each, of 128 that etcd allows.

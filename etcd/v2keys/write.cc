@@ -121,6 +121,7 @@ Step Write::grant(const std::string& path, int64_t ends_ms, const std::function<
         if (status.message().find("lease already exists") == std::string::npos) {
           return std::nullopt;
         }
+        ++now_ms_;  // or the response would round the ttl up by a second
         return again([=, this] { return grant(path, ends_ms + 1, then); });
       });
 }
