@@ -12,8 +12,8 @@
 
 namespace gatehouse::client_memory {
 
-// An eighth of the memory by default. A member makes up to seven copies of a write.
-inline size_t max_request_bytes() { return max_bytes() / 8 * 3; }
+// A twelfth of the memory by default. Consecutive writes take up to twelve times the size of one.
+inline size_t max_request_bytes() { return max_bytes() / 4; }
 
 inline Status request_too_large() {
   return resource_exhausted(

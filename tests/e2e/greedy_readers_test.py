@@ -18,7 +18,7 @@ import support
 from support import wait_for
 
 import cluster
-from etcd_grpc import RANGE, TXN, WATCH, Answer, Kv, fields, message, one
+from etcd_grpc import RANGE, TXN, Answer, Kv, fields, message, one
 
 SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot"
 WATCH = "/etcdserverpb.Watch/Watch"
