@@ -110,11 +110,12 @@ void check_alarms(Client& client, std::vector<Finding>& findings) {
   }
   if (alarms.alarms().empty()) findings.push_back({Verdict::kOk, "alarms", "none"});
   for (const etcdserverpb::AlarmMember& alarm : alarms.alarms()) {
-    findings.push_back({Verdict::kProblem, "alarms",
-                        hex(alarm.memberid()) + ": " + etcdserverpb::AlarmType_Name(alarm.alarm()),
-                        alarm.alarm() == etcdserverpb::NOSPACE
-                            ? "compact, defrag, then alarm disarm"
-                            : std::string(kReplaceWrongMembers) + "; then alarm disarm"});
+    findings.push_back(
+        {Verdict::kProblem, "alarms",
+         hex(alarm.memberid()) + ": " + etcdserverpb::AlarmType_Name(alarm.alarm()),
+         alarm.alarm() == etcdserverpb::NOSPACE
+             ? "compact, defrag, then alarm disarm, as in docs/recovery.md#full-quota"
+             : std::string(kReplaceWrongMembers) + "; then alarm disarm"});
   }
 }
 

@@ -362,8 +362,9 @@ class Diagnosis {
       findings_.push_back(
           {left < kExpiryProblemDays * kSecondsPerDay ? Verdict::kProblem : Verdict::kNote,
            "certificates", text,
-           "renew it and replace the file, without a restart, as in "
-           "docs/credentials.md#renew-certificates"});
+           std::string("renew it and replace the file, without a restart, as in ") +
+               (left > 0 ? "docs/credentials.md#renew-certificates"
+                         : "docs/credentials.md#expired-certificates")});
     }
     if (!members_.empty()) otherwise_ok("certificates", "none seen");
   }

@@ -106,7 +106,7 @@ void print_change_summary(Invocation& in, uint64_t changes, RevisionSpan span,
   }
   if (!in.flags.boolean("summary")) in.out.line();
   in.out.line(count_of(changes, "change") + " " + describe_revisions(span) +
-              ". The largest bursts, and the commands that undo them:");
+              ". The largest bursts, oldest first, and the commands that undo them:");
   for (const Burst& burst : bursts) {
     in.out.line(count_of(burst.keys, "key") + " " + kOperationNames[burst.kind] + "d " +
                 describe_revisions(burst.revisions) +

@@ -15,7 +15,7 @@ Status lost_entries_error(uint64_t member_id, std::string_view evidence) {
                     "` and `gatehousectl member add`, then start this member with an empty data "
                     "directory and --initial-cluster-state=existing. If the cluster has two "
                     "members, restart the other one once with --force-new-cluster instead of "
-                    "`member remove`");
+                    "`member remove`. The steps are in docs/recovery.md#lost-disk");
 }
 
 Status mark_lost_entries(env::FileSystem& files, const std::string& snap_directory) {

@@ -236,7 +236,7 @@ Result<const Generation*> select_generation(const std::vector<Generation>& catal
       // A prompt restore after a crash leaves the same objects, so this cannot be an error.
       warn("the cluster of generation " + other.name + " may still have been running when " +
            chosen->name + " began; if the latter is a restore drill, use --generation " +
-           other.name);
+           other.name + ". After a real recovery, ignore this warning");
     }
     if (goal.revision != INT64_MAX) {
       warn("the earlier generation " + other.name + " also has this revision; see --generation");
