@@ -14,6 +14,7 @@ from collections.abc import Iterator
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 
+import grpc
 import publish
 import side_by_side as bench
 
@@ -53,8 +54,15 @@ def receive(responses: Iterator[bytes], keys: int) -> None:
 
 
 def delete(client: Client) -> None:
-    client.call(DELETE, KEY_RANGE, timeout_s=TIMEOUT_S)
-    client.call(COMPACT, message(f1=1, f2=True), timeout_s=TIMEOUT_S)  # removes nothing, but waits for the commit
+    # The compaction removes nothing, but waits for the commit.
+    for method, request in ((DELETE, KEY_RANGE), (COMPACT, message(f1=1, f2=True))):
+        try:
+            client.call(method, request, timeout_s=TIMEOUT_S)
+        except grpc.RpcError as error:
+            # etcd exceeds its own timeout, but finishes. The watchers check that.
+            if "etcdserver: request timed out" not in str(error):
+                raise
+            print(f"{method} timed out in the server", file=sys.stderr)
 
 
 def measure(options: argparse.Namespace, program: str, proxy_flag: str | None) -> list[float]:
