@@ -38,9 +38,10 @@ void LagMonitor::run_round() {
     ReadProbe& probe = endpoint->read_probe();
     if (any_hung && probe.succeeded()) endpoint->end_orphaned_calls();
     probe.end_round(current != nullptr);
+    // Sampled in every round, so that an upload that ends just before the verdict still counts.
+    const bool behind_upload = probe.waiting() && endpoint->connection().uploading();
     if (current != nullptr) {
-      if (probe.rounds_lost() >= kRoundsToLose && !endpoint->connection().uploading() &&
-          probe.waited_ms() >= kLagMs) {
+      if (probe.rounds_lost() >= kRoundsToLose && !behind_upload && probe.waited_ms() >= kLagMs) {
         endpoint->set_lagging(true);
       }
       // A leader with a stalled disk that keeps leading has found no better member, and every

@@ -16,6 +16,7 @@
 #include "proto/rpc.pb.h"
 #include "proxy/upstream/upstream.h"
 #include "tests/common/rpc/rig.h"
+#include "tests/proxy/upstream/backlog_dialer.h"
 
 namespace gatehouse::upstream::testing {
 
@@ -48,7 +49,7 @@ struct Cluster {
 
   void connect(const Options& options) {
     upstream = std::make_unique<Upstream>(
-        rig.sim, rig.entropy, [this](const std::string&) -> net::Dialer& { return *rig.dialer; },
+        rig.sim, rig.entropy, [this](const std::string&) -> net::Dialer& { return dialer; },
         options, log.logger(), metrics);
   }
 
@@ -134,6 +135,7 @@ struct Cluster {
   }
 
   Rig rig;
+  BacklogDialer dialer{*rig.dialer};
   log::Capture log;
   metrics::Registry registry;
   Metrics metrics{registry};

@@ -156,6 +156,20 @@ TEST_F(ImpairedMember, KeepsItsCallsWhenAllAreSlow) {
   for (const Recorder& write : writes) EXPECT_EQ(write.status(), "OK");
 }
 
+TEST_F(ImpairedMember, IsNotBlamedForAnUploadThatHasJustEnded) {
+  cluster.dialer.set_delivering(true);
+  for (Recorder& write : writes) cluster.unary(write, kWrite, answering_after(12'000));
+  cluster.rig.sim.advance(8000);  // the rounds have become slow
+  cluster.failing = {"m2:1"};     // its next probe is queued behind the last bytes
+  const int probes = cluster.ranges["m2:1"];
+  for (int ms = 0; ms < 1000 && cluster.ranges["m2:1"] == probes; ++ms) cluster.rig.sim.advance(1);
+  cluster.rig.sim.advance(LagMonitor::kLagMs - 50);
+  cluster.dialer.set_delivering(false);
+  cluster.failing.clear();
+  cluster.rig.sim.advance(4000);
+  for (const Recorder& write : writes) EXPECT_EQ(write.status(), "OK");
+}
+
 TEST_F(ImpairedMember, ThatIsCorruptIsNotEvenALastResort) {
   open_streams();
   for (const std::string& member : kMembers) cluster.errors[member] = "memberID:2  alarm:CORRUPT ";
