@@ -231,7 +231,9 @@ Finding inspect(const Directory& directory, const std::string& name) {
   const Result<Chain> anchors = read_chain(ca_file);
   if (!anchors.ok()) return problem(anchors.status().message(), "put the CA's certificate there");
   if (const Status valid = verify(*chain, *anchors); !valid.ok()) {
-    return problem(valid.message(), "check the clock, then renew or reissue it with " + ca_file);
+    std::string remedy = directory.ca_remedy(name);
+    if (remedy.empty()) remedy = "check the clock, then renew or reissue it with " + ca_file;
+    return problem(valid.message(), remedy);
   }
   const Result<Chain> peer_ca = read_chain(directory.certificate_file(kPeerCa));
   if (!of_peer && peer_ca.ok() && verify(*chain, *peer_ca).ok()) {
@@ -252,7 +254,9 @@ Finding inspect(const Directory& directory, const std::string& name) {
     }
   }
   if (days_left(chain->front()) >= kRenewWithinDays) return {Verdict::kOk, name, text};
-  return {Verdict::kNote, name, text, "it expires soon; run cert renew"};
+  // Without a name, the command skips the CAs.
+  const std::string argument = name == kClientCa || name == kPeerCa ? " " + name : "";
+  return {Verdict::kNote, name, text, "it expires soon; run cert renew" + argument};
 }
 
 Exit run_inspect(Invocation& in) {

@@ -198,6 +198,17 @@ Status Directory::check_issuer(const std::string& name) const {
   return signer.ok() ? Status() : signer.status();
 }
 
+std::string Directory::ca_remedy(const std::string& name) const {
+  const std::string ca = issuer_of(name);
+  const Result<Chain> chain = read_chain(certificate_file(ca));
+  if (!chain.ok() || verify(*chain, *chain).ok()) return "";
+  if (ca == kClientCa && has(kImportedChain)) {
+    return "check the clock, then have the CA's issuer renew it, and import it again";
+  }
+  return "check the clock, then run cert renew " + ca +
+         ", as in docs/credentials.md#expired-certificates";
+}
+
 Result<Certificate> Directory::renew(const std::string& name, int days) {
   const std::string file = certificate_file(name);
   if (name == kImportedChain || (name == kClientCa && has(kImportedChain))) {
@@ -318,7 +329,9 @@ Result<Chain> Directory::checked_chain(const Certificate& leaf, const std::strin
     if (!is_signed_by(issuer, issuer)) chain.push_back(issuer);
   }
   if (const Status valid = verify(chain, *issuers); !valid.ok()) {
-    return invalid_argument("not written, because it would be refused: " + valid.message());
+    const std::string remedy = ca_remedy(ca);
+    return invalid_argument("not written, because it would be refused: " + valid.message() +
+                            (remedy.empty() ? "" : "; " + remedy));
   }
   const Result<Chain> other = read_chain(certificate_file(ca == kPeerCa ? kClientCa : kPeerCa));
   if (other.ok() && verify(chain, *other).ok()) {

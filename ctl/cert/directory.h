@@ -39,6 +39,8 @@ class Directory {
   bool has(const std::string& name) const;
   // The names of all certificates except the CAs', sorted.
   std::vector<std::string> leaves() const;
+  // What to do if the CA of `name` is outside its validity period; otherwise empty.
+  std::string ca_remedy(const std::string& name) const;
 
   // Excludes other writers until destruction. Required by the functions below.
   Status lock();

@@ -105,6 +105,19 @@ class Cert(support.Case):
         (self.dir / "client-app.key").write_bytes(keys["ca.key"])
         self.assertIn("client-app.key: does not match", self.cert("renew", "client-app", code=1))
 
+    def test_advice_for_an_expired_ca_works(self) -> None:
+        self.cert("create-ca", "--days=10")
+        for kind, ca in (("member", "ca"), ("peer", "peer-ca")):
+            self.assertIn(f"run cert renew {ca}\n", self.cert("inspect"))
+            self.cert("issue", kind, "m", "--hosts=m")
+            file = self.dir / f"{ca}.crt"
+            file.write_bytes(pki.openssl("x509", "-in", file, "-key", file.with_suffix(".key"), "-days", "-1"))
+            for words in (["inspect", ca], ["inspect", f"{kind}-m"], ["renew"]):
+                self.assertIn(f"run cert renew {ca},", self.cert(*words, code=1))
+            self.cert("renew", ca)
+            self.cert("renew")
+            self.assertTrue(self.verifies(f"{kind}-m.crt", file))
+
     def test_renewal_keeps_lifetimes_and_needs_the_ca_keys(self) -> None:
         self.cert("create-ca")
         self.cert("issue", "peer", "p", "--hosts=p")
