@@ -1,4 +1,4 @@
-"""What a user would copy to a host: the current packages and image, and the previous release's packages."""
+"""What a user would copy to a host: the current packages and image, and the packages of earlier releases."""
 
 import pathlib
 import re
@@ -9,13 +9,13 @@ import tempfile
 from disk import cluster, run
 
 PROGRAMS = {"member": "gatehouse-member", "proxy": "gatehouse-proxy", "tools": "gatehousectl"}
-# apt upgrades only from a lower version, and the latest release has the version of the current packages.
-UPGRADED_RELEASE = "5d0c108"
+RELEASES = {"0.1.0": "5d0c108", "0.2.0": "a8ed771e"}
 
 
 def build(tree: pathlib.Path, static_programs: pathlib.Path, output: pathlib.Path) -> None:
     """Fills `output` with the files of root's home directory in a guest."""
-    pack_previous(previous_release("source"), previous_release("programs"), output / "previous")
+    for version, commit in RELEASES.items():
+        pack_previous(previous_release("source", commit), previous_release("programs", commit), output / version)
     run("cpack", "-G", "DEB", "-B", output, cwd=tree)
     shutil.rmtree(output / "_CPack_Packages")
     run(cluster.ROOT / "packaging/archive", "--programs", static_programs, "--output", output / "build/dist")
@@ -26,8 +26,8 @@ def dependencies(directory: pathlib.Path) -> set[str]:
     return {item.split()[0] for package in directory.rglob("*.deb") for item in run("dpkg-deb", "-f", package, "Depends").split(",")}
 
 
-def previous_release(what: str) -> pathlib.Path:
-    done = subprocess.run([cluster.ROOT / "tests/compatibility/previous_release", what, UPGRADED_RELEASE],
+def previous_release(what: str, commit: str) -> pathlib.Path:
+    done = subprocess.run([cluster.ROOT / "tests/compatibility/previous_release", what, commit],
                           stdout=subprocess.PIPE, text=True, check=False)
     if done.returncode == cluster.SKIPPED:
         raise cluster.NotHere("the previous release needs a full Git clone")
@@ -51,7 +51,9 @@ def pack_previous(source: pathlib.Path, programs: pathlib.Path, output: pathlib.
             run("env", f"DESTDIR={root}", "cmake", "-DCMAKE_INSTALL_PREFIX=/usr", f"-DCOMPONENT={component}",
                 "-DCMAKE_INSTALL_LOCAL_ONLY=ON", "-P", work / "build/packaging/cmake_install.cmake")
             run("install", "-D", "--strip", programs / program, root / "usr/bin" / program)
-            shutil.copytree(source / "packaging/debian" / component, root / "DEBIAN")
+            # The scripts are generated since 0.2.0.
+            scripts = [tree / "packaging/debian" / component for tree in (work / "build", source)]
+            shutil.copytree(next(path for path in scripts if path.is_dir()), root / "DEBIAN")
             run("chmod", "-R", "755", root / "DEBIAN")
             depends = re.findall(r"shlibs:Depends=(.*)", run("dpkg-shlibdeps", "-O", programs / program, cwd=work))[0]
             (root / "DEBIAN/control").write_text(

@@ -33,6 +33,7 @@ NGINX_HAPROXY_PROMETHEUS = "examples/zero-downtime/unpack"
 S3_SERVERS = ("tests/oracle/seaweedfs", "tests/oracle/minio")
 LATEST_RELEASE = "tests/compatibility/previous_release programs"
 RELEASE_5D0C108 = "tests/compatibility/previous_release programs 5d0c108"  # the last one without histories and checksums
+RELEASE_A8ED771E = "tests/compatibility/previous_release programs a8ed771e"  # 0.2.0
 
 STAGES = {
     "default": Stage("unit tests, simulator seeds, released data and the main tests of whole programs",
@@ -64,8 +65,8 @@ STAGES = {
         r"e2e/(client_limits|range_stream|serializable_ordering|tracing|compaction|balancing|mirrors_by_use|gone_clients)",
         r"e2e/(frozen_members|mirror_truth|odd_requests|memory|deadlines|rolling|faults)",
         r"examples/.*", r"dashboards/(?!.*soak).*", r"bench/operations", r"e2e/(openapi|backup_faults|stolen_host)",
-    ), packages=("node",), needs=(ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER, DASHBOARD_VALIDATOR, NGINX_HAPROXY_PROMETHEUS),
-        targets=("all",)),
+    ), packages=("node",), targets=("all",), needs=(
+        ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER, DASHBOARD_VALIDATOR, NGINX_HAPROXY_PROMETHEUS, RELEASE_A8ED771E)),
     "clients": Stage("Go, Python, Node.js and Java clients during faults and beside demanding readers",
                      (r"clients/(scenarios|endurance)",), packages=("clients", "node"), needs=DRIVERS),
     "network": Stage("clusters of Gatehouse and of etcd with DNS names, firewalls, delay and failing hosts, in network namespaces",
@@ -90,7 +91,7 @@ STAGES = {
     "packages": Stage("the archive, the image, packages, source installs and Kubernetes", (r"packages/(?!manuals$).*",),
                       packages=("chroot", "image")),
     "guest": Stage("the packages, the image and the manual's procedures in Debian guests under qemu", (r"guest/.*",),
-                   packages=("chroot", "guest"), needs=(RELEASE_5D0C108,)),
+                   packages=("chroot", "guest"), needs=(RELEASE_5D0C108, RELEASE_A8ED771E)),
 }
 CI_STAGES = ("default", "lint", "heavy", "etcd", "releases", "asan")
 # Tests of a minute or more start first, so that no stage ends with one of them alone. CTest knows durations only from an
