@@ -42,6 +42,12 @@ std::string time_text(double seconds) {
   return seconds >= 120 ? rounded(seconds / 60) + " minutes" : rounded(seconds) + " s";
 }
 
+// etcd has the quota in its status only since 3.6. Not positive if it is unknown or disabled.
+double quota_of(const SurveyedMember& member) {
+  return member.metrics.value("etcd_server_quota_backend_bytes")
+      .value_or(member.status ? static_cast<double>(member.status->dbsizequota()) : 0);
+}
+
 class Diagnosis {
  public:
   explicit Diagnosis(const Survey& survey) : survey_(survey), members_(survey.members) {}
@@ -56,6 +62,7 @@ class Diagnosis {
       check_lag();
       check_disks();
       check_quota();
+      compare_quotas();
       check_backup();
       check_alerts();
     }
@@ -129,6 +136,12 @@ class Diagnosis {
     }
     if (healthy + unknown < needed) {
       return problem("quorum", text + ", " + std::to_string(needed) + " needed", quorum_remedy());
+    }
+    // Such a member still votes, but exits soon, and a restart of another would end the quorum.
+    for (const auto& [who, condition] : survey_.conditions) {
+      if (condition.cause != "files_deleted") continue;
+      return problem("quorum", who + " is running without its data files",
+                     "follow docs/recovery.md#deleted-data-files before you restart any member");
     }
     if (unknown > 0) {
       return note("quorum", text + ", " + std::to_string(unknown) + " not checked",
@@ -249,6 +262,20 @@ class Diagnosis {
     return least;
   }
 
+  void compare_quotas() {
+    std::set<double> quotas;
+    std::string list;
+    for (const SurveyedMember& member : members_) {
+      if (quota_of(member) <= 0) continue;
+      quotas.insert(quota_of(member));
+      list += (list.empty() ? "" : ", ") + member.name + " has " + size_text(quota_of(member));
+    }
+    if (quotas.size() < 2) return;
+    note("quota", "the quotas differ, and the smallest limits the whole cluster: " + list,
+         "set the same --quota-backend-bytes on all members, as in "
+         "docs/recovery.md#raise-the-quota");
+  }
+
   void check_quota() {
     double largest = -1;
     std::string summary;
@@ -256,9 +283,7 @@ class Diagnosis {
       if (!member.status) continue;
       const auto size = static_cast<double>(member.status->dbsize());
       const double unused = size - static_cast<double>(member.status->dbsizeinuse());
-      // etcd has the quota in its status only since 3.6.
-      const double quota = member.metrics.value("etcd_server_quota_backend_bytes")
-                               .value_or(static_cast<double>(member.status->dbsizequota()));
+      const double quota = quota_of(member);
       const double share = quota > 0 ? size / quota : 0;
       std::string text = size_text(size);
       if (quota > 0) text += " of " + size_text(quota) + " (" + rounded(share * 100) + "%)";

@@ -161,7 +161,9 @@ update_hosts() {
 # Prints only names, because values may be secret.
 report_kept_settings() {
   names=$(grep -vxFf "$current" "$work/gatehouse-member" | sed -n 's/^\([A-Z0-9_]*\)=.*/\1/p' | paste -sd ' ')
-  [ -z "$names" ] || warn "not applied from the bundle: $names. To change an installed host, edit $current and restart the member"
+  [ -n "$names" ] || return 0
+  warn "not applied from the bundle: $names. To change an installed host, edit $current and restart the member"
+  warn "a new or replaced host gets the bundle's values. If they are outdated, run gatehouse-setup --bundles DIR --settings FILE"
 }
 
 # for_group GROUP write|replace FILE: only that group may read the file.

@@ -93,6 +93,26 @@ etcd_server_quota_backend_bytes 1.1e9)");
   EXPECT_EQ(on("quota"), "problem: m2: 1.0 GB of 1.1 GB (91%)");
 }
 
+TEST_F(DiagnosisTest, NamesQuotasThatDiffer) {
+  const auto notes = [this] {
+    std::string all;
+    for (const Finding& each : diagnose(survey_, 0)) {
+      if (each.about == "quota" && each.verdict == Verdict::kNote) all += each.text;
+    }
+    return all;
+  };
+  set_metrics(0, "etcd_server_quota_backend_bytes 8e9\n");
+  set_metrics(2, "etcd_server_quota_backend_bytes 8e9\n");
+  EXPECT_EQ(notes(), "");
+  set_metrics(2, "etcd_server_quota_backend_bytes 2e9\n");
+  EXPECT_TRUE(notes().ends_with(": m1 has 8.0 GB, m3 has 2.0 GB")) << notes();
+}
+
+TEST_F(DiagnosisTest, AMemberWithoutItsFilesIsNotHealthy) {
+  survey_.conditions.push_back({"m3", {"files_deleted", false, "deleted", {"Put them back."}}});
+  EXPECT_EQ(on("quorum"), "problem: m3 is running without its data files");
+}
+
 TEST_F(DiagnosisTest, BackupAgeIsTheLowestOfTheEnabledMembers) {
   set_metrics(0, "gatehouse_backup_enabled 0\ngatehouse_backup_age_seconds 0");
   EXPECT_EQ(on("backup"), "note: no continuous backup");
