@@ -89,6 +89,9 @@ class Record(ReleasedCase):
                 for name in ("db", "cache"):
                     self.tool("service", "add", name, "--instance=i1", "--port=5432", "--check=none", f"--proxy={proxy.endpoint}")
                 self.tool("service", "drain", "cache", f"--proxy={proxy.endpoint}")
+            with self.proxy(endpoint, f"--data-dir={DATA / 'drained-host'}") as proxy:
+                for command in ("add web --instance=i2 --port=80 --check=none --meta=version=2.1", "drain --host --reason=kernel"):
+                    self.tool("service", *command.split(), f"--proxy={proxy.endpoint}")
             for command in ("put /app/k v", "put /secret s", "user add root:pw", "user add app:pw2", "role add app",
                             "role grant-permission app readwrite --prefix /app/", "user grant-role app app", "auth enable"):
                 self.run_at(endpoint, command)

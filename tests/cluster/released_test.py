@@ -14,6 +14,7 @@ record_release.py writes an archive. Those after 0.1.0.tar.xz also hold:
     backup/              from 5d0c108 on: the --backup-to directory of one/
     backup.expected      "verified"; then pairs and leases, restored to the latest revision and to an earlier one
     *-state.expected     from 0.2.0 on: the history's ID, whether checksums cover the database, and the autopilot's pause
+    drained-host/        from 0.3.0 on: --data-dir of a proxy whose host is drained, with a service that has metadata
 
 Members go on at the addresses that their data names: in a network namespace of the test's own where one can be made.
 """
@@ -37,7 +38,8 @@ ARCHIVES = sorted((pathlib.Path(__file__).parent / "released").glob("*.tar.xz"))
 FIRST_PORTS = {"one": 27100, "m1": 27110, "m2": 27120, "m3": 27130, "users": 27160, "restored": 27170}
 OLD_REVISION = 100
 # What the tests open. An archive with anything else needs a new test.
-PARTS = {"VERSION", "one", "m1", "m2", "m3", "three", "mirror", "users", "agent", "backup", "one-state", "three-state"}
+PARTS = {"VERSION", "one", "m1", "m2", "m3", "three", "mirror", "users", "agent", "backup", "one-state", "three-state",
+         "drained-host"}
 PIECE = 1 << 20
 
 
@@ -207,6 +209,16 @@ class Released(ReleasedCase):
             self.assertCountEqual([[each["instance"], each["state"] == "drained"] for each in instances()], [row[1:] for row in expected])
             self.assertCountEqual([(each["service"], each["address"], each["state"]) for each in instances()], [
                 ("cache.cluster.local", "127.0.0.1:5432", "drained"), ("db.cluster.local", "127.0.0.1:5432", "healthy")])
+
+    def test_drained_host(self):
+        for data in self.builds("drained-host"):
+            empty = pathlib.Path(tempfile.mkdtemp(dir=data))
+            with (self.members(empty, ["one"]) as endpoints,
+                  cluster.Proxy(endpoints, MEMBER_BINARY().with_name("gatehouse-proxy"), data,
+                                [f"--data-dir={data / 'drained-host'}"]) as proxy):
+                (web,) = wait_for(lambda: get_as_root(proxy.endpoint, "/cluster/services")["instances"], "the service")
+            self.assertEqual([web[field] for field in ("instance", "state", "reason", "meta")],
+                             ["i2", "drained", "kernel", {"version": "2.1"}])
 
     def test_backup(self):
         for data in self.builds("backup"):
