@@ -103,7 +103,10 @@ Result<Address> parse_address(std::string_view text) {
 std::string Address::to_string() const {
   if (kind == Kind::kUnix) return "unix:" + path;
   const std::string number = ":" + std::to_string(port);
-  return host.find(':') == std::string::npos ? host + number : "[" + host + "]" + number;
+  std::string text = host;
+  // A zone such as "25g0" would be read back as the escaped form of "g0".
+  if (without_zone_escape(host) != host) text.insert(host.find("%25") + 1, "25");
+  return host.find(':') == std::string::npos ? text + number : "[" + text + "]" + number;
 }
 
 }  // namespace gatehouse::net
