@@ -35,9 +35,11 @@ std::vector<Texts> read_words(const char* path) {
   return lines;
 }
 
+// A static program has no dynamic loader, and cannot load the modules that the file names.
+bool ignores_nsswitch() { return getauxval(AT_BASE) == 0; }
+
 bool has_other_name_sources() {
-  // A static program has no dynamic loader, and cannot load their modules.
-  if (getauxval(AT_BASE) == 0) return false;
+  if (ignores_nsswitch()) return false;
   return std::ranges::any_of(read_words("/etc/nsswitch.conf"), [](const Texts& words) {
     return words.front().starts_with("hosts") &&
            std::ranges::any_of(words, [](const std::string& word) {
@@ -78,12 +80,14 @@ class AresQuery {
   // With a `source` of SearchRules, only that is used, and without search domains.
   explicit AresQuery(char source = 0) {
     [[maybe_unused]] static const int library = ares_library_init(ARES_LIB_INIT_ALL);
-    std::string lookups(1, source);
+    std::string lookups = source != 0 ? std::string(1, source) : "fb";
     ares_options options{};
     options.timeout = 500;  // ms; doubled in each round over the servers
     options.tries = 4;
     options.lookups = lookups.data();
-    const int only = source != 0 ? ARES_OPT_LOOKUPS | ARES_OPT_DOMAINS : 0;
+    int only = source != 0 ? ARES_OPT_LOOKUPS | ARES_OPT_DOMAINS : 0;
+    // c-ares would take "resolve" there for DNS alone, but that module also serves the hosts file.
+    if (ignores_nsswitch()) only |= ARES_OPT_LOOKUPS;
     if (ares_init_options(&channel_, &options, ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | only) != 0) {
       channel_ = nullptr;
     }
