@@ -35,7 +35,7 @@ std::vector<Texts> read_words(const char* path) {
   return lines;
 }
 
-// A static program has no dynamic loader, and cannot load the modules that the file names.
+// A static program has no dynamic loader, and cannot load the modules that nsswitch.conf names.
 bool ignores_nsswitch() { return getauxval(AT_BASE) == 0; }
 
 bool has_other_name_sources() {
@@ -86,7 +86,7 @@ class AresQuery {
     options.tries = 4;
     options.lookups = lookups.data();
     int only = source != 0 ? ARES_OPT_LOOKUPS | ARES_OPT_DOMAINS : 0;
-    // c-ares would take "resolve" there for DNS alone, but that module also serves the hosts file.
+    // c-ares reads nsswitch.conf itself, and skips /etc/hosts if it lists only "resolve".
     if (ignores_nsswitch()) only |= ARES_OPT_LOOKUPS;
     if (ares_init_options(&channel_, &options, ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | only) != 0) {
       channel_ = nullptr;

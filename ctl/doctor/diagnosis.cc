@@ -137,7 +137,7 @@ class Diagnosis {
     if (healthy + unknown < needed) {
       return problem("quorum", text + ", " + std::to_string(needed) + " needed", quorum_remedy());
     }
-    // Such a member still votes, but exits soon, and a restart of another would end the quorum.
+    // A member without its files still votes, but may exit while another one is restarting.
     for (const auto& [who, condition] : survey_.conditions) {
       if (condition.cause != "files_deleted") continue;
       return problem("quorum", who + " is running without its data files",
