@@ -51,7 +51,7 @@ class PathHandler final : public http::RequestHandler {
   std::atomic<int>& alive_;
 };
 
-// A server with its loops, drained and joined at the end.
+// A server with its loops, drained and joined at the end. Without workers, it serves on `main`.
 struct RunningServer {
   loop::EventLoop main;
   NotingObserver observer;
@@ -62,7 +62,7 @@ struct RunningServer {
   explicit RunningServer(size_t workers, const HttpServerOptions& options = {})
       : threads("worker", workers) {
     server = std::make_unique<HttpServer>(
-        main, threads.loops(),
+        main, workers == 0 ? std::vector{&main} : threads.loops(),
         [this](env::Executor&) { return std::make_unique<PathHandler>(handlers); }, options,
         &observer);
   }
@@ -299,7 +299,9 @@ TEST(HttpServer, TwoThousandIdleConnections) {
 TEST(HttpServer, SaysWhenConnectionsOrDescriptorsRunOutAndRecovers) {
   HttpServerOptions options;
   options.listener.max_connections = 1;
-  RunningServer running(1, options);
+  // The descriptor limit applies to every thread. A worker that is still closing the first
+  // connection would free a descriptor, or need one for the pipe of UBSan's type check.
+  RunningServer running(0, options);
   const net::Address address = running.listen("127.0.0.1:0");
   const auto socket_address = *loop::SocketAddress::ip("127.0.0.1", address.port);
   {
