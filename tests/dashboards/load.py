@@ -10,6 +10,8 @@ import cluster
 import dns_message
 import support
 
+PAUSE_S = 0.1  # between turns, which leaves CPU for Prometheus and for other tests
+
 
 def b64(text):
     return base64.b64encode(text.encode()).decode()
@@ -54,7 +56,7 @@ class Load:
             for port in self._ports:
                 self._watch(port)
             turn = 0
-            while not self._stop.is_set():
+            while not self._stop.wait(PAUSE_S):
                 for port in self._ports:
                     self._once(port, turn)
                 self._by_grpc(turn)

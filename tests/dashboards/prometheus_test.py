@@ -72,6 +72,9 @@ def setUpModule():
                                           "gateway": ("/metrics", [f"127.0.0.1:{gateway_port}"]),
                                           "gatehouse-proxy": ("/proxy/metrics", [proxy.endpoint, secure_proxy.endpoint])})
     unittest.enterModuleContext(Live.prometheus)
+    for port, path in Live.members:  # some families appear only after the first request or probe of a peer
+        wait_for(lambda port=port, path=path: all(map(support.Page(port, path).labels.get, community.METRICS)),
+                 "the metrics of community.py")
     Live.deadline = time.monotonic() + DATA_TIMEOUT_S
 
 
@@ -142,6 +145,8 @@ class Live(unittest.TestCase):
                 wait_for(lambda: self.prometheus.ask(rule["record"]), rule["record"])
 
     def test_rules_are_evaluated_without_error(self):
+        wait_for(lambda: all(rule["health"] != "unknown" for group in self.prometheus.api("rules")["groups"]
+                             for rule in group["rules"]), "the first evaluation")
         for group in self.prometheus.api("rules")["groups"]:
             for rule in group["rules"]:
                 self.assertEqual(rule["health"], "ok", (rule["name"], rule.get("lastError")))

@@ -135,8 +135,8 @@ class Gateway(Case):
         for thread in asking:
             thread.join()
         self.assertEqual(set(answers), {self.answer_to(content)})
-        self.assertEqual(gateway.metrics("received_bytes_total"), len(answers) * len(content))
         wait_for(lambda: gateway.metrics("connections") == 0, "the connections to end")
+        self.assertEqual(gateway.metrics("received_bytes_total"), len(answers) * len(content))
         resident_kb = int(next(line.split()[1] for line in open(f"/proc/{gateway.process.pid}/status", encoding="ascii")
                                if line.startswith("VmHWM")))
         self.assertLess(resident_kb, 64 * 1024, "it held what the server had not taken")
@@ -147,7 +147,7 @@ class Gateway(Case):
         with connect(gateway.port) as client:
             client.sendall(b"x")
             self.assertEqual(read_all(client), b"")
-        self.assertEqual(gateway.metrics("connections_idle_total"), 1)
+        wait_for(lambda: gateway.metrics("connections_idle_total") == 1, "the idle connection to be counted")
 
     def test_nobody_is_there(self):
         gone = f"127.0.0.1:{cluster.free_port()}"

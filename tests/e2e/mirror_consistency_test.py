@@ -210,6 +210,8 @@ class Consistency(Mirrored):
             proxies[1].kill()
             proxies[1].start()
             self.stop.wait(RUN_S / 3)
+            wait_for(lambda: self.failures or all(self.counts[kind] > 100 for kind in ("writes", "linearizable", "serializable")),
+                     "100 requests of each kind")
         finally:
             client = etcd_grpc.Client(self.direct)
             self.stop.set()
@@ -228,12 +230,12 @@ class Consistency(Mirrored):
         while not truth or truth[-1][0] < self.last_revision:
             truth += [(kv.mod_revision, deleted, kv.key, kv.value, previous and previous.value)
                       for deleted, kv, previous in watch.receive().events]
+        # A write that timed out may have been applied after the last revision was read.
+        truth = [event for event in truth if event[0] <= self.last_revision]
         for proxy, events in zip(proxies, seen):
-            self.assertEqual(events, truth, f"what {proxy.endpoint} told")
+            self.assertEqual([event for event in events if event[0] <= self.last_revision], truth, proxy.endpoint)
         client.close()
         print(dict(self.counts), f"{len(truth)} events", file=sys.stderr)
-        for kind in ("writes", "linearizable", "serializable"):
-            self.assertGreater(self.counts[kind], 100)
 
 
 class Outage(Mirrored):

@@ -120,7 +120,7 @@ class Faults(BesideEtcd):
             page = cluster.http_get(self.port, "/metrics")[1].decode()
             asked = next(m for m in self.behind.members if f'server_id="{self.id_of(m)}"' in page)
             asked.kill()
-            if not self.until(lambda: cluster.http_get(self.port, "/metrics")[0] == 200):
+            if not self.until(lambda: (cluster.http_get(self.port, "/metrics") or (0,))[0] == 200):
                 return "none any more"
             return None
         self.both(check, members=3)
@@ -135,7 +135,7 @@ class Faults(BesideEtcd):
         def check(proxy, member):
             for i in range(3):
                 member.put(f"c/{i}", "v")
-            self.until(lambda: proxy.range("c/", "c0", serializable=True).count == 3)
+            cluster.wait_for(lambda: proxy.range("c/", "c0", serializable=True).count == 3, "the keys")
             self.behind.members[0].kill()
             try:
                 return None if proxy.value("c/1", serializable=True, timeout_s=SOON_S) == b"v" else "another value"
