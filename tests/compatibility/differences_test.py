@@ -5,6 +5,7 @@ import subprocess
 import sys
 import unittest
 
+import recording
 import unittest_output
 from differences import Accepted, Difference, between, judge
 
@@ -45,6 +46,17 @@ class Differences(unittest.TestCase):
         self.assertEqual(judge([known], accepted), 0)
         for found in ([], [known, Difference("a", "1 -> 3")], [known, Difference("b", "1 -> 2")]):
             self.assertEqual(judge(found, accepted), 1)
+
+    def test_a_recording_merges_names_without_adding_any(self):
+        items = {"member GET /a": "200", "member PUT /a": "200", "proxy GET /a": "200", "proxy PUT /a": "405", "b": "x|y => z"}
+        text = recording.encode(items)
+        self.assertIn("member GET|PUT /a => 200\n", text)
+        self.assertEqual(recording.decode(text), items)
+        self.assertEqual(recording.encode(dict(reversed(items.items()))), text)
+        self.assertRaises(ValueError, recording.encode, {"a|b": "1"})
+
+    def test_a_recording_of_another_release_is_refused(self):
+        self.assertRaises(ValueError, recording.decode, recording.encode({"a": "1"}).replace(recording.RELEASE, "0000000"))
 
     def test_each_failed_subtest_is_a_difference(self):
         self.assertCountEqual([(each.name, each.detail.strip().rpartition(": ")[2]) for each in failures_of(SCRIPT)],

@@ -21,11 +21,11 @@ import support
 import cluster
 
 TIMEOUT_S = 900
-SERIAL = ("slow_clients",)  # opens ten thousand connections and measures deadlines
+SERIAL = ("slow_clients", "client_memory", "heavy_requests")  # these saturate the machine and measure deadlines
 
 
 class Suite:
-    def __init__(self, programs: support.Programs, dns_query: pathlib.Path) -> None:
+    def __init__(self, programs: support.Programs, dns_query: pathlib.Path, slow_sync: pathlib.Path) -> None:
         source = support.previous_source()
         self.scripts = {path.name.removesuffix("_test.py"): path for path in sorted(source.glob("tests/e2e/*_test.py"))}
         self.logs = source.with_name("logs")
@@ -33,7 +33,7 @@ class Suite:
         self.skipped: set[str] = set()
         self.environment = os.environ | {
             "GATEHOUSE_MEMBER": str(programs.member), "GATEHOUSECTL": str(programs.ctl),
-            "GATEHOUSE_DNS_QUERY": str(dns_query.resolve())}
+            "GATEHOUSE_DNS_QUERY": str(dns_query.resolve()), "GATEHOUSE_SLOW_SYNC": str(slow_sync.resolve())}
         self.environment.pop("GATEHOUSE_PROXY", None)  # it would also replace etcd's proxy in comparisons
         self.proxy = programs.proxy
 
@@ -60,10 +60,12 @@ def main() -> int:
     parser = support.argument_parser(__doc__)
     parser.add_argument("--dns-query", type=pathlib.Path, default=cluster.ROOT / "build/release/tests/dns_query",
                         metavar="PROGRAM", help="the client that the script `dns` uses")
+    parser.add_argument("--slow-sync", type=pathlib.Path, default=cluster.ROOT / "build/release/bin/slow_sync",
+                        metavar="PROGRAM", help="the launcher that the script `heavy_requests` uses")
     parser.add_argument("-j", dest="jobs", type=int, default=2, help="number of scripts to run at once (default: 2)")
     parser.add_argument("names", nargs="*", metavar="SCRIPT", help="for example, watch_get (default: all)")
     options = parser.parse_args()
-    suite = Suite(options.current, options.dns_query)
+    suite = Suite(options.current, options.dns_query, options.slow_sync)
     names = options.names or list(suite.scripts)
     if not names or set(names) - suite.scripts.keys():
         parser.error(f"the previous release has these scripts: {' '.join(suite.scripts)}")

@@ -6,6 +6,7 @@ import sys
 
 import accepted
 import differences
+import recording
 import reference_pages
 
 import support
@@ -32,5 +33,5 @@ def flags(programs: support.Programs) -> dict[str, str]:
 
 
 if __name__ == "__main__":
-    previous, current = support.previous_and_current(__doc__)
-    sys.exit(differences.judge(differences.between(flags(previous), flags(current)), accepted.FLAGS))
+    current = support.argument_parser(__doc__).parse_args().current
+    sys.exit(differences.judge(differences.between(recording.read("flags"), flags(current)), accepted.FLAGS))

@@ -10,6 +10,7 @@ import sys
 
 import accepted
 import differences
+import recording
 import reference_pages
 from deployment import deployed, port_of, scrape
 
@@ -25,7 +26,7 @@ INCIDENTAL = r"etcd_network_(peer_(sent|received)_failures|disconnected_peers)_t
 
 
 def registered(page: str) -> dict[str, str]:
-    found = {f"registered {program} {name}": f"{kind} {sorted(labels.split(', '))}"
+    found = {f"registered {program} {name}": f"{kind}({', '.join(sorted(labels.split(', ')))})"
              for heading, (name, kind, labels, _) in reference_pages.rows(page, 3) for program in heading.lower().split(" and ")}
     assert found, f"no metrics in:\n{page}"
     return found
@@ -54,10 +55,9 @@ def scraped(programs: support.Programs) -> dict[str, str]:
 
 
 def main() -> int:
-    previous, current = support.previous_and_current(__doc__)
-    before = registered((support.previous_source() / "docs/metrics.md").read_text(encoding="utf-8")) | scraped(previous)
+    current = support.argument_parser(__doc__).parse_args().current
     after = registered("\n".join(references.metrics_page())) | scraped(current)
-    return differences.judge(differences.between(before, after), accepted.METRICS)
+    return differences.judge(differences.between(recording.read("metrics"), after), accepted.METRICS)
 
 
 if __name__ == "__main__":

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """Every HTTP route and gRPC method answers each kind of caller with the same status as in the previous release.
 
-The candidate paths are the string literals in the previous release's source and the pages that /debug/ lists. A path is a
-route of a listener if the previous release answers some method with a status other than 404.
+When a release is recorded, the candidate paths are the string literals in its source and the pages that /debug/ lists. A path
+is a route of a listener if the release answers some method with a status other than 404.
 """
 
 import contextlib
@@ -13,6 +13,7 @@ import sys
 
 import accepted
 import differences
+import recording
 from deployment import Deployment, deployed, port_of, scrape
 
 import support
@@ -102,11 +103,13 @@ def log_in(servers: Deployment, user: str) -> str:
 
 
 def answers(programs: support.Programs, requests: list[tuple[str, str, str]]) -> dict[str, str]:
+    # Some requests change the state, so their order must not depend on where the list came from.
+    requests = sorted(requests, key=lambda each: (each[1] != "gRPC", each[0], each[2], ("gRPC", *METHODS).index(each[1])))
     found = {}
     with deployed(programs, 1) as servers:
         servers.ctl("put", "e/1", "leader")
         ports = listeners(servers)
-        for caller in ("auth disabled", "anonymous", "user", "root"):
+        for caller in ("no-auth", "anonymous", "user", "root"):
             if caller == "anonymous":
                 for command in ("user add root:secret", "user add user:secret", "auth enable"):
                     servers.ctl(*command.split())
@@ -115,7 +118,7 @@ def answers(programs: support.Programs, requests: list[tuple[str, str, str]]) ->
             for listener, method, path in requests:
                 port = ports[listener]
                 answer = ask_grpc(port, path, token) if method == "gRPC" else ask_http(port, method, path, token)
-                found[f"{listener} {method} {path} ({caller})"] = answer
+                found[f"{listener} {caller} {method} {path}"] = answer
                 if caller == "root" and path.lower().endswith("disable") and answer.startswith(("OK", "200")):
                     servers.ctl("--user=root:secret", "auth", "enable")
                     token = log_in(servers, caller)
@@ -123,9 +126,10 @@ def answers(programs: support.Programs, requests: list[tuple[str, str, str]]) ->
 
 
 def main() -> int:
-    previous, current = support.previous_and_current(__doc__)
-    requests = find_requests(previous)
-    return differences.judge(differences.between(answers(previous, requests), answers(current, requests)), accepted.ROUTES)
+    current = support.argument_parser(__doc__).parse_args().current
+    recorded = recording.read("routes")
+    requests = list({(listener, method, path) for listener, _, method, path in map(str.split, recorded)})
+    return differences.judge(differences.between(recorded, answers(current, requests)), accepted.ROUTES)
 
 
 if __name__ == "__main__":

@@ -37,6 +37,10 @@ def previous_source() -> pathlib.Path:
     return prerequisite("tests/compatibility/previous_release", "source")
 
 
+def previous_programs() -> Programs:
+    return Programs(prerequisite("tests/compatibility/previous_release", "programs"))
+
+
 def argument_parser(description: str | None) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--current", type=Programs, metavar="DIRECTORY", default=str(cluster.ROOT / "build/release/bin"),
@@ -44,10 +48,14 @@ def argument_parser(description: str | None) -> argparse.ArgumentParser:
     return parser
 
 
+def add_previous(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--previous", type=Programs, metavar="DIRECTORY",
+                        help="the previous release's programs (default: built from the Git history)")
+
+
 def previous_and_current(description: str | None) -> tuple[Programs, Programs]:
     """Parses the command line."""
     parser = argument_parser(description)
-    parser.add_argument("--previous", type=Programs, metavar="DIRECTORY",
-                        help="the previous release's programs (default: built from the Git history)")
+    add_previous(parser)
     options = parser.parse_args()
-    return options.previous or Programs(prerequisite("tests/compatibility/previous_release", "programs")), options.current
+    return options.previous or previous_programs(), options.current

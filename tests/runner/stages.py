@@ -47,11 +47,14 @@ STAGES = {
         r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)", r"e2e/(backup|doctor)_etcd",
         r"conformance/(auth-matrix|odd-values|member-metrics|slow-log|old-data)",
         r"ctl/differential-member", r"cluster/(autopilot_)?mixed", r"clients/go-member", r"crash/cluster-five", r"e2e/certificate_table",
-        r"cluster/encodings", r"clients/scenarios-brief", r"network/brief", r".*-go",
+        r"cluster/(encodings|history_mixed)", r"clients/scenarios-brief", r"network/brief", r".*-go",
     ), packages=("clients", "node", "network"), needs=(ETCD_37, ETCD_36, GO_CLIENT, *DRIVERS, HISTORY_CHECKER), jobs_per_core=2),
-    "releases": Stage("the latest release's flags, defaults, routes and metrics; clusters shared with an older release",
-                      (r"compatibility/(flags|routes|metrics)", r"cluster/history_mixed"),
-                      needs=(LATEST_RELEASE, RELEASE_5D0C108, ETCD_37), jobs_per_core=2),
+    "proxy": Stage("the proxy's mirrors, faults and balancing, the gateway, and the dashboards' rules and queries", (
+        r"e2e/(mirror_consistency|mirror_truth|mirrors_by_use|proxy_faults|balancing|gateway|watch_contract)",
+        r"dashboards/(rules|states|prometheus|overview)",
+    ), needs=(ETCD_37, NGINX_HAPROXY_PROMETHEUS), jobs_per_core=2),
+    "releases": Stage("flags, defaults, routes and metrics, compared with those recorded from the latest release",
+                      (r"compatibility/(flags|routes|metrics)",), jobs_per_core=2),
     "asan": Stage("unit tests and a cluster with faults under AddressSanitizer and UndefinedBehaviorSanitizer",
                   (r"asan/cluster",), preset="asan-ubsan", needs=(HISTORY_CHECKER,), jobs_per_core=1),
     "extended": Stage("the remaining conformance, cluster, crash and end-to-end tests, examples and dashboards", (
@@ -61,19 +64,21 @@ STAGES = {
         r"clients/.*-oracle", r"ctl/(differential-.*|backups|data_directory|connection)",
         r"cluster/(corruption|many_keys|auth|taken_over|restart|backups|downgrade|lease)",
         r"cluster/autopilot_(join|space)", r"crash/(kill-oracle|cluster-.*|failover|stall|disk)",
-        r"e2e/(lifecycle|slow_clients|discovery|gateway|registration|proxy_weaknesses|proxy_faults|mirror_consistency)",
-        r"e2e/(client_limits|range_stream|serializable_ordering|tracing|compaction|balancing|mirrors_by_use|gone_clients)",
-        r"e2e/(frozen_members|mirror_truth|odd_requests|memory|deadlines|rolling|faults)",
-        r"examples/.*", r"dashboards/(?!.*soak).*", r"bench/operations", r"e2e/(openapi|backup_faults|stolen_host)",
+        r"e2e/(lifecycle|slow_clients|discovery|registration|proxy_weaknesses)",
+        r"e2e/(client_limits|range_stream|serializable_ordering|tracing|compaction|gone_clients)",
+        r"e2e/(frozen_members|odd_requests|memory|deadlines|rolling|faults)",
+        r"examples/.*", r"dashboards/(?!.*soak).*", r"bench/operations", r"e2e/(openapi|backup_faults)",
     ), packages=("node",), targets=("all",), needs=(
-        ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER, DASHBOARD_VALIDATOR, NGINX_HAPROXY_PROMETHEUS, RELEASE_A8ED771E)),
+        ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER, DASHBOARD_VALIDATOR, NGINX_HAPROXY_PROMETHEUS)),
     "clients": Stage("Go, Python, Node.js and Java clients during faults and beside demanding readers",
                      (r"clients/(scenarios|endurance)",), packages=("clients", "node"), needs=DRIVERS),
     "network": Stage("clusters of Gatehouse and of etcd with DNS names, firewalls, delay and failing hosts, in network namespaces",
                      (r"network/.*",), packages=("network",), needs=(ETCD_37,)),
-    "compatibility": Stage("the latest release's end-to-end tests; a rolling upgrade and rollback",
-                           (r"compatibility/(?!differences$).*",), packages=("s3",), jobs_per_core=1, needs=(
-                               LATEST_RELEASE, ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER, NGINX_HAPROXY_PROMETHEUS, *S3_SERVERS)),
+    "compatibility": Stage("tests that run an earlier release or its end-to-end tests", (
+        r"compatibility/(?!differences$).*", r"cluster/history_upgrade", r"e2e/stolen_host",
+    ), packages=("s3",), jobs_per_core=1, needs=(
+        LATEST_RELEASE, RELEASE_5D0C108, RELEASE_A8ED771E, ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER,
+        NGINX_HAPROXY_PROMETHEUS, *S3_SERVERS)),
     "soak": Stage("long runs of the simulator, of crashes and of mixed clusters", (
         r".*soak.*", r"sim/planted-bugs", r"cluster/(mixed_for_long|stops)", r"crash/kill(-few-writers)?",
     ), needs=(ETCD_37, ETCD_36)),
@@ -93,18 +98,20 @@ STAGES = {
     "guest": Stage("the packages, the image and the manual's procedures in Debian guests under qemu", (r"guest/.*",),
                    packages=("chroot", "guest"), needs=(RELEASE_5D0C108, RELEASE_A8ED771E)),
 }
-CI_STAGES = ("default", "lint", "heavy", "etcd", "releases", "asan")
+CI_STAGES = ("default", "lint", "heavy", "etcd", "proxy", "releases", "asan")
 # Tests of a minute or more start first, so that no stage ends with one of them alone. CTest knows durations only from an
 # earlier run in the same directory.
 LONG = (r"lint/tidy|asan/cluster|tsan/cluster|conformance/(cluster-.*grpc|cluster-mirror-rest|auth-matrix)|cluster/snapshot|"
-        r"e2e/(mirror_auth|broken_responses|auth_changes|impaired_members)|examples/(takeover|zero-downtime|three-hosts)")
+        r"e2e/(mirror_auth|broken_responses|auth_changes|impaired_members)|examples/(takeover|zero-downtime|three-hosts)|"
+        r"e2e/proxy_faults|dashboards/overview(-mbedtls)?")
 
 # Scripts of the default stage with cases that are marked @needs_go (lib/go_cases.py). Those run as NAME-go in the etcd stage.
 WITH_GO_CASES = (r"e2e/(auth_callers|auth_streams|certificate_users|impaired_members|in_place|local_services|mirror_auth|"
                  r"option_logs|restore|changes|export)|cluster/(graceful_stop|integrity|replaced)")
 # Other scripts may start any of the programs without naming it on their command line.
 PROGRAMS = {"gatehouse-member", "gatehouse-proxy", "gatehousectl"}
-WITHOUT_PROGRAMS = r"lint/.*|runner/.*|pages|messages|compatibility/differences|conformance/transcript|bench/(paired|side_by_side)"
+WITHOUT_PROGRAMS = (r"lint/.*|runner/.*|pages|messages|compatibility/(differences|recording)|conformance/transcript|"
+                    r"bench/(paired|side_by_side)")
 WITH_BOTH_TLS_ENGINES = r"e2e/(cert_command|certificate_reload|certificate_table|setup)|compatibility/end_to_end"
 WITH_ALL_INSTALLED_PROGRAMS = r"packages/(deb|release|source_install)|guest/.*|e2e/lifecycle|compatibility/end_to_end"
 

@@ -121,6 +121,10 @@ class Tools(unittest.TestCase):
             self.assertEqual(done.returncode, 1)
             self.assertIn(f"does not list '{command}' in its needs", done.stderr)
 
+    def test_ci_compiles_no_earlier_release(self):
+        needs = [command for name in stages.CI_STAGES for command in stages.STAGES[name].needs]
+        self.assertEqual([command for command in needs if command.startswith(stages.LATEST_RELEASE)], [])
+
     def test_older_scripts_are_checked_on_their_new_lines(self):
         def check(finding):
             return lint.check_scripts(["new.py"], {"old.py": [[3, 4]], "new.py": [[1, 1]]}, lambda _: [finding])
