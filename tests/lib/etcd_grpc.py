@@ -123,14 +123,19 @@ class WatchAnswer(Answer):
 
 
 class Client:
-    """Calls on one connection of its own. `authority` is what it calls the server, where that is not the endpoint."""
+    """Calls on one connection of its own. `authority` is what it calls the server, where that is not the endpoint.
+    `tls` is a certificates.Certificates."""
 
-    def __init__(self, endpoint, metadata=(), authority=None):
+    def __init__(self, endpoint, metadata=(), authority=None, tls=None):
         options = [("grpc.use_local_subchannel_pool", 1), ("grpc.max_receive_message_length", -1),
                    ("grpc.enable_http_proxy", 0)]
         if authority:
             options.append(("grpc.default_authority", authority))
-        self.channel = grpc.insecure_channel(endpoint, options=options)
+        if tls:
+            credentials = grpc.ssl_channel_credentials(tls.ca.read_bytes(), tls.key.read_bytes(), tls.cert.read_bytes())
+            self.channel = grpc.secure_channel(endpoint, credentials, options=options)
+        else:
+            self.channel = grpc.insecure_channel(endpoint, options=options)
         self.metadata = list(metadata)
 
     def close(self):
