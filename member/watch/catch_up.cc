@@ -74,7 +74,7 @@ void WatchGroup::catch_up(int64_t from, Index cohort) {
         }
       }
     }
-    pass_.deliver(*cohort, view->revision(), [&view] { return view; });
+    pass_.deliver(*cohort, done == view->revision() ? done : 0, [&view] { return view; });
   }
   const int64_t next = std::max(from, done + 1);
   turn_ = next + 1;

@@ -89,7 +89,7 @@ void WatchPass::add_placeholders(etcd::WatchIndex& index, std::string_view key,
   });
 }
 
-size_t WatchPass::deliver(etcd::WatchIndex& index, int64_t header_revision, ViewSource source) {
+size_t WatchPass::deliver(etcd::WatchIndex& index, int64_t final_revision, ViewSource source) {
   if (events_.empty()) return 0;
   etcd::ResponseHeader header = options_.identity;
   header.raft_term = options_.term();
@@ -100,7 +100,8 @@ size_t WatchPass::deliver(etcd::WatchIndex& index, int64_t header_revision, View
       for (size_t next = 0; next < interest->events.size();) {
         const Slice slice = slice_from(*interest, shaped.shape, next);
         next = slice.end;
-        header.revision = header_revision != 0 ? header_revision : slice.last_revision;
+        const bool ends_backlog = final_revision != 0 && next == interest->events.size();
+        header.revision = ends_backlog ? final_revision : slice.last_revision;
         if (slice.bytes == 0 || !send_slice(*interest, shaped, slice, header)) break;
       }
     }

@@ -39,10 +39,12 @@ class WatchPass {
   uint64_t sent_events() const { return sent_events_; }  // by this pass, ever, per watcher
 
   // Sends what was added to the watchers of that index and forgets it. `source` is called only if a
-  // view is needed. `header_revision` 0: of the response's last event.
+  // view is needed. A response has the revision of its last event in its header, because some
+  // clients resume after the header. As in etcd, the response that ends a backlog has the store's:
+  // pass that as `final_revision` if this pass reaches it, and 0 otherwise.
   using ViewSource = UniqueFunction<std::shared_ptr<const mvcc::View>()>;
   // Returns the number of watchers that it has parked.
-  size_t deliver(etcd::WatchIndex& index, int64_t header_revision, ViewSource source);
+  size_t deliver(etcd::WatchIndex& index, int64_t final_revision, ViewSource source);
   // Forgets what was added.
   void discard();
 

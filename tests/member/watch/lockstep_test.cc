@@ -16,7 +16,7 @@ struct Expected {
   int64_t from = 0;  // first revision it may see
   bool created = false;
   bool gone = false;
-  int64_t last_revision = 0;            // of the last event seen
+  int64_t last_revision = 0;            // of the last response
   std::vector<std::string> events;      // seen
   std::vector<int64_t> revisions;
 };
@@ -66,8 +66,9 @@ struct Modelled {
         w.events.push_back(describe(event));
         w.revisions.push_back(event.kv().mod_revision());
       }
-      w.last_revision = w.revisions.back();
-      ASSERT_GE(frame.header().revision(), w.last_revision);
+      // A client may resume after the header.
+      ASSERT_GE(frame.header().revision(), w.revisions.back());
+      w.last_revision = frame.header().revision();
     }
   }
 
@@ -253,6 +254,29 @@ TEST(WatchHistory, ManyStepsForWatchersThatBeginAtDifferentPlaces) {
     std::vector<int64_t> want;
     for (int64_t r = starts[id]; r <= rig.store.revision(); ++r) want.push_back(r);
     EXPECT_EQ(seen[static_cast<int64_t>(id)], want) << "start " << starts[id];
+  }
+}
+
+TEST(WatchHistory, OnlyTheEndOfABacklogHasTheStoresRevision) {
+  // A backlog is split by revisions, by bytes, by previous values, and around a large revision.
+  for (const auto& [keys, bytes] : {std::pair{1500, 1}, {100, 50'000}, {3, 5'000'000}}) {
+    Rig rig;
+    for (int i = 0; i < keys; ++i) rig.store.put("a" + std::to_string(i), std::string(bytes, 'v'));
+    for (int i = 0; i < keys; ++i) rig.store.del("a" + std::to_string(i));
+    rig.store.put("a", "last");
+    rig.store.put("other", "v");
+    rig.publish();
+    Client client(*rig.group);
+    client.stream->create({.key = "a", .end = "b", .start = 2, .shape = {.prev_kv = true}});
+    client.take();
+    rig.run();
+    ASSERT_GT(client.frames.size(), 2U);
+    int64_t resumes_at = 2;
+    for (const auto& frame : client.frames) {
+      ASSERT_EQ(frame.events(0).kv().mod_revision(), resumes_at) << keys << " keys";
+      resumes_at = frame.header().revision() + 1;
+    }
+    EXPECT_EQ(resumes_at, rig.store.revision() + 1);
   }
 }
 
