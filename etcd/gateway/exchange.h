@@ -29,6 +29,8 @@ struct Context {
   rpc::CallOptions options;
   transcode::BytesAs form = transcode::BytesAs::kBase64;  // both ways
   QueryFields query = {};
+  // The client sees HTTP/1 chunks. Some, such as etcd3gw, parse each chunk as one message.
+  bool chunked = false;
 
   // The encoded request message for one JSON value of the body.
   Result<std::string> request_from(std::string_view json) const;

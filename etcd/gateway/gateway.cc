@@ -120,15 +120,18 @@ Gateway::Gateway(env::Executor& executor, const TargetFor& target_for, etcd::Tok
 }
 
 std::unique_ptr<http::StreamHandler> Gateway::start(http::ServerStream& stream) {
-  const auto start = [this](http::ServerStream& request) { return start_request(request); };
+  const auto start = [this](http::ServerStream& request) {
+    return start_request(request, /*chunked=*/false);
+  };
   if (stream.upgradable() && websocket::asks_for_upgrade(stream.request())) {
     return start_websocket(stream, executor_, limits_, start);
   }
   if (asks_to_watch(stream.request())) return start_watch_get(stream, executor_, cors_, start);
-  return start_request(stream);
+  return start_request(stream, /*chunked=*/stream.http_major() == 1);
 }
 
-std::unique_ptr<http::StreamHandler> Gateway::start_request(http::ServerStream& stream) {
+std::unique_ptr<http::StreamHandler> Gateway::start_request(http::ServerStream& stream,
+                                                            bool chunked) {
   const http::RequestHead& head = stream.request();
   const auto refuse = [&](const Status& status, std::string_view path) {
     web::Answer answer;
@@ -148,6 +151,7 @@ std::unique_ptr<http::StreamHandler> Gateway::start_request(http::ServerStream& 
 
   const RouteInfo& info = routes_.at(*route);
   Context context{stream, info, executor_, transcoder_, limits_, cors_, /*options=*/{}, *form};
+  context.chunked = chunked;
   context.options.metadata = std::move(headers->metadata);
   std::erase_if(context.options.metadata,
                 [](const auto& entry) { return entry.first == etcd::PasswordAttempt::kMark; });

@@ -95,7 +95,7 @@ class Gateway {
     Gateway& owner;
   };
 
-  std::unique_ptr<http::StreamHandler> start_request(http::ServerStream& stream);
+  std::unique_ptr<http::StreamHandler> start_request(http::ServerStream& stream, bool chunked);
 
   env::Executor& executor_;
   const transcode::Transcoder& transcoder_;

@@ -4,6 +4,7 @@
 #include "common/base/client_memory.h"
 #include "common/web/answer.h"
 #include "etcd/gateway/exchange.h"
+#include "etcd/gateway/line_collector.h"
 #include "etcd/transcode/envelope.h"
 #include "etcd/transcode/json_splitter.h"
 #include "etcd/transcode/json_stream.h"
@@ -18,6 +19,9 @@ using transcode::Streaming;
 bool is_watch(const transcode::Route& route) {
   return route.grpc_path == "/etcdserverpb.Watch/Watch";
 }
+
+// The JSON is larger than the message, and exists twice for a moment.
+bool fits_as_json(size_t message_bytes) { return message_bytes <= client_memory::max_bytes() / 4; }
 
 class Stream final : public http::StreamHandler {
  public:
@@ -115,8 +119,7 @@ class Stream final : public http::StreamHandler {
   }
 
   void on_message(std::string_view message) {
-    // The JSON is larger, and exists twice for a moment.
-    if (message.size() > client_memory::max_bytes() / 4) {
+    if (!fits_as_json(message.size())) {
       return fail(
           resource_exhausted("gatehouse: a response of " + std::to_string(message.size()) +
                              " bytes is too large to convert to JSON in this server's memory; use "
@@ -135,11 +138,20 @@ class Stream final : public http::StreamHandler {
       streamed_ = std::make_unique<transcode::JsonStream>(
           *etcdserverpb::WatchResponse::descriptor(), bytes.size() + remaining, context_.form);
       json = R"({"result":)";
+      if (context_.chunked && fits_as_json(bytes.size() + remaining)) {
+        collector_ = std::make_unique<LineCollector>();
+      }
     }
     if (!streamed_->feed(bytes, json)) return fail(internal_error("malformed response"));
     if (remaining == 0) {
       std::exchange(streamed_, nullptr)->finish(json);
       json += "}\n";
+    }
+    if (collector_ != nullptr) {
+      collector_->append(json);
+      if (remaining > 0 && collector_->has_room()) return call_->want_message();
+      // Without room the rest is streamed, which clients that read lines still understand.
+      json = std::exchange(collector_, nullptr)->take();
     }
     send_text(json, http::ServerStream::kLowWater);
   }
@@ -173,6 +185,7 @@ class Stream final : public http::StreamHandler {
 
   void finish(const Status& status) {
     call_.reset();
+    if (std::exchange(collector_, nullptr) != nullptr) streamed_.reset();  // none of it was sent
     // Within a line, only a broken transfer can report a failure.
     if (streamed_ != nullptr) return context_.stream.abort(http::ErrorCode::kInternalError);
     std::string line;
@@ -200,6 +213,7 @@ class Stream final : public http::StreamHandler {
   std::unique_ptr<rpc::ClientCall> call_;
   std::unique_ptr<http::StreamHandler> rest_;  // after an early error: reads what still comes
   std::unique_ptr<transcode::JsonStream> streamed_;  // within a response that arrives in parts
+  std::unique_ptr<LineCollector> collector_;         // while that response is held back
   std::string waiting_;
   client_memory::Hold memory_;  // of requests
   bool body_ended_ = false;

@@ -6,6 +6,7 @@
 
 import http.client
 import json
+import resource
 
 import grpc
 from auth_support import AuthCase
@@ -21,6 +22,10 @@ from etcd_grpc import COMPACT, REVOKE, TXN, WATCH, Answer, fields, message, one
 KEYS = 6_000
 WITH_PREVIOUS = message(f1=LIST + message(f6=True))
 REST_WATCH = json.dumps({"create_request": {**REST_LIST, "prev_kv": True}})
+
+
+def read_chunk(response):
+    return response.fp.read(int(response.fp.readline(), 16) + 2)[:-2]
 
 
 class LargeDelete(AuthCase):
@@ -52,6 +57,44 @@ class LargeDelete(AuthCase):
                     one(kv.call("/etcdserverpb.Maintenance/HashKV", b"").fields, 2))
         for ours, etcds in zip(observe(cluster.OURS), observe(cluster.ETCD_34), strict=True):
             self.assertTrue(ours == etcds)  # too large for a diff
+
+    def test_each_rest_message_is_one_chunk(self):
+        for kind in (cluster.ETCD_34, cluster.OURS):
+            member, kv = self.filled(kind)
+            forwarding, mirroring = (self.proxy([member.endpoint], flag) for flag in ("--mirror-by-use=false", "--mirror=/k/"))
+            self.wait_for_mirror(mirroring, '"serving"')
+            watches = [self.open_http(server, "POST", "/v3/watch", REST_WATCH) for server in (member, forwarding, mirroring)]
+            for _ in range(2):
+                kv.put("/k/large", b"v" * 900_000)
+            kv.delete("/k/", "/k0")
+            for watch in watches:
+                events = []
+                while len(events) < KEYS + 3:
+                    if chunk := read_chunk(watch).strip():  # etcd sends the line break separately
+                        events += json.loads(chunk)["result"].get("events", [])
+                self.assertEqual(sum("prev_kv" in event for event in events), KEYS + 2)
+
+    def test_rest_messages_are_split_only_for_lack_of_memory(self):
+        member, kv = self.filled()
+        with cluster.sized_for(256 << 20):
+            proxy = self.proxy([member.endpoint], "--threads=2", "--mirror-by-use=false")
+        resource.prlimit(proxy.process.pid, resource.RLIMIT_DATA, resource.getrlimit(resource.RLIMIT_DATA))
+        for i in range(50):
+            kv.put(f"/large/{i}", b"%02d" % i * 500_000)
+        large = self.open_http(proxy, "POST", "/v3/watch?key=/large/&prefix&prev_kv")
+        large.readline()
+        before = cluster.memory(proxy, "VmHWM")
+        kv.delete("/large/", "/large0")
+        self.assertEqual(len(json.loads(large.readline())["result"]["events"]), 50)
+        self.assertLess(cluster.memory(proxy, "VmHWM") - before, 25 << 20)
+
+        # These fit only if they share a copy.
+        watches = [self.open_http(proxy, "POST", "/v3/watch", REST_WATCH) for _ in range(20)]
+        for watch in watches:
+            read_chunk(watch)
+        kv.delete("/k/", "/k0")
+        for watch in watches:
+            self.assertEqual(len(json.loads(read_chunk(watch))["result"]["events"]), KEYS)
 
     def test_a_range_compare_reaches_the_last_key(self):
         _, kv = self.filled()
