@@ -5,6 +5,7 @@ gatehouse_library(etcd
 add_subdirectory(canonical)
 add_subdirectory(transcode)
 add_subdirectory(access)
+add_subdirectory(concurrency)
 add_subdirectory(ui)
 add_subdirectory(gateway)
 add_subdirectory(services)
