@@ -14,6 +14,7 @@
 #include "proxy/dns/service_list.h"
 #include "proxy/key_space/confined.h"
 #include "proxy/local_services/api.h"
+#include "proxy/services/write.h"
 
 namespace gatehouse::proxy {
 
@@ -21,6 +22,7 @@ namespace {
 
 // Lets an uncontended Lock or Campaign finish: the proxy cannot see whether a call is queued.
 constexpr uint64_t kWaitingCallGraceMs = 250;
+constexpr uint64_t kLeaveQueuesPollMs = 10;
 
 bool waits_for_other_clients(std::string_view path) {
   const etcd::Rpc* const rpc = etcd::find_rpc(path);
@@ -107,6 +109,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
           [&] {
             upstream::Options upstream = options.upstream;
             upstream.shared_probes = &shared.probes;
+            upstream.voucher = shared.voucher.get();
             if (shared.account) upstream.account = &*shared.account;
             if (shared.call_limits) upstream.call_limits = &*shared.call_limits;
             upstream.connection_for = [this](const std::string& address) {
@@ -152,6 +155,12 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
   if (shared.order) services.order = &*shared.order;
   services::add_services(confined_ ? *confined_ : server_, upstream_, services, keep_alives_,
                          from_mirrors_);
+  if (shared.voucher) {
+    certificate_locks_.emplace(confined_ ? *confined_ : server_, upstream_, services.limits,
+                               shared.mirrors.any()
+                                   ? services::floor_raiser(from_mirrors_.reader, /*keys=*/true)
+                                   : nullptr);
+  }
   if (confined_) key_space::add_confined(server_, *confined_, *key_space_);
   if (options.feeds_mirrors && shared.mirrors.any()) {
     keeper_.emplace(shared.mirrors, upstream_, shared.mirror_metrics, shared.mirror_copies.get());
@@ -208,8 +217,13 @@ void Route::show() {
 }
 
 void Route::end_waiting_calls() {
-  waiting_calls_timer_.emplace(loop_,
-                               [this] { waiting_calls_.end_all(etcd::errors::kStopped.status()); });
+  waiting_calls_timer_.emplace(loop_, [this] {
+    // The open calls keep the process running, up to its drain timeout, until the keys are deleted.
+    if (certificate_locks_ && !certificate_locks_->leave_queues()) {
+      return waiting_calls_timer_->arm(kLeaveQueuesPollMs);
+    }
+    waiting_calls_.end_all(etcd::errors::kStopped.status());
+  });
   waiting_calls_timer_->arm(kWaitingCallGraceMs);
 }
 

@@ -33,6 +33,7 @@
 #include "proxy/identity/voucher.h"
 #include "proxy/key_space/key_space.h"
 #include "proxy/local_services/agent.h"
+#include "proxy/locks/certificate_locks.h"
 #include "proxy/mirror/keeper.h"
 #include "proxy/process.h"
 #include "proxy/registration/registration.h"
@@ -128,6 +129,7 @@ class Route {
   etcd::TokenCache& tokens() { return tokens_; }
   usage::Recorder& recorder() { return recorder_; }
   upstream::Upstream& members() { return upstream_; }
+  const identity::Voucher* voucher() const { return shared_.voucher.get(); }  // may be null
 
   void set_endpoints(const std::vector<std::string>& endpoints) {
     upstream_.set_endpoints(endpoints);
@@ -163,7 +165,7 @@ class Route {
   CallLog call_log_;
   usage::Recorder recorder_{
       loop_, *shared_.usage.meter,
-      usage::recorder_options(shared_.usage, shared_.process.audit.get(), shared_.name)};
+      usage::recorder_options(shared_.usage, voucher(), shared_.process.audit.get(), shared_.name)};
   rpc::LastingCalls waiting_calls_;
   std::optional<env::Timer> waiting_calls_timer_;
   std::optional<key_space::KeySpace> key_space_;  // where there is a namespace
@@ -173,6 +175,7 @@ class Route {
   services::KeepAlives keep_alives_;
   services::FromMirrors from_mirrors_;
   std::optional<mirror::Keeper> keeper_;  // of the loop that feeds them
+  std::optional<locks::CertificateLocks> certificate_locks_;
   rest::Targets rest_targets_;
   // The gateway's calls go to our own services where these know more than the members: there are
   // mirrors, a namespace, an order or spans, or the call lasts: a stream is to outlast its member,

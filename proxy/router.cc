@@ -18,6 +18,7 @@
 #include "etcd/v2keys/service.h"
 #include "proxy/admin/admin.h"
 #include "proxy/admin/members_page.h"
+#include "proxy/identity/certificate_users.h"
 #include "proxy/options/options.h"
 
 namespace gatehouse::proxy {
@@ -55,11 +56,7 @@ Router::Router(loop::EventLoop& loop, size_t index, Process& process, const Rout
     routes_.push_back(std::make_unique<Route>(loop, *shared, options,
                                               spans_ ? &spans_->tracer() : nullptr, lasting_));
     Route& route = *routes_.back();
-    RouteAccess& access = access_.try_emplace(&route, route, suffix).first->second;
-    if (shared->voucher) {
-      access.certificate_users.emplace(loop, *shared->voucher, access.members, process.logger,
-                                       /*polls=*/index == 0);
-    }
+    access_.try_emplace(&route, route, suffix);
     for (const std::string& host : options.hosts) by_host_.emplace(host, routes_.back().get());
     if (shared->name.empty()) others_ = routes_.back().get();
   }
@@ -154,12 +151,12 @@ template <typename Start>
 std::unique_ptr<http::StreamHandler> Router::as_caller(http::ServerStream& stream,
                                                        const Route* route, const Start& start) {
   if (route == nullptr || !stream.peer().certificate_verified) return start(stream);
-  std::optional<identity::CertificateUsers>& users = access_.at(route).certificate_users;
-  if (!users) return start(stream);
+  const identity::Voucher* const voucher = route->voucher();
+  if (voucher == nullptr) return start(stream);
   if (gateway::may_forge_certificate_user(stream, process_.browsers)) {
     return web::answer_now(stream, gateway::forged_certificate_answer(), web::Cors::none());
   }
-  return users->start(stream, start);
+  return identity::start_as_certificate_user(stream, *voucher, start);
 }
 
 std::unique_ptr<http::StreamHandler> Router::start(http::ServerStream& stream,

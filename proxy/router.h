@@ -30,7 +30,6 @@
 #include "common/rpc/server.h"
 #include "common/web/compression.h"
 #include "etcd/access/http_routes.h"
-#include "proxy/identity/certificate_users.h"
 #include "proxy/process.h"
 #include "proxy/route.h"
 
@@ -87,7 +86,6 @@ class Router {
     upstream::Target members;  // without the proxy's account
     etcd::PasswordTarget with_passwords;
     const std::string debug_source;  // what follows "loop N" in the names of its sources
-    std::optional<identity::CertificateUsers> certificate_users;
   };
 
   // The route is null only for rows that are served `without_cluster`.

@@ -10,6 +10,7 @@
 #include "etcd/gateway/on_behalf.h"
 #include "etcd/ui/member_urls.h"
 #include "etcd/ui/members.h"
+#include "proxy/identity/voucher.h"
 
 namespace gatehouse::admin {
 
@@ -54,10 +55,18 @@ class Statuses final : public http::StreamHandler {
     web::send(stream_, answer, web::Cors::none());
   }
 
+  // HTTP requests bypass the upstream, which would replace a certificate user's ticket.
+  std::string member_token() const {
+    const std::string token = caller_.token();
+    identity::Voucher* const voucher = parts_.upstream.options().voucher;
+    const auto user = voucher != nullptr ? voucher->user_of(token) : std::nullopt;
+    return user ? voucher->token_for(*user) : token;
+  }
+
   std::unique_ptr<httpio::OneRequest> ask(const std::string& address,
                                           httpio::OneRequest::Content content, uint64_t timeout_ms,
                                           httpio::OneRequest::Done done) {
-    if (const std::string token = caller_.token(); !token.empty()) {
+    if (const std::string token = member_token(); !token.empty()) {
       content.headers.add("authorization", token);
     }
     return std::make_unique<httpio::OneRequest>(parts_.upstream.executor(),

@@ -34,8 +34,14 @@ rpc::CallOptions AuthRevision::options_with(std::string token) const {
   return options;
 }
 
+void AuthRevision::update(UniqueFunction<void()> done) {
+  waiting_for_next_.push_back(std::move(done));
+  verify();
+}
+
 void AuthRevision::verify() {
   if (call_) return;
+  waiting_ = std::exchange(waiting_for_next_, {});
   call_ = rpc::call_unary(
       members_, "/etcdserverpb.KV/Txn", options_with(voucher_.token_for(kProbeUser)), "",
       [this](const rpc::CallResult& result, std::string_view) {
@@ -95,6 +101,8 @@ void AuthRevision::finish(const Status& status) {
     }
   }
   call_.reset();
+  for (auto& done : std::exchange(waiting_, {})) done();
+  if (!waiting_for_next_.empty()) verify();
 }
 
 }  // namespace gatehouse::identity

@@ -13,7 +13,9 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
+#include "common/base/unique_function.h"
 #include "common/env/executor.h"
 #include "common/log/log.h"
 #include "common/rpc/client.h"
@@ -30,12 +32,14 @@ class AuthRevision {
   AuthRevision(env::Executor& executor, Voucher& voucher, rpc::CallTarget& members,
                log::Logger logger, bool polls);
 
-  // Starts an update unless one is running.
-  void verify();
+  // Calls `done` when an update that began no earlier than now has succeeded or failed.
+  void update(UniqueFunction<void()> done);
 
  private:
   static constexpr uint64_t kTimeoutMs = 3000;
 
+  // Starts an update unless one is running.
+  void verify();
   void ask();
   // The revision is above `too_old`, and at most `accepted` unless that is 0.
   void search(uint64_t too_old, uint64_t accepted);
@@ -49,6 +53,8 @@ class AuthRevision {
   const bool polls_;
   bool key_refused_ = false;
   std::unique_ptr<rpc::ClientCall> call_;  // while an update is running
+  std::vector<UniqueFunction<void()>> waiting_;  // for the running update
+  std::vector<UniqueFunction<void()>> waiting_for_next_;
   env::Timer poll_timer_;
 };
 

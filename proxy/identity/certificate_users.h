@@ -1,48 +1,28 @@
-// CertificateUsers: clients that show a certificate and no token are, at the members, the user that
-// the certificate names, as if they had connected there:
+// A client that presents a certificate and no token is, at the members, the user that the
+// certificate names, as if it had connected there:
 //
-//   client ──certificate, CN=app──> proxy ──authorization: token of app──> member
+//   client ──certificate, CN=app──> listener ──ticket of app──> upstream ──token of app──> member
 //
-// A token is good for one revision of users and roles. A call that is refused because there is a
-// newer one makes the proxy ask for it; etcd's clients repeat such calls by themselves.
+// This is the first step. Tickets are described in voucher.h, the last step in
+// proxy/upstream/signed_call.h.
 //
-// Thread: the executor's.
+// Thread: the stream's.
 #pragma once
 
 #include <functional>
 #include <memory>
-#include <string_view>
 
-#include "common/env/executor.h"
-#include "common/env/lifetime.h"
 #include "common/http/exchange.h"
-#include "common/rpc/client.h"
-#include "proxy/identity/auth_revision.h"
 #include "proxy/identity/voucher.h"
 
 namespace gatehouse::identity {
 
-class CertificateUsers {
- public:
-  using Start = std::function<std::unique_ptr<http::StreamHandler>(http::ServerStream&)>;
+using StartRequest = std::function<std::unique_ptr<http::StreamHandler>(http::ServerStream&)>;
 
-  // The arguments are those of AuthRevision.
-  CertificateUsers(env::Executor& executor, Voucher& voucher, rpc::CallTarget& members,
-                   log::Logger logger, bool polls);
-  ~CertificateUsers();
-
-  // What `start` makes of the request, which has a token where its client needs one.
-  std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream, const Start& start);
-
- private:
-  class Vouched;
-
-  // A member's text, perhaps about the token.
-  void look_at(std::string_view text);
-
-  Voucher& voucher_;
-  AuthRevision revision_;
-  env::Lifetime lifetime_;  // for streams that outlive it
-};
+// Calls `start`. If only a certificate identifies the client, the request that it sees has the
+// user's ticket in the header "authorization".
+std::unique_ptr<http::StreamHandler> start_as_certificate_user(http::ServerStream& stream,
+                                                               const Voucher& voucher,
+                                                               const StartRequest& start);
 
 }  // namespace gatehouse::identity

@@ -1,10 +1,32 @@
 #include "proxy/identity/voucher.h"
 
+#include <span>
 #include <utility>
 
+#include "common/codec/base64.h"
+#include "common/codec/sha256.h"
+#include "common/env/entropy.h"
+#include "etcd/access/credentials.h"
 #include "etcd/web_token.h"
 
 namespace gatehouse::identity {
+namespace {
+
+// A ticket is this prefix, the name, a colon and the MAC. Both are in base64.
+constexpr std::string_view kTicketPrefix = "gatehouse-ticket:";
+
+std::string random_key() {
+  std::string key(codec::Sha256::kDigestBytes, '\0');
+  env::SystemEntropy().fill(std::as_writable_bytes(std::span(key)));
+  return key;
+}
+
+std::string digest_of(std::string_view bytes) {
+  const codec::Sha256::Digest digest = codec::sha256(bytes);
+  return {digest.begin(), digest.end()};
+}
+
+}  // namespace
 
 Result<std::unique_ptr<Voucher>> Voucher::open(const Options& options, Clock now) {
   Result<std::unique_ptr<tls::WebSignature>> signature =
@@ -17,7 +39,37 @@ Result<std::unique_ptr<Voucher>> Voucher::open(const Options& options, Clock now
 }
 
 Voucher::Voucher(Options options, std::unique_ptr<tls::WebSignature> signature, Clock now)
-    : options_(std::move(options)), signature_(std::move(signature)), now_(std::move(now)) {}
+    : options_(std::move(options)),
+      signature_(std::move(signature)),
+      now_(std::move(now)),
+      ticket_key_(random_key()) {}
+
+std::string Voucher::ticket_for(std::string_view user) const {
+  // The outer hash has an input of fixed length, which rules out length extension.
+  const std::string mac = digest_of(ticket_key_ + digest_of(user));
+  return std::string(kTicketPrefix) + codec::base64_encode(user) + ':' + codec::base64_encode(mac);
+}
+
+std::optional<std::string> Voucher::user_of(std::string_view ticket) const {
+  if (!ticket.starts_with(kTicketPrefix)) return std::nullopt;
+  const std::string_view rest = ticket.substr(kTicketPrefix.size());
+  Result<std::string> user = codec::base64_decode(rest.substr(0, rest.find(':')));
+  // Comparing digests keeps the time taken from revealing a prefix of the MAC.
+  if (!user.ok() || codec::sha256(ticket) != codec::sha256(ticket_for(*user))) return std::nullopt;
+  return *std::move(user);
+}
+
+std::optional<std::string> Voucher::caller_of(const rpc::Metadata& metadata) const {
+  static const env::PeerInfo no_certificate;
+  const etcd::Credentials caller = etcd::credentials_of(metadata, no_certificate);
+  return caller.kind == etcd::Credentials::Kind::kToken ? user_of(caller.value) : std::nullopt;
+}
+
+void Voucher::remove_tickets(rpc::Metadata& metadata) {
+  std::erase_if(metadata, [](const auto& entry) {
+    return entry.second.find(kTicketPrefix) != std::string::npos;
+  });
+}
 
 std::string Voucher::sign(const std::string& user, uint64_t revision) const {
   const std::string text =

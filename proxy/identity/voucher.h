@@ -1,5 +1,10 @@
-// Voucher: signs tokens for users by the key whose tokens the members take, for those of a proxy's
-// clients whom members would know by their certificate if they saw it.
+// Voucher: issues credentials for the clients that only a certificate identifies.
+//
+//   ticket  carries the user's name within the proxy, wherever another client has a token. It never
+//           changes or expires, so it can be stored and compared. A MAC with a random key of this
+//           voucher keeps clients from making one. It must not leave the process
+//   token   a JWT signed with the members' key. It is valid for five minutes, and only until users
+//           or roles change
 //
 // One for all loops. Threads: any.
 #pragma once
@@ -8,11 +13,14 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 
 #include "common/base/mutex.h"
 #include "common/base/result.h"
+#include "common/rpc/metadata.h"
 #include "common/tls/web_signature.h"
 
 namespace gatehouse::identity {
@@ -27,6 +35,14 @@ class Voucher {
   using Clock = std::function<int64_t()>;
 
   static Result<std::unique_ptr<Voucher>> open(const Options& options, Clock now);
+
+  std::string ticket_for(std::string_view user) const;
+  // Empty unless this voucher has issued the ticket.
+  std::optional<std::string> user_of(std::string_view ticket) const;
+  // The same for the credentials that identify a call.
+  std::optional<std::string> caller_of(const rpc::Metadata& metadata) const;
+  // Includes the copies that the REST gateway makes under other names.
+  static void remove_tickets(rpc::Metadata& metadata);
 
   // Takes milliseconds when the user is a new one, or the revision. Empty where the key is not good
   // for the algorithm.
@@ -54,6 +70,7 @@ class Voucher {
   const Options options_;
   const std::unique_ptr<tls::WebSignature> signature_;
   const Clock now_;
+  const std::string ticket_key_;
   std::atomic<uint64_t> revision_{1};  // that of a new cluster; 0 would mean "no user"
   Mutex mutex_;
   std::unordered_map<std::string, Token> tokens_ GUARDED_BY(mutex_);  // by user

@@ -171,8 +171,10 @@ void KeepAlives::on_message(std::string_view response) {
 
 void KeepAlives::on_finish(const rpc::CallResult& result) {
   rpc::CallResult kept = result;
-  if (std::exchange(resumed_, true) && client_ != nullptr &&
-      etcd::is_token_error(kept.status.message())) {
+  const bool token_refused = client_ != nullptr && etcd::is_token_error(kept.status.message());
+  // A new stream gets a new token if the proxy signs it. Any other token is the client's to renew.
+  const bool renewable = token_refused && upstream_.signs(options_.metadata);
+  if (std::exchange(resumed_, true) && token_refused && !renewable) {
     kept.status = must_reopen();
     attempts_ = kMaxAttempts;
   }
@@ -184,7 +186,8 @@ void KeepAlives::on_finish(const rpc::CallResult& result) {
     }
     return;
   }
-  if (kept.status.code() == StatusCode::kUnavailable && ++attempts_ < kMaxAttempts) return open();
+  const bool may_reopen = renewable || kept.status.code() == StatusCode::kUnavailable;
+  if (may_reopen && ++attempts_ < kMaxAttempts) return open();
   attempts_ = 0;
   const auto waiting = std::exchange(waiting_, {});
   for (const auto& [lease, calls] : waiting) {

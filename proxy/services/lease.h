@@ -8,7 +8,7 @@
 // for another error than Unavailable, the clients that wait get the error as the end of their
 // stream. A client's stream with a token or "hasleader" has an upstream stream of its own, which
 // moves in the same way; with "hasleader" its client also hears that there is none while nothing is
-// unanswered.
+// unanswered. A certificate user's upstream stream is also replaced when its token is refused.
 //
 // Thread: the loop's.
 #pragma once

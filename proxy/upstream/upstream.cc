@@ -14,6 +14,7 @@
 #include "proxy/upstream/own_call.h"
 #include "proxy/upstream/refused_call.h"
 #include "proxy/upstream/sign_in.h"
+#include "proxy/upstream/signed_call.h"
 
 namespace gatehouse::upstream {
 
@@ -28,12 +29,16 @@ Upstream::Upstream(env::Executor& executor, env::Entropy& entropy, DialerFor dia
       picker_(options_.balancer, entropy.next()),
       slow_start_(options_.slow_start_ms, entropy.next()) {
   if (options_.account != nullptr) sign_in_ = std::make_unique<SignIn>(*this, *options_.account);
+  if (options_.voucher != nullptr) {
+    signer_ = std::make_unique<Signer>(*this, *options_.voucher, /*polls=*/options_.tell_health);
+  }
   if (options_.endpoints.size() > 1) hold_timer_.arm(kFirstReportsMs);
   set_endpoints(options_.endpoints);
 }
 
 Upstream::~Upstream() {
   sign_in_.reset();
+  signer_.reset();
   CHECK_MSG(held_.empty(), "calls outlive their upstream");
   for (const auto* endpoints : {&endpoints_, &leaving_}) {
     for (const auto& endpoint : *endpoints) {
@@ -51,10 +56,21 @@ std::unique_ptr<rpc::ClientCall> Upstream::start(std::string_view path, CallKind
     }
     options_.account->sign(options);
   }
+  if (signer_) {
+    std::optional<std::string> user = signer_->voucher.caller_of(options.metadata);
+    if (user) {
+      return std::make_unique<SignedCall>(*this, *signer_, *std::move(user), path, kind,
+                                          std::move(options), handler);
+    }
+  }
   if (hold_timer_.armed()) {
     return std::make_unique<HeldCall>(*this, path, kind, std::move(options), handler);
   }
   return dispatch(path, kind, std::move(options), handler);
+}
+
+bool Upstream::signs(const rpc::Metadata& metadata) const {
+  return signer_ && signer_->voucher.caller_of(metadata).has_value();
 }
 
 std::unique_ptr<rpc::ClientCall> Upstream::dispatch(std::string_view path, CallKind kind,

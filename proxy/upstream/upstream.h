@@ -31,6 +31,10 @@
 #include "proxy/upstream/retry_budget.h"
 #include "proxy/upstream/slow_start.h"
 
+namespace gatehouse::identity {
+class Voucher;
+}  // namespace gatehouse::identity
+
 namespace gatehouse::upstream {
 
 class Account;
@@ -38,6 +42,7 @@ class Endpoint;
 class HeldCall;
 class SharedProbes;
 class SignIn;
+struct Signer;
 
 // Whether a call may be sent to a second member when it is not known if the first one executed it.
 // A call that surely did not start anywhere is always repeatable.
@@ -69,7 +74,8 @@ struct Options {
   // Whether that address speaks TLS is part of it.
   std::function<rpc::SubchannelOptions(const std::string& address)> connection_for;
   Account* account = nullptr;  // outlives the upstream; null: own calls go without a name
-  // One loop of several says in the log and the metrics which members are healthy.
+  identity::Voucher* voucher = nullptr;  // outlives the upstream; null: no certificate users
+  // One loop of several reports the members' health and polls the voucher's auth revision.
   bool tell_health = true;
   SharedProbes* shared_probes = nullptr;  // outlives the upstream; null: it probes by itself
 };
@@ -101,6 +107,9 @@ class Upstream final : private env::TurnEndHook {
   // with ResourceExhausted when all members that serve have as many calls as they may.
   std::unique_ptr<rpc::ClientCall> start(std::string_view path, CallKind kind,
                                          rpc::CallOptions options, rpc::ClientHandler& handler);
+
+  // Whether this is the metadata of a certificate user, for whom start() signs a current token.
+  bool signs(const rpc::Metadata& metadata) const;
 
   // Members come and go: connections to those that stay are kept, calls on those that go are
   // finished first.
@@ -192,6 +201,7 @@ class Upstream final : private env::TurnEndHook {
   const log::Logger logger_;
   const Metrics& metrics_;
   std::unique_ptr<SignIn> sign_in_;  // where there is an account
+  std::unique_ptr<Signer> signer_;   // where there is a voucher
   Picker picker_;
   SlowStart slow_start_;
   Preference preference_;

@@ -142,9 +142,12 @@ class ProxyAutopilot final : public ForwardedCall<gatehousepb::AutopilotRequest>
 
 }  // namespace
 
-Recorder::Options recorder_options(RouteUsage& shared, AuditLog* audit, std::string route) {
-  const auto identify = [&shared](const rpc::Metadata& metadata,
-                                  const env::PeerInfo& peer) -> std::optional<std::string> {
+Recorder::Options recorder_options(RouteUsage& shared, const identity::Voucher* voucher,
+                                   AuditLog* audit, std::string route) {
+  const auto identify = [&shared, voucher](
+                            const rpc::Metadata& metadata,
+                            const env::PeerInfo& peer) -> std::optional<std::string> {
+    if (auto user = voucher != nullptr ? voucher->caller_of(metadata) : std::nullopt) return user;
     const etcd::Credentials credentials = etcd::credentials_of(metadata, peer);
     if (credentials.in_header()) return shared.logins.find(credentials.value);
     return peer.certificate_common_name;

@@ -7,6 +7,7 @@
 
 #include "common/env/background_pool.h"
 #include "etcd/usage/recorder.h"
+#include "proxy/identity/voucher.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::usage {
@@ -17,7 +18,9 @@ struct RouteUsage {
   TokenUsers logins;
 };
 
-Recorder::Options recorder_options(RouteUsage& shared, AuditLog* audit, std::string route);
+// `voucher` and `audit` may be null.
+Recorder::Options recorder_options(RouteUsage& shared, const identity::Voucher* voucher,
+                                   AuditLog* audit, std::string route);
 
 // Adds the methods to the server of one loop. All references outlive its calls.
 void add_proxy_service(rpc::Server& server, upstream::Upstream& members, const RouteUsage& shared,

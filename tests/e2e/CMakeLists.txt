@@ -74,3 +74,11 @@ if(TEST e2e/watch_resume)
   set_tests_properties(e2e/watch_resume-soak PROPERTIES TIMEOUT 900 LABELS e2e SKIP_RETURN_CODE 77
     ENVIRONMENT "GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>;GATEHOUSE_ROUNDS=12")
 endif()
+
+if(TEST e2e/certificate_waits)
+  add_test(NAME e2e/certificate_waits-soak
+    COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/certificate_waits_test.py --proxy $<TARGET_FILE:gatehouse-proxy>
+            Expiry.outlast_the_token)
+  set_tests_properties(e2e/certificate_waits-soak PROPERTIES TIMEOUT 900 LABELS e2e SKIP_RETURN_CODE 77
+    ENVIRONMENT GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>)
+endif()

@@ -14,7 +14,8 @@
 namespace gatehouse::upstream::testing {
 
 struct OneMember {
-  explicit OneMember(Account* account = nullptr) : host(rig.host("m1:1")) {
+  explicit OneMember(Account* account = nullptr, identity::Voucher* voucher = nullptr)
+      : host(rig.host("m1:1")) {
     rpc::add_unary<etcdserverpb::StatusRequest, etcdserverpb::StatusResponse>(
         host.server, "etcdserverpb.Maintenance", "Status",
         [](rpc::ServerCall&, const etcdserverpb::StatusRequest&,
@@ -26,6 +27,7 @@ struct OneMember {
     options.endpoints = {"m1:1"};
     options.connection_for = [](const std::string&) { return rpc::SubchannelOptions(); };
     options.account = account;
+    options.voucher = voucher;
     upstream = std::make_unique<Upstream>(
         rig.sim, rig.entropy, [this](const std::string&) -> net::Dialer& { return *rig.dialer; },
         options, log.logger(), metrics);
