@@ -19,6 +19,10 @@ size_t bytes_of(const EntryRef& entry) {
   return entry ? Entry::overhead() + entry->record().size() + kAllocation : 0;
 }
 
+bool is_oversized(const Step& step) {
+  return step.complete && step.kept_bytes > Store::kMaxWindowBytes;
+}
+
 void charge_replaced(const Step& step) {
   for (const Change& change : step.changes) {
     // The reader's tree also keeps the leaf that the change has copied.
@@ -66,6 +70,7 @@ void Store::install(Tree tree, int64_t revision, bool new_history) {
   oldest_ = revision;
   oldest_tree_ = tree_;
   compacted_ = 0;
+  expired_ = 0;
   view_ = std::move(view);
   revision_.store(revision, std::memory_order_release);
   bytes_.store(record_bytes_ + Tree::node_bytes(tree_.size()), std::memory_order_relaxed);
@@ -78,6 +83,8 @@ Step& Store::pending(int64_t revision) {
     if (!pending_.empty()) pending_.back()->tree = tree_;
     pending_.push_back(std::make_shared<Step>());
     pending_.back()->revision = revision;
+    // A step copies each node at most once. Nodes can be emptier than average.
+    uncopied_bytes_ = kCopiedNodes + 2 * Tree::node_bytes(tree_.size());
   }
   return *pending_.back();
 }
@@ -92,16 +99,25 @@ EntryRef Store::before_step(const Step& step, std::string_view key,
 }
 
 void Store::record(Step& step, Change change, const EntryRef& replaced) {
-  step.kept_bytes += sizeof(Change) + kCopiedNodes + bytes_of(replaced);
+  const size_t copied = std::min(kCopiedNodes, uncopied_bytes_);
+  uncopied_bytes_ -= copied;
+  step.kept_bytes += sizeof(Change) + copied + bytes_of(replaced);
   if (change.deleted) step.kept_bytes += bytes_of(change.entry);
   step.record_bytes += bytes_of(change.entry) + bytes_of(change.previous);
   step.changes.push_back(std::move(change));
   if (step.kept_bytes <= kMaxWindowBytes) return;
+  step.complete = step.complete && may_exceed_window(step.kept_bytes);
+  if (step.complete) return;
   // trim() will drop the step before any reader sees it.
   for (Change& each : step.changes) {
     if (each.previous) unrecorded_.push_back(std::move(each.previous));
   }
   step.changes.clear();
+}
+
+bool Store::may_exceed_window(size_t bytes) const {
+  const MutexLock lock(mutex_);
+  return !cursors_.empty() && client_memory::has_room(bytes + client_memory::max_bytes() / 2);
 }
 
 void Store::put(int64_t revision, EntryRef entry) {
@@ -134,11 +150,17 @@ void Store::publish(int64_t revision) {
   {
     const MutexLock lock(mutex_);
     for (std::shared_ptr<Step>& step : pending_) {
-      window_bytes_ += step->kept_bytes;
+      if (is_oversized(*step)) {
+        oversized_.set(oversized_.bytes() + step->kept_bytes);
+        expired_ = std::max(expired_, step->revision);
+      } else {
+        window_bytes_ += step->kept_bytes;
+      }
       steps_.push_back(std::move(step));
     }
     trim();
     old = std::exchange(view_, std::move(view));
+    drop_expired_steps();
     revision_.store(revision, std::memory_order_release);
     bytes_.store(record_bytes_ + Tree::node_bytes(tree_.size()) + window_bytes_,
                  std::memory_order_relaxed);
@@ -170,7 +192,11 @@ void Store::trim() {
 void Store::drop_oldest_step() {
   const std::shared_ptr<const Step> gone = std::move(steps_.front());
   steps_.pop_front();
-  window_bytes_ -= gone->kept_bytes;
+  if (is_oversized(*gone)) {
+    oversized_.set(oversized_.bytes() - gone->kept_bytes);
+  } else {
+    window_bytes_ -= gone->kept_bytes;
+  }
   charge_replaced(*gone);
   oldest_ = gone->revision;
   oldest_tree_ = gone->tree;
@@ -196,7 +222,7 @@ std::optional<Tree> Store::at(int64_t revision) const {
 bool Store::steps(int64_t from, size_t limit,
                   std::vector<std::shared_ptr<const Step>>& out) const {
   const MutexLock lock(mutex_);
-  if (from <= oldest_) return false;
+  if (from <= oldest_ || view_->revision == 0) return false;
   for (auto it = first_from(steps_, from); it != steps_.end() && limit > 0; ++it, --limit) {
     out.push_back(*it);
   }
@@ -206,9 +232,37 @@ bool Store::steps(int64_t from, size_t limit,
 void Store::compact(int64_t revision) {
   const MutexLock lock(mutex_);
   // Watchers may begin at the compacted revision itself, so that its step stays.
-  while (!steps_.empty() && steps_.front()->revision < revision) drop_oldest_step();
-  oldest_ = std::max(oldest_, std::min(revision - 1, view_->revision));
+  expired_ = std::max(expired_, revision - 1);
   compacted_ = std::max(compacted_, revision);
+  drop_expired_steps();
+}
+
+void Store::drop_expired_steps() {
+  // Set before the cursors are read, so that one that moves meanwhile comes back here.
+  has_expired_ = oldest_ < expired_;
+  int64_t last = std::min(expired_, view_->revision);
+  for (const Cursor* cursor : cursors_) last = std::min(last, cursor->load() - 1);
+  while (!steps_.empty() && steps_.front()->revision <= last) drop_oldest_step();
+  oldest_ = std::max(oldest_, last);
+}
+
+void Store::add_cursor(const Cursor& cursor) {
+  const MutexLock lock(mutex_);
+  cursors_.push_back(&cursor);
+}
+
+void Store::move_cursor(Cursor& cursor, int64_t revision) {
+  if (cursor.load() == revision) return;
+  cursor = revision;
+  if (!has_expired_) return;
+  const MutexLock lock(mutex_);
+  drop_expired_steps();
+}
+
+void Store::remove_cursor(const Cursor& cursor) {
+  const MutexLock lock(mutex_);
+  std::erase(cursors_, &cursor);
+  drop_expired_steps();
 }
 
 int64_t Store::compacted() const {

@@ -13,8 +13,9 @@
 // a loop (ViewCache) for a mutex and one reference; reading it costs neither.
 //
 // The window is bounded by kMaxSteps and kMaxWindowBytes; the oldest step goes first. Entries that
-// readers keep beyond it count as client memory. A revision that exceeds the window by itself is
-// applied without recording its changes, and the window begins after it.
+// readers keep beyond it count as client memory. A revision that exceeds the window by itself stays
+// only while a cursor needs it, and counts as client memory too. If it would fill more than half of
+// that account, it is applied without recording its changes, and the window begins after it.
 #pragma once
 
 #include <atomic>
@@ -27,6 +28,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/client_memory.h"
 #include "common/base/mutex.h"
 #include "proxy/mirror/tree.h"
 
@@ -48,6 +50,7 @@ struct Step {
   Tree tree;
   size_t kept_bytes = sizeof(Step);  // what it keeps alive that the newest tree does not
   size_t record_bytes = 0;           // of the entries in `changes`
+  bool complete = true;              // false: `changes` was too large to keep
 };
 
 struct View {
@@ -94,12 +97,19 @@ class Store {
   // The tree at an older revision; nothing where the window does not reach, or what was compacted.
   std::optional<Tree> at(int64_t revision) const;
   // Appends the steps of revisions >= from, at most `limit`, in order. False when some may be
-  // missing: `from` is not above oldest().
+  // missing: `from` is not above oldest(), or the store is not filled.
   bool steps(int64_t from, size_t limit, std::vector<std::shared_ptr<const Step>>& out) const;
   // The cluster was compacted: what is older is not told here either.
   void compact(int64_t revision);
   // The last of these since reset(). What was before an event is not told where that is older.
   int64_t compacted() const;
+
+  // A cursor is the lowest revision that a reader still needs. Steps from there on survive a
+  // compaction, though not the limits of the window.
+  using Cursor = std::atomic<int64_t>;
+  void add_cursor(const Cursor& cursor);
+  void move_cursor(Cursor& cursor, int64_t revision);
+  void remove_cursor(const Cursor& cursor);
 
   // Of records and nodes of the newest tree and of the window.
   size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
@@ -111,6 +121,8 @@ class Store {
   // What a change of the pending step that replaces `replaced` tells as the pair before.
   EntryRef before_step(const Step& step, std::string_view key, const EntryRef& replaced) const;
   void trim() REQUIRES(mutex_);
+  bool may_exceed_window(size_t bytes) const;
+  void drop_expired_steps() REQUIRES(mutex_);
   void drop_oldest_step() REQUIRES(mutex_);
 
   // The feed's.
@@ -118,13 +130,18 @@ class Store {
   size_t record_bytes_ = 0;
   size_t published_record_bytes_ = 0;
   size_t max_bytes_ = SIZE_MAX;
+  size_t uncopied_bytes_ = 0;  // of nodes that the last pending step can still copy
   std::vector<std::shared_ptr<Step>> pending_;
   std::deque<EntryRef> unrecorded_;  // replaced by pending steps that exceed the window
 
   std::atomic<int64_t> revision_{0};
   std::atomic<uint64_t> history_{0};
   std::atomic<size_t> bytes_{0};
+  std::atomic<bool> has_expired_{false};  // some steps may be kept only for a cursor
   mutable Mutex mutex_;
+  std::vector<const Cursor*> cursors_ GUARDED_BY(mutex_);
+  int64_t expired_ GUARDED_BY(mutex_) = 0;            // steps up to here are kept only for cursors
+  client_memory::Hold oversized_ GUARDED_BY(mutex_);  // steps that are not in window_bytes_
   std::shared_ptr<const View> view_ GUARDED_BY(mutex_);
   std::deque<std::shared_ptr<const Step>> steps_ GUARDED_BY(mutex_);
   size_t window_bytes_ GUARDED_BY(mutex_) = 0;

@@ -17,8 +17,22 @@ bool WatchGroup::reaches(int64_t start) const {
   return mirror_.verified() && start > std::max(mirror_.store.oldest(), mirror_.store.compacted());
 }
 
+int64_t WatchGroup::position(const Watcher& watcher) const {
+  return synced(watcher) ? std::max(watcher.next - 1, known_) : watcher.next - 1;
+}
+
+void WatchGroup::tick() {
+  std::vector<Watcher*> watchers = index_.all<Watcher>();
+  std::erase_if(watchers, [](const Watcher* watcher) { return !watcher->progress_notify; });
+  std::ranges::sort(watchers, {}, &Watcher::id);
+  for (Watcher* watcher : watchers) {
+    if (!std::exchange(watcher->got_events, false)) watcher->owner->on_idle(*watcher);
+  }
+}
+
 int64_t WatchGroup::add(Watcher& watcher) {
   follow_history();
+  if (watchers_ == 0) mirror_.store.add_cursor(cursor_);
   const int64_t revision = mirror_.store.revision();
   if (watchers_ == 0) known_ = revision;
   ++watchers_;
@@ -27,6 +41,8 @@ int64_t WatchGroup::add(Watcher& watcher) {
   if (watchers_ > 1) metrics_.watchers_coalescing.add();
   watcher.group = this;
   watcher.next = watcher.start > 0 ? watcher.start : revision + 1;
+  const int64_t needed = watchers_ == 1 ? known_ + 1 : cursor_.load();
+  mirror_.store.move_cursor(cursor_, std::min(needed, watcher.next));
   if (watcher.next > known_) {
     index_.add(watcher);
   } else {
@@ -40,9 +56,10 @@ void WatchGroup::remove(Watcher& watcher) {
     index_.remove(watcher);
   } else {
     (watcher.parked ? parked_ : behind_).erase(watcher.place);
+    want_step();  // moves the cursor
   }
   watcher.group = nullptr;
-  --watchers_;
+  if (--watchers_ == 0) mirror_.store.remove_cursor(cursor_);
   mirror_.count_watchers(-1);
   metrics_.mirror_watchers.sub();
   if (watchers_ > 0) metrics_.watchers_coalescing.sub();
@@ -50,7 +67,8 @@ void WatchGroup::remove(Watcher& watcher) {
 
 void WatchGroup::fall_behind(Watcher& watcher, int64_t next) {
   watcher.next = next;
-  watcher.parked = !watcher.owner->can_send();
+  lowest_next_ = std::min(lowest_next_, next);
+  watcher.parked = !watcher.owner->can_send() || next > watcher.owner->ceiling();
   std::list<Watcher*>& there = watcher.parked ? parked_ : behind_;
   watcher.place = there.insert(there.end(), &watcher);
   if (!watcher.parked) want_step();
@@ -70,6 +88,21 @@ void WatchGroup::want_step() {
 void WatchGroup::release_pass() {
   steps_.clear();
   frames_.clear();
+  if (watchers_ > 0) move_cursor();
+}
+
+void WatchGroup::move_cursor() {
+  if (behind_.empty() && parked_.empty()) {
+    lowest_next_ = INT64_MAX;
+  } else if (const int64_t oldest = mirror_.store.oldest(); lowest_next_ <= oldest) {
+    lowest_next_ = INT64_MAX;
+    for (const std::list<Watcher*>* list : {&behind_, &parked_}) {
+      for (const Watcher* watcher : *list) {
+        if (watcher->next > oldest) lowest_next_ = std::min(lowest_next_, watcher->next);
+      }
+    }
+  }
+  mirror_.store.move_cursor(cursor_, std::min(known_ + 1, lowest_next_));
 }
 
 // ---- live
@@ -84,7 +117,9 @@ void WatchGroup::on_changed() {
 
 bool WatchGroup::follow_history() {
   const uint64_t history = mirror_.store.history();
-  if (std::exchange(history_, history) == history && mirror_.store.revision() >= known_) {
+  // Revision 0 is a store that was emptied because it grew too large.
+  const int64_t revision = mirror_.store.revision();
+  if (std::exchange(history_, history) == history && (revision == 0 || revision >= known_)) {
     return false;
   }
   all_fall_behind(0);
@@ -163,11 +198,11 @@ void WatchGroup::flush() {
       }
       if (frames_.empty()) continue;
       const bool large = frames_.bytes() > kMaxBuiltBytes;
-      frames_.set_header(mirror_.header(frames_.last_revision()));
+      set_header(frames_.last_revision());
       for (etcd::IndexedWatcher* each : shaped.watchers) {
         Watcher& watcher = static_cast<Watcher&>(*each);
         if (!large && watcher.next > frames_.last_revision()) continue;
-        if (!large && watcher.owner->can_send()) {
+        if (!large && watcher.owner->can_send() && header_revision_ <= watcher.owner->ceiling()) {
           deliver(watcher);
         } else {
           watcher.next = std::max(watcher.next, frames_.first_revision());
@@ -187,9 +222,15 @@ void WatchGroup::flush() {
   pending_.clear();
 }
 
+void WatchGroup::set_header(int64_t revision) {
+  header_revision_ = revision;
+  frames_.set_header(mirror_.header(revision));
+}
+
 // Sends the frames from the watcher's place on.
 void WatchGroup::deliver(Watcher& watcher) {
   watcher.got_events = true;
+  watcher.sent = header_revision_;
   metrics_.events_out.add(frames_.count_from(watcher.next));
   if (!watcher.fragment) return watcher.owner->send(frames_.response(watcher.id, watcher.next));
   frames_.fragments(watcher.id, watcher.next, kFragmentBytes,
@@ -218,6 +259,7 @@ void WatchGroup::step_behind() {
       fall_behind(watcher, watcher.next);
     }
   }
+  lowest_next_ = 0;
   release_pass();
   for (Watcher* watcher : out) {
     // While a client takes nothing only its place is kept.
@@ -245,17 +287,22 @@ void WatchGroup::dismiss() {
 // serves all.
 bool WatchGroup::catch_up(Watcher& watcher) {
   if (watcher.next > known_) return true;
-  const bool as_last = read_.from == watcher.next && read_.shape == watcher.shape &&
-                       read_.key == watcher.range->key && read_.end == watcher.range->end;
+  const int64_t ceiling = watcher.owner->ceiling();
+  if (watcher.next > ceiling) return false;
+  const bool as_last = read_.from == watcher.next && read_.done <= ceiling &&
+                       read_.shape == watcher.shape && read_.key == watcher.range->key &&
+                       read_.end == watcher.range->end;
   if (!as_last && !read_for(watcher)) return false;
   if (!frames_.empty()) deliver(watcher);
   if (large_) {
     read_.from = 0;
     watcher.got_events = true;
+    watcher.sent = read_.done;
     metrics_.events_out.add(large_->events());
     watcher.owner->send_large(std::move(large_));
   }
   watcher.next = std::max(watcher.next, read_.done + 1);
+  watcher.owner->on_advanced();
   return watcher.next > known_;
 }
 
@@ -279,9 +326,13 @@ bool WatchGroup::read_for(const Watcher& watcher) {
   compacted_ = mirror_.store.compacted();
   frames_.clear();
   int64_t done = watcher.next - 1;
+  const int64_t last = std::min(known_, watcher.owner->ceiling());
   bool cut = false;
   for (const auto& step : steps_) {
-    if (step->revision > known_) break;
+    if (step->revision > last) {
+      done = last;
+      break;
+    }
     if (frames_.bytes() >= kPassBytes) {
       cut = true;
       break;
@@ -301,10 +352,9 @@ bool WatchGroup::read_for(const Watcher& watcher) {
     }
     done = step->revision;
   }
-  if (!frames_.empty()) {
-    frames_.set_header(mirror_.header(std::max(known_, frames_.last_revision())));
-  }
-  if (!cut && steps_.size() < kPassSteps) done = std::max(done, known_);
+  if (!cut && steps_.size() < kPassSteps) done = last;
+  // Some clients resume after the header's revision, so it must not cover unsent events.
+  if (!frames_.empty()) set_header(done == known_ ? done : frames_.last_revision());
   read_ = {watcher.range->key, watcher.range->end, watcher.shape, watcher.next, done};
   return true;
 }

@@ -40,10 +40,16 @@ class WatchOwner {
  public:
   // False: events are kept back until WatchGroup::on_can_send().
   virtual bool can_send() const = 0;
+  // Later events are kept back too. After raising it, the owner unparks its watchers.
+  virtual int64_t ceiling() const { return INT64_MAX; }
   // One encoded etcdserverpb.WatchResponse. Must not call back into a group.
   virtual void send(std::string_view response) = 0;
   // The same for a large one. can_send() is false until all of it has been sent.
   virtual void send_large(std::unique_ptr<LargeResponse> response) = 0;
+  // A watcher that was behind has a new position. Must not call back into a group.
+  virtual void on_advanced() {}
+  // A periodic progress notification is due for a synced watcher.
+  virtual void on_idle(Watcher& /*watcher*/) {}
   // The group tells it no more, and `next` is the least revision that it has not had; 0: the
   // history that it had events of was replaced, as by a restore. The watcher is in no group any
   // more; it is the owner's to destroy.
@@ -64,6 +70,7 @@ struct Watcher : etcd::IndexedWatcher {
   // Of the group.
   WatchGroup* group = nullptr;
   int64_t next = 0;  // the least revision that it has not had; of a synced one L + 1, if higher
+  int64_t sent = 0;  // the header revision of its last events
   bool parked = false;
   std::list<Watcher*>::iterator place;  // among those behind, or parked
 };
@@ -86,6 +93,8 @@ class WatchGroup {
   // L. While there is no watcher, the store's revision.
   int64_t known() const { return watchers_ == 0 ? mirror_.store.revision() : known_; }
   bool synced(const Watcher& watcher) const { return watcher.interest != nullptr; }
+  // The watcher has been sent all events up to this revision.
+  int64_t position(const Watcher& watcher) const;
 
   // Whether a watcher may begin at this revision; 0: at the next. Not where the cluster was
   // compacted: releases differ in which deletions of that very revision they still tell.
@@ -98,6 +107,8 @@ class WatchGroup {
 
   // After a change of the mirror: delivers what is new.
   void on_changed();
+  // Calls on_idle() for watchers with progress_notify that have had no event since the last call.
+  void tick();
   // Gives all watchers back.
   void dismiss();
 
@@ -111,6 +122,7 @@ class WatchGroup {
   void fall_behind(Watcher& watcher, int64_t next);
   void want_step();
   void release_pass();
+  void move_cursor();
   void step_behind();
   // Whether it got to the end of what there is.
   bool catch_up(Watcher& watcher);
@@ -118,6 +130,7 @@ class WatchGroup {
   // Null unless the watcher's events of this step exceed kMaxBuiltBytes.
   std::unique_ptr<LargeResponse> large_response(const Watcher& watcher,
                                                 const std::shared_ptr<const Step>& step) const;
+  void set_header(int64_t revision);
   void deliver(Watcher& watcher);
 
   Mirror& mirror_;
@@ -128,6 +141,8 @@ class WatchGroup {
   etcd::WatchIndex index_;
   std::list<Watcher*> behind_;
   std::list<Watcher*> parked_;
+  Store::Cursor cursor_{0};  // registered while there are watchers
+  int64_t lowest_next_ = 0;  // of those behind or parked within the window; 0: to be computed
   env::Timer step_timer_;
 
   // A pass.
@@ -141,6 +156,7 @@ class WatchGroup {
   std::vector<etcd::Interest*> touched_;
   std::vector<Watcher*> stalled_;
   etcd::EventFrames frames_;
+  int64_t header_revision_ = 0;  // of the frames
   int64_t compacted_ = 0;  // the store's, as the pass began
   // What the frames are of, while those behind have their turn.
   struct Read {

@@ -70,18 +70,30 @@ class LargeEvents(AuthCase):
         self.check_delete("--mirror=/jobs/", "--namespace=/ns")
 
     def test_a_revision_beyond_the_mirrors_window(self):
-        proxy = self.deploy("--mirror=/small/")
-        client = self.client(proxy.endpoint)
+        client = self.client(self.deploy("--mirror=/jobs/").endpoint)
+        keys = KEYS + [b"/jobs/more/%02d" % i for i in range(40)]
+        for key in keys[len(KEYS):]:
+            client.put(key, VALUE)
+        watch = client.watch()
+        watch.create("/jobs/", "/jobs0", prev_kv=True)
+        client.delete("/jobs/", "/jobs0")
+        self.assertEqual(client.range("/jobs/", "/jobs0", serializable=True).count, 0)
+        self.assertEqual([old.key for _, _, old in watch.receive().events], keys)
+        client.put("/jobs/next", "v")
+        self.assertEqual([kv.key for _, kv, _ in watch.receive().events], [b"/jobs/next"])
+
+    def test_many_keys_are_deleted_and_compacted(self):
+        client = self.client(self.deploy("--mirror=/small/").endpoint)
         keys = [b"/small/%040d" % i for i in range(40_000)]
         for at in range(0, len(keys), 128):
             client.call(TXN, b"".join(message(f2=message(f2=message(f1=key))) for key in keys[at:at + 128]))
-        watch = client.watch()
-        watch.create("/small/", "/small0", prev_kv=True)
+        watch, untouched = client.watch(), client.watch()
+        watch.create("/small/", "/small0")
+        untouched.create("/small/next")
         client.delete("/small/", "/small0")
-        self.assertEqual(client.range("/small/", "/small0", serializable=True).count, 0)
-        self.assertTrue([old.key for _, _, old in watch.receive().events] == keys)
-        client.put("/small/next", "v")
-        self.assertEqual([kv.key for _, kv, _ in watch.receive().events], [b"/small/next"])
+        client.compact(client.put("/small/next", "v").revision)
+        self.assertTrue([kv.key for _, kv, _ in watch.events(len(keys) + 1)] == [*keys, b"/small/next"])
+        self.assertEqual([kv.key for _, kv, _ in untouched.events(1)], [b"/small/next"])
 
 
 if __name__ == "__main__":

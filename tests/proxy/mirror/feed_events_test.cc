@@ -14,7 +14,7 @@ namespace {
 class EventApplierTest : public ::testing::Test {
  protected:
   // Fills the store at revision 2, and returns a response that deletes everything at 3.
-  std::string fill(int keys) {
+  std::string fill(int keys, size_t last_value_bytes = 0) {
     Tree tree;
     etcdserverpb::WatchResponse response;
     for (int i = 0; i < keys; ++i) {
@@ -22,7 +22,9 @@ class EventApplierTest : public ::testing::Test {
       event.set_type(mvccpb::Event::DELETE);
       event.mutable_kv()->set_key(std::to_string(i));
       event.mutable_kv()->set_mod_revision(2);
+      if (i == keys - 1) event.mutable_kv()->mutable_value()->resize(last_value_bytes);
       tree.put(EntryRef::parse(event.kv().SerializeAsString()));
+      event.mutable_kv()->clear_value();
       event.mutable_kv()->set_mod_revision(3);
     }
     store.reset(std::move(tree), 2);
@@ -49,7 +51,7 @@ TEST_F(EventApplierTest, AnInterruptedRevisionIsInvisibleAndCanBeRepeated) {
 }
 
 TEST_F(EventApplierTest, ARevisionBeyondTheWindowChargesOnlyWhatReadersKeep) {
-  const std::string response = fill(50'000);
+  const std::string response = fill(50'000, Store::kMaxWindowBytes);
   const size_t held = client_memory::held_bytes();
   const EntryRef kept = store.view()->tree.get("7");
   ASSERT_TRUE(EventApplier(store, response.size()).feed(response));

@@ -54,6 +54,8 @@ class Client final : public WatchOwner {
     if (!std::exchange(in_fragments, response.fragment())) {
       ASSERT_GT(first, last[response.watch_id()]);
     }
+    EXPECT_GT(first, resumes_after[response.watch_id()]);
+    if (!in_fragments) resumes_after[response.watch_id()] = response.header().revision();
     if (response.fragment()) ++fragments;
     largest = std::max(largest, bytes.size());
     last[response.watch_id()] = response.events(response.events_size() - 1).kv().mod_revision();
@@ -76,6 +78,7 @@ class Client final : public WatchOwner {
   bool open = true;
   std::map<int64_t, std::vector<std::string>> got;
   std::map<int64_t, int64_t> last;
+  std::map<int64_t, int64_t> resumes_after;  // as Node's etcd3 does
   Left out;
   bool in_fragments = false;
   int fragments = 0;
@@ -384,6 +387,94 @@ TEST_F(WatchGroupTest, ALargeRevisionIsStreamedOnlyToWatchersWithALargeShare) {
     EXPECT_TRUE(group.synced(watcher));
     group.remove(watcher);
   }
+}
+
+struct OneWatcherTest : WatchGroupTest {
+  OneWatcherTest() {
+    watcher.owner = &client;
+    watcher.range = watched("w", "x");
+    group.add(watcher);
+  }
+  ~OneWatcherTest() override {
+    if (watcher.group != nullptr) group.remove(watcher);
+    client_memory::configure({});
+  }
+
+  // The compaction arrives before the group has seen the deletion.
+  void delete_and_compact(int keys, size_t value_bytes) {
+    group.remove(watcher);
+    watcher.shape.no_put = true;
+    group.add(watcher);
+    const std::string value(value_bytes, 'v');
+    const auto key = [](int i) { return "w" + std::to_string(i); };
+    for (int i = 0; i < keys; ++i) mirror.store.put(2, pair_of(key(i), value, 2, 2));
+    for (int i = 0; i < keys; ++i) mirror.store.erase(3, make_tombstone(key(i), 3));
+    mirror.store.publish(4);
+    mirror.store.compact(4);
+    group.on_changed();
+    executor.advance(10);
+  }
+  void read_on() {
+    client.open = true;
+    group.unpark(watcher);
+    executor.advance(10);
+  }
+
+  Client client;
+  Watcher watcher;
+};
+
+TEST_F(OneWatcherTest, NoHeaderOfABacklogCoversUnsentEvents) {
+  client.open = false;
+  for (int i = 0; i < 30; ++i) {
+    change(false, "w", pair_of("w", std::string(50'000, 'v'), 2, next_));
+    publish();
+  }
+  read_on();
+  EXPECT_EQ(client.got[0].size(), 30U);
+}
+
+TEST_F(OneWatcherTest, AMirrorThatGrowsTooLargeGivesTheWatcherBackWithItsPosition) {
+  client.open = false;
+  put("w");
+  publish();
+  mirror.set_state(State::kTooLarge);
+  mirror.store.reset(Tree(), 0);
+  group.on_changed();
+  EXPECT_EQ(client.out, (Left{{0, 2}}));
+}
+
+TEST_F(OneWatcherTest, ManyDeletionsSurviveACompaction) {
+  client_memory::configure({.max_bytes = size_t{64} << 20});
+  delete_and_compact(40'000, 1);
+  EXPECT_EQ(client.got[0].size(), 40'000U);
+  EXPECT_EQ(mirror.store.oldest(), 3);
+}
+
+TEST_F(OneWatcherTest, ARevisionBeyondTheWindowIsClientMemoryUntilItIsSent) {
+  const size_t held = client_memory::held_bytes();
+  client.open = false;
+  delete_and_compact(70, 1 << 20);
+  EXPECT_GT(client_memory::held_bytes(), held + Store::kMaxWindowBytes);
+  EXPECT_FALSE(group.reaches(3));
+  EXPECT_FALSE(mirror.store.at(3).has_value());
+  read_on();
+  EXPECT_EQ(client.got[0].size(), 70U);
+  EXPECT_EQ(client_memory::held_bytes(), held);
+}
+
+TEST_F(OneWatcherTest, AWatcherThatLeavesReleasesItsRevision) {
+  const size_t held = client_memory::held_bytes();
+  client.open = false;
+  delete_and_compact(70, 1 << 20);
+  group.remove(watcher);
+  EXPECT_EQ(client_memory::held_bytes(), held);
+}
+
+TEST_F(OneWatcherTest, WithoutMemoryForTheRevisionTheWatcherIsGivenBack) {
+  client_memory::configure({.max_bytes = size_t{64} << 20});
+  delete_and_compact(70, 1 << 20);
+  EXPECT_EQ(client.out, (Left{{0, 2}}));
 }
 
 }  // namespace
