@@ -171,7 +171,10 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
         [done = std::move(done)](const std::string& failure) mutable { done(failure.empty()); });
   });
   rpc::add_reflection(server_);
-  lasting.watch_over(server_, etcd::is_lasting_method);
+  // The watch service ends its streams itself, after sending their progress.
+  lasting.watch_over(server_, [](std::string_view path) {
+    return etcd::is_lasting_method(path) && path != "/etcdserverpb.Watch/Watch";
+  });
   waiting_calls_.watch_over(server_, waits_for_other_clients);
   server_metrics_.prepare(server_.methods());
   usage::add_proxy_service(server_, upstream_, shared.usage, shared.process.background,
@@ -217,6 +220,7 @@ void Route::show() {
 }
 
 void Route::end_waiting_calls() {
+  from_mirrors_.watch.stop();
   waiting_calls_timer_.emplace(loop_, [this] {
     // The open calls keep the process running, up to its drain timeout, until the keys are deleted.
     if (certificate_locks_ && !certificate_locks_->leave_queues()) {

@@ -119,7 +119,7 @@ class Route {
   std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream);
   std::unique_ptr<http::StreamHandler> start_local_services(http::ServerStream& stream);
 
-  // The proxy is stopping: ends the Lock and Campaign calls that are still waiting after a moment.
+  // The proxy is stopping: after a moment, ends watches and waiting Lock and Campaign calls.
   void end_waiting_calls();
 
   gateway::Gateway& rest() { return gateway_; }

@@ -60,17 +60,19 @@ void MemberWatches::open() {
                           std::move(options), *this);
   const std::deque<Creation> unanswered = std::exchange(creations_, {});
   for (auto& [member_id, watched] : watchers_) {
-    watched.progress_from = INT64_MAX;
-    creations_.push_back({member_id, watched, true});
-    call_->send(encode_create(watched.request, member_id, watched.next));
+    watched.attachment = {.resumed_at = watched.next};
+    send_creation({member_id, watched, true}, watched.next);
   }
   for (const Creation& creation : unanswered) {
-    if (creation.quiet) continue;
-    creations_.push_back(creation);
-    call_->send(encode_create(creation.watched.request, creation.member_id,
-                              creation.watched.request.start));
+    if (!creation.quiet) send_creation(creation, creation.watched.request.start);
   }
   if (cancelling_ != 0) call_->send(encode_cancel(cancelling_));
+}
+
+void MemberWatches::send_creation(Creation creation, int64_t start) {
+  creation.watched.attachment.earlier_requests = progress_.requests;
+  call_->send(encode_create(creation.watched.request, creation.member_id, start));
+  creations_.push_back(std::move(creation));
 }
 
 void MemberWatches::close() {
@@ -80,6 +82,7 @@ void MemberWatches::close() {
   history_id_ = 0;
   metrics_.member_watchers.sub(static_cast<int64_t>(watchers_.size()));
   watchers_.clear();
+  member_ids_.clear();
   creations_.clear();
   asked_ = false;
   waits_ = false;
@@ -89,51 +92,110 @@ void MemberWatches::close() {
 
 void MemberWatches::add(int64_t member_id, Watched watched) {
   metrics_.member_watchers.add();
+  member_ids_[watched.id] = member_id;
   watchers_.insert_or_assign(member_id, std::move(watched));
 }
 
 void MemberWatches::remove(int64_t member_id) {
-  if (watchers_.erase(member_id) > 0) metrics_.member_watchers.sub();
+  member_ids_.erase(watchers_.at(member_id).id);
+  watchers_.erase(member_id);
+  metrics_.member_watchers.sub();
 }
 
 void MemberWatches::create(const WatchCreate& request, int64_t id, int64_t member_id) {
   open();
   asked_ = true;
-  creations_.push_back({member_id, {.id = id, .request = request}, false});
-  call_->send(encode_create(request, member_id, request.start));
+  send_creation({member_id, {.id = id, .request = request}, false}, request.start);
 }
 
-int64_t MemberWatches::take_over(const WatchCreate& request, int64_t id, int64_t next) {
+void MemberWatches::take_over(const WatchCreate& request, int64_t id, int64_t next) {
   open();
   const int64_t member_id = next_member_id_++;
-  creations_.push_back({member_id, {.id = id, .request = request}, true});
-  add(member_id, {.id = id, .request = request, .next = next});
-  call_->send(encode_create(request, member_id, next));
-  return member_id;
+  const Watched watched{
+      .id = id, .request = request, .next = next, .attachment = {.resumed_at = next}};
+  add(member_id, watched);
+  send_creation({member_id, watched, true}, next);
 }
 
-void MemberWatches::cancel(int64_t member_id) {
+void MemberWatches::cancel(int64_t id) {
   open();
   asked_ = true;
-  cancelling_ = member_id;
-  call_->send(encode_cancel(member_id));
+  cancelling_ = member_id(id);
+  call_->send(encode_cancel(cancelling_));
 }
 
-void MemberWatches::give_up(int64_t member_id) {
-  remove(member_id);
-  if (watchers_.empty() && creations_.empty()) return close();
-  if (call_) call_->send(encode_cancel(member_id));
+bool MemberWatches::movable(int64_t id) const {
+  const Watched& watched = watchers_.at(member_id(id));
+  return call_ && !asked_ && watched.attachment.live && !watched.partial;
+}
+
+void MemberWatches::give_up(int64_t id) {
+  const int64_t gone = member_id(id);
+  remove(gone);
+  if (watchers_.empty()) return close();
+  call_->send(encode_cancel(gone));
+}
+
+void MemberWatches::note_accepted() {
+  if (!accepted_connection_) accepted_connection_ = upstream_.last_connection();
+}
+
+bool MemberWatches::delivered(int64_t revision) const {
+  return std::ranges::all_of(watchers_, [revision](const auto& entry) {
+    const Watched& watched = entry.second;
+    return !watched.diverged && std::max(watched.next - 1, watched.attachment.notified) >= revision;
+  });
+}
+
+bool MemberWatches::resuming() const {
+  return std::ranges::any_of(watchers_, [](const auto& entry) {
+    return entry.second.attachment.resumed_at != 0 && entry.second.attachment.notified == 0;
+  });
+}
+
+void MemberWatches::repeat_progress() {
+  if (!call_ || !call_->can_send() || watchers_.empty()) return;
+  replace_future_watchers();
+  request_progress(/*own=*/true);
+}
+
+// A watcher that was up to date resumes at a future revision, for which the member ignores progress
+// requests until the next write. A watcher without a start revision is equivalent, provided that
+// the member is at the watcher's position both before and after creating it.
+void MemberWatches::replace_future_watchers() {
+  if (!creations_.empty()) return;
+  for (const auto& [member_id, watched] : watchers_) {
+    const int64_t start = watched.attachment.resumed_at;
+    if (start <= progress_.revision || start == watched.request.start) continue;
+    const Watched replacement{
+        .id = watched.id, .request = watched.request, .next = progress_.revision + 1};
+    send_creation({next_member_id_++, replacement, true, member_id}, 0);
+  }
+}
+
+void MemberWatches::on_replacement(const Creation& creation, const WatchResponseHead& head) {
+  if (head.canceled) return;
+  const auto old = watchers_.find(creation.replaces);
+  const int64_t next = creation.watched.next;
+  if (old == watchers_.end() || asked_ || old->second.next != next || head.revision + 1 != next) {
+    return call_->send(encode_cancel(creation.member_id));
+  }
+  remove(creation.replaces);
+  add(creation.member_id, creation.watched);
+  call_->send(encode_cancel(creation.replaces));
+  if (creations_.empty() || creations_.front().replaces == 0) request_progress(/*own=*/true);
 }
 
 void MemberWatches::ask_progress() {
   open();
   progress_.own_from_ms = upstream_.executor().now_ms() + kClientProgressMs;
   request_progress(/*own=*/false);
+  replace_future_watchers();
 }
 
 void MemberWatches::request_progress(bool own) {
   progress_.own = own;
-  ++progress_.unanswered;
+  ++progress_.requests;
   call_->send(encode_progress());
 }
 
@@ -146,23 +208,29 @@ void MemberWatches::refresh_positions() {
   if (status && status->reliable_progress) progress_.reliable = true;
   if (!progress_.reliable || now_ms < progress_.own_from_ms) return;
   const bool behind = std::ranges::any_of(watchers_, [&](const auto& entry) {
-    return !status || std::max(entry.second.next, entry.second.progress_from) <= status->revision;
+    return !status || entry.second.next <= status->revision;
   });
   if (behind) request_progress(/*own=*/true);
 }
 
 void MemberWatches::on_progress(int64_t revision, std::string_view response) {
-  if (progress_.unanswered > 0) --progress_.unanswered;
+  ++progress_.answers;
   for (auto& [member_id, watched] : watchers_) {
-    if (progress_.reliable && revision >= watched.progress_from) {
-      watched.next = std::max(watched.next, revision + 1);
-    }
+    Attachment& attachment = watched.attachment;
+    // In etcd, the response to a creation can overtake the answer to an earlier progress request.
+    const bool included = progress_.gatehouse || revision > attachment.created_at ||
+                          progress_.answers > attachment.earlier_requests;
+    if (attachment.created_at == 0 || !included) continue;
+    attachment.notified = revision;
+    if (!progress_.reliable) continue;
+    attachment.live = true;
+    watched.next = std::max(watched.next, revision + 1);
   }
-  if (!progress_.own) owner_.on_member_progress(revision, response);
+  owner_.on_member_progress(revision, response, !progress_.own);
 }
 
 void MemberWatches::on_client_can_send() {
-  if (output_.sending_large() || !client_.can_send()) return;
+  if (output_.sending_large() || owner_.member_paused() || !client_.can_send()) return;
   if (const std::optional<Held> held = std::exchange(held_, std::nullopt)) {
     return held->remaining == 0 ? on_message(held->bytes) : on_part(held->bytes, held->remaining);
   }
@@ -173,7 +241,8 @@ void MemberWatches::on_events_sent(Watched& watched, bool fragment, int64_t next
   watched.partial = fragment;
   if (fragment || next == 0) return;
   watched.next = std::max(watched.next, next);
-  if (!asked_) owner_.on_member_told(watched.request, watched.id, next);
+  watched.attachment.live = true;
+  owner_.on_member_sent(watched.id, next - 1);
 }
 
 void MemberWatches::on_initial_metadata(const rpc::Metadata& metadata) {
@@ -181,7 +250,8 @@ void MemberWatches::on_initial_metadata(const rpc::Metadata& metadata) {
   for (const auto& [key, value] : metadata) {
     if (key == etcd::kHistoryKey) {
       note_history(value);
-      progress_.reliable = true;  // a Gatehouse member
+      progress_.reliable = true;
+      progress_.gatehouse = true;
     } else if (key != etcd::kHasLeaderKey) {
       for_client.emplace_back(key, value);
     }
@@ -207,7 +277,7 @@ void MemberWatches::on_resumed(const Creation& creation, const WatchResponseHead
   const auto found = watchers_.find(member_id);
   if (found == watchers_.end()) return;
   if (head.canceled) return end(member_id, as_end_of(response, found->second.id));
-  found->second.progress_from = creation.watched.progress_from;
+  found->second.attachment = creation.watched.attachment;
   if (!found->second.diverged) return;
   call_->send(encode_cancel(member_id));
   end(member_id, as_history_change(response, found->second.id));
@@ -241,8 +311,10 @@ void MemberWatches::finish(const rpc::CallResult& result, std::string_view last_
 
 void MemberWatches::on_message(std::string_view response) {
   resumption_.on_heard();
+  retried_ = false;
   if (hold(response, 0)) return;
   const WatchResponseHead head = parse_watch_response(response);
+  progress_.revision = std::max(progress_.revision, head.revision);
   if (head.created) {
     if (!creations_.empty()) on_created(head, response);
   } else if (head.watch_id == -1) {
@@ -255,9 +327,13 @@ void MemberWatches::on_message(std::string_view response) {
     } else if (head.events) {
       output_.relay(with_watch_id(response, id), head.fragment);
       on_events_sent(watched, head.fragment, next_revision(response));
-    } else {
+    } else if (head.revision + 1 >= watched.next || watched.next == watched.request.start) {
+      // Otherwise this member lags behind the watcher's previous source.
       watched.next = std::max(watched.next, head.revision + 1);
-      if (watched.request.progress_notify) output_.relay(with_watch_id(response, id));
+      if (watched.request.progress_notify) {
+        output_.relay(with_watch_id(response, id));
+        owner_.on_member_sent(id, head.revision);
+      }
     }
   }
   read_on();
@@ -289,7 +365,7 @@ void MemberWatches::on_part(std::string_view bytes, size_t remaining) {
 
 bool MemberWatches::hold(std::string_view bytes, size_t remaining) {
   // The rest of a response only meets a mirror's if it is being dropped.
-  if (!output_.sending_large() || relayed_) return false;
+  if (relayed_ || (!output_.sending_large() && !owner_.member_paused())) return false;
   held_ = {std::string(bytes), remaining, client_memory::Hold(bytes.size())};
   return true;
 }
@@ -305,7 +381,14 @@ void MemberWatches::read_on() {
 }
 
 bool MemberWatches::needs_new_token(const Creation& creation, std::string_view refusal) const {
+  if (creation.replaces != 0) return false;
   if (creation.quiet) return etcd::is_auth_error(refusal);
+  // A member forgets its simple tokens when it restarts. Its own clients lose their streams then,
+  // and log in again; a stream through the proxy would keep the dead token for ever.
+  if (accepted_connection_ && *accepted_connection_ != upstream_.last_connection() &&
+      (progress_.gatehouse ? etcd::is_token_error(refusal) : etcd::is_auth_error(refusal))) {
+    return true;
+  }
   if (!rpc::find(client_.metadata(), identity::kIssuedTokenHeader)) return false;
   // On a young stream the token cannot have expired: the key is wrong, and reopening would loop.
   constexpr uint64_t kYoungMs = 60'000;
@@ -320,15 +403,17 @@ void MemberWatches::on_created(const WatchResponseHead& head, std::string_view r
   if (head.canceled && needs_new_token(creation, head.cancel_reason)) {
     return finish({must_reopen(), {}, rpc::Executed::kMaybe}, response);
   }
-  progress_.member = mirror::header_of(response).member_id;
-  // The response to an earlier progress request can follow this one, and does not cover the
-  // watcher.
-  creation.watched.progress_from = progress_.unanswered > 0 ? head.revision + 1 : 0;
+  header_ = mirror::header_of(response);
+  progress_.member = header_.member_id;
+  const int64_t start = creation.quiet ? creation.watched.next : creation.watched.request.start;
+  creation.watched.attachment.created_at = head.revision;
+  creation.watched.attachment.live = start == 0 || start > head.revision;
+  if (creation.replaces != 0) return on_replacement(creation, head);
   if (creation.quiet) return on_resumed(creation, head, response);
   asked_ = false;
   if (head.canceled) return output_.relay(response);
   const WatchCreate request = creation.watched.request;
-  if (!owner_.on_member_created(request, id, creation.member_id)) {
+  if (!owner_.on_member_created(request, id, head.revision)) {
     return call_->send(encode_cancel(creation.member_id));
   }
   creation.watched.next = request.start > 0 ? request.start : head.revision + 1;
@@ -346,6 +431,10 @@ void MemberWatches::on_finish(const rpc::CallResult& result) {
   call_.reset();
   waits_ = false;
   held_.reset();
+  // The stream may have crossed a GOAWAY, after which the same member takes a new connection.
+  const bool unprocessed =
+      kept.executed == rpc::Executed::kNo && kept.status.code() == StatusCode::kUnavailable;
+  if (watchers_.empty() && asked_ && unprocessed && !std::exchange(retried_, true)) return open();
   if (watchers_.empty() || in_fragments() || !resumption_.on_end(kept)) {
     return finish(kept);
   }

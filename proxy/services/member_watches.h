@@ -25,6 +25,7 @@
 #include "common/base/client_memory.h"
 #include "common/rpc/client.h"
 #include "common/rpc/server.h"
+#include "etcd/response_header.h"
 #include "proxy/mirror/metrics.h"
 #include "proxy/services/passthrough.h"
 #include "proxy/services/resumption.h"
@@ -40,14 +41,19 @@ class MemberWatches final : private rpc::ClientHandler {
   // The client's stream. Ids without "member" are the client's.
   class Owner {
    public:
+    // While true, responses wait for on_client_can_send().
+    virtual bool member_paused() const = 0;
     // A creation that the client asked for was accepted; false: its id is taken by now, so that the
     // member is told to end it. Before the response is sent.
-    virtual bool on_member_created(const WatchCreate& request, int64_t id, int64_t member_id) = 0;
+    virtual bool on_member_created(const WatchCreate& request, int64_t id, int64_t revision) = 0;
     // Before the response that says so is sent.
     virtual void on_member_ended(int64_t id) = 0;
-    // Of this watcher all events below `next` have been sent. `request` is valid until give_up().
-    virtual void on_member_told(const WatchCreate& request, int64_t id, int64_t next) = 0;
-    virtual void on_member_progress(int64_t revision, std::string_view response) = 0;
+    // The watcher was sent events or a notification up to `revision`. May call give_up().
+    virtual void on_member_sent(int64_t id, int64_t revision) = 0;
+    // A notification for the stream, which the owner may send. `requested`: the last request was
+    // the client's. May call give_up() or close().
+    virtual void on_member_progress(int64_t revision, std::string_view response,
+                                    bool requested) = 0;
     // The client's next request may be read, perhaps.
     virtual void on_member_ready() = 0;
     virtual void on_member_finished(const rpc::CallResult& result) = 0;
@@ -65,11 +71,11 @@ class MemberWatches final : private rpc::ClientHandler {
   // What the client asks for; the answer goes to it as it comes. One at a time.
   void create(const WatchCreate& request, int64_t id) { create(request, id, next_member_id_++); }
   // With an id that the member has given already: it refuses that in its own words.
-  void create_again(const WatchCreate& request, int64_t id, int64_t member_id) {
-    create(request, id, member_id);
-  }
-  void cancel(int64_t member_id);
+  void create_again(const WatchCreate& request, int64_t id) { create(request, id, member_id(id)); }
+  void cancel(int64_t id);
   void ask_progress();
+  // Asks again, because the answer is missing or could not be used.
+  void repeat_progress();
   // Requests progress for the proxy's own use if the member has moved on, so that idle watchers do
   // not resume at a revision that has been compacted.
   void refresh_positions();
@@ -77,28 +83,52 @@ class MemberWatches final : private rpc::ClientHandler {
   bool asked() const { return asked_; }
   bool can_send() const { return !call_ || call_->can_send(); }
 
-  // Goes on with a watcher of which the client has had all below `next`. Returns its id there.
-  int64_t take_over(const WatchCreate& request, int64_t id, int64_t next);
-  // The client gets nothing more of it from here.
-  void give_up(int64_t member_id);
+  int64_t member_id(int64_t id) const { return member_ids_.at(id); }
+  // The watcher has been sent all events up to this revision.
+  int64_t position(int64_t id) const { return watchers_.at(member_id(id)).next - 1; }
+  // Whether all watchers have, according to the member.
+  bool delivered(int64_t revision) const;
+  bool reliable() const { return progress_.reliable; }
+  // Whether a watcher that the proxy has moved to this member may still be catching up.
+  bool resuming() const;
+  // Of the last creation.
+  const etcd::ResponseHeader& header() const { return header_; }
+
+  // Continues a watcher that has been sent all events below `next`.
+  void take_over(const WatchCreate& request, int64_t id, int64_t next);
+  // Whether the member has accepted the watcher, and no request or response is in flight for it.
+  bool movable(int64_t id) const;
+  // Cancels the watcher without notifying the client. Requires movable().
+  void give_up(int64_t id);
+  // A watcher was created with the stream's credentials, here or on a mirror.
+  void note_accepted();
 
   // The client takes messages again.
   void on_client_can_send();
   void close();
 
  private:
+  // A watcher's state on the current upstream stream.
+  struct Attachment {
+    int64_t resumed_at = 0;       // its start revision, if the proxy chose it
+    int64_t created_at = 0;       // the member's revision; 0 until it has accepted the watcher
+    size_t earlier_requests = 0;  // for progress, whose answers may not include the watcher
+    int64_t notified = 0;         // by the last notification for the stream that included it
+    bool live = false;            // its start revision was not compacted
+  };
   struct Watched {
     int64_t id;
     WatchCreate request;
     int64_t next = 0;       // the client has all below
     bool partial = false;   // and a part of a response, of which more fragments follow
     bool diverged = false;  // some of that is not in the current history
-    int64_t progress_from = INT64_MAX;  // the stream's progress covers it from this revision on
+    Attachment attachment{};
   };
   struct Creation {
     int64_t member_id;
     Watched watched;
     bool quiet;  // the client has had its answer long ago
+    int64_t replaces = 0;  // a member ID; see replace_future_watchers()
   };
   // A response that arrives in parts.
   struct Relayed {
@@ -107,7 +137,7 @@ class MemberWatches final : private rpc::ClientHandler {
     int64_t member_id = 0;
     bool fragment = false;
   };
-  // A message, or its first part, that arrived while a mirror's large response was being sent.
+  // A message, or its first part, that arrived during a pause or a mirror's large response.
   struct Held {
     std::string bytes;
     size_t remaining;
@@ -117,6 +147,9 @@ class MemberWatches final : private rpc::ClientHandler {
   void create(const WatchCreate& request, int64_t id, int64_t member_id);
   // Creates anew what was on the stream before.
   void open();
+  void send_creation(Creation creation, int64_t start);
+  void replace_future_watchers();
+  void on_replacement(const Creation& creation, const WatchResponseHead& head);
   bool in_fragments() const;
   // Ends the client's stream. `last_response` provides the header for cancellations.
   void finish(const rpc::CallResult& result, std::string_view last_response = {});
@@ -154,11 +187,15 @@ class MemberWatches final : private rpc::ClientHandler {
   std::unique_ptr<rpc::ClientCall> call_;  // while there is something to watch or to ask
   Resumption resumption_;
   std::map<int64_t, Watched> watchers_;  // by the member's id
+  std::map<int64_t, int64_t> member_ids_;  // by the client's id
   std::deque<Creation> creations_;       // not answered, in order
   int64_t next_member_id_ = 1;           // 0 would let it choose
   int64_t cancelling_ = 0;
   uint64_t history_id_ = 0;  // of the watchers' positions; 0: unknown
+  etcd::ResponseHeader header_;
+  std::optional<uint64_t> accepted_connection_;  // Upstream::last_connection() at the first watcher
   bool asked_ = false;
+  bool retried_ = false;  // a stream that no member had processed was opened again
   bool waits_ = false;  // for room towards the client
   std::unique_ptr<Relayed> relayed_;
   std::optional<Held> held_;
@@ -168,7 +205,10 @@ class MemberWatches final : private rpc::ClientHandler {
   struct Progress {
     uint64_t member = 0;    // its ID in the cluster
     bool reliable = false;  // see etcd/watch_progress.h
-    size_t unanswered = 0;
+    bool gatehouse = false;
+    int64_t revision = 0;  // the highest that the member has reported
+    size_t requests = 0;
+    size_t answers = 0;
     bool own = false;          // the last request was the proxy's, so the client gets no response
     uint64_t own_from_ms = 0;  // until then, the client may be waiting for one
   };

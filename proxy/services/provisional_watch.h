@@ -30,6 +30,7 @@ class ProvisionalWatch final : public mirror::WatchOwner {
   }
   void send(std::string_view) override { CHECK_MSG(false, "an event for an unconfirmed watcher"); }
   void send_large(std::unique_ptr<mirror::LargeResponse>) override { send({}); }
+  void on_idle(mirror::Watcher& watcher) override { stream_.on_idle(watcher); }
   void on_left(mirror::Watcher& watcher) override { stream_.on_left(watcher); }
 
  private:

@@ -11,20 +11,20 @@
 // An anonymous watcher needs an anonymous probe to succeed; see provisional_watch.h for outages.
 //
 // "From now on" is not before what the client can know of: a watcher with start_revision 0 is made
-// after a probe for the cluster's revision. A progress request is answered when the mirrors have
-// what such a probe finds and all watchers of the stream had it, and the member has answered for
-// its own.
+// after a probe for the cluster's revision. See watch_sequencer.h for progress notifications.
 //
-// A watcher goes on at a member, from the revision that it has got to, when its place falls out of
-// the window because its client does not read, and when its mirror goes. One that is a member's
-// goes on from a mirror when there is one by then, with the next event. The client sees one watcher
-// all the time. With "hasleader: true" a stream with watchers of mirrors ends with Unavailable
+// A watcher moves to a member, at its current revision, when it falls out of the mirror's window or
+// the mirror is dropped. A forwarded watcher moves to a mirror that can serve it at its next event
+// or refresh. The client notices neither.
+//
+// With "hasleader: true" a stream with watchers of mirrors ends with Unavailable
 // "etcdserver: no leader" after three seconds without any upstream watch.
 #pragma once
 
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <unordered_map>
 #include <vector>
 
 #include "common/debug/part.h"
@@ -49,6 +49,7 @@ class WatchService final : private mirror::Reader::Listener {
   // Resume points of forwarded watchers are refreshed this often, in turns of this many streams.
   static constexpr uint64_t kRefreshMs = 1000;
   static constexpr size_t kRefreshedStreams = 250;
+  static constexpr uint64_t kStopMs = 400;
 
   // All outlive it.
   WatchService(mirror::Reader& reader, Authorizer& authorizer, upstream::Upstream& upstream,
@@ -56,6 +57,8 @@ class WatchService final : private mirror::Reader::Listener {
   ~WatchService();  // after all its calls
 
   void add_to(rpc::Server& server);
+  // Ends all streams within kStopMs, after sending each watcher its resume point.
+  void stop();
   // An item for each watcher.
   void tell(debug::Part& part) const;
 
@@ -63,7 +66,7 @@ class WatchService final : private mirror::Reader::Listener {
   friend class WatchCall;
 
   void on_mirrors_changed() override;
-  void tick(const mirror::WatchGroup* only);
+  void end_streams();
   void look_for_leader();
   void refresh_positions();
   // Made when it is asked for first.
@@ -78,9 +81,13 @@ class WatchService final : private mirror::Reader::Listener {
     uint64_t ticks;  // seen, of its mirror
   };
   std::vector<Group> groups_;
+  std::unordered_map<const mirror::Mirror*, mirror::WatchGroup*> group_by_mirror_;
+  const mirror::MirrorList* list_ = nullptr;  // contains the mirrors of all groups; only compared
+  bool stopping_ = false;
   std::list<WatchCall*> calls_;
   env::Timer progress_timer_;
   env::Timer leader_timer_;
+  env::Timer stop_timer_{reader_.executor(), [this] { end_streams(); }};
   env::Timer refresh_timer_{reader_.executor(), [this] { refresh_positions(); }};
 };
 

@@ -150,6 +150,7 @@ class Upgrade(UpgradeCase):
         drained = idle.getresponse()
         self.assertEqual((drained.status // 100, drained.will_close), (2, True))
         wait_for(lambda: not created(users, RECORD), "the new process to apply a drain that the old one received")
+        self.assertEqual(list(watch.read()["result"]), ["header"])  # the resume point
         self.assertIn("server stopped", json.dumps(watch.read()))
         self.assertEqual(self.first.process.wait(10), 0)
         users.put("/app/key", "saved by the new process")

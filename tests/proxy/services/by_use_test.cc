@@ -224,10 +224,10 @@ TEST_F(ByUse, ManyWatchersOfAKeyBecomeOneAtTheMember) {
   EXPECT_EQ(member.watchers(), 12u);
   rig.sim.advance(Keeper::kLookMs + 10);
   EXPECT_EQ(mirrored(), Names{"/w/k"});
-  // Those that are there go over with their next event; new ones begin here.
+  // Existing watchers have moved without an event, and new ones begin on the mirror.
   WatchClient late(rig, *proxy);
   late.create("/w/k");
-  EXPECT_EQ(member.watchers(), 13u);
+  EXPECT_EQ(member.watchers(), 1U);
   std::string expected;
   for (int i = 0; i < 4; ++i) {
     const std::string revision = std::to_string(member.put("/w/k", std::to_string(i)));

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <set>
 #include <string>
@@ -63,6 +64,9 @@ class FakeMember {
   uint64_t cluster_id = 77;
   std::string version = "3.7.1";
   bool denies = false;
+  // Of the responses on streams of forwarded watchers, and on those of mirrors.
+  uint64_t watch_delay_ms = 0;
+  uint64_t feed_delay_ms = 0;
   int reads = 0;  // that asked for pairs
   int revisions_asked = 0;
   int progress_requests = 0;
@@ -74,6 +78,7 @@ class FakeMember {
     std::string key;
     std::string end;
     int64_t next;
+    int64_t start;
     mirror::KeyRange range() const { return {key, end}; }
   };
 
@@ -90,7 +95,12 @@ class FakeMember {
       etcdserverpb::WatchResponse answer;
       member_.set_header(answer.mutable_header());
       answer.set_watch_id(-1);
-      if (request.has_progress_request()) ++member_.progress_requests;
+      if (request.has_progress_request()) {
+        ++member_.progress_requests;
+        for (const auto& [id, watcher] : watchers) {
+          if (watcher.start > member_.revision) return call_.want_message();
+        }
+      }
       if (request.has_create_request()) {
         const auto& create = request.create_request();
         answer.set_created(true);
@@ -101,7 +111,8 @@ class FakeMember {
         } else {
           const int64_t from =
               create.start_revision() > 0 ? create.start_revision() : member_.revision + 1;
-          watchers[id] = {create.key(), create.range_end(), from};
+          watchers[id] = {create.key(), create.range_end(), from, create.start_revision()};
+          forwarded_ = id != 0;
           member_.last_watch_start = from;
           answer.set_watch_id(id);
         }
@@ -111,12 +122,15 @@ class FakeMember {
         answer.set_canceled(true);
         answer.set_watch_id(id);
       }
-      rpc::send_message(call_, answer);
+      send(answer);
       catch_up();
       call_.want_message();
     }
     void on_half_close() override {}
-    void on_cancel(const Status&) override { watchers.clear(); }
+    void on_cancel(const Status&) override {
+      watchers.clear();
+      delay_timer_.cancel();
+    }
 
     void catch_up() {
       for (auto& [id, watcher] : watchers) {
@@ -128,15 +142,32 @@ class FakeMember {
           if (watcher.range().contains(event.kv().key())) *answer.add_events() = event;
         }
         watcher.next = std::max(watcher.next, member_.revision + 1);
-        if (answer.events_size() > 0) rpc::send_message(call_, answer);
+        if (answer.events_size() > 0) send(answer);
       }
     }
 
     std::map<int64_t, Watcher> watchers;
 
    private:
+    void send(const etcdserverpb::WatchResponse& response) {
+      const uint64_t delay_ms = forwarded_ ? member_.watch_delay_ms : member_.feed_delay_ms;
+      delayed_.emplace_back(call_.executor().now_ms() + delay_ms, response);
+      send_due();
+    }
+    void send_due() {
+      const uint64_t now_ms = call_.executor().now_ms();
+      for (; !delayed_.empty(); delayed_.pop_front()) {
+        const auto& [due_ms, response] = delayed_.front();
+        if (due_ms > now_ms) return delay_timer_.arm(due_ms - now_ms);
+        rpc::send_message(call_, response);
+      }
+    }
+
     rpc::ServerCall& call_;
     FakeMember& member_;
+    bool forwarded_ = false;
+    std::deque<std::pair<uint64_t, etcdserverpb::WatchResponse>> delayed_;
+    env::Timer delay_timer_{call_.executor(), [this] { send_due(); }};
   };
 
   void set_header(etcdserverpb::ResponseHeader* header) const {

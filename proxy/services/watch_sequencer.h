@@ -1,0 +1,194 @@
+// WatchSequencer: the watchers of one client's stream. It moves them between mirrors and a member,
+// and decides when each source may send.
+//
+// Clients resume every watcher of a stream after the revision R of a progress notification. So all
+// events up to R precede the notification, and no later event does. The sources run independently
+// until the client requests progress, and then meet at R:
+//
+//   1. If there are mirrored watchers, a probe finds the cluster's revision, the minimum for R.
+//   2. If there are forwarded watchers, the member chooses R. Should a mirror have sent a later
+//      event by then, the mirrors are held and the member is asked again.
+//   3. The member's stream is paused while the mirrors deliver up to R. The notification follows.
+//
+// Held events stay at their source. As in etcd, a request is ignored while a watcher starts in the
+// future. One notification may answer several requests.
+//
+// Thread: the call's.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "common/base/client_memory.h"
+#include "common/base/unique_function.h"
+#include "common/debug/part.h"
+#include "proxy/mirror/reader.h"
+#include "proxy/mirror/watch_group.h"
+#include "proxy/services/member_watches.h"
+#include "proxy/services/provisional_watch.h"
+#include "proxy/services/watch_output.h"
+#include "proxy/services/watch_wire.h"
+
+namespace gatehouse::services {
+
+class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::Owner {
+ public:
+  // A progress request is dropped after this long, which releases the events that it holds.
+  static constexpr uint64_t kRequestMs = 5000;
+  static constexpr uint64_t kRetryMs = 100;
+  static constexpr size_t kMaxRequests = 64;
+
+  // The reader of the client's requests.
+  class Host {
+   public:
+    // The group that can take over a watcher at revision `next`, or null. A member has authorized
+    // the watcher.
+    virtual mirror::WatchGroup* group_for(const WatchCreate& request, int64_t next) = 0;
+    // The highest revision that the client's connection has seen, or 0 if all mirrors have it.
+    virtual int64_t floor() const = 0;
+    // ready() may have become true.
+    virtual void on_ready() = 0;
+    virtual void on_closed() = 0;
+
+   protected:
+    ~Host() = default;
+  };
+
+  // All outlive it. Call close() before destroying it.
+  WatchSequencer(Host& host, rpc::ServerCall& call, mirror::Reader& reader,
+                 upstream::Upstream& upstream, UpstreamLimits limits);
+
+  static size_t watcher_bytes(const WatchCreate& request);
+
+  // --- The client's requests, one at a time. Each is answered from here.
+  bool ready() const;
+  // The ID that the client has chosen, or else the next free one.
+  int64_t id_for(const WatchCreate& request);
+  void forward(const WatchCreate& request, int64_t id) { members_.create(request, id); }
+  // Unless `confirmed`, see provisional_watch.h.
+  void add(mirror::WatchGroup& group, const WatchCreate& request, int64_t id, bool confirmed);
+  void refuse(std::string_view reason);
+  // Requires has(id).
+  void refuse_duplicate(const WatchCreate& request, int64_t id);
+  void cancel(int64_t id);
+  void request_progress();
+
+  bool open() const { return open_; }
+  bool has(int64_t id) const { return slots_.contains(id); }
+  bool has_mirrored() const { return mirrored_ > 0; }
+  // Null unless a mirror feeds this watcher.
+  mirror::Mirror* mirror_of(int64_t id) const;
+  void describe(debug::Part& part) const;
+
+  // Call it from ServerHandler::on_can_send().
+  void resume();
+  // Moves forwarded watchers to mirrors, and updates the positions of the others.
+  void refresh();
+
+  // Brings the watchers up to date and then calls stop(). That may never happen.
+  void prepare_stop();
+  // Sends each watcher its resume point, and ends the stream because the proxy is stopping.
+  void stop();
+  void finish(const Status& status, const rpc::Metadata& trailing = {});
+  // Drops all watchers and sends nothing more.
+  void close();
+
+ private:
+  struct Slot {
+    WatchCreate request;
+    client_memory::StandingHold memory;
+    int64_t seen = 0;                          // the client's resume point is after this revision
+    std::unique_ptr<mirror::Watcher> watcher;  // null if it is forwarded
+    mirror::Mirror* mirror = nullptr;
+    std::unique_ptr<ProvisionalWatch> provisional;
+
+    int64_t last_seen() const;
+  };
+  struct Request {
+    int64_t minimum;  // from the probe; 0 if all watchers were forwarded
+    uint64_t deadline_ms;
+  };
+  class Wait final : public mirror::Reader::Waiter {
+   public:
+    explicit Wait(UniqueFunction<void(const Status&)> done) : done_(std::move(done)) {}
+    void on_reached(const Status& status) override { done_(status); }
+
+   private:
+    UniqueFunction<void(const Status&)> done_;
+  };
+
+  // mirror::WatchOwner
+  bool can_send() const override { return output_.can_send(); }
+  int64_t ceiling() const override { return ceiling_; }
+  void send(std::string_view response) override { output_.send(response); }
+  void send_large(std::unique_ptr<mirror::LargeResponse> response) override {
+    output_.send_large(std::move(response));
+  }
+  void on_advanced() override;
+  void on_idle(mirror::Watcher& watcher) override;
+  void on_left(mirror::Watcher& watcher) override;
+
+  // MemberWatches::Owner
+  bool member_paused() const override { return target() != 0; }
+  bool on_member_created(const WatchCreate& request, int64_t id, int64_t revision) override;
+  void on_member_ended(int64_t id) override { slots_.erase(id); }
+  void on_member_sent(int64_t id, int64_t revision) override;
+  void on_member_progress(int64_t revision, std::string_view response, bool requested) override;
+  void on_member_ready() override { host_.on_ready(); }
+  void on_member_finished(const rpc::CallResult& result) override;
+
+  // Watchers: watch_sequencer.cc
+  bool has_forwarded() const { return slots_.size() > mirrored_; }
+  Slot& new_slot(const WatchCreate& request, int64_t id);
+  void note_created(Slot& slot, int64_t revision);
+  int64_t attach(mirror::WatchGroup& group, Slot& slot, int64_t id, int64_t start);
+  void move_to_mirror(int64_t id, Slot& slot);
+  void move_to_mirrors();
+  void move_provisional_watchers();
+
+  // Progress: watch_sequencer_progress.cc
+  int64_t target() const { return ceiling_ == kNoCeiling ? 0 : ceiling_; }
+  mirror::Mirror* any_mirror() const;
+  int64_t highest_seen() const;
+  void on_probed();
+  void enqueue(int64_t minimum);
+  void on_retry();
+  void set_ceiling(int64_t ceiling);
+  void advance();
+  bool mirrors_delivered(int64_t revision);
+  void notify(int64_t revision, std::string_view response);
+  void drop_requests();
+  void send_resume_points();
+
+  static constexpr int64_t kNoCeiling = INT64_MAX;
+  static constexpr int64_t kHeld = 0;
+
+  Host& host_;
+  rpc::ServerCall& call_;
+  mirror::Reader& reader_;
+  bool open_ = true;
+  bool stopping_ = false;
+  std::map<int64_t, Slot> slots_;
+  int64_t next_id_ = 0;
+  size_t mirrored_ = 0;
+  WatchOutput output_;
+  MemberWatches members_;
+  env::Timer provisional_timer_{reader_.executor(), [this] { move_provisional_watchers(); }};
+
+  std::vector<Request> requests_;  // for progress, oldest first
+  int64_t ceiling_ = kNoCeiling;   // for the mirrors: kHeld in step 2, and R in step 3
+  bool rejected_ = false;          // the member's last answer could not be used
+  Wait probe_{[this](const Status&) { on_probed(); }};
+  Wait lagging_mirror_{[this](const Status& status) {
+    if (status.ok()) advance();
+  }};
+  env::Timer retry_timer_{reader_.executor(), [this] { on_retry(); }};
+  env::Timer resume_timer_{reader_.executor(), [this] { resume(); }};
+};
+
+}  // namespace gatehouse::services
