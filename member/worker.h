@@ -96,8 +96,8 @@ class Worker final : private admin::State {
   // The member is about to end: first what would never end by itself, watches among it; later
   // whatever still waits for the replica.
   void end_streams(const Status& why) {
+    watch_service_.shut_down();  // first, because it still sends progress
     lasting_.end_all(why);
-    watch_service_.shut_down();
   }
   void stop(const Status& why) { lane_->stop(why); }
 

@@ -83,7 +83,11 @@ bool Watcher::on_response(const pb::WatchResponse& response, const Take& take) {
       if (!response.canceled() && next > watch.request.start_revision()) {
         watch.request.set_start_revision(next);
       }
-      if (response.canceled()) made_.erase(found);
+      if (response.canceled()) {
+        made_.erase(found);
+      } else if (response.events().empty() && !watch.request.progress_notify()) {
+        return true;  // a stopping server only moves the resume point
+      }
     } else if (!made_.empty()) {
       tag = made_.begin()->second.tag;  // progress of all
     } else if (!making_.empty()) {

@@ -161,6 +161,7 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
         cors_(cors),
         request_(post_for(stream.request())),
         polls_(polls),
+        progress_notify_(asked.progress_notify),
         start_(std::move(start)),
         key_(asked.key),
         seen_revision_(asked.seen_revision),
@@ -229,9 +230,11 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
 
   void on_requested_progress() {
     if (polls_) return end_poll(204, {});
-    // An EventSource stores an ID without data, but dispatches no event.
-    stream_.send_body("id: " + std::to_string(next_revision_ - 1) + "\n\n");
+    send_id();
   }
+
+  // An EventSource stores an ID without data, but dispatches no event.
+  void send_id() { stream_.send_body("id: " + std::to_string(next_revision_ - 1) + "\n\n"); }
 
   // A response header cannot show that an ID is ahead of the cluster, because its member or mirror
   // may lag. A linearizable read can.
@@ -367,6 +370,8 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
       if (overdue_) time_out();
       return;
     }
+    // A stopping server sends progress to every watcher.
+    if (!last && !created && !progress_notify_ && !has_events(line)) return send_id();
     std::string event;
     if ((created || told > 0) && !last) event = "id: " + std::to_string(next_revision_ - 1) + "\n";
     if (last) event += is_result(line) ? "event: canceled\n" : "event: error\n";
@@ -420,6 +425,7 @@ class WatchGet final : public http::StreamHandler, private http::ServerStream {
   const web::Cors& cors_;
   http::RequestHead request_;
   const bool polls_;
+  const bool progress_notify_;
   const Start start_;
   const std::string key_;
   const int64_t seen_revision_;

@@ -83,6 +83,11 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
     stream_.reset();
     call_.finish(status);
   }
+  void shut_down() {
+    if (!stream_) return;
+    stream_->send_final_progress();
+    finish(etcd::errors::kStopped.status());
+  }
   bool open() const { return stream_.has_value(); }
 
   void tell(debug::Part& part) const {
@@ -245,9 +250,8 @@ void WatchService::shut_down() {
   stopped_ = true;
   leader_timer_.cancel();
   refusal_timer_.cancel();
-  for (WatchCall* call : streams_) {
-    if (call->open()) call->finish(etcd::errors::kStopped.status());
-  }
+  group_.deliver_pending();
+  for (WatchCall* call : streams_) call->shut_down();
 }
 
 void WatchService::poll_refusal() {

@@ -54,7 +54,8 @@ class WatchService {
   WatchService(const WatchService&) = delete;
   WatchService& operator=(const WatchService&) = delete;
 
-  // Ends all streams, and those that begin later at once. The group has no watcher afterwards.
+  // Sends watchers their progress and ends all streams. Later streams end at once. The group has no
+  // watcher afterwards.
   void shut_down();
 
   size_t streams() const { return streams_.size(); }

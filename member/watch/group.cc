@@ -28,6 +28,14 @@ WatchGroup::~WatchGroup() {
 
 int64_t WatchGroup::store_revision() const { return store_.view()->revision(); }
 
+int64_t WatchGroup::progress_of(const Watcher& watcher) const {
+  if (synced(watcher)) return known_;
+  for (const auto& [next, cohort] : cohorts_) {
+    if (watcher.index == cohort.get()) return std::max(watcher.next, next) - 1;
+  }
+  return watcher.next - 1;
+}
+
 int64_t WatchGroup::add(Watcher& watcher) {
   if (watchers_ == 0) {
     // In this order: watch_feed.h says why.
@@ -38,6 +46,7 @@ int64_t WatchGroup::add(Watcher& watcher) {
   metrics_.watchers.add();
   const int64_t revision = store_revision();
   watcher.next = watcher.start > 0 ? watcher.start : revision + 1;
+  watcher.last_sent = watcher.next - 1;
   if (watcher.next > known_) {
     synced_->add(watcher);
   } else {

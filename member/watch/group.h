@@ -78,6 +78,9 @@ class WatchGroup final : private env::TurnEndHook {
   const WatchGroupOptions& options() const { return options_; }
   env::Executor& executor() { return executor_; }
 
+  // Delivers the batches that have arrived, without waiting for the end of the turn.
+  void deliver_pending() { on_turn_end(); }
+
   // --- For WatchFeed.
   void on_batch(std::shared_ptr<const WatchFeed::Batch> batch);
 
@@ -89,6 +92,8 @@ class WatchGroup final : private env::TurnEndHook {
   // L, above. 0 while there is no watcher.
   int64_t known_revision() const { return known_; }
   bool synced(const Watcher& watcher) const { return watcher.index == synced_.get(); }
+  // The watcher's stream has been given all its events up to this revision.
+  int64_t progress_of(const Watcher& watcher) const;
 
   // A new watcher; its start is set. Sets its `next` and returns the revision for its created
   // frame: of the store, no event above it is missed and with start 0 none below it is seen.

@@ -241,6 +241,7 @@ bool WatchPass::look_up_previous(WatchEvent& event) {
 void WatchPass::send(Watcher& watcher) {
   WatchStream& stream = *watcher.stream;
   watcher.got_events = true;
+  watcher.last_sent = frames_.last_revision();
   sent_events_ +=
       watcher.next <= frames_.first_revision() ? frames_.count() : frames_.count_from(watcher.next);
   if (watcher.fragment) {
@@ -256,6 +257,7 @@ void WatchPass::send_large(Watcher& watcher, const Slice& slice, etcd::ResponseH
   // Also while catching up: the REST gateway must know from the start where the response ends.
   header.revision = slice.last_revision;
   watcher.got_events = true;
+  watcher.last_sent = slice.last_revision;
   watcher.stream->send(
       std::make_unique<LargeRevision>(options_, watcher, header, events_[numbers[slice.begin]].sub,
                                       events_[numbers[slice.end - 1]].last_sub, view()));

@@ -174,6 +174,15 @@ void WatchStream::on_progress_due() {
   send_control({.revision = revision});
 }
 
+void WatchStream::send_final_progress() {
+  // One notification per watcher, because Node's etcd3 throws on watch ID -1.
+  for (const auto& [id, watcher] : watchers_) {
+    // Older Go clients resume at a notification's revision, and would repeat an event there.
+    const int64_t revision = group_.progress_of(*watcher);
+    if (revision > watcher->last_sent) send_control({.watch_id = id, .revision = revision});
+  }
+}
+
 void WatchStream::arm_progress() {
   const WatchGroupOptions& options = group_.options();
   const uint64_t interval = std::max(options.progress_interval_ms, kMinProgressIntervalMs);

@@ -56,6 +56,9 @@ class WatchStream {
   // still on their way to this loop the answer comes right after them, one for all requests till
   // then.
   void request_progress();
+  // Call before ending the stream. Notifies each watcher that has advanced since its last event,
+  // so that it does not resume at a compacted revision.
+  void send_final_progress();
   // The sink's can_send() holds again.
   void on_can_send();
 

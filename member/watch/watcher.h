@@ -21,6 +21,8 @@ struct Watcher : etcd::IndexedWatcher {
   int64_t start = 0;  // start_revision as asked for; 0: from now on
   // Sees no event below. Where the index it is in has got further, that counts.
   int64_t next = 0;
+  // The revision of its last event, or the one before its start.
+  int64_t last_sent = 0;
 
   // With its stream until the client takes more, while it is in no index (ParkedWatchers).
   Watcher* parked_before = nullptr;

@@ -59,6 +59,11 @@ class Deployment:
     def endpoint(self, path):
         return self.proxies.get(path, self.target).endpoint
 
+    def compact(self):
+        """Compacts beyond the revision that follows any watcher's last event."""
+        self.observer.put("/unwatched", "1")
+        self.observer.compact(self.observer.put("/unwatched", "2").revision)
+
     def allow_failover(self):
         for detour in self._detours:
             detour.mend()

@@ -27,6 +27,7 @@ class Fault:
     failing_over: tuple[str, ...] = ()  # paths on which calls must end, and watches continue, before recover()
     proxy_flags: tuple[str, ...] = ()
     moves_leader = False
+    orderly = True  # a server that ends a watch stream sends progress first
     spares_mirrors = True
     spares_waiting_calls = True
 
@@ -46,6 +47,7 @@ class Fault:
 
 
 class MemberKilled(Fault):
+    orderly = False
     unharmed = ()
     failing_over = tuple(PROXY_FLAGS)
     moves_leader = True
@@ -61,6 +63,8 @@ class MemberKilled(Fault):
 class MemberStopped(MemberKilled):
     """The answers outlast the member's grace period."""
 
+    orderly = True
+
     def inject(self):
         self.member.process.terminate()
         check_clean_exit(self.member)
@@ -69,6 +73,7 @@ class MemberStopped(MemberKilled):
 class MemberRestarted(MemberKilled):
     """A step of a rolling upgrade: the answers continue while the member shuts down."""
 
+    orderly = True
     failing_over = ()
 
     def inject(self):
@@ -80,6 +85,7 @@ class MemberRestarted(MemberKilled):
 
 
 class MemberPaused(Fault):
+    orderly = False
     unharmed = ("direct",)
     failing_over = tuple(PROXY_FLAGS)
     moves_leader = True
@@ -93,6 +99,7 @@ class MemberPaused(Fault):
 
 
 class ProxyKilled(Fault):
+    orderly = False
     paths = tuple(PROXY_FLAGS)
     unharmed = ()
     spares_mirrors = spares_waiting_calls = False
@@ -108,6 +115,7 @@ class ProxyKilled(Fault):
 class ProxyStopped(ProxyKilled):
     """The answers outlast the drain timeout."""
 
+    orderly = True
     proxy_flags = ("--drain-timeout=1s",)
 
     def inject(self):

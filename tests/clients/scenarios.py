@@ -20,6 +20,8 @@ RETRY_S = 0.1
 class Scenario:
     """The steps run in the order of their definition. The fault follows begin(), and the recovery follows during_fault()."""
 
+    after_compaction = False  # the history is compacted between prepare() and begin(); only for orderly faults
+
     def __init__(self, name, driver, path, fault, large, seed):
         self.name, self.driver, self.path, self.fault, self.large, self.seed = name, driver, path, fault, large, seed
         self.prefix = f"/{name}/"
@@ -174,6 +176,18 @@ class Watch(Scenario):
         check_same(self.watch.events, expected, "events")
 
 
+class IdleWatch(Watch):
+    """A watcher whose last event was compacted survives an orderly stop."""
+
+    after_compaction = True
+
+    def begin(self):
+        self.call("list", prefix=self.prefix).result()  # the server has applied the compaction
+
+    def during_fault(self):
+        pass
+
+
 class Lease(Scenario):
     """A lease survives the fault and is renewed afterwards."""
 
@@ -232,4 +246,4 @@ class Lock(Scenario):
 
 
 SCENARIOS = {"list": List, "reading-txn": ReadingTxn, "writing-txn": WritingTxn, "delete": Delete, "watch": Watch,
-             "lease": Lease, "revoked-lease": RevokedLease, "lock": Lock}
+             "idle-watch": IdleWatch, "lease": Lease, "revoked-lease": RevokedLease, "lock": Lock}

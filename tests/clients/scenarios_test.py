@@ -37,6 +37,8 @@ def run_cases(fault, cases):
     failures, deployment = {}, fault.deployment
     try:
         run_step(cases, "prepare", failures)
+        if any(case.after_compaction for case in cases):
+            deployment.compact()
         run_step(cases, "begin", failures)
         deployment.allow_failover()
         fault.inject()
@@ -68,7 +70,8 @@ def run(options, directory, stack):
             fault = kind(Deployment(members, paths, options.proxy, kind.proxy_flags, directory, servers))
             cases = [SCENARIOS[scenario](f"{name}/{scenario}/{driver.language}/{path}", driver, path, fault,
                                          large[namespace_of(path)], options.seed)
-                     for scenario, driver, path in itertools.product(options.scenarios, drivers, paths)]
+                     for scenario, driver, path in itertools.product(options.scenarios, drivers, paths)
+                     if kind.orderly or not SCENARIOS[scenario].after_compaction]
             failed = run_cases(fault, cases)
         print(f"{name}: {len(cases)} cases, {sum(case.interrupted for case in cases)} permitted errors, {len(failed)} failures, "
               f"{time.monotonic() - began:.0f} s", flush=True)

@@ -77,6 +77,8 @@ class Client:
             if not create.start_revision:
                 create.start_revision = response.header.revision + 1
                 send(started=True)
+            if not response.created and not response.events:
+                create.start_revision = response.header.revision + 1
             for event in response.events:
                 create.start_revision = event.kv.mod_revision + 1
                 send(event=[entry(event.kv), entry(event.prev_kv) if event.HasField("prev_kv") else None])

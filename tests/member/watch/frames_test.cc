@@ -171,6 +171,23 @@ TEST_F(Frames, ManualProgressComesAfterWhatItAnnounces) {
   EXPECT_EQ(seen(), (Lines{"rev=2 id=1 created", "rev=2 id=1 +a=1@2"}));
 }
 
+TEST_F(Frames, FinalProgressCoversOnlyWhatWasSent) {
+  client.stream->create({.key = "idle"});
+  client.stream->create({.key = "current"});
+  client.stream->create({.key = "parked"});
+  client.stream->create({.key = "future", .start = 9});
+  seen();
+  client.window = 0;
+  client.stalled = true;
+  rig.store.put("other", "v");
+  rig.store.commit({{false, "current", "v"}, {false, "parked", "v"}});
+  rig.publish();
+  EXPECT_EQ(seen(), (Lines{"rev=3 id=1 +current=v@3"}));
+  client.stream->create({.key = "other", .start = 2});
+  client.stream->send_final_progress();
+  EXPECT_EQ(seen(), (Lines{"rev=3 id=4 created", "rev=3 id=0", "rev=2 id=2"}));
+}
+
 TEST_F(Frames, ARestoredStoreIsReadWhereTheWatcherStood) {
   client.stream->create({.key = "a"});
   rig.store.put("a", "1");

@@ -176,6 +176,8 @@ void run_seed(uint64_t seed) {
     } else if (dice < 87) {
       const int64_t low = std::max<int64_t>(1, rig.store.compacted());
       rig.store.compact_to(low + static_cast<int64_t>(random.below(static_cast<uint64_t>(rig.store.revision() - low + 1))));
+    } else if (dice < 89) {
+      m.client.stream->send_final_progress();
     } else if (dice < 92) {
       m.client.stream->request_progress();
     } else if (dice < 94) {
