@@ -117,7 +117,8 @@ bool ApplyLoop::apply(const raft::Entry& entry) {
       apply_in_background(entry, *request);
       return false;
     }
-    apply::Outcome outcome = applier_->apply(*request);
+    apply::Outcome outcome = request->kind == apply::Kind::kCompaction ? apply_compaction(*request)
+                                                                       : applier_->apply(*request);
     if (backend::is_damage(outcome.status)) return halt(*request, outcome.status);
     settle(*request, std::move(outcome));
     if (keys > 0) end_slice_if_due();
@@ -126,6 +127,16 @@ bool ApplyLoop::apply(const raft::Entry& entry) {
   }
   reached(entry);
   return true;
+}
+
+apply::Outcome ApplyLoop::apply_compaction(const apply::Request& request) {
+  finish_batch();  // watchers that are behind need a view with all earlier writes
+  times_.begin();
+  const std::shared_ptr<const mvcc::View> before = parts_.store.view();
+  apply::Outcome outcome = applier_->apply(request);
+  const int64_t compacted = parts_.store.read().compacted();
+  if (compacted > before->compacted()) feed_.announce({compacted, before});
+  return outcome;
 }
 
 void ApplyLoop::end_slice_if_due() {

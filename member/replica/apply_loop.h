@@ -113,6 +113,7 @@ class ApplyLoop final : public CommitSink {
   void end_slice_if_due();
   // False when it has to wait for what is done in the background.
   bool apply(const raft::Entry& entry);
+  apply::Outcome apply_compaction(const apply::Request& request);
   // Applies nothing from this entry on.
   bool give_up(const raft::Entry& entry, const Status& why);
   // The same, for a request whose effect depends on a damaged record. It has changed nothing.

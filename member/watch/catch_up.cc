@@ -37,12 +37,20 @@ void WatchGroup::resume_streams() {
 }
 
 void WatchGroup::catch_up(int64_t from, Index cohort) {
-  const std::shared_ptr<const mvcc::View> view = store_.view();
-  const int64_t to = std::min(from + kStepRevisions - 1, known_);
+  const std::shared_ptr<const mvcc::View> current = store_.view();
+  std::shared_ptr<const mvcc::View> view;
+  // Even a compaction at `from` removes previous values.
+  if (from <= current->compacted()) {
+    collect_compactions();
+    view = compacted_.find(from);
+  }
+  // A compaction that was announced meanwhile has nothing that the current view lacks.
+  if (view == nullptr || view->compacted() >= current->compacted()) view = current;
+  const int64_t to = std::min({from + kStepRevisions - 1, known_, view->revision()});
   take_up_cohorts(from, to, *cohort);
-  if (from < view->compacted()) {
-    cancel_compacted(*view, *cohort, from);
-    from = view->compacted();
+  if (from < current->compacted()) {
+    cancel_compacted(*cohort, from, view->compacted(), current->compacted());
+    from = std::max(from, view->compacted());
   }
   if (cohort->empty()) return;
 
@@ -74,7 +82,7 @@ void WatchGroup::catch_up(int64_t from, Index cohort) {
         }
       }
     }
-    pass_.deliver(*cohort, done == view->revision() ? done : 0, [&view] { return view; });
+    pass_.deliver(*cohort, done == current->revision() ? done : 0, [&view] { return view; });
   }
   const int64_t next = std::max(from, done + 1);
   turn_ = next + 1;
@@ -91,12 +99,31 @@ void WatchGroup::take_up_cohorts(int64_t from, int64_t to, etcd::WatchIndex& coh
   }
 }
 
-void WatchGroup::cancel_compacted(const mvcc::View& view, etcd::WatchIndex& cohort, int64_t from) {
+void WatchGroup::on_compaction() {
+  collect_compactions();
+  compacted_.trim();
+}
+
+void WatchGroup::collect_compactions() {
+  for (WatchFeed::Compaction& each : feed_.take_compactions(*link_))
+    compacted_.add(std::move(each));
+}
+
+bool WatchGroup::needs_history(int64_t first, int64_t last) const {
+  if (watchers_ == 0) return false;
+  if (known_ < last) return true;  // batches that are still on their way may park watchers
+  if (!cohorts_.empty() && cohorts_.begin()->first <= last) return true;
+  const auto parked = parked_at_.lower_bound(first);
+  return parked != parked_at_.end() && parked->first <= last;
+}
+
+void WatchGroup::cancel_compacted(etcd::WatchIndex& cohort, int64_t from, int64_t oldest,
+                                  int64_t compacted) {
   for (Watcher* watcher : cohort.all<Watcher>()) {
     watcher->next = std::max(watcher->next, from);
-    if (watcher->next >= view.compacted()) continue;
+    if (watcher->next >= oldest && !watcher->too_old) continue;
     if (watcher->stream->can_send()) {
-      watcher->stream->cancel_compacted(*watcher, view.compacted());  // the watcher is gone
+      watcher->stream->cancel_compacted(*watcher, compacted);  // the watcher is gone
     } else {
       cohort.remove(*watcher);
       watcher->stream->park(*watcher);

@@ -36,6 +36,22 @@ void WatchFeed::publish(std::vector<mvcc::Change> changes, int64_t revision,
   }
 }
 
+void WatchFeed::announce(const Compaction& compaction) {
+  const MutexLock lock(mutex_);
+  for (const std::shared_ptr<Link>& link : links_) {
+    if (!link->listening) continue;
+    link->compactions.push_back(compaction);
+    link->executor->post([link] {
+      if (link->group != nullptr) link->group->on_compaction();
+    });
+  }
+}
+
+std::vector<WatchFeed::Compaction> WatchFeed::take_compactions(Link& link) {
+  const MutexLock lock(mutex_);
+  return std::exchange(link.compactions, {});
+}
+
 void WatchFeed::post(const std::shared_ptr<Link>& link, std::shared_ptr<const Batch> batch) {
   link->queued_bytes.fetch_add(batch->bytes, std::memory_order_relaxed);
   metrics_.pending_events.add(static_cast<int64_t>(batch->changes.size()));
@@ -62,6 +78,7 @@ std::shared_ptr<WatchFeed::Link> WatchFeed::attach(env::Executor& executor, Watc
 void WatchFeed::detach(const std::shared_ptr<Link>& link) {
   link->group = nullptr;
   const MutexLock lock(mutex_);
+  link->compactions.clear();  // a posted task may keep the link beyond the store
   links_.erase(std::remove(links_.begin(), links_.end(), link), links_.end());
 }
 

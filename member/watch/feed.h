@@ -16,7 +16,7 @@
 //     the batch, for it is not above what it knows.
 // The mutex is held for a few instructions per batch and never while events are matched or sent.
 //
-// Thread: publish() by one thread; the rest is for WatchGroup, on its own.
+// Thread: publish() and announce() by one thread; the rest is for WatchGroup, on its own.
 #pragma once
 
 #include <atomic>
@@ -52,6 +52,14 @@ class WatchFeed {
   void publish(std::vector<mvcc::Change> changes, int64_t revision,
                std::shared_ptr<const mvcc::View> view = nullptr);
 
+  struct Compaction {
+    int64_t revision = 0;
+    std::shared_ptr<const mvcc::View> before;  // has all writes that precede the compaction
+  };
+  // Call before the Store::publish() that shows the compaction, so that a group which sees it in
+  // the store also finds it with take_compactions().
+  void announce(const Compaction& compaction);
+
   // --- For WatchGroup.
 
   struct Batch {
@@ -67,6 +75,7 @@ class WatchFeed {
     WatchGroup* group = nullptr;  // only on the executor's thread
     bool listening = false;       // under the feed's mutex
     std::atomic<size_t> queued_bytes{0};
+    std::vector<Compaction> compactions;  // under the feed's mutex
   };
 
   // The group is told of batches on its executor, by WatchGroup::on_batch, while it listens and
@@ -74,6 +83,7 @@ class WatchFeed {
   std::shared_ptr<Link> attach(env::Executor& executor, WatchGroup& group);
   void detach(const std::shared_ptr<Link>& link);
   void listen(Link& link, bool on);
+  std::vector<Compaction> take_compactions(Link& link);
 
  private:
   void post(const std::shared_ptr<Link>& link, std::shared_ptr<const Batch> batch);

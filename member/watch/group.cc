@@ -17,6 +17,9 @@ WatchGroup::WatchGroup(env::Executor& executor, WatchFeed& feed, const mvcc::Sto
       metrics_(options_.metrics != nullptr ? *options_.metrics : WatchMetrics()),
       link_(feed.attach(executor, *this)),
       synced_(std::make_unique<etcd::WatchIndex>()),
+      compacted_(
+          executor, [this](int64_t first, int64_t last) { return needs_history(first, last); },
+          options_.limit_pin),
       pass_(options_),
       step_timer_(executor, [this] { step(); }) {}
 
@@ -44,12 +47,14 @@ int64_t WatchGroup::add(Watcher& watcher) {
   }
   ++watchers_;
   metrics_.watchers.add();
-  const int64_t revision = store_revision();
+  const std::shared_ptr<const mvcc::View> current = store_.view();
+  const int64_t revision = current->revision();
   watcher.next = watcher.start > 0 ? watcher.start : revision + 1;
   watcher.last_sent = watcher.next - 1;
   if (watcher.next > known_) {
     synced_->add(watcher);
   } else {
+    watcher.too_old = watcher.next < current->compacted();
     metrics_.slow_watchers.add();
     Index& cohort = cohorts_[watcher.next];
     if (cohort == nullptr) cohort = std::make_unique<etcd::WatchIndex>();
@@ -61,7 +66,11 @@ int64_t WatchGroup::add(Watcher& watcher) {
 
 void WatchGroup::remove(Watcher& watcher) {
   if (!synced(watcher)) metrics_.slow_watchers.sub();
-  if (watcher.index != nullptr) watcher.index->remove(watcher);
+  if (watcher.index != nullptr) {
+    watcher.index->remove(watcher);
+  } else {
+    forget_parked(watcher);
+  }
   metrics_.watchers.sub();
   if (--watchers_ == 0) {
     feed_.listen(*link_, false);
@@ -70,7 +79,14 @@ void WatchGroup::remove(Watcher& watcher) {
   }
 }
 
+void WatchGroup::forget_parked(const Watcher& watcher) {
+  const auto found = parked_at_.find(watcher.next);
+  CHECK(found != parked_at_.end());
+  if (--found->second == 0) parked_at_.erase(found);
+}
+
 void WatchGroup::unpark(Watcher& watcher) {
+  forget_parked(watcher);
   if (watcher.next > known_) {
     synced_->add(watcher);
     metrics_.slow_watchers.sub();

@@ -14,7 +14,8 @@
 // So nobody waits for a slow client, and what is queued for one client is its send window and one
 // pass of events at most. A revision that is too large for a pass is streamed (outbox.h).
 //
-// A cohort whose place was compacted gives its watchers the cancel frame with compact_revision.
+// A cohort that a compaction has overtaken reads an earlier view (compacted_history.h). If there is
+// none, its watchers are canceled with compact_revision.
 //
 // Thread: the executor's.
 #pragma once
@@ -31,6 +32,7 @@
 #include "common/env/entropy.h"
 #include "common/env/executor.h"
 #include "member/mvcc/store.h"
+#include "member/watch/compacted_history.h"
 #include "member/watch/feed.h"
 #include "member/watch/metrics.h"
 #include "member/watch/pass.h"
@@ -51,8 +53,8 @@ struct WatchGroupOptions {
   uint64_t progress_interval_ms = 10 * 60 * 1000;
   env::Entropy* entropy = nullptr;        // for that; outlives the group
   const WatchMetrics* metrics = nullptr;  // may be null, else outlives the group
-  // Called when a stream starts to keep a view of a compacted revision. The function that it
-  // returns is polled, and its error ends the stream. Null: no limit.
+  // Called when a view of a compacted revision is first kept. The function that it returns is
+  // polled, and its error releases the view. Null: no limit.
   std::function<std::function<Status()>()> limit_pin;
 };
 
@@ -83,6 +85,7 @@ class WatchGroup final : private env::TurnEndHook {
 
   // --- For WatchFeed.
   void on_batch(std::shared_ptr<const WatchFeed::Batch> batch);
+  void on_compaction();
 
   // --- For WatchStream.
 
@@ -101,6 +104,8 @@ class WatchGroup final : private env::TurnEndHook {
   int64_t add(Watcher& watcher);
   // A watcher that was added and goes for good. It is parked or in an index.
   void remove(Watcher& watcher);
+  // The stream has parked the watcher, whose `next` must not change until it is unparked.
+  void on_parked(const Watcher& watcher) { ++parked_at_[watcher.next]; }
   // A parked watcher's client takes events again: the stream has taken it off its list.
   void unpark(Watcher& watcher);
   // The stream has parked watchers and can send: it is asked to resume() in the steps that follow.
@@ -129,7 +134,11 @@ class WatchGroup final : private env::TurnEndHook {
   void resume_streams();
   void catch_up(int64_t from, Index cohort);
   void take_up_cohorts(int64_t from, int64_t to, etcd::WatchIndex& cohort);
-  void cancel_compacted(const mvcc::View& view, etcd::WatchIndex& cohort, int64_t from);
+  // Cancels the watchers that need a revision below `oldest`, or began at a compacted one.
+  void cancel_compacted(etcd::WatchIndex& cohort, int64_t from, int64_t oldest, int64_t compacted);
+  void collect_compactions();
+  bool needs_history(int64_t first, int64_t last) const;
+  void forget_parked(const Watcher& watcher);
   void settle(int64_t next, Index cohort);
   void want_step();
 
@@ -145,6 +154,9 @@ class WatchGroup final : private env::TurnEndHook {
   Index synced_;
   std::map<int64_t, Index> cohorts_;  // by the revision they read next, <= known_
   int64_t turn_ = 0;                  // the cohort from here on has its step next
+
+  std::map<int64_t, size_t> parked_at_;  // the number of parked watchers, by their next revision
+  CompactedHistory compacted_;
 
   std::vector<std::shared_ptr<const WatchFeed::Batch>> batches_;  // of this turn
   size_t live_bytes_ = 0;  // published since the last step, while watchers were behind

@@ -135,7 +135,7 @@ void WatchPass::discard() {
 bool WatchPass::send_slice(const etcd::Interest& interest, const etcd::Interest::Shaped& shaped,
                            const Slice& slice, const etcd::ResponseHeader& header) {
   constexpr size_t kAhead = 8;  // watchers: thousands of them are in no cache
-  // If a compaction has overtaken a large revision, its watchers learn that when they resume.
+  // If a compaction has overtaken a large revision, its watchers catch up from an earlier view.
   const bool possible =
       slice.large ? view()->compacted() <= slice.last_revision : has_room_to_build(slice.bytes);
   bool wanted = false;

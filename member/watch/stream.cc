@@ -128,7 +128,10 @@ void WatchStream::drop(Watcher& watcher) {
 
 // ---- a client that takes no more
 
-void WatchStream::park(Watcher& watcher) { parked_.push_back(watcher); }
+void WatchStream::park(Watcher& watcher) {
+  parked_.push_back(watcher);
+  group_.on_parked(watcher);
+}
 
 bool WatchStream::resume(size_t limit) {
   for (; limit > 0 && !parked_.empty(); --limit) {

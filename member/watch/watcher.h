@@ -15,6 +15,7 @@ struct Watcher : etcd::IndexedWatcher {
   bool progress_notify = false;
   bool got_events = false;  // since the last tick of the progress timer
   bool left_out = false;    // of the rest of the current pass
+  bool too_old = false;     // its start was already compacted when it was created
 
   WatchStream* stream = nullptr;
   int64_t id = 0;

@@ -131,6 +131,23 @@ class LargeDelete(AuthCase):
         self.assertEqual(sum(3 in fields(event) for event in next(frames)), KEYS)
         self.assertEqual(len(next(frames)), 1)
 
+    def test_a_compaction_right_after_several_deletions_cancels_no_watcher(self):
+        for kind in (cluster.ETCD_34, cluster.OURS):
+            member, kv = self.filled(kind)
+            paused = PausedCall(self, member, WATCH, WITH_PREVIOUS)
+            first, *_ = [kv.delete("/k/", b"/k/%05d" % end).revision for end in range(1500, KEYS + 1, 1500)]
+            compacted = kv.put("/k/next", "v").revision
+            kv.call(COMPACT, message(f1=compacted, f2=True))
+            kv.call("/etcdserverpb.Maintenance/Defragment", b"")
+            (late := kv.watch()).create("/k/", "/k0", start=first)
+            self.assertEqual(late.receive().compact_revision, compacted)
+            events, frames = 0, messages_of(paused)
+            while events < KEYS + 1:
+                frame = next(frames)
+                self.assertFalse(one(frame, 4), f"{kind} canceled the watcher")
+                events += len(frame.get(11, []))
+            self.assertEqual(events, KEYS + 1)
+
     def test_v2_waits_need_no_copy_of_the_revision(self):
         self.keep(member := cluster.EtcdCluster(1, self.scratch(), ["--enable-v2", "--max-txn-ops=1000"], kind=cluster.OURS).start().members[0])
         kv, proxy = self.client(member.endpoint), self.proxy([member.endpoint], "--enable-v2", "--mirror-by-use=false", "--threads=2")

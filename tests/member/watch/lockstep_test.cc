@@ -175,7 +175,10 @@ void run_seed(uint64_t seed) {
       m.client.read_all();
     } else if (dice < 87) {
       const int64_t low = std::max<int64_t>(1, rig.store.compacted());
+      const std::shared_ptr<const View> before = rig.store.view();
       rig.store.compact_to(low + static_cast<int64_t>(random.below(static_cast<uint64_t>(rig.store.revision() - low + 1))));
+      // One that arrives in a snapshot is not announced.
+      if (random.below(3) > 0) rig.feed.announce({rig.store.compacted(), before});
     } else if (dice < 89) {
       m.client.stream->send_final_progress();
     } else if (dice < 92) {
