@@ -1,15 +1,21 @@
 #!/usr/bin/python3
 """Watchers without events, across a new mirror, a member's restart, and the proxy's stop or upgrade."""
 
+import contextlib
 import os
 import re
+import select
 import signal
+import socket
+import socketserver
+import threading
 
 from auth_support import PASSWORD, AuthCase, Code, fetch
 
 import support
 
 import cluster
+import h2
 
 
 class ProxyIdleWatchers(AuthCase):
@@ -68,6 +74,29 @@ class ProxyIdleWatchers(AuthCase):
             self.assertEqual(watch.receive().revision, revision)
             users.put("k", "next")
             self.assertEqual([kv.value for _, kv, _ in watch.events(1)], [b"next"])
+
+    def test_a_new_watch_that_crosses_a_goaway_is_retried(self):
+        users, crossed = self.users(enabled=False), threading.Event()
+
+        class Relay(socketserver.BaseRequestHandler):
+            def handle(self):
+                with contextlib.suppress(OSError), socket.create_connection(users.member.endpoint.split(":")) as member:
+                    while data := (source := select.select([member, self.request], [], [])[0][0]).recv(1 << 16):
+                        if b"crossing" in data and not crossed.is_set():
+                            crossed.set()
+                            self.request.sendall(h2.frame(h2.GOAWAY, 0, 0, bytes(8)))
+                        else:
+                            (self.request if source is member else member).sendall(data)
+
+        relay = self.enterContext(socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay))
+        relay.daemon_threads = True
+        threading.Thread(target=relay.serve_forever).start()
+        self.addCleanup(relay.shutdown)
+        watch = self.client(self.proxy([f"127.0.0.1:{relay.server_address[1]}"]).endpoint).watch()
+        self.assertIsNotNone(watch.create("crossing"), watch.stream.error)
+        self.assertTrue(crossed.is_set())
+        revision = users.put("crossing", "v")
+        self.assertEqual([kv.mod_revision for _, kv, _ in watch.events(1)], [revision])
 
     def test_a_stream_ends_when_a_restart_has_invalidated_its_token(self):
         users = self.users()
