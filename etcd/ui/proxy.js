@@ -61,12 +61,42 @@ async function showLocalServices() {
   }));
 }
 
+const FORWARDED = "gatehouse_proxy_cache_forwarded_total";
+const CAUSES = {
+  unmirrored: "The key has not been read repeatedly, or automatic mirrors are off",
+  linearizable: "The read needs a member anyway. Serializable reads are cached",
+  loading: "The mirror is being loaded",
+  large: "The range is too large for its use, or for --mirror-max-bytes",
+  hot: "The range is written more often than it is read",
+  room: "Other automatic mirrors take all the room",
+  denied: "The mirror's credentials may not read all of it",
+  old: "The members' etcd release is too old",
+  unauthorized: "No member has confirmed the client's permission",
+  stale: "The mirror is behind the client, or older than --max-stale",
+  revision: "No mirror has the requested revision",
+  unsupported: "The request is invalid, or has fields that the proxy does not know",
+};
+
+function showForwarded(reads) {
+  const rows = Object.keys(CAUSES).map((reason) => ({reason, total: proxy.value(FORWARDED, {reason})}))
+    .filter(({total}) => total > 0).sort((a, b) => b.total - a.total);
+  $("forwarded").hidden = rows.length === 0;
+  setRows($("forwarded-list"), rows.map(({reason, total}) => ({key: reason, cells: [
+    reason, wrappedCell(CAUSES[reason]),
+    {text: reads > 0 ? formatPercent((proxy.rate(FORWARDED, {reason}) ?? 0) / reads) : "–", className: "n"},
+    {text: formatCount(total), className: "n"}]})));
+}
+
 function showMirrors() {
   const mirrors = proxy.latest.get("gatehouse_proxy_cache_serving") ?? [];
-  $("mirrors").hidden = mirrors.length === 0 && !proxy.value("gatehouse_proxy_mirrors_by_use");
+  const automatic = proxy.value("gatehouse_proxy_mirrors_by_use");
+  $("mirrors").hidden = mirrors.length === 0 && !automatic && !proxy.value(FORWARDED);
+  $("configured-mirrors").hidden = mirrors.length === 0;
+  show("mirror-automatic", formatCount(automatic));
   const asked = (wanted) => proxy.rate("gatehouse_proxy_cache_requests_total", wanted) ?? 0;
   const reads = asked({});
   show("mirror-reads", reads > 0 ? formatPercent((asked({result: "hit"}) + asked({result: "stale_wait"})) / reads) : "–");
+  showForwarded(reads);
   show("mirror-keys", formatCount(proxy.value("etcd_grpc_proxy_cache_keys_total")));
   show("mirror-bytes", formatBytes(proxy.value("gatehouse_proxy_cache_bytes")));
   show("mirror-watchers", formatCount(proxy.value("gatehouse_proxy_watchers", {source: "mirror"})));

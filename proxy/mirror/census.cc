@@ -22,17 +22,18 @@ Census::Candidate Census::Tally::candidate(const std::string& directory, bool wa
   return {directory, votes >= count / 2 ? leader : std::string(), count, watched};
 }
 
-void Census::count(const KeyRange& range, Tally Directory::*tally) {
+size_t Census::count(const KeyRange& range, Tally Directory::*tally) {
   const bool empty = !range.point() && !range.open() && range.end <= range.key;
-  if (empty || range.key.size() > kMaxKeyBytes) return;
+  if (empty || range.key.size() > kMaxKeyBytes) return 0;
   const std::string_view name = directory_of(range);
   const MutexLock lock(mutex_);
   auto found = directories_.find(name);
   if (found == directories_.end()) {
-    if (directories_.size() >= kMaxDirectories) return;
+    if (directories_.size() >= kMaxDirectories) return 0;
     found = directories_.emplace(name, Directory()).first;
   }
   (found->second.*tally).add(range.point() ? range.key : std::string_view());
+  return static_cast<size_t>((found->second.*tally).count);
 }
 
 std::vector<Census::Candidate> Census::candidates(double reads, double watchers) const {

@@ -31,7 +31,8 @@ class Census {
   static constexpr double kReadsLeft = 0.5;
   static constexpr double kWatchersLeft = 0.98;
 
-  void count_read(const KeyRange& range) { count(range, &Directory::reads); }
+  // Returns the directory's count; 0 if it is not counted.
+  size_t count_read(const KeyRange& range) { return count(range, &Directory::reads); }
   void count_watcher(const KeyRange& range) { count(range, &Directory::watchers); }
 
   struct Candidate {
@@ -60,7 +61,7 @@ class Census {
     Tally watchers;
   };
 
-  void count(const KeyRange& range, Tally Directory::*tally);
+  size_t count(const KeyRange& range, Tally Directory::*tally);
 
   mutable Mutex mutex_;
   std::map<std::string, Directory, std::less<>> directories_ GUARDED_BY(mutex_);

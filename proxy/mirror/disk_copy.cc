@@ -198,7 +198,7 @@ Copy DiskCopy::current() const {
           .tree = view->tree,
           .revision = view->revision,
           .time_ms = directory_.now_ms() - age_ms,
-          .history_id = feed_.history_id()};
+          .history_id = mirror_.history_id()};
 }
 
 }  // namespace gatehouse::mirror

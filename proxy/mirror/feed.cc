@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "common/codec/proto_fields.h"
+#include "etcd/access/credentials.h"
+#include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "etcd/history.h"
 #include "proxy/upstream/account.h"
@@ -14,22 +16,8 @@ namespace gatehouse::mirror {
 
 namespace {
 
-using etcd::fields::WatchRequest;
-
-constexpr std::string_view kWatchPath = "/etcdserverpb.Watch/Watch";
 constexpr std::string_view kStatusPath = "/etcdserverpb.Maintenance/Status";
 constexpr uint64_t kCallTimeoutMs = 10'000;
-
-constexpr upstream::CallKind kRead{.repeat = upstream::Repeat::kUntilAnswered, .own = true};
-// Never sent again by itself: where to go on is decided here.
-constexpr upstream::CallKind kStream{
-    .stream = true, .repeat = upstream::Repeat::kNever, .own = true};
-
-bool is_denial(const Status& status) {
-  return status.code() == StatusCode::kPermissionDenied ||
-         status.code() == StatusCode::kUnauthenticated ||
-         upstream::Account::is_about_token(status.message());
-}
 
 bool signed_in(const upstream::Upstream& upstream) {
   const upstream::Account* const account = upstream.options().account;
@@ -38,16 +26,16 @@ bool signed_in(const upstream::Upstream& upstream) {
 
 }  // namespace
 
-Feed::Feed(Mirror& mirror, const Mirrors& mirrors, upstream::Upstream& upstream,
-           RevisionCheck& revisions, const Metrics& metrics)
+Feed::Feed(Mirror& mirror, FeedContext& context, size_t max_list_bytes)
     : mirror_(mirror),
-      mirrors_(mirrors),
-      upstream_(upstream),
-      executor_(upstream.executor()),
-      revisions_(revisions),
-      metrics_(metrics),
+      context_(context),
+      mirrors_(context.mirrors),
+      upstream_(context.upstream),
+      executor_(upstream_.executor()),
+      metrics_(context.metrics),
       wake_(std::make_shared<Wake>(executor_, [this] { on_wake(); })),
       pause_timer_(executor_, [this] { go_on(); }),
+      max_list_bytes_(max_list_bytes),
       silence_timer_(executor_,
                      [this] {
                        const bool heard = mirror_.cluster_id() != 0 || mirror_.version() != 0;
@@ -57,14 +45,16 @@ Feed::Feed(Mirror& mirror, const Mirrors& mirrors, upstream::Upstream& upstream,
       check_timer_(executor_, [this] { check(); }) {
   mirror_.set_cut_off(executor_.now_ms());
   mirror_.set_feed(wake_);
-  revisions_.add(*this);
+  context_.anonymous_check.add(*this);
+  context_.authenticated_check.add(*this);
   list();
 }
 
 Feed::~Feed() {
-  if (mirror_.reloading()) cancel_unverified_watchers();
+  if (mirror_.reloading() && phase_ != Phase::kStopped) cancel_unverified_watchers();
   if (watch_call_) metrics_.upstream_watches.sub();
-  revisions_.remove(*this);
+  context_.anonymous_check.remove(*this);
+  context_.authenticated_check.remove(*this);
   mirror_.set_feed(nullptr);
   wake_->close();
 }
@@ -72,22 +62,36 @@ Feed::~Feed() {
 // ---- the list
 
 void Feed::list() {
+  std::optional<Caller> caller = mirrors_.lister(mirror_, executor_.now_ms());
+  if (!caller && mirror_.store.revision() == 0) {
+    // The reader of some keys may be allowed their directory. If not, its loan is still good.
+    caller = mirrors_.demand.loans.within(mirror_.range(), executor_.now_ms());
+    if (caller) caller->refused = nullptr;
+  }
+  if (!caller) return stop();
   phase_ = Phase::kListing;
   listing_doubts_ = mirror_.doubts();
   listed_sources_ = {};
   ask_version();
   Listing::Owner& owner = *this;
-  listing_.emplace(mirror_.range(), upstream_, owner);
+  listing_.emplace(mirror_.range(), upstream_, *std::move(caller), owner);
 }
 
 void Feed::ask_version() {
-  rpc::CallOptions options;
-  options.deadline_ms = executor_.now_ms() + kCallTimeoutMs;
-  upstream::Target target(upstream_, kRead);
-  version_call_ = rpc::call_unary(target, kStatusPath, options, etcd::kStatusRequestWithHistory,
-                                  [this](const rpc::CallResult& result, std::string_view response) {
-                                    if (result.status.ok()) on_status(response);
-                                  });
+  const std::optional<Caller> caller = mirrors_.prober(mirror_, executor_.now_ms());
+  if (!caller) return;
+  version_call_ = caller->call(
+      upstream_, kStatusPath, {.deadline_ms = executor_.now_ms() + kCallTimeoutMs},
+      etcd::kStatusRequestWithHistory,
+      [this](const rpc::CallResult& result, std::string_view response) {
+        const std::unique_ptr<rpc::ClientCall> done = std::move(version_call_);
+        if (result.status.ok()) on_status(response);
+        // Only releases before 3.7 with reliable progress reserve Status for root.
+        if (etcd::errors::kPermissionDenied.matches(result.status) && mirror_.version() == 0) {
+          mirror_.set_version(version_number("3.6.0"));
+        }
+        if (mirror_.by_use() && (guarded_ || cleared_revision_ != 0)) open_or_deny();
+      });
 }
 
 void Feed::on_status(std::string_view response) {
@@ -99,7 +103,7 @@ void Feed::on_status(std::string_view response) {
     mirror_.set_version(version_number(fields.bytes()));
   }
   const etcd::History history = etcd::history_of_status(response).value_or(etcd::History());
-  if (has_leader && !whole_) history_id_ = history.id;
+  if (has_leader && !whole_) mirror_.set_history_id(history.id);
   if (!copy_) return;
   // Without a leader, an unrelated member may be the one with the wrong data.
   const etcd::History::Ancestor* left = history.find_ancestor(copy_->history_id);
@@ -126,11 +130,13 @@ void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
   // Automatic mirrors come and go on a healthy proxy, and have a counter of their own.
   if (!mirror_.by_use() || mirror_.store.revision() != 0) metrics_.reloads.add();
   const size_t count = keys.size();
-  if (signed_in(upstream_)) mirror_.suspect();  // until the check below says who may read this
+  // Until the check below says who may read this.
+  if (signed_in(upstream_) || mirror_.borrowed()) mirror_.suspect();
+  max_list_bytes_ = SIZE_MAX;
   const bool new_history = !mirror_.verified() || revision < mirror_.store.revision();
   mirror_.store.reset(std::move(keys), revision, new_history);
   Verifier::Owner& owner = *this;
-  verifier_ = std::make_unique<Verifier>(mirror_, upstream_, metrics_, owner, mirror_.cluster_id(),
+  verifier_ = std::make_unique<Verifier>(mirror_, context_, owner, mirror_.cluster_id(),
                                          listing_->connection(), listed_sources_);
   mirror_.set_verified(listing_doubts_);
   verifier_->verify();
@@ -143,11 +149,17 @@ void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
   LOG_INFO(upstream_.logger(), "mirror is loaded", {"prefix", mirror_.prefix()},
            {"revision", revision}, {"keys", count});
   mirror_.tell();  // the state may be what it was, and the places of watchers are gone all the same
-  check();         // for whom
-  watch();
+  watch_as(listing_->caller());
+  check();
+  mirrors_.demand.keeper.ring();
 }
 
 void Feed::on_list_failed(const Status& why) {
+  if (is_denial(why) && mirror_.by_use()) {
+    if (listing_->caller().refused) return list();  // with the next credentials
+    if (!etcd::is_token_error(why.message())) mirror_.set_state(State::kDenied);
+    return stop();
+  }
   if (is_denial(why)) {
     copy_.reset();
     cancel_unverified_watchers();
@@ -193,7 +205,7 @@ void Feed::drop_copy(std::string_view why) {
 }
 
 bool Feed::too_large(size_t bytes) {
-  const size_t room = mirrors_.room_for(mirror_);
+  const size_t room = std::min(max_list_bytes_, mirrors_.room_for(mirror_));
   if (bytes <= room) return false;
   if (!mirror_.by_use()) {
     LOG_WARN(upstream_.logger(), "mirror dropped: over --mirror-max-bytes",
@@ -212,6 +224,7 @@ bool Feed::too_large(size_t bytes) {
   phase_ = Phase::kPausing;
   next_phase_ = Phase::kListing;
   pause_timer_.arm(kTooLargePauseMs);
+  mirrors_.demand.keeper.ring();
   return true;
 }
 
@@ -229,9 +242,27 @@ void Feed::pause(Phase then, std::string_view why) {
 
 void Feed::go_on() {
   if (next_phase_ == Phase::kListing) return list();
+  if (lacks_loan()) return stop();
   if (verifier_->sources().history_id() == 0) return watch();
   phase_ = Phase::kResuming;
   verifier_->check_sources();
+}
+
+// The watchers continue at the members, each with its own credentials.
+void Feed::stop() {
+  phase_ = Phase::kStopped;
+  pause_timer_.cancel();
+  end_check();
+  end_watch();
+  verifier_.reset();
+  listing_.reset();
+  if (!whole_) {
+    cancel_unverified_watchers();
+    mirror_.retire();
+    mirrors_.demand.keeper.ring();
+  }
+  mirror_.set_locked_out(true);
+  mirror_.set_reloading();  // releases the reads that wait
 }
 
 // ---- the history
@@ -251,13 +282,16 @@ void Feed::on_unproven() {
 
 void Feed::on_verified() {
   const uint64_t id = verifier_->sources().history_id();
-  if (id != 0 && std::exchange(history_id_, id) != id) mirror_.count_changes(1);  // for the disk
+  if (id != 0 && id != mirror_.history_id()) {
+    mirror_.set_history_id(id);
+    mirror_.count_changes(1);  // for the disk
+  }
   if (phase_ == Phase::kResuming) return watch();
   if (phase_ != Phase::kComparing) return;
   ask_version();
   end_check();
-  check();
   watch();
+  if (watch_call_) check();
 }
 
 void Feed::reload(bool replaced) {
@@ -299,21 +333,32 @@ void Feed::cancel_unverified_watchers() {
 // ---- the watch
 
 void Feed::watch() {
+  const std::optional<Caller> caller = mirrors_.lister(mirror_, executor_.now_ms());
+  if (caller) return watch_as(*caller);
+  // The verifier may be calling, and stop() would destroy it.
+  phase_ = Phase::kPausing;
+  next_phase_ = Phase::kWatching;
+  pause_timer_.arm(0);
+  check_timer_.arm(kCheckMs);
+}
+
+void Feed::watch_as(const Caller& caller) {
   phase_ = Phase::kWatching;
   watch_created_ = false;
   // Authentication was enabled during the pause: what the account may read is not for everybody.
-  if (mirror_.state() == State::kServing && signed_in(upstream_)) {
+  if (mirror_.state() == State::kServing && (signed_in(upstream_) || !caller.own)) {
     mirror_.suspect();
     check_timer_.arm(0);
   }
-  rpc::CallOptions options;
-  // So that a member without a leader ends it, and another is found.
-  options.metadata.emplace_back("hasleader", "true");
   metrics_.upstream_watches.add();
-  upstream::CallKind kind = kStream;
-  kind.max_connection = verifier_->connection();
-  watch_call_ = upstream_.start(kWatchPath, kind, std::move(options), *this);
-  watch_call_->send(feed_watch_request(mirror_.range(), mirror_.store.revision() + 1));
+  watch_caller_ = caller;
+  // A configured mirror, such as that of DNS, does not wait for the backlog of another.
+  watch_call_ = context_.streams.watch(caller,
+                                       {.range = mirror_.range(),
+                                        .after = mirror_.store.revision(),
+                                        .max_connection = verifier_->connection(),
+                                        .shared = mirror_.by_use()},
+                                       *this);
 }
 
 // A watch outlives "auth enable". After a partition, its backlog can arrive before the check that
@@ -376,15 +421,7 @@ void Feed::take_response(const FeedResponse& response) {
   if (replaced || response.compact_revision != 0) return reload(replaced);
   if (response.events > 0) verifier_->sources().add_member(header.member_id);
   learn(header);
-  if (response.canceled) {
-    const std::string& reason = response.reason;
-    end_watch();
-    // A permission may be missing, or this member may not know the token.
-    mirror_.suspect();
-    if (upstream::Account* account = upstream_.options().account) account->on_refused(reason);
-    check_timer_.arm(0);
-    return pause(Phase::kWatching, reason.empty() ? "the watch was cancelled" : reason);
-  }
+  if (response.canceled) return on_canceled(response.reason);
   if (response.created) {
     watch_created_ = true;
     mirror_.set_cut_off(0);
@@ -402,11 +439,26 @@ void Feed::take_response(const FeedResponse& response) {
   drop_if_too_large();
 }
 
+void Feed::on_canceled(const std::string& reason) {
+  end_watch();
+  // A permission may be missing, or this member may not know the token.
+  mirror_.suspect();
+  upstream::Account* const account = watch_caller_.own ? upstream_.options().account : nullptr;
+  if (account != nullptr && etcd::is_token_error(reason)) {
+    account->on_refused(reason);
+    ask_version();  // a unary call, which logs in again
+  } else if (etcd::is_auth_error(reason)) {
+    watch_caller_.note_refusal();
+  }
+  check_timer_.arm(0);
+  pause(Phase::kWatching, reason.empty() ? "the watch was cancelled" : reason);
+}
+
 void Feed::publish(const FeedResponse& response) {
   const int64_t reached = response.events > 0 ? response.last_revision : response.header.revision;
   const int64_t last = std::max(mirror_.store.revision(), reached);
-  metrics_.events_in.add(response.events);
-  mirror_.count_changes(response.events);
+  metrics_.events_in.add(response.applied);
+  mirror_.count_changes(response.applied);
   mirror_.store.publish(last);
   if (confirmed_revision_ != 0 && last >= confirmed_revision_) {
     mirror_.confirm(confirmed_revision_, confirmed_ms_);
@@ -418,125 +470,14 @@ void Feed::publish(const FeedResponse& response) {
 void Feed::ask_progress() {
   if (!watch_call_ || !watch_created_ || progress_timer_.armed()) return;
   if (mirror_.wanted() <= mirror_.store.revision() || !mirror_.progress_trusted()) return;
-  if (!watch_call_->can_send()) return;
-  std::string request;
-  codec::append_bytes_field(request, WatchRequest::kProgressRequest, "");
-  watch_call_->send(request);
+  watch_call_->request_progress();
   progress_timer_.arm(kProgressMs);
 }
-
-// ---- what members say beside
 
 void Feed::learn(const etcd::ResponseHeader& header) {
   if (header.cluster_id == 0) return;
   drop_copy_unless_of(header.cluster_id);
   mirror_.set_identity(header.cluster_id, header.member_id, header.raft_term);
-}
-
-void Feed::end_check() {
-  check_timer_.cancel();
-  question_.reset();
-  asked_with_all_ = false;
-  confirmed_revision_ = 0;
-}
-
-// While the cluster has authentication it is rarely asked without a name: members count refusals.
-void Feed::check() {
-  if (!guarded_) return revisions_.ask();
-  ask_revision(++named_checks_ % kNamelessEvery != 0);
-}
-
-void Feed::on_asking() {
-  asked_with_all_ = whole_ && !guarded_ && !question_;
-  if (!asked_with_all_) return;
-  check_timer_.cancel();
-  note_question();
-}
-
-void Feed::on_answer(const rpc::CallResult& result, std::string_view response) {
-  if (std::exchange(asked_with_all_, false)) on_checked(/*named=*/false, result, response);
-}
-
-void Feed::note_question() {
-  asked_ms_ = executor_.now_ms();
-  asked_suspicions_ = mirror_.suspicions();
-  asked_position_ = {mirror_.cluster_id(), mirror_.store.revision()};
-  mirror_.mark_revisions();
-}
-
-void Feed::ask_revision(bool named) {
-  asked_with_all_ = false;
-  note_question();
-  question_ = std::make_unique<RevisionQuestion>(
-      upstream_, named, std::string(mirror_.range().key), oldest_shown(),
-      [this](int64_t revision) { on_compacted(revision); },
-      [this, named](const rpc::CallResult& result, std::string_view response) {
-        const std::unique_ptr<RevisionQuestion> done = std::move(question_);
-        on_checked(named, result, response);
-      });
-}
-
-int64_t Feed::oldest_shown() const {
-  return whole_ ? std::max(mirror_.store.oldest(), mirror_.store.compacted()) : 0;
-}
-
-void Feed::on_checked(bool named, const rpc::CallResult& result, std::string_view response) {
-  if (held_) wake_->ring();
-  if (!result.status.ok()) {
-    const bool denied = is_denial(result.status);
-    const bool ask_with_name = denied && !named && upstream_.options().account != nullptr;
-    if (denied) cleared_suspicions_ = UINT64_MAX;
-    if (denied && !ask_with_name) {
-      guarded_ = false;
-      tell_denial(result.status);
-      mirror_.set_locked_out(!watch_call_ || !watch_created_);
-    }
-    open_or_deny();
-    if (ask_with_name) return ask_revision(true);
-    return check_timer_.arm(kCheckMs);
-  }
-  if (verifier_ && asked_position_.contradicted_by(response)) return reload(/*replaced=*/true);
-  check_timer_.arm(kCheckMs);
-  const etcd::ResponseHeader header = header_of(response);
-  const int64_t revision = header.revision;
-  learn(header);
-  mirror_.note_quorum(executor_.now_ms());
-  mirror_.settle_revisions(revision);
-  guarded_ = named;
-  denial_told_ = false;
-  mirror_.set_locked_out(false);
-  if (!named) {
-    cleared_suspicions_ = asked_suspicions_;
-    cleared_ms_ = asked_ms_;
-    cleared_revision_ = revision;
-  }
-  open_or_deny();
-  if (mirror_.store.revision() >= revision) {
-    mirror_.confirm(revision, asked_ms_);
-  } else {
-    confirmed_revision_ = revision;
-    confirmed_ms_ = asked_ms_;
-    mirror_.want(revision);
-  }
-}
-
-void Feed::open_or_deny() {
-  // One that nobody has asked for is to be as good as a member: it has to get to any revision.
-  if (!whole_ || (mirror_.by_use() && !mirror_.can_reach())) return;
-  const bool cleared = cleared_suspicions_ == mirror_.suspicions();
-  const State state = cleared ? State::kServing : guarded_ ? State::kGuarded : State::kDenied;
-  if (mirror_.state() == state) return;
-  mirror_.set_state(state);
-  // Suspected meanwhile, on another loop: what was just set must not outlive that.
-  if (cleared && cleared_suspicions_ != mirror_.suspicions()) mirror_.set_state(State::kDenied);
-}
-
-void Feed::tell_denial(const Status& why) {
-  if (std::exchange(denial_told_, true) || mirror_.by_use()) return;
-  LOG_WARN(upstream_.logger(),
-           "the members do not let the proxy read the range of a mirror: reads of it go to them",
-           {"prefix", mirror_.prefix()}, {"error", why.message()},
-           {"user", upstream_.options().account ? upstream_.options().account->name() : ""});
 }
 
 }  // namespace gatehouse::mirror

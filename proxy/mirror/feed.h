@@ -12,10 +12,13 @@
 // this one has left on disk is served, too, as long as there is no whole list and no member
 // answers.
 //
-// Once a second a member is asked for its revision, without a name and for all feeds together: the
-// answer says how fresh the mirror is and whether the cluster was compacted, and a refusal that it
-// has authentication. Then it is asked for this range with the proxy's account, where there is one,
-// and the mirror is for those who say who they are.
+// Once a second, one anonymous request for all feeds reads the cluster's revision (feed_check.cc).
+// The response shows how fresh the mirror is and whether the cluster was compacted, and a refusal
+// shows that authentication is on. The mirror then serves only authorized clients, and the request
+// is sent with credentials: for each configured mirror, and for all automatic ones together.
+//
+// An automatic mirror that the proxy may not read borrows a client's credentials (loans.h). If it
+// needs a new list or watch while there is no loan, the feed stops for good (kStopped).
 //
 // Thread: the upstream's loop. Destroy before the upstream.
 #pragma once
@@ -30,6 +33,7 @@
 #include "common/env/executor.h"
 #include "common/rpc/client.h"
 #include "proxy/mirror/copy_file.h"
+#include "proxy/mirror/feed_context.h"
 #include "proxy/mirror/feed_events.h"
 #include "proxy/mirror/listing.h"
 #include "proxy/mirror/metrics.h"
@@ -56,9 +60,8 @@ class Feed final : private rpc::ClientHandler,
   // Without any answer for so long, what is from disk is served.
   static constexpr uint64_t kSilenceMs = 1000;
 
-  // All outlive it. `mirrors` has the mirror, and the limit on all of them.
-  Feed(Mirror& mirror, const Mirrors& mirrors, upstream::Upstream& upstream,
-       RevisionCheck& revisions, const Metrics& metrics);
+  // Both outlive it. The mirror is too large if its first list exceeds `max_list_bytes`.
+  Feed(Mirror& mirror, FeedContext& context, size_t max_list_bytes = SIZE_MAX);
   ~Feed();
 
   // What was there `age_ms` ago. Not taken where there is a whole list already.
@@ -67,11 +70,9 @@ class Feed final : private rpc::ClientHandler,
   bool drop_if_too_large() { return too_large(mirror_.store.bytes()); }
   // How often the mirror was found to be wrong; so is any copy that was made before.
   uint64_t histories_lost() const { return histories_lost_; }
-  // Of the mirror's contents; 0: unknown.
-  uint64_t history_id() const { return history_id_; }
 
  private:
-  enum class Phase : uint8_t { kListing, kWatching, kPausing, kResuming, kComparing };
+  enum class Phase : uint8_t { kListing, kWatching, kPausing, kResuming, kComparing, kStopped };
 
   struct Part {
     std::string bytes;
@@ -93,6 +94,11 @@ class Feed final : private rpc::ClientHandler,
 
   void on_wake();
   void watch();
+  void watch_as(const Caller& caller);
+  void on_canceled(const std::string& reason);
+  // It needs a new list or watch, and has no credentials for that.
+  bool lacks_loan() const;
+  void stop();
   void end_watch();
   void end_check();
   void pause(Phase then, std::string_view why);
@@ -112,14 +118,19 @@ class Feed final : private rpc::ClientHandler,
   void ask_version();
   void on_status(std::string_view response);
   void check();
+  void check_without_credentials();
+  // The one that this feed takes part in; null if it asks alone.
+  RevisionCheck* shared_check() const;
   void ask_revision(bool named);  // for this range alone
   // RevisionCheck::Listener
-  void on_asking() override;
-  void on_answer(const rpc::CallResult& result, std::string_view response) override;
+  void on_asking(const RevisionCheck& check) override;
+  void on_answer(const RevisionCheck& check, const rpc::CallResult& result,
+                 std::string_view response) override;
   int64_t oldest_shown() const override;
   void on_compacted(int64_t revision) override { mirror_.store.compact(revision); }
   void note_question();
   void on_checked(bool named, const rpc::CallResult& result, std::string_view response);
+  void on_check_failed(bool named, const Status& why);
   void ask_progress();
   // `bytes` is what there is, or is to be.
   bool too_large(size_t bytes);
@@ -131,10 +142,10 @@ class Feed final : private rpc::ClientHandler,
   void tell_denial(const Status& why);
 
   Mirror& mirror_;
-  const Mirrors& mirrors_;
+  FeedContext& context_;
+  Mirrors& mirrors_;
   upstream::Upstream& upstream_;
   env::Executor& executor_;
-  RevisionCheck& revisions_;
   const Metrics& metrics_;
   const std::shared_ptr<Wake> wake_;
 
@@ -143,13 +154,13 @@ class Feed final : private rpc::ClientHandler,
   uint64_t pause_ms_ = 0;
   env::Timer pause_timer_;
 
+  size_t max_list_bytes_;
   std::optional<Listing> listing_;
   Sources listed_sources_;
   uint64_t listing_doubts_ = 0;  // Mirror::doubts() when the listing began
   bool whole_ = false;  // the store has a whole list, of this cluster
   std::unique_ptr<Verifier> verifier_;  // from a list until the next one is due
   uint64_t histories_lost_ = 0;
-  uint64_t history_id_ = 0;
 
   // From disk, until there is a whole list.
   std::optional<Copy> copy_;
@@ -157,7 +168,8 @@ class Feed final : private rpc::ClientHandler,
   env::Timer silence_timer_;
 
   // The watch.
-  std::unique_ptr<rpc::ClientCall> watch_call_;
+  std::unique_ptr<FeedWatch> watch_call_;
+  Caller watch_caller_;
   bool watch_created_ = false;
   std::optional<EventApplier> applier_;  // of an incomplete response
   std::optional<Part> held_;             // the start of a response that waits for the next check
@@ -167,7 +179,7 @@ class Feed final : private rpc::ClientHandler,
   std::unique_ptr<rpc::ClientCall> version_call_;
   std::unique_ptr<RevisionQuestion> question_;
   env::Timer check_timer_;
-  bool asked_with_all_ = false;  // and not answered yet
+  const RevisionCheck* awaited_check_ = nullptr;
   uint64_t asked_ms_ = 0;
   Position asked_position_;
   uint64_t asked_suspicions_ = 0;
@@ -175,7 +187,7 @@ class Feed final : private rpc::ClientHandler,
   uint64_t cleared_suspicions_ = UINT64_MAX;
   uint64_t cleared_ms_ = 0;
   int64_t cleared_revision_ = 0;  // in its answer
-  bool guarded_ = false;  // the last answer was to the proxy's account
+  bool guarded_ = false;          // the checks need credentials
   uint32_t named_checks_ = 0;
   bool denial_told_ = false;  // in the log
   // Told by the last check; fresh once the mirror has got there.

@@ -8,13 +8,14 @@
 
 namespace gatehouse::mirror {
 
-std::string feed_watch_request(const KeyRange& range, int64_t from) {
+std::string feed_watch_request(const KeyRange& range, int64_t from, int64_t watch_id) {
   using Field = etcd::fields::WatchCreateRequest;
   std::string create;
   codec::append_bytes_field(create, Field::kKey, range.key);
   if (!range.end.empty()) codec::append_bytes_field(create, Field::kRangeEnd, range.end);
   codec::append_int64_field(create, Field::kStartRevision, from);
   codec::append_bool_field(create, Field::kProgressNotify, true);
+  codec::append_int64_field(create, Field::kWatchId, watch_id);
   std::string request;
   codec::append_bytes_field(request, etcd::fields::WatchRequest::kCreateRequest, create);
   return request;
@@ -58,8 +59,9 @@ bool EventApplier::apply(std::string_view event) {
   if (!fields.ok() || !entry) return false;
   ++response_.events;
   const int64_t revision = entry->revisions().modified;
-  // No member repeats or reorders events, and the store would not accept that.
+  // A shared watch repeats the store's last revision. No member reorders events.
   if (revision <= store_.revision() || revision < response_.last_revision) return true;
+  ++response_.applied;
   response_.last_revision = revision;
   if (deleted) {
     store_.erase(revision, std::move(entry));

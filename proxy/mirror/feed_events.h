@@ -17,7 +17,7 @@ namespace gatehouse::mirror {
 
 // The WatchRequest that creates the watch. It does not ask for fragments: etcd takes time quadratic
 // in the number of events to cut one, which is minutes for small events.
-std::string feed_watch_request(const KeyRange& range, int64_t from);
+std::string feed_watch_request(const KeyRange& range, int64_t from, int64_t watch_id);
 
 // A WatchResponse, without its events.
 struct FeedResponse {
@@ -28,6 +28,7 @@ struct FeedResponse {
   int64_t compact_revision = 0;
   std::string reason;
   size_t events = 0;
+  size_t applied = 0;         // those that the store did not have yet
   int64_t last_revision = 0;  // of the events that were applied; 0: none
 };
 

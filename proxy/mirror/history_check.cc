@@ -23,10 +23,10 @@ bool Position::contradicted_by(std::string_view response) const {
   return header.revision < revision || (header.cluster_id != 0 && header.cluster_id != cluster_id);
 }
 
-HistoryCheck::HistoryCheck(upstream::Upstream& upstream, std::string key, Position position,
+HistoryCheck::HistoryCheck(upstream::Upstream& upstream, Caller caller, Position position,
                            uint64_t verified_connection, Done done)
     : upstream_(upstream),
-      key_(std::move(key)),
+      caller_(std::move(caller)),
       position_(position),
       verified_connection_(verified_connection),
       done_(std::move(done)) {
@@ -34,15 +34,14 @@ HistoryCheck::HistoryCheck(upstream::Upstream& upstream, std::string key, Positi
 }
 
 void HistoryCheck::read(Step step) {
-  upstream::CallKind kind{.repeat = upstream::Repeat::kUntilAnswered, .own = true};
-  if (step != Step::kAny) kind.max_connection = verified_connection_;
-  upstream::Target target(upstream_, kind);
   rpc::CallOptions options;
   options.deadline_ms = upstream_.executor().now_ms() + kTimeoutMs;
-  call_ = rpc::call_unary(target, kRangePath, options, revision_request(key_, 0),
-                          [this, step](const rpc::CallResult& result, std::string_view response) {
-                            on_response(step, result.status, response);
-                          });
+  call_ = caller_.call(
+      upstream_, kRangePath, std::move(options), revision_request(caller_.key, 0),
+      [this, step](const rpc::CallResult& result, std::string_view response) {
+        on_response(step, result.status, response);
+      },
+      step == Step::kAny ? upstream::kAnyConnection : verified_connection_);
 }
 
 void HistoryCheck::on_response(Step step, const Status& status, std::string_view response) {

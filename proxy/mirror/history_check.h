@@ -21,6 +21,7 @@
 #include "common/base/unique_function.h"
 #include "common/rpc/client.h"
 #include "etcd/response_header.h"
+#include "proxy/mirror/caller.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::mirror {
@@ -44,9 +45,9 @@ class HistoryCheck {
   enum class Outcome : uint8_t { kContinuous, kUnreachable, kUnproven, kReplaced };
   using Done = UniqueFunction<void(Outcome outcome)>;
 
-  // The proxy may read `key`. Connections up to `verified_connection` are the old ones. `done` is
-  // called once, from a later turn, and may destroy the check.
-  HistoryCheck(upstream::Upstream& upstream, std::string key, Position position,
+  // Connections up to `verified_connection` are the old ones. `done` is called once, from a later
+  // turn, and may destroy the check.
+  HistoryCheck(upstream::Upstream& upstream, Caller caller, Position position,
                uint64_t verified_connection, Done done);
 
  private:
@@ -57,7 +58,7 @@ class HistoryCheck {
   void finish(Outcome outcome);
 
   upstream::Upstream& upstream_;
-  const std::string key_;
+  const Caller caller_;
   const Position position_;
   const uint64_t verified_connection_;
   Done done_;

@@ -1,6 +1,7 @@
 #include "proxy/mirror/keeper.h"
 
 #include <algorithm>
+#include <iterator>
 #include <string>
 #include <utility>
 
@@ -8,10 +9,14 @@ namespace gatehouse::mirror {
 
 namespace {
 
-constexpr size_t kMaxResting = 256;
+constexpr size_t kMaxResting = 1024;
 constexpr double kSmoothing = 0.2;
-// Below so many changes a second a mirror costs next to nothing.
-constexpr double kFewChanges = 10;
+// An event costs a member as much as a read, and down to a tenth when events are batched.
+constexpr double kMaxChangesPerRead = 10;
+// A mirror is hot after this many unused changes. Only so many count per second, so that a burst
+// such as a deployment does not drop it.
+constexpr double kHotChanges = 300;
+constexpr double kCountedChanges = 30;
 
 constexpr std::string_view kIdle = "idle";
 constexpr std::string_view kLarge = "large";
@@ -20,6 +25,22 @@ constexpr std::string_view kDenied = "denied";
 constexpr std::string_view kNoRoom = "room";
 constexpr std::string_view kWithin = "within";
 constexpr std::string_view kOld = "old";
+constexpr std::string_view kCredentials = "credentials";
+
+size_t list_limit(const Demand::Candidate& candidate) {
+  return candidate.any_size ? SIZE_MAX : Keeper::kSmallBytes;
+}
+
+bool is_loading(const Mirror& mirror) { return mirror.by_use() && mirror.store.revision() == 0; }
+
+// Why an automatic mirror cannot serve; "" if it can.
+std::string_view failure_of(const Mirror& mirror) {
+  if (!mirror.by_use()) return {};
+  if (mirror.state() == State::kTooLarge) return kLarge;
+  if (mirror.version() != 0 && !mirror.can_reach()) return kOld;
+  if (mirror.state() == State::kDenied && mirror.store.revision() == 0) return kDenied;
+  return mirror.retired() ? kCredentials : std::string_view();
+}
 
 }  // namespace
 
@@ -29,8 +50,10 @@ Keeper::Keeper(Mirrors& mirrors, upstream::Upstream& upstream, const Metrics& me
       upstream_(upstream),
       executor_(upstream.executor()),
       metrics_(metrics),
-      revisions_(upstream),
-      timer_(executor_, [this] { look(); }) {
+      context_{mirrors, upstream, metrics},
+      timer_(executor_, [this] { look(); }),
+      wake_(std::make_shared<Wake>(executor_, [this] { review(); })) {
+  mirrors_.demand.keeper.add(wake_);
   const std::shared_ptr<const MirrorList> configured = mirrors_.list();
   for (const auto& mirror : *configured) {
     Kept& kept = keep(mirror);
@@ -41,12 +64,17 @@ Keeper::Keeper(Mirrors& mirrors, upstream::Upstream& upstream, const Metrics& me
   timer_.arm(kLookMs);
 }
 
-Keeper::Kept& Keeper::keep(std::shared_ptr<Mirror> mirror) {
+Keeper::~Keeper() {
+  mirrors_.demand.keeper.remove(wake_);
+  wake_->close();
+}
+
+Keeper::Kept& Keeper::keep(std::shared_ptr<Mirror> mirror, size_t max_list_bytes) {
   Kept kept;
-  kept.feed = std::make_unique<Feed>(*mirror, mirrors_, upstream_, revisions_, metrics_);
+  kept.feed = std::make_unique<Feed>(*mirror, context_, max_list_bytes);
   kept.mirror = std::move(mirror);
-  kept.made_ms = executor_.now_ms();
-  kept.used_ms = kept.made_ms;
+  kept.max_list_bytes = max_list_bytes;
+  kept.used_ms = executor_.now_ms();
   kept_.push_back(std::move(kept));
   return kept_.back();
 }
@@ -56,14 +84,29 @@ void Keeper::look() {
   for (Kept& kept : kept_) observe(kept);
   make_room_for_dns();
   if (!mirrors_.options().by_use) return;
-  if (++looks_ % kLooksToFade == 0) mirrors_.census.fade();
+  if (++looks_ % kLooksToFade == 0) mirrors_.demand.census.fade();
+  mirrors_.demand.next_period();
+  mirrors_.demand.loans.expire(executor_.now_ms());
   std::erase_if(resting_, [&](const Resting& one) { return one.until_ms <= executor_.now_ms(); });
   for (size_t i = kept_.size(); i-- > 0;) {
     const std::string_view reason = reason_to_drop(kept_[i]);
     if (!reason.empty()) drop(i, reason);
   }
+  take_busy_directories();
+  review();
+  report_obstacles();
+}
+
+void Keeper::review() {
+  for (size_t i = kept_.size(); i-- > 0;) {
+    const std::string_view reason = failure_of(*kept_[i].mirror);
+    if (!reason.empty()) drop(i, reason);
+  }
   make_room();
-  make_one();
+  std::ranges::move(mirrors_.demand.take(), std::back_inserter(candidates_));
+  // Readers ask again, but watchers do not.
+  std::ranges::stable_partition(candidates_, &Demand::Candidate::watched);
+  std::erase_if(candidates_, [this](const Demand::Candidate& one) { return settle(one); });
 }
 
 void Keeper::observe(Kept& kept) {
@@ -74,24 +117,27 @@ void Keeper::observe(Kept& kept) {
   kept.reads += (static_cast<double>(more_reads) - kept.reads) * kSmoothing;
   kept.changes += (static_cast<double>(more_changes) - kept.changes) * kSmoothing;
   if (more_reads > 0 || kept.mirror->watchers() > 0) kept.used_ms = executor_.now_ms();
+
+  const uint64_t deliveries = kept.mirror->deliveries();
+  const auto delivered =
+      static_cast<double>(deliveries - std::exchange(kept.seen_deliveries, deliveries));
+  const double saved =
+      static_cast<double>(more_reads) * std::clamp(kept.reads, 1.0, kMaxChangesPerRead);
+  const double unused = static_cast<double>(more_changes) - delivered - saved;
+  kept.unused_changes =
+      std::clamp(kept.unused_changes + std::min(unused, kCountedChanges), 0.0, kHotChanges);
 }
 
 std::string_view Keeper::reason_to_drop(const Kept& kept) const {
   const Mirror& mirror = *kept.mirror;
   if (!mirror.by_use()) return {};
-  if (mirror.state() == State::kTooLarge) return kLarge;
-  if (mirror.version() != 0 && !mirror.can_reach()) return kOld;
-  if (mirror.state() == State::kDenied && mirror.store.revision() == 0) return kDenied;
-  const uint64_t now = executor_.now_ms();
-  if (now - kept.used_ms >= mirrors_.options().idle_ms) return kIdle;
-  if (now - kept.made_ms >= kJudgeMs && mirror.watchers() == 0 && kept.changes > kFewChanges &&
-      kept.changes > kChangesPerRead * kept.reads) {
-    return kHot;
-  }
-  // Merging would move its watchers to a member, where they do not learn of a restore.
+  if (executor_.now_ms() - kept.used_ms >= mirrors_.options().idle_ms) return kIdle;
+  if (kept.unused_changes >= kHotChanges) return kHot;
+  // Merging would move its watchers to a member, which may no longer accept their tokens.
   if (mirror.watchers() > 0) return {};
   for (const Kept& other : kept_) {
-    if (&other == &kept || !other.mirror->serving(/*named=*/true)) continue;
+    if (&other == &kept || !other.mirror->serving(/*named=*/true) || other.mirror->locked_out())
+      continue;
     if (other.mirror->extent().has(mirror.extent())) return kWithin;
   }
   return {};
@@ -122,7 +168,7 @@ void Keeper::make_room() {
     };
     for (size_t i = 0; i < kept_.size(); ++i) {
       if (!kept_[i].mirror->by_use()) continue;
-      if (count++ == 0 || use(kept_[i]) < use(kept_[least])) least = i;
+      if (count++ == 0 || use(kept_[i]) <= use(kept_[least])) least = i;  // of equals, the newest
       bytes += kept_[i].mirror->store.bytes();
     }
     if (count == 0) return;
@@ -131,51 +177,118 @@ void Keeper::make_room() {
   }
 }
 
-void Keeper::make_one() {
-  if (executor_.now_ms() < old_until_ms_) return;
-  for (const Census::Candidate& candidate : mirrors_.census.candidates(kReads, kWatchers)) {
-    const std::optional<Extent> extent = choose(candidate);
-    if (!extent) continue;
-    mirrors_.census.forget(candidate.directory);
-    const Origin origin = candidate.watched ? Origin::kWatchers : Origin::kReads;
-    auto mirror = std::make_shared<Mirror>(*extent, origin);
-    mirrors_.add(mirror);
-    // As it will be used, going by what has led to it.
-    keep(std::move(mirror)).reads = candidate.count / kLooksToFade;
-    metrics_.made.with({origin_name(origin)}).add();
-    LOG_INFO(upstream_.logger(), "started mirroring a frequently read range",
-             {"prefix", extent->prefix}, {"one-key", extent->one_key},
-             {"for", origin_name(origin)});
-    return;
+void Keeper::take_busy_directories() {
+  Census& census = mirrors_.demand.census;
+  bool has_read_one = false;
+  for (const Census::Candidate& busy : census.candidates(kReads, kWatchers)) {
+    const bool one_key = !busy.key.empty();
+    const Demand::Candidate candidate{.extent = {one_key ? busy.key : busy.directory, one_key},
+                                      .watched = busy.watched,
+                                      .any_size = true,
+                                      .busy_count = busy.count,
+                                      .since_ms = executor_.now_ms()};
+    if (mirror_of(candidate.extent) == nullptr) {
+      if (!choose(candidate)) continue;
+      // One per look, or a scan of many directories would be followed by a list of each.
+      if (!busy.watched && std::exchange(has_read_one, true)) continue;
+    }
+    census.forget(busy.directory);
+    candidates_.push_back(candidate);
   }
 }
 
-std::optional<Extent> Keeper::choose(const Census::Candidate& candidate) const {
-  const Extent directory{candidate.directory};
-  if (!candidate.key.empty()) {
-    const auto keys = std::count_if(kept_.begin(), kept_.end(), [&](const Kept& kept) {
-      return kept.mirror->by_use() && kept.mirror->extent().one_key &&
-             directory_of(kept.mirror->range()) == candidate.directory;
-    });
-    const Extent key{candidate.key, true};
-    const bool enough = static_cast<size_t>(keys) >= kMaxKeys && may_make(directory);
-    if (!enough && may_make(key)) return key;
-  }
-  if (may_make(directory)) return directory;
-  return std::nullopt;
+bool Keeper::settle(const Demand::Candidate& candidate) {
+  if (executor_.now_ms() >= candidate.since_ms + Loans::kTermMs) return true;
+  if (const Mirror* const existing = mirror_of(candidate.extent)) return !is_loading(*existing);
+  const std::optional<Demand::Candidate> chosen = choose(candidate);
+  if (!chosen) return true;
+  const Origin origin = chosen->watched ? Origin::kWatchers : Origin::kReads;
+  auto mirror = std::make_shared<Mirror>(chosen->extent, origin);
+  if (!can_load(*mirror, list_limit(*chosen))) return false;
+  mirrors_.add(mirror);
+  Kept& kept = keep(std::move(mirror), list_limit(*chosen));
+  kept.busy = chosen->busy_count > 0;
+  kept.reads = chosen->busy_count / kLooksToFade;  // as expected
+  metrics_.made.with({origin_name(origin)}).add();
+  LOG_INFO(upstream_.logger(), "started mirroring a frequently read range",
+           {"prefix", chosen->extent.prefix}, {"one-key", chosen->extent.one_key},
+           {"for", origin_name(origin)});
+  // If its directory turns out too large or denied, the key gets a mirror of its own.
+  return chosen->extent == candidate.extent;
 }
 
-bool Keeper::may_make(const Extent& extent) const {
-  // With more keys it is no smaller, nor does it change less.
-  const bool rests = std::any_of(resting_.begin(), resting_.end(),
-                                 [&](const Resting& one) { return extent.has(one.extent); });
-  return !rests && std::none_of(kept_.begin(), kept_.end(), [&](const Kept& kept) {
-    return kept.mirror->state() != State::kTooLarge && kept.mirror->extent().has(extent);
+std::optional<Demand::Candidate> Keeper::choose(const Demand::Candidate& candidate) const {
+  if (executor_.now_ms() < old_until_ms_) return std::nullopt;
+  const bool busy = candidate.busy_count > 0;
+  size_t siblings = 0;
+  if (candidate.extent.one_key) {
+    Demand::Candidate directory = candidate;
+    directory.extent = {std::string(directory_of({candidate.extent.prefix, {}}))};
+    directory.any_size = busy;
+    siblings = static_cast<size_t>(std::ranges::count_if(kept_, [&](const Kept& kept) {
+      return kept.mirror->extent().one_key &&
+             directory_of(kept.mirror->range()) == directory.extent.prefix;
+    }));
+    const bool fits = busy || automatic_mirrors() < kMaxByUse;
+    const std::optional<Forwarded> obstacle = rests(directory);
+    if (obstacle == Forwarded::kRoom && !busy) return std::nullopt;
+    if (siblings >= kMaxKeys && fits && !obstacle) return directory;
+  }
+  const bool fits =
+      busy || (siblings < kMaxKeysApart && automatic_mirrors() < kMaxByUse - kReservedForBusy);
+  return fits && !rests(candidate) ? std::optional(candidate) : std::nullopt;
+}
+
+// One that serves the extent, or is about to.
+const Mirror* Keeper::mirror_of(const Extent& extent) const {
+  for (const Kept& kept : kept_) {
+    const Mirror& mirror = *kept.mirror;
+    if (mirror.extent().has(extent) && !mirror.unusable()) return &mirror;
+  }
+  return nullptr;
+}
+
+std::optional<Forwarded> Keeper::rests(const Demand::Candidate& candidate) const {
+  const auto found = std::ranges::find_if(resting_, [&](const Resting& one) {
+    // A range that contains it is no smaller, and does not change less.
+    if (!candidate.extent.has(one.extent)) return false;
+    if (one.reason == Forwarded::kLarge) return list_limit(candidate) <= one.max_list_bytes;
+    if (one.reason == Forwarded::kRoom) return one.busy || candidate.busy_count == 0;
+    // One client's narrow permission must not deprive another of a mirror.
+    return one.reason != Forwarded::kDenied ||
+           !mirrors_.demand.loans.covering(Mirror(candidate.extent).range(), executor_.now_ms());
   });
+  return found != resting_.end() ? std::optional(found->reason) : std::nullopt;
+}
+
+// Bounds the memory of the lists in flight, whose sizes are not known in advance.
+bool Keeper::can_load(const Mirror& mirror, size_t max_list_bytes) const {
+  const size_t room = mirrors_.room_for(mirror);
+  const auto expected = [room](const Mirror& one, size_t limit) {
+    return std::min(room, one.extent().one_key ? kSmallBytes : limit);
+  };
+  size_t lists = 1;
+  size_t bytes = expected(mirror, max_list_bytes);
+  for (const Kept& kept : kept_) {
+    if (!is_loading(*kept.mirror)) continue;
+    ++lists;
+    bytes += expected(*kept.mirror, kept.max_list_bytes);
+  }
+  return lists <= kMaxLoading && bytes <= 2 * room;
+}
+
+void Keeper::report_obstacles() {
+  Demand::Obstacles obstacles;
+  for (const Resting& one : resting_) obstacles.by_prefix[one.extent.prefix] = one.reason;
+  if (automatic_mirrors() >= kMaxByUse - kReservedForBusy) obstacles.general = Forwarded::kRoom;
+  if (executor_.now_ms() < old_until_ms_) obstacles.general = Forwarded::kOld;
+  mirrors_.demand.set_obstacles(std::move(obstacles));
 }
 
 void Keeper::drop(size_t at, std::string_view reason) {
   const std::shared_ptr<Mirror> mirror = kept_[at].mirror;
+  const size_t max_list_bytes = mirror->changes() == 0 ? kept_[at].max_list_bytes : SIZE_MAX;
+  const bool busy = kept_[at].busy;
   kept_.erase(kept_.begin() + static_cast<ptrdiff_t>(at));  // and with it the feed
   mirror->set_state(State::kLoading);
   mirrors_.remove(*mirror);
@@ -184,9 +297,12 @@ void Keeper::drop(size_t at, std::string_view reason) {
            {"one-key", mirror->extent().one_key}, {"reason", reason});
   const uint64_t until_ms = executor_.now_ms() + kRestMs;
   if (reason == kOld) old_until_ms_ = until_ms;
-  if (reason == kIdle || reason == kWithin || reason == kOld) return;
-  if (resting_.size() >= kMaxResting) resting_.erase(resting_.begin());
-  resting_.push_back({mirror->extent(), reason, until_ms});
+  for (const Forwarded lasting :
+       {Forwarded::kLarge, Forwarded::kHot, Forwarded::kDenied, Forwarded::kRoom}) {
+    if (name_of(lasting) != reason) continue;
+    if (resting_.size() >= kMaxResting) resting_.erase(resting_.begin());
+    resting_.push_back({mirror->extent(), lasting, max_list_bytes, busy, until_ms});
+  }
 }
 
 void Keeper::tell(debug::Part& part) const {
@@ -202,6 +318,9 @@ void Keeper::tell(debug::Part& part) const {
     }
     part.add("state", state_name(mirror.state()))
         .add("made_for", origin_name(mirror.origin()))
+        .add("credentials", mirror.stopped()    ? "none"
+                            : mirror.borrowed() ? "client"
+                                                : "proxy")
         .add("revision", mirror.store.revision())
         .add("window_from", mirror.store.oldest() + 1)
         .add("keys", mirror.store.view()->tree.size())
@@ -220,7 +339,7 @@ void Keeper::tell(debug::Part& part) const {
     if (!part.item()) continue;
     part.add_key(one.extent.one_key ? "key" : "prefix", one.extent.prefix)
         .add("state", "passes through")
-        .add("because", one.reason)
+        .add("because", name_of(one.reason))
         .add("for_ms", one.until_ms - std::min(now, one.until_ms));
   }
 }

@@ -1,17 +1,20 @@
-// Keeper: which ranges are mirrored. Feeds the mirrors that the configuration names and, where that
-// is wanted, makes others of what members are asked for again and again (census.h).
+// Keeper: decides which ranges are mirrored. It feeds the configured mirrors, and makes automatic
+// ones from what clients ask of the members (demand.h).
 //
-//   made      a directory was read kReads times in about ten seconds, or kWatchers came to watch it
-//             within a minute or so; where it is one key that has most of that, the key alone
-//   dropped   idle    nobody has read or watched it for MirrorsOptions::idle_ms
-//             large   more than it may have (Mirrors::room_for)
-//             hot     it changes so often that members do more for the mirror than for its readers
-//             denied  the members do not let the proxy read it
-//             room    there are too many, or they are too much together: the least used one goes
-//             within  a larger one has its keys
-//             old     members before 3.4.31 and 3.5.13 do not tell how far a part of the keys is
+// A mirror is made for a key or prefix that is requested repeatedly, and for a directory that has
+// kReads reads in about ten seconds, kWatchers watchers, or more than kMaxKeys mirrored keys. It is
+// dropped for one of these reasons:
 //
-// What was dropped for large, hot, denied or room passes through for kRestMs before it is looked at again.
+//   idle         nobody has read or watched it for MirrorsOptions::idle_ms
+//   large        it exceeds Mirrors::room_for(), or kSmallBytes if clients use only a little of it
+//   hot          its events cost the members more than its readers would
+//   denied       neither the proxy nor the client may read all of it
+//   credentials  it has stopped for lack of a loan, or authentication was disabled
+//   room         there are too many, or they are too large together, and it is the least used
+//   within       a larger one has its keys
+//   old          members before 3.4.31 and 3.5.13 do not report progress reliably
+//
+// After large, hot, denied and room, the range is forwarded for kRestMs.
 //
 // Thread: the upstream's loop. Destroy before the upstream.
 #pragma once
@@ -28,27 +31,28 @@
 #include "proxy/mirror/feed.h"
 #include "proxy/mirror/metrics.h"
 #include "proxy/mirror/mirror.h"
-#include "proxy/mirror/revision_check.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::mirror {
 
 class Keeper {
  public:
-  static constexpr uint64_t kLookMs = 1000;  // one may be made at each look
+  static constexpr uint64_t kLookMs = 1000;
   static constexpr uint64_t kLooksToFade = 10;
   static constexpr double kReads = 100;
   static constexpr double kWatchers = 2.5;
-  static constexpr size_t kMaxByUse = 32;
-  static constexpr size_t kMaxKeys = 2;  // of one directory; then it is the directory
+  static constexpr size_t kMaxByUse = 256;
+  static constexpr size_t kReservedForBusy = 32;  // of those; a repetition evicts nothing
+  static constexpr size_t kMaxLoading = 16;
+  static constexpr size_t kMaxKeys = 2;
+  static constexpr size_t kMaxKeysApart = 64;  // of a directory that cannot be mirrored
+  static constexpr size_t kSmallBytes = size_t{1} << 20;
   static constexpr uint64_t kRestMs = 300'000;
-  // An event costs a member about so much less than a read.
-  static constexpr double kChangesPerRead = 10;
-  static constexpr uint64_t kJudgeMs = 10'000;  // what it is used for shows only after a while
 
   // All outlive it. `copies` may be null: nothing on disk.
   Keeper(Mirrors& mirrors, upstream::Upstream& upstream, const Metrics& metrics,
          CopyDirectory* copies);
+  ~Keeper();
 
   // An item for each mirror, and for what passes through though it is read often.
   void tell(debug::Part& part) const;
@@ -58,40 +62,55 @@ class Keeper {
     std::shared_ptr<Mirror> mirror;
     std::unique_ptr<Feed> feed;
     std::unique_ptr<DiskCopy> copy;  // may be null
-    uint64_t made_ms = 0;
+    size_t max_list_bytes = SIZE_MAX;
+    bool busy = false;  // it was made from the census
     uint64_t used_ms = 0;
     uint64_t seen_reads = 0;
     uint64_t seen_changes = 0;
+    uint64_t seen_deliveries = 0;
+    double unused_changes = 0;  // beyond what its reads and watchers justify
     double reads = 0;  // a second, of late
     double changes = 0;
   };
   struct Resting {
     Extent extent;
-    std::string_view reason;
+    Forwarded reason;
+    size_t max_list_bytes;
+    bool busy;
     uint64_t until_ms;
   };
 
-  Kept& keep(std::shared_ptr<Mirror> mirror);
+  Kept& keep(std::shared_ptr<Mirror> mirror, size_t max_list_bytes = SIZE_MAX);
   void look();
+  void review();
   void observe(Kept& kept);
   std::string_view reason_to_drop(const Kept& kept) const;  // "": none
   void make_room_for_dns();
   void make_room();
-  void make_one();
-  std::optional<Extent> choose(const Census::Candidate& candidate) const;
-  bool may_make(const Extent& extent) const;
+  void take_busy_directories();
+  // Returns false if the candidate has to be considered again, after a mirror has loaded.
+  bool settle(const Demand::Candidate& candidate);
+  std::optional<Demand::Candidate> choose(const Demand::Candidate& candidate) const;
+  const Mirror* mirror_of(const Extent& extent) const;
+  // Why the candidate is not tried for now; nothing if it may be.
+  std::optional<Forwarded> rests(const Demand::Candidate& candidate) const;
+  bool can_load(const Mirror& mirror, size_t max_list_bytes) const;
+  size_t automatic_mirrors() const { return kept_.size() - mirrors_.options().prefixes.size(); }
+  void report_obstacles();
   void drop(size_t at, std::string_view reason);
 
   Mirrors& mirrors_;
   upstream::Upstream& upstream_;
   env::Executor& executor_;
   const Metrics& metrics_;
-  RevisionCheck revisions_;
+  FeedContext context_;
   std::vector<Kept> kept_;  // first those of the configuration
   std::vector<Resting> resting_;
+  std::vector<Demand::Candidate> candidates_;
   uint64_t looks_ = 0;
   uint64_t old_until_ms_ = 0;
   env::Timer timer_;
+  const std::shared_ptr<Wake> wake_;
 };
 
 }  // namespace gatehouse::mirror

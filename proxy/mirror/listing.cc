@@ -14,9 +14,11 @@ namespace gatehouse::mirror {
 using etcd::fields::RangeRequest;
 using etcd::fields::RangeResponse;
 
-Listing::Listing(KeyRange range, upstream::Upstream& upstream, Owner& owner, int64_t revision)
+Listing::Listing(KeyRange range, upstream::Upstream& upstream, Caller caller, Owner& owner,
+                 int64_t revision)
     : range_(range),
       upstream_(upstream),
+      caller_(std::move(caller)),
       owner_(owner),
       asked_ms_(upstream.executor().now_ms()),
       next_key_(range.key),
@@ -33,14 +35,13 @@ void Listing::ask_page() {
   rpc::CallOptions options;
   options.deadline_ms = upstream_.executor().now_ms() + kPageTimeoutMs;
   if (page_ > 1) options.max_receive_bytes = kMaxPageBytes;
-  upstream::Target target(
-      upstream_,
-      {.repeat = upstream::Repeat::kUntilAnswered, .own = true, .max_connection = connection_});
-  call_ = rpc::call_unary(target, kRangePath, options, request,
-                          [this](const rpc::CallResult& result, std::string_view response) {
-                            if (!result.status.ok()) return on_error(result.status);
-                            on_response(response);
-                          });
+  call_ = caller_.call(
+      upstream_, kRangePath, std::move(options), request,
+      [this](const rpc::CallResult& result, std::string_view response) {
+        if (!result.status.ok()) return on_error(result.status);
+        on_response(response);
+      },
+      connection_);
 }
 
 void Listing::on_error(const Status& status) {

@@ -12,6 +12,7 @@
 
 #include "common/base/status.h"
 #include "common/rpc/client.h"
+#include "proxy/mirror/caller.h"
 #include "proxy/mirror/tree.h"
 #include "proxy/upstream/upstream.h"
 
@@ -41,8 +42,10 @@ class Listing final {
   };
 
   // All outlive it, what `range` refers to, too. `revision` 0 is the newest.
-  Listing(KeyRange range, upstream::Upstream& upstream, Owner& owner, int64_t revision = 0);
+  Listing(KeyRange range, upstream::Upstream& upstream, Caller caller, Owner& owner,
+          int64_t revision = 0);
 
+  const Caller& caller() const { return caller_; }
   // All pages came over connections up to this one, so that they are of one history.
   uint64_t connection() const { return connection_; }
 
@@ -53,6 +56,7 @@ class Listing final {
 
   const KeyRange range_;
   upstream::Upstream& upstream_;
+  const Caller caller_;
   Owner& owner_;
   std::unique_ptr<rpc::ClientCall> call_;
   const uint64_t asked_ms_;

@@ -1,7 +1,10 @@
 // Metrics of the mirrors. Names and labels are API.
 #pragma once
 
+#include <vector>
+
 #include "common/metrics/metrics.h"
+#include "proxy/mirror/forwarded.h"
 
 namespace gatehouse::mirror {
 
@@ -55,8 +58,10 @@ struct Metrics {
         dropped(registry.counter_family(
             "gatehouse_proxy_mirrors_dropped_total",
             "Automatic mirrors dropped, by reason: idle (unused), hot (written more than read), "
-            "large (over the size limit), room (evicted for a busier one), denied (authentication "
-            "is enabled), within (covered by a larger mirror).",
+            "large (over the size limit), room (evicted for a busier one), denied (neither the "
+            "proxy "
+            "nor the client may read all of it), credentials (those that fed it no longer apply), "
+            "within (covered by a larger mirror), old (the members' release).",
             {"reason"})),
         copies_failed(registry.counter("gatehouse_proxy_mirror_copies_failed_total",
                                        "Mirrors that could not be written to --mirror-dir, or read "
@@ -77,10 +82,16 @@ struct Metrics {
                                            "Total number of events coalescing")),
         watchers_coalescing(registry.up_down_counter("etcd_grpc_proxy_watchers_coalescing_total",
                                                      "Total number of current watchers "
-                                                     "coalescing")) {}
+                                                     "coalescing")) {
+    const metrics::Family<metrics::Counter> by_reason = registry.counter_family(
+        "gatehouse_proxy_cache_forwarded_total",
+        "Range requests that no mirror served, by reason. See mirrors.md.", {"reason"});
+    for (const std::string_view name : kForwardedNames) forwarded.push_back(by_reason.with({name}));
+  }
 
   metrics::Family<metrics::Counter> answered;
   metrics::Counter hit, stale_wait, miss, joined, bypass;
+  std::vector<metrics::Counter> forwarded;  // by Forwarded
   metrics::Counter probes;
   metrics::Counter authorizations;
   metrics::Counter reloads;

@@ -55,7 +55,8 @@ Mirror::Mirror(Extent extent, Origin origin)
     : extent_(std::move(extent)),
       origin_(origin),
       key_(whole() ? std::string(1, '\0') : extent_.prefix),
-      end_(extent_.one_key ? std::string() : prefix_end(extent_.prefix)) {}
+      end_(extent_.one_key ? std::string() : prefix_end(extent_.prefix)),
+      own_refused_(by_use() ? std::make_shared<std::atomic<bool>>(false) : nullptr) {}
 
 void Mirror::suspect() {
   suspicions_.fetch_add(1, std::memory_order_acq_rel);
@@ -146,6 +147,7 @@ MirrorList::MirrorList(Items mirrors) : mirrors_(std::move(mirrors)), outer_(mir
     const int by_prefix = a->prefix().compare(b->prefix());
     return by_prefix != 0 ? by_prefix < 0 : a->extent().one_key < b->extent().one_key;
   });
+  for (const auto& mirror : mirrors_) addresses_.insert(mirror.get());
   // What comes before a mirror and ends before it contains none of those behind it either.
   for (size_t i = 1; i < mirrors_.size(); ++i) {
     size_t outer = i;
@@ -156,9 +158,7 @@ MirrorList::MirrorList(Items mirrors) : mirrors_(std::move(mirrors)), outer_(mir
   }
 }
 
-bool MirrorList::has(const Mirror& mirror) const {
-  return std::any_of(begin(), end(), [&](const auto& each) { return each.get() == &mirror; });
-}
+bool MirrorList::has(const Mirror& mirror) const { return addresses_.contains(&mirror); }
 
 Mirror* MirrorList::find(const KeyRange& range) const {
   // The last that begins at the range's key or before, and those that contain it: whatever has the
@@ -179,13 +179,14 @@ Mirror* MirrorList::find(const KeyRange& range) const {
   return found;
 }
 
-Mirrors::Mirrors(const MirrorsOptions& options) : options_(options) {
+Mirrors::Mirrors(const MirrorsOptions& options) : demand(options.idle_ms), options_(options) {
   MirrorList::Items mirrors;
   for (const std::string& prefix : options_.prefixes) {
     mirrors.push_back(std::make_shared<Mirror>(Extent{prefix}));
     if (serves_dns(*mirrors.back())) mirrors.back()->store.set_max_bytes(options_.max_bytes);
   }
-  list_ = std::make_shared<const MirrorList>(std::move(mirrors));
+  configured_ = mirrors;
+  publish(std::move(mirrors));
 }
 
 std::shared_ptr<const MirrorList> Mirrors::list() const {
@@ -212,8 +213,35 @@ void Mirrors::publish(MirrorList::Items mirrors) {
   {
     const MutexLock lock(mutex_);
     list_.swap(list);
+    current_.store(list_.get());
   }
   listeners.ring();
+}
+
+void Mirrors::note_forwarded(Demand::Use use, const KeyRange& range, Mirror* found,
+                             const rpc::Metadata& metadata, uint64_t now_ms) {
+  if (!options_.by_use) return;
+  if (found != nullptr && found->by_use()) {
+    const bool authentication_is_off =
+        found->state() == State::kGuarded && credentials_in(metadata).empty();
+    if (found->stopped() || authentication_is_off) {
+      found->retire();
+      demand.keeper.ring();
+    } else if (found->serving(/*named=*/true)) {
+      return demand.loans.lend(metadata, range, now_ms);
+    }
+  } else if (found != nullptr && !found->unusable()) {
+    return;
+  }
+  demand.note(use, range, metadata, now_ms);
+}
+
+std::optional<Caller> Mirrors::lister(const Mirror& mirror, uint64_t now_ms) const {
+  return mirror.borrowed() ? demand.loans.covering(mirror.range(), now_ms) : mirror.own_caller();
+}
+
+std::optional<Caller> Mirrors::prober(const Mirror& mirror, uint64_t now_ms) const {
+  return mirror.borrowed() ? demand.loans.within(etcd::kAllKeys, now_ms) : mirror.own_caller();
 }
 
 size_t Mirrors::bytes() const {
@@ -226,9 +254,8 @@ size_t Mirrors::bytes() const {
 size_t Mirrors::room_for(const Mirror& mirror) const {
   if (serves_dns(mirror)) return options_.max_bytes;
   size_t taken = 0;
-  const std::shared_ptr<const MirrorList> now = list();
-  for (const auto& other : *now) {
-    if (!other->by_use() && other.get() != &mirror) taken += other->store.bytes();
+  for (const auto& other : configured_) {
+    if (other.get() != &mirror) taken += other->store.bytes();
   }
   const size_t left = options_.max_bytes - std::min(options_.max_bytes, taken);
   return mirror.by_use() ? std::min(left, options_.max_bytes / kPartByUse) : left;

@@ -22,15 +22,19 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <unordered_set>
 #include <vector>
 
 #include "common/base/mutex.h"
 #include "common/base/raise.h"
 #include "common/metrics/metrics.h"
 #include "etcd/response_header.h"
-#include "proxy/mirror/census.h"
+#include "proxy/mirror/caller.h"
+#include "proxy/mirror/demand.h"
+#include "proxy/mirror/extent.h"
 #include "proxy/mirror/high_water.h"
 #include "proxy/mirror/store.h"
 #include "proxy/mirror/wake.h"
@@ -48,18 +52,6 @@ int64_t version_number(std::string_view version);
 enum class Origin : uint8_t { kConfigured, kReads, kWatchers };
 std::string_view origin_name(Origin origin);  // "configured", "reads", "watchers"
 
-// What a mirror holds. Of two extents either one has all of the other, or they have no key in
-// common: what MirrorList::find() relies on.
-struct Extent {
-  std::string prefix;    // all keys that begin so; "" is the whole key space
-  bool one_key = false;  // only the one that is no longer
-
-  bool has(const Extent& other) const {
-    return one_key ? other == *this : other.prefix.starts_with(prefix);
-  }
-  friend bool operator==(const Extent&, const Extent&) = default;
-};
-
 class Mirror {
  public:
   static constexpr uint64_t kTellMs = 3000;
@@ -72,6 +64,14 @@ class Mirror {
   bool whole() const { return extent_.prefix.empty(); }
   Origin origin() const { return origin_; }
   bool by_use() const { return origin_ != Origin::kConfigured; }
+
+  // An automatic mirror that the members have denied to the proxy itself. From then on it is fed
+  // with clients' credentials (loans.h), and never serves an anonymous client.
+  bool borrowed() const { return own_refused_ && own_refused_->load(); }
+  Caller own_caller() const { return {.own = true, .key = key_, .refused = own_refused_}; }
+  // Asks the keeper to drop an automatic mirror, so that a new one can be made.
+  void retire() { retired_.store(true); }
+  bool retired() const { return retired_.load(); }
 
   Store store;
 
@@ -96,10 +96,21 @@ class Mirror {
   bool verified() const { return verified_doubts_.load() == doubts(); }
   // Whether it holds everything up to this revision of the cluster.
   bool has(int64_t revision) const { return verified() && store.revision() >= revision; }
+  // The same for its watchers. Without a loan, a borrowed mirror stays unverified, but its watch is
+  // still as good as a client's own.
+  bool has_events_up_to(int64_t revision) const {
+    return (verified() || (borrowed() && !reloading())) && store.revision() >= revision;
+  }
   // The range is about to be listed again, which takes too long for a read to wait.
   bool reloading() const { return reloading_.load(); }
   // It has no watch, and the members deny it a new one: its watchers have to go to a member.
   bool locked_out() const { return locked_out_.load(); }
+  // For an automatic mirror that is final. It then serves only while no member answers.
+  bool stopped() const { return by_use() && locked_out(); }
+  // It is not expected to serve again, so its keys may get another mirror.
+  bool unusable() const {
+    return state() == State::kTooLarge || (by_use() ? stopped() : state() == State::kDenied);
+  }
   // A write or a linearizable read has succeeded.
   void note_quorum(uint64_t now_ms);
   // It is unverified although the cluster serves, so clients may have seen another history, and
@@ -111,6 +122,8 @@ class Mirror {
   uint64_t cluster_id() const { return cluster_id_.load(std::memory_order_relaxed); }
   uint64_t member_id() const { return member_id_.load(std::memory_order_relaxed); }
   uint64_t raft_term() const { return raft_term_.load(std::memory_order_relaxed); }
+  // Of its contents; 0: unknown, as with etcd.
+  uint64_t history_id() const { return history_id_.load(); }
 
   // Executor::now_ms() of the last moment at which the mirror surely had all that was committed;
   // below 0 where that was before the clock began.
@@ -158,6 +171,9 @@ class Mirror {
   uint64_t reads() const { return reads_.load(std::memory_order_relaxed); }
   void count_watchers(int64_t more) { watchers_.fetch_add(more, std::memory_order_relaxed); }
   int64_t watchers() const { return watchers_.load(std::memory_order_relaxed); }
+  // Events sent to watchers.
+  void count_deliveries(uint64_t more) { deliveries_.fetch_add(more, std::memory_order_relaxed); }
+  uint64_t deliveries() const { return deliveries_.load(std::memory_order_relaxed); }
 
   // --- For the feed and the keeper, on their loop.
   void set_state(State state);
@@ -166,6 +182,7 @@ class Mirror {
   // All that was committed at this moment is there. Unlike confirm() it may take back what was said.
   void set_fresh(int64_t ms) { fresh_ms_.store(ms, std::memory_order_release); }
   void set_identity(uint64_t cluster_id, uint64_t member_id, uint64_t raft_term);
+  void set_history_id(uint64_t id) { history_id_.store(id); }
   void set_version(int64_t version) { version_.store(version, std::memory_order_relaxed); }
   void tick() { ticks_.fetch_add(1, std::memory_order_relaxed); }
   void set_cut_off(uint64_t since_ms) { cut_off_since_ms_.store(since_ms); }
@@ -189,6 +206,7 @@ class Mirror {
   const Origin origin_;
   const std::string key_;
   const std::string end_;
+  const std::shared_ptr<std::atomic<bool>> own_refused_;  // null unless by_use()
 
   std::atomic<State> state_{State::kLoading};
   std::atomic<uint64_t> suspicions_{0};
@@ -204,6 +222,8 @@ class Mirror {
   std::atomic<uint64_t> disputed_until_ms_{0};
   std::atomic<bool> reloading_{false};
   std::atomic<bool> locked_out_{false};
+  std::atomic<bool> retired_{false};
+  std::atomic<uint64_t> history_id_{0};
   HighWater wanted_;
   HighWater written_;
   std::atomic<uint64_t> written_ms_{0};
@@ -211,6 +231,7 @@ class Mirror {
   // Written by all loops, so not beside what they read for each request.
   alignas(64) std::atomic<uint64_t> reads_{0};
   std::atomic<int64_t> watchers_{0};
+  std::atomic<uint64_t> deliveries_{0};
   uint64_t changes_ = 0;
 
   Mutex mutex_;
@@ -237,6 +258,7 @@ class MirrorList {
  private:
   Items mirrors_;  // by key; of two with the same one the larger first
   std::vector<size_t> outer_;  // of each the smallest that contains it, as place + 1; 0: none
+  std::unordered_set<const Mirror*> addresses_;
 };
 
 struct MirrorsOptions {
@@ -262,14 +284,18 @@ class Mirrors {
   bool any() const { return options_.by_use || !options_.prefixes.empty(); }
   // Its mirrors live as long as it does: keep it while using them.
   std::shared_ptr<const MirrorList> list() const;
+  // Whether list() would return this one. Takes no lock.
+  bool is_current(const MirrorList& list) const { return current_.load() == &list; }
   Wakes listeners;  // rung when there is another list
 
-  Census census;
-  // Whether a read or a watcher that a member is asked for is to be counted there: `found` is the
-  // mirror of its range.
-  bool counts(const Mirror* found) const {
-    return options_.by_use && (found == nullptr || found->state() == State::kTooLarge);
-  }
+  Demand demand;
+  // A member has accepted a forwarded read or watch. `found` is the mirror of its range, or null.
+  void note_forwarded(Demand::Use use, const KeyRange& range, Mirror* found,
+                      const rpc::Metadata& metadata, uint64_t now_ms);
+  // Who can list and watch the mirror's range now, and who can at least read some key. There is
+  // always one, unless the mirror is borrowed.
+  std::optional<Caller> lister(const Mirror& mirror, uint64_t now_ms) const;
+  std::optional<Caller> prober(const Mirror& mirror, uint64_t now_ms) const;
 
   size_t bytes() const;
   bool serves_dns(const Mirror& mirror) const {
@@ -290,8 +316,10 @@ class Mirrors {
   void publish(MirrorList::Items mirrors);
 
   const MirrorsOptions options_;
+  MirrorList::Items configured_;
   mutable Mutex mutex_;
   std::shared_ptr<const MirrorList> list_ GUARDED_BY(mutex_);
+  std::atomic<const MirrorList*> current_{nullptr};
 };
 
 }  // namespace gatehouse::mirror

@@ -13,6 +13,7 @@ namespace gatehouse::mirror {
 namespace {
 
 constexpr uint64_t kLookMs = 250;
+constexpr size_t kMaxFloors = 10'000;
 
 Status gone() { return unavailable("there is no such mirror any more"); }
 Status being_reloaded() { return Status(StatusCode::kOutOfRange, "the mirror is being reloaded"); }
@@ -34,6 +35,7 @@ Reader::Reader(Mirrors& mirrors, upstream::Upstream& upstream, const Metrics& me
   follow_list();
   upstream_.set_connection_listener([this] {
     mirrors_.doubt();
+    reached_by_all_ = 0;
     if (highest_seen_.get() == 0) settled_connection_ = upstream_.last_connection();
   });
 }
@@ -46,18 +48,17 @@ Reader::~Reader() {
   CHECK(next_probe_.empty() && in_probe_.empty() && reaching_.empty() && ready_.empty());
 }
 
-const View& Reader::view(const Mirror& mirror) {
-  for (Cached& cached : views_) {
-    if (cached.mirror != &mirror) continue;
-    ++cached.reads;
-    if (cached.view == nullptr || cached.view->revision != mirror.store.revision()) {
-      cached.view = mirror.store.view();
-      executor_.at_turn_end(*this);
-    }
-    return *cached.view;
+const View& Reader::view(Mirror& mirror) {
+  auto cached = std::ranges::find(views_, &mirror, &Cached::mirror);
+  if (cached == views_.end()) {
+    CHECK_MSG(list_->has(mirror), "a mirror of other mirrors");
+    cached = views_.insert(cached, {&mirror, mirror.store.view()});
+    executor_.at_turn_end(*this);
+  } else if (cached->view->revision != mirror.store.revision()) {
+    cached->view = mirror.store.view();
   }
-  CHECK_MSG(false, "a mirror of other mirrors");
-  std::abort();
+  ++cached->reads;
+  return *cached->view;
 }
 
 uint64_t Reader::age_ms(const Mirror& mirror) const {
@@ -79,6 +80,11 @@ void Reader::wait_current(Mirror& mirror, Waiter& waiter, int64_t history) {
   put(waiter, next_probe_);
   // At the end of the turn, for all reads that arrived in it.
   if (!probe_call_) executor_.at_turn_end(*this);
+}
+
+bool Reader::has_reached(const Waiter& waiter) {
+  return waiter.for_progress() ? waiter.mirror_->has_events_up_to(waiter.revision_)
+                               : waiter.mirror_->has(waiter.revision_);
 }
 
 void Reader::wait_for(Mirror& mirror, int64_t revision, Waiter& waiter) {
@@ -104,11 +110,18 @@ void Reader::on_turn_end() {
 
 // One that is kept keeps what has been replaced since.
 void Reader::forget_views() {
-  for (Cached& cached : views_) {
-    if (cached.reads == 0) continue;
-    cached.mirror->count_reads(std::exchange(cached.reads, 0));
-    cached.view.reset();
+  for (const Cached& cached : views_) cached.mirror->count_reads(cached.reads);
+  views_.clear();
+}
+
+// The probe for an anonymous client is anonymous too, so that it fails once authentication is on.
+std::optional<Caller> Reader::prober() const {
+  const Mirror* chosen = in_probe_.front()->mirror_;
+  for (const Waiter* waiter : in_probe_) {
+    if (waiter->mirror_->state() != State::kGuarded) return Caller();
+    if (chosen->borrowed()) chosen = waiter->mirror_;
   }
+  return mirrors_.prober(*chosen, executor_.now_ms());
 }
 
 void Reader::probe() {
@@ -122,11 +135,8 @@ void Reader::probe() {
   rpc::CallOptions options;
   probe_asked_ms_ = executor_.now_ms();
   options.deadline_ms = probe_asked_ms_ + kPatienceMs;
-  // Without a name, as those who wait, so that a member refuses it from the moment on at which it
-  // would refuse them.
-  const bool own = std::all_of(in_probe_.begin(), in_probe_.end(), [](const Waiter* waiter) {
-    return waiter->mirror_->state() == State::kGuarded;
-  });
+  const std::optional<Caller> caller = prober();
+  if (!caller) return probe_without_credentials(options);
   // The oldest that anybody wants to read: what the members show of that one they show of all.
   int64_t history = 0;
   for (const Waiter* waiter : in_probe_) {
@@ -134,11 +144,35 @@ void Reader::probe() {
       history = waiter->history_;
     }
   }
-  upstream::Target target(upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = own});
-  probe_call_ = rpc::call_unary(target, kRangePath, options, revision_request(kNobodysKey, history),
-                                [this](const rpc::CallResult& result, std::string_view response) {
-                                  on_probed(result, response);
-                                });
+  probe_call_ = caller->call(
+      upstream_, kRangePath, std::move(options), revision_request(caller->key, history),
+      [this, replaceable = caller->refused != nullptr](const rpc::CallResult& result,
+                                                       std::string_view response) {
+        executor_.at_turn_end(*this);  // the next probe, and the end of views taken here
+        const std::unique_ptr<rpc::ClientCall> done = std::move(probe_call_);
+        if (!replaceable || !is_denial(result.status)) return on_probed(result, response);
+        for (Waiter* waiter : in_probe_) waiter->list_ = &next_probe_;
+        next_probe_.splice(next_probe_.begin(), in_probe_);
+      });
+}
+
+// An empty transaction needs no user, but is only serializable.
+void Reader::probe_without_credentials(const rpc::CallOptions& options) {
+  probe_call_ =
+      Caller().call(upstream_, "/etcdserverpb.KV/Txn", options, "",
+                    [this](const rpc::CallResult& result, std::string_view response) {
+                      executor_.at_turn_end(*this);
+                      const std::unique_ptr<rpc::ClientCall> done = std::move(probe_call_);
+                      std::list<Waiter*> failed;
+                      for (auto it = in_probe_.begin(); it != in_probe_.end();) {
+                        Waiter& waiter = **it++;
+                        if (result.status.ok() && waiter.for_progress()) continue;
+                        cancel(waiter);
+                        put(waiter, failed);
+                      }
+                      finish(failed, unavailable("there are no credentials for a revision probe"));
+                      await_revision(etcd::header_revision(response));
+                    });
 }
 
 void Reader::on_gathered() {
@@ -149,8 +183,6 @@ void Reader::on_gathered() {
 void Reader::on_probed(const rpc::CallResult& result, std::string_view response) {
   const Status status = result.status;
   const int64_t revision = status.ok() ? etcd::header_revision(response) : 0;
-  executor_.at_turn_end(*this);  // the next probe, and the end of views taken here
-  std::unique_ptr<rpc::ClientCall> done = std::move(probe_call_);
   if (status.code() == StatusCode::kOutOfRange) return without_history(status);
   if (!status.ok()) {
     if (status.code() == StatusCode::kInvalidArgument ||
@@ -167,11 +199,15 @@ void Reader::on_probed(const rpc::CallResult& result, std::string_view response)
     mirror->note_quorum(executor_.now_ms());
     mirror->confirm(revision, probe_asked_ms_);
   }
+  await_revision(revision);
+}
+
+void Reader::await_revision(int64_t revision) {
   while (!in_probe_.empty()) {
     Waiter& waiter = *in_probe_.front();
     cancel(waiter);
     waiter.revision_ = revision;
-    if (waiter.mirror_->has(revision)) {
+    if (has_reached(waiter)) {
       put(waiter, ready_);
     } else {
       reach(waiter);
@@ -198,19 +234,20 @@ void Reader::reach(Waiter& waiter) {
   waiter.mirror_->want(waiter.revision_);
   if (!patience_.armed()) patience_.arm(kLookMs);
   // Published between the look and the waiting: nobody would ring again.
-  if (waiter.mirror_->has(waiter.revision_) || waiter.mirror_->reloading()) wake_->ring();
+  if (has_reached(waiter) || waiter.mirror_->reloading()) wake_->ring();
 }
 
 void Reader::on_changed() {
   // The last reference that this loop has to those that have gone.
   const std::shared_ptr<const MirrorList> before = list_;
+  reached_by_all_ = 0;
   follow_list();
   if (listener_ != nullptr) listener_->on_mirrors_changed();
   if (list_ != before) dismiss_waiters();
   std::list<Waiter*> released;
   for (auto it = reaching_.begin(); it != reaching_.end();) {
     Waiter& waiter = **it++;
-    const bool reached = waiter.mirror_->has(waiter.revision_);
+    const bool reached = has_reached(waiter);
     if (!reached && !waiter.mirror_->reloading()) continue;
     cancel(waiter);
     put(waiter, reached ? ready_ : released);
@@ -224,9 +261,7 @@ void Reader::follow_list() {
   std::shared_ptr<const MirrorList> now = mirrors_.list();
   if (now == list_) return;
   forget_views();
-  views_.clear();
   for (const auto& mirror : *now) {
-    views_.push_back({mirror.get(), nullptr});
     if (list_->has(*mirror)) continue;
     mirror->listeners.add(wake_);
     // Who had seen what was not kept while there was no mirror that could be behind it.
@@ -278,9 +313,18 @@ void Reader::look_at_times() {
 
 void Reader::raise_floor(const std::string& peer, int64_t revision) {
   highest_seen_.note(revision);
+  if (revision <= reached_by_all_) return;
   const bool reached = std::all_of(list_->begin(), list_->end(),
                                    [&](const auto& mirror) { return mirror->has(revision); });
-  if (reached) return;
+  if (reached) {
+    reached_by_all_ = revision;
+    return;
+  }
+  // A mirror that is not fed never reaches them.
+  if (floors_.size() >= kMaxFloors) {
+    floors_.clear();
+    common_floor_ = highest_floor_;
+  }
   int64_t& floor = floors_[peer];
   floor = std::max(floor, revision);
   highest_floor_ = std::max(highest_floor_, revision);
@@ -310,8 +354,6 @@ void Reader::drop_old_floors() {
     floors_.clear();
     common_floor_ = 0;
     highest_floor_ = 0;
-  } else if (floors_.size() > 10'000) {
-    std::erase_if(floors_, [&](const auto& entry) { return entry.second <= least; });
   }
 }
 

@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -41,6 +42,9 @@ class Reader final : private env::TurnEndHook {
     // asked, and the mirror may be gone after this call. The waiter may be destroyed here, and may
     // wait again. OutOfRange: the mirror is being reloaded, or see wait_current().
     virtual void on_reached(const Status& status) = 0;
+    // It waits for a progress notification. Watchers outlive their tokens, so if there are no
+    // credentials for a probe, the revision of any member will do, as it does at that member.
+    virtual bool for_progress() const { return false; }
     bool waiting() const { return list_ != nullptr; }
     // What was waited for; the mirror has it if that went well.
     int64_t awaited_revision() const { return revision_; }
@@ -79,12 +83,13 @@ class Reader final : private env::TurnEndHook {
 
   // The mirrors that this loop knows of. They change between turns only.
   const MirrorList& list() const { return *list_; }
+  const std::shared_ptr<const MirrorList>& shared_list() const { return list_; }
   // MirrorList::find()
   Mirror* find(const KeyRange& range) const { return list_->find(range); }
 
   // To answer a read by: the newest there is. Valid until the end of the turn or the next call for
   // this mirror.
-  const View& view(const Mirror& mirror);
+  const View& view(Mirror& mirror);
   // For how long the mirror may have missed something.
   uint64_t age_ms(const Mirror& mirror) const;
 
@@ -103,9 +108,13 @@ class Reader final : private env::TurnEndHook {
  private:
   void on_turn_end() override;
   void put(Waiter& waiter, std::list<Waiter*>& list);
+  static bool has_reached(const Waiter& waiter);
+  std::optional<Caller> prober() const;
   void probe();
+  void probe_without_credentials(const rpc::CallOptions& options);
   void on_gathered();
   void on_probed(const rpc::CallResult& result, std::string_view response);
+  void await_revision(int64_t revision);
   void without_history(const Status& why);
   void reach(Waiter& waiter);
   void on_changed();
@@ -132,7 +141,7 @@ class Reader final : private env::TurnEndHook {
     uint64_t reads = 0;  // this turn
   };
   std::shared_ptr<const MirrorList> list_;
-  std::vector<Cached> views_;  // as list_
+  std::vector<Cached> views_;  // taken in this turn
 
   std::list<Waiter*> next_probe_;
   std::list<Waiter*> in_probe_;
@@ -148,6 +157,7 @@ class Reader final : private env::TurnEndHook {
   std::unordered_map<std::string, int64_t> floors_;
   int64_t common_floor_ = 0;   // of all clients: seen by some before the newest mirror was known
   int64_t highest_floor_ = 0;  // of all these; 0: there is none
+  int64_t reached_by_all_ = 0;  // a revision that every mirror has; reset by any change
   HighWater highest_seen_;
   // Upstream::last_connection() as of the last probe sent, and the last one answered. After a newer
   // connection the floors may be revisions of a lost history, which no mirror would reach.

@@ -1,11 +1,12 @@
-// RevisionCheck: one question to a member for its revision, without a name, for all feeds of an
-// upstream together: thirty mirrors cost the cluster no more than one.
+// RevisionCheck: one request for the cluster's revision, shared by many feeds: a hundred mirrors
+// cost the members no more than one.
 //
 // Thread: the upstream's loop. Destroy after the feeds, before the upstream.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -19,10 +20,11 @@ class RevisionCheck {
  public:
   class Listener {
    public:
-    // A question goes out: its answer is true as of now, or later.
-    virtual void on_asking() = 0;
-    // The last one was answered, with a RangeResponse or a failure.
-    virtual void on_answer(const rpc::CallResult& result, std::string_view response) = 0;
+    // A request is being sent. Its response is true as of now, or later.
+    virtual void on_asking(const RevisionCheck& check) = 0;
+    // That request has ended, with a RangeResponse or a failure.
+    virtual void on_answer(const RevisionCheck& check, const rpc::CallResult& result,
+                           std::string_view response) = 0;
     // The least revision that it shows; 0: none.
     virtual int64_t oldest_shown() const = 0;
     // The cluster does not show what is older than this any more.
@@ -38,14 +40,14 @@ class RevisionCheck {
   void add(Listener& listener) { listeners_.push_back(&listener); }
   void remove(Listener& listener) { std::erase(listeners_, &listener); }
 
-  // For all listeners. Where a question is under way another one follows it.
-  void ask();
+  // Asks for all listeners. If a request is in flight, another one follows it.
+  void ask(Caller caller);
 
  private:
   upstream::Upstream& upstream_;
   std::vector<Listener*> listeners_;
   std::unique_ptr<RevisionQuestion> question_;  // under way
-  bool again_ = false;
+  std::optional<Caller> next_;
 };
 
 }  // namespace gatehouse::mirror

@@ -21,11 +21,10 @@ bool is_compacted(const Status& status) {
          status.message().find("has been compacted") != std::string::npos;
 }
 
-RevisionQuestion::RevisionQuestion(upstream::Upstream& upstream, bool own, std::string key,
-                                   int64_t oldest, Compacted compacted, rpc::UnaryDone done)
+RevisionQuestion::RevisionQuestion(upstream::Upstream& upstream, Caller caller, int64_t oldest,
+                                   Compacted compacted, rpc::UnaryDone done)
     : upstream_(upstream),
-      own_(own),
-      key_(std::move(key)),
+      caller_(std::move(caller)),
       compacted_(std::move(compacted)),
       done_(std::move(done)) {
   ask(oldest);
@@ -35,12 +34,11 @@ void RevisionQuestion::ask(int64_t revision) {
   silence_timer_.cancel();
   rpc::CallOptions options;
   options.deadline_ms = upstream_.executor().now_ms() + kTimeoutMs;
-  upstream::Target target(upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = own_});
-  call_ =
-      rpc::call_unary(target, kRangePath, options, revision_request(key_, revision),
-                      [this, revision](const rpc::CallResult& result, std::string_view response) {
-                        on_answer(revision, result, response);
-                      });
+  call_ = caller_.call(upstream_, kRangePath, std::move(options),
+                       revision_request(caller_.key, revision),
+                       [this, revision](const rpc::CallResult& result, std::string_view response) {
+                         on_answer(revision, result, response);
+                       });
 }
 
 void RevisionQuestion::on_answer(int64_t revision, const rpc::CallResult& result,
@@ -54,15 +52,14 @@ void RevisionQuestion::on_answer(int64_t revision, const rpc::CallResult& result
 
 void RevisionQuestion::look_for_compaction(int64_t from) {
   std::string create;
-  codec::append_bytes_field(create, etcd::fields::WatchCreateRequest::kKey, key_);
+  codec::append_bytes_field(create, etcd::fields::WatchCreateRequest::kKey, caller_.key);
   codec::append_int64_field(create, etcd::fields::WatchCreateRequest::kStartRevision, from);
   std::string request;
   codec::append_bytes_field(request, etcd::fields::WatchRequest::kCreateRequest, create);
   rpc::CallOptions options;
   options.deadline_ms = upstream_.executor().now_ms() + kTimeoutMs;
-  call_ = upstream_.start("/etcdserverpb.Watch/Watch",
-                          {.stream = true, .repeat = upstream::Repeat::kUntilAnswered, .own = own_},
-                          std::move(options), *this);
+  call_ = caller_.open_watch(upstream_, {.repeat = upstream::Repeat::kUntilAnswered},
+                             std::move(options), *this);
   call_->send(request);
 }
 

@@ -15,13 +15,10 @@
 
 #include "common/base/unique_function.h"
 #include "common/rpc/client.h"
+#include "proxy/mirror/caller.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::mirror {
-
-inline constexpr std::string_view kRangePath = "/etcdserverpb.KV/Range";
-// A key that nobody has: the least a member can be asked for.
-inline constexpr std::string_view kNobodysKey("\0", 1);
 
 // A RangeRequest that only counts one key, as of `revision`; 0: now.
 std::string revision_request(std::string_view key, int64_t revision);
@@ -37,9 +34,9 @@ class RevisionQuestion final : private rpc::ClientHandler {
   using Compacted = UniqueFunction<void(int64_t revision)>;
 
   // `done` comes once, from a later turn, with a RangeResponse or a failure; the question may be
-  // destroyed there. `key` is one that the caller may read; oldest 0: there is nothing to compare.
-  RevisionQuestion(upstream::Upstream& upstream, bool own, std::string key, int64_t oldest,
-                   Compacted compacted, rpc::UnaryDone done);
+  // destroyed there. `oldest` is 0 if there is nothing to compare.
+  RevisionQuestion(upstream::Upstream& upstream, Caller caller, int64_t oldest, Compacted compacted,
+                   rpc::UnaryDone done);
 
  private:
   // The watch may reach a member that has not applied the compaction yet, and then stays silent.
@@ -54,8 +51,7 @@ class RevisionQuestion final : private rpc::ClientHandler {
   void on_finish(const rpc::CallResult& result) override;
 
   upstream::Upstream& upstream_;
-  const bool own_;
-  const std::string key_;
+  const Caller caller_;
   Compacted compacted_;
   rpc::UnaryDone done_;
   std::unique_ptr<rpc::ClientCall> call_;

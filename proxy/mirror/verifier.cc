@@ -25,25 +25,27 @@ uint64_t reload_delay_ms(env::Entropy& entropy, size_t bytes) {
   return entropy.next() % std::min<uint64_t>(1000 + bytes / 1024, 15'000);
 }
 
-Verifier::Verifier(Mirror& mirror, upstream::Upstream& upstream, const Metrics& metrics,
-                   Owner& owner, uint64_t cluster_id, uint64_t connection, Sources sources)
+Verifier::Verifier(Mirror& mirror, FeedContext& context, Owner& owner, uint64_t cluster_id,
+                   uint64_t connection, Sources sources)
     : mirror_(mirror),
-      upstream_(upstream),
-      metrics_(metrics),
+      context_(context),
+      upstream_(context.upstream),
       owner_(owner),
       cluster_id_(cluster_id),
       connection_(connection),
       sources_(std::move(sources)),
-      retry_timer_(upstream.executor(), [this] { verify(); }),
-      compare_timer_(upstream.executor(), [this] { compare(); }),
-      source_timer_(upstream.executor(), [this] { check_sources(); }) {
+      retry_timer_(upstream_.executor(), [this] { verify(); }),
+      compare_timer_(upstream_.executor(), [this] { compare(); }),
+      source_timer_(upstream_.executor(), [this] { check_sources(); }) {
   source_timer_.arm(0);
 }
 
 void Verifier::verify() {
   if (mirror_.verified() || check_ || continuous_ || listing_ || compare_timer_.armed()) return;
+  std::optional<Caller> caller = context_.mirrors.prober(mirror_, upstream_.executor().now_ms());
+  if (!caller) return retry_timer_.arm(kRetryMs);
   begin_proof();
-  check_.emplace(upstream_, std::string(mirror_.range().key), position(), connection_,
+  check_.emplace(upstream_, *std::move(caller), position(), connection_,
                  [this](HistoryCheck::Outcome outcome) { on_checked(outcome); });
 }
 
@@ -66,13 +68,13 @@ void Verifier::on_checked(HistoryCheck::Outcome outcome) {
 void Verifier::check_sources() {
   source_timer_.cancel();
   if (must_compare_) return;
-  upstream::Target target(upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = true});
-  rpc::CallOptions options;
-  options.deadline_ms = upstream_.executor().now_ms() + HistoryCheck::kTimeoutMs;
-  source_call_ = rpc::call_unary(target, Sources::kPath, options, Sources::request(),
-                                 [this](const rpc::CallResult& result, std::string_view response) {
-                                   on_sources(result.status, response);
-                                 });
+  const std::optional<Caller> caller =
+      context_.mirrors.prober(mirror_, upstream_.executor().now_ms());
+  if (!caller) return source_timer_.arm(kRetryMs);
+  source_call_ = context_.sources.ask(
+      *caller, [this](const rpc::CallResult& result, std::string_view response) {
+        on_sources(result.status, response);
+      });
 }
 
 void Verifier::on_sources(const Status& status, std::string_view response) {
@@ -86,7 +88,8 @@ void Verifier::on_sources(const Status& status, std::string_view response) {
     mirror_.doubt();
     return schedule_comparison();
   }
-  source_timer_.arm(kSourceCheckMs);
+  // All verifiers are due at the same moment, and share the call.
+  source_timer_.arm(kSourceCheckMs - upstream_.executor().now_ms() % kSourceCheckMs);
   std::exchange(continuous_, false) ? succeed() : owner_.on_verified();
 }
 
@@ -101,11 +104,13 @@ void Verifier::schedule_comparison() {
 }
 
 void Verifier::compare() {
-  metrics_.comparisons.add();
+  std::optional<Caller> caller = context_.mirrors.lister(mirror_, upstream_.executor().now_ms());
+  if (!caller) return compare_timer_.arm(kRetryMs);
+  context_.metrics.comparisons.add();
   compared_sources_ = {};
   begin_proof();
   Listing::Owner& owner = *this;
-  listing_.emplace(mirror_.range(), upstream_, owner, mirror_.store.revision());
+  listing_.emplace(mirror_.range(), upstream_, *std::move(caller), owner, mirror_.store.revision());
 }
 
 bool Verifier::on_page(std::string_view header, size_t bytes, size_t /*to_come*/) {

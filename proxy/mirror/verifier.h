@@ -8,6 +8,8 @@
 // The same comparison follows if the Sources are not confirmed. They are checked in every proof,
 // before a watch resumes, and periodically.
 //
+// For a borrowed mirror, each step waits until a client lends its credentials.
+//
 // Thread: the upstream's loop.
 #pragma once
 
@@ -18,6 +20,7 @@
 #include <string_view>
 
 #include "common/env/executor.h"
+#include "proxy/mirror/feed_context.h"
 #include "proxy/mirror/history_check.h"
 #include "proxy/mirror/listing.h"
 #include "proxy/mirror/metrics.h"
@@ -51,8 +54,8 @@ class Verifier final : private Listing::Owner {
 
   // For a mirror that has just been listed from the cluster `cluster_id`, over connections up to
   // `connection`. All outlive it. The owner may destroy it in on_unverifiable().
-  Verifier(Mirror& mirror, upstream::Upstream& upstream, const Metrics& metrics, Owner& owner,
-           uint64_t cluster_id, uint64_t connection, Sources sources = {});
+  Verifier(Mirror& mirror, FeedContext& context, Owner& owner, uint64_t cluster_id,
+           uint64_t connection, Sources sources = {});
 
   // Starts a proof if one is needed and none is running.
   void verify();
@@ -77,8 +80,8 @@ class Verifier final : private Listing::Owner {
   void on_list_failed(const Status& why) override;
 
   Mirror& mirror_;
+  FeedContext& context_;
   upstream::Upstream& upstream_;
-  const Metrics& metrics_;
   Owner& owner_;
   const uint64_t cluster_id_;
   uint64_t connection_;
@@ -86,7 +89,7 @@ class Verifier final : private Listing::Owner {
   Sources compared_sources_;
   bool must_compare_ = false;  // until a comparison has succeeded
   bool continuous_ = false;    // the running proof lacks only the check of the sources
-  std::unique_ptr<rpc::ClientCall> source_call_;
+  std::shared_ptr<SourceQuery::Ticket> source_call_;
 
   // What the running proof covers.
   uint64_t proof_doubts_ = 0;

@@ -86,6 +86,7 @@ void WatchGroup::want_step() {
 
 // Each step keeps a whole tree alive.
 void WatchGroup::release_pass() {
+  if (sent_in_pass_ > 0) mirror_.count_deliveries(std::exchange(sent_in_pass_, 0));
   steps_.clear();
   frames_.clear();
   if (watchers_ > 0) move_cursor();
@@ -222,6 +223,11 @@ void WatchGroup::flush() {
   pending_.clear();
 }
 
+void WatchGroup::count_sent(size_t events) {
+  metrics_.events_out.add(events);
+  sent_in_pass_ += events;
+}
+
 void WatchGroup::set_header(int64_t revision) {
   header_revision_ = revision;
   frames_.set_header(mirror_.header(revision));
@@ -231,7 +237,7 @@ void WatchGroup::set_header(int64_t revision) {
 void WatchGroup::deliver(Watcher& watcher) {
   watcher.got_events = true;
   watcher.sent = header_revision_;
-  metrics_.events_out.add(frames_.count_from(watcher.next));
+  count_sent(frames_.count_from(watcher.next));
   if (!watcher.fragment) return watcher.owner->send(frames_.response(watcher.id, watcher.next));
   frames_.fragments(watcher.id, watcher.next, kFragmentBytes,
                     [&](std::string_view piece) { watcher.owner->send(piece); });
@@ -298,7 +304,7 @@ bool WatchGroup::catch_up(Watcher& watcher) {
     read_.from = 0;
     watcher.got_events = true;
     watcher.sent = read_.done;
-    metrics_.events_out.add(large_->events());
+    count_sent(large_->events());
     watcher.owner->send_large(std::move(large_));
   }
   watcher.next = std::max(watcher.next, read_.done + 1);

@@ -303,7 +303,8 @@ OptionList mirrors() {
        "comma-separated key prefixes, relative to --namespace, whose reads and watches are served "
        "from memory; * mirrors all keys"},
       {"mirror-by-use", Type::kBool, "true", group,
-       "also mirror frequently read or watched keys, using up to a quarter of --mirror-max-bytes"},
+       "also mirror repeatedly read or watched keys, if necessary with their clients' credentials, "
+       "using up to a quarter of --mirror-max-bytes"},
       {.name = "mirror-idle-timeout",
        .type = Type::kDuration,
        .default_text = "5m",

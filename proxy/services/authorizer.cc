@@ -86,6 +86,8 @@ struct PermissionQuestion final : Misses::Waiter {
   std::string key;
   std::string end;
   bool serializable = false;
+  bool automatic = false;         // the mirror
+  std::vector<uint64_t> renewed;  // the permissions that are asked for in place of asked()
 
   size_t cut = 0;
   size_t directories = 0;
@@ -103,10 +105,11 @@ bool has_credentials(const rpc::Metadata& metadata) {
 }
 
 Authorizer::Authorizer(upstream::Upstream& upstream, const mirror::Metrics& metrics,
-                       UpstreamLimits limits)
+                       UpstreamLimits limits, mirror::Loans* loans)
     : upstream_(upstream),
       executor_(upstream.executor()),
       metrics_(metrics),
+      loans_(loans),
       questions_(upstream, kTxnPath, limits, mirror::Reader::kPatienceMs) {}
 
 bool Authorizer::allows(const rpc::Metadata& metadata, const KeyRange& range) {
@@ -124,14 +127,28 @@ void Authorizer::ask(const rpc::Metadata& metadata, const mirror::Mirror& mirror
   waiter.question_ = std::make_unique<PermissionQuestion>(*this, waiter);
   PermissionQuestion& question = *waiter.question_;
   question.credentials = credentials_of(metadata);
-  for (const auto& entry : metadata) {
-    if (is_credential(entry.first)) question.metadata.push_back(entry);
-  }
+  question.metadata = mirror::credentials_in(metadata);
   question.key = range.key;
   question.end = range.end;
   question.serializable = serializable;
-  question.cut = mirror.prefix().size();
-  ask_next(question);
+  question.automatic = mirror.by_use();
+  question.cut = mirror.extent().one_key ? kAsWanted : mirror.prefix().size();
+  if (!serializable || !ask_renewal(question)) ask_next(question);
+}
+
+bool Authorizer::ask_renewal(PermissionQuestion& question) {
+  // A key's mirror may have given way to its directory's, so look for what would be asked now.
+  choose(question);
+  const std::vector<PermissionCache::Permission> permissions =
+      recent_.renewable(question.credentials, question.asked(), executor_.now_ms());
+  if (permissions.size() < 2) return false;
+  std::string request;
+  for (const auto& [id, range] : permissions) {
+    question.renewed.push_back(id);
+    request += encode_question(range, /*serializable=*/true);
+  }
+  send(question, request);
+  return true;
 }
 
 void Authorizer::cancel(Waiter& waiter) {
@@ -140,15 +157,22 @@ void Authorizer::cancel(Waiter& waiter) {
   waiter.question_.reset();
 }
 
-void Authorizer::ask_next(PermissionQuestion& question) {
+void Authorizer::choose(PermissionQuestion& question) {
   question.choose();
   while (question.cut != kAsWanted && recent_.knows(question.credentials, question.asked(),
                                                     /*allowed=*/false, executor_.now_ms())) {
     question.narrow();
     question.choose();
   }
+}
+
+void Authorizer::ask_next(PermissionQuestion& question) {
+  choose(question);
+  send(question, encode_question(question.asked(), question.serializable));
+}
+
+void Authorizer::send(PermissionQuestion& question, const std::string& request) {
   question.asked_ms = executor_.now_ms();
-  const std::string request = encode_question(question.asked(), question.serializable);
   const bool joined = questions_.ask(question.metadata, request, /*may_join=*/false, question);
   if (!joined) metrics_.authorizations.add();
 }
@@ -156,19 +180,25 @@ void Authorizer::ask_next(PermissionQuestion& question) {
 void Authorizer::on_answer(PermissionQuestion& question, const rpc::CallResult& result,
                            std::string_view response) {
   const bool allowed = result.status.ok();
-  const bool refused = result.status.code() == StatusCode::kPermissionDenied;
-  if (allowed || refused) {
-    recent_.remember(question.credentials, question.asked(), allowed,
-                     question.asked_ms + (allowed ? kValidMs : kNarrowMs));
-  }
-  update_stale_permissions(question, result.status);
-  if (refused && question.cut != kAsWanted) {
-    question.narrow();
-    return ask_next(question);
-  }
-  const std::unique_ptr<PermissionQuestion> done = std::move(question.waiter.question_);
   const bool unanswered = result.status.code() == StatusCode::kUnavailable ||
                           result.status.code() == StatusCode::kDeadlineExceeded;
+  const uint64_t until_ms = question.asked_ms + kValidMs;
+  if (allowed && question.renewed.empty()) {
+    recent_.remember(question.credentials, question.asked(), /*allowed=*/true, until_ms);
+    on_allowed(question, question.asked());
+  } else if (allowed) {
+    for (const auto& each : recent_.renew(question.credentials, question.renewed, until_ms)) {
+      on_allowed(question, each.range);
+    }
+  } else if (!unanswered) {
+    on_refused(question, result.status);
+    if (!std::exchange(question.renewed, {}).empty()) return ask_next(question);
+    if (result.status.code() == StatusCode::kPermissionDenied && question.cut != kAsWanted) {
+      question.narrow();
+      return ask_next(question);
+    }
+  }
+  const std::unique_ptr<PermissionQuestion> done = std::move(question.waiter.question_);
   if (unanswered && done->serializable &&
       has_stale_permission(done->credentials, {done->key, done->end})) {
     return done->waiter.on_stale_permission();
@@ -182,17 +212,31 @@ bool Authorizer::has_stale_permission(std::string_view credentials, const KeyRan
   return stale_->cache.knows(credentials, range, /*allowed=*/true, executor_.now_ms());
 }
 
-void Authorizer::update_stale_permissions(const PermissionQuestion& question,
-                                          const Status& answer) {
+void Authorizer::on_allowed(const PermissionQuestion& question, const KeyRange& range) {
+  // A renewal may include ranges of automatic mirrors, whichever read has caused it.
+  if (loans_ != nullptr && (question.automatic || !question.renewed.empty()))
+    loans_->lend(question.metadata, range, executor_.now_ms());
   if (!stale_) return;
   const MutexLock lock(stale_->mutex);
-  if (answer.ok()) {
-    stale_->cache.remember(question.credentials, question.asked(), /*allowed=*/true,
-                           question.asked_ms + stale_->max_age_ms);
-  } else if (answer.code() == StatusCode::kPermissionDenied) {
-    stale_->cache.revoke(question.credentials, question.asked());
-  } else if (etcd::is_token_error(answer.message())) {
+  stale_->cache.remember(question.credentials, range, /*allowed=*/true,
+                         question.asked_ms + stale_->max_age_ms);
+}
+
+void Authorizer::on_refused(const PermissionQuestion& question, const Status& why) {
+  const bool denied = why.code() == StatusCode::kPermissionDenied;
+  const bool renewal = !question.renewed.empty();  // the member does not say which range
+  if (renewal) {
+    recent_.forget(question.credentials);
+  } else if (denied) {
+    recent_.remember(question.credentials, question.asked(), /*allowed=*/false,
+                     question.asked_ms + kNarrowMs);
+  }
+  if (!stale_) return;
+  const MutexLock lock(stale_->mutex);
+  if ((denied && renewal) || etcd::is_token_error(why.message())) {
     stale_->cache.forget(question.credentials);
+  } else if (denied) {
+    stale_->cache.revoke(question.credentials, question.asked());
   }
 }
 

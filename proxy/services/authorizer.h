@@ -14,6 +14,9 @@
 // slash of the key, then what is wanted: the widest yes saves the most questions. What was refused
 // is remembered only for not asking so widely again; it is nobody's answer.
 //
+// A serializable read whose permission has expired renews all that its token has in use, in one
+// transaction. If that is refused, they are forgotten and asked for one by one.
+//
 // Thread: the upstream's loop.
 #pragma once
 
@@ -62,8 +65,10 @@ class Authorizer {
     std::unique_ptr<PermissionQuestion> question_;
   };
 
-  // Both outlive it. Nobody waits when it is destroyed.
-  Authorizer(upstream::Upstream& upstream, const mirror::Metrics& metrics, UpstreamLimits limits);
+  // All outlive it. Nobody waits when it is destroyed. `loans` receives the credentials that may
+  // read automatic mirrors.
+  Authorizer(upstream::Upstream& upstream, const mirror::Metrics& metrics, UpstreamLimits limits,
+             mirror::Loans* loans = nullptr);
   // Null, the default, disables them.
   void set_stale_permissions(std::shared_ptr<StalePermissions> stale) { stale_ = std::move(stale); }
 
@@ -81,7 +86,12 @@ class Authorizer {
   friend struct PermissionQuestion;
 
   bool has_stale_permission(std::string_view credentials, const etcd::KeyRange& range);
-  void update_stale_permissions(const PermissionQuestion& question, const Status& answer);
+  void on_allowed(const PermissionQuestion& question, const etcd::KeyRange& range);
+  void on_refused(const PermissionQuestion& question, const Status& why);
+  // Sets the widest range that has not been refused lately.
+  void choose(PermissionQuestion& question);
+  bool ask_renewal(PermissionQuestion& question);
+  void send(PermissionQuestion& question, const std::string& request);
   void ask_next(PermissionQuestion& question);
   void on_answer(PermissionQuestion& question, const rpc::CallResult& result,
                  std::string_view response);
@@ -89,6 +99,7 @@ class Authorizer {
   const upstream::Upstream& upstream_;
   env::Executor& executor_;
   const mirror::Metrics& metrics_;
+  mirror::Loans* const loans_;
   Misses questions_;
   PermissionCache recent_;
   std::shared_ptr<StalePermissions> stale_;

@@ -23,6 +23,7 @@ namespace gatehouse::services {
 namespace {
 
 using etcd::fields::RangeStreamResponse;
+using mirror::Forwarded;
 using mirror::Mirror;
 using mirror::RangeQuery;
 using mirror::Reader;
@@ -61,12 +62,10 @@ class Range : public rpc::ServerHandler,
   void on_half_close() override {
     if (!etcd::parse_range_request(request_, query_) || !mirror::answerable(query_) ||
         !can_answer()) {
-      return ask_member(/*bypass=*/true);
+      return forward(Forwarded::kUnsupported);
     }
     mirror_ = reader_.find(query_.range());
-    if (reader_.mirrors().counts(mirror_)) count_miss();
-    if (mirror_ == nullptr) return ask_member(false);
-    if (!may_answer()) return ask_member(true);
+    if (mirror_ == nullptr || !may_answer()) return forward(why_not_served());
 
     if (const auto bound = rpc::find(call_.metadata(), kMaxStaleness)) {
       const Result<std::chrono::nanoseconds> parsed = parse_duration(*bound);
@@ -78,10 +77,11 @@ class Range : public rpc::ServerHandler,
       query_.serializable =
           std::chrono::milliseconds(reader_.age_ms(*mirror_)) <= *parsed;
     }
-    if (!query_.serializable && !can_wait()) return ask_member(true);
+    if (!query_.serializable && !can_wait())
+      return forward(mirror_->can_reach() ? Forwarded::kLoading : Forwarded::kOld);
     if (!named_) return query_.serializable ? read_now() : wait_current();
     if (query_.serializable &&
-        (authorizer_.allows(call_.metadata(), query_.range()) ||
+        ((!mirror_->stopped() && authorizer_.allows(call_.metadata(), query_.range())) ||
          authorizer_.allows_in_outage(call_.metadata(), *mirror_, query_.range()))) {
       return read_now();
     }
@@ -141,6 +141,14 @@ class Range : public rpc::ServerHandler,
   // A member's RangeResponse.
   virtual void hand_on(std::string_view response) { call_.send(response); }
 
+  // A member has accepted the forwarded read.
+  void note_demand() {
+    if (!use_) return;
+    reader_.mirrors().note_forwarded(*std::exchange(use_, std::nullopt), query_.range(),
+                                     reader_.find(query_.range()), call_.metadata(),
+                                     reader_.executor().now_ms());
+  }
+
   rpc::ServerCall& call_;
   Reader& reader_;
   std::string request_;
@@ -175,7 +183,10 @@ class Range : public rpc::ServerHandler,
   // Authorizer::Waiter
   void on_authorized(int64_t revision) override {
     mirror_ = reader_.find(query_.range());  // the one before may have gone
-    if (revision == 0 || mirror_ == nullptr || !mirror_->serving(named_)) return ask_member(true);
+    if (revision == 0) return forward(Forwarded::kUnauthorized);
+    if (mirror_ == nullptr || !mirror_->serving(named_) || mirror_->stopped()) {
+      return forward(why_not_served());
+    }
     if (query_.serializable) return read_now();
     // What a member would have read then, and nothing that came behind: the permission may have
     // gone before it.
@@ -188,7 +199,7 @@ class Range : public rpc::ServerHandler,
     // If the mirror was confirmed meanwhile, a member is there to decide.
     if (mirror_ == nullptr || !mirror_->serving(named_) ||
         mirror_->fresh_ms() > static_cast<int64_t>(started_us_ / 1000)) {
-      return ask_member(true);
+      return forward(Forwarded::kUnauthorized);
     }
     read_now();
   }
@@ -219,12 +230,36 @@ class Range : public rpc::ServerHandler,
     reader_.wait_current(*mirror_, *this, std::max<int64_t>(older, 0));
   }
 
-  // Where a mirror would have spared the members something: not of an older revision, and not of one
-  // key that nobody else reads meanwhile: to ask for the cluster's revision costs as much.
-  void count_miss() {
-    if (query_.revision != 0) return;
-    if (!query_.serializable && query_.range().point() && misses_.idle()) return;
-    reader_.mirrors().census.count_read(query_.range());
+  Forwarded why_not_served() const {
+    if (mirror_ == nullptr) {
+      if (query_.revision > 0) return Forwarded::kRevision;
+      if (!query_.serializable) return Forwarded::kLinearizable;
+      return reader_.mirrors().demand.obstacle(query_.range()).value_or(Forwarded::kUnmirrored);
+    }
+    const State state = mirror_->state();
+    if (state == State::kTooLarge) return Forwarded::kLarge;
+    if (state == State::kDenied) return Forwarded::kDenied;
+    return state == State::kGuarded && !named_ ? Forwarded::kUnauthorized : Forwarded::kLoading;
+  }
+
+  // Nothing if a mirror would not save the members work: for an older revision, and for a lone
+  // linearizable read of one key, which costs as much as a revision probe.
+  std::optional<mirror::Demand::Use> use_of_a_mirror() const {
+    using Use = mirror::Demand::Use;
+    if (query_.revision != 0) return std::nullopt;
+    if (!query_.serializable && !rpc::find(call_.metadata(), kMaxStaleness)) {
+      const bool lone = mirror_ == nullptr && query_.range().point() && misses_.idle();
+      return lone ? std::nullopt : std::optional(Use::kLinearizableRead);
+    }
+    const bool partial = query_.limit > 0 || query_.keys_only || query_.count_only;
+    return partial ? Use::kPartialRead : Use::kRead;
+  }
+
+  void forward(Forwarded reason) {
+    reader_.metrics().forwarded[static_cast<size_t>(reason)].add();
+    const bool supported = reason != Forwarded::kUnsupported;
+    if (supported) use_ = use_of_a_mirror();
+    ask_member(/*bypass=*/!supported || (mirror_ != nullptr && reason != Forwarded::kRevision));
   }
 
   // Reader::Waiter
@@ -245,13 +280,13 @@ class Range : public rpc::ServerHandler,
       query_ = {};
       if (!etcd::parse_range_request(request_, query_)) query_ = {};  // its views have moved
     }
-    ask_member(true);
+    forward(Forwarded::kStale);
   }
 
   // env::PacedWork::Item
   void on_turn() override {
     const mirror::MirrorList& mirrors = reader_.list();
-    if (!mirrors.has(*paced_) || !may_answer()) return ask_member(true);
+    if (!mirrors.has(*paced_) || !may_answer()) return forward(Forwarded::kLoading);
     answer();
   }
 
@@ -269,11 +304,11 @@ class Range : public rpc::ServerHandler,
     std::optional<mirror::Tree> older;
     if (revision != view.revision) {
       if (revision <= now) older = mirror_->store.at(revision);
-      if (!older) return ask_member(false);
+      if (!older) return forward(Forwarded::kRevision);
     }
     const uint64_t age_ms = reader_.age_ms(*mirror_);
     const uint64_t max_stale_ms = reader_.mirrors().options().max_stale_ms;
-    if (max_stale_ms != 0 && age_ms > max_stale_ms) return ask_member(true);
+    if (max_stale_ms != 0 && age_ms > max_stale_ms) return forward(Forwarded::kStale);
 
     const mirror::Metrics& metrics = reader_.metrics();
     if (started_us_ != 0) {
@@ -316,6 +351,7 @@ class Range : public rpc::ServerHandler,
     if (bounded_) before_answer_.emplace_back("x-gatehouse-source", "member");
     if (!before_answer_.empty()) call_.send_initial_metadata(before_answer_);
     reader_.raise_floor(gateway::session_of(call_.peer()), etcd::header_revision(response));
+    note_demand();
   }
 
   Misses& misses_;
@@ -324,6 +360,7 @@ class Range : public rpc::ServerHandler,
   int64_t as_of_ = 0;         // the revision as of which the caller may read; 0: any
   uint64_t started_us_ = 0;  // 0: did not wait
   bool bounded_ = false;
+  std::optional<mirror::Demand::Use> use_;  // of a forwarded read
   std::shared_ptr<Mirror> paced_;  // the mirror, once the read has to wait for its turn
   rpc::Metadata before_answer_;    // a member's
   std::unique_ptr<rpc::ResponseWriter> writer_;
@@ -335,8 +372,8 @@ class Range : public rpc::ServerHandler,
 class RangeStream final : public Range {
  public:
   RangeStream(rpc::ServerCall& call, Reader& reader, Misses& misses, Authorizer& authorizer,
-              const rpc::Server::HandlerFactory& pass_on)
-      : Range(call, reader, misses, authorizer), pass_on_(pass_on) {}
+              const Rpc& rpc, upstream::Upstream& upstream, UpstreamLimits limits)
+      : Range(call, reader, misses, authorizer), rpc_(rpc), upstream_(upstream), limits_(limits) {}
 
   void on_can_send() override {
     if (member_side_) return member_side_->on_can_send();
@@ -411,13 +448,27 @@ class RangeStream final : public Range {
     const mirror::Metrics& metrics = reader_.metrics();
     (bypass ? metrics.bypass : metrics.miss).add();
     metrics.cache_misses.add();
+    pass_on_ = passthrough_factory(
+        upstream_, rpc_, limits_, nullptr,
+        [this](const rpc::ServerCall&, std::string_view message) { on_member_message(message); });
     member_side_ = pass_on_(call_);
     member_side_->on_message(request_);
     member_side_->on_half_close();
   }
   void hand_on(std::string_view response) override { send({}, response); }
 
-  const rpc::Server::HandlerFactory& pass_on_;
+  void on_member_message(std::string_view message) {
+    codec::ProtoFields fields(message);
+    if (fields.next() && fields.number() == RangeStreamResponse::kRangeResponse) {
+      reader_.raise_floor(gateway::session_of(call_.peer()), etcd::header_revision(fields.bytes()));
+    }
+    note_demand();
+  }
+
+  const Rpc& rpc_;
+  upstream::Upstream& upstream_;
+  const UpstreamLimits limits_;
+  rpc::Server::HandlerFactory pass_on_;
   std::unique_ptr<rpc::ServerHandler> member_side_;  // once a member is asked
   std::string header_;
   std::optional<mirror::RangePieces> pieces_;  // once a mirror answers, until the last is sent
@@ -436,15 +487,8 @@ rpc::Server::HandlerFactory range_factory(mirror::Reader& reader, Misses& misses
 rpc::Server::HandlerFactory range_stream_factory(const Rpc& rpc, upstream::Upstream& upstream,
                                                  mirror::Reader& reader, Misses& misses,
                                                  Authorizer& authorizer, UpstreamLimits limits) {
-  const auto raise_floor = [&reader](const rpc::ServerCall& call, std::string_view message) {
-    codec::ProtoFields fields(message);
-    if (!fields.next() || fields.number() != RangeStreamResponse::kRangeResponse) return;
-    reader.raise_floor(gateway::session_of(call.peer()), etcd::header_revision(fields.bytes()));
-  };
-  return [&reader, &misses, &authorizer,
-          pass_on = passthrough_factory(upstream, rpc, limits, nullptr, raise_floor)](
-             rpc::ServerCall& call) {
-    return std::make_unique<RangeStream>(call, reader, misses, authorizer, pass_on);
+  return [&, limits](rpc::ServerCall& call) {
+    return std::make_unique<RangeStream>(call, reader, misses, authorizer, rpc, upstream, limits);
   };
 }
 

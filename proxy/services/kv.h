@@ -11,8 +11,8 @@
 // Who comes with a token is authorised first (authorizer.h).
 //
 // A member answers: ranges of no mirror, mirrors that do not serve, those who may not read,
-// requests that are wrong or have fields not known here. Ranges of no mirror are counted: read
-// often enough they get one (mirror/keeper.h). Answers from mirrors carry "x-gatehouse-source:
+// requests that are wrong or have fields not known here. Ranges without a mirror get one if they
+// are read repeatedly (mirror/demand.h). Answers from mirrors carry "x-gatehouse-source:
 // mirror" and "x-gatehouse-age: 12ms" - how long ago the mirror was surely up to date - where the
 // client gave a bound, the mirror has not been confirmed for some seconds, or is from disk.
 //

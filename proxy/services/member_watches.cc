@@ -54,6 +54,7 @@ void MemberWatches::open() {
   if (call_) return;
   resumption_.on_opened();
   progress_ = {};
+  history_ = {};
   rpc::CallOptions options = onward_options(client_, limits_);
   options.metadata.emplace_back(etcd::kAskHistoryKey, "true");
   call_ = upstream_.start(kWatchPath, {.stream = true, .repeat = upstream::Repeat::kUntilAnswered},
@@ -79,7 +80,6 @@ void MemberWatches::close() {
   call_.reset();
   resumption_.cancel();
   cancelling_ = 0;
-  history_id_ = 0;
   metrics_.member_watchers.sub(static_cast<int64_t>(watchers_.size()));
   watchers_.clear();
   member_ids_.clear();
@@ -92,6 +92,7 @@ void MemberWatches::close() {
 
 void MemberWatches::add(int64_t member_id, Watched watched) {
   metrics_.member_watchers.add();
+  follow_history(watched);
   member_ids_[watched.id] = member_id;
   watchers_.insert_or_assign(member_id, std::move(watched));
 }
@@ -108,11 +109,15 @@ void MemberWatches::create(const WatchCreate& request, int64_t id, int64_t membe
   send_creation({member_id, {.id = id, .request = request}, false}, request.start);
 }
 
-void MemberWatches::take_over(const WatchCreate& request, int64_t id, int64_t next) {
+void MemberWatches::take_over(const WatchCreate& request, int64_t id, int64_t next,
+                              uint64_t history_id) {
   open();
   const int64_t member_id = next_member_id_++;
-  const Watched watched{
-      .id = id, .request = request, .next = next, .attachment = {.resumed_at = next}};
+  const Watched watched{.id = id,
+                        .request = request,
+                        .next = next,
+                        .history_id = history_id,
+                        .attachment = {.resumed_at = next}};
   add(member_id, watched);
   send_creation({member_id, watched, true}, next);
 }
@@ -260,15 +265,16 @@ void MemberWatches::on_initial_metadata(const rpc::Metadata& metadata) {
 }
 
 void MemberWatches::note_history(std::string_view encoded) {
-  const etcd::History history = etcd::decode_history(encoded).value_or(etcd::History());
+  history_ = etcd::decode_history(encoded).value_or(etcd::History());
+  for (auto& [member_id, watched] : watchers_) follow_history(watched);
+}
+
+void MemberWatches::follow_history(Watched& watched) const {
   // A restored member knows its parent before the history has an ID.
-  if (!history.known() && history.find_ancestor(history_id_) == nullptr) return;
-  const uint64_t former = std::exchange(history_id_, history.id);
-  if (former == 0 || former == history.id) return;
-  const int64_t inherited = inherited_revision(history, former);
-  for (auto& [member_id, watched] : watchers_) {
-    watched.diverged = watched.diverged || watched.next - 1 > inherited;
-  }
+  if (!history_.known() && history_.find_ancestor(watched.history_id) == nullptr) return;
+  const uint64_t former = std::exchange(watched.history_id, history_.id);
+  if (former == 0 || former == history_.id) return;
+  watched.diverged = watched.diverged || watched.next - 1 > inherited_revision(history_, former);
 }
 
 void MemberWatches::on_resumed(const Creation& creation, const WatchResponseHead& head,
@@ -409,6 +415,7 @@ void MemberWatches::on_created(const WatchResponseHead& head, std::string_view r
   creation.watched.attachment.created_at = head.revision;
   creation.watched.attachment.live = start == 0 || start > head.revision;
   if (creation.replaces != 0) return on_replacement(creation, head);
+  if (!head.canceled) owner_.on_member_accepted(creation.watched.request);
   if (creation.quiet) return on_resumed(creation, head, response);
   asked_ = false;
   if (head.canceled) return output_.relay(response);

@@ -25,6 +25,7 @@
 #include "common/base/client_memory.h"
 #include "common/rpc/client.h"
 #include "common/rpc/server.h"
+#include "etcd/history.h"
 #include "etcd/response_header.h"
 #include "proxy/mirror/metrics.h"
 #include "proxy/services/passthrough.h"
@@ -46,6 +47,8 @@ class MemberWatches final : private rpc::ClientHandler {
     // A creation that the client asked for was accepted; false: its id is taken by now, so that the
     // member is told to end it. Before the response is sent.
     virtual bool on_member_created(const WatchCreate& request, int64_t id, int64_t revision) = 0;
+    // A member has authorized a new or resumed watcher.
+    virtual void on_member_accepted(const WatchCreate& request) = 0;
     // Before the response that says so is sent.
     virtual void on_member_ended(int64_t id) = 0;
     // The watcher was sent events or a notification up to `revision`. May call give_up().
@@ -94,8 +97,8 @@ class MemberWatches final : private rpc::ClientHandler {
   // Of the last creation.
   const etcd::ResponseHeader& header() const { return header_; }
 
-  // Continues a watcher that has been sent all events below `next`.
-  void take_over(const WatchCreate& request, int64_t id, int64_t next);
+  // Continues a watcher that has been sent all events below `next` of this history (0: unknown).
+  void take_over(const WatchCreate& request, int64_t id, int64_t next, uint64_t history_id);
   // Whether the member has accepted the watcher, and no request or response is in flight for it.
   bool movable(int64_t id) const;
   // Cancels the watcher without notifying the client. Requires movable().
@@ -120,6 +123,7 @@ class MemberWatches final : private rpc::ClientHandler {
     int64_t id;
     WatchCreate request;
     int64_t next = 0;       // the client has all below
+    uint64_t history_id = 0;  // of that position; 0: unknown
     bool partial = false;   // and a part of a response, of which more fragments follow
     bool diverged = false;  // some of that is not in the current history
     Attachment attachment{};
@@ -162,6 +166,7 @@ class MemberWatches final : private rpc::ClientHandler {
   void add(int64_t member_id, Watched watched);
   void remove(int64_t member_id);
   bool needs_new_token(const Creation& creation, std::string_view refusal) const;
+  void follow_history(Watched& watched) const;
   void note_history(std::string_view encoded);
   void on_resumed(const Creation& creation, const WatchResponseHead& head,
                   std::string_view response);
@@ -191,7 +196,7 @@ class MemberWatches final : private rpc::ClientHandler {
   std::deque<Creation> creations_;       // not answered, in order
   int64_t next_member_id_ = 1;           // 0 would let it choose
   int64_t cancelling_ = 0;
-  uint64_t history_id_ = 0;  // of the watchers' positions; 0: unknown
+  etcd::History history_;  // as the current member has reported it
   etcd::ResponseHeader header_;
   std::optional<uint64_t> accepted_connection_;  // Upstream::last_connection() at the first watcher
   bool asked_ = false;

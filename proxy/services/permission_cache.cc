@@ -14,12 +14,15 @@ PermissionCache::Client* PermissionCache::find(std::string_view credentials) {
 
 bool PermissionCache::knows(std::string_view credentials, const etcd::KeyRange& range, bool allowed,
                             uint64_t now_ms) {
-  const Client* const client = find(credentials);
+  Client* const client = find(credentials);
   if (client == nullptr) return false;
-  return std::any_of(client->known.begin(), client->known.end(), [&](const Known& known) {
+  const auto found = std::ranges::find_if(client->known, [&](const Known& known) {
     if (known.allowed != allowed || known.until_ms <= now_ms) return false;
     return allowed ? known.range().covers(range) : range.covers(known.range());
   });
+  if (found == client->known.end()) return false;
+  found->used_ms = now_ms;
+  return true;
 }
 
 void PermissionCache::remember(std::string_view credentials, const etcd::KeyRange& range,
@@ -36,17 +39,62 @@ void PermissionCache::remember(std::string_view credentials, const etcd::KeyRang
     client->credentials = credentials;
     by_credentials_[client->credentials] = clients_.begin();
   }
-  Known known{std::string(range.key), std::string(range.end), allowed, until_ms};
-  const auto same = std::find_if(
-      client->known.begin(), client->known.end(),
-      [&](const Known& each) { return each.key == known.key && each.end == known.end; });
-  if (same != client->known.end()) {
-    *same = std::move(known);
-  } else if (client->known.size() < kMaxRanges) {
-    client->known.push_back(std::move(known));
-  } else {
-    client->known[client->oldest++ % kMaxRanges] = std::move(known);
+  std::vector<Known>& known = client->known;
+  size_t bytes = range.key.size() + range.end.size();
+  for (Known& each : known) {
+    bytes += each.key.size() + each.end.size();
+    if (each.allowed != allowed || each.key != range.key || each.end != range.end) continue;
+    each.until_ms = each.used_ms = until_ms;
+    return;
   }
+  // A permission replaces what was known about its parts.
+  std::erase_if(known, [&](const Known& each) {
+    const bool replaced = allowed && range.covers(each.range());
+    if (replaced) bytes -= each.key.size() + each.end.size();
+    return replaced;
+  });
+  while (known.size() >= kMaxRanges || bytes > kMaxClientBytes) {
+    bytes -= known.front().key.size() + known.front().end.size();
+    known.erase(known.begin());
+  }
+  known.push_back(
+      {std::string(range.key), std::string(range.end), allowed, until_ms, until_ms, next_id_++});
+}
+
+std::vector<PermissionCache::Permission> PermissionCache::renewable(std::string_view credentials,
+                                                                    const etcd::KeyRange& range,
+                                                                    uint64_t now_ms) {
+  Client* const client = find(credentials);
+  if (client == nullptr) return {};
+  std::vector<Permission> batch;
+  bool covered = false;
+  for (Known& known : client->known) {
+    if (!known.allowed || known.used_ms + kInUseMs <= now_ms) continue;
+    if (batch.size() == kMaxRenewed) {
+      if (covered) break;
+      batch.clear();
+    }
+    batch.push_back({known.id, known.range()});
+    if (!known.range().covers(range)) continue;
+    covered = true;
+    known.used_ms = now_ms;
+  }
+  if (!covered) batch.clear();
+  return batch;
+}
+
+std::vector<PermissionCache::Permission> PermissionCache::renew(std::string_view credentials,
+                                                                const std::vector<uint64_t>& ids,
+                                                                uint64_t until_ms) {
+  Client* const client = find(credentials);
+  if (client == nullptr) return {};
+  std::vector<Permission> renewed;
+  for (Known& known : client->known) {
+    if (known.until_ms >= until_ms || !std::ranges::binary_search(ids, known.id)) continue;
+    known.until_ms = until_ms;
+    renewed.push_back({known.id, known.range()});
+  }
+  return renewed;
 }
 
 void PermissionCache::revoke(std::string_view credentials, const etcd::KeyRange& range) {

@@ -33,7 +33,8 @@ struct FromMirrors {
               const mirror::Metrics& metrics, UpstreamLimits limits)
       : reader(mirrors, upstream, metrics),
         misses(upstream, "/etcdserverpb.KV/Range", limits),
-        authorizer(upstream, metrics, limits),
+        authorizer(upstream, metrics, limits,
+                   mirrors.options().by_use ? &mirrors.demand.loans : nullptr),
         watch(reader, authorizer, upstream, limits) {}
 
   mirror::Reader reader;

@@ -127,8 +127,6 @@ class WatchCall final : public rpc::ServerHandler,
     if (request.start < 0 || empty) return sequencer_.forward(request, id);
     if (sequencer_.has(id)) return sequencer_.refuse_duplicate(request, id);
     Mirror* const mirror = service_.reader_.find(range);
-    mirror::Mirrors& mirrors = service_.reader_.mirrors();
-    if (mirrors.counts(mirror)) mirrors.census.count_watcher(range);
     if (mirror == nullptr || !may_begin(*mirror, request.start)) {
       return sequencer_.forward(request, id);
     }
@@ -156,7 +154,8 @@ class WatchCall final : public rpc::ServerHandler,
   }
 
   bool may_begin(Mirror& mirror, int64_t start) {
-    return mirror.serving(named_) && mirror.can_reach() && service_.group_of(mirror).reaches(start);
+    return mirror.serving(named_) && !mirror.locked_out() && mirror.can_reach() &&
+           service_.group_of(mirror).reaches(start);
   }
 
   // mirror::Reader::Waiter
@@ -251,6 +250,7 @@ void WatchService::look_for_leader() {
   const uint64_t now = reader_.executor().now_ms();
   bool leaderless = false;
   for (const Group& each : groups_) {
+    if (each.group->mirror().locked_out()) continue;  // it has no watchers
     const uint64_t since = each.group->mirror().cut_off_since_ms();
     leaderless = leaderless || (since != 0 && since + kLeaderlessMs <= now);
   }

@@ -130,6 +130,12 @@ bool WatchSequencer::on_member_created(const WatchCreate& request, int64_t id, i
   return true;
 }
 
+void WatchSequencer::on_member_accepted(const WatchCreate& request) {
+  const mirror::KeyRange range{request.key, request.range_end};
+  reader_.mirrors().note_forwarded(mirror::Demand::Use::kWatch, range, reader_.find(range),
+                                   call_.metadata(), reader_.executor().now_ms());
+}
+
 void WatchSequencer::refuse(std::string_view reason) {
   send(etcd::encode_control(
       {}, {.revision = host_.floor(), .created = true, .canceled = true, .reason = reason}));
@@ -168,8 +174,7 @@ void WatchSequencer::on_left(mirror::Watcher& watcher) {
   if (next != 0) {
     slot.seen = slot.last_seen();
     slot.watcher.reset();
-    slot.mirror = nullptr;
-    members_.take_over(slot.request, id, next);
+    members_.take_over(slot.request, id, next, std::exchange(slot.mirror, nullptr)->history_id());
     return on_advanced();
   }
   const int64_t oldest = slot.mirror->store.oldest();

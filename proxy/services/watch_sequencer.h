@@ -117,6 +117,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
    public:
     explicit Wait(UniqueFunction<void(const Status&)> done) : done_(std::move(done)) {}
     void on_reached(const Status& status) override { done_(status); }
+    bool for_progress() const override { return true; }
 
    private:
     UniqueFunction<void(const Status&)> done_;
@@ -136,6 +137,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   // MemberWatches::Owner
   bool member_paused() const override { return target() != 0; }
   bool on_member_created(const WatchCreate& request, int64_t id, int64_t revision) override;
+  void on_member_accepted(const WatchCreate& request) override;
   void on_member_ended(int64_t id) override { slots_.erase(id); }
   void on_member_sent(int64_t id, int64_t revision) override;
   void on_member_progress(int64_t revision, std::string_view response, bool requested) override;

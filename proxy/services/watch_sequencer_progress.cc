@@ -37,7 +37,7 @@ void WatchSequencer::on_probed() {
   const int64_t revision = probe_.awaited_revision();
   bool future = false;
   for (const auto& [id, slot] : slots_) {
-    if (slot.watcher && !slot.mirror->has(revision)) slot.mirror->want(revision);
+    if (slot.watcher && !slot.mirror->has_events_up_to(revision)) slot.mirror->want(revision);
     future = future || slot.request.start > revision;
   }
   if (revision != 0 && !future) {
@@ -132,7 +132,7 @@ bool WatchSequencer::mirrors_delivered(int64_t revision) {
   for (const auto& [id, slot] : slots_) {
     if (!slot.watcher) continue;
     const mirror::WatchGroup& group = *slot.watcher->group;
-    if (slot.mirror->has(revision) && group.known() >= revision) {
+    if (slot.mirror->has_events_up_to(revision) && group.known() >= revision) {
       delivered = delivered && group.position(*slot.watcher) >= revision;
       continue;
     }

@@ -137,37 +137,6 @@ std::string encode_create(const WatchCreate& create, int64_t watch_id, int64_t s
   return request;
 }
 
-std::string encode_cancel(int64_t watch_id) {
-  std::string body;
-  codec::append_int64_field(body, etcd::fields::WatchCancelRequest::kWatchId, watch_id);
-  std::string request;
-  codec::append_bytes_field(request, RequestField::kCancelRequest, body);
-  return request;
-}
-
-std::string encode_progress() {
-  std::string request;
-  codec::append_bytes_field(request, RequestField::kProgressRequest, "");
-  return request;
-}
-
-WatchResponseHead parse_watch_response(std::string_view bytes) {
-  WatchResponseHead head;
-  head.revision = etcd::header_revision(bytes);
-  ProtoFields fields(bytes);
-  while (fields.next()) {
-    if (fields.number() == ResponseField::kWatchId) head.watch_id = fields.int64();
-    if (fields.number() == ResponseField::kCreated) head.created = fields.boolean();
-    if (fields.number() == ResponseField::kCanceled) head.canceled = fields.boolean();
-    if (fields.number() == ResponseField::kCancelReason) head.cancel_reason = fields.bytes();
-    if (fields.number() == ResponseField::kFragment) head.fragment = fields.boolean();
-    if (fields.number() != ResponseField::kEvents) continue;
-    head.events = true;
-    break;  // they are last
-  }
-  return head;
-}
-
 std::string with_watch_id(std::string_view response, int64_t watch_id) {
   return rewritten(response, watch_id);
 }

@@ -7,8 +7,14 @@
 #include <string_view>
 
 #include "etcd/watch_index.h"
+#include "etcd/watch_messages.h"
 
 namespace gatehouse::services {
+
+using etcd::encode_cancel;
+using etcd::encode_progress;
+using etcd::parse_watch_response;
+using etcd::WatchResponseHead;
 
 inline constexpr std::string_view kAnotherCluster =
     "gatehouse: the history of the cluster has changed, for example by a restore; read the keys "
@@ -36,22 +42,9 @@ struct WatchRequest {
 // Nothing when the bytes are no message.
 std::optional<WatchRequest> parse_watch_request(std::string_view bytes);
 
-// WatchRequests. The creation is as it came, with another id and start, and with progress_notify,
+// A WatchRequest. The creation is as it came, with another id and start, and with progress_notify,
 // which says how far a watcher without events has got.
 std::string encode_create(const WatchCreate& create, int64_t watch_id, int64_t start);
-std::string encode_cancel(int64_t watch_id);
-std::string encode_progress();
-
-struct WatchResponseHead {
-  int64_t revision = 0;
-  int64_t watch_id = 0;
-  bool created = false;
-  bool canceled = false;
-  bool fragment = false;
-  bool events = false;
-  std::string_view cancel_reason;  // a view into the response
-};
-WatchResponseHead parse_watch_response(std::string_view bytes);
 
 // The same WatchResponse for another watcher.
 std::string with_watch_id(std::string_view response, int64_t watch_id);

@@ -1,5 +1,6 @@
 #include "proxy/services/write.h"
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
@@ -31,10 +32,6 @@ KeyRange written_range(std::string_view request, bool deletes) {
   return written;
 }
 
-bool overlap(const KeyRange& a, const KeyRange& b) {
-  return a.contains(b.key) || b.contains(a.key);
-}
-
 std::string_view rpc_of(uint32_t operation) {
   switch (operation) {
     case etcd::fields::RequestOp::kRequestPut:
@@ -46,15 +43,6 @@ std::string_view rpc_of(uint32_t operation) {
     default:
       return "";
   }
-}
-
-bool operation_may_change(std::string_view operation, const KeyRange& range, int depth) {
-  codec::ProtoFields fields(operation);
-  while (fields.next()) {
-    const std::string_view rpc = rpc_of(fields.number());
-    if (!rpc.empty() && may_change(rpc, fields.bytes(), range, depth)) return true;
-  }
-  return false;
 }
 
 class Write final : public rpc::ServerHandler {
@@ -76,8 +64,12 @@ class Write final : public rpc::ServerHandler {
           compacts_ = fields.int64();
       }
     }
-    for (const auto& mirror : reader_.list()) {
-      if (may_change(name, request_, mirror->range())) changes_.push_back(mirror);
+    mirrors_ = reader_.shared_list();
+    if (!mirrors_->empty()) {
+      const WrittenRanges written(name, request_);
+      for (const auto& mirror : *mirrors_) {
+        if (written.overlap(mirror->range())) changes_.push_back(mirror.get());
+      }
     }
     MemberCall::Large large;
     if (name != "Compact")
@@ -116,6 +108,13 @@ class Write final : public rpc::ServerHandler {
     const int64_t revision = etcd::header_revision(response);
     const uint64_t now_ms = reader_.executor().now_ms();
     for (const auto& mirror : changes_) mirror->note_write(revision, now_ms);
+    // A mirror that was made meanwhile may have been listed before the write.
+    if (!reader_.mirrors().is_current(*mirrors_)) {
+      const std::shared_ptr<const mirror::MirrorList> current = reader_.mirrors().list();
+      for (const auto& mirror : *current) {
+        if (!mirrors_->has(*mirror)) mirror->note_write(revision, now_ms);
+      }
+    }
     if (compacts_ != 0) reader_.mirrors().compact(compacts_);
     reader_.raise_floor(gateway::session_of(call_.peer()), revision);
   }
@@ -127,27 +126,37 @@ class Write final : public rpc::ServerHandler {
   const UpstreamLimits limits_;
   std::string request_;
   int64_t compacts_ = 0;
-  std::vector<std::shared_ptr<mirror::Mirror>> changes_;
+  std::shared_ptr<const mirror::MirrorList> mirrors_;  // when the request was sent
+  std::vector<mirror::Mirror*> changes_;
   std::unique_ptr<MemberCall> member_call_;
 };
 
 }  // namespace
 
-bool may_change(std::string_view rpc_name, std::string_view request, const KeyRange& range,
-                int depth) {
-  if (rpc_name == "Put") return overlap(written_range(request, false), range);
-  if (rpc_name == "DeleteRange") return overlap(written_range(request, true), range);
-  if (rpc_name != "Txn") return false;
-  constexpr int kMaxDepth = 32;  // a client must not be able to overflow the stack
-  if (depth > kMaxDepth) return true;
+void WrittenRanges::add(std::string_view rpc_name, std::string_view request, int depth) {
+  // These bound the stack, and the work per mirror.
+  constexpr int kMaxDepth = 32;
+  constexpr size_t kMaxRanges = 1024;
+  all_ = all_ || depth > kMaxDepth || ranges_.size() >= kMaxRanges;
+  if (all_) return;
+  if (rpc_name == "Put") ranges_.push_back(written_range(request, false));
+  if (rpc_name == "DeleteRange") ranges_.push_back(written_range(request, true));
+  if (rpc_name != "Txn") return;
   codec::ProtoFields fields(request);
   while (fields.next()) {
     const uint32_t number = fields.number();
     const bool branch = number == etcd::fields::TxnRequest::kSuccess ||
                         number == etcd::fields::TxnRequest::kFailure;
-    if (branch && operation_may_change(fields.bytes(), range, depth + 1)) return true;
+    if (!branch) continue;
+    codec::ProtoFields operation(fields.bytes());
+    while (operation.next()) add(rpc_of(operation.number()), operation.bytes(), depth + 1);
   }
-  return false;
+}
+
+bool WrittenRanges::overlap(const KeyRange& range) const {
+  return all_ || std::ranges::any_of(ranges_, [&](const KeyRange& written) {
+           return written.contains(range.key) || range.contains(written.key);
+         });
 }
 
 rpc::Server::HandlerFactory write_factory(const Rpc& rpc, upstream::Upstream& upstream,
@@ -163,7 +172,8 @@ Observer floor_raiser(mirror::Reader& reader, bool keys) {
     const int64_t revision = etcd::header_revision(response);
     if (keys) {
       const uint64_t now_ms = reader.executor().now_ms();
-      for (const auto& mirror : reader.list()) mirror->note_write(revision, now_ms);
+      const std::shared_ptr<const mirror::MirrorList> current = reader.mirrors().list();
+      for (const auto& mirror : *current) mirror->note_write(revision, now_ms);
     }
     reader.raise_floor(gateway::session_of(call.peer()), revision);
   };

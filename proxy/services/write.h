@@ -4,6 +4,7 @@
 #pragma once
 
 #include <string_view>
+#include <vector>
 
 #include "common/rpc/server.h"
 #include "proxy/mirror/reader.h"
@@ -21,9 +22,19 @@ rpc::Server::HandlerFactory write_factory(const Rpc& rpc, upstream::Upstream& up
 // change any key.
 Observer floor_raiser(mirror::Reader& reader, bool keys);
 
-// Whether a PutRequest, DeleteRangeRequest or TxnRequest may change a key of the range. `depth`
-// counts the transactions around the request; one that is nested too deeply may change any key.
-bool may_change(std::string_view rpc_name, std::string_view request, const mirror::KeyRange& range,
-                int depth = 0);
+// The keys that a PutRequest, DeleteRangeRequest or TxnRequest may change, as views into it. A
+// transaction that is nested too deeply, or has too many operations, may change any key.
+class WrittenRanges {
+ public:
+  WrittenRanges(std::string_view rpc_name, std::string_view request) { add(rpc_name, request, 0); }
+
+  bool overlap(const mirror::KeyRange& range) const;
+
+ private:
+  void add(std::string_view rpc_name, std::string_view request, int depth);
+
+  std::vector<mirror::KeyRange> ranges_;
+  bool all_ = false;
+};
 
 }  // namespace gatehouse::services

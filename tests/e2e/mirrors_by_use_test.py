@@ -132,6 +132,7 @@ class ByUse(Behind):
 
         # 0.6 of the 1 MiB that there is for such.
         wait_for(lambda: use("/a/", 50) or held("/a/"), "the first")
+        wait_for(lambda: (first := mirrors(proxy)["/a/"])["used_ms_ago"] > 1500 and first["reads_a_second"] < 10, "its rate to decay")
         wait_for(lambda: use("/b/", 500) or (held("/b/") and not held("/a/")), "the second in its place")
         self.assertEqual(mirrors(proxy)["/a/"]["because"], "room")
         wait_for(lambda: use("/big/", 50) or mirrors(proxy).get("/big/", {}).get("because") == "large", "the one that is too large")

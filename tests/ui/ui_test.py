@@ -126,6 +126,8 @@ class Ui(UiCase):
             return page.text("#mirror-reads") not in ("–", "0.0 %") and page.text("#mirror-keys") == "1"
         wait_for(told, "the mirror's reads and keys on the page")
         self.assertEqual(page.text("#mirror-watches"), "1")
+        post(self.proxy.port, "/v3/kv/range", {"key": b64("read once"), "serializable": True})
+        page.wait("document.querySelector('#forwarded-list').textContent.includes('has not been read repeatedly')")
 
     def test_leader_change_within_two_seconds(self):
         leads = wait_for(lambda: self.leader_by(self.etcd.members[0]), "a leader")

@@ -87,8 +87,13 @@ TEST(Mirrors, WhatOneMayHaveIsWhatTheOthersLeave) {
   configured.store.reset(std::move(tree), 1);
   EXPECT_LT(mirrors.room_for(*by_use), 600'000u);
   EXPECT_EQ(mirrors.room_for(configured), 4u << 20);
-  EXPECT_TRUE(mirrors.counts(nullptr));
-  EXPECT_FALSE(mirrors.counts(&configured));
+  const auto candidates_after_two_reads = [&](Mirror* found) {
+    for (int i = 0; i < 2; ++i)
+      mirrors.note_forwarded(Demand::Use::kRead, {"/a/k", ""}, found, {}, 0);
+    return mirrors.demand.take().size();
+  };
+  EXPECT_EQ(candidates_after_two_reads(&configured), 0U);
+  EXPECT_EQ(candidates_after_two_reads(nullptr), 1U);
   mirrors.remove(*by_use);
   EXPECT_EQ(mirrors.list()->size(), 2u);
   EXPECT_TRUE(before->has(*by_use));

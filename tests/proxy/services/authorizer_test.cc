@@ -48,22 +48,28 @@ class AuthorizerTest : public ::testing::Test {
   Status answer(rpc::ServerCall& call, const etcdserverpb::TxnRequest& request,
                 etcdserverpb::TxnResponse& response) {
     EXPECT_EQ(request.compare_size() + request.success_size(), 0);
-    EXPECT_EQ(request.failure_size(), 1);
-    const etcdserverpb::RangeRequest& read = request.failure(0).request_range();
-    const KeyRange wanted{read.key(), read.range_end()};
-    asked_.push_back(read.key() + (wanted.point() ? "" : "*"));
+    std::vector<KeyRange> ranges;
+    asked_.emplace_back();
+    for (const etcdserverpb::RequestOp& operation : request.failure()) {
+      const etcdserverpb::RangeRequest& read = operation.request_range();
+      ranges.push_back({read.key(), read.range_end()});
+      asked_.back() +=
+          (ranges.size() > 1 ? " " : "") + read.key() + (ranges.back().point() ? "" : "*");
+    }
+    EXPECT_THAT(ranges.size(), ::testing::AllOf(::testing::Ge(1U), ::testing::Le(128U)));
     if (!failure_.ok()) return failure_;
     EXPECT_EQ(call.metadata().size(), 1U);  // nothing else of the client is a member's business
     const auto found = may_read_.find(call.metadata()[0].second);
     if (found == may_read_.end()) {
       return Status(StatusCode::kUnauthenticated, "etcdserver: invalid auth token");
     }
-    const bool allowed = std::any_of(
-        found->second.begin(), found->second.end(), [&](const std::string& prefix) {
-          const std::string key = prefix.empty() ? std::string(1, '\0') : prefix;
-          const std::string end = prefix_end(prefix);
-          return KeyRange{key, end}.covers(wanted);
-        });
+    const bool allowed = std::ranges::all_of(ranges, [&](const KeyRange& wanted) {
+      return std::ranges::any_of(found->second, [&](const std::string& prefix) {
+        const std::string key = prefix.empty() ? std::string(1, '\0') : prefix;
+        const std::string end = prefix_end(prefix);
+        return KeyRange{key, end}.covers(wanted);
+      });
+    });
     if (!allowed) return Status(StatusCode::kPermissionDenied, "etcdserver: permission denied");
     response.mutable_header()->set_revision(++revision_);
     return Status();
@@ -136,6 +142,44 @@ TEST_F(AuthorizerTest, AsksForDirectoriesBeforeKeysAndLearns) {
   asked();
   EXPECT_EQ(ask(token("alice"), {"/b/1", ""}), 104);
   EXPECT_THAT(asked(), ElementsAre(std::string("\0*", 2), "/*"));
+}
+
+TEST_F(AuthorizerTest, OneCheckRenewsAllRangesOfATokenUntilOneIsRevoked) {
+  authorizer_.set_stale_permissions(std::make_shared<StalePermissions>(60'000));
+  may_read_["alice"] = {"/a/", "/b/", "/c/"};
+  for (const char* key : {"/a/1", "/b/1", "/c/1"})
+    EXPECT_GT(ask(token("alice"), {key, ""}, true), 0);
+  member_.rig.sim.advance(Authorizer::kValidMs);
+  asked();
+  EXPECT_GT(ask(token("alice"), {"/b/2", ""}, true), 0);
+  EXPECT_THAT(asked(), ElementsAre("/a/* /b/* /c/*"));
+  EXPECT_TRUE(authorizer_.allows(token("alice"), {"/c/2", ""}));
+
+  may_read_["alice"].pop_back();
+  member_.rig.sim.advance(Authorizer::kValidMs);
+  EXPECT_GT(ask(token("alice"), {"/a/1", ""}, true), 0);
+  EXPECT_FALSE(authorizer_.allows(token("alice"), {"/c/2", ""}));
+  member_.rig.network.partition("client", "m1:1");
+  member_.rig.sim.advance(20'000);
+  EXPECT_TRUE(authorizer_.allows_in_outage(token("alice"), mirror_, {"/a/2", ""}));
+  EXPECT_FALSE(authorizer_.allows_in_outage(token("alice"), mirror_, {"/c/2", ""}));
+}
+
+TEST_F(AuthorizerTest, RenewalsFitATransactionAndOmitUnusedRanges) {
+  const auto read = [this](int directories) {
+    for (int i = 0; i < directories; ++i) {
+      const std::string key = std::to_string(i) + "/k";
+      if (authorizer_.allows(token("alice"), {key, ""})) continue;
+      EXPECT_GT(ask(token("alice"), {key, ""}, true), 0);
+    }
+    member_.rig.sim.advance(Authorizer::kValidMs);
+    return asked();
+  };
+  for (int i = 0; i < 200; ++i) may_read_["alice"].push_back(std::to_string(i) + "/");
+  read(200);
+  EXPECT_EQ(read(200).size(), 2U);
+  for (uint64_t ms = 0; ms <= PermissionCache::kInUseMs; ms += Authorizer::kValidMs) read(2);
+  EXPECT_THAT(read(2), ElementsAre("0/* 1/*"));
 }
 
 TEST_F(AuthorizerTest, ManySlashesAreNotManyQuestions) {

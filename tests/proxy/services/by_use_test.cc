@@ -67,7 +67,7 @@ struct ByUse : ::testing::Test {
 TEST_F(ByUse, WhatIsReadOftenIsReadHere) {
   for (int i = 0; i < 20; ++i) member.put("/a/" + std::to_string(i), "old");
   for (int i = 0; i < Keeper::kReads; ++i) read("/a/" + std::to_string(i % 20));
-  EXPECT_EQ(member.reads, Keeper::kReads);
+  EXPECT_EQ(member.reads, 20 + 3 + 3);  // each key, three repetitions, and their lists
   rig.sim.advance(Keeper::kLookMs + 10);
   EXPECT_EQ(mirrored(), Names{"/a/*"});
   const int reads = member.reads;
@@ -116,7 +116,7 @@ TEST_F(ByUse, WhatIsTooLargePassesThroughAndIsNotReadToItsEnd) {
   for (int i = 0; i < 3000; ++i) member.put("/big/" + std::to_string(i), std::string(1000, 'v'));
   const int64_t sent = member.pairs_sent;
   for (int round = 0; round < 5; ++round) {
-    for (int i = 0; i < Keeper::kReads; ++i) read("/big/" + std::to_string(i));
+    for (int i = 0; i < Keeper::kReads; ++i) read("/big/" + std::to_string(round * 100 + i));
     rig.sim.advance(Keeper::kLookMs + 10);
     EXPECT_EQ(mirrored(), Names{});
   }
@@ -143,7 +143,7 @@ TEST_F(ByUse, TheLeastUsedGoesWhereThereIsNoRoom) {
     rig.sim.advance(Keeper::kLookMs);
   }
   EXPECT_EQ(mirrored(), (Names{"/a/*", "/c/*"}));
-  EXPECT_EQ(dropped("room"), 1);
+  EXPECT_EQ(dropped("room"), 2);  // /c/ until it proved busy, then /b/
 }
 
 TEST_F(ByUse, WhatChangesMoreThanItIsReadIsDropped) {
@@ -221,7 +221,7 @@ TEST_F(ByUse, ManyWatchersOfAKeyBecomeOneAtTheMember) {
     clients.back()->create("/w/k");
     clients.back()->create("/w/k", 5);
   }
-  EXPECT_EQ(member.watchers(), 12u);
+  EXPECT_EQ(member.watchers(), 3U);  // the first two, and the mirror's
   rig.sim.advance(Keeper::kLookMs + 10);
   EXPECT_EQ(mirrored(), Names{"/w/k"});
   // Existing watchers have moved without an event, and new ones begin on the mirror.

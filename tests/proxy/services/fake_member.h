@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -12,6 +13,7 @@
 
 #include "common/rpc/server.h"
 #include "common/rpc/typed.h"
+#include "etcd/usage/forwarded.h"
 #include "proto/rpc.pb.h"
 #include "proxy/mirror/tree.h"
 
@@ -22,10 +24,25 @@ class FakeMember {
   void add_to(rpc::Server& server) {
     rpc::add_unary<etcdserverpb::RangeRequest, etcdserverpb::RangeResponse>(
         server, "etcdserverpb.KV", "Range",
-        [this](rpc::ServerCall&, const etcdserverpb::RangeRequest& request,
+        [this](rpc::ServerCall& call, const etcdserverpb::RangeRequest& request,
                etcdserverpb::RangeResponse& response) {
           if (denies) return invalid_argument("etcdserver: user name is empty");
+          GATEHOUSE_RETURN_IF_ERROR(
+              authorize(call.metadata(), {request.key(), request.range_end()}));
           range(request, response);
+          return Status();
+        });
+    // Only the proxy's permission checks, which have no operation in the branch that is taken.
+    rpc::add_unary<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse>(
+        server, "etcdserverpb.KV", "Txn",
+        [this](rpc::ServerCall& call, const etcdserverpb::TxnRequest& request,
+               etcdserverpb::TxnResponse& response) {
+          ++transactions;
+          for (const etcdserverpb::RequestOp& operation : request.failure()) {
+            const etcdserverpb::RangeRequest& read = operation.request_range();
+            GATEHOUSE_RETURN_IF_ERROR(authorize(call.metadata(), {read.key(), read.range_end()}));
+          }
+          set_header(response.mutable_header());
           return Status();
         });
     rpc::add_unary<etcdserverpb::StatusRequest, etcdserverpb::StatusResponse>(
@@ -64,6 +81,9 @@ class FakeMember {
   uint64_t cluster_id = 77;
   std::string version = "3.7.1";
   bool denies = false;
+  std::function<Status(const rpc::Metadata&, const mirror::KeyRange&)> authorize =
+      [](const rpc::Metadata&, const mirror::KeyRange&) { return Status(); };
+  int transactions = 0;
   // Of the responses on streams of forwarded watchers, and on those of mirrors.
   uint64_t watch_delay_ms = 0;
   uint64_t feed_delay_ms = 0;
@@ -105,14 +125,19 @@ class FakeMember {
         const auto& create = request.create_request();
         answer.set_created(true);
         const int64_t id = create.watch_id();
-        if (watchers.contains(id)) {
+        const Status allowed =
+            member_.authorize(call_.metadata(), {create.key(), create.range_end()});
+        if (!allowed.ok()) {
+          answer.set_canceled(true);
+          answer.set_cancel_reason(std::string(allowed.message()));
+        } else if (watchers.contains(id)) {
           answer.set_canceled(true);
           answer.set_cancel_reason("mvcc: duplicate watch ID provided on the WatchStream");
         } else {
           const int64_t from =
               create.start_revision() > 0 ? create.start_revision() : member_.revision + 1;
           watchers[id] = {create.key(), create.range_end(), from, create.start_revision()};
-          forwarded_ = id != 0;
+          forwarded_ = rpc::find(call_.metadata(), usage::kForwardedFor).has_value();
           member_.last_watch_start = from;
           answer.set_watch_id(id);
         }

@@ -37,14 +37,15 @@ struct SmallProxy {
     Status status;
     etcdserverpb::RangeResponse response;
   };
-  Answer read(const std::string& key, const std::string& end = "", bool serializable = true) {
+  Answer read(const std::string& key, const std::string& end = "", bool serializable = true,
+              const rpc::CallOptions& options = {}) {
     etcdserverpb::RangeRequest request;
     request.set_key(key);
     request.set_range_end(end);
     request.set_serializable(serializable);
     std::optional<Answer> answer;
     const auto call = rpc::call_unary_typed<etcdserverpb::RangeResponse>(
-        target, "/etcdserverpb.KV/Range", {}, request,
+        target, "/etcdserverpb.KV/Range", options, request,
         [&](const rpc::CallResult& result, const etcdserverpb::RangeResponse& response) {
           answer = {result.status, response};
         });

@@ -13,13 +13,13 @@ namespace {
 const mirror::KeyRange kMirror{"/m/", "/m0"};
 
 bool changes(const etcdserverpb::PutRequest& put) {
-  return may_change("Put", put.SerializeAsString(), kMirror);
+  return WrittenRanges("Put", put.SerializeAsString()).overlap(kMirror);
 }
 bool changes(const std::string& key, const std::string& end) {
   etcdserverpb::DeleteRangeRequest deletion;
   deletion.set_key(key);
   deletion.set_range_end(end);
-  return may_change("DeleteRange", deletion.SerializeAsString(), kMirror);
+  return WrittenRanges("DeleteRange", deletion.SerializeAsString()).overlap(kMirror);
 }
 
 TEST(MayChange, APutOfAKeyWithin) {
@@ -50,10 +50,10 @@ TEST(MayChange, ATransactionWithinTransactions) {
   txn.add_compare()->set_key("/m/a");
   txn.add_success()->mutable_request_range()->set_key("/m/a");
   txn.add_failure()->mutable_request_put()->set_key("/elsewhere");
-  EXPECT_FALSE(may_change("Txn", txn.SerializeAsString(), kMirror));
+  EXPECT_FALSE(WrittenRanges("Txn", txn.SerializeAsString()).overlap(kMirror));
   etcdserverpb::TxnRequest* inner = txn.add_failure()->mutable_request_txn();
   inner->add_failure()->mutable_request_put()->set_key("/m/a");
-  EXPECT_TRUE(may_change("Txn", txn.SerializeAsString(), kMirror));
+  EXPECT_TRUE(WrittenRanges("Txn", txn.SerializeAsString()).overlap(kMirror));
 }
 
 }  // namespace

@@ -1,0 +1,155 @@
+// The feed's periodic check: how fresh its mirror is, and whom the mirror may serve.
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "proxy/mirror/feed.h"
+#include "proxy/upstream/account.h"
+
+namespace gatehouse::mirror {
+
+void Feed::end_check() {
+  check_timer_.cancel();
+  question_.reset();
+  awaited_check_ = nullptr;
+  confirmed_revision_ = 0;
+}
+
+RevisionCheck* Feed::shared_check() const {
+  if (!guarded_) return &context_.anonymous_check;
+  return mirror_.by_use() ? &context_.authenticated_check : nullptr;
+}
+
+bool Feed::lacks_loan() const {
+  return !watch_call_ && phase_ != Phase::kListing && !mirrors_.lister(mirror_, executor_.now_ms());
+}
+
+void Feed::check() {
+  if (mirror_.borrowed()) {
+    guarded_ = true;
+    open_or_deny();
+  }
+  if (lacks_loan()) return stop();
+  RevisionCheck* const shared = shared_check();
+  // Anonymous requests are rare while authentication is on, because members count refusals.
+  if (shared == nullptr) return ask_revision(++named_checks_ % kNamelessEvery != 0);
+  std::optional<Caller> caller = guarded_ ? mirrors_.prober(mirror_, executor_.now_ms()) : Caller();
+  if (!caller) return check_without_credentials();
+  shared->ask(*std::move(caller));
+}
+
+// Keeps the revision current, so that idle watchers do not resume at one that has been compacted.
+void Feed::check_without_credentials() {
+  check_timer_.arm(kCheckMs - executor_.now_ms() % kCheckMs);  // in step with the other feeds
+  if (!watch_call_ || !watch_created_ || !mirror_.progress_trusted()) return;
+  const std::optional<upstream::MemberStatus> status = upstream_.status_of(mirror_.member_id());
+  if (!status || status->revision > mirror_.store.revision()) watch_call_->request_progress();
+}
+
+void Feed::on_asking(const RevisionCheck& check) {
+  if (!whole_ || question_ || phase_ == Phase::kStopped || &check != shared_check()) return;
+  awaited_check_ = &check;
+  check_timer_.cancel();
+  note_question();
+}
+
+void Feed::on_answer(const RevisionCheck& check, const rpc::CallResult& result,
+                     std::string_view response) {
+  if (awaited_check_ != &check) return;
+  awaited_check_ = nullptr;
+  on_checked(/*named=*/&check == &context_.authenticated_check, result, response);
+}
+
+void Feed::note_question() {
+  asked_ms_ = executor_.now_ms();
+  asked_suspicions_ = mirror_.suspicions();
+  asked_position_ = {mirror_.cluster_id(), mirror_.store.revision()};
+  mirror_.mark_revisions();
+}
+
+void Feed::ask_revision(bool named) {
+  awaited_check_ = nullptr;
+  note_question();
+  Caller caller = mirror_.own_caller();
+  caller.own = named;
+  question_ = std::make_unique<RevisionQuestion>(
+      upstream_, std::move(caller), oldest_shown(),
+      [this](int64_t revision) { on_compacted(revision); },
+      [this, named](const rpc::CallResult& result, std::string_view response) {
+        const std::unique_ptr<RevisionQuestion> done = std::move(question_);
+        on_checked(named, result, response);
+      });
+}
+
+int64_t Feed::oldest_shown() const {
+  return whole_ ? std::max(mirror_.store.oldest(), mirror_.store.compacted()) : 0;
+}
+
+void Feed::on_check_failed(bool named, const Status& why) {
+  const bool denied = is_denial(why);
+  const bool has_account = upstream_.options().account != nullptr;
+  const bool ask_with_account = denied && !named && has_account && !mirror_.by_use();
+  if (denied) cleared_suspicions_ = UINT64_MAX;
+  if (denied && mirror_.by_use()) {
+    guarded_ = true;
+    if (!has_account) mirror_.own_caller().note_refusal();
+  } else if (denied && !ask_with_account) {
+    guarded_ = false;
+    tell_denial(why);
+    mirror_.set_locked_out(!watch_call_ || !watch_created_);
+  }
+  open_or_deny();
+  if (ask_with_account) return ask_revision(true);
+  check_timer_.arm(kCheckMs);
+}
+
+void Feed::on_checked(bool named, const rpc::CallResult& result, std::string_view response) {
+  if (held_) wake_->ring();
+  if (lacks_loan()) return stop();
+  if (!result.status.ok()) return on_check_failed(named, result.status);
+  if (mirror_.by_use() && mirror_.version() == 0 && !version_call_) ask_version();
+  if (verifier_ && asked_position_.contradicted_by(response)) return reload(/*replaced=*/true);
+  check_timer_.arm(kCheckMs);
+  const etcd::ResponseHeader header = header_of(response);
+  const int64_t revision = header.revision;
+  learn(header);
+  mirror_.note_quorum(executor_.now_ms());
+  mirror_.settle_revisions(revision);
+  guarded_ = named || mirror_.borrowed();
+  denial_told_ = false;
+  mirror_.set_locked_out(false);
+  if (!named) {
+    cleared_suspicions_ = asked_suspicions_;
+    cleared_ms_ = asked_ms_;
+    cleared_revision_ = revision;
+  }
+  open_or_deny();
+  if (mirror_.store.revision() >= revision) {
+    mirror_.confirm(revision, asked_ms_);
+  } else {
+    confirmed_revision_ = revision;
+    confirmed_ms_ = asked_ms_;
+    mirror_.want(revision);
+  }
+}
+
+void Feed::open_or_deny() {
+  // One that nobody has asked for is to be as good as a member: it has to get to any revision.
+  if (!whole_ || (mirror_.by_use() && !mirror_.can_reach())) return;
+  const bool cleared = !mirror_.borrowed() && cleared_suspicions_ == mirror_.suspicions();
+  const State state = cleared ? State::kServing : guarded_ ? State::kGuarded : State::kDenied;
+  if (mirror_.state() == state) return;
+  mirror_.set_state(state);
+  // Suspected meanwhile, on another loop: what was just set must not outlive that.
+  if (cleared && cleared_suspicions_ != mirror_.suspicions()) mirror_.set_state(State::kDenied);
+}
+
+void Feed::tell_denial(const Status& why) {
+  if (std::exchange(denial_told_, true)) return;
+  LOG_WARN(upstream_.logger(),
+           "the members do not let the proxy read the range of a mirror: reads of it go to them",
+           {"prefix", mirror_.prefix()}, {"error", why.message()},
+           {"user", upstream_.options().account ? upstream_.options().account->name() : ""});
+}
+
+}  // namespace gatehouse::mirror

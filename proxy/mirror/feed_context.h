@@ -1,0 +1,26 @@
+// FeedContext: what all feeds of an upstream share, so that the members' work does not grow with
+// the number of mirrors.
+//
+// Thread: the upstream's loop. Destroy after the feeds, before the upstream.
+#pragma once
+
+#include "proxy/mirror/feed_streams.h"
+#include "proxy/mirror/metrics.h"
+#include "proxy/mirror/mirror.h"
+#include "proxy/mirror/revision_check.h"
+#include "proxy/mirror/source_query.h"
+#include "proxy/upstream/upstream.h"
+
+namespace gatehouse::mirror {
+
+struct FeedContext {
+  Mirrors& mirrors;
+  upstream::Upstream& upstream;
+  const Metrics& metrics;
+  RevisionCheck anonymous_check{upstream};
+  RevisionCheck authenticated_check{upstream};  // for automatic mirrors
+  SourceQuery sources{upstream};
+  FeedStreams streams{upstream};
+};
+
+}  // namespace gatehouse::mirror

@@ -1,0 +1,182 @@
+#include "proxy/mirror/feed_streams.h"
+
+#include <deque>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "common/codec/proto_fields.h"
+#include "common/env/executor.h"
+#include "etcd/fields.h"
+#include "etcd/watch_frames.h"
+#include "etcd/watch_messages.h"
+#include "proxy/mirror/feed_events.h"
+#include "proxy/upstream/upstream.h"
+
+namespace gatehouse::mirror {
+
+class FeedStream final : public std::enable_shared_from_this<FeedStream>,
+                         private rpc::ClientHandler {
+ public:
+  FeedStream(upstream::Upstream& upstream, Caller caller, uint64_t max_connection)
+      : caller_(std::move(caller)),
+        max_connection_(max_connection),
+        progress_timer_(upstream.executor(), [this] { send_progress_request(); }) {
+    rpc::CallOptions options;
+    // A member without a leader then ends the stream, and the feeds find another.
+    options.metadata.emplace_back("hasleader", "true");
+    call_ =
+        caller_.open_watch(upstream, {.max_connection = max_connection}, std::move(options), *this);
+  }
+
+  bool admits(const Caller& caller, uint64_t max_connection) const {
+    return call_ && !refused_ && unanswered_ <= kMaxUnanswered &&
+           max_connection == max_connection_ && caller.own == caller_.own &&
+           caller.credentials == caller_.credentials;
+  }
+
+  int64_t add(const etcd::KeyRange& range, int64_t from, rpc::ClientHandler& handler) {
+    const int64_t id = next_id_++;
+    watches_.emplace(id, Watch{.handler = &handler, .earlier_requests = unanswered_});
+    creations_.push_back(id);
+    call_->send(feed_watch_request(range, from, id));
+    return id;
+  }
+
+  void remove(int64_t id) {
+    watches_.erase(id);
+    if (watches_.empty()) call_.reset();
+    if (call_) call_->send(etcd::encode_cancel(id));
+    release(id);
+  }
+
+  void release(int64_t id) {
+    if (readers_.erase(id) > 0 && readers_.empty() && call_) call_->want_message();
+  }
+
+  void request_progress() {
+    if (!progress_timer_.armed()) progress_timer_.arm(0);
+  }
+
+ private:
+  // Bounds the notifications that a new watch has to skip.
+  static constexpr size_t kMaxUnanswered = 50;
+
+  struct Watch {
+    rpc::ClientHandler* handler;
+    // The responses to requests that preceded the watch can follow its creation without covering
+    // it. Their revisions do not exceed that of the creation.
+    size_t earlier_requests;
+    int64_t created_revision = 0;  // 0: not created yet
+  };
+
+  void send_progress_request() {
+    if (!call_ || !call_->can_send()) return;
+    ++unanswered_;
+    call_->send(etcd::encode_progress());
+  }
+
+  void route_progress(int64_t revision) {
+    if (unanswered_ > 0) --unanswered_;
+    for (auto& [id, watch] : watches_) {
+      const bool created = watch.created_revision != 0;
+      if (created && revision > watch.created_revision) watch.earlier_requests = 0;
+      if (watch.earlier_requests > 0) {
+        --watch.earlier_requests;
+      } else if (created) {
+        recipients_.push_back(id);
+      }
+    }
+  }
+
+  // A refusal names no watcher, but creations are answered in order.
+  void route_creation(const etcd::WatchResponseHead& head) {
+    if (creations_.empty()) return;
+    const int64_t id = creations_.front();
+    creations_.pop_front();
+    refused_ = refused_ || head.canceled;
+    const auto found = watches_.find(id);
+    if (found == watches_.end()) return;
+    if (head.canceled && id > 0) {
+      // The stream's token may be older than the caller's, so the caller is not to blame yet.
+      return found->second.handler->on_finish({unavailable(std::string(head.cancel_reason)), {}});
+    }
+    found->second.created_revision = head.revision;
+    recipients_.push_back(id);
+  }
+
+  void route(const etcd::WatchResponseHead& head) {
+    recipients_.clear();
+    if (head.created) return route_creation(head);
+    if (head.watch_id == etcd::kNoWatchId) return route_progress(head.revision);
+    recipients_.push_back(head.watch_id);
+  }
+
+  // rpc::ClientHandler
+  void on_message(std::string_view response) override { on_part(response, 0); }
+  bool accepts_parts() const override { return true; }
+  void on_part(std::string_view bytes, size_t remaining) override {
+    const std::shared_ptr<FeedStream> alive = shared_from_this();
+    if (!std::exchange(in_message_, remaining > 0)) route(etcd::parse_watch_response(bytes));
+    readers_.insert(etcd::kNoWatchId);  // stands for this loop
+    for (const int64_t id : recipients_) {
+      const auto found = watches_.find(id);
+      if (found == watches_.end()) continue;
+      readers_.insert(id);
+      found->second.handler->on_part(bytes, remaining);
+    }
+    release(etcd::kNoWatchId);
+  }
+  void on_finish(const rpc::CallResult& result) override {
+    const std::shared_ptr<FeedStream> alive = shared_from_this();
+    const std::unique_ptr<rpc::ClientCall> ended = std::move(call_);  // it may own the result
+    while (!watches_.empty())
+      watches_.extract(watches_.begin()).mapped().handler->on_finish(result);
+  }
+
+  const Caller caller_;
+  const uint64_t max_connection_;
+  env::Timer progress_timer_;
+  std::unique_ptr<rpc::ClientCall> call_;  // null once it has ended
+  std::map<int64_t, Watch> watches_;
+  int64_t next_id_ = 0;            // 0 lets the member choose, and its first choice is 0
+  std::deque<int64_t> creations_;  // not answered yet
+  bool refused_ = false;
+  size_t unanswered_ = 0;  // progress requests, including those that the member has ignored
+
+  bool in_message_ = false;
+  std::vector<int64_t> recipients_;  // of the current message
+  std::set<int64_t> readers_;        // those that have not asked for the next part yet
+};
+
+FeedWatch::FeedWatch(std::shared_ptr<FeedStream> stream, int64_t id)
+    : stream_(std::move(stream)), id_(id) {}
+
+FeedWatch::~FeedWatch() { stream_->remove(id_); }
+
+void FeedWatch::want_message() { stream_->release(id_); }
+
+void FeedWatch::request_progress() { stream_->request_progress(); }
+
+std::shared_ptr<FeedStream> FeedStreams::stream_for(const Caller& caller, const Request& request) {
+  std::erase_if(shared_, [](const auto& stream) { return stream.expired(); });
+  for (const auto& each : shared_) {
+    std::shared_ptr<FeedStream> stream = each.lock();
+    if (request.shared && stream->admits(caller, request.max_connection)) return stream;
+  }
+  auto stream = std::make_shared<FeedStream>(upstream_, caller, request.max_connection);
+  if (request.shared) shared_.push_back(stream);
+  return stream;
+}
+
+std::unique_ptr<FeedWatch> FeedStreams::watch(const Caller& caller, const Request& request,
+                                              rpc::ClientHandler& handler) {
+  std::shared_ptr<FeedStream> stream = stream_for(caller, request);
+  // Members report no progress on a stream while one of its watchers waits for a future revision.
+  const int64_t from = request.shared ? request.after : request.after + 1;
+  const int64_t id = stream->add(request.range, from, handler);
+  return std::make_unique<FeedWatch>(std::move(stream), id);
+}
+
+}  // namespace gatehouse::mirror
