@@ -29,7 +29,7 @@ gatehouse_library(member_run COLD
           settings.cc state_machine.cc waiting_ports.cc worker.cc
   DEPS common_base common_debug common_env etcd_gateway common_httpio common_log common_loop common_metrics common_net common_otlp common_rpc
        common_rpc_metrics common_rpc_services common_tls etcd_transcode etcd_v2keys common_web member_admin member_api
-       member_api_concurrency member_api_watch member_autopilot member_backup member_bootstrap member_history member_integrity member_options
+       etcd_concurrency member_api_watch member_autopilot member_backup member_bootstrap member_history member_integrity member_options
        member_peers member_replica member_transport
   PRIVATE_DEPS member_schema proto_etcd proto_internal)
 gatehouse_server(gatehouse-member SOURCES main.cc DEPS member_run server_allocator COMPONENT member)

@@ -24,15 +24,15 @@
 #include "common/rpc/server.h"
 #include "common/rpc/server_metrics.h"
 #include "common/web/answer.h"
+#include "etcd/concurrency/election.h"
+#include "etcd/concurrency/lock.h"
 #include "etcd/gateway/gateway.h"
 #include "etcd/transcode/transcoder.h"
 #include "etcd/v2keys/expiry.h"
 #include "etcd/v2keys/service.h"
 #include "member/admin/router.h"
 #include "member/api/context.h"
-#include "member/api/election.h"
 #include "member/api/gate.h"
-#include "member/api/lock.h"
 #include "member/api/request_metrics.h"
 #include "member/api/watch.h"
 #include "member/autopilot/service.h"
@@ -143,8 +143,8 @@ class Worker final : private admin::State {
   etcd::TokenCache tokens_{local_};
   etcd::PasswordTarget with_passwords_{loop_, local_, tokens_};
   rpc::LocalTarget internal_;  // calls run as root: never for a client's request
-  api::LockService lock_;
-  api::ElectionService election_;
+  concurrency::LockService lock_;
+  concurrency::ElectionService election_;
   ClusterStatus cluster_status_;
   std::unique_ptr<gateway::Gateway> gateway_;
   std::unique_ptr<v2keys::Service> v2_;      // where it is enabled

@@ -9,7 +9,3 @@ gatehouse_library(member_api
   DEPS common_base common_codec common_env common_log common_metrics common_rpc common_rpc_metrics member_alarm
        member_apply member_auth member_backend member_lease member_membership member_mvcc member_replica
   PRIVATE_DEPS etcd_access member_schema proto_etcd proto_internal)
-# Lock and Election: clients of the other services.
-gatehouse_library(member_api_concurrency COLD
-  SOURCES concurrency.cc election.cc lock.cc queue_place.cc
-  DEPS common_base common_rpc proto_etcd)

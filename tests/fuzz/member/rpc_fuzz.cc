@@ -22,9 +22,9 @@
 #include "common/rpc/local_target.h"
 #include "common/sim/background_pool.h"
 #include "common/sim/file_system.h"
-#include "member/api/election.h"
+#include "etcd/concurrency/election.h"
+#include "etcd/concurrency/lock.h"
 #include "member/api/gate.h"
-#include "member/api/lock.h"
 #include "member/api/services.h"
 #include "member/api/watch.h"
 #include "member/membership/ids.h"
@@ -187,8 +187,8 @@ class Services {
   watch::WatchGroup watches_;
   api::WatchService watch_service_;
   rpc::LocalTarget local_;
-  api::LockService lock_;
-  api::ElectionService election_;
+  concurrency::LockService lock_;
+  concurrency::ElectionService election_;
 };
 
 void run(sim::Process& process) {

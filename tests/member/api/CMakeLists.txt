@@ -9,7 +9,7 @@ gatehouse_test(test_member_api_point_reads
   DEPS member_api)
 gatehouse_test(member_api_lock_election_test
   SOURCES lock_election_test.cc
-  DEPS member_api_concurrency common_env common_rpc proto_etcd)
+  DEPS etcd_concurrency common_env common_rpc proto_etcd)
 
 # Lock and Election beside stock etcd's own, on stock etcd's keys. The programs run as users' do, so only builds without
 # a sanitizer have the test.
@@ -17,7 +17,7 @@ if(NOT GATEHOUSE_FUZZ AND NOT GATEHOUSE_SANITIZE)
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
   add_executable(lock_election_server lock_election_server.cc)
   target_link_libraries(lock_election_server PRIVATE
-    common_httpio common_loop common_net member_api_concurrency proxy_services proxy_upstream gatehouse_warnings)
+    common_httpio common_loop common_net etcd_concurrency proxy_services proxy_upstream gatehouse_warnings)
   add_executable(lock_election_client
     lock_election_client.cc
     ${CMAKE_SOURCE_DIR}/tests/conformance/grpc_client/lock_election.cc

@@ -16,8 +16,8 @@
 #include "common/loop/event_loop.h"
 #include "common/net/address.h"
 #include "common/net/tcp_dialer.h"
-#include "member/api/election.h"
-#include "member/api/lock.h"
+#include "etcd/concurrency/election.h"
+#include "etcd/concurrency/lock.h"
 #include "proxy/services/passthrough.h"
 #include "proxy/upstream/upstream.h"
 
@@ -74,8 +74,8 @@ void serve(const std::string& endpoint, const std::string& listen) {
     services::add_passthrough(server, upstream, rpc, limits);
   }
   Etcd etcd(upstream);
-  api::LockService lock(etcd);
-  api::ElectionService election(etcd);
+  concurrency::LockService lock(etcd);
+  concurrency::ElectionService election(etcd);
   lock.add_to(server);
   election.add_to(server);
 

@@ -9,8 +9,8 @@
 
 #include "common/rpc/local_target.h"
 #include "common/sim/executor.h"
-#include "member/api/election.h"
-#include "member/api/lock.h"
+#include "etcd/concurrency/election.h"
+#include "etcd/concurrency/lock.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
 #include "tests/member/api/fake_etcd.h"
@@ -74,8 +74,8 @@ class ConcurrencyTest : public ::testing::Test {
   testing::FakeEtcd etcd_{server_};
   rpc::LocalTarget inner_{server_, sim_, {.address = "inner"}};
   bool mixed_cluster_ = false;
-  LockService lock_{inner_, [this] { return mixed_cluster_; }};
-  ElectionService election_{inner_};
+  concurrency::LockService lock_{inner_, [this] { return mixed_cluster_; }};
+  concurrency::ElectionService election_{inner_};
   rpc::LocalTarget target_{server_, sim_, {.address = "client"}};
 };
 
