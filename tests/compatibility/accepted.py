@@ -8,4 +8,9 @@ from differences import Accepted
 FLAGS: list[Accepted] = []
 ROUTES: list[Accepted] = []
 METRICS: list[Accepted] = []
-END_TO_END: list[Accepted] = []
+END_TO_END: list[Accepted] = [
+    Accepted("references/test_pages_are_current", r"also mirror",
+             "The old manual has the old help texts. compatibility/flags compares names and defaults."),
+    Accepted("references/test_scraped_metrics_have_the_documented_types_and_labels", r"None != \('counter', \{'reason'\}\)",
+             "The old manual lacks the new metrics. compatibility/metrics compares the old ones."),
+]

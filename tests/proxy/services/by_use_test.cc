@@ -136,14 +136,18 @@ TEST_F(ByUse, TheLeastUsedGoesWhereThereIsNoRoom) {
     rig.sim.advance(Keeper::kLookMs + 10);
   }
   ASSERT_EQ(mirrored(), (Names{"/a/*", "/b/*"}));  // 1.6 of 2 MiB
-  for (int second = 0; second < 5; ++second) {
+  int64_t evicted = 0;
+  for (int second = 1; second <= 10; ++second) {
     use("/a/", 500);
     use("/b/", 5);
     use("/c/", 100);
     rig.sim.advance(Keeper::kLookMs);
+    if (second < 5) continue;
+    EXPECT_EQ(mirrored(), (Names{"/a/*", "/c/*"}));
+    if (second == 5) evicted = dropped("room");
   }
-  EXPECT_EQ(mirrored(), (Names{"/a/*", "/c/*"}));
-  EXPECT_EQ(dropped("room"), 2);  // /c/ until it proved busy, then /b/
+  EXPECT_GT(evicted, 0);
+  EXPECT_EQ(dropped("room"), evicted) << "the directories keep evicting each other";
 }
 
 TEST_F(ByUse, WhatChangesMoreThanItIsReadIsDropped) {
