@@ -4,6 +4,7 @@
     large_delete_test.py [--proxy PROGRAM] [TEST]
 """
 
+import concurrent.futures
 import http.client
 import json
 import resource
@@ -92,9 +93,17 @@ class LargeDelete(AuthCase):
         watches = [self.open_http(proxy, "POST", "/v3/watch", REST_WATCH) for _ in range(20)]
         for watch in watches:
             read_chunk(watch)
-        kv.delete("/k/", "/k0")
+        revision = kv.delete("/k/", "/k0").revision
         for watch in watches:
             self.assertEqual(len(json.loads(read_chunk(watch))["result"]["events"]), KEYS)
+
+        # These differ, so memory runs short while they are collected.
+        def count_events(first):
+            watch = self.open_http(proxy, "POST", f"/v3/watch?key=/k/{first:05}&range_end=/k0&prev_kv&start_revision={revision}")
+            watch.readline()
+            return watch.readline().count(b'"prev_kv"')
+        with concurrent.futures.ThreadPoolExecutor(20) as threads:
+            self.assertEqual(list(threads.map(count_events, range(20))), [KEYS - first for first in range(20)])
 
     def test_a_range_compare_reaches_the_last_key(self):
         _, kv = self.filled()
