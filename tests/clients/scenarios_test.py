@@ -36,9 +36,11 @@ def run_step(cases, step, failures):
 def run_cases(fault, cases):
     failures, deployment = {}, fault.deployment
     try:
-        run_step(cases, "prepare", failures)
-        if any(case.after_compaction for case in cases):
+        # The other watchers may lose what is in flight, so their resume points must not be compacted.
+        if idle := [case for case in cases if case.after_compaction]:
+            run_step(idle, "prepare", failures)
             deployment.compact()
+        run_step([case for case in cases if not case.after_compaction], "prepare", failures)
         run_step(cases, "begin", failures)
         deployment.allow_failover()
         fault.inject()
