@@ -5,6 +5,7 @@
 
 #include "etcd/key_value.h"
 #include "tests/sim/system/backup_checks.h"
+#include "tests/sim/system/watch_streams.h"
 
 namespace gatehouse::system_sim {
 namespace {
@@ -63,6 +64,8 @@ void Deployment::add_features() {
        "--compact-hash-check-time=2s"});
   add(options_.quota, "quota", {"--quota-backend-bytes=" + std::to_string(quota_bytes())});
   add(options_.slow_clients, "slow clients", {});
+  add(options_.watch_streams, "watch streams", {"--watch-progress-notify-interval=300ms"});
+  if (options_.watch_streams) add_watch_streams();
   add(options_.backup, "backup",
       {"--backup-to=/backup",
        "--backup-snapshot-interval=" + std::to_string(options_.backup_interval_s) + "s",
@@ -78,6 +81,19 @@ void Deployment::add_features() {
   }
 }
 
+void Deployment::add_watch_streams() {
+  const auto add = [this](HostId server, ResumeRule rule) {
+    Session& session = sessions_.emplace_back(world_, server, "root");
+    clients_.push_back(make_watch_stream(session, rule, options_.compaction));
+  };
+  add(kFirstProxy, ResumeRule::kGo);
+  add(kFirstProxy, ResumeRule::kNode);
+  const HostId member = any_member().host();
+  add(member, kernel_.one_in(2) ? ResumeRule::kGo : ResumeRule::kNode);
+  const HostId server = kernel_.one_in(2) ? kFirstProxy : any_member().host();
+  clients_.push_back(make_stream_writer(sessions_.emplace_back(world_, server, "root")));
+}
+
 void Deployment::add_member_flags(const Flags& flags) {
   member_flags_.insert(member_flags_.end(), flags.begin(), flags.end());
 }
@@ -85,7 +101,13 @@ void Deployment::add_member_flags(const Flags& flags) {
 void Deployment::add_proxy(HostId host, const Options& options) {
   Flags flags = {kernel_.one_in(4) ? "--threads=2" : "--threads=1"};
   const bool mirrors = !kernel_.one_in(6);
-  if (mirrors) flags.push_back(std::string("--mirror=") + (kernel_.one_in(5) ? "*" : kAreas[0]));
+  if (options.watch_streams) {
+    flags.insert(flags.end(), {std::string("--mirror=") + kAreas[0] + "," + kConfiguredStreamPrefix,
+                               kStreamMirrorLimitFlag, "--mirror-idle-timeout=1s"});
+    if (kernel_.one_in(4)) flags.emplace_back("--mirror-by-use=false");
+  } else if (mirrors) {
+    flags.push_back(std::string("--mirror=") + (kernel_.one_in(5) ? "*" : kAreas[0]));
+  }
   const bool has_account = options.with_users && !kernel_.one_in(4);
   if (has_account) flags.push_back(std::string("--user=root:") + kPassword);
   if (mirrors && kernel_.one_in(2)) flags.emplace_back("--mirror-dir=/mirrors");
@@ -166,6 +188,7 @@ void Deployment::repair() {
   kernel_.sockets().heal();
   world_.bucket.set_fault(Bucket::Fault::kNone);
   world_.slow_clients_paused = false;
+  world_.watch_churn = false;
   for (MemberHost& member : world_.members) {
     kernel_.freeze(member.host(), false);
     member.set_sync_time(sync_ms_);
@@ -316,6 +339,7 @@ void Deployment::kill(MemberHost& member) {
 }
 
 void Deployment::add_background_faults() {
+  world_.watch_churn = true;
   if (options_.backup) world_.bucket.set_fault(static_cast<Bucket::Fault>(kernel_.between(0, 5)));
   if (!options_.slow_clients) return;
   kernel_.count("fault/clients paused");

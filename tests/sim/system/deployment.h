@@ -32,6 +32,7 @@ class Deployment {
     bool grown = false;  // from m1, whose --initial-cluster names only itself
     bool assume_copy = false;
     bool wrong_clocks = false;
+    bool watch_streams = false;  // the clients of watch_streams.h
   };
 
   // Chooses sizes and flags from the seed, and starts everything.
@@ -127,6 +128,7 @@ class Deployment {
   void add_features();
   void add_proxy(HostId host, const Options& options);
   void add_watcher(Session& session, const std::string& prefix);
+  void add_watch_streams();
   void check_members();
   void check_history_ids();
   // Calls random members, or `only`, until one succeeds or fails with `done_already`.

@@ -1,5 +1,6 @@
 #include "tests/sim/system/proxy_host.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "proxy/local_services/record.h"
@@ -82,6 +83,14 @@ size_t ProxyHost::mirror_watchers() const {
   const auto mirrors = process_->node->routes().front()->mirrors.list();
   for (const auto& mirror : *mirrors) watchers += static_cast<size_t>(mirror->watchers());
   return watchers;
+}
+
+bool ProxyHost::has_watched_mirror(const std::string& prefix) const {
+  const mirror::Extent extent{prefix};
+  const auto mirrors = process_->node->routes().front()->mirrors.list();
+  return std::any_of(mirrors->begin(), mirrors->end(), [&](const auto& each) {
+    return each->watchers() > 0 && each->extent().has(extent);
+  });
 }
 
 void ProxyHost::change_service() {

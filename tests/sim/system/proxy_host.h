@@ -33,6 +33,8 @@ class ProxyHost {
 
   // How many watchers are served from mirrors.
   size_t mirror_watchers() const;
+  // Whether a mirror that contains the prefix has watchers. The proxy must be running.
+  bool has_watched_mirror(const std::string& prefix) const;
 
   // Declares the service with another port.
   void change_service();

@@ -14,6 +14,7 @@
 #include "tests/sim/system/mistakes.h"
 #include "tests/sim/system/recovery_paths.h"
 #include "tests/sim/system/repairs.h"
+#include "tests/sim/system/watch_streams.h"
 
 namespace gatehouse::system_sim {
 namespace {
@@ -62,6 +63,32 @@ class Incidents {
         kernel_.sockets().partition(proxy.host(), member.host());
     }
     outlast_bounds();
+  }
+
+  // Delays all members during the first writes to a directory, and then one at a time, so that a
+  // proxy's mirrors and forwarded watchers drift apart. It continues until the streams have been in
+  // every situation that they are meant to check.
+  void late_answers() {
+    const auto delay = [this] {
+      const HostId proxy = world_.proxies.front().host();
+      deployment_.wait(kStreamRotationMs - kernel_.now_ms() % kStreamRotationMs);
+      cut_from_members(proxy);
+      for (int i = 0; i < 2; ++i) {
+        pause(50, 250);
+        kernel_.sockets().heal();
+        kernel_.sockets().partition(proxy, deployment_.any_member().host());
+      }
+      pause(50, 250);
+      kernel_.sockets().heal();
+    };
+    for (int i = 0; i < 3; ++i) delay();
+    const uint64_t end_ms = kernel_.now_ms() + 120'000;
+    for (const char* name : {kMixedProgress, kPartialBacklog, kCutAfterEvents, kCutAfterProgress}) {
+      while (!kernel_.failure() && !kernel_.counts().contains(name)) {
+        if (kernel_.now_ms() > end_ms) kernel_.fail_progress(std::string("not reached: ") + name);
+        delay();
+      }
+    }
   }
 
   void wiped_member() { return_with(deployment_.victim(), empty_disk()); }
@@ -289,6 +316,14 @@ constexpr Incident kIncidents[] = {
     {"damaged backup", &Incidents::attended<damaged_backup>, kMemberFaultBounds,
      &Deployment::Options::backup},
 };
+constexpr Incident kLateAnswers{"late answers", &Incidents::late_answers};
+constexpr Incident kWatchIncidents[] = {
+    kLateAnswers,
+    {"peer partition", &Incidents::peer_partition},
+    {"lost member", &Incidents::lost_member},
+    {"storm", &Incidents::storm},
+    {"rolling restart", &Incidents::attended<rolling_restart>},
+};
 constexpr Incident kAutopilotIncidents[] = {
     {"autopilot: data loss", &Incidents::unattended<&Repairs::data_loss>},
     {"autopilot: interrupted rejoin", &Incidents::unattended<&Repairs::interrupted_rejoin>},
@@ -349,11 +384,53 @@ sim::Life run_alone(World& world, const OwnIncident& incident) {
   return conclude(deployment, incident.name);
 }
 
+sim::Life run_plan(World& world, const Deployment::Options& setup,
+                   const std::vector<Incident>& plan) {
+  Kernel& kernel = world.kernel;
+  Deployment deployment(world, setup);
+  Incidents incidents(deployment, setup.lease_ttl_s);
+  std::string story = "start";
+  deployment.await_recovery();
+  for (const Incident& incident : plan) {
+    deployment.wait(kernel.between(0, 2000));
+    deployment.add_background_faults();
+    if (kernel.failure()) break;
+    kernel.note(incident.name);
+    story += std::string(", ") + incident.name;
+    kernel.count(std::string("incident/") + incident.name);
+    world.bounds = incident.bounds;
+    (incidents.*incident.run)();
+    if (kernel.one_in(2)) deployment.check_backup(/*recovered=*/false);
+    deployment.repair();
+    deployment.await_recovery();
+    deployment.check_backup(/*recovered=*/true);
+  }
+  deployment.wait(500);
+  deployment.compare_members();
+  return conclude(deployment, story);
+}
+
+sim::Life run_watch_streams(World& world) {
+  Kernel& kernel = world.kernel;
+  const Deployment::Options setup{.with_users = kernel.one_in(3),
+                                  .lease_ttl_s = 10,
+                                  .short_log = kernel.one_in(8),
+                                  .compaction = kernel.one_in(4),
+                                  .watch_streams = true};
+  std::vector<Incident> plan = {kLateAnswers};
+  if (setup.with_users) plan.push_back(kEnableAuth);
+  plan.push_back(kWatchIncidents[kernel.entropy().below(std::size(kWatchIncidents))]);
+  return run_plan(world, setup, plan);
+}
+
 }  // namespace
 
 sim::Life run_scenario(const sim::LifeOptions& options) {
   World world(options.seed, options.print);
   Kernel& kernel = world.kernel;
+  if (options.watches || (!options.histories && !options.autopilot && options.seed % 20 == 9)) {
+    return run_watch_streams(world);
+  }
   if (options.histories || (!options.autopilot && options.seed % 5 == 2)) {
     const uint64_t number = options.histories ? options.seed : options.seed / 5;
     return run_alone(world, choose_history_incident(kernel, number));
@@ -385,27 +462,7 @@ sim::Life run_scenario(const sim::LifeOptions& options) {
     }
   } while (plan.size() < 3 && kernel.one_in(8));
 
-  Deployment deployment(world, setup);
-  Incidents incidents(deployment, setup.lease_ttl_s);
-  std::string story = "start";
-  deployment.await_recovery();
-  for (const Incident& incident : plan) {
-    deployment.wait(kernel.between(0, 2000));
-    deployment.add_background_faults();
-    if (kernel.failure()) break;
-    kernel.note(incident.name);
-    story += std::string(", ") + incident.name;
-    kernel.count(std::string("incident/") + incident.name);
-    world.bounds = incident.bounds;
-    (incidents.*incident.run)();
-    if (kernel.one_in(2)) deployment.check_backup(/*recovered=*/false);
-    deployment.repair();
-    deployment.await_recovery();
-    deployment.check_backup(/*recovered=*/true);
-  }
-  deployment.wait(500);
-  deployment.compare_members();
-  return conclude(deployment, story);
+  return run_plan(world, setup, plan);
 }
 
 std::vector<ExpectedFailure> expected_failures() {

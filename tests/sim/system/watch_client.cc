@@ -1,9 +1,11 @@
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "proto/rpc.pb.h"
 #include "tests/sim/system/clients.h"
+#include "tests/sim/system/watch_contract.h"
 
 namespace gatehouse::system_sim {
 namespace {
@@ -108,10 +110,8 @@ class Watcher final : public Client, private rpc::ClientHandler {
       if (revision_ == 0) revision_ = header;
       return;
     }
-    if (!continues(response) && !(follow_restore() && continues(response))) {
-      return fail_safety("after revision " + std::to_string(revision_) + " it received " +
-                         response.ShortDebugString());
-    }
+    if (violation(response)) follow_restore();
+    if (const auto what = violation(response)) return fail_safety(*what);
     if (response.events().empty()) revision_ = std::max(revision_, header);
     for (const auto& event : response.events()) {
       established_ = established_ || world_.promised_since(now_ms());
@@ -124,24 +124,8 @@ class Watcher final : public Client, private rpc::ClientHandler {
     }
   }
 
-  // Whether the events, or the progress notification, follow revision_ without a gap.
-  bool continues(const etcdserverpb::WatchResponse& response) const {
-    const Epoch& history = world_.ledger.at(epoch_);
-    if (response.events().empty()) {
-      const Change* next = history.next(prefix_, revision_);
-      return next == nullptr || next->revision > response.header().revision();
-    }
-    int64_t revision = revision_;
-    for (const auto& event : response.events()) {
-      const Change* next = history.next(prefix_, revision);
-      revision = event.kv().mod_revision();
-      const bool deleted = event.type() == mvccpb::Event::DELETE;
-      if (next == nullptr || next->revision != revision || next->key != event.kv().key() ||
-          next->record != (deleted ? "" : event.kv().SerializeAsString())) {
-        return false;
-      }
-    }
-    return true;
+  std::optional<std::string> violation(const etcdserverpb::WatchResponse& response) const {
+    return watch_violation(world_.ledger.at(epoch_), prefix_, revision_, response);
   }
 
   void on_canceled(const etcdserverpb::WatchResponse& response) {

@@ -74,6 +74,7 @@ struct World {
   // Every key and value that a writer or the operator has sent.
   std::set<std::pair<std::string, std::string>> written;
   bool slow_clients_paused = false;
+  bool watch_churn = false;  // see watch_streams.h
   // When AuthEnable was acknowledged.
   uint64_t auth_enabled_ms = kNever;
 
