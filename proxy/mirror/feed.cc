@@ -256,6 +256,9 @@ void Feed::stop() {
   end_watch();
   verifier_.reset();
   listing_.reset();
+  // No check will follow to close it to anonymous clients.
+  guarded_ = true;
+  open_or_deny();
   if (!whole_) {
     cancel_unverified_watchers();
     mirror_.retire();

@@ -307,6 +307,9 @@ class Range : public rpc::ServerHandler,
       if (!older) return forward(Forwarded::kRevision);
     }
     const uint64_t age_ms = reader_.age_ms(*mirror_);
+    // While nobody lends credentials, a compaction goes unnoticed.
+    if (older && query_.serializable && mirror_->borrowed() && age_ms > kOldMs)
+      return forward(Forwarded::kRevision);
     const uint64_t max_stale_ms = reader_.mirrors().options().max_stale_ms;
     if (max_stale_ms != 0 && age_ms > max_stale_ms) return forward(Forwarded::kStale);
 

@@ -199,6 +199,16 @@ TEST_F(Automatic, AMirrorWithoutALenderServesNothingOld) {
   EXPECT_EQ(read("bob", "/app/k"), "cached new");
 }
 
+TEST_F(Automatic, AMirrorThatStopsAsAuthenticationIsEnabledIsClosed) {
+  member.put("/app/k", "v");
+  EXPECT_EQ(third_read("", "/app/k"), "cached v");
+  rig.network.reset_all(testing::kMember);
+  enable_authentication();
+  rig.sim.advance(2000);
+  EXPECT_EQ(read("", "/app/k"), "refused");
+  EXPECT_EQ(third_read("alice", "/app/k"), "cached v");
+}
+
 TEST_F(Automatic, WatchersAreCoalescedAgainAfterTheWatchBreaks) {
   enable_authentication();
   std::vector<std::unique_ptr<testing::WatchClient>> clients;
