@@ -4,7 +4,6 @@
 
 #include "common/web/stream_decorator.h"
 #include "etcd/access/credentials.h"
-#include "proxy/identity/issued_token.h"
 
 namespace gatehouse::identity {
 namespace {
@@ -14,7 +13,6 @@ class StreamWithTicket final : public web::StreamDecorator {
   StreamWithTicket(http::ServerStream& stream, const std::string& ticket, const StartRequest& start)
       : StreamDecorator(stream), request_(stream.request()) {
     request_.headers.add("authorization", ticket);
-    request_.headers.add(kIssuedTokenHeader, "true");
     start_handler(start);
   }
   ~StreamWithTicket() override { destroy_handler(); }

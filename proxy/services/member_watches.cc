@@ -8,7 +8,6 @@
 #include "etcd/access/credentials.h"
 #include "etcd/history.h"
 #include "etcd/history_metadata.h"
-#include "proxy/identity/issued_token.h"
 #include "proxy/mirror/history_check.h"
 
 namespace gatehouse::services {
@@ -395,7 +394,7 @@ bool MemberWatches::needs_new_token(const Creation& creation, std::string_view r
       (progress_.gatehouse ? etcd::is_token_error(refusal) : etcd::is_auth_error(refusal))) {
     return true;
   }
-  if (!rpc::find(client_.metadata(), identity::kIssuedTokenHeader)) return false;
+  if (!upstream_.signs(client_.metadata())) return false;
   // On a young stream the token cannot have expired: the key is wrong, and reopening would loop.
   constexpr uint64_t kYoungMs = 60'000;
   const bool young = upstream_.executor().now_ms() < started_ms_ + kYoungMs;
