@@ -71,6 +71,7 @@ void Store::install(Tree tree, int64_t revision, bool new_history) {
   oldest_tree_ = tree_;
   compacted_ = 0;
   expired_ = 0;
+  replaced_revision_ = last_revision();
   view_ = std::move(view);
   revision_.store(revision, std::memory_order_release);
   bytes_.store(record_bytes_ + Tree::node_bytes(tree_.size()), std::memory_order_relaxed);

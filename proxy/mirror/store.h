@@ -89,6 +89,11 @@ class Store {
   std::shared_ptr<const View> view() const;
   // Of view(), without taking it.
   int64_t revision() const { return revision_.load(std::memory_order_acquire); }
+  // The same, but an emptied store reports the revision that it had before.
+  int64_t last_revision() const {
+    const int64_t current = revision();
+    return current != 0 ? current : replaced_revision_.load();
+  }
   // Changes with each new history, before anything of that history can be read.
   uint64_t history() const { return history_.load(); }
 
@@ -135,6 +140,7 @@ class Store {
   std::deque<EntryRef> unrecorded_;  // replaced by pending steps that exceed the window
 
   std::atomic<int64_t> revision_{0};
+  std::atomic<int64_t> replaced_revision_{0};
   std::atomic<uint64_t> history_{0};
   std::atomic<size_t> bytes_{0};
   std::atomic<bool> has_expired_{false};  // some steps may be kept only for a cursor

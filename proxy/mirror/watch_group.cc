@@ -33,7 +33,8 @@ void WatchGroup::tick() {
 int64_t WatchGroup::add(Watcher& watcher) {
   follow_history();
   if (watchers_ == 0) mirror_.store.add_cursor(cursor_);
-  const int64_t revision = mirror_.store.revision();
+  // The feed may have just emptied the store. The watcher then moves to a member from here.
+  const int64_t revision = mirror_.store.last_revision();
   if (watchers_ == 0) known_ = revision;
   ++watchers_;
   mirror_.count_watchers(1);

@@ -326,5 +326,14 @@ TEST(RangeRequest, FieldsOfALaterEtcdAreNotUnderstood) {
   EXPECT_FALSE(parse_range_request("\x08\x01", query));
 }
 
+TEST(EmptiedStore, RemembersItsRevisionForANewWatcher) {
+  Store store;
+  store.reset(Tree(), 7);
+  for (int i = 0; i < 2; ++i) store.reset(Tree(), 0);
+  EXPECT_EQ(store.last_revision(), 7);
+  store.reset(Tree(), 3);
+  EXPECT_EQ(store.last_revision(), 3);
+}
+
 }  // namespace
 }  // namespace gatehouse::mirror
