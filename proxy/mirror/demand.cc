@@ -7,12 +7,25 @@
 
 namespace gatehouse::mirror {
 
+namespace {
+
+// Whether the range is one key or a whole prefix.
+bool is_extent(const KeyRange& range) {
+  if (range.point()) return true;
+  const std::string_view prefix = directory_of(range);
+  return range.key == (prefix.empty() ? etcd::kFromKey : prefix) && range.end == prefix_end(prefix);
+}
+
+}  // namespace
+
 void Demand::note(Use use, const KeyRange& range, const rpc::Metadata& metadata, uint64_t now_ms) {
   if (range.empty() || range.key.size() > Census::kMaxKeyBytes) return;
   const bool watched = use == Use::kWatch;
+  const bool exact = watched && !credentials_in(metadata).empty();
+  if (exact && !is_extent(range)) return;
+  if (watched && !(exact && range.point())) census.count_watcher(range);
   // A busy directory needs a lender too, and a sample of its reads provides one.
   constexpr uint64_t kReadsPerLoan = 16;
-  if (watched) census.count_watcher(range);
   if (watched || census.count_read(range) % kReadsPerLoan == kReadsPerLoan - 1) {
     loans.lend(metadata, range, now_ms);
   }
@@ -22,14 +35,12 @@ void Demand::note(Use use, const KeyRange& range, const rpc::Metadata& metadata,
   Extent extent{std::string(range.point() ? range.key : directory_of(range)), range.point()};
   if (!is_first_report(extent, watched)) return;
   loans.lend(metadata, range, now_ms);
-  const bool exact =
-      range.point() || (range.key == (extent.prefix.empty() ? etcd::kFromKey : extent.prefix) &&
-                        range.end == prefix_end(extent.prefix));
   {
     const MutexLock lock(mutex_);
     candidates_.push_back({.extent = std::move(extent),
                            .watched = watched,
-                           .any_size = exact && use == Use::kRead,
+                           .any_size = use == Use::kRead && is_extent(range),
+                           .exact = exact,
                            .since_ms = now_ms});
   }
   keeper.ring();

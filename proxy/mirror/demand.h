@@ -42,6 +42,7 @@ class Demand {
     bool watched = false;
     // Clients transfer all of the extent, or use it so much that its size does not matter.
     bool any_size = false;
+    bool exact = false;     // a wider mirror is of no use; see Mirror::binds_watchers()
     double busy_count = 0;  // from the census; 0 for a repetition
     uint64_t since_ms = 0;
   };

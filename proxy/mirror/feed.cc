@@ -68,7 +68,7 @@ void Feed::list() {
     caller = mirrors_.demand.loans.within(mirror_.range(), executor_.now_ms());
     if (caller) caller->refused = nullptr;
   }
-  if (!caller) return stop();
+  if (!caller || (mirror_.borrowed() && mirror_.watchers() > 0)) return stop();
   phase_ = Phase::kListing;
   listing_doubts_ = mirror_.doubts();
   listed_sources_ = {};
@@ -242,7 +242,7 @@ void Feed::pause(Phase then, std::string_view why) {
 
 void Feed::go_on() {
   if (next_phase_ == Phase::kListing) return list();
-  if (lacks_loan()) return stop();
+  if (must_stop()) return stop();
   if (verifier_->sources().history_id() == 0) return watch();
   phase_ = Phase::kResuming;
   verifier_->check_sources();
@@ -337,7 +337,7 @@ void Feed::cancel_unverified_watchers() {
 
 void Feed::watch() {
   const std::optional<Caller> caller = mirrors_.lister(mirror_, executor_.now_ms());
-  if (caller) return watch_as(*caller);
+  if (caller && !must_stop()) return watch_as(*caller);
   // The verifier may be calling, and stop() would destroy it.
   phase_ = Phase::kPausing;
   next_phase_ = Phase::kWatching;

@@ -18,7 +18,8 @@
 // is sent with credentials: for each configured mirror, and for all automatic ones together.
 //
 // An automatic mirror that the proxy may not read borrows a client's credentials (loans.h). If it
-// needs a new list or watch while there is no loan, the feed stops for good (kStopped).
+// needs a new list or watch while there is no loan, the feed stops for good (kStopped). So it does
+// if it has watchers then: a member has to authorize each of them again, as it would without it.
 //
 // Thread: the upstream's loop. Destroy before the upstream.
 #pragma once
@@ -96,8 +97,7 @@ class Feed final : private rpc::ClientHandler,
   void watch();
   void watch_as(const Caller& caller);
   void on_canceled(const std::string& reason);
-  // It needs a new list or watch, and has no credentials for that.
-  bool lacks_loan() const;
+  bool must_stop() const;
   void stop();
   void end_watch();
   void end_check();

@@ -20,8 +20,9 @@ RevisionCheck* Feed::shared_check() const {
   return mirror_.by_use() ? &context_.authenticated_check : nullptr;
 }
 
-bool Feed::lacks_loan() const {
-  return !watch_call_ && phase_ != Phase::kListing && !mirrors_.lister(mirror_, executor_.now_ms());
+bool Feed::must_stop() const {
+  if (!mirror_.borrowed() || watch_call_ || phase_ == Phase::kListing) return false;
+  return mirror_.watchers() > 0 || !mirrors_.lister(mirror_, executor_.now_ms());
 }
 
 void Feed::check() {
@@ -29,7 +30,7 @@ void Feed::check() {
     guarded_ = true;
     open_or_deny();
   }
-  if (lacks_loan()) return stop();
+  if (must_stop()) return stop();
   RevisionCheck* const shared = shared_check();
   // Anonymous requests are rare while authentication is on, because members count refusals.
   if (shared == nullptr) return ask_revision(++named_checks_ % kNamelessEvery != 0);
@@ -105,7 +106,7 @@ void Feed::on_check_failed(bool named, const Status& why) {
 
 void Feed::on_checked(bool named, const rpc::CallResult& result, std::string_view response) {
   if (held_) wake_->ring();
-  if (lacks_loan()) return stop();
+  if (must_stop()) return stop();
   if (!result.status.ok()) return on_check_failed(named, result.status);
   if (mirror_.by_use() && mirror_.version() == 0 && !version_call_) ask_version();
   if (verifier_ && asked_position_.contradicted_by(response)) return reload(/*replaced=*/true);

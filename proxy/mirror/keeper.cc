@@ -33,6 +33,10 @@ size_t list_limit(const Demand::Candidate& candidate) {
 
 bool is_loading(const Mirror& mirror) { return mirror.by_use() && mirror.store.revision() == 0; }
 
+bool has_bound_watchers(const Mirror& mirror) {
+  return mirror.binds_watchers() && mirror.watchers() > 0;
+}
+
 // Why an automatic mirror cannot serve; "" if it can.
 std::string_view failure_of(const Mirror& mirror) {
   if (!mirror.by_use()) return {};
@@ -132,12 +136,14 @@ std::string_view Keeper::reason_to_drop(const Kept& kept) const {
   const Mirror& mirror = *kept.mirror;
   if (!mirror.by_use()) return {};
   if (executor_.now_ms() - kept.used_ms >= mirrors_.options().idle_ms) return kIdle;
+  if (has_bound_watchers(mirror)) return {};
   if (kept.unused_changes >= kHotChanges) return kHot;
-  // Merging would move its watchers to a member, which may no longer accept their tokens.
+  // Merging would send its watchers through a member.
   if (mirror.watchers() > 0) return {};
   for (const Kept& other : kept_) {
     if (&other == &kept || !other.mirror->serving(/*named=*/true) || other.mirror->locked_out())
       continue;
+    if (mirror.origin() == Origin::kWatchers && other.mirror->binds_watchers()) continue;
     if (other.mirror->extent().has(mirror.extent())) return kWithin;
   }
   return {};
@@ -164,7 +170,8 @@ void Keeper::make_room() {
     size_t bytes = 0;
     size_t least = 0;
     const auto use = [](const Kept& kept) {
-      return kept.reads + static_cast<double>(kept.mirror->watchers());
+      return std::pair(has_bound_watchers(*kept.mirror),
+                       kept.reads + static_cast<double>(kept.mirror->watchers()));
     };
     for (size_t i = 0; i < kept_.size(); ++i) {
       if (!kept_[i].mirror->by_use()) continue;
@@ -187,7 +194,7 @@ void Keeper::take_busy_directories() {
                                       .any_size = true,
                                       .busy_count = busy.count,
                                       .since_ms = executor_.now_ms()};
-    if (mirror_of(candidate.extent) == nullptr) {
+    if (mirror_of(candidate) == nullptr) {
       if (!choose(candidate)) continue;
       // One per look, or a scan of many directories would be followed by a list of each.
       if (!busy.watched && std::exchange(has_read_one, true)) continue;
@@ -199,12 +206,13 @@ void Keeper::take_busy_directories() {
 
 bool Keeper::settle(const Demand::Candidate& candidate) {
   if (executor_.now_ms() >= candidate.since_ms + Loans::kTermMs) return true;
-  if (const Mirror* const existing = mirror_of(candidate.extent)) return !is_loading(*existing);
+  if (const Mirror* const existing = mirror_of(candidate)) return !is_loading(*existing);
   const std::optional<Demand::Candidate> chosen = choose(candidate);
   if (!chosen) return true;
   const Origin origin = chosen->watched ? Origin::kWatchers : Origin::kReads;
   auto mirror = std::make_shared<Mirror>(chosen->extent, origin);
   if (!can_load(*mirror, list_limit(*chosen))) return false;
+  mirror->store.set_max_bytes(mirrors_.room_for(*mirror));  // its window does not make it too large
   mirrors_.add(mirror);
   Kept& kept = keep(std::move(mirror), list_limit(*chosen));
   kept.busy = chosen->busy_count > 0;
@@ -232,18 +240,20 @@ std::optional<Demand::Candidate> Keeper::choose(const Demand::Candidate& candida
     const bool fits = busy || automatic_mirrors() < kMaxByUse;
     const std::optional<Forwarded> obstacle = rests(directory);
     if (obstacle == Forwarded::kRoom && !busy) return std::nullopt;
-    if (siblings >= kMaxKeys && fits && !obstacle) return directory;
+    if (siblings >= kMaxKeys && fits && !obstacle && !candidate.exact) return directory;
   }
   const bool fits =
       busy || (siblings < kMaxKeysApart && automatic_mirrors() < kMaxByUse - kReservedForBusy);
   return fits && !rests(candidate) ? std::optional(candidate) : std::nullopt;
 }
 
-// One that serves the extent, or is about to.
-const Mirror* Keeper::mirror_of(const Extent& extent) const {
+// One that serves the candidate, or is about to.
+const Mirror* Keeper::mirror_of(const Demand::Candidate& candidate) const {
   for (const Kept& kept : kept_) {
     const Mirror& mirror = *kept.mirror;
-    if (mirror.extent().has(extent) && !mirror.unusable()) return &mirror;
+    if (!mirror.extent().has(candidate.extent) || mirror.unusable()) continue;
+    if (!candidate.watched || !mirror.binds_watchers() || mirror.extent() == candidate.extent)
+      return &mirror;
   }
   return nullptr;
 }

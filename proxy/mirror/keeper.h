@@ -91,7 +91,7 @@ class Keeper {
   // Returns false if the candidate has to be considered again, after a mirror has loaded.
   bool settle(const Demand::Candidate& candidate);
   std::optional<Demand::Candidate> choose(const Demand::Candidate& candidate) const;
-  const Mirror* mirror_of(const Extent& extent) const;
+  const Mirror* mirror_of(const Demand::Candidate& candidate) const;
   // Why the candidate is not tried for now; nothing if it may be.
   std::optional<Forwarded> rests(const Demand::Candidate& candidate) const;
   bool can_load(const Mirror& mirror, size_t max_list_bytes) const;

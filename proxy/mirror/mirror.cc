@@ -227,7 +227,8 @@ void Mirrors::note_forwarded(Demand::Use use, const KeyRange& range, Mirror* fou
     if (found->stopped() || authentication_is_off) {
       found->retire();
       demand.keeper.ring();
-    } else if (found->serving(/*named=*/true)) {
+    } else if (found->serving(/*named=*/true) &&
+               (use != Demand::Use::kWatch || found->takes_watcher_of(range))) {
       return demand.loans.lend(metadata, range, now_ms);
     }
   } else if (found != nullptr && !found->unusable()) {

@@ -107,6 +107,17 @@ class Mirror {
   bool locked_out() const { return locked_out_.load(); }
   // For an automatic mirror that is final. It then serves only while no member answers.
   bool stopped() const { return by_use() && locked_out(); }
+  // An automatic mirror that has lost its watch and may have another history than the members. If
+  // one of them can authorize a read, it should answer it too.
+  bool detached() const {
+    return stopped() || (by_use() && !verified() && cut_off_since_ms() != 0);
+  }
+  // Watchers outlive their tokens, and then cannot return to a member unnoticed. So with
+  // authentication, an automatic mirror takes only watchers of its whole range, and stays for them.
+  bool binds_watchers() const { return by_use() && state() == State::kGuarded; }
+  bool takes_watcher_of(const KeyRange& watched) const {
+    return !locked_out() && (!binds_watchers() || watched.covers(range()));
+  }
   // It is not expected to serve again, so its keys may get another mirror.
   bool unusable() const {
     return state() == State::kTooLarge || (by_use() ? stopped() : state() == State::kDenied);

@@ -61,7 +61,7 @@ class Range : public rpc::ServerHandler,
 
   void on_half_close() override {
     if (!etcd::parse_range_request(request_, query_) || !mirror::answerable(query_) ||
-        !can_answer()) {
+        !can_answer() || (named_ && query_.range().empty())) {
       return forward(Forwarded::kUnsupported);
     }
     mirror_ = reader_.find(query_.range());
@@ -81,7 +81,7 @@ class Range : public rpc::ServerHandler,
       return forward(mirror_->can_reach() ? Forwarded::kLoading : Forwarded::kOld);
     if (!named_) return query_.serializable ? read_now() : wait_current();
     if (query_.serializable &&
-        ((!mirror_->stopped() && authorizer_.allows(call_.metadata(), query_.range())) ||
+        ((!mirror_->detached() && authorizer_.allows(call_.metadata(), query_.range())) ||
          authorizer_.allows_in_outage(call_.metadata(), *mirror_, query_.range()))) {
       return read_now();
     }
@@ -184,7 +184,7 @@ class Range : public rpc::ServerHandler,
   void on_authorized(int64_t revision) override {
     mirror_ = reader_.find(query_.range());  // the one before may have gone
     if (revision == 0) return forward(Forwarded::kUnauthorized);
-    if (mirror_ == nullptr || !mirror_->serving(named_) || mirror_->stopped()) {
+    if (mirror_ == nullptr || !mirror_->serving(named_) || mirror_->detached()) {
       return forward(why_not_served());
     }
     if (query_.serializable) return read_now();

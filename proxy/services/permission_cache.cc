@@ -61,6 +61,15 @@ void PermissionCache::remember(std::string_view credentials, const etcd::KeyRang
       {std::string(range.key), std::string(range.end), allowed, until_ms, until_ms, next_id_++});
 }
 
+bool PermissionCache::has_read_more(std::string_view credentials, const etcd::KeyRange& outer,
+                                    const etcd::KeyRange& range) {
+  const Client* const client = find(credentials);
+  return client != nullptr && std::ranges::any_of(client->known, [&](const Known& known) {
+           return known.allowed && !range.covers(known.range()) &&
+                  (outer.covers(known.range()) || known.range().covers(outer));
+         });
+}
+
 std::vector<PermissionCache::Permission> PermissionCache::renewable(std::string_view credentials,
                                                                     const etcd::KeyRange& range,
                                                                     uint64_t now_ms) {

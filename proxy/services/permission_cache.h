@@ -36,6 +36,9 @@ class PermissionCache {
              uint64_t now_ms);
   void remember(std::string_view credentials, const etcd::KeyRange& range, bool allowed,
                 uint64_t until_ms);
+  // Whether the client has been allowed more of `outer` than `range`, at any time.
+  bool has_read_more(std::string_view credentials, const etcd::KeyRange& outer,
+                     const etcd::KeyRange& range);
   // A permission for `range`, expired or not, and the client's others that are in use. Empty if
   // there is no such permission.
   std::vector<Permission> renewable(std::string_view credentials, const etcd::KeyRange& range,

@@ -69,7 +69,7 @@ class WatchCall final : public rpc::ServerHandler,
   WatchGroup* group_for(const WatchCreate& request, int64_t next) override {
     Mirror* const mirror = service_.reader_.find({request.key, request.range_end});
     if (mirror == nullptr || mirror->cut_off_since_ms() != 0) return nullptr;
-    return may_begin(*mirror, next) ? &service_.group_of(*mirror) : nullptr;
+    return may_begin(*mirror, request, next) ? &service_.group_of(*mirror) : nullptr;
   }
   int64_t floor() const override {
     return service_.reader_.floor_of(gateway::session_of(call_.peer()));
@@ -127,7 +127,7 @@ class WatchCall final : public rpc::ServerHandler,
     if (request.start < 0 || empty) return sequencer_.forward(request, id);
     if (sequencer_.has(id)) return sequencer_.refuse_duplicate(request, id);
     Mirror* const mirror = service_.reader_.find(range);
-    if (mirror == nullptr || !may_begin(*mirror, request.start)) {
+    if (mirror == nullptr || !may_begin(*mirror, request, request.start)) {
       return sequencer_.forward(request, id);
     }
     creating_ = Creating{mirror, request, id};
@@ -153,9 +153,9 @@ class WatchCall final : public rpc::ServerHandler,
     want_next();
   }
 
-  bool may_begin(Mirror& mirror, int64_t start) {
-    return mirror.serving(named_) && !mirror.locked_out() && mirror.can_reach() &&
-           service_.group_of(mirror).reaches(start);
+  bool may_begin(Mirror& mirror, const WatchCreate& request, int64_t start) {
+    return mirror.serving(named_) && mirror.takes_watcher_of({request.key, request.range_end}) &&
+           mirror.can_reach() && service_.group_of(mirror).reaches(start);
   }
 
   // mirror::Reader::Waiter
@@ -165,7 +165,7 @@ class WatchCall final : public rpc::ServerHandler,
     const Creating creating = *std::exchange(creating_, std::nullopt);
     // The mirror also serves during an outage, but not a start that a member reports as compacted.
     if (status.code() != StatusCode::kOutOfRange &&
-        may_begin(*creating.mirror, creating.request.start)) {
+        may_begin(*creating.mirror, creating.request, creating.request.start)) {
       sequencer_.add(service_.group_of(*creating.mirror), creating.request, creating.id,
                      /*confirmed=*/named_ || status.ok());
     } else {

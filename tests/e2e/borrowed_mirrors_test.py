@@ -159,7 +159,7 @@ class Borrowed(AuthCase):
                         for token in tokens[len(clients):]]
             checked = 0
             while checked < 200:
-                (ours, theirs), (key, end), kind = chance.choice(clients), chance.choice(ranges), chance.random()
+                (ours, theirs), (key, end), kind = chance.choice(clients), chance.choice([*ranges, ("/b/2", "/a/1")]), chance.random()
                 if kind < 0.05:
                     watches = [ours.watch(), theirs.watch()]
                     self.assertEqual(*(watch.create(key, end).canceled for watch in watches), (key, end))

@@ -153,6 +153,10 @@ TEST_F(Automatic, ANarrowPermissionGetsItsKeysAndHindersNobody) {
   EXPECT_EQ(third_read("alice", "/app/", "/app0"), "cached v");
   rig.sim.advance(2000);
   EXPECT_EQ(read("narrow", "/app/1"), "cached v");
+  grants["once"] = {"/app/1"};
+  const int checks = member.transactions;
+  EXPECT_EQ(read("once", "/app/1"), "cached v");
+  EXPECT_EQ(member.transactions, checks + 1);
   for (const char* token : {"narrow", "", "forged"}) EXPECT_EQ(read(token, "/app/4"), "refused");
 }
 
@@ -207,6 +211,64 @@ TEST_F(Automatic, AMirrorThatStopsAsAuthenticationIsEnabledIsClosed) {
   rig.sim.advance(2000);
   EXPECT_EQ(read("", "/app/k"), "refused");
   EXPECT_EQ(third_read("alice", "/app/k"), "cached v");
+}
+
+TEST_F(Automatic, WritesToANeighborDoNotEndWatchesWhoseTokenHasExpired) {
+  enable_authentication();
+  member.put("/app/other", "v");
+  EXPECT_EQ(third_read("bob", "/app/", "/app0"), "cached v");
+  testing::WatchClient client(rig, *proxy, as("alice"));
+  for (const char* key : {"/app/0", "/app/1", "/app/2", "/app/3", "/app/3", "/app/3"})
+    client.create(key);
+  rig.sim.advance(5000);
+  EXPECT_EQ(proxy->metrics.mirror_watchers.value(), 3);
+  grants.erase("alice");
+  for (int i = 0; i < 600; ++i) {
+    member.put("/app/other", "v");
+    rig.sim.advance(25);
+  }
+  EXPECT_EQ(proxy->metrics.dropped.with({"hot"}).value(), 1U);
+  EXPECT_EQ(proxy->metrics.mirror_watchers.value(), 3);
+  const int64_t revision = member.put("/app/0", "v");
+  rig.sim.advance(10);
+  EXPECT_EQ(client.told(), "0@" + std::to_string(revision) + " ");
+}
+
+TEST_F(Automatic, ARevokedWatcherDoesNotResumeWithAnothersToken) {
+  enable_authentication();
+  member.put("/app/k", "v");
+  EXPECT_EQ(third_read("bob", "/app/k"), "cached v");
+  testing::WatchClient client(rig, *proxy, as("alice"));
+  client.create("/app/k");
+  EXPECT_EQ(proxy->metrics.mirror_watchers.value(), 1);
+  grants.erase("alice");
+  rig.sim.advance(1000);
+  read("bob", "/app/k");
+  rig.network.reset_all(testing::kMember);
+  for (int i = 0; i < 8; ++i) {
+    rig.sim.advance(500);
+    EXPECT_NE(read("bob", "/app/k"), "refused");
+  }
+  member.put("/app/k", "new");
+  rig.sim.advance(10);
+  EXPECT_EQ(client.told(), "");
+  EXPECT_EQ(client.recorder.code(), StatusCode::kUnavailable);
+}
+
+TEST_F(Automatic, ReadsAreForwardedWhileTheLendersTokenDelaysVerification) {
+  enable_authentication();
+  member.put("/app/k", "v");
+  EXPECT_EQ(third_read("alice", "/app/k"), "cached v");
+  // A restored etcd does not answer for a token from its lost future.
+  member.authorize = [check = member.authorize](const rpc::Metadata& metadata,
+                                                const mirror::KeyRange& range) {
+    return rpc::find(metadata, "token") == "alice" ? unavailable("no answer")
+                                                   : check(metadata, range);
+  };
+  rig.network.reset_all(testing::kMember);
+  member.put("/app/k", "restored");
+  rig.sim.advance(300);
+  EXPECT_EQ(read("bob", "/app/k"), "restored");
 }
 
 TEST_F(Automatic, WatchersAreCoalescedAgainAfterTheWatchBreaks) {
