@@ -23,7 +23,7 @@ watch::WatchGroupOptions watch_options(const Shared& shared, const WorkerOptions
   watch.entropy = &entropy;
   watch.metrics = &shared.watch_metrics;
   watch.limit_pin = [&context] {
-    return [limit = api::PinLimit::of_view(context)]() mutable { return limit.check(); };
+    return [limit = api::PinLimit::of_view(context)]() mutable { return limit.measure(); };
   };
   return watch;
 }

@@ -10,7 +10,6 @@ namespace gatehouse::api {
 namespace {
 
 Status pinned_too_much(uint64_t bytes, const char* flag) {
-  count_reached(Limit::kResponseTime);
   return resource_exhausted("gatehouse: response canceled because it kept " +
                             std::to_string(bytes) +
                             " bytes from being reused; read faster or raise " + flag);
@@ -29,6 +28,12 @@ PinLimit::PinLimit(Context& context, uint64_t max_bytes)
       least_replaced_(context.views.get()->replaced_bytes()) {}
 
 Status PinLimit::check() {
+  Status status = measure();
+  if (!status.ok()) count_reached(Limit::kResponseTime);
+  return status;
+}
+
+Status PinLimit::measure() {
   const uint64_t replaced = context_->views.get()->replaced_bytes();
   // It falls when the database is replaced.
   least_replaced_ = std::min(least_replaced_, replaced);

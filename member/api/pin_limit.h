@@ -30,6 +30,8 @@ class PinLimit {
 
   // ResourceExhausted once the reader must be canceled.
   Status check();
+  // The same, without counting a canceled response.
+  Status measure();
 
  private:
   PinLimit(Context& context, uint64_t max_bytes);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/limit.h"
 
 namespace gatehouse::watch {
 namespace {
@@ -66,8 +67,10 @@ void Outbox::refresh_views() {
   if (pinned && group_.options().limit_pin) {
     if (!check_pin_) check_pin_ = group_.options().limit_pin();
     // Clients resume after Unavailable, and then learn of the compaction.
-    if (const Status status = check_pin_(); !status.ok())
+    if (const Status status = check_pin_(); !status.ok()) {
+      count_reached(Limit::kResponseTime);
       return fail(unavailable(status.message()));
+    }
   } else {
     check_pin_ = nullptr;
   }
