@@ -213,6 +213,7 @@ bool Keeper::settle(const Demand::Candidate& candidate) {
   auto mirror = std::make_shared<Mirror>(chosen->extent, origin);
   if (!can_load(*mirror, list_limit(*chosen))) return false;
   mirror->store.set_max_bytes(mirrors_.room_for(*mirror));  // its window does not make it too large
+  std::erase_if(resting_, [&](const Resting& one) { return one.extent == chosen->extent; });
   mirrors_.add(mirror);
   Kept& kept = keep(std::move(mirror), list_limit(*chosen));
   kept.busy = chosen->busy_count > 0;
