@@ -6,10 +6,12 @@ import os
 import random
 import time
 
-import support
 from auth_support import PASSWORD, AuthCase, Code, RpcError, fetch
-from go_cases import needs_go
+
+import support
 from support import b64, cluster, wait_for
+
+from go_cases import needs_go
 
 REVOCATION_S = 1.0
 REFUSALS = (Code.PERMISSION_DENIED, Code.UNAUTHENTICATED, Code.INVALID_ARGUMENT)

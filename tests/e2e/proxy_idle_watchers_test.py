@@ -10,12 +10,12 @@ import socket
 import socketserver
 import threading
 
+import h2
 from auth_support import PASSWORD, AuthCase, Code, fetch
 
 import support
 
 import cluster
-import h2
 
 
 class ProxyIdleWatchers(AuthCase):
