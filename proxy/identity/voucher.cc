@@ -26,6 +26,15 @@ std::string digest_of(std::string_view bytes) {
   return {digest.begin(), digest.end()};
 }
 
+// The time taken does not reveal a prefix of the MAC.
+bool same_secret(std::string_view a, std::string_view b) {
+  if (a.size() != b.size()) return false;
+  volatile unsigned difference = 0;
+  for (size_t i = 0; i < a.size(); ++i)
+    difference = difference | static_cast<unsigned char>(a[i] ^ b[i]);
+  return difference == 0;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<Voucher>> Voucher::open(const Options& options, Clock now) {
@@ -45,6 +54,13 @@ Voucher::Voucher(Options options, std::unique_ptr<tls::WebSignature> signature, 
       ticket_key_(random_key()) {}
 
 std::string Voucher::ticket_for(std::string_view user) const {
+  const MutexLock lock(mutex_);
+  if (const auto known = tickets_.find(user); known != tickets_.end()) return known->second;
+  if (tickets_.size() >= kMaxTokens) tickets_.clear();
+  return tickets_.emplace(user, compute_ticket(user)).first->second;
+}
+
+std::string Voucher::compute_ticket(std::string_view user) const {
   // The outer hash has an input of fixed length, which rules out length extension.
   const std::string mac = digest_of(ticket_key_ + digest_of(user));
   return std::string(kTicketPrefix) + codec::base64_encode(user) + ':' + codec::base64_encode(mac);
@@ -54,8 +70,13 @@ std::optional<std::string> Voucher::user_of(std::string_view ticket) const {
   if (!ticket.starts_with(kTicketPrefix)) return std::nullopt;
   const std::string_view rest = ticket.substr(kTicketPrefix.size());
   Result<std::string> user = codec::base64_decode(rest.substr(0, rest.find(':')));
-  // Comparing digests keeps the time taken from revealing a prefix of the MAC.
-  if (!user.ok() || codec::sha256(ticket) != codec::sha256(ticket_for(*user))) return std::nullopt;
+  if (!user.ok()) return std::nullopt;
+  {
+    const MutexLock lock(mutex_);
+    const auto known = tickets_.find(*user);
+    if (known != tickets_.end() && same_secret(ticket, known->second)) return *std::move(user);
+  }
+  if (!same_secret(ticket, compute_ticket(*user))) return std::nullopt;
   return *std::move(user);
 }
 

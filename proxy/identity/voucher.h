@@ -12,6 +12,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -67,12 +68,16 @@ class Voucher {
 
   Voucher(Options options, std::unique_ptr<tls::WebSignature> signature, Clock now);
 
+  std::string compute_ticket(std::string_view user) const;
+
   const Options options_;
   const std::unique_ptr<tls::WebSignature> signature_;
   const Clock now_;
   const std::string ticket_key_;
   std::atomic<uint64_t> revision_{1};  // that of a new cluster; 0 would mean "no user"
-  Mutex mutex_;
+  mutable Mutex mutex_;
+  // By user. Computing them would add a tenth to the cost of a forwarded request.
+  mutable std::map<std::string, std::string, std::less<>> tickets_ GUARDED_BY(mutex_);
   std::unordered_map<std::string, Token> tokens_ GUARDED_BY(mutex_);  // by user
 };
 
