@@ -204,7 +204,7 @@ def light_scenarios(options: argparse.Namespace) -> Iterator[str]:
 def unique(options: argparse.Namespace, setup: str) -> list[str]:
     """Two proxies of one cluster take turns, and each reads every key once."""
     keys = [b"/app/unique/%08d/%08d" % (number * options.directories // options.keys, number) for number in range(options.keys)]
-    other, baseline = ("--vs", (options.vs / "gatehouse-proxy",)) if options.vs else (FORWARDING, command(options, FORWARDING))
+    other, baseline = ("earlier build", (options.vs / "gatehouse-proxy",)) if options.vs else (FORWARDING, command(options, FORWARDING))
     with contextlib.ExitStack() as stack:
         servers = start_members(stack, options, setup)
         fill(servers.members[0], keys)

@@ -26,6 +26,7 @@ PARTS = {
     "etcd-tool": ("etcd_benchmark.py --rounds 3 --scale 0.2", "--scale 0.01"),
     "proxy": ("proxy_get.py --rounds 3 --seconds 2", ""),
     "mirrors": ("proxy_mirror.py --rounds 3 --seconds 2 --only '^get, lin|range'", ""),
+    "caching": ("proxy_cache.py", "--warm-up 1 --keys 2000 --directories 2"),
     "responses": ("large_responses.py --rounds 3 --seconds 2 --megabytes 25", "--megabytes 1"),
     "delete": ("large_delete.py", "--keys 20000"),
     "tls": ("tls.py --rounds 3 --seconds 1", ""),
