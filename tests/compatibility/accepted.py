@@ -13,4 +13,6 @@ END_TO_END: list[Accepted] = [
              "The old manual has the old help texts. compatibility/flags compares names and defaults."),
     Accepted("references/test_scraped_metrics_have_the_documented_types_and_labels", r"None != \('counter', \{'reason'\}\)",
              "The old manual lacks the new metrics. compatibility/metrics compares the old ones."),
+    Accepted("serializable_ordering/test_reads_never_go_back", r"the test shows nothing|not greater than 0|RpcError not raised",
+             "The test needs repeated reads to reach a lagging member. An automatic mirror now serves them."),
 ]

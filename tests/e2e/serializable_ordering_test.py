@@ -87,7 +87,7 @@ class Ordering(Case):
 
     def test_reads_never_go_back(self):
         # Our proxy would soon find out that a member has no leader, and leave it out.
-        flags = ["--balancer=round_robin", "--health-check-interval=10m"]
+        flags = ["--balancer=round_robin", "--health-check-interval=10m", "--mirror-by-use=false"]
         ordered, plain, etcd = (self.through(support.PROXY, FLAG, *flags), self.through(support.PROXY, *flags),
                                 self.through(self.etcd, FLAG))
         for proxy in (ordered, plain, etcd):
