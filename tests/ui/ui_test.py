@@ -29,7 +29,7 @@ def setUpModule():
     unittest.addModuleCleanup(Ui.etcd.stop)
     Ui.etcd.start()
     Ui.proxy = cluster.Proxy(Ui.etcd.endpoints, PROGRAMS["proxy"], WORK / "proxy",
-                             flags=["--mirror=mirrored/", "--advertise-client-url=http://127.0.0.1:1"])
+                             flags=["--mirror=mirrored/", "--mirror-by-use=false", "--advertise-client-url=http://127.0.0.1:1"])
     unittest.addModuleCleanup(Ui.proxy.stop)
     Ui.proxy.start()
 
