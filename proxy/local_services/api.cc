@@ -231,6 +231,7 @@ class ApiRequest final : public http::StreamHandler {
     etcdserverpb::RangeRequest request;
     request.set_key(key());
     request.set_serializable(true);
+    request.set_revision(-1);  // the newest, like 0, but a check of credentials is worth no mirror
     caller_.call("/etcdserverpb.KV/Range", rpc::serialize_message(request),
                  [this](const rpc::CallResult& result, std::string_view) {
                    if (accepts(result.status)) return apply();
