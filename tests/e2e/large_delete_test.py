@@ -54,7 +54,8 @@ class LargeDelete(AuthCase):
             watch.send(WITH_PREVIOUS)
             watch.receive()
             kv.call(REVOKE, message(f1=7))
-            return (fields(watch.receive())[11], json.loads(rest.readline())["result"]["events"],
+            events = watch.receive() if kind == cluster.OURS else watch.receive(60)  # etcd 3.4 is slow on a busy machine
+            return (fields(events)[11], json.loads(rest.readline())["result"]["events"],
                     one(kv.call("/etcdserverpb.Maintenance/HashKV", b"").fields, 2))
         for ours, etcds in zip(observe(cluster.OURS), observe(cluster.ETCD_34), strict=True):
             self.assertTrue(ours == etcds)  # too large for a diff
