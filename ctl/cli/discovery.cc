@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "common/loop/srv_resolver.h"
+#include "common/loop/name_service.h"
 #include "ctl/cli/invocation.h"
 
 namespace gatehouse::ctl {

@@ -10,7 +10,7 @@
 
 #include "common/base/result.h"
 #include "common/log/log.h"
-#include "common/loop/srv_resolver.h"
+#include "common/loop/name_service.h"
 #include "member/membership/initial_cluster.h"
 #include "member/options/options.h"
 

@@ -1,6 +1,6 @@
 #include "proxy/discovery/discovery.h"
 
-#include "common/loop/srv_resolver.h"
+#include "common/loop/name_service.h"
 
 namespace gatehouse::proxy {
 

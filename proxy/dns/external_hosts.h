@@ -17,7 +17,7 @@
 
 #include "common/env/executor.h"
 #include "common/log/log.h"
-#include "common/loop/srv_resolver.h"
+#include "common/loop/name_service.h"
 
 namespace gatehouse::dns {
 
@@ -27,7 +27,7 @@ class ExternalHosts {
   static constexpr uint32_t kRetryS = 5;
   static constexpr uint32_t kMaxTtlS = 300;
   static constexpr size_t kMaxHosts = 10'000;
-  static constexpr size_t kMaxLookups = 64;   // in flight; each has a socket
+  static constexpr size_t kMaxLookups = 64;   // in flight; each has a few sockets
   static constexpr size_t kMaxWaiters = 128;  // for one host
 
   using Done = UniqueFunction<void(Result<loop::HostRecords>)>;

@@ -1,0 +1,55 @@
+// DnsExchange: one question to one nameserver. It is repeated during silence, over TCP if the reply
+// is truncated, and once after an error, without EDNS if the server did not understand it.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "common/loop/dns_message.h"
+#include "common/loop/name_config.h"
+#include "common/loop/unique_fd.h"
+
+namespace gatehouse::loop {
+
+class DnsExchange {
+ public:
+  enum class State : uint8_t { kWaiting, kFound, kDenied, kFailed, kTimedOut };
+
+  // Sends the query. The socket is added to `epoll_fd`, which must outlive the exchange.
+  DnsExchange(int epoll_fd, const NameConfig& config, const SocketAddress& server, DnsQuery query,
+              uint64_t now_ms);
+
+  // Call it when `epoll_fd` is readable, and at due_ms(). Never blocks.
+  void advance(uint64_t now_ms);
+  uint64_t due_ms() const;
+
+  State state() const { return state_; }
+  // Whether it has gone without an answer for NameConfig::retry_ms.
+  bool slow() const { return slow_; }
+  const std::vector<DnsRecord>& records() const { return records_; }
+
+ private:
+  void open();
+  void transmit();
+  void receive();
+  void on_reply(DnsReply reply);
+  void finish(State state);
+
+  int epoll_fd_;
+  SocketAddress server_;
+  DnsQuery query_;
+  uint64_t retry_ms_;  // doubles
+  uint64_t retry_at_ms_;
+  uint64_t deadline_ms_;
+  State state_ = State::kWaiting;
+  bool slow_ = false;
+  bool tcp_ = false;
+  bool failed_once_ = false;
+  UniqueFd socket_;
+  std::string unsent_;
+  std::string received_;  // over TCP
+  std::vector<DnsRecord> records_;
+};
+
+}  // namespace gatehouse::loop

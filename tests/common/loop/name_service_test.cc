@@ -1,0 +1,232 @@
+#include "common/loop/name_service.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <chrono>
+
+#include "tests/common/loop/fake_nameserver.h"
+#include "tests/common/loop/support.h"
+
+namespace gatehouse::loop {
+namespace {
+
+using Fake = FakeNameserver;
+using ::testing::ElementsAre;
+
+std::string loopback_record(size_t number) { return dns_word(0x7f00) + dns_word(number); }
+
+std::string srv_record(const SrvRecord& record) {
+  return dns_word(record.priority) + dns_word(record.weight) + dns_word(record.port) +
+         dns_name(record.target);
+}
+
+// Has m.b.test, its address and its service.
+Fake::Reply test_zone(const DnsQuery& query) {
+  if (query.name == "1.0.0.127.in-addr.arpa.")
+    return {.records = {dns_name("m.b.test"), dns_name("n.b.test")}};
+  if (query.name == "_s._tcp.b.test.") return {.records = {srv_record({0, 0, 2380, "m.b.test"})}};
+  if (query.name != "m.b.test.") return {Fake::kNxDomain};
+  if (query.type != DnsType::kA) return {};
+  return {.records = {loopback_record(1)}};
+}
+
+Fake::Script many_addresses(size_t count) {
+  return [count](const DnsQuery& query) {
+    Fake::Reply reply;
+    for (size_t i = 1; i <= count && query.type == DnsType::kA; ++i)
+      reply.records.push_back(loopback_record(i));
+    return reply;
+  };
+}
+
+// The timeout is so long that a test which waits for it by mistake does not end.
+NameConfig config_with(std::vector<SocketAddress> servers) {
+  NameConfig config = NameConfig::parse({.resolv_conf = "search a.test b.test"});
+  config.servers = std::move(servers);
+  config.retry_ms = 10;
+  config.timeout_ms = 3'600'000;
+  return config;
+}
+
+template <typename T>
+T found_by(const Result<T>& result) {
+  EXPECT_TRUE(result.ok()) << result.status().to_string();
+  return result.ok() ? *result : T();
+}
+
+Result<HostRecords> host_on_a_loop(const NameConfig& config, const std::string& host) {
+  EventLoop loop;
+  Result<HostRecords> result = unavailable("no callback");
+  std::unique_ptr<Attempt> attempt;
+  const auto done = [&](Result<HostRecords> records) {
+    result = std::move(records);
+    attempt.reset();
+  };
+  attempt = look_up_host(loop, host, done, config);
+  EXPECT_TRUE(run_until(loop, [&] { return attempt == nullptr; }));
+  return result;
+}
+
+void expect_every_lookup_to_succeed(const NameConfig& config) {
+  EXPECT_THAT(found_by(query_addresses_in(config, "m")), ElementsAre("127.0.0.1"));
+  EXPECT_THAT(found_by(query_names_in(config, "127.0.0.1")), ElementsAre("m.b.test", "n.b.test"));
+  EXPECT_THAT(found_by(look_up_srv("_s._tcp", config)),
+              ElementsAre(SrvRecord{0, 0, 2380, "m.b.test"}));
+  EXPECT_THAT(found_by(host_on_a_loop(config, "m.b.test")).addresses,
+              ElementsAre(loopback_record(1)));
+}
+
+TEST(NameService, AsksTheNextNameserver) {
+  const Fake second(test_zone);
+  for (const uint16_t flags :
+       {Fake::kSilence, Fake::kReferral, Fake::kFormErr, Fake::kServFail, Fake::kRefused}) {
+    SCOPED_TRACE(flags);
+    const Fake first(flags);
+    expect_every_lookup_to_succeed(config_with({first.address(), second.address()}));
+  }
+}
+
+TEST(NameService, WaitsForASlowNameserverWhenTheNextDeniesTheName) {
+  const Fake first([](const DnsQuery& query) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(15));
+    return test_zone(query);
+  });
+  const Fake second(Fake::kNxDomain);
+  expect_every_lookup_to_succeed(config_with({first.address(), second.address()}));
+}
+
+TEST(NameService, TheFirstNameserversDenialIsFinal) {
+  const Fake first(Fake::kNxDomain);
+  const Fake second(test_zone);
+  NameConfig config = config_with({first.address(), second.address()});
+  config.retry_ms = config.timeout_ms;
+  EXPECT_EQ(query_addresses_in(config, "m").status(), not_found("no such host"));
+  EXPECT_EQ(second.queries(), 0);
+}
+
+TEST(NameService, SearchesPastADomainThatFails) {
+  for (const uint16_t flags : {Fake::kServFail, Fake::kRefused, Fake::kReferral, Fake::kSilence}) {
+    SCOPED_TRACE(flags);
+    const Fake server([flags](const DnsQuery& query) {
+      return query.name.ends_with(".a.test.") ? Fake::Reply{flags} : test_zone(query);
+    });
+    NameConfig config = config_with({server.address()});
+    config.timeout_ms = 1'000;
+    expect_every_lookup_to_succeed(config);
+    EXPECT_EQ(query_addresses_in(config, "x").status().code(), StatusCode::kUnavailable);
+  }
+}
+
+TEST(NameService, RepeatsAQueryThatIsLostOrFails) {
+  for (const uint16_t flags : {Fake::kSilence, Fake::kServFail}) {
+    const Fake server([flags, first = true](const DnsQuery& query) mutable {
+      return std::exchange(first, false) ? Fake::Reply{flags} : test_zone(query);
+    });
+    EXPECT_TRUE(look_up_srv("_s._tcp.b.test.", config_with({server.address()})).ok());
+  }
+}
+
+TEST(NameService, WorksWithoutEdnsAndWithoutAaaa) {
+  const Fake server([](const DnsQuery& query) {
+    if (query.type == DnsType::kAaaa) return Fake::Reply{Fake::kServFail};
+    return query.edns ? Fake::Reply{Fake::kFormErr} : test_zone(query);
+  });
+  expect_every_lookup_to_succeed(config_with({server.address()}));
+}
+
+TEST(NameService, LargeRepliesUseEdnsAndThenTcp) {
+  const Fake udp(many_addresses(35));
+  EXPECT_EQ(found_by(query_addresses_in(config_with({udp.address()}), "m")).size(), 35U);
+  const Fake truncating(many_addresses(400));
+  const Fake tcp(many_addresses(400), /*accepts_tcp=*/true);
+  const NameConfig config = config_with({truncating.address(), tcp.address()});
+  EXPECT_EQ(found_by(query_addresses_in(config, "m")).size(), 400U);
+  EXPECT_EQ(found_by(host_on_a_loop(config, "m")).addresses.size(), 400U);
+}
+
+TEST(NameService, FollowsAnAliasToBothFamilies) {
+  const std::string ipv6 = std::string(15, '\0') + '\1';
+  const Fake server([&ipv6](const DnsQuery& query) -> Fake::Reply {
+    if (query.name != "m.") return {.alias = "gone.test"};
+    return {.records = {query.type == DnsType::kA ? loopback_record(1) : ipv6}, .alias = "n.test"};
+  });
+  const NameConfig config = config_with({server.address()});
+  const HostRecords host = found_by(host_on_a_loop(config, "m"));
+  EXPECT_THAT(host.addresses, ElementsAre(loopback_record(1), ipv6));
+  EXPECT_EQ(host.ttl_s, 30U);
+  EXPECT_EQ(query_addresses_in(config, "x").status(), not_found("no such host"));
+  EXPECT_EQ(look_up_srv("x", config).status().code(), StatusCode::kNotFound);
+}
+
+TEST(NameService, ReversesAnIpv6Address) {
+  const Fake server(
+      [](const DnsQuery& query) { return Fake::Reply{.records = {dns_name(query.name)}}; });
+  EXPECT_THAT(
+      found_by(query_names_in(config_with({server.address()}), "fd00::1a")),
+      ElementsAre("a.1.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.d.f.ip6.arpa"));
+}
+
+TEST(NameService, ListedAndInvalidNamesNeedNoQuery) {
+  const Fake server(test_zone);
+  NameConfig config = config_with({server.address()});
+  config.hosts = "fe80::1 m\n127.0.0.3 m\n127.0.0.2 m\n127.0.0.3 m\n";
+  // A link-local address without a zone has no route.
+  EXPECT_THAT(found_by(query_addresses_in(config, "m")),
+              ElementsAre("127.0.0.3", "127.0.0.2", "fe80::1"));
+  EXPECT_EQ(found_by(host_on_a_loop(config, "m")).addresses.size(), 3U);
+  EXPECT_EQ(query_addresses_in(config, "a..b").status(), not_found("no such host"));
+  EXPECT_EQ(query_addresses_in(config, std::string(64, 'x')).status(), not_found("no such host"));
+  EXPECT_EQ(server.queries(), 0);
+}
+
+TEST(NameService, OrdersSrvRecordsAndDropsTheRoot) {
+  const Fake server([](const DnsQuery& query) -> Fake::Reply {
+    if (query.name == "root.") return {.records = {srv_record({})}};
+    if (query.name == "malformed.") return {.records = {"\xff\xff\xff"}};
+    if (query.name == "empty.") return {};
+    return {.records = {srv_record({20, 1, 1, "a"}), srv_record({10, 5, 2, "c"}),
+                        srv_record({10, 9, 3, "b"})}};
+  });
+  const NameConfig config = config_with({server.address()});
+  EXPECT_EQ(found_by(look_up_srv("s.", config)),
+            (std::vector<SrvRecord>{{10, 9, 3, "b"}, {10, 5, 2, "c"}, {20, 1, 1, "a"}}));
+  EXPECT_EQ(look_up_srv("root.", config).status(), not_found("lookup root.: no SRV record"));
+  EXPECT_EQ(look_up_srv("empty.", config).status(), not_found("lookup empty.: no SRV record"));
+  EXPECT_EQ(look_up_srv("malformed.", config).status().code(), StatusCode::kUnavailable);
+}
+
+TEST(NameService, ADenialAfterSilenceIsNotDefinite) {
+  const Fake first(Fake::kSilence);
+  const Fake second(Fake::kNxDomain);
+  NameConfig config = config_with({first.address(), second.address()});
+  config.timeout_ms = 50;
+  EXPECT_EQ(look_up_srv("s.", config).status(), unavailable("lookup s.: no answer for s."));
+  EXPECT_EQ(host_on_a_loop(config, "m").status().code(), StatusCode::kUnavailable);
+}
+
+TEST(NameService, ACanceledLookupDoesNotCallBack) {
+  const Fake server(Fake::kSilence);
+  EventLoop loop;
+  auto attempt = look_up_host(
+      loop, "m", [](const Result<HostRecords>&) { FAIL(); }, config_with({server.address()}));
+  ASSERT_TRUE(run_until(loop, [&] { return server.queries() > 0; }));
+  attempt.reset();
+  int turns = 0;
+  ASSERT_TRUE(run_until(loop, [&] { return ++turns > 30; }));
+}
+
+TEST(DnsQuery, IgnoresRepliesToOtherQueries) {
+  const DnsQuery query{"m.test.", DnsType::kA, 7};
+  const auto kind_of_denial = [&query](const DnsQuery& denied) {
+    return query.decode_reply(denied.encode().replace(2, 2, dns_word(Fake::kNxDomain))).kind;
+  };
+  EXPECT_EQ(kind_of_denial({"M.test.", DnsType::kA, 7}), DnsReply::Kind::kDenied);
+  EXPECT_EQ(kind_of_denial({"m.test.", DnsType::kA, 8}), DnsReply::Kind::kUnrelated);
+  EXPECT_EQ(kind_of_denial({"n.test.", DnsType::kA, 7}), DnsReply::Kind::kUnrelated);
+  EXPECT_EQ(kind_of_denial({"m.test.", DnsType::kAaaa, 7}), DnsReply::Kind::kUnrelated);
+  EXPECT_EQ(query.decode_reply(query.encode()).kind, DnsReply::Kind::kUnrelated);
+}
+
+}  // namespace
+}  // namespace gatehouse::loop
