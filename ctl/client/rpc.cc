@@ -12,6 +12,7 @@
 #include "ctl/client/password.h"
 #include "etcd/errors.h"
 #include "etcd/rpcs.h"
+#include "etcd/stream_loss.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -43,10 +44,9 @@ Status translated(const Status& status) {
                                    " desc = " + text);
 }
 
-// A member that is shutting down may report Canceled.
+// The deadline is that of one attempt.
 bool is_outage(const Status& status) {
-  return status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kCanceled ||
-         status.code() == StatusCode::kDeadlineExceeded;
+  return etcd::is_stream_loss(status) || status.code() == StatusCode::kDeadlineExceeded;
 }
 
 bool is_repeatable(std::string_view path) {

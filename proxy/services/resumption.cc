@@ -5,18 +5,13 @@
 #include <utility>
 
 #include "etcd/errors.h"
+#include "etcd/stream_loss.h"
 
 namespace gatehouse::services {
 
 namespace {
 
 bool is_leaderless(const Status& status) { return etcd::errors::kNoLeader.matches(status); }
-
-// What a stream ends with whose member is lost or stops, and not for what the client has asked.
-bool is_loss(const Status& status) {
-  return status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kInternal ||
-         status.code() == StatusCode::kCanceled;
-}
 
 }  // namespace
 
@@ -39,7 +34,7 @@ void Resumption::forget_end() {
 }
 
 bool Resumption::on_end(const rpc::CallResult& result) {
-  if (!is_loss(result.status)) return false;
+  if (!etcd::is_stream_loss(result.status)) return false;
   // Its member had none for a while, and no other has one.
   if (end_ && is_leaderless(end_->status) && is_leaderless(result.status)) return false;
   if (!end_) patience_timer_.arm(wants_leader_ ? kLeaderlessMs : kPatienceMs);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Long-running commands of gatehousectl survive token expiry, member restarts and members that hang."""
+"""Long-running commands of gatehousectl survive token expiry, member restarts, reset streams and members that hang."""
 
 import os
 import pathlib
@@ -10,6 +10,8 @@ import unittest
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+
+from resetting_relay import ResettingRelay
 
 import cluster
 from cluster import wait_for
@@ -107,6 +109,39 @@ class LongRunning(unittest.TestCase):
     def test_restart_behind_the_proxy(self):
         member = self.member()
         self.check_restart(member, self.enterContext(cluster.Proxy([member.endpoint])))
+
+    def test_a_load_balancer_resets_quiet_streams(self):
+        member, destination = self.member(auth=False), self.member(auth=False)
+        relay = self.enterContext(ResettingRelay(member.endpoint))
+        holder, leader = self.lock(relay, 30), self.start(relay.endpoint, "elect", "seat", "first")
+        self.expect(holder, "locked")
+        self.expect(leader, "first")
+        waiter, candidate = self.lock(relay, 30), self.start(relay.endpoint, "elect", "seat", "second")
+        observer = self.start(relay.endpoint, "elect", "--listen", "seat")
+        mirror = self.start(relay.endpoint, "make-mirror", "--prefix=key", destination.endpoint)
+        watch = self.start(relay.endpoint, "watch", "key")
+        commands = (waiter, candidate, observer, mirror, watch)
+        wait_for(lambda: all(each.check_alive() for each in commands) and
+                 sum(count > 1 for count in list(relay.resets.values())) >= len(commands), "all commands to resume")
+        values = [f"value{number}" for number in range(4)]
+        for value in values:
+            for command in commands:
+                command.pause()
+            wait_for(lambda: watchers(member) == 0, "all streams to be reset")
+            ctl(member, "put", "key", value)
+            for command in commands:
+                command.resume()
+            self.expect(watch, value)
+        wait_for(lambda: mirror.check_alive() and values[-1] in ctl(destination, "get", "key"), "the mirrored writes")
+        self.assertIn(f'"Version" : {len(values)}\n', ctl(destination, "get", "key", "--write-out=fields"))
+        self.assertEqual([word for word in watch.log().split() if word in values], values)
+        self.assertNotIn("locked", waiter.log())
+        self.release(holder)
+        self.expect(waiter, "locked")
+        self.assertEqual(leader.stop(), 0, leader.log())
+        self.expect(candidate, "second")
+        self.expect(observer, "second")
+        self.assertEqual(observer.log().count("first"), 1)
 
     def test_token_expiry(self):
         (self.work / "key").write_text("a shared secret of thirty-two bytes")
