@@ -26,7 +26,7 @@ gatehouse_library(ctl
   DEPS common_base common_tls etcd_usage_report proto_etcd
   PRIVATE_DEPS common_codec common_decompressor common_env common_httpio common_log common_loop common_net common_rpc etcd_transcode
                etcd_services etcd_v2keys_layout etcd member_apply member_backend member_backup member_membership member_mvcc member_options
-               member_replica member_schema member_snap member_wal PkgConfig::openssl rapidjson Threads::Threads)
+               member_replica member_schema member_snap member_url_lookup member_wal PkgConfig::openssl rapidjson Threads::Threads)
 # changes, export, import and rollback are compiled as a unit of their own.
 set(transfer client/key_cursor.cc commands/rollback.cc offline/backup_changes.cc offline/backup_keys.cc transfer/bursts.cc
              transfer/changes.cc transfer/cluster_changes.cc transfer/cluster_keys.cc transfer/entry_sorter.cc transfer/export.cc

@@ -16,6 +16,7 @@
 #include "ctl/offline/database_file.h"
 #include "member/backend/backend.h"
 #include "member/backend/history_mark.h"
+#include "member/bootstrap/url_lookup.h"
 #include "member/membership/conf_change.h"
 #include "member/membership/history_file.h"
 #include "member/membership/ids.h"
@@ -131,7 +132,13 @@ Exit plan_members(const Invocation& in, Plan& plan) {
   const auto advertised =
       membership::parse_urls(split(in.flags.text("initial-advertise-peer-urls")));
   CTL_RETURN_IF_ERROR(advertised.status());
-  CTL_RETURN_IF_ERROR(membership::check_new_cluster(*cluster, name, *advertised));
+  const auto check = [&](const membership::Resolve& resolve) {
+    return membership::check_new_cluster(*cluster, name, *advertised, resolve);
+  };
+  const auto report = [](const std::string& error) {
+    warn_user("failed to resolve a peer URL; retrying: " + error);
+  };
+  CTL_RETURN_IF_ERROR(member::compare_when_resolved(check, report));
   plan.members = membership::initial_members(*cluster, in.flags.text("initial-cluster-token"));
   std::vector<uint64_t> ids;
   for (const Member& member : plan.members) {

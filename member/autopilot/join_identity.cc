@@ -1,6 +1,7 @@
 #include "member/autopilot/join_identity.h"
 
 #include <algorithm>
+#include <set>
 
 #include "member/autopilot/policy.h"
 #include "member/membership/ids.h"
@@ -31,6 +32,29 @@ const membership::Member* own_entry(const JoinState& state, const PeerView& peer
     if (has_any_url(member, state.own_urls)) return &member;
   }
   return nullptr;
+}
+
+std::vector<std::string> possible_aliases(const JoinState& state) {
+  constexpr size_t kMaxAliases = 64;  // bounds the lookups, whatever peers claim
+  std::set<std::string> urls;
+  for (const PeerView& peer : state.peers) {
+    if (own_entry(state, peer) != nullptr) continue;
+    for (const membership::Member& member : peer.members) {
+      if (!member.name.empty() && member.name != state.name) continue;
+      for (const std::string& url : member.peer_urls) {
+        if (urls.size() < kMaxAliases) urls.insert(url);
+      }
+    }
+  }
+  return {urls.begin(), urls.end()};
+}
+
+JoinState with_aliases(JoinState state, const std::vector<std::string>& aliases) {
+  state.own_urls.insert(state.own_urls.end(), aliases.begin(), aliases.end());
+  std::erase_if(state.peers, [&aliases](const PeerView& peer) {
+    return std::ranges::count(aliases, peer.url) > 0;
+  });
+  return state;
 }
 
 bool is_foreign_cluster(const JoinState& state, uint64_t cluster_id) {

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
+#include <vector>
 
 #include "member/autopilot/join_policy.h"
 
@@ -9,6 +11,13 @@ namespace gatehouse::autopilot {
 
 // The member that has one of this process's URLs in the peer's list, or null.
 const membership::Member* own_entry(const JoinState& state, const PeerView& peer);
+
+// The listed URLs that may be other spellings of this process's own. A member with another name is
+// never a candidate, because its stale DNS record may point here.
+std::vector<std::string> possible_aliases(const JoinState& state);
+
+// The state in which `aliases` are this process's URLs, and not those of peers.
+JoinState with_aliases(JoinState state, const std::vector<std::string>& aliases);
 
 // The cluster is not the one that the flags name. Being dialed proves nothing: the address may have
 // belonged to a member of any cluster.

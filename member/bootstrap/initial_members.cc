@@ -5,6 +5,7 @@
 #include "member/bootstrap/discovery.h"
 #include "member/bootstrap/join.h"
 #include "member/bootstrap/srv.h"
+#include "member/bootstrap/url_lookup.h"
 #include "member/membership/ids.h"
 #include "member/membership/initial_cluster.h"
 
@@ -37,14 +38,16 @@ Result<InitialMembers> choose_initial_members(const Options& options,
     if (!running.ok()) return running.status();
     return InitialMembers{std::move(running->members), running->id};
   }
-  const auto check = [&](const std::vector<std::string>& advertised) {
-    return membership::check_new_cluster(*initial, options.name, advertised, resolve_url);
+  const auto check = [&](const membership::Resolve& resolve) {
+    const Status checked = membership::check_new_cluster(
+        *initial, options.name, url_texts(options.initial_advertise_peer_urls), resolve);
+    // The member's name in --initial-cluster may be an alias of localhost.
+    const bool local =
+        !checked.ok() && options.advertises_default_route &&
+        membership::check_new_cluster(*initial, options.name, {kDefaultPeerUrl}, resolve).ok();
+    return local ? Status() : checked;
   };
-  const Status checked = check(url_texts(options.initial_advertise_peer_urls));
-  // The member's name in --initial-cluster may be an alias of localhost.
-  if (!checked.ok() && !(options.advertises_default_route && check({kDefaultPeerUrl}).ok())) {
-    return checked;
-  }
+  GATEHOUSE_RETURN_IF_ERROR(compare_when_resolved(check, logger));
   const uint64_t id =
       membership::member_id(initial->at(options.name), options.initial_cluster_token);
   GATEHOUSE_RETURN_IF_ERROR(check_not_bootstrapped(options, *initial, id, dialing));

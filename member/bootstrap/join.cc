@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "member/bootstrap/ask_peers.h"
+#include "member/bootstrap/url_lookup.h"
 #include "member/membership/peer_urls.h"
 #include "member/membership/release.h"
 #include "member/options/version.h"
@@ -96,20 +97,32 @@ Status check_cluster_version(const Options& options, const std::vector<std::stri
 }
 
 Result<std::vector<membership::Member>> match_members(const membership::InitialCluster& initial,
-                                                      std::vector<membership::Member> running) {
+                                                      std::vector<membership::Member> running,
+                                                      const membership::Resolve& resolve) {
   if (running.size() != initial.size()) return invalid_argument("member count is unequal");
+  membership::InitialCluster unclaimed = initial;
+  const auto claim = [&unclaimed](membership::Member& member, const membership::Resolve& by) {
+    std::vector<std::string> names;
+    for (const auto& [name, urls] : unclaimed) {
+      if (membership::same_urls(urls, member.peer_urls, by)) names.push_back(name);
+    }
+    if (names.size() != 1) return false;
+    member.name = names.front();
+    unclaimed.erase(member.name);
+    return true;
+  };
+  // Equal texts come first: they need no DNS, and a stale record must not override them.
+  std::vector<membership::Member*> unmatched;
   for (membership::Member& member : running) {
     std::sort(member.peer_urls.begin(), member.peer_urls.end());
-    const auto same = std::find_if(initial.begin(), initial.end(), [&](const auto& given) {
-      return given.second == member.peer_urls;
-    });
-    if (same == initial.end()) {
-      std::string urls;
-      for (const std::string& url : member.peer_urls) urls += (urls.empty() ? "" : " ") + url;
-      return invalid_argument("PeerURLs: no match found for existing member (" +
-                              schema::id_text(member.id) + ", [" + urls + "])");
-    }
-    member.name = same->first;
+    if (!claim(member, nullptr)) unmatched.push_back(&member);
+  }
+  for (membership::Member* member : unmatched) {
+    if (claim(*member, resolve)) continue;
+    std::string urls;
+    for (const std::string& url : member->peer_urls) urls += (urls.empty() ? "" : " ") + url;
+    return invalid_argument("PeerURLs: no match found for existing member (" +
+                            schema::id_text(member->id) + ", [" + urls + "])");
   }
   return running;
 }
@@ -128,10 +141,14 @@ Result<RunningCluster> find_running_cluster(const Options& options,
   }
   Result<std::vector<membership::Member>> running = schema::parse_members(answer->body);
   if (!running.ok()) return running.status().with_context(answer->url + "/members");
-  Result<std::vector<membership::Member>> members = match_members(initial, std::move(*running));
-  if (!members.ok()) {
-    return members.status().with_context("error validating peerURLs of the cluster " +
-                                         schema::id_text(answer->cluster_id));
+  Result<std::vector<membership::Member>> members = std::vector<membership::Member>();
+  const auto match = [&](const membership::Resolve& resolve) {
+    members = match_members(initial, *running, resolve);
+    return members.status();
+  };
+  if (const Status matched = compare_when_resolved(match, logger); !matched.ok()) {
+    return matched.with_context("error validating peerURLs of the cluster " +
+                                schema::id_text(answer->cluster_id));
   }
   for (const membership::Member& member : *members) {
     if (member.name == options.name && has_served(member)) return already_bootstrapped(member.id);

@@ -23,7 +23,7 @@ struct RunningCluster {
 
 // --initial-cluster-state=existing. Errors in etcd's words: nobody answers, the members are others
 // than `initial` says, their version is not one to go with. kDataLoss: this member has run before.
-// Blocks, and retries for 10 s if nobody answers; runs a loop of its own.
+// Blocks, and retries for 10 s if nobody answers, and for 30 s if a name does not resolve.
 Result<RunningCluster> find_running_cluster(const Options& options,
                                             const membership::InitialCluster& initial,
                                             const tls::ReloadingContext* dialing,
@@ -38,9 +38,10 @@ Status check_cluster_version(const Options& options, const std::vector<std::stri
 Status check_not_bootstrapped(const Options& options, const membership::InitialCluster& initial,
                               uint64_t id, const tls::ReloadingContext* dialing);
 
-// The members of a running cluster get their ids: as many as `initial` has, each with the same peer
-// URLs. Pure.
+// Gives each member of a running cluster the name of the one entry of `initial` that has the same
+// peer URLs. Fails unless that uses every entry once.
 Result<std::vector<membership::Member>> match_members(const membership::InitialCluster& initial,
-                                                      std::vector<membership::Member> running);
+                                                      std::vector<membership::Member> running,
+                                                      const membership::Resolve& resolve);
 
 }  // namespace gatehouse::member

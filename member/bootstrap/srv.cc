@@ -1,9 +1,7 @@
 #include "member/bootstrap/srv.h"
 
-#include <algorithm>
-
-#include "common/loop/resolver.h"
-#include "common/net/address.h"
+#include <string_view>
+#include <utility>
 
 namespace gatehouse::member {
 
@@ -11,24 +9,11 @@ namespace {
 
 std::string_view scheme_of(std::string_view url) { return url.substr(0, url.find("://")); }
 
-// Host and port.
-std::string_view place_of(std::string_view url) {
-  const size_t colon = url.find("://");
-  return colon == std::string_view::npos ? url : url.substr(colon + 3);
+std::string with_scheme(const std::string& scheme, const std::string& url) {
+  return scheme + url.substr(scheme_of(url).size());
 }
 
 }  // namespace
-
-std::string resolve_url(const std::string& url) {
-  const Result<net::Address> address = net::parse_address(url);
-  if (!address.ok() || address->kind != net::Address::Kind::kTcp) return url;
-  const auto found = loop::resolve_blocking(address->host, address->port);
-  if (!found.ok()) return url;
-  // etcd prefers IPv4.
-  const auto ipv4 = std::ranges::find(*found, AF_INET, &loop::SocketAddress::family);
-  return std::string(scheme_of(url)) + "://" +
-         (ipv4 != found->end() ? *ipv4 : found->front()).to_string();
-}
 
 Result<membership::InitialCluster> cluster_of(const std::vector<SrvMembers>& found,
                                               const std::string& name,
@@ -40,12 +25,9 @@ Result<membership::InitialCluster> cluster_of(const std::vector<SrvMembers>& fou
     for (const loop::SrvRecord& record : members.records) {
       const std::string url =
           members.scheme + "://" + record.target + ":" + std::to_string(record.port);
-      const std::string resolved = resolve(url);
       bool own = false;
       for (const std::string& mine : advertised) {
-        if (place_of(mine) != place_of(url) && place_of(resolve(mine)) != place_of(resolved)) {
-          continue;
-        }
+        if (!membership::same_url(with_scheme(members.scheme, mine), url, resolve)) continue;
         if (scheme_of(mine) != members.scheme) {
           return invalid_argument("bootstrap at " + url + " from DNS has scheme mismatch with expected peer " +
                                   mine);
@@ -79,9 +61,16 @@ Result<membership::InitialCluster> discover_by_srv(const Options& options,
   }
   const std::string flag = "--discovery-srv " + options.discovery_srv;
   if (found.empty()) return why.with_context(flag);
-  Result<membership::InitialCluster> cluster =
-      cluster_of(found, options.name, url_texts(options.initial_advertise_peer_urls), resolve_url);
-  if (!cluster.ok()) return cluster.status().with_context(flag);
+  const std::vector<std::string> advertised = url_texts(options.initial_advertise_peer_urls);
+  Result<membership::InitialCluster> cluster = membership::InitialCluster();
+  const auto find_own_records = [&](const membership::Resolve& resolve) {
+    cluster = cluster_of(found, options.name, advertised, resolve);
+    // The name in another of this member's records may still be missing from DNS.
+    const bool partial = cluster.ok() && cluster->at(options.name).size() < advertised.size();
+    return partial ? not_found("an advertised URL has no record") : cluster.status();
+  };
+  const Status compared = compare_when_resolved(find_own_records, logger);
+  if (!cluster.ok()) return compared.with_context(flag);
   LOG_INFO(logger, "got bootstrap from DNS for etcd-server",
            {"initial-cluster", membership::to_text(*cluster)});
   return cluster;

@@ -11,6 +11,7 @@
 #include "common/base/result.h"
 #include "common/log/log.h"
 #include "common/loop/name_service.h"
+#include "member/bootstrap/url_lookup.h"
 #include "member/membership/initial_cluster.h"
 #include "member/options/options.h"
 
@@ -30,9 +31,5 @@ Result<membership::InitialCluster> cluster_of(const std::vector<SrvMembers>& fou
                                               const std::string& name,
                                               const std::vector<std::string>& advertised,
                                               const membership::Resolve& resolve);
-
-// "http://localhost:2380" -> "http://127.0.0.1:2380"; the URL itself where its host has no address.
-// Blocks.
-std::string resolve_url(const std::string& url);
 
 }  // namespace gatehouse::member

@@ -25,11 +25,13 @@ std::string quoted(const std::vector<std::string>& items) {
   return "[" + join(in_quotes, " ") + "]";
 }
 
-std::vector<std::string> resolved(const std::vector<std::string>& urls, const Resolve& resolve) {
-  std::vector<std::string> out;
-  for (const std::string& url : urls) out.push_back(resolve ? resolve(url) : url);
-  std::sort(out.begin(), out.end());
-  return out;
+// For a message: each URL with its preferred address, if it has one.
+std::vector<std::string> resolved(std::vector<std::string> urls, const Resolve& resolve) {
+  if (!resolve) return urls;
+  for (std::string& url : urls) {
+    if (const std::vector<std::string> found = resolve(url); !found.empty()) url = found.front();
+  }
+  return urls;
 }
 
 // The sorted items of `a` that `b` does not have.
@@ -43,20 +45,14 @@ std::vector<std::string> without(std::vector<std::string> a, std::vector<std::st
 
 Status check_advertised(const std::string& name, const std::vector<std::string>& initial,
                         const std::vector<std::string>& advertised, const Resolve& resolve) {
-  // URLs in both lists are not resolved, because two lookups of one name can differ: a new pod's
-  // record may appear in between, and a name can have several addresses.
+  if (same_urls(advertised, initial, resolve)) return Status();
   const std::vector<std::string> extra = without(advertised, initial);
   std::vector<std::string> missing = without(initial, advertised);
-  const std::vector<std::string> a = resolved(extra, resolve);
-  const std::vector<std::string> b = resolved(missing, resolve);
-  if (a == b) return Status();
-  std::string difference;
-  if (a.size() != b.size()) {
-    difference = "len(" + quoted(advertised) + ") != len(" + quoted(initial) + ")";
-  } else {
-    const auto [left, right] = std::mismatch(a.begin(), a.end(), b.begin());
-    difference = "resolved urls: \"" + *left + "\" != \"" + *right + "\"";
-  }
+  const std::string difference =
+      extra.size() != missing.size()
+          ? "len(" + quoted(advertised) + ") != len(" + quoted(initial) + ")"
+          : "resolved urls: \"" + join(resolved(extra, resolve)) + "\" != \"" +
+                join(resolved(missing, resolve)) + "\"";
   if (!missing.empty()) {
     for (std::string& url : missing) url = name + "=" + url;
     return invalid_argument("--initial-cluster has " + join(missing) +

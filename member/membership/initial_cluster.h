@@ -5,7 +5,6 @@
 // Errors are InvalidArgument in etcd's words, for the start-up log.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
@@ -13,6 +12,7 @@
 
 #include "common/base/result.h"
 #include "member/membership/members.h"
+#include "member/membership/url_comparison.h"
 
 namespace gatehouse::membership {
 
@@ -24,10 +24,6 @@ Result<InitialCluster> parse_initial_cluster(std::string_view text);
 
 // As it is written, sorted: "m1=http://…,m2=http://…".
 std::string to_text(const InitialCluster& cluster);
-
-// Gives a URL the form in which equal places are equal ("http://localhost:2380" and
-// "http://127.0.0.1:2380"). Without one, texts are compared.
-using Resolve = std::function<std::string(const std::string& url)>;
 
 // Fit for a new cluster: has a member `name` with exactly the advertised peer URLs (as parse_urls
 // returns them), and no URL twice.

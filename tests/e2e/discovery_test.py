@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""--discovery-srv of proxy and member against a name server of the test's own.    discovery_test.py [--proxy PROGRAM] [TEST]
+"""--discovery-srv and names in peer URLs, with a name server of the test's own.    discovery_test.py [--proxy PROGRAM] [TEST]
 
 They ask the servers of /etc/resolv.conf, on port 53. So the programs run in mount and network namespaces of their
 own, where that file names a name server on loopback; that takes root, and the test says so and is skipped without.
@@ -27,13 +27,14 @@ SKIPPED = 77  # the exit code that CMakeLists.txt tells CTest of
 
 
 class NameServer(threading.Thread):
-    """Answers SRV questions over UDP (RFC 1035, 2782) from a dictionary; NXDOMAIN for the rest."""
+    """Answers SRV and A questions over UDP (RFC 1035, 2782) from dictionaries; NXDOMAIN for the rest."""
 
     def __init__(self, address):
         super().__init__(daemon=True)
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.socket.bind(address)
         self.services = {}  # name: [(priority, weight, port, target)]
+        self.hosts = set()  # the names of 127.0.0.1
         self.asked = []
         self.silent = False
         self.start()
@@ -51,13 +52,15 @@ class NameServer(threading.Thread):
             end += 1 + question[end]
         name, kind = ".".join(labels).lower(), struct.unpack(">H", question[end + 1:end + 3])[0]
         self.asked.append(name)
-        records = self.services.get(name, []) if kind == 33 else []
-        code = 0 if name in self.services else 3
+        records = [struct.pack(">HHH", priority, weight, port) + self.encode(target)
+                   for priority, weight, port, target in self.services.get(name, []) if kind == 33]
+        if kind == 1 and name in self.hosts:
+            records = [socket.inet_aton("127.0.0.1")]
+        code = 0 if name in self.services or name in self.hosts else 3
         # Authoritative answer, recursion as asked; one question, no other sections.
         out = question[:2] + struct.pack(">HHHHH", 0x8580 | code, 1, len(records), 0, 0) + question[12:end + 5]
-        for priority, weight, port, target in records:
-            data = struct.pack(">HHH", priority, weight, port) + self.encode(target)
-            out += b"\xc0\x0c" + struct.pack(">HHIH", 33, 1, 60, len(data)) + data
+        for data in records:
+            out += b"\xc0\x0c" + struct.pack(">HHIH", kind, 1, 60, len(data)) + data
         return out
 
     @staticmethod
@@ -227,6 +230,63 @@ class Members(Case):
         member = self.member(0)
         self.assertEqual(member.process.wait(30), 1)
         self.assertIn("--discovery-srv example.test", member.log())
+
+
+class Spellings(Case):
+    """One peer URL is written in two ways, and its name reaches DNS after the program has started."""
+
+    NAME = "late.example.test"
+
+    def setUp(self):
+        super().setUp()
+        self.server = Discovery.server
+        self.server.services, self.server.hosts, self.server.silent = {}, set(), False
+        self.client, self.peer = cluster.free_port(), cluster.free_port()
+        self.by_name, self.by_address = (f"http://{host}:{self.peer}" for host in (self.NAME, "127.0.0.1"))
+
+    def member(self, advertised, *flags):
+        client = f"http://127.0.0.1:{self.client}"
+        return self.daemon(cluster.server_binary(cluster.OURS), "--name=late", f"--data-dir={self.scratch()}/data",
+                           f"--listen-client-urls={client}", f"--advertise-client-urls={client}", f"--listen-peer-urls={self.by_address}",
+                           f"--initial-advertise-peer-urls={advertised}", *flags, name="late", environment={"LOCALDOMAIN": "example.test"})
+
+    def publish_name_for(self, program):
+        wait_for(lambda: program.check_alive() and "failed to resolve a peer URL" in program.log(), "a progress message")
+        self.server.hosts.add(self.NAME)
+
+    def check_start(self, advertised, *flags):
+        member = self.member(advertised, *flags)
+        self.publish_name_for(member)
+        wait_for(lambda: member.check_alive() and "ready to serve client requests" in member.log(), "the member to serve")
+        self.assertEqual(support.put(self.client, "key", "value")[0], 200)
+
+    def check_join(self, added, advertised, *flags):
+        first = self.enterContext(cluster.EtcdCluster(1, self.scratch(), flags, kind=cluster.OURS)).members[0]
+        self.assertEqual(support.rest(int(first.endpoint.rpartition(":")[2]), "/v3/cluster/member/add", {"peerURLs": [added]})[0], 200)
+        self.check_start(advertised, f"--initial-cluster=first={first.peer_url.replace('127.0.0.1', 'localhost')},late={advertised}",
+                         "--initial-cluster-state=existing", *flags)
+
+    def test_founder(self):
+        self.check_start(self.by_address, f"--initial-cluster=late={self.by_name}")
+
+    def test_srv_record(self):
+        self.server.services["_etcd-server._tcp.example.test"] = [(0, 0, self.peer, self.NAME)]
+        self.check_start(self.by_address, "--discovery-srv=example.test")
+
+    def test_added_by_name_and_started_by_address(self):
+        self.check_join(self.by_name, self.by_address)
+
+    def test_added_by_full_name_and_started_by_short_name(self):
+        self.check_join(self.by_name, f"http://late:{self.peer}")
+
+    def test_restore(self):
+        tool = os.environ.get("GATEHOUSECTL", os.path.join(os.path.dirname(support.PROXY), "gatehousectl"))
+        work = self.scratch()
+        self.assertEqual(support.command(tool, f"--endpoints={Discovery.etcd.endpoints[0]}", "snapshot", "save", work / "db")[0], 0)
+        restore = self.daemon(tool, "snapshot", "restore", work / "db", f"--data-dir={work}/data", "--name=late",
+                              f"--initial-cluster=late={self.by_name}", f"--initial-advertise-peer-urls={self.by_address}", name="restore")
+        self.publish_name_for(restore)
+        self.assertEqual(restore.process.wait(30), 0, restore.log())
 
 
 def enter():

@@ -79,7 +79,7 @@ TEST(InitialCluster, SaysWhatDoesNotFitAsEtcdDoes) {
 
 TEST(InitialCluster, NamesOfTheSamePlaceFit) {
   const Resolve resolve = [](const std::string& url) {
-    return url == "http://localhost:1" ? std::string("http://127.0.0.1:1") : url;
+    return std::vector<std::string>{url == "http://localhost:1" ? "http://127.0.0.1:1" : url};
   };
   EXPECT_TRUE(check("a=http://localhost:1", {"http://127.0.0.1:1"}, resolve).ok());
   EXPECT_FALSE(check("a=http://localhost:1", {"http://127.0.0.1:1"}).ok());
@@ -87,9 +87,9 @@ TEST(InitialCluster, NamesOfTheSamePlaceFit) {
 
 TEST(InitialCluster, ANameFitsItselfWhileDnsChanges) {
   int lookups = 0;
-  const Resolve resolve = [&](const std::string& url) -> std::string {
-    if (url == "http://pod:1") return "http://192.0.2." + std::to_string(++lookups) + ":1";
-    return "http://127.0.0.1:2";
+  const Resolve resolve = [&](const std::string& url) -> std::vector<std::string> {
+    if (url == "http://pod:1") return {"http://192.0.2." + std::to_string(++lookups) + ":1"};
+    return {"http://127.0.0.1:2"};
   };
   EXPECT_TRUE(check("a=http://pod:1", {"http://pod:1"}, resolve).ok());
   EXPECT_TRUE(
