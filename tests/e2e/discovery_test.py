@@ -247,8 +247,9 @@ class Spellings(Case):
     def member(self, advertised, *flags):
         client = f"http://127.0.0.1:{self.client}"
         return self.daemon(cluster.server_binary(cluster.OURS), "--name=late", f"--data-dir={self.scratch()}/data",
-                           f"--listen-client-urls={client}", f"--advertise-client-urls={client}", f"--listen-peer-urls={self.by_address}",
-                           f"--initial-advertise-peer-urls={advertised}", *flags, name="late", environment={"LOCALDOMAIN": "example.test"})
+                           f"--listen-client-urls={client}", f"--advertise-client-urls={client}",
+                           f"--listen-peer-urls={self.by_address}", f"--initial-advertise-peer-urls={advertised}", *flags,
+                           name="late", environment={"LOCALDOMAIN": "example.test"})
 
     def publish_name_for(self, program):
         wait_for(lambda: program.check_alive() and "failed to resolve a peer URL" in program.log(), "a progress message")
@@ -262,8 +263,10 @@ class Spellings(Case):
 
     def check_join(self, added, advertised, *flags):
         first = self.enterContext(cluster.EtcdCluster(1, self.scratch(), flags, kind=cluster.OURS)).members[0]
-        self.assertEqual(support.rest(int(first.endpoint.rpartition(":")[2]), "/v3/cluster/member/add", {"peerURLs": [added]})[0], 200)
-        self.check_start(advertised, f"--initial-cluster=first={first.peer_url.replace('127.0.0.1', 'localhost')},late={advertised}",
+        port = int(first.endpoint.rpartition(":")[2])
+        self.assertEqual(support.rest(port, "/v3/cluster/member/add", {"peerURLs": [added]})[0], 200)
+        self.check_start(advertised,
+                         f"--initial-cluster=first={first.peer_url.replace('127.0.0.1', 'localhost')},late={advertised}",
                          "--initial-cluster-state=existing", *flags)
 
     def test_founder(self):
@@ -281,10 +284,11 @@ class Spellings(Case):
 
     def test_restore(self):
         tool = os.environ.get("GATEHOUSECTL", os.path.join(os.path.dirname(support.PROXY), "gatehousectl"))
-        work = self.scratch()
-        self.assertEqual(support.command(tool, f"--endpoints={Discovery.etcd.endpoints[0]}", "snapshot", "save", work / "db")[0], 0)
+        work, source = self.scratch(), Discovery.etcd.endpoints[0]
+        self.assertEqual(support.command(tool, f"--endpoints={source}", "snapshot", "save", work / "db")[0], 0)
         restore = self.daemon(tool, "snapshot", "restore", work / "db", f"--data-dir={work}/data", "--name=late",
-                              f"--initial-cluster=late={self.by_name}", f"--initial-advertise-peer-urls={self.by_address}", name="restore")
+                              f"--initial-cluster=late={self.by_name}", f"--initial-advertise-peer-urls={self.by_address}",
+                              name="restore")
         self.publish_name_for(restore)
         self.assertEqual(restore.process.wait(30), 0, restore.log())
 
