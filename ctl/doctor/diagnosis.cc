@@ -27,7 +27,7 @@ constexpr char kRestoreQuorum[] =
     "directories; restore every member from a survivor's snapshot or a backup, as in "
     "docs/recovery.md#lost-majority";
 constexpr char kLetItJoin[] =
-    "follow that message. If the cluster has a leader, `autopilot status` shows why the member "
+    "follow that message. With --autopilot and a leader, `autopilot status` shows why the member "
     "is not admitted";
 
 std::string rounded(double number) { return std::to_string(std::llround(number)); }
@@ -46,6 +46,12 @@ std::string time_text(double seconds) {
 double quota_of(const SurveyedMember& member) {
   return member.metrics.value("etcd_server_quota_backend_bytes")
       .value_or(member.status ? static_cast<double>(member.status->dbsizequota()) : 0);
+}
+
+std::string peer_url_list(const SurveyedMember& member) {
+  std::string list;
+  for (const std::string& url : member.peer_urls) list += (list.empty() ? "" : ",") + url;
+  return list;
 }
 
 class Diagnosis {
@@ -87,6 +93,21 @@ class Diagnosis {
   // A restore or a force loses writes, so a known cause is repaired first.
   std::string quorum_remedy() const {
     return survey_.has_stopped_member() ? kSeeCondition : kRestoreQuorum;
+  }
+
+  std::string silent_member_remedy(const SurveyedMember& member) const {
+    const std::string check =
+        "check its process, log and volume. If its data is gone, or it exits with \"has lost "
+        "data\", ";
+    if (!survey_.quorum_confirmed && leader_of(survey_) == nullptr)
+      return check + "restore the quorum first, as described above";
+    const std::string id = hex(member.id);
+    return check +
+           "stop it and move its data directory aside. With --autopilot, start it again. Otherwise "
+           "run `gatehousectl member remove " +
+           id + "` and `gatehousectl member add " + (member.name == id ? "NAME" : member.name) +
+           " --peer-urls=" + peer_url_list(member) + (member.learner ? " --learner" : "") +
+           "`, and start it with the settings that this prints. See docs/recovery.md#lost-disk";
   }
 
   void check_endpoints() {
@@ -170,11 +191,17 @@ class Diagnosis {
       }
       if (!member.status) {
         if (member.error.empty()) continue;
-        problem(
-            "members", member.name + " does not answer: " + member.error,
-            "check its process and log. If its data is lost and a quorum remains, replace member " +
-                hex(member.id) + " as in docs/recovery.md#lost-disk");
+        problem("members", member.name + " does not answer: " + member.error,
+                silent_member_remedy(member));
         continue;
+      }
+      if (member.peer_urls_dead) {
+        problem("members",
+                "the other members cannot reach " + member.name + " at its registered peer URL " +
+                    peer_url_list(member),
+                "check its --listen-peer-urls and --data-dir, its peer certificate and the "
+                "firewall. If its address has changed, run `gatehousectl member update " +
+                    hex(member.id) + " --peer-urls=NEW-URL`, which needs a quorum");
       }
       versions.insert(member.status->version());
       for (const std::string& error : member.status->errors()) {

@@ -32,9 +32,10 @@ std::string describe_holder(const SurveyedMember& member,
 
 std::vector<Finding> diagnose_conditions(const Survey& survey) {
   std::vector<Finding> findings;
-  // A member learns only at its next question that a peer has been corrected.
+  // A member learns only at its next question that a peer has been corrected. The peer of a
+  // sole member is not listed, and so cannot be checked.
   const bool agreed =
-      !survey.members.empty() &&
+      survey.members.size() > 1 &&
       std::ranges::all_of(survey.members,
                           [&survey](const auto& each) {
                             return each.history_id != 0 &&

@@ -176,6 +176,11 @@ std::vector<SurveyedMember> relayed_statuses(std::string_view body) {
   return statuses;
 }
 
+// Whether the server that sent this body has failed to reach the member.
+bool reports_failure(std::string_view body, const SurveyedMember& member) {
+  return body.find(R"("who":")" + hex(member.id) + '"') != std::string_view::npos;
+}
+
 class Surveyor {
  public:
   explicit Surveyor(ClientOptions options) : options_(std::move(options)) {}
@@ -197,6 +202,7 @@ class Surveyor {
                 [](const auto& a, const auto& b) { return a.name < b.name; });
       find_strangers();
       ask_entry_for_statuses();
+      check_peer_urls();
       confirm_quorum();
       measure_lag();
       survey_.auth_enabled = ask_auth_status();
@@ -352,16 +358,21 @@ class Surveyor {
                        [](const SurveyedMember& member) { return member.status.has_value(); });
   }
 
+  // The body that etcd/ui/members.h describes, or an empty string.
+  std::string members_page(const Client& server) const {
+    httpio::OneRequest::Content request{.path = std::string(ui::kMembersPath)};
+    if (!options_.token.empty()) request.headers.add("authorization", options_.token);
+    const Result<httpio::Response> answer =
+        http_ask(server.options().endpoints.front(), options_.tls, std::move(request));
+    return answer.ok() && answer->status == 200 ? answer->body : std::string();
+  }
+
   // A Gatehouse member or proxy may reach members that this host cannot.
   void ask_entry_for_statuses() {
     auto& members = survey_.members;
     if (has_every_status()) return;
-    httpio::OneRequest::Content request{.path = std::string(ui::kMembersPath)};
-    if (!options_.token.empty()) request.headers.add("authorization", options_.token);
-    const Result<httpio::Response> answer =
-        http_ask(survey_.entry->options().endpoints.front(), options_.tls, std::move(request));
-    if (!answer.ok() || answer->status != 200) return;
-    for (const SurveyedMember& relayed : relayed_statuses(answer->body)) {
+    const std::string page = members_page(*survey_.entry);
+    for (const SurveyedMember& relayed : relayed_statuses(page)) {
       for (SurveyedMember& member : members) {
         if (member.status || !relayed.status || member.id != relayed.status->header().member_id())
           continue;
@@ -370,10 +381,33 @@ class Surveyor {
         member.history = relayed.history;
       }
     }
-    // The body names a member without a status only to report that it failed.
     for (SurveyedMember& member : members) {
-      const bool named = answer->body.find('"' + hex(member.id) + '"') != std::string::npos;
-      if (named && member.error.empty()) member.error = "the other members cannot reach it";
+      if (reports_failure(page, member) && member.error.empty())
+        member.error = "the other members cannot reach it";
+    }
+  }
+
+  // A member with a dead peer URL looks healthy, because it dials the others. Only they can tell:
+  // peer ports are often closed to this host. They ask an etcd member at its client URL instead.
+  void check_peer_urls() {
+    auto& members = survey_.members;
+    if (members.size() < 2) return;
+    const auto is_gatehouse = [](const SurveyedMember& each) {
+      return each.client && !each.history.empty();
+    };
+    const auto pages = in_parallel(members, [&](const SurveyedMember& member) {
+      return is_gatehouse(member) ? members_page(*member.client) : std::string();
+    });
+    for (SurveyedMember& member : members) {
+      size_t asked = 0, failed = 0;
+      for (size_t i = 0; i < pages.size(); ++i) {
+        if (pages[i].empty() || members[i].id == member.id ||
+            etcd::histories_differ(members[i].history_id, member.history_id))
+          continue;
+        ++asked;
+        if (reports_failure(pages[i], member)) ++failed;
+      }
+      member.peer_urls_dead = is_gatehouse(member) && asked > 0 && failed == asked;
     }
   }
 

@@ -33,6 +33,7 @@ struct SurveyedMember {
   std::vector<std::string> client_urls;  // advertised, and those at which it answered
   std::vector<std::string> peer_urls;
   bool joining = false;  // it runs, and `error` says what it waits for
+  bool peer_urls_dead = false;  // it answers clients, but no member that was asked reaches it
 };
 
 struct Survey {

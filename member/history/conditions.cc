@@ -45,18 +45,25 @@ Condition abandoned(const Situation& s) {
   std::string description = "this member does not vote, because " +
                             (url.empty() ? "another member" : url) +
                             " has continued without it after --force-new-cluster";
-  if (seen.fork && s.own.revision > seen.fork->left_at.revision) {
+  // The other voter of two has no quorum without the forced one.
+  std::vector<std::string> remedies = {
+      "To join that cluster, " +
+          (kSaveFirst + replacement_steps(s.options, s.own, url, /*listed=*/false)),
+      "To keep this data and discard that cluster's later writes, stop its members and move their "
+      "data aside, then " +
+          (s.own.voters.size() == 2 ? "restart this member once with --force-new-cluster"
+                                    : "delete " + seen.abandoned_path)};
+  if (!seen.fork) {
+    description += ". That member does not answer, so their revisions cannot be compared";
+  } else if (s.own.revision <= seen.fork->left_at.revision) {
+    description += ". That member has every revision of this one";
+  } else {
     description += ". That member lacks revisions " +
                    std::to_string(seen.fork->left_at.revision + 1) + " to " +
                    std::to_string(s.own.revision) + " of this one";
+    std::swap(remedies.front(), remedies.back());
   }
-  return {"abandoned",
-          true,
-          description,
-          {"To keep this data, stop that member and move its data aside, then delete " +
-               seen.abandoned_path,
-           "To join that cluster instead, " +
-               (kSaveFirst + replacement_steps(s.options, s.own, url, /*listed=*/false))}};
+  return {"abandoned", true, description, std::move(remedies)};
 }
 
 Condition predates_peer(const Situation& s) {
@@ -131,8 +138,10 @@ Condition other_side(const Situation& s, const PeerHistory& peer) {
     return {"foreign_peer",
             false,
             peer.url + " has " + sides,
-            {"Follow the remedy that the member at " + peer.url +
-             " reports, or docs/recovery.md#members-have-different-histories"}};
+            {"If that member's volume is missing or its --data-dir is wrong, correct it and "
+             "restart that member",
+             "To discard that member's data, run `gatehousectl snapshot save FILE` on it if "
+             "clients have written to it, and replace it as in docs/recovery.md#replace-a-member"}};
   }
   return {"forced_peer",
           false,

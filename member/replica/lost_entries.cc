@@ -9,13 +9,13 @@ Status lost_entries_error(uint64_t member_id, std::string_view evidence) {
   return Status(StatusCode::kDataLoss,
                 "member " + id + " has lost data: " + std::string(evidence) +
                     std::string(kLostEntriesAdvice) +
-                    " is the right directory. To rejoin, run `gatehousectl "
-                    "member remove " +
+                    " is the right directory. To rejoin, stop this member, move its data directory "
+                    "aside, run `gatehousectl member remove " +
                     id +
-                    "` and `gatehousectl member add`, then start this member with an empty data "
-                    "directory and --initial-cluster-state=existing. If the cluster has two "
-                    "members, restart the other one once with --force-new-cluster instead of "
-                    "`member remove`. The steps are in docs/recovery.md#lost-disk");
+                    "` and `gatehousectl member add NAME --peer-urls=URL`, and start it with the "
+                    "settings that this prints, including --initial-cluster-state=existing. If the "
+                    "cluster has two members, restart the other one once with --force-new-cluster "
+                    "instead of `member remove`. The steps are in docs/recovery.md#lost-disk");
 }
 
 Status mark_lost_entries(env::FileSystem& files, const std::string& snap_directory) {

@@ -2,9 +2,11 @@
 """Histories in clusters and files that are shared with etcd."""
 
 import pathlib
+import shutil
 
 from autopilot_support import await_log, call, put
 from history_support import WAITING, HistoryCase, keys
+from remedy_support import RemedyCase, await_problem
 
 import support
 from support import cluster, wait_for
@@ -99,6 +101,53 @@ class WithEtcd(MixedCase):
         late.start()
         self.agreed(members)
         members.assert_same()
+
+
+class MigratedAgain(RemedyCase):
+    def with_a_copy(self) -> support.Members:
+        """Three etcd members, led by the second. attach() returns the first to an earlier copy of its directory."""
+        members = self.start(support.Members(self, [support.stock_37()] * 3, ["--election-timeout=2000"], start=False))
+        members[0].stop()
+        shutil.copytree(members[0].data_dir, members[0].data_dir.with_suffix(".volume"))
+        members[0].start()
+        members.make_leader(members[1])
+        return members
+
+    def test_after_etcd_has_run_on_a_refused_directory(self) -> None:
+        members = self.with_a_copy()
+        host = members[0]
+
+        def migrate() -> None:
+            host.stop()
+            host.argv[0] = str(support.MEMBER_BINARY())
+            host.spawn()
+            self.assertEqual(host.process.wait(60), 1)
+            self.assertIn("has lost data", host.log())
+        support.put_many(host, 20)
+        self.attach(host)
+        migrate()
+        members.make_leader(members[2])  # which does not know what the host has acknowledged
+        switch(host, support.stock_37())
+        migrate()
+        self.follow(await_problem(members.endpoints, "m0 does not answer.*member remove"), host, members[1])
+        self.await_health(members)
+
+    def test_after_a_rollback_to_a_copy(self) -> None:
+        members = self.with_a_copy()
+        host, identity = members[0], members.id_of(members[0])
+        for member in members.all:
+            switch(member, support.MEMBER_BINARY())
+        self.agreed(members)
+        members.make_leader(members[1])
+        self.attach(host)
+        members.make_leader(members[2])
+        switch(host, support.stock_37())
+        host.stop()
+        host.argv[0] = str(support.MEMBER_BINARY())
+        host.spawn()
+        remedy = await_problem(members.endpoints, "m0: other_history: .*member add")
+        self.follow(remedy.replace("ID` for its entry in `member list`", f"{identity}`"), host, members[1])
+        self.await_health(members)
 
 
 if __name__ == "__main__":
