@@ -51,10 +51,11 @@ WaitingPorts::WaitingPorts(loop::EventLoop& loop, const Options& options, Enviro
       client_timer_(loop, [this] {
         const bool split = !options_.listen_client_http_urls.empty();
         listen(split ? options_.listen_client_http_urls : options_.listen_client_urls);
+        if (!options_.autopilot) listen(options_.listen_metrics_urls);
       }) {
   environment.add_process_metrics(registry_);
   registry_.gauge("etcd_server_has_leader", "1 if this member knows a leader.").set(0);
-  listen(options.listen_metrics_urls);
+  if (options.autopilot) listen(options.listen_metrics_urls);
   client_timer_.arm(kClientPortDelayMs);
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "member/autopilot/policy.h"
+#include "member/autopilot/sole_founder.h"
 #include "member/bootstrap/srv.h"
 #include "member/membership/history_file.h"
 #include "member/membership/ids.h"
@@ -19,6 +20,8 @@ namespace gatehouse::autopilot {
 namespace {
 
 constexpr uint64_t kJoinPollMs = 200;
+// etcd and Gatehouse dial a closed port every 100 ms, however long it has been closed.
+constexpr uint64_t kMinListeningMs = 200;
 constexpr uint64_t kFirstLogMs = 3'000;
 constexpr uint64_t kLogIntervalMs = 10'000;
 // Bounds the connections of one poll, whatever peers claim.
@@ -40,7 +43,11 @@ Result<bool> needs_joiner(env::FileSystem& files, const member::Options& options
   const auto record = directory.read_record();
   GATEHOUSE_RETURN_IF_ERROR(record.status());
   if (record->has_value() || !setback.status.ok()) return true;
-  const Result<bool> log = directory.has_log();
+  return is_first_start(files, options);
+}
+
+Result<bool> is_first_start(env::FileSystem& files, const member::Options& options) {
+  const Result<bool> log = DataDirectory(files, options.data_dir, options.wal_dir).has_log();
   GATEHOUSE_RETURN_IF_ERROR(log.status());
   // An interrupted restore is reported when the directory is opened.
   const Result<bool> restore =
@@ -62,11 +69,7 @@ class Joiner::Port final : public http::RequestHandler {
                    .body = joiner_.response().SerializeAsString()});
           });
     }
-    if (const auto sender = transport::sender_of(stream.request().headers)) {
-      const auto cluster =
-          transport::parse_hex(stream.request().headers.get("x-etcd-cluster-id").value_or(""));
-      if (cluster.value_or(0) != 0) joiner_.learn(sender->urls, /*required=*/true, *cluster);
-    }
+    joiner_.note_caller(stream.request().headers);
     transport::refuse(stream, 503, "this member is waiting to join the cluster", "");
     return transport::nothing_more();
   }
@@ -86,9 +89,15 @@ Joiner::Joiner(loop::EventLoop& loop, Deps deps, Setback setback, log::Logger lo
       poll_(std::in_place, loop, pool_, dial_timeout_ms(deps_.options)),
       certificate_names_(member::CertificateNames::system_dns(loop)),
       connection_log_(logger_, "peer") {
-  Status status = inspect_directory();
-  if (status.ok()) status = read_flags();
-  learn(setback_.peer_urls, /*required=*/false);
+  inspected_data_ = data_identity();
+  Status status;
+  if (deps_.sole_founder != nullptr) {
+    prepare_sole_founding();
+  } else {
+    status = inspect_directory();
+    if (status.ok()) status = read_flags();
+    learn(setback_.peer_urls, /*required=*/false);
+  }
   if (status.ok()) status = listen();
   status.ok() ? timer_.arm(0) : finish(status);
 }
@@ -104,7 +113,6 @@ std::optional<uint64_t> Joiner::data_identity() const {
 }
 
 Status Joiner::inspect_directory() {
-  inspected_data_ = data_identity();
   state_.own_urls = member::url_texts(deps_.options.initial_advertise_peer_urls);
   std::ranges::sort(state_.own_urls);
   const auto record = directory_.read_record();
@@ -171,6 +179,13 @@ Status Joiner::read_flags() {
   return Status();
 }
 
+void Joiner::prepare_sole_founding() {
+  const membership::Member& self = founders_.emplace_back(*deps_.sole_founder);
+  state_.name = self.name;
+  state_.own_urls = self.peer_urls;
+  state_.initial_cluster_id = membership::cluster_id({self.id});
+}
+
 Status Joiner::listen() {
   httpio::HttpServerOptions server;
   server.connection = transport::peer_connection_options({});
@@ -185,6 +200,24 @@ Status Joiner::listen() {
         server_->listen(url.address(), url.tls() ? deps_.listening : nullptr).status());
   }
   return Status();
+}
+
+uint64_t Joiner::listening_ms() const {
+  if (deps_.sole_founder == nullptr) return dial_timeout_ms(deps_.options) + kJoinPollMs;
+  // etcd's first election takes half an election timeout on average.
+  return std::max(kMinListeningMs,
+                  static_cast<uint64_t>(deps_.options.election_timeout.count()) / 4);
+}
+
+void Joiner::note_caller(const http::Headers& request) {
+  const auto id_in = [&request](std::string_view header) {
+    return transport::parse_hex(request.get(header).value_or("")).value_or(0);
+  };
+  const auto sender = transport::sender_of(request);
+  const uint64_t cluster = id_in("x-etcd-cluster-id");
+  if (!sender || cluster == 0) return;
+  learn(sender->urls, /*required=*/true, cluster);
+  if (state_.called_as.size() < kMaxPeerUrls) state_.called_as.insert(id_in("x-raft-to"));
 }
 
 void Joiner::learn(const std::vector<std::string>& urls, bool required, uint64_t from_cluster) {
@@ -212,9 +245,9 @@ autopilotpb::Response Joiner::response() const {
 void Joiner::poll() {
   if (!began_ms_) {
     began_ms_ = loop_.now_ms();
-    next_log_ms_ = *began_ms_ + kFirstLogMs;
+    if (deps_.sole_founder == nullptr) next_log_ms_ = *began_ms_ + kFirstLogMs;
   }
-  state_.listened = loop_.now_ms() >= *began_ms_ + dial_timeout_ms(deps_.options) + kJoinPollMs;
+  state_.listened = loop_.now_ms() >= *began_ms_ + listening_ms();
   autopilotpb::Request request;
   request.set_list_members(true);
   if (applying_) *request.mutable_candidate_urls() = candidate_.peer_urls();
@@ -226,6 +259,7 @@ void Joiner::poll() {
     state_.peers.clear();
     for (const Poll::Answer& answer : answers) state_.peers.push_back(interpret(answer));
     if (urls_.size() > answers.size()) return timer_.arm(0);  // hear the new peers first
+    if (deps_.sole_founder != nullptr) return take(next_step_of_sole_founder(state_));
     std::vector<Poll::Target> members;
     for (const PeerView& peer : state_.peers) {
       if (peer.kind == PeerView::Kind::kMember) members.push_back({{peer.url}});
@@ -288,6 +322,7 @@ PeerView Joiner::interpret(const Poll::Answer& answer) {
       peer.members = std::move(*members);
       peer.confirmed = answer.response.confirmed();
     }
+    if (deps_.sole_founder != nullptr) return peer;  // it asks only its callers
     for (const membership::Member& each : peer.members) {
       learn(each.peer_urls, /*required=*/true, peer.cluster_id);
     }
@@ -307,6 +342,7 @@ void Joiner::take(const JoinStep& step) {
   switch (step.kind) {
     case JoinStep::Kind::kWait:
       applying_ = false;
+      state_.was_listed = state_.was_listed || step.member != nullptr;
       return wait(step.reason);
     case JoinStep::Kind::kKeepData:
       applying_ = false;
@@ -316,7 +352,9 @@ void Joiner::take(const JoinStep& step) {
       return finish(Status(StatusCode::kFailedPrecondition,
                            "cannot start because " + candidate_.reason() + "; " + step.reason));
     case JoinStep::Kind::kFound:
-      LOG_INFO(logger_, "autopilot is starting a new cluster: no initial member has data");
+      if (deps_.sole_founder == nullptr) {
+        LOG_INFO(logger_, "autopilot is starting a new cluster: no initial member has data");
+      }
       return finish(member::InitialMembers{founders_});
     case JoinStep::Kind::kAdopt:
       return finish(adopt(step));
@@ -376,11 +414,18 @@ Result<member::InitialMembers> Joiner::adopt(const JoinStep& step) {
 
 void Joiner::wait(const std::string& reason) {
   reason_ = reason;
-  if (state_.listened && loop_.now_ms() >= next_log_ms_) {
-    next_log_ms_ = loop_.now_ms() + kLogIntervalMs;
-    LOG_WARN(logger_, "autopilot is waiting to join the cluster", {"reason", reason});
+  const uint64_t now_ms = loop_.now_ms();
+  if ((state_.listened || state_.was_listed) && now_ms >= next_log_ms_) {
+    next_log_ms_ = now_ms + kLogIntervalMs;
+    if (deps_.sole_founder != nullptr) {
+      LOG_ERROR(logger_, "refusing to found a second cluster", {"data-dir", deps_.options.data_dir},
+                {"reason", reason});
+    } else {
+      LOG_WARN(logger_, "autopilot is waiting to join the cluster", {"reason", reason});
+    }
   }
-  timer_.arm(kJoinPollMs);
+  const uint64_t listened_ms = std::max(now_ms, began_ms_.value_or(now_ms) + listening_ms());
+  timer_.arm(state_.listened ? kJoinPollMs : std::min(kJoinPollMs, listened_ms - now_ms));
 }
 
 void Joiner::finish(Result<member::InitialMembers> result) {

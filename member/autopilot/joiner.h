@@ -5,6 +5,8 @@
 // other, lets the coordinator verify who is at a member's URL, and reveals the members that the
 // command line does not name, because they keep dialing.
 //
+// A sole founder uses it without --autopilot too, but then only founds or waits (sole_founder.h).
+//
 // Thread: that of its loop.
 #pragma once
 
@@ -41,7 +43,10 @@ struct Setback {
   }
 };
 
-// False if the member should start from its data directory. Blocks.
+// Whether the member has neither a log nor an interrupted restore. Blocks.
+Result<bool> is_first_start(env::FileSystem& files, const member::Options& options);
+
+// Whether the autopilot must find the member a place in a cluster. Blocks.
 Result<bool> needs_joiner(env::FileSystem& files, const member::Options& options,
                           const Setback& setback);
 
@@ -53,6 +58,8 @@ class Joiner {
     Disk disk;
     tls::ReloadingContext* listening = nullptr;
     const tls::ReloadingContext* dialing = nullptr;
+    // Set if the process may only found the cluster of this one member.
+    const membership::Member* sole_founder = nullptr;
   };
   // On success the data directory is ready for a first start. kAborted: the member stays removed.
   using Done = UniqueFunction<void(Result<member::InitialMembers>)>;
@@ -73,7 +80,10 @@ class Joiner {
   Status inspect_directory();
   std::optional<uint64_t> data_identity() const;
   Status read_flags();
+  void prepare_sole_founding();
   Status listen();
+  uint64_t listening_ms() const;
+  void note_caller(const http::Headers& request);
   void learn(const std::vector<std::string>& urls, bool required, uint64_t from_cluster = 0);
   autopilotpb::Response response() const;
 

@@ -6,6 +6,25 @@
 #include "member/bootstrap/join.h"
 
 namespace gatehouse::autopilot {
+namespace {
+
+// The members of the cluster that this start would found. Empty if it would found none, or if it
+// has the default peer URL, which no other host can call.
+Result<member::InitialMembers> reachable_founders(env::FileSystem& files,
+                                                  const member::Options& options,
+                                                  const tls::ReloadingContext* dialing,
+                                                  const log::Logger& logger) {
+  if (!options.new_cluster || member::url_texts(options.initial_advertise_peer_urls) ==
+                                  std::vector<std::string>{member::kDefaultPeerUrl}) {
+    return member::InitialMembers();
+  }
+  const Result<bool> first = is_first_start(files, options);
+  GATEHOUSE_RETURN_IF_ERROR(first.status());
+  if (!*first) return member::InitialMembers();
+  return member::choose_initial_members(options, dialing, logger);
+}
+
+}  // namespace
 
 Result<std::optional<member::InitialMembers>> prepare_start(
     const Disk& disk, const member::Options& options, tls::ReloadingContext* listening,
@@ -14,14 +33,22 @@ Result<std::optional<member::InitialMembers>> prepare_start(
   release_ballast(disk.files, options.data_dir);  // the last run may have ended on a full disk
   const Result<bool> needed = needs_joiner(disk.files, options, setback);
   GATEHOUSE_RETURN_IF_ERROR(needed.status());
-  if (!*needed) return std::optional<member::InitialMembers>();
+  membership::Member founder;
+  if (!*needed) {
+    Result<member::InitialMembers> founders =
+        reachable_founders(disk.files, options, dialing, logger);
+    GATEHOUSE_RETURN_IF_ERROR(founders.status());
+    if (founders->members.empty()) return std::optional<member::InitialMembers>();
+    if (founders->members.size() > 1) return std::optional(std::move(*founders));
+    founder = founders->members.front();
+  }
 
   Result<member::InitialMembers> initial = internal_error("the joiner did not finish");
   bool canceled = false;
   {
     loop::EventLoop loop;
-    Joiner joiner(loop, {options, disk, listening, dialing}, setback, logger,
-                  [&](Result<member::InitialMembers> result) {
+    Joiner joiner(loop, {options, disk, listening, dialing, *needed ? nullptr : &founder}, setback,
+                  logger, [&](Result<member::InitialMembers> result) {
                     initial = std::move(result);
                     loop.stop();
                   });

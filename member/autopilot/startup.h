@@ -1,4 +1,4 @@
-// The autopilot's part of a member's start, before the data directory is opened.
+// The part of a member's start that listens for peers, before the data directory is opened.
 #pragma once
 
 #include <functional>
@@ -13,7 +13,7 @@ using RunJoiner = std::function<void(loop::EventLoop& loop, const std::function<
                                      const std::string& reason)>;
 
 // Runs a Joiner if one is needed, and returns the members to make a first start with. Returns
-// nothing if the member should start as usual. Blocks for as long as the cluster has no majority.
+// nothing if the member should start as usual. Blocks for as long as the Joiner waits.
 // Returns kCanceled if `run` called `cancel`.
 Result<std::optional<member::InitialMembers>> prepare_start(
     const Disk& disk, const member::Options& options, tls::ReloadingContext* listening,

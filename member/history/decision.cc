@@ -56,9 +56,9 @@ bool is_second_founding(std::span<const membership::HistoryReport> callers) {
       return other.record.history.id == caller.record.history.id &&
              (caller.voters.empty() || std::ranges::count(caller.voters, other.member_id) > 0);
     });
-    // Release 0.2.0 reports no voters. One of two can never have a majority without this member.
+    // Release 0.2.0 reports no voters.
     const int64_t voters = caller.voters.empty() ? 3 : std::ssize(caller.voters);
-    return caller.has_leader || votes >= std::max<int64_t>(std::min(voters / 2 + 1, voters - 1), 1);
+    return votes > voters / 2;
   });
 }
 

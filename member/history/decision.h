@@ -71,7 +71,7 @@ Decision decide(const Facts& facts);
 // ---- Facts that take some reasoning.
 
 // `callers` have other histories than this member, which has founded its cluster alone. True if
-// they are a cluster, and not merely a forgotten member of one.
+// they are a quorum without it. This covers a cluster that could not call before the founding.
 bool is_second_founding(std::span<const membership::HistoryReport> callers);
 
 // A *fork* is a history that a peer has forced from this one.

@@ -209,6 +209,11 @@ void Survey::on_rivals(const std::vector<PeerHistory>& answers) {
       continue;
     }
     evidence_.conflict = peer;
+    // A peer that was forced or restored since it called no longer expects this member.
+    const auto call = deps_.peers.rivals().find(peer.report->member_id);
+    if (call == deps_.peers.rivals().end()) continue;
+    const auto claim = membership::parse_claim(call->second.history_claim);
+    if (!claim || claim->id != peer.report->record.history.id) continue;
     // A learner or a removed member that was forced from this data is no former cluster.
     if (!find_fork(peer.report->record, deps_.cluster.history().id)) rivals.push_back(*peer.report);
   }

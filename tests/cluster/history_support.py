@@ -50,7 +50,8 @@ class HistoryCase(AutopilotCase):
 
     def attach(self, member: cluster.Member) -> None:
         member.kill()
-        shutil.rmtree(member.data_dir)
+        if member.data_dir.exists():
+            shutil.rmtree(member.data_dir)
         member.data_dir.with_suffix(".volume").rename(member.data_dir)
 
     def found_by_accident(self, members: support.Members) -> None:

@@ -36,7 +36,7 @@ class Recovery(HistoryCase):
         self.assertIn(reason, body.decode())
 
     def add(self, member, through):
-        """Steps 3 to 6 of "Replace a member"."""
+        """The last step of "Replace a member"."""
         added = wait_for(lambda: support.etcdctl(through, "member", "add", member.name, f"--peer-urls={member.peer_url}", "--learner")[1],
                          "the member to be added")
         member.kill()
@@ -117,18 +117,6 @@ class Recovery(HistoryCase):
         survivor.start()
         self.assertNotIn("leftover_force", self.findings(members))
 
-    def test_an_empty_founder_stops_beside_its_cluster_until_its_volume_returns(self):
-        members = self.grown()
-        founder = members[0]
-        self.detach(founder)
-        founder.spawn()
-        self.await_cause(members, founder, "second_founding")
-        self.assert_not_ready(founder, "If a volume is missing")
-        self.assertIn("If a volume is missing", put(founder, "refused"))
-        self.attach(founder)
-        founder.spawn()
-        self.await_member(founder)
-
     def test_a_proxy_does_not_follow_a_founder_that_returns_first_and_empty(self):
         members = self.grown()
         proxy, founder = self.proxy(members), members[0]
@@ -188,6 +176,7 @@ class Recovery(HistoryCase):
         for member in others:
             findings = self.await_cause(members, member, "abandoned")
         self.assertIn("That member lacks revisions 3 to 3", findings)
+        self.assertIn("(1) To keep this data", findings)
         forced.stop()
         next(others[0].data_dir.glob("member/abandoned-*")).unlink()
         self.replace(forced, others[0])

@@ -191,12 +191,12 @@ TEST(SecondFounding, NeedsAClusterAndNotAForgottenMember) {
   EXPECT_FALSE(stops({rival(2, {1, 2, 3}), rival(3, {1, 2, 3}, 8)}));
   EXPECT_FALSE(stops({rival(2, {1, 2, 3}), rival(4, {1, 2, 3})}));  // a learner
   EXPECT_FALSE(stops({rival(2, {1, 2, 3, 4, 5}), rival(3, {1, 2, 3, 4, 5})}));
-  EXPECT_TRUE(stops({rival(2, {1, 2})}));
+  EXPECT_FALSE(stops({rival(2, {1, 2})}));
   EXPECT_FALSE(stops({rival(2, {})}));
   EXPECT_TRUE(stops({rival(2, {}), rival(3, {})}));
-  membership::HistoryReport led = rival(2, {1, 2, 3, 4, 5});
-  led.has_leader = true;
-  EXPECT_TRUE(stops({led}));
+  membership::HistoryReport led = rival(2, {1, 2});
+  led.has_leader = true;  // as it believes after a suspension
+  EXPECT_FALSE(stops({led}));
 }
 
 }  // namespace

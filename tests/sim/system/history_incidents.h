@@ -19,6 +19,7 @@ void leftover_force(Deployment& deployment);
 // wrong_volumes.cc
 void founder_wiped_beside_its_cluster(Deployment& deployment);
 void founder_returns_first_and_empty(Deployment& deployment);
+void founder_is_reset_while_its_peer_is_off(Deployment& deployment);
 void majority_founds_another_cluster(Deployment& deployment);
 void swapped_volumes(Deployment& deployment);
 void renamed_directories(Deployment& deployment);

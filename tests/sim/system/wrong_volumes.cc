@@ -50,12 +50,21 @@ void require_founder_to_stop(Deployment& deployment, const MemberHost& founder) 
 void founder_wiped_beside_its_cluster(Deployment& deployment) {
   World& world = deployment.world();
   MemberHost& founder = world.members.front();
+  if (world.kernel.one_in(2)) restore_with_a_bump(deployment);  // which changes the cluster ID
   if (world.members.size() == 2) world.promised_from_ms = kNever;
   Unmounted volumes(deployment);
   volumes.unmount(founder);
   deployment.wait(world.kernel.between(0, 3000));
   deployment.start(founder);
-  require_founder_to_stop(deployment, founder);
+  const auto require_waiting = [&] {
+    if (deployment.wait_until(4000, [&] { return !founder.joining(); }) ||
+        *founder.disk().exists("/data")) {
+      world.kernel.fail_safety("an empty member founded a cluster although a caller lists it");
+    }
+  };
+  require_waiting();
+  deployment.isolate(founder);
+  require_waiting();
   volumes.remount_and_finish();
 }
 
@@ -71,8 +80,41 @@ void founder_returns_first_and_empty(Deployment& deployment) {
   deployment.wait(world.kernel.between(0, kProxyObservationMs));
   deployment.repair();
   require_founder_to_stop(deployment, founder);
-  if (world.members.size() > 2) deployment.await_clients();
+  deployment.await_clients();
   volumes.remount_and_finish();
+}
+
+void founder_is_reset_while_its_peer_is_off(Deployment& deployment) {
+  World& world = deployment.world();
+  MemberHost& founder = world.members.front();
+  MemberHost& peer = world.members.back();
+  deployment.dismiss_clients();
+  // A suspended peer still believes that it has a leader when it resumes.
+  if (world.kernel.one_in(2)) {
+    world.kernel.freeze(peer.host(), true);
+  } else {
+    deployment.kill(peer);
+  }
+  Unmounted(deployment).unmount(founder);
+  deployment.start(founder);
+  deployment.require("a new cluster", [&] { return founder.ready(); });
+  deployment.wait(world.kernel.between(0, 3000));
+  const auto require_service = [&] {
+    if (deployment.wait_until(5000, [&] { return !founder.has_leader(); })) {
+      world.kernel.fail_safety("a forgotten member stopped the new cluster");
+    }
+  };
+  world.kernel.freeze(peer.host(), false);
+  deployment.start(peer);
+  require_service();
+  require_condition(deployment, founder, "foreign_peer");
+  require_condition(deployment, peer, "other_history");
+
+  // The peer becomes a quorum of its own, and stops calling.
+  deployment.kill(peer);
+  world.strangers.insert(peer.host());
+  deployment.start(peer, /*join=*/false, {"--force-new-cluster"});
+  require_service();
 }
 
 // The members with data are cut off at first, or they would stop the founding.
