@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/rpc/typed.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::member {
@@ -20,7 +21,18 @@ Result<std::string> status_in(const transcode::Transcoder& transcoder,
   if (!last.ok()) return last.status();
   if (last->status == kNotFound) return unavailable("has not published its client URLs");
   if (!answer.fallback) return last->body;
-  return transcoder.json_to_proto(etcdserverpb::StatusResponse::default_instance(), last->body);
+  Result<std::string> bytes =
+      transcoder.json_to_proto(etcdserverpb::StatusResponse::default_instance(), last->body);
+  GATEHOUSE_RETURN_IF_ERROR(bytes.status());
+  // A client port does not check whom a request is meant for.
+  etcdserverpb::StatusResponse status;
+  GATEHOUSE_RETURN_IF_ERROR(rpc::parse_message(*bytes, status));
+  const transport::Addressee& wanted = answer.target.addressee;
+  if (status.header().cluster_id() != wanted.cluster_id ||
+      (!wanted.any_member && status.header().member_id() != wanted.member_id)) {
+    return unavailable("another member answers at " + last->url);
+  }
+  return bytes;
 }
 
 }  // namespace

@@ -12,6 +12,15 @@ class NothingMore final : public http::StreamHandler {
   void on_abort(const http::Abort&) override {}
 };
 
+void send_answer(http::ServerStream& stream, const PeerPortHooks::Answer& what,
+                 std::string_view cluster_id, bool confirm_recipient) {
+  http::Headers headers = answer_headers(what.body.empty() ? "" : what.content_type, cluster_id);
+  if (confirm_recipient) headers.add(kRecipientHeader, "1");
+  stream.send_head(what.status, headers);
+  if (!what.body.empty()) stream.send_body(what.body);
+  stream.send_end();
+}
+
 class Gathering final : public http::StreamHandler {
  public:
   Gathering(http::ServerStream& stream, size_t max_bytes, int status_if_longer,
@@ -35,7 +44,10 @@ class Gathering final : public http::StreamHandler {
   void on_end(const http::Headers&) override {
     then_(std::move(body_),
           [stream = stream_, cluster_id = cluster_id_](PeerPortHooks::Answer what) {
-            if (*stream != nullptr) answer(**stream, what, cluster_id);
+            if (*stream == nullptr) return;
+            // The peer port has refused requests for other members by now.
+            const bool addressed = (*stream)->request().headers.get("x-raft-to").has_value();
+            send_answer(**stream, what, cluster_id, addressed && what.status != 200);
           });
   }
 
@@ -62,10 +74,7 @@ http::Headers answer_headers(std::string_view content_type, std::string_view clu
 
 void answer(http::ServerStream& stream, const PeerPortHooks::Answer& what,
             std::string_view cluster_id) {
-  stream.send_head(what.status, answer_headers(what.body.empty() ? "" : what.content_type,
-                                               cluster_id));
-  if (!what.body.empty()) stream.send_body(what.body);
-  stream.send_end();
+  send_answer(stream, what, cluster_id, /*confirm_recipient=*/false);
 }
 
 void refuse(http::ServerStream& stream, int status, std::string_view text,

@@ -25,19 +25,33 @@ std::unique_ptr<Exchange> ConnectionPool::take(const std::string& url, uint64_t 
                                                Exchange::User& user) {
   const Exchange::Limits limits{
       .dial_ms = timeout_ms, .quiet_ms = timeout_ms, .idle_ms = Exchange::kMaxIdleMs};
-  if (!has_idle(url)) return std::make_unique<Exchange>(executor_, dialer_, limits, user);
-  std::vector<std::unique_ptr<Exchange>>& exchanges = idle_.at(url);
-  std::unique_ptr<Exchange> exchange = std::move(exchanges.back());
-  exchanges.pop_back();
-  exchange->reassign(limits, user);
+  std::unique_ptr<Exchange> exchange;
+  if (has_idle(url)) {
+    std::vector<std::unique_ptr<Exchange>>& exchanges = idle_.at(url);
+    exchange = std::move(exchanges.back());
+    exchanges.pop_back();
+    exchange->reassign(limits, user);
+  } else {
+    exchange = std::make_unique<Exchange>(executor_, dialer_, limits, user);
+  }
+  taken_[url].insert(exchange.get());
   return exchange;
 }
 
 void ConnectionPool::put_back(const std::string& url, std::unique_ptr<Exchange> exchange) {
   if (exchange == nullptr) return;
-  if (!exchange->reusable()) return discard(std::move(exchange));
+  std::set<const Exchange*>& taken = taken_[url];
+  const bool retired = taken.erase(exchange.get()) == 0;
+  if (taken.empty()) taken_.erase(url);
+  if (retired || !exchange->reusable()) return discard(std::move(exchange));
   idle_[url].push_back(std::move(exchange));
   if (!sweep_.armed()) sweep_.arm(Exchange::kMaxIdleMs);
+}
+
+void ConnectionPool::retire(const std::string& url) {
+  taken_.erase(url);
+  for (std::unique_ptr<Exchange>& exchange : idle_[url]) discard(std::move(exchange));
+  idle_.erase(url);
 }
 
 // An exchange listens to its connection, which lives until the end of the turn.

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -35,6 +36,8 @@ class ConnectionPool {
   // Takes back an exchange in any state, also from inside its callbacks. A request in progress is
   // canceled. Null is ignored.
   void put_back(const std::string& url, std::unique_ptr<Exchange> exchange);
+  // Closes the present connections to `url`: idle ones now, the others when they are put back.
+  void retire(const std::string& url);
 
  private:
   void discard(std::unique_ptr<Exchange> exchange);
@@ -43,6 +46,7 @@ class ConnectionPool {
   env::Executor& executor_;
   net::Dialer& dialer_;
   std::map<std::string, std::vector<std::unique_ptr<Exchange>>> idle_;  // most recently used last
+  std::map<std::string, std::set<const Exchange*>> taken_;              // and not retired
   env::Timer sweep_{executor_, [this] { discard_closed(); }};
 };
 

@@ -60,6 +60,7 @@ class Asking final : public Fetch, private Exchange::User {
 
   void on_head(int status, const http::Headers& headers) override {
     status_ = status;
+    recipient_confirmed_ = headers.get(kRecipientHeader).has_value();
     fetched_.cluster_id = parse_hex(headers.get("x-etcd-cluster-id").value_or("")).value_or(0);
   }
 
@@ -72,22 +73,33 @@ class Asking final : public Fetch, private Exchange::User {
   }
 
   void on_done() override {
-    release();
-    fetched_.status = status_;
-    const uint64_t wanted = question_.to.cluster_id;
-    const bool answers = status_ == 200 || std::count(question_.answers.begin(),
-                                                      question_.answers.end(), status_) > 0;
-    if (!answers) {
-      failed(unavailable(asked(fetched_.url) + ": status " + std::to_string(status_)));
-    } else if (options_.needs_cluster_id && fetched_.cluster_id == 0) {
-      failed(unavailable(asked(fetched_.url) + ": the response has no cluster ID"));
-    } else if (wanted != 0 && fetched_.cluster_id != 0 && fetched_.cluster_id != wanted) {
-      // Of a version that does not look whom it is asked for.
-      failed(unavailable(asked(fetched_.url) + ": the response is from cluster " +
-                         to_hex(fetched_.cluster_id)));
-    } else {
-      finish(std::move(fetched_));
+    const std::string objection = objection_to_response();
+    if (objection.empty()) {
+      release();
+      fetched_.status = status_;
+      return finish(std::move(fetched_));
     }
+    // Retries would keep a connection to the wrong server open forever. Any error can come from
+    // one: the wrong etcd member, for example, only says that it is not the leader.
+    if (!recipient_confirmed_) exchange_->stop();
+    failed(unavailable(asked(fetched_.url) + ": " + objection));
+  }
+
+  // Empty if the response answers the question.
+  std::string objection_to_response() const {
+    // Some questions have 412 among their answers.
+    for (const char* text : {kOtherClusterText, kOtherMemberText, kOtherHistoryText}) {
+      if (status_ == 412 && fetched_.body.starts_with(text)) return "status 412";
+    }
+    if (status_ != 200 && std::ranges::count(question_.answers, status_) == 0) {
+      return "status " + std::to_string(status_);
+    }
+    if (fetched_.cluster_id == 0) {
+      return options_.needs_cluster_id ? "the response has no cluster ID" : "";
+    }
+    const uint64_t wanted = question_.to.cluster_id;
+    if (wanted == 0 || fetched_.cluster_id == wanted) return "";
+    return "the response is from cluster " + to_hex(fetched_.cluster_id);
   }
 
   void on_failed(const Status& why) override {
@@ -121,6 +133,7 @@ class Asking final : public Fetch, private Exchange::User {
   UniqueFunction<void(Result<Fetched>)> done_;
   std::unique_ptr<Exchange> exchange_;  // while a request is in flight
   bool reused_ = false;
+  bool recipient_confirmed_ = false;
   bool repeated_ = false;
   env::Timer timer_;  // begins the next attempt, or ends the one under way
   size_t next_ = 0;

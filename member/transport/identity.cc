@@ -81,7 +81,7 @@ const char* incompatibility(const http::Headers& request, const Identity& self) 
       (minimum && !minimum->empty() && !parse_version(*minimum))) {
     return "incompatible version";
   }
-  if (!cluster || *cluster != to_hex(self.cluster_id)) return "cluster ID mismatch";
+  if (!cluster || *cluster != to_hex(self.cluster_id)) return kOtherClusterText;
   return nullptr;
 }
 

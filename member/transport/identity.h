@@ -17,6 +17,13 @@ namespace gatehouse::transport {
 inline constexpr std::string_view kHistoryHeader = "x-gatehouse-history";
 // In a request for a stream: the recipient's ID is reading a stream from the sender.
 inline constexpr std::string_view kAttachedHeader = "x-gatehouse-attached";
+// In a response: the request has reached the member that its X-Raft-To names.
+inline constexpr std::string_view kRecipientHeader = "x-gatehouse-recipient";
+
+// The texts of a 412 for a request that has reached the wrong server. The first two are etcd's.
+inline constexpr const char* kOtherClusterText = "cluster ID mismatch";
+inline constexpr const char* kOtherMemberText = "to field mismatch";
+inline constexpr const char* kOtherHistoryText = "history mismatch";
 
 struct Identity {
   raft::NodeId id = raft::kNoNode;

@@ -89,7 +89,7 @@ class PeerPort final : public http::RequestHandler {
     };
     static const std::vector<Route> table = {
         {"/raft", "POST", kRaftPeers, &PeerPort::pipeline},
-        {"/raft/probing", "", kAnyone, at_once(std::mem_fn(&PeerPort::probing), false)},
+        {"/raft/probing", "", kOwnCluster, at_once(std::mem_fn(&PeerPort::probing), false)},
         {"/raft/snapshot", "POST", kRaftPeers, &PeerPort::snapshot},
         {"/raft/stream/", "GET", kRaftPeers, &PeerPort::open_stream},
         {"/members", "GET", kAnyone, at_once(std::mem_fn(&PeerPort::members))},
@@ -146,11 +146,11 @@ class PeerPort final : public http::RequestHandler {
     const http::Headers& headers = stream.request().headers;
     const std::string_view cluster = headers.get("x-etcd-cluster-id").value_or("");
     if (!cluster.empty() && cluster != cluster_id_) {
-      return refused(stream, 412, "cluster ID mismatch");
+      return refused(stream, 412, kOtherClusterText);
     }
     const std::string_view to = headers.get("x-raft-to").value_or("");
     if (!to.empty() && to != to_hex(shared_.self().id)) {
-      return refused(stream, 412, "to field mismatch");
+      return refused(stream, 412, kOtherMemberText);
     }
     return other_history(stream);
   }
@@ -159,7 +159,7 @@ class PeerPort final : public http::RequestHandler {
     const std::string_view claim = stream.request().headers.get(kHistoryHeader).value_or("");
     if (!shared_.handler.refuses_history(claim)) return nullptr;
     note_caller(stream.request().headers);
-    return refused(stream, 412, "history mismatch");
+    return refused(stream, 412, kOtherHistoryText);
   }
 
   void note_caller(const http::Headers& headers) {
@@ -228,7 +228,7 @@ class PeerPort final : public http::RequestHandler {
       LOG_WARN_LIMITED(shared_.logger, "refused a stream meant for another member",
                        {"remote-peer-id", to_hex(*from)},
                        {"to", stream.request().headers.get("x-raft-to").value_or("")});
-      return refused(stream, 412, "to field mismatch");
+      return refused(stream, 412, kOtherMemberText);
     }
     return peer->attach(
         parent == kAppendStreamPath ? StreamKind::kAppend : StreamKind::kGeneral, stream);

@@ -66,6 +66,7 @@ class Pipeline::Post final : private Exchange::User {
       pipeline_.link_.metrics().sent_bytes.add(bytes_);
       pipeline_.link_.reached("pipeline");
     } else {
+      exchange_.stop();  // it may lead to another member or cluster
       pipeline_.lost(url_, verdict);
     }
     pipeline_.next(*this);

@@ -118,6 +118,10 @@ void Prober::stop() {
 void Prober::probe() {
   timer_.arm(link_.shared().options.probe_interval_ms);
   if (exchange_.busy()) return;  // the one before still waits
+  // etcd and release 0.3.0 answer a probe that is meant for another member. A connection is
+  // therefore trusted only while the peer stays active, which takes requests that they do check.
+  if (active_since_ != link_.active_since()) exchange_.stop();
+  active_since_ = link_.active_since();
   url_ = link_.url();
   status_ = 0;
   answer_.clear();
@@ -125,6 +129,8 @@ void Prober::probe() {
   http::RequestHead head;
   head.method = "GET";
   head.path = "/raft/probing";
+  head.headers.add("x-etcd-cluster-id", to_hex(link_.shared().self().cluster_id));
+  head.headers.add("x-raft-to", link_.name());
   exchange_.start(url_, std::move(head));
 }
 
@@ -138,9 +144,11 @@ void Prober::on_done() {
   const Shared& shared = link_.shared();
   const auto there = time_in_probe_answer(answer_);
   if (status_ != 200 || !there) {
+    exchange_.stop();
     on_failed(unavailable("answered " + std::to_string(status_)));
     return;
   }
+  if (!active_since_) return exchange_.stop();
   const std::chrono::microseconds round_trip(shared.executor.now_us() - asked_us_);
   link_.metrics().round_trip.observe(nanoseconds(round_trip));
   const nanoseconds drift = shared.wall_now() - *there - round_trip / 2;

@@ -34,6 +34,7 @@ class Prober final : private Exchange::User {
   env::Timer timer_;
   std::string url_;
   uint64_t asked_us_ = 0;
+  std::optional<uint64_t> active_since_;  // of the link, when the last probe began
   int status_ = 0;
   std::string answer_;
   bool stopped_ = false;

@@ -104,6 +104,50 @@ TEST_F(FetchTest, WhoIsNotMeantDoesNotAnswer) {
   EXPECT_THAT(ask_for({kCluster + 1, 1}, "/members"), HasSubstr("the response is from cluster"));
 }
 
+TEST_F(FetchTest, TheWrongServerLosesItsConnectionAndIsNotBelieved) {
+  for (const Question& question : std::vector<Question>{
+           {.path = "/leases", .method = "POST", .to = {kCluster, 2}},
+           {.path = "/members/hashkv", .to = {kCluster + 1, 1}},
+           {.path = "/members/promote/3", .method = "POST", .answers = {412}, .to = {kCluster, 2}},
+           {.path = "/members", .to = {kCluster + 1, 1}},
+           {.path = "/an/error/from/anybody", .to = {kCluster, 2}}}) {
+    Status status;
+    const auto request = fetch(net.sim, pool, {url_of(1)}, question, {},
+                               [&](const Result<Fetched>& fetched) { status = fetched.status(); });
+    net.sim.advance(100);
+    EXPECT_EQ(status.code(), StatusCode::kUnavailable) << question.path;
+    EXPECT_EQ(member.connections(), 0U) << question.path;
+  }
+}
+
+// A change of leader must not cost a connection for each refused renewal.
+TEST_F(FetchTest, AnErrorOfTheRightMemberKeepsTheConnection) {
+  member.hold_replies = true;
+  const auto request = fetch(net.sim, pool, {url_of(1)},
+                             Question{.path = "/leases", .method = "POST", .to = {kCluster, 1}}, {},
+                             [](const Result<Fetched>& fetched) { EXPECT_FALSE(fetched.ok()); });
+  net.sim.advance(100);
+  member.held_replies.at(0)({.status = 400, .body = "not a primary lessor\n"});
+  net.sim.advance(100);
+  EXPECT_TRUE(pool.has_idle(url_of(1)));
+}
+
+TEST_F(FetchTest, RetiredConnectionsFinishTheirRequestAndClose) {
+  member.hold_replies = true;
+  bool answered = false;
+  const auto request = fetch(net.sim, pool, {url_of(1)}, "/downgrade/enabled", {},
+                             [&](const Result<Fetched>& fetched) { answered = fetched.ok(); });
+  EXPECT_TRUE(ask({url_of(1)}, "/version", {}, 100)->ok());
+  EXPECT_EQ(member.connections(), 2U);
+  pool.retire(url_of(1));
+  member.held_replies.at(0)({.body = "false"});
+  net.sim.advance(100);
+  EXPECT_TRUE(answered);
+  EXPECT_EQ(member.connections(), 0U);
+  EXPECT_TRUE(ask({url_of(1)}, "/version", {}, 100)->ok());
+  EXPECT_TRUE(pool.has_idle(url_of(1)));
+}
+
 TEST_F(FetchTest, GivenUpItSaysNothing) {
   net.network.set_link({.delay_ms = 5});
   for (const uint64_t after_ms : {0, 1, 7, 12}) {  // not begun, dialling, asked, ...

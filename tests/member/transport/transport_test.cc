@@ -356,6 +356,36 @@ TEST(Transport, ProbesMeasureRoundTripAndClocks) {
   EXPECT_EQ(net.log.count("prober found high clock drift"), 0u);
 }
 
+TEST(Transport, NothingStaysConnectedToTheWrongServer) {
+  for (const uint64_t cluster : {kCluster, kCluster + 1}) {
+    Net net;
+    Member one(net, 1);
+    Member wrong(net, 3, cluster, "3.7.1", {url_of(2)});
+    one.transport->add_peer(2, {url_of(2)});
+    const auto send_for_ten_seconds = [&] {
+      one.send(snapshot_to(2));
+      for (int i = 0; i < 100; ++i) {
+        one.send(message_to(2, raft::MessageType::kHeartbeat));
+        net.sim.advance(100);
+      }
+    };
+    send_for_ten_seconds();
+    EXPECT_FALSE(one.transport->active_since(2).has_value());
+    EXPECT_THAT(
+        one.registry.serialize(),
+        ::testing::Not(::testing::ContainsRegex("round_trip_time_seconds_count[^ ]* [1-9]")));
+
+    // It opens no stream, so messages still take the pipeline.
+    net.network.close(url_of(2));
+    Member two(net, 2);
+    send_for_ten_seconds();
+    EXPECT_GE(two.messages.size(), 100U);
+    EXPECT_EQ(wrong.connections(), 0U);
+    EXPECT_THAT(wrong.messages, IsEmpty());
+    EXPECT_THAT(wrong.databases, IsEmpty());
+  }
+}
+
 TEST(Probe, TimesAsGoWritesThem) {
   using std::chrono::milliseconds;
   using std::chrono::system_clock;
