@@ -48,11 +48,11 @@ struct NameCache::State : std::enable_shared_from_this<State> {
   struct Waiter {
     EventLoop& loop;
     std::weak_ptr<Request*> request;  // locked only on the loop's thread
+    Fallback fallback;
   };
   struct Entry {
     std::vector<std::string> last_good;
     std::optional<uint64_t> running_since_ms;
-    bool failing = false;
     uint64_t last_use = 0;
     std::map<const Request*, Waiter> waiters;
   };
@@ -71,17 +71,6 @@ struct NameCache::State : std::enable_shared_from_this<State> {
     Entry& entry = entries[name];
     entry.last_use = ++uses;
     return &entry;
-  }
-
-  // Records the result of a lookup, and returns what its requests get.
-  static Answer record(Entry& entry, Answer answer) {
-    entry.failing = !answer.ok();
-    if (answer.ok()) {
-      entry.last_good = *answer;
-    } else if (answer.status().code() == StatusCode::kNotFound) {
-      entry.last_good.clear();
-    }
-    return entry.last_good.empty() ? std::move(answer) : Answer(entry.last_good);
   }
 
   Status ensure_running(const std::string& name, Entry& entry, uint64_t now_ms) REQUIRES(mutex) {
@@ -103,26 +92,27 @@ struct NameCache::State : std::enable_shared_from_this<State> {
 class NameCache::Request final : public Attempt {
  public:
   Request(EventLoop& loop, std::shared_ptr<State> state, std::string name, Done done,
-          WhileSlow while_slow)
+          Fallback fallback)
       : state_(std::move(state)),
         name_(std::move(name)),
         done_(std::move(done)),
-        timer_(loop, [this] { finish(std::move(fallback_)); }) {
+        timer_(loop, [this] { finish(fallback_, /*remembered=*/fallback_.ok()); }) {
     const MutexLock lock(state_->mutex);
     State::Entry* const entry = state_->entry_of(name_);
     if (entry == nullptr) {
       timer_.arm(0);
       return;
     }
+    if (fallback == Fallback::kLastAnswer && !entry->last_good.empty())
+      fallback_ = entry->last_good;
     const uint64_t now_ms = loop.now_ms();
     if (const Status running = state_->ensure_running(name_, *entry, now_ms); !running.ok()) {
-      fallback_ = State::record(*entry, running);
+      if (!fallback_.ok()) fallback_ = running;
       timer_.arm(0);
       return;
     }
-    entry->waiters.emplace(this, State::Waiter{loop, self_});
-    if (entry->last_good.empty() || (while_slow == WhileSlow::kWait && !entry->failing)) return;
-    fallback_ = entry->last_good;
+    entry->waiters.emplace(this, State::Waiter{loop, self_, fallback});
+    if (!fallback_.ok()) return;
     const uint64_t due_ms = *entry->running_since_ms + kPatienceMs;
     timer_.arm(due_ms > now_ms ? due_ms - now_ms : 0);
   }
@@ -134,9 +124,9 @@ class NameCache::Request final : public Attempt {
     if (found != state_->entries.end()) found->second.waiters.erase(this);
   }
 
-  void finish(Answer answer) {
+  void finish(Answer answer, bool remembered) {
     timer_.cancel();
-    if (done_) std::exchange(done_, nullptr)(std::move(answer));
+    if (done_) std::exchange(done_, nullptr)(std::move(answer), remembered);
   }
 
  private:
@@ -150,14 +140,20 @@ class NameCache::Request final : public Attempt {
 
 void NameCache::State::look_up(const std::string& name) {
   name_this_thread("lookup");
-  Answer found = source(name);
+  const Answer found = source(name);
   const MutexLock lock(mutex);
   Entry& entry = entries.at(name);
   entry.running_since_ms.reset();
-  const Answer answer = record(entry, std::move(found));
+  if (found.ok()) entry.last_good = *found;
+  if (found.status().code() == StatusCode::kNotFound) entry.last_good.clear();
   for (const auto& [_, waiter] : std::exchange(entry.waiters, {})) {
-    waiter.loop.post([weak = waiter.request, answer] {
-      if (const std::shared_ptr<Request*> request = weak.lock()) (*request)->finish(answer);
+    const bool remembered =
+        !found.ok() && waiter.fallback == Fallback::kLastAnswer && !entry.last_good.empty();
+    const Answer answer = remembered ? Answer(entry.last_good) : found;
+    waiter.loop.post([weak = waiter.request, answer, remembered] {
+      if (const std::shared_ptr<Request*> request = weak.lock()) {
+        (*request)->finish(answer, remembered);
+      }
     });
   }
 }
@@ -165,15 +161,8 @@ void NameCache::State::look_up(const std::string& name) {
 NameCache::NameCache(Source source) : state_(std::make_shared<State>(std::move(source))) {}
 
 std::unique_ptr<Attempt> NameCache::find(EventLoop& loop, const std::string& name, Done done,
-                                         WhileSlow while_slow) {
-  return std::make_unique<Request>(loop, state_, name, std::move(done), while_slow);
-}
-
-NameCache::Answer NameCache::find_blocking(const std::string& name) {
-  Answer answer = state_->source(name);
-  const MutexLock lock(state_->mutex);
-  State::Entry* const entry = state_->entry_of(name);
-  return entry == nullptr ? std::move(answer) : State::record(*entry, std::move(answer));
+                                         Fallback fallback) {
+  return std::make_unique<Request>(loop, state_, name, std::move(done), fallback);
 }
 
 }  // namespace gatehouse::loop

@@ -5,13 +5,13 @@
 // delays another, or the end of the process. A lookup outlives the requests that wait for it, and
 // its answer is kept for later ones.
 //
-//   the lookup                        the request gets
+//   the lookup                        a request with Fallback::kLastAnswer gets
 //   succeeds                          its answer
 //   fails                             the last good answer; without one, that error
-//   takes more than kPatienceMs       the last good answer, if the request allows it or the
-//   previous
-//                                     lookup has failed; otherwise it waits
+//   takes more than kPatienceMs       the last good answer; without one, it waits
 //   says NotFound                     that error, and the last good answer is forgotten
+//
+// Any other request gets the result of the lookup.
 //
 // Thread: any. An Attempt belongs to the thread of its loop.
 #pragma once
@@ -30,8 +30,9 @@
 
 namespace gatehouse::loop {
 
-// What a request does during a slow lookup. A former address may belong to another server by now.
-enum class WhileSlow : uint8_t { kWait, kUseLastAnswer };
+// For a slow or failed lookup. A former address may belong to another server by now, so a caller
+// that accepts it must verify who is there.
+enum class Fallback : uint8_t { kNone, kLastAnswer };
 
 class NameCache {
  public:
@@ -41,7 +42,7 @@ class NameCache {
   static constexpr size_t kMaxNames = 1024;
 
   using Answer = Result<std::vector<std::string>>;
-  using Done = UniqueFunction<void(Answer)>;
+  using Done = UniqueFunction<void(Answer, bool remembered)>;
   // Blocks. Runs on several threads at once, possibly after the cache has been destroyed.
   using Source = std::function<Answer(const std::string& name)>;
 
@@ -49,9 +50,7 @@ class NameCache {
 
   // `done` runs once, in a later turn of `loop`.
   std::unique_ptr<Attempt> find(EventLoop& loop, const std::string& name, Done done,
-                                WhileSlow while_slow = WhileSlow::kWait);
-  // Looks the name up on the calling thread, however long that takes.
-  Answer find_blocking(const std::string& name);
+                                Fallback fallback = Fallback::kNone);
 
  private:
   struct State;

@@ -39,18 +39,28 @@ Result<std::vector<SocketAddress>> with_port(const std::string& host,
 }  // namespace
 
 std::unique_ptr<Attempt> resolve(EventLoop& loop, const std::string& host, uint16_t port,
-                                 UniqueFunction<void(Result<std::vector<SocketAddress>>)> done,
-                                 WhileSlow while_slow) {
+                                 UniqueFunction<void(Result<std::vector<SocketAddress>>)> done) {
   return address_cache().find(
       loop, host,
-      [host, port, done = std::move(done)](const NameCache::Answer& answer) mutable {
+      [host, port, done = std::move(done)](const NameCache::Answer& answer, bool) mutable {
         done(with_port(host, answer, port));
+      });
+}
+
+std::unique_ptr<Attempt> resolve_or_recall(
+    EventLoop& loop, const std::string& host, uint16_t port,
+    UniqueFunction<void(Result<std::vector<SocketAddress>>, bool remembered)> done) {
+  return address_cache().find(
+      loop, host,
+      [host, port, done = std::move(done)](const NameCache::Answer& answer,
+                                           bool remembered) mutable {
+        done(with_port(host, answer, port), remembered);
       },
-      while_slow);
+      Fallback::kLastAnswer);
 }
 
 Result<std::vector<SocketAddress>> resolve_blocking(const std::string& host, uint16_t port) {
-  return with_port(host, address_cache().find_blocking(host), port);
+  return with_port(host, query_addresses(host), port);
 }
 
 std::unique_ptr<Attempt> resolve_names(
@@ -58,11 +68,11 @@ std::unique_ptr<Attempt> resolve_names(
     UniqueFunction<void(Result<std::vector<std::string>>)> done) {
   return reverse_cache().find(
       loop, ip,
-      [ip, done = std::move(done)](NameCache::Answer answer) mutable {
+      [ip, done = std::move(done)](NameCache::Answer answer, bool) mutable {
         if (!answer.ok()) answer = lookup_error(ip, answer.status());
         done(std::move(answer));
       },
-      WhileSlow::kUseLastAnswer);
+      Fallback::kLastAnswer);
 }
 
 }  // namespace gatehouse::loop

@@ -61,13 +61,15 @@ class KnownWays {
 
 // What the ways to one server have in common.
 struct DialTarget {
+  std::string text;  // as given to dial()
   Address address;
   MakeTls make_tls;  // null: clear text
   std::string server_name;
   loop::SocketAddress source;
   uint64_t deadline_ms = 0;
   uint64_t min_handshake_ms = 0;
-  loop::WhileSlow while_slow = loop::WhileSlow::kWait;
+  bool may_recall = false;  // the last address of the name
+  ServerCheck check;
   uint32_t unacknowledged_ms = 0;
   std::string ip;  // the first that the name has resolved to here
 };
@@ -115,13 +117,16 @@ class DialPath {
     if (Result<loop::SocketAddress> ip = loop::SocketAddress::ip(host, hop.port); ip.ok()) {
       return connect({*ip});
     }
-    attempt_ = loop::resolve(
-        loop_, host, hop.port,
-        [this](Result<std::vector<loop::SocketAddress>> addresses) {
-          if (!addresses.ok()) return finish(addresses.status());
-          connect(*std::move(addresses));
-        },
-        target_.while_slow);
+    const auto on_resolved = [this](Result<std::vector<loop::SocketAddress>> addresses,
+                                    bool remembered = false) {
+      if (!addresses.ok()) return finish(addresses.status());
+      remembered_ = remembered;
+      connect(*std::move(addresses));
+    };
+    // An HTTP proxy gets its password before any check could run.
+    attempt_ = target_.may_recall && !proxy_
+                   ? loop::resolve_or_recall(loop_, host, hop.port, on_resolved)
+                   : loop::resolve(loop_, host, hop.port, on_resolved);
   }
 
   void finish(const Status& status) {
@@ -129,11 +134,15 @@ class DialPath {
     on_over_();
   }
 
+  bool remembered() const { return remembered_; }
   bool connected() const { return stream_ != nullptr; }
   bool succeeded() const { return outcome_ && outcome_->ok(); }
   bool failed() const { return outcome_ && !outcome_->ok(); }
   std::string error() const { return outcome_ ? outcome_->message() : "i/o timeout"; }
-  std::unique_ptr<env::ByteStream> take_stream() { return std::move(stream_); }
+  std::unique_ptr<env::ByteStream> take_stream() {
+    if (check_ != nullptr) stream_->resume_reading();
+    return std::move(stream_);
+  }
 
  private:
   uint64_t left_ms() const {
@@ -142,7 +151,7 @@ class DialPath {
   }
 
   void connect(std::vector<loop::SocketAddress> addresses) {
-    if (!proxy_) target_.ip = addresses.front().host();
+    if (!proxy_ && !remembered_) target_.ip = addresses.front().host();
     attempt_ = loop::connect(
         loop_, std::move(addresses), left_ms(),
         [this](Result<loop::UniqueFd> fd) {
@@ -171,13 +180,21 @@ class DialPath {
   }
 
   void secure() {
-    if (!target_.make_tls) return finish(Status());
+    if (!target_.make_tls) return verify();
     Result<std::unique_ptr<tls::Engine>> session = target_.make_tls(target_.server_name);
     if (!session.ok()) return finish(session.status());
     target_.deadline_ms = std::max(target_.deadline_ms, loop_.now_ms() + target_.min_handshake_ms);
     auto secured = std::make_unique<TlsStream>(loop_, std::move(stream_), *std::move(session));
-    secured->handshake(left_ms(), [this](const Status& status) { finish(status); });
+    secured->handshake(left_ms(),
+                       [this](const Status& status) { status.ok() ? verify() : finish(status); });
     stream_ = std::move(secured);
+  }
+
+  void verify() {
+    if (!remembered_ || !target_.check) return finish(Status());
+    check_ = target_.check(target_.text, *stream_, [this](bool proven) {
+      finish(proven ? Status() : unavailable("an unknown server has the name's last address"));
+    });
   }
 
   loop::EventLoop& loop_;
@@ -186,6 +203,8 @@ class DialPath {
   std::optional<HttpProxy> proxy_;
   std::unique_ptr<loop::Attempt> attempt_;
   std::unique_ptr<env::ByteStream> stream_;
+  bool remembered_ = false;  // the address is from an earlier lookup
+  std::unique_ptr<loop::Attempt> check_;
   std::optional<Status> outcome_;
 };
 
@@ -216,7 +235,9 @@ class TcpDial final : public Dial {
   using Way = KnownWays::Way;
 
   Status prepare(const TcpDialerOptions& options, const std::string& text) {
-    if (options.identifies_server) target_.while_slow = loop::WhileSlow::kUseLastAnswer;
+    target_.text = text;
+    target_.may_recall = options.identifies_server;
+    target_.check = options.server_check;
     target_.unacknowledged_ms = options.unacknowledged_ms;
     Result<Address> address = parse_address(text);
     GATEHOUSE_RETURN_IF_ERROR(address.status());
@@ -246,6 +267,10 @@ class TcpDial final : public Dial {
         KnownWays::instance().note(target_.address, Way::kTunneled);
       }
       return finish(tunneled_->take_stream());
+    }
+    if (direct_->failed() && direct_->remembered()) {
+      target_.may_recall = false;
+      direct_.emplace(loop_, target_, [this] { timer_.arm(0); }).start();
     }
     const bool has_proxy = may_tunnel_ && proxy_ && proxy_->ok() && !is_loopback(target_.ip);
     const bool all_failed = direct_->failed() && (!has_proxy || (tunneled_ && tunneled_->failed()));

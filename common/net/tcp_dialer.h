@@ -11,6 +11,7 @@
 #include <memory>
 #include <string>
 
+#include "common/loop/attempt.h"
 #include "common/loop/event_loop.h"
 #include "common/loop/socket_address.h"
 #include "common/net/dialer.h"
@@ -26,6 +27,11 @@ enum class ProxyVariable : uint8_t {
   kHttps,     // HTTPS_PROXY, with or without TLS
   kByScheme,  // HTTPS_PROXY with TLS, otherwise HTTP_PROXY
 };
+
+// Finds out whether `stream` leads to the server that `address` stands for. It pauses the stream
+// and calls `done`, possibly before it returns.
+using ServerCheck = std::function<std::unique_ptr<loop::Attempt>(
+    const std::string& address, env::ByteStream& stream, UniqueFunction<void(bool proven)> done)>;
 
 struct TcpDialerOptions {
   // For the whole dial: name, connection and handshake.
@@ -46,8 +52,11 @@ struct TcpDialerOptions {
   // The local address to connect from, with port 0. By default the kernel chooses.
   loop::SocketAddress source;
   ProxyVariable proxy_variable = ProxyVariable::kNone;
-  // The protocol notices a wrong server, so a name's last address may be tried while DNS is slow.
+  // A name's last address is tried while DNS is slow or fails. Another server may have it by now,
+  // so the caller must verify each connection before using it, itself or with `server_check`.
   bool identifies_server = false;
+  // Runs on a connection to such an address. If it fails, the dial depends on the lookup.
+  ServerCheck server_check = nullptr;
   // The connection breaks when output stays unacknowledged for this long. 0: the kernel's limit.
   uint32_t unacknowledged_ms = 0;
 };

@@ -37,10 +37,13 @@ Status mismatch(const std::string& ip, const std::vector<std::string>& names) {
 
 CertificateNames::Dns CertificateNames::system_dns(loop::EventLoop& loop) {
   using Texts = std::vector<std::string>;
+  // Remembered answers are safe here: they choose no destination, and the caller has already proven
+  // that it holds a trusted certificate for the name.
   const auto addresses = [&loop](const std::string& host, Found done) {
-    return loop::resolve(
+    return loop::resolve_or_recall(
         loop, host, 0,
-        [done = std::move(done)](const Result<std::vector<loop::SocketAddress>>& found) mutable {
+        [done = std::move(done)](const Result<std::vector<loop::SocketAddress>>& found,
+                                 bool) mutable {
           Texts texts;
           if (found.ok()) {
             for (const loop::SocketAddress& address : *found) texts.push_back(address.host());

@@ -6,6 +6,7 @@
 #include "common/net/local_addresses.h"
 #include "common/rpc/typed.h"
 #include "member/options/version.h"
+#include "member/peers/peer_proof.h"
 #include "member/replica/lease_renewal.h"
 #include "member/replica/status.h"
 #include "proto/lease.pb.h"
@@ -46,6 +47,12 @@ loop::SocketAddress advertised_address(const Options& options) {
     if (address.ok() && !url.is_loopback() && !net::is_wildcard(url.address())) return *address;
   }
   return {};
+}
+
+net::TcpDialerOptions with_check(net::TcpDialerOptions options, net::ServerCheck check) {
+  options.identifies_server = true;
+  options.server_check = std::move(check);
+  return options;
 }
 
 Answer text(int status, std::string body) {
@@ -90,7 +97,6 @@ net::TcpDialerOptions peer_dialer_options(const Options& options,
   out.min_handshake_ms = kPeerHandshakeMs;
   out.reloading_tls = tls;
   out.tls_by_scheme_only = true;
-  out.identifies_server = true;
   // Any public authority vouches for hosts of their own; only the domain says whose they are.
   if (options.peer_dialing.ca_file.empty()) out.server_name = options.discovery_srv;
   if (options.gates.set_member_local_addr) out.source = advertised_address(options);
@@ -105,7 +111,8 @@ Peers::Peers(loop::EventLoop& loop, const Options& options, const Deps& deps,
       metrics_(metrics),
       logger_(std::move(logger)),
       connection_log_(logger_, "peer"),
-      dialer_(loop, peer_dialer_options(options, tls_dialing)),
+      dialer_(loop, with_check(peer_dialer_options(options, tls_dialing),
+                               peer_check(loop, deps.cluster))),
       snapshots_(loop, deps.replication, deps.files, deps.backend, deps.snap_directory, metrics),
       heartbeats_(static_cast<uint64_t>(options.heartbeat_interval.count())),
       certificate_names_(CertificateNames::system_dns(loop)),
@@ -221,6 +228,17 @@ void Peers::report_unreachable(raft::NodeId id) {
 
 void Peers::report_gone(raft::NodeId id) {
   if (replica_ != nullptr) replica_->pump().report_gone(id);
+}
+
+void Peers::note_current(raft::NodeId id, bool current) {
+  deps_.cluster.note_current(id, current);
+  // The peer may have moved. Every server checks whom a stream is meant for, but not every request,
+  // so an older connection could stay with the wrong one unnoticed.
+  const auto members = deps_.cluster.members();
+  const membership::Member* const member = members->find(id);
+  if (member == nullptr) return;
+  for (const std::string& url : member->peer_urls) pool_.retire(url);
+  for (const std::string& url : member->client_urls) pool_.retire(url);
 }
 
 void Peers::report_snapshot(raft::NodeId id, bool arrived) {

@@ -140,9 +140,7 @@ class Peers final : public replica::PeerSender,
   void report_unreachable(raft::NodeId id) override;
   void report_snapshot(raft::NodeId id, bool arrived) override;
   void report_gone(raft::NodeId id) override;
-  void note_current(raft::NodeId id, bool current) override {
-    deps_.cluster.note_current(id, current);
-  }
+  void note_current(raft::NodeId id, bool current) override;
   std::string history_claim(raft::NodeId to) const override {
     return deps_.cluster.history_claim(to);
   }

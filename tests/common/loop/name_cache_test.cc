@@ -45,29 +45,44 @@ class NameCacheThreads : public ::testing::Test {
   static NameCache::Answer address(const char* ip) { return std::vector<std::string>{ip}; }
 
   // The first address, or the error's message.
-  std::string find(const std::string& name, WhileSlow while_slow = WhileSlow::kUseLastAnswer) {
+  std::string find(const std::string& name, Fallback fallback = Fallback::kLastAnswer) {
     std::optional<std::string> found;
     const auto attempt = cache.find(
         loop, name,
-        [&](const NameCache::Answer& answer) {
+        [&](const NameCache::Answer& answer, bool from_memory) {
+          remembered = from_memory;
           found = answer.ok() ? answer->front() : answer.status().message();
         },
-        while_slow);
+        fallback);
     EXPECT_FALSE(found.has_value());
     CHECK(run_until(loop, [&] { return found.has_value(); }));
     return *found;
   }
 
-  std::string find_blocking(const std::string& name, NameCache::Answer next) {
+  // Without a fallback, so that it returns only when the lookup has ended.
+  std::string look_up(const std::string& name, NameCache::Answer next) {
     source->provide(name, std::move(next));
-    const NameCache::Answer answer = cache.find_blocking(name);
-    return answer.ok() ? answer->front() : answer.status().message();
+    return find(name, Fallback::kNone);
+  }
+
+  // What a request with a fallback gets from a failing lookup, which a second one waits for.
+  std::string recall(const std::string& name) {
+    bool ended = false;
+    const auto waiting = cache.find(loop, name, [&](const NameCache::Answer& answer, bool) {
+      EXPECT_FALSE(answer.ok());
+      ended = true;
+    });
+    loop.post([&] { source->provide(name, unavailable("timeout")); });
+    std::string found = find(name);
+    CHECK(run_until(loop, [&] { return ended; }));
+    return found;
   }
 
   std::unique_ptr<Attempt> start_unanswered(const std::string& name) {
-    return cache.find(loop, name, [](const NameCache::Answer&) { ADD_FAILURE(); });
+    return cache.find(loop, name, [](const NameCache::Answer&, bool) { ADD_FAILURE(); });
   }
 
+  bool remembered = false;  // the last answer of find()
   EventLoop loop;
   const std::shared_ptr<ScriptedSource> source = std::make_shared<ScriptedSource>();
   NameCache cache{[shared = source](const std::string& name) { return shared->look_up(name); }};
@@ -81,7 +96,8 @@ TEST_F(NameCacheThreads, SilentNamesDelayNeitherOthersNorTheEndOfTheLoop) {
   EXPECT_EQ(find("a"), "10.0.0.1");
   {
     EventLoop other;
-    const auto attempt = cache.find(other, "0", [](const NameCache::Answer&) { ADD_FAILURE(); });
+    const auto attempt =
+        cache.find(other, "0", [](const NameCache::Answer&, bool) { ADD_FAILURE(); });
   }
   waiting.clear();
   for (int i = 0; i < kSilent; ++i) source->provide(std::to_string(i), unavailable("timeout"));
@@ -91,7 +107,7 @@ TEST_F(NameCacheThreads, ALookupOutlivesItsRequest) {
   start_unanswered("a").reset();
   std::optional<NameCache::Answer> joined;
   const auto second =
-      cache.find(loop, "a", [&](NameCache::Answer answer) { joined = std::move(answer); });
+      cache.find(loop, "a", [&](NameCache::Answer answer, bool) { joined = std::move(answer); });
   source->provide("a", address("10.0.0.1"));
   ASSERT_TRUE(run_until(loop, [&] { return joined.has_value(); }));
   EXPECT_EQ(joined->status(), Status());
@@ -99,39 +115,40 @@ TEST_F(NameCacheThreads, ALookupOutlivesItsRequest) {
 }
 
 TEST_F(NameCacheThreads, TheLastGoodAnswerServesWhileALookupIsSlow) {
-  EXPECT_EQ(find_blocking("a", address("10.0.0.1")), "10.0.0.1");
+  EXPECT_EQ(look_up("a", address("10.0.0.1")), "10.0.0.1");
   EXPECT_EQ(find("a"), "10.0.0.1");
+  EXPECT_TRUE(remembered);
   source->provide("a", address("10.0.0.2"));
   // Nobody has waited for this answer.
   for (int i = 0; find("a") != "10.0.0.2"; ++i) ASSERT_LT(i, 100'000);
   source->provide("a", unavailable("timeout"));
 }
 
-TEST_F(NameCacheThreads, OtherRequestsWaitUnlessLookupsHaveBeenFailing) {
-  EXPECT_EQ(find_blocking("a", address("10.0.0.1")), "10.0.0.1");
+TEST_F(NameCacheThreads, OtherRequestsNeverGetARememberedAnswer) {
+  EXPECT_EQ(look_up("a", address("10.0.0.1")), "10.0.0.1");
+  EXPECT_EQ(look_up("a", unavailable("timeout")), "timeout");
   env::Timer late(loop, [this] { source->provide("a", address("10.0.0.2")); });
   late.arm(2 * NameCache::kPatienceMs);
-  EXPECT_EQ(find("a", WhileSlow::kWait), "10.0.0.2");
-  EXPECT_EQ(find_blocking("a", unavailable("timeout")), "10.0.0.2");
-  EXPECT_EQ(find("a", WhileSlow::kWait), "10.0.0.2");
-  source->provide("a", unavailable("timeout"));
+  EXPECT_EQ(find("a", Fallback::kNone), "10.0.0.2");
+  EXPECT_FALSE(remembered);
 }
 
 TEST_F(NameCacheThreads, OnlyADenialRemovesAName) {
-  EXPECT_EQ(find_blocking("a", unavailable("timeout")), "timeout");
-  EXPECT_EQ(find_blocking("a", address("10.0.0.1")), "10.0.0.1");
-  EXPECT_EQ(find_blocking("a", unavailable("timeout")), "10.0.0.1");
-  EXPECT_EQ(find_blocking("a", address("10.0.0.2")), "10.0.0.2");
-  EXPECT_EQ(find_blocking("a", not_found("no such host")), "no such host");
-  EXPECT_EQ(find_blocking("a", unavailable("timeout")), "timeout");
+  EXPECT_EQ(recall("a"), "timeout");
+  EXPECT_EQ(look_up("a", address("10.0.0.1")), "10.0.0.1");
+  EXPECT_EQ(recall("a"), "10.0.0.1");
+  EXPECT_TRUE(remembered);
+  EXPECT_EQ(look_up("a", address("10.0.0.2")), "10.0.0.2");
+  EXPECT_EQ(look_up("a", not_found("no such host")), "no such host");
+  EXPECT_EQ(recall("a"), "timeout");
 }
 
 TEST_F(NameCacheThreads, TheLeastRecentlyUsedNameIsForgotten) {
   for (size_t i = 0; i <= NameCache::kMaxNames; ++i) {
-    find_blocking(std::to_string(i), address("10.0.0.1"));
+    look_up(std::to_string(i), address("10.0.0.1"));
   }
-  EXPECT_EQ(find_blocking("1", unavailable("timeout")), "10.0.0.1");
-  EXPECT_EQ(find_blocking("0", unavailable("timeout")), "timeout");
+  EXPECT_EQ(recall("1"), "10.0.0.1");
+  EXPECT_EQ(recall("0"), "timeout");
 }
 
 }  // namespace
