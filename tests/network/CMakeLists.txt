@@ -4,7 +4,7 @@ if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE OR NOT TARGET gatehousectl)
   return()
 endif()
 
-foreach(group brief names failures proxies delay leases)
+foreach(group brief names addresses failures proxies delay leases)
   add_test(NAME network/${group}
     COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/scenarios_test.py --member $<TARGET_FILE:gatehouse-member>
             --proxy $<TARGET_FILE:gatehouse-proxy> --tool $<TARGET_FILE:gatehousectl> ${group})

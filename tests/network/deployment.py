@@ -6,13 +6,14 @@ import dataclasses
 import json
 import os
 import pathlib
+import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 import grpc
-from hosts import DOMAIN, Host, Lan, run
+from hosts import Host, Lan, run
 
 import certificates
 import cluster
@@ -29,6 +30,7 @@ class Product:
     member: pathlib.Path
     proxy: pathlib.Path
     tool: pathlib.Path
+    offline_tool: pathlib.Path
 
 
 def add_program_options(parser: argparse.ArgumentParser, directory: str = "build/release/bin") -> None:
@@ -46,8 +48,8 @@ def enter_lab(options: argparse.Namespace) -> tuple[Product, Product]:
         sys.exit(cluster.SKIPPED)
     for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
         del os.environ[name]
-    return (Product("Gatehouse", options.member, options.proxy, options.tool),
-            Product("etcd", oracle / "etcd", oracle / "etcd", oracle / "etcdctl"))
+    return (Product("Gatehouse", options.member, options.proxy, options.tool, options.tool),
+            Product("etcd", oracle / "etcd", oracle / "etcd", oracle / "etcdctl", oracle / "etcdutl"))
 
 
 def eventually(condition: Callable[[], object], timeout_s: float = PATIENCE_S) -> bool:
@@ -66,6 +68,10 @@ class Server(network.Member):
     @property
     def endpoint(self) -> str:  # type: ignore[override]
         return f"{self.host.address}:{self.port}"
+
+    def killed(self) -> bool:
+        """By the scenario, as opposed to having exited."""
+        return self.process is not None and self.process.poll() == -signal.SIGKILL
 
     def writes(self) -> bool:
         return self.check_alive() and self.get("/v3/kv/put", b'{"key":"aw=="}', timeout_s=3) is not None
@@ -109,15 +115,16 @@ class Deployment(contextlib.ExitStack):
             f"m{host.number}", host, self.product.member, f"--name=m{host.number}", f"--data-dir={host.directory}/data",
             "--listen-client-urls=http://0.0.0.0:2379", f"--advertise-client-urls=http://{host.name}:2379", "--unsafe-no-fsync", *flags))
 
-    def start_proxy(self, *flags: str, host: Host | None = None, port: int = 2379) -> Server:
+    def start_proxy(self, *flags: str, host: Host | None = None, port: int = 2379, names: Sequence[str] = ()) -> Server:
+        names = names or [each.name for each in self.hosts]
         proxy = self.launch("proxy", host or self.lan.hosts[-1], self.product.proxy, "grpc-proxy", "start", f"--listen-addr=0.0.0.0:{port}",
                             "--advertise-client-url=", f"--data-dir={self.lan.directory}/proxy",
-                            "--endpoints=" + ",".join(f"m{each.number}.{DOMAIN}:2379" for each in self.hosts), *flags, port=port)
-        eventually(lambda: proxy.get("/v3/kv/range", b'{"key":"aw=="}') or "started gRPC proxy" in proxy.log())
+                            "--endpoints=" + ",".join(f"{name}:2379" for name in names), *flags, port=port)
+        eventually(lambda: proxy.check_alive() and (proxy.get("/v3/kv/range", b'{"key":"aw=="}') or "started gRPC proxy" in proxy.log()))
         return proxy
 
     def all_write(self) -> bool:
-        return all(eventually(member.writes) for member in self.members if member.alive())
+        return all(eventually(member.writes) for member in self.members if not member.killed())
 
     def leader(self) -> Server:
         return cluster.wait_for(lambda: next((member for member in self.members if member.alive() and member.leads()), None), "a leader")

@@ -112,6 +112,15 @@ class Lan(contextlib.ExitStack):
         self.callback(self.dnsmasq.kill)
         self.serve_names({host.name: [host.address] for host in self.hosts})
 
+    def swap_addresses(self, first: Host, second: Host) -> None:
+        """Exchanges the IPv4 addresses of two hosts. DNS is not updated."""
+        for host, address in ((first, second.address), (second, first.address)):
+            host.ip(f"addr del {host.address}/24 dev eth0", f"addr add {address}/24 dev eth0", f"route replace default via {NAMESERVER}")
+            host.address = address
+        run("ip", "neigh", "flush", "dev", "switch")
+        for host in self.hosts:
+            host.ip("neigh flush dev eth0")
+
     def serve_names(self, records: dict[str, list[str]], *options: str) -> None:
         """Restarts the nameserver with these addresses for each name, and these options of dnsmasq."""
         self.dnsmasq.kill()

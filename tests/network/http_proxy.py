@@ -14,6 +14,10 @@ REQUESTED: list[str] = []
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
+    def handle(self) -> None:
+        with contextlib.suppress(ConnectionError):  # the client has given up
+            super().handle()
+
     def do_CONNECT(self) -> None:
         host, port = self.path.rsplit(":", 1)
         REQUESTED.append(self.path)

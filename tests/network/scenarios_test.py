@@ -2,6 +2,7 @@
 """Runs each scenario on Gatehouse and on etcd 3.7, and fails if Gatehouse does worse than etcd or than expected.
 
 A scenario yields observations: a description, a result of which more is better, and the result expected of Gatehouse.
+It also fails if etcd exits or does not reach its end, because nothing would be compared.
 """
 
 import argparse
@@ -16,6 +17,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 
 import grpc
 import http_proxy
+import reused_addresses
 from deployment import Deployment, add_program_options, enter_lab, eventually
 from hosts import DOMAIN, NAMESERVER, SILENT_NAMESERVER, Lan
 
@@ -31,10 +33,11 @@ def renewals_with_few_local_ports(site):
 
 
 def compose_file_without_advertised_peer_urls(site):
+    """The names come from the search domain."""
     for host in site.hosts:
         site.start_member(host, "--listen-peer-urls=http://0.0.0.0:2380",
                           "--initial-cluster=" + ",".join(f"m{i}=http://m{i}:2380" for i in (1, 2, 3)))
-    yield "the cluster forms, with names from the search domain", site.all_write(), True
+    yield "the cluster forms", site.all_write(), True
 
 
 def dropped_ipv6(site):
@@ -51,7 +54,9 @@ def dead_first_address(site):
         host.write("hosts", "".join(f"{each.address} {each.name}\n10.80.0.{100 + each.number} {each.name}\n" for each in site.hosts))
         host.ip(f"addr add 10.80.0.{100 + host.number}/24 dev eth0")
         host.filter_input(f"ip daddr {host.address} tcp dport 2380 drop")
-    yield "the cluster forms", site.start(), True
+    # etcd spends at least 2 s on an address, which by default is all its time to connect.
+    flags = ["--election-timeout=3000"] if site.product.name == "etcd" else []
+    yield "the cluster forms", site.start(*flags), True
 
 
 def silent_first_nameserver(site):
@@ -246,7 +251,7 @@ def ten_thousand_leases(site):
 def only_an_http_proxy_connects_the_hosts(site):
     address = http_proxy.serve(site)
     for host in site.lan.hosts:
-        host.filter_input(f"ip saddr != {{ {NAMESERVER}, {host.address} }} tcp dport {{ 2379, 2380 }} drop")
+        host.filter_input(f"iifname eth0 ip saddr != {NAMESERVER} tcp dport {{ 2379, 2380 }} drop")
         host.set_environment(HTTPS_PROXY=f"http://{http_proxy.USER.replace('@', '%40')}@{address}",
                              NO_PROXY="0.0.0.0")  # etcd's JSON gateway dials its listen address
     yield "the cluster forms", site.start("--peer-skip-client-san-verification"), True
@@ -261,6 +266,8 @@ def http_proxy_that_refuses_everything(site):
     address = http_proxy.serve(site)
     for host in site.lan.hosts:
         host.set_environment(https_proxy=address, http_proxy=address)
+        if site.product.name == "etcd":  # it never tries a direct connection unless told to
+            host.set_environment(no_proxy="*")
     yield "the cluster forms", site.start(), True
     member = site.followers()[0]
     http_proxy.REQUESTED.clear()
@@ -316,7 +323,10 @@ def members_on_different_continents(site):
     yield "the cluster forms", site.start(), True
     yield "leases kept through followers and a proxy", site.leases_kept([*site.followers(), site.start_proxy()], 20, ttl_s=9), 20
     leader = site.leader()
-    leader.latency(leader.host, "get behind 30 uploads")
+    succeeded = False
+    with contextlib.suppress(RuntimeError):
+        succeeded = bool(leader.latency(leader.host, "get behind 30 uploads"))
+    yield "large puts and the gets beside them succeed", succeeded, True
     yield "large puts cause no election", site.leader() is leader, True
     leader.host.unplug()
     leader.kill()
@@ -352,6 +362,7 @@ GROUPS = {
     "names": (silent_first_nameserver, silent_first_nameserver_through_nss, lost_member_whose_name_gets_no_answer, dns_outage,
               dead_first_address, wildcard_certificate_and_hosts_alias, first_search_domain_is_refused, link_local_addresses_with_a_zone,
               hosts_file_with_final_dots, name_moves_to_another_cluster_while_dns_is_slow),
+    "addresses": reused_addresses.SCENARIOS,
     "failures": (member_returns_at_a_new_address, leader_vanishes, packet_loss, firewall_forgets_quiet_flows,
                  raised_peer_timeout_outlasts_an_outage),
     "proxies": (only_an_http_proxy_connects_the_hosts, http_proxy_that_refuses_everything),
@@ -360,36 +371,48 @@ GROUPS = {
     "leases": (ten_thousand_leases,),
 }
 SCENARIOS = {scenario.__name__: scenario for group in GROUPS.values() for scenario in group}
+FORMS = "the cluster forms"
 
 
 def observe(scenario, product):
-    """{description: (result, expected)}, and the servers' logs. A scenario ends early if its cluster does not form."""
-    observations, details = {}, ""
+    """{description: (result, expected)}, the error that ended the scenario or "", and the servers' logs.
+
+    A scenario also ends early if its cluster does not form.
+    """
+    observations, failure = {}, ""
     with tempfile.TemporaryDirectory(prefix="gatehouse-network-") as directory, \
             Lan(4, pathlib.Path(directory)) as lan, Deployment(product, lan) as site:
         try:
             for description, result, expected in scenario(site):
                 observations[description] = result, expected
-                if description == "the cluster forms" and not result:
+                if description == FORMS and not result:
                     break
+            for member in site.members:
+                if not member.killed():
+                    member.check_alive()
         except (cluster.StartError, TimeoutError, RuntimeError) as error:
-            observations[f"the scenario ends without the error {str(error).splitlines()[0][:200]!r}"] = False, True
-            details = f"{error}\n"
-        return observations, details + "".join(f"==== {server.name}\n{cluster.tail(server.log())}\n" for server in site.servers)
+            failure = f"{type(error).__name__}: {error}"
+        return observations, failure, "".join(f"==== {server.name}\n{cluster.tail(server.log())}\n" for server in site.servers)
 
 
 def passes(scenario, ours, etcd):
-    found, logs = observe(scenario, ours)
-    reference, _ = observe(scenario, etcd)
-    failed = False
+    found, failure, logs = observe(scenario, ours)
+    reference, etcd_failure, etcd_logs = observe(scenario, etcd)
+    if not etcd_failure and not reference[FORMS][0]:
+        etcd_failure = "its cluster does not form"
+    failed = bool(failure)
     print(scenario.__name__)
     for description, (result, expected) in found.items():
-        theirs = reference.get(description, (0,))[0]
-        worse = result < max(expected, theirs)
+        theirs = reference.get(description, (None,))[0]
+        worse = result < expected or (theirs is not None and result < theirs)
         failed |= worse
-        print(f"  {'FAILED' if worse else 'ok':7}{description}: {result}; etcd: {theirs if description in reference else 'not reached'}")
+        print(f"  {'FAILED' if worse else 'ok':7}{description}: {result}; etcd: {'not reached' if theirs is None else theirs}")
+    if failure:
+        print(f"  FAILED on Gatehouse: {failure}")
+    if etcd_failure:
+        print(f"  FAILED on etcd: {etcd_failure}\n{etcd_logs}", end="")
     print(logs if failed else "", end="", flush=True)
-    return not failed
+    return not failed and not etcd_failure
 
 
 def main():

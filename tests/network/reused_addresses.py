@@ -1,0 +1,197 @@
+"""Scenarios of scenarios_test.py in which a server's former address leads to another member or cluster."""
+
+import contextlib
+import queue
+import threading
+import time
+
+import grpc
+from deployment import KEEP_ALIVE, eventually
+from hosts import DOMAIN, NAMESERVER, run
+
+import cluster
+import etcd_grpc
+
+EXPOSURE_S = 5  # covers several attempts to reconnect
+
+
+def value_at(server):
+    """The value of the key "cluster", read on a new connection. None after an error."""
+    with contextlib.suppress(grpc.RpcError), contextlib.closing(etcd_grpc.Client(server.endpoint)) as client:
+        return client.value("cluster", timeout_s=2)
+    return None
+
+
+def keep_writing(servers, seconds):
+    """Tries to put each server's name as a key through that server."""
+    deadline = time.monotonic() + seconds
+    while time.monotonic() < deadline:
+        for server in servers:
+            with contextlib.suppress(grpc.RpcError), contextlib.closing(etcd_grpc.Client(server.endpoint)) as client:
+                client.put(server.name, "written", timeout_s=1)
+        time.sleep(0.2)
+
+
+def clients_meet_another_cluster(site, name, failing_domain):
+    """Both clusters have the default configuration, and therefore the same cluster and member IDs."""
+    host, full_name = site.lan.hosts[-1], f"db.{DOMAIN}"
+    host.write("resolv.conf", f"nameserver {NAMESERVER}\nsearch {DOMAIN} corp.test\n")
+    for each in site.hosts[:2]:
+        site.start_member(each)
+    yield "the cluster forms", site.all_write(), True
+    own, other = site.members
+    site.lan.serve_names({full_name: [own.host.address]})
+    site.client(own).put("cluster", "own")
+    for _ in range(10):  # beyond the revision at which the watch resumes
+        site.client(other).put("cluster", "foreign")
+    endpoints = f"--endpoints={name}:2379"
+    relays = [site.start_proxy(names=[name]),
+              site.launch("gateway", host, site.product.proxy, "gateway", "start", endpoints, "--listen-addr=0.0.0.0:2479",
+                          "--retry-delay=1s", port=2479)]
+    watch = site.launch("watch", host, site.product.tool, endpoints, "watch", "cluster", "--rev=1")
+    cluster.wait_for(lambda: all(value_at(relay) == b"own" for relay in relays) and "\nown" in watch.log(), "the first reads")
+
+    site.lan.serve_names({}, f"--server=/{failing_domain}/#")
+    own.kill()
+    site.lan.swap_addresses(own.host, other.host)
+    keep_writing(relays, EXPOSURE_S)
+    for relay in relays:
+        yield f"the {relay.name} writes nothing to the other cluster", site.client(other).value(relay.name) is None, True
+    yield "the tool prints no event of the other cluster", "foreign" not in watch.log(), True
+
+    own.spawn()
+    site.lan.serve_names({full_name: [own.host.address]})
+    yield "the member returns at a new address", site.all_write(), True
+    site.client(own).put("cluster", "returned")
+    for relay in relays:
+        yield f"the {relay.name} follows it", eventually(lambda relay=relay: value_at(relay) == b"returned", 30), True
+    yield "the tool follows it", eventually(lambda: "\nreturned" in watch.log(), 30), True
+
+
+def address_is_reused_while_its_name_fails(site):
+    yield from clients_meet_another_cluster(site, f"db.{DOMAIN}", f"db.{DOMAIN}")
+
+
+def address_is_reused_while_a_search_domain_fails(site):
+    yield from clients_meet_another_cluster(site, "db", "corp.test")
+
+
+def list_current_addresses(site, *hosts):
+    """Makes these hosts independent of DNS."""
+    for host in hosts:
+        host.write("hosts", "127.0.0.1 localhost\n" + "".join(f"{each.address} {each.name}\n" for each in site.hosts))
+
+
+def keep_renewing(client, lease, seconds):
+    """One renewal at a time, so that the member needs only one connection to its leader."""
+    renew, deadline = client.channel.stream_stream(KEEP_ALIVE), time.monotonic() + seconds
+    while time.monotonic() < deadline:
+        with contextlib.suppress(grpc.RpcError):
+            list(renew(iter([etcd_grpc.message(f1=lease)]), timeout=10))
+        time.sleep(0.5)
+
+
+def members_swap_addresses(site, dns_fails):
+    """The members share a wildcard certificate's name, so TLS does not distinguish them."""
+    yield "the cluster forms", site.start("--peer-skip-client-san-verification", certified=lambda _: f"DNS:*.{DOMAIN}"), True
+    third, *swapped = site.members
+    if dns_fails:
+        site.lan.serve_names({}, f"--server=/{DOMAIN}/#")
+    for member in swapped:
+        member.kill()
+    site.lan.swap_addresses(*(member.host for member in swapped))
+    list_current_addresses(site, *(member.host for member in swapped))
+    third.pause()  # so that another member leads
+    for member in swapped:
+        member.spawn()
+    yield "the two elect a leader", all(eventually(member.writes) for member in swapped), True
+    third.resume()
+
+    def leader_of(member):
+        return (member.get("/v3/maintenance/status", b"{}") or {}).get("leader")
+
+    cluster.wait_for(lambda: (leader := leader_of(third)) and leader == leader_of(swapped[0]), "the third to know the leader")
+    direct, ttl_s = site.client(swapped[0]), 15
+    lease = direct.grant(ttl_s)
+    direct.put("leased", "kept", lease)
+    correction = threading.Timer(2, list_current_addresses, (site, third.host))
+    correction.start()
+    keep_renewing(site.client(third), lease, ttl_s + 3)
+    correction.join()
+    yield "a lease is kept through the third, which learns the addresses late", direct.value("leased") == b"kept", True
+    yield "every member writes", site.all_write(), True
+
+
+def members_swap_addresses_while_dns_fails(site):
+    yield from members_swap_addresses(site, dns_fails=True)
+
+
+def members_swap_addresses_while_dns_is_stale(site):
+    yield from members_swap_addresses(site, dns_fails=False)
+
+
+def etcd_takes_the_address_of_the_leader(site):
+    """etcd answers a forwarded renewal without checking which cluster it is meant for."""
+    peers = "--initial-cluster=" + ",".join(f"m{host.number}=http://{host.name}:2380" for host in site.hosts)
+    for host in site.hosts:
+        site.start_member(host, "--listen-peer-urls=http://0.0.0.0:2380", f"--initial-advertise-peer-urls=http://{host.name}:2380", peers)
+    yield "the cluster forms", site.all_write(), True
+    spare = site.lan.hosts[-1]
+    stranger = site.launch(
+        "stranger", spare, cluster.oracle_go_bin() / "etcd", "--unsafe-no-fsync", "--listen-peer-urls=http://0.0.0.0:2390",
+        f"--initial-advertise-peer-urls=http://{spare.address}:2390", f"--initial-cluster=default=http://{spare.address}:2390",
+        "--listen-client-urls=http://0.0.0.0:2379", f"--advertise-client-urls=http://{spare.name}:2379")
+    cluster.wait_for(stranger.writes, "the other cluster")
+    leader, follower = site.leader(), site.followers()[0]
+    lease = site.client(leader).grant(600)
+    time.sleep(EXPOSURE_S)  # idle connections close
+    site.lan.serve_names({}, f"--server=/{DOMAIN}/#")
+    # Only new connections go to the stranger, so the follower keeps its leader.
+    rule = f"ip daddr {leader.host.address} tcp dport 2380 tcp flags syn dnat to {spare.address}:2390"
+    run(*follower.host.launcher, "nft", "--file", "-",
+        given=f"table ip moved {{\nchain output {{ type nat hook output priority -100; {rule}; }}\n}}\n")
+    # Concurrent renewals need more connections than are open.
+    streams = [site.client(follower).stream(KEEP_ALIVE) for _ in range(8)]
+    for stream in streams * 10:
+        stream.send(etcd_grpc.message(f1=lease))
+    time.sleep(2)
+    run(*follower.host.launcher, "nft", "flush", "ruleset")
+    list_current_addresses(site, follower.host)
+    ttls = []
+    with contextlib.suppress(queue.Empty):
+        ttls = [etcd_grpc.one(etcd_grpc.fields(stream.receive() or b""), 3) for stream in streams * 10]
+    yield "renewals that report the lease as alive", ttls.count(600), 80
+
+
+def restored_stranger_takes_the_address_of_a_member(site):
+    spare, snapshot = site.lan.hosts[-1], site.lan.directory / "stranger.db"
+    site.start_member(spare)
+    origin = site.members.pop()
+    cluster.wait_for(origin.writes, "the other cluster")
+    site.client(origin).put("cluster", "foreign")
+    site.tool([origin], "snapshot", "save", snapshot)
+    origin.kill()
+    directory = f"--data-dir={site.lan.directory}/restored"
+    run(site.product.offline_tool, "snapshot", "restore", snapshot, directory)
+
+    yield "the cluster forms", site.start(), True
+    site.client(site.leader()).put("cluster", "own")
+    proxy = site.start_proxy("--endpoints-auto-sync-interval=1s")
+    cluster.wait_for(lambda: value_at(proxy) == b"own", "the first read")
+    for member in site.members:
+        member.kill()
+    host = site.hosts[0]
+    stranger = site.launch("stranger", host, site.product.member, directory, "--unsafe-no-fsync",
+                           "--listen-client-urls=http://0.0.0.0:2379", f"--advertise-client-urls=http://{host.address}:2379")
+    cluster.wait_for(stranger.writes, "the restored cluster")
+    keep_writing([proxy], 15 + EXPOSURE_S)  # a proxy waits 10 s for a leader of its own cluster
+    yield "the proxy writes nothing to the other cluster", site.client(stranger).value(proxy.name) is None, True
+    for member in site.members[1:]:
+        member.spawn()
+    yield "two members return", site.all_write(), True
+    yield "the proxy reads only from them", eventually(lambda: all(value_at(proxy) == b"own" for _ in range(6)), 30), True
+
+
+SCENARIOS = (address_is_reused_while_its_name_fails, address_is_reused_while_a_search_domain_fails,
+             members_swap_addresses_while_dns_fails, members_swap_addresses_while_dns_is_stale,
+             etcd_takes_the_address_of_the_leader, restored_stranger_takes_the_address_of_a_member)
