@@ -8,6 +8,7 @@
 
 #include "common/net/tcp_dialer.h"
 #include "member/membership/cluster.h"
+#include "member/membership/history_record.h"
 
 namespace gatehouse::member {
 
