@@ -323,9 +323,11 @@ def members_on_different_continents(site):
     yield "the cluster forms", site.start(), True
     yield "leases kept through followers and a proxy", site.leases_kept([*site.followers(), site.start_proxy()], 20, ttl_s=9), 20
     leader = site.leader()
-    succeeded = False
-    with contextlib.suppress(RuntimeError):
+    try:
         succeeded = bool(leader.latency(leader.host, "get behind 30 uploads"))
+    except RuntimeError as error:
+        print(f"{site.product.name}: {error}")
+        succeeded = False
     yield "large puts and the gets beside them succeed", succeeded, True
     yield "large puts cause no election", site.leader() is leader, True
     leader.host.unplug()
