@@ -30,10 +30,12 @@ bool waits_for_other_clients(std::string_view path) {
 }
 
 net::TcpDialerOptions dialer_options(const RouteOptions& options,
-                                     const tls::ReloadingContext* context) {
+                                     const tls::ReloadingContext* context,
+                                     bool identifies_server = false) {
   net::TcpDialerOptions dialer{.proxy_variable = net::ProxyVariable::kHttps};
   dialer.timeout_ms = options.connect_timeout_ms;
   dialer.reloading_tls = context;
+  dialer.identifies_server = identifies_server;
   dialer.server_name = options.tls_server_name;
   return dialer;
 }
@@ -43,6 +45,12 @@ bool speaks_tls(const std::string& address, bool unless_stated) {
   const Result<net::Address> parsed = net::parse_address(address);
   if (!parsed.ok() || parsed->security == net::Address::Security::kClear) return false;
   return parsed->security == net::Address::Security::kTls || unless_stated;
+}
+
+bool has_host_name(const std::string& address) {
+  const Result<net::Address> parsed = net::parse_address(address);
+  return parsed.ok() && parsed->kind == net::Address::Kind::kTcp &&
+         !loop::SocketAddress::ip(parsed->host, parsed->port).ok();
 }
 
 void add_mirror_metrics(metrics::Registry& registry, const mirror::Mirrors& mirrors) {
@@ -99,6 +107,9 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
       clear_(loop, dialer_options(options, nullptr)),
       tls_(loop, dialer_options(options, shared.member_tls.get())),
       http_tls_(loop, dialer_options(options, shared.member_http_tls.get())),
+      fallback_clear_(loop, dialer_options(options, nullptr, /*identifies_server=*/true)),
+      fallback_tls_(loop,
+                    dialer_options(options, shared.member_tls.get(), /*identifies_server=*/true)),
       server_metrics_(shared.registry),
       call_log_(server_metrics_, shared.logger),
       server_(options.server,
@@ -114,6 +125,11 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
             if (shared.call_limits) upstream.call_limits = &*shared.call_limits;
             upstream.connection_for = [this](const std::string& address) {
               return connection_for(address);
+            };
+            upstream.fallback_dialer_for = [this](const std::string& address) -> net::Dialer* {
+              if (!has_host_name(address)) return nullptr;
+              return speaks_tls(address, options_.tls_unless_stated) ? &fallback_tls_
+                                                                     : &fallback_clear_;
             };
             return upstream;
           }(),

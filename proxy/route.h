@@ -161,6 +161,9 @@ class Route {
   net::TcpDialer clear_;
   net::TcpDialer tls_;
   net::TcpDialer http_tls_;
+  // See upstream::Options::fallback_dialer_for.
+  net::TcpDialer fallback_clear_;
+  net::TcpDialer fallback_tls_;
   rpc::ServerMetrics server_metrics_;
   CallLog call_log_;
   usage::Recorder recorder_{

@@ -51,14 +51,25 @@ std::string authority_of(std::string_view address) {
 
 class Subchannel::Impl final : public HttpCall::Owner,
                                public ClientConnection::Listener,
+                               public CallTarget,
                                private env::TurnEndHook {
  public:
   Impl(Subchannel& self, env::Executor& executor, net::Dialer& dialer, env::Entropy& entropy,
        std::string address, SubchannelOptions options, Subchannel::Listener* listener);
   ~Impl() override;
 
+  std::unique_ptr<ClientCall> start_verified(std::string_view path, const CallOptions& options,
+                                             ClientHandler& handler);
+  // The target of Subchannel::unverified().
   std::unique_ptr<ClientCall> start(std::string_view path, const CallOptions& options,
-                                    ClientHandler& handler);
+                                    ClientHandler& handler) override;
+  bool has_unverified() const {
+    return std::ranges::any_of(connections_, [](const Connection& each) {
+      return each.was_ready && !each.given_up && !each.verified;
+    });
+  }
+  void admit();
+  void fail_waiting(const Status& why);
   void connect_now();
   void drain();
   size_t end_silent(uint64_t since_ms, const Status& why);
@@ -79,6 +90,7 @@ class Subchannel::Impl final : public HttpCall::Owner,
   struct Connection {
     std::unique_ptr<ClientConnection> link;
     bool was_ready = false;
+    bool verified = false;
     bool given_up = false;  // canceled, draining or lost, and already handled
     uint64_t ready_at_ms = 0;
   };
@@ -93,13 +105,13 @@ class Subchannel::Impl final : public HttpCall::Owner,
   // env::TurnEndHook
   void on_turn_end() override;
 
-  bool try_open(HttpCall& call, std::string_view path, const Metadata& metadata);
+  bool try_open(HttpCall& call, std::string_view path, const Metadata& metadata,
+                bool verified = true);
   void open_waiting();
   void connect_for_waiting();
   void connect();
   void retry();
   void give_up(Connection& connection);
-  void fail_waiting();
   Status unreachable() const;
   size_t count(ClientConnection::State state) const;
   size_t usable() const;  // connections that take calls, now or soon
@@ -142,6 +154,7 @@ Subchannel::Impl::Impl(Subchannel& self, env::Executor& executor, net::Dialer& d
       listener_(listener),
       backoff_(options_.backoff),
       backoff_timer_(executor, [this] { retry(); }) {
+  CHECK(listener_ != nullptr || !options_.verify_connections);
   head_.method = "POST";
   head_.scheme = options_.tls || address_.starts_with("https://") ? "https" : "http";
   head_.authority = options_.authority.empty() ? authority_of(address_) : options_.authority;
@@ -156,9 +169,9 @@ Subchannel::Impl::~Impl() {
 
 // ---- calls
 
-std::unique_ptr<ClientCall> Subchannel::Impl::start(std::string_view path,
-                                                    const CallOptions& options,
-                                                    ClientHandler& handler) {
+std::unique_ptr<ClientCall> Subchannel::Impl::start_verified(std::string_view path,
+                                                             const CallOptions& options,
+                                                             ClientHandler& handler) {
   auto call = std::make_unique<HttpCall>(executor_, *this, options, handler);
   waiting_.push_back(*call);
   if (options.deadline_ms && *options.deadline_ms <= executor_.now_ms()) {
@@ -180,8 +193,28 @@ std::unique_ptr<ClientCall> Subchannel::Impl::start(std::string_view path,
   return call;
 }
 
-bool Subchannel::Impl::try_open(HttpCall& call, std::string_view path, const Metadata& metadata) {
+std::unique_ptr<ClientCall> Subchannel::Impl::start(std::string_view path,
+                                                    const CallOptions& options,
+                                                    ClientHandler& handler) {
+  auto call = std::make_unique<HttpCall>(executor_, *this, options, handler);
+  waiting_.push_back(*call);
+  if (!try_open(*call, path, options.metadata, /*verified=*/false)) {
+    call->fail_unsent(unavailable("the new connection to " + address_ + " accepts no calls"));
+  }
+  return call;
+}
+
+void Subchannel::Impl::admit() {
   for (Connection& connection : connections_) {
+    if (connection.was_ready) connection.verified = true;
+  }
+  open_waiting();
+}
+
+bool Subchannel::Impl::try_open(HttpCall& call, std::string_view path, const Metadata& metadata,
+                                bool verified) {
+  for (Connection& connection : connections_) {
+    if (connection.verified != verified) continue;
     if (connection.given_up || !connection.link->can_open()) continue;
     http::Headers& headers = head_.headers;
     head_.path = path;
@@ -217,7 +250,7 @@ void Subchannel::Impl::on_call_over(HttpCall& call) { call.list->remove(call); }
 
 std::string Subchannel::Impl::waiting_for() const {
   std::string text = "a connection to " + address_;
-  if (state_ == ChannelState::kReady) text = "a free stream to " + address_;
+  if (state_ == ChannelState::kReady && !has_unverified()) text = "a free stream to " + address_;
   if (!last_error_.ok()) text += ", last error: " + last_error_.message();
   return text;
 }
@@ -228,8 +261,8 @@ Status Subchannel::Impl::unreachable() const {
   return unavailable(address_ + ": " + why);
 }
 
-void Subchannel::Impl::fail_waiting() {
-  while (!waiting_.empty()) waiting_.first()->fail_unsent(unreachable());
+void Subchannel::Impl::fail_waiting(const Status& why) {
+  while (!waiting_.empty()) waiting_.first()->fail_unsent(why);
 }
 
 // ---- connections
@@ -248,6 +281,7 @@ void Subchannel::Impl::connect() {
   backoff_timer_.cancel();
   attempt_at_ms_ = executor_.now_ms();
   Connection connection;
+  connection.verified = !options_.verify_connections;
   connection.link =
       std::make_unique<ClientConnection>(executor_, dialer_, address_, options_.connection, *this);
   connections_.push_back(std::move(connection));
@@ -265,6 +299,8 @@ void Subchannel::Impl::retry() {
 
 void Subchannel::Impl::connect_for_waiting() {
   if (waiting_.empty() || backoff_timer_.armed()) return;
+  const auto pending = [](const Connection& each) { return !each.given_up && !each.verified; };
+  if (std::ranges::any_of(connections_, pending)) return;
   const size_t connecting = count(ClientConnection::State::kConnecting);
   const size_t ready = count(ClientConnection::State::kReady);
   if (connecting == 0 && ready < options_.max_connections) connect();
@@ -315,6 +351,7 @@ void Subchannel::Impl::on_connection_state(ClientConnection& link, ClientConnect
       failing_ = false;
       if (!quick_loss_) backoff_.reset();
       update_state();
+      if (!found->verified) listener_->on_unverified_connection();
       open_waiting();
       break;
     case ClientConnection::State::kDraining:
@@ -352,7 +389,7 @@ void Subchannel::Impl::give_up(Connection& connection) {
       backoff_timer_.arm(due > now ? due - now : 0);
     }
     if (usable() == 0 && !backoff_timer_.armed()) connect();
-    if (usable() == 0 && failing_ && options_.fail_fast) fail_waiting();
+    if (usable() == 0 && failing_ && options_.fail_fast) fail_waiting(unreachable());
   }
   update_state();
   connect_for_waiting();
@@ -398,8 +435,12 @@ Subchannel::~Subchannel() = default;
 
 std::unique_ptr<ClientCall> Subchannel::start(std::string_view path, const CallOptions& options,
                                               ClientHandler& handler) {
-  return impl_->start(path, options, handler);
+  return impl_->start_verified(path, options, handler);
 }
+bool Subchannel::has_unverified() const { return impl_->has_unverified(); }
+CallTarget& Subchannel::unverified() { return *impl_; }
+void Subchannel::admit() { impl_->admit(); }
+void Subchannel::fail_waiting(const Status& why) { impl_->fail_waiting(why); }
 void Subchannel::connect_now() { impl_->connect_now(); }
 void Subchannel::reset_backoff() { impl_->reset_backoff(); }
 void Subchannel::drain() { impl_->drain(); }

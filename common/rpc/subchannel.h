@@ -56,6 +56,9 @@ struct SubchannelOptions {
   size_t max_waiting_calls = 10'000;
   // Connections used side by side once the peer's stream limit is reached on those there are.
   size_t max_connections = 4;
+  // A new connection carries only the calls of Subchannel::unverified() until admit() is called.
+  // Other calls wait as they do for a connection. Requires a listener.
+  bool verify_connections = false;
 };
 
 class Subchannel final : public CallTarget {
@@ -66,6 +69,8 @@ class Subchannel final : public CallTarget {
     // between. `why` is the last error in kTransientFailure, otherwise OK.
     virtual void on_subchannel_state(Subchannel& subchannel, ChannelState state,
                                      const Status& why) = 0;
+    // With verify_connections: a new connection is ready. Must not start calls.
+    virtual void on_unverified_connection() {}
 
    protected:
     ~Listener() = default;
@@ -83,6 +88,15 @@ class Subchannel final : public CallTarget {
   // kMaybe.
   std::unique_ptr<ClientCall> start(std::string_view path, const CallOptions& options,
                                     ClientHandler& handler) override;
+
+  // With verify_connections: whether a connection awaits admit(). At most one does at a time.
+  bool has_unverified() const;
+  // Starts calls on that connection. They fail if there is none.
+  CallTarget& unverified();
+  // Opens that connection to all calls.
+  void admit();
+  // Ends the waiting calls with `why` and Executed::kNo.
+  void fail_waiting(const Status& why);
 
   // Connects if it is idle, and skips what is left of a back-off delay.
   void connect_now();

@@ -6,21 +6,23 @@
 #include <utility>
 
 #include "etcd/errors.h"
-#include "etcd/history.h"
-#include "etcd/history_metadata.h"
 #include "proxy/upstream/account.h"
 #include "proxy/upstream/call.h"
 
 namespace gatehouse::upstream {
 
 namespace {
-constexpr std::string_view kStatusPath = "/etcdserverpb.Maintenance/Status";
 // After a probe has had its time: what has come meanwhile and was not read yet is read by then.
 // This process may have stood still, not the member.
 constexpr uint64_t kReadMs = 20;
 
 // How long the other loops wait for a shared probe that is due.
 uint64_t slack_ms(uint64_t interval_ms) { return std::min(LagMonitor::kRoundMs, interval_ms / 2); }
+
+rpc::SubchannelOptions with_verification(rpc::SubchannelOptions options) {
+  options.verify_connections = true;
+  return options;
+}
 
 }  // namespace
 
@@ -34,8 +36,10 @@ Endpoint::Endpoint(Upstream& upstream, std::string address)
       logger_(upstream.logger()),
       metrics_(upstream.metrics_, address_),
       tells_health_(options_.tell_health),
-      connection_(executor_, upstream.dialer_for_(address_), upstream.entropy(), address_,
-                  options_.connection_for(address_), this),
+      dialer_(upstream.dialer_for_(address_),
+              options_.fallback_dialer_for ? options_.fallback_dialer_for(address_) : nullptr),
+      connection_(executor_, dialer_, upstream.entropy(), address_,
+                  with_verification(options_.connection_for(address_)), this),
       read_probe_(executor_, connection_, options_.account, [this] { publish_probe(); }),
       probe_timer_(executor_, [this] { probe(); }),
       silence_timer_(executor_, [this] { leave_if_silent(); }),
@@ -63,7 +67,7 @@ Endpoint::Rank Endpoint::rank() const {
   switch (connection_.state()) {
     case rpc::ChannelState::kReady:
       // It may have been restarted with other data, so even a member without a leader is safer.
-      if (!history_.current() && upstream_.history_.expected_id() != 0) return Rank::kConnecting;
+      if (!admitted_) return Rank::kConnecting;
       if (health_ == Health::kSilent) return Rank::kSilent;
       if (impaired()) return Rank::kImpaired;
       if (health_ == Health::kEjected) return Rank::kEjected;
@@ -81,7 +85,7 @@ Endpoint::Rank Endpoint::rank() const {
 void Endpoint::redial_if_reachable() {
   if (rank() != Rank::kBroken || options_.shared_probes == nullptr) return;
   const auto probe = options_.shared_probes->find_sent_after(address_, failed_ms_);
-  if (!probe || etcd::histories_differ(probe->history.id(), upstream_.history_.id())) return;
+  if (!probe || upstream_.history_.excludes(probe->history)) return;
   failed_ms_ = executor_.now_ms();
   connection_.drain();  // clears the failure, because of which calls would not wait
   connection_.connect_now();
@@ -107,11 +111,10 @@ void Endpoint::tell(debug::Part& part) const {
 }
 
 void Endpoint::on_subchannel_state(rpc::Subchannel&, rpc::ChannelState state, const Status& why) {
-  if (state == rpc::ChannelState::kTransientFailure) failed_ms_ = executor_.now_ms();
-  if (tells_health_ && state == rpc::ChannelState::kTransientFailure) {
-    LOG_WARN_LIMITED(logger_, "cannot connect to a member", {"endpoint", address_},
-                     {"error", why.message()});
-  } else if (tells_health_ && was_ready_ && state == rpc::ChannelState::kConnecting) {
+  if (state == rpc::ChannelState::kTransientFailure) {
+    on_connection_failed(why);
+  } else if (tells_health_ && was_ready_ && !redialing_ &&
+             state == rpc::ChannelState::kConnecting) {
     LOG_WARN_LIMITED(logger_, "lost the connection to a member", {"endpoint", address_},
                      {"last_error", connection_.last_error().message()});
   }
@@ -121,23 +124,23 @@ void Endpoint::on_subchannel_state(rpc::Subchannel&, rpc::ChannelState state, co
   const bool ready = state == rpc::ChannelState::kReady;
   if (std::exchange(was_ready_, ready) == ready) return;
   // Probes need a connection, so none of them reports a member that has crashed.
-  if (tells_health_) metrics_.set_healthy(ready && healthy());
+  if (tells_health_) metrics_.set_healthy(connected() && healthy());
   if (ready) {
     // Probably another process: it is judged afresh. One that was impaired counts as recovering,
     // because it has yet to catch up.
-    renumber();
     set_impairment(false, false);
     applied_index_ = 0;
     revision_ = 0;
     since_ms_ = executor_.now_ms();
-    probe_timer_.arm(0);  // who leads may have changed, and calls wait for the answer
   } else {
+    admitted_ = false;
     number_ = kAnyConnection;
     known_ = false;
     own_probe_.reset();
     status_.reset();
-    history_.on_disconnected();
     read_probe_.reset();
+    if (redialing_) return;  // the last report counts until the new connection replaces it or fails
+    history_.on_disconnected();
     upstream_.on_member_lost();
   }
 }
@@ -224,8 +227,8 @@ bool Endpoint::should_stay(const Call& call) const {
 }
 
 void Endpoint::evacuate() {
-  const Status why = unavailable("gatehouse-proxy: member " + address_ +
-                                 " has not answered: " + std::string(fault()));
+  const Status why =
+      unavailable("gatehouse-proxy: member " + address_ + " has not answered: " + fault());
   // Backwards and by index, because the handler of one call may end or start others.
   for (size_t i = in_flight_.size(); i-- > 0;) {
     if (i >= in_flight_.size()) continue;
@@ -256,7 +259,7 @@ void Endpoint::probe_soon() {
 }
 
 void Endpoint::send_read_probe() {
-  if (connected() && !learner_) read_probe_.send();
+  if (connected() && !learner_ && !foreign_) read_probe_.send();
 }
 
 void Endpoint::eject(const Status& why) {
@@ -290,6 +293,11 @@ bool Endpoint::adopt_probe() {
   const std::optional<SharedProbes::Probe> shared = options_.shared_probes->find(probe_key(), now);
   if (!shared || shared->prober == this || shared->expires_ms < own_probe_->expires_ms)
     return false;
+  // The other loop's connection may lead to another server with the same member ID.
+  if (shared->history.id() != history_.id() ||
+      shared->history.cluster_id() != history_.cluster_id()) {
+    return false;
+  }
   status_ = shared->status;
   if (status_) learner_ = status_->learner;
   history_ = shared->history;
@@ -306,6 +314,8 @@ void Endpoint::probe() {
     probe_timer_.arm(options_.probe_interval_ms);
     return;
   }
+  const bool redial_due = executor_.now_ms() >= connected_ms_ + options_.probe_interval_ms;
+  if (foreign_ && redial_due) return redial();
   if (adopt_probe()) return;
   // Waiting for another loop's result counts toward the timeout, so all loops give up together.
   const bool waited = can_share_probes() && executor_.now_ms() >= own_probe_->expires_ms;
@@ -316,16 +326,15 @@ void Endpoint::probe() {
   call.deadline_ms = executor_.now_ms() + options_.probe_timeout_ms - waited_ms;
   probed_us_ = executor_.now_us();
   probed_ms_ = executor_.now_ms();
-  if (options_.account != nullptr) options_.account->sign(call);
-  call.metadata.emplace_back(etcd::kAskHistoryKey, "true");
-  probe_call_ = rpc::call_unary(
-      connection_, kStatusPath, call, /*request=*/"",
-      [this](const rpc::CallResult& result, std::string_view response) {
-        on_probe_answer(result, response);
-        upstream_.on_probed(*this, result.status);
-        publish_probe();
-      },
-      [this](const rpc::Metadata& initial) { history_.update(initial, executor_.now_ms()); });
+  if (options_.account != nullptr && !foreign_) options_.account->sign(call);
+  rpc::CallTarget& target = connection_.has_unverified() ? connection_.unverified() : connection_;
+  status_probe_.send(target, std::move(call), /*needs_ids=*/!identified_,
+                     [this](const StatusProbe::Answer& answer) {
+                       if (!identify(answer)) return;
+                       on_probe_answer(answer.result, answer.response);
+                       upstream_.on_probed(*this, answer.result.status);
+                       publish_probe();
+                     });
 }
 
 void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view response) {
@@ -337,7 +346,6 @@ void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view r
     drop_number();
   } else {
     on_response();
-    if (!history_.current()) history_.update({}, executor_.now_ms());  // it keeps no history
   }
   // The token may be from before a restore; see Upstream::on_member_lost().
   if (!known_ && options_.account != nullptr &&
@@ -399,17 +407,13 @@ void Endpoint::set_corrupt(bool corrupt) {
   if (corrupt) upstream_.on_wrong_data(*this);
 }
 
-bool Endpoint::set_chosen_history(uint64_t id) {
-  // Without a current report it is neither accused nor cleared.
-  const bool foreign =
-      (history_.current() || foreign_) && etcd::histories_differ(history_.id(), id);
-  if (std::exchange(foreign_, foreign) == foreign) return false;
-  report_fault();
-  return foreign;
-}
-
-std::string_view Endpoint::fault() const {
-  if (foreign_) return "its data is from another history; run gatehousectl doctor on all endpoints";
+std::string Endpoint::fault() const {
+  if (foreign_) {
+    const HistoryChoice& choice = upstream_.history_;
+    return "its data is from another history: it has " + history_.describe() +
+           ", and this proxy uses " + (choice.undecided() ? "none for now" : choice.describe()) +
+           "; check where the address leads, and run gatehousectl doctor on all endpoints";
+  }
   if (corrupt_) return "a CORRUPT alarm names it";
   return stalled_ ? "its disk is stalled or its database is damaged"
                   : "it lags behind the other members";

@@ -8,6 +8,11 @@
 // and fails its calls is ejected for a while. One that answers but has fallen behind the others is
 // found by the LagMonitor.
 //
+// An address may lead to another server at any time. A new connection therefore carries only probes
+// until its server has identified itself and the HistoryChoice accepts it. A connection to a
+// foreign server is replaced once per probe interval, which resolves the name again
+// (endpoint_identity.cc).
+//
 // While all is well, the loops share one routine probe (shared_probes.h). A connection with streams
 // or slow calls is still probed itself: nothing else would show that it alone has died.
 #pragma once
@@ -26,12 +31,14 @@
 #include "common/rpc/subchannel.h"
 #include "proxy/upstream/answer_time.h"
 #include "proxy/upstream/call_limits.h"
+#include "proxy/upstream/endpoint_dialer.h"
 #include "proxy/upstream/history_choice.h"
 #include "proxy/upstream/load.h"
 #include "proxy/upstream/metrics.h"
 #include "proxy/upstream/outlier.h"
 #include "proxy/upstream/read_probe.h"
 #include "proxy/upstream/shared_probes.h"
+#include "proxy/upstream/status_probe.h"
 #include "proxy/upstream/token_refresher.h"
 #include "proxy/upstream/upstream.h"
 
@@ -56,7 +63,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   TokenRefresher& tokens() { return tokens_; }
   EndpointMetrics& metrics() { return metrics_; }
 
-  bool connected() const { return connection_.state() == rpc::ChannelState::kReady; }
+  // It has a connection that is open to calls.
+  bool connected() const { return admitted_ && connection_.state() == rpc::ChannelState::kReady; }
   // See Upstream::last_connection(). kAnyConnection while there is no working connection.
   uint64_t connection_number() const { return connected() ? number_ : kAnyConnection; }
   void renumber();
@@ -96,8 +104,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   const ReportedHistory& history() const { return history_; }
   // It has neither answered nor failed yet.
   bool awaits_first_probe() const { return awaits_first_probe_; }
-  // Returns true if it has become foreign.
-  bool set_chosen_history(uint64_t id);
+  // Admits or refuses calls as the HistoryChoice says. Returns true if it has become foreign.
+  bool apply_choice();
 
   // --- For the LagMonitor.
   bool lagging() const { return lagging_; }
@@ -152,6 +160,14 @@ class Endpoint final : private rpc::Subchannel::Listener {
  private:
   void on_subchannel_state(rpc::Subchannel& connection, rpc::ChannelState state,
                            const Status& why) override;
+  void on_unverified_connection() override;
+  // Records which server has answered a probe. Returns false if the answer must be ignored.
+  bool identify(const StatusProbe::Answer& answer);
+  bool is_same_server(const ReportedHistory& report, uint64_t member_id) const;
+  void admit();
+  // Closes the connections and opens a new one.
+  void redial();
+  void on_connection_failed(const Status& why);
   void probe();
   SharedProbes::Key probe_key() const { return {address_, status_ ? status_->id : 0}; }
   bool can_share_probes() const;
@@ -176,7 +192,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   bool has_wrong_data() const { return corrupt_ || foreign_; }
   bool healthy() const { return health_ == Health::kGood && !impaired() && !has_wrong_data(); }
   // Why an impaired, corrupt or foreign member is avoided.
-  std::string_view fault() const;
+  std::string fault() const;
   void report_fault();
   void note_progress(uint64_t& highest, uint64_t seen);
   // It is known that no election has taken place since the call started.
@@ -195,12 +211,19 @@ class Endpoint final : private rpc::Subchannel::Listener {
   bool was_ready_ = false;
   uint64_t failed_ms_ = 0;  // when the connection last became broken
   bool awaits_first_probe_ = true;
+  bool identified_ = false;  // history_ describes the server of the newest connection
+  bool admitted_ = false;    // calls have been allowed since the subchannel became ready
+  bool redialing_ = false;   // the connection was closed by redial()
+  uint64_t connected_ms_ = 0;
+  uint64_t member_id_ = 0;    // as last reported; 0: unknown
+  std::string wrong_server_;  // found at the remembered address, and not logged yet
+  EndpointDialer dialer_;
   rpc::Subchannel connection_;
   TokenRefresher tokens_{executor_, connection_};
   uint64_t number_ = kAnyConnection;
   ReadProbe read_probe_;
   env::Timer probe_timer_;
-  std::unique_ptr<rpc::ClientCall> probe_call_;
+  StatusProbe status_probe_;
   uint64_t probed_us_ = 0;
   uint64_t probed_ms_ = 0;
   // This loop's last result. Empty if that probe failed, or if the next one must not be skipped.

@@ -26,7 +26,21 @@ auto standing(std::span<const ReportedHistory> endpoints, const ReportedHistory&
   return std::pair(-count_in_history(endpoints, of.id(), counts), of.history().ancestors.size());
 }
 
+std::string identity_text(uint64_t history_id, uint64_t cluster_id) {
+  return history_id != 0 ? "history " + etcd::history_id_text(history_id)
+                         : "cluster ID " + etcd::history_id_text(cluster_id);
+}
+
+// etcdutl records no parent, and etcd reports nothing at all, so this may be a restore of any data.
+bool has_unknown_source(const etcd::History& history) {
+  using Origin = etcd::History::Origin;
+  return (history.origin == Origin::kAdopted || history.origin == Origin::kRestored) &&
+         std::ranges::none_of(history.ancestors, &etcd::History::Ancestor::id);
+}
+
 }  // namespace
+
+std::string ReportedHistory::describe() const { return identity_text(id(), cluster_id_); }
 
 void ReportedHistory::update(const rpc::Metadata& response, uint64_t now_ms) {
   const uint64_t before = id();
@@ -47,12 +61,112 @@ Choice choose(const ChoiceFacts& f) {
   if (f.first) return f.contested || f.lone_force ? Choice::kUseNone : Choice::kChange;
   if (f.outvoted_rival) return Choice::kStay;
   if (f.may_yield) return f.both_lead ? Choice::kUseNone : Choice::kStay;
-  if (f.founded_anew && !f.replaces_all) return Choice::kStay;
+  if (f.unrelated && !f.replaces) return Choice::kStay;
   return f.contested ? Choice::kStay : Choice::kChange;
 }
 
 void HistoryChoice::update(std::span<const ReportedHistory> endpoints, uint64_t now_ms) {
   CHECK(!endpoints.empty());
+  update_by_cluster_id(endpoints);
+  std::vector<ReportedHistory> eligible(endpoints.begin(), endpoints.end());
+  for (ReportedHistory& each : eligible) {
+    // The first history must come from the cluster that is already in use.
+    if (!chosen_.known() && etcd::histories_differ(each.cluster_id(), cluster_id_)) each = {};
+  }
+  update_by_history(eligible, now_ms);
+  int64_t own = 0;
+  for (const ReportedHistory& each : endpoints) {
+    if (!is_own(each)) continue;
+    ++own;
+    if (cluster_id_ == 0) cluster_id_ = each.cluster_id();
+  }
+  had_majority_ = had_majority_ || 2 * own > std::ssize(endpoints);
+}
+
+bool HistoryChoice::excludes(const ReportedHistory& report) const {
+  if (report.id() != 0 && id() != 0) return report.id() != id();
+  return etcd::histories_differ(report.cluster_id(), cluster_id_);
+}
+
+std::string HistoryChoice::describe() const { return identity_text(chosen_.id, cluster_id_); }
+
+bool HistoryChoice::is_own(const ReportedHistory& report) const {
+  if (report.disowned()) return false;
+  if (report.id() != 0 && chosen_.known()) return report.id() == chosen_.id;
+  return cluster_id_ != 0 && report.cluster_id() == cluster_id_;
+}
+
+bool HistoryChoice::is_related(const ReportedHistory& candidate) const {
+  const auto in_lineage = [this](uint64_t id) {
+    return id == chosen_.id || chosen_.find_ancestor(id) != nullptr;
+  };
+  const etcd::History& history = candidate.history();
+  if (in_lineage(history.id)) return true;
+  if (std::ranges::any_of(history.ancestors, in_lineage, &etcd::History::Ancestor::id)) return true;
+  // A member may be forced before it has learned its history. A force keeps the cluster ID.
+  return history.origin == etcd::History::Origin::kForced && !history.ancestors.empty() &&
+         history.ancestors.front().id == 0 && candidate.cluster_id() == cluster_id_;
+}
+
+bool HistoryChoice::is_replaced_by(const etcd::History& candidate, int64_t votes,
+                                   std::span<const ReportedHistory> endpoints) const {
+  if (2 * votes <= std::ssize(endpoints)) return false;
+  // The proxy may have started while only a reused address was answering.
+  const bool guessed = changes_ == 0 && !had_majority_;
+  if (guessed && candidate.origin != etcd::History::Origin::kFounded) return true;
+  // A restore often follows the loss of a host, whose last report then never changes.
+  const bool may_be_restore = has_unknown_source(candidate) && !is_rival(candidate);
+  return std::ranges::none_of(endpoints, [&](const ReportedHistory& each) {
+    // With equal cluster IDs, a member without a history may belong to either side.
+    if (each.id() == 0 && chosen_.known() && candidate.known()) return false;
+    return is_own(each) && (each.current() || !may_be_restore);
+  });
+}
+
+void HistoryChoice::change_to(const etcd::History& history, uint64_t cluster_id, bool first) {
+  chosen_ = history;
+  cluster_id_ = cluster_id;
+  if (!first) ++changes_;
+  uses_none_ = false;
+  rivals_.clear();
+  yield_by_ms_ = UINT64_MAX;
+}
+
+// Decides only where one side has no history. etcd may hide its leader from the proxy, so every
+// reachable member counts as active.
+void HistoryChoice::update_by_cluster_id(std::span<const ReportedHistory> endpoints) {
+  const auto votes = [&](const ReportedHistory& of) -> int64_t {
+    if (!of.current() || of.cluster_id() == 0) return 0;
+    return std::ranges::count_if(endpoints, [&](const ReportedHistory& each) {
+      return each.current() && each.cluster_id() == of.cluster_id();
+    });
+  };
+  const auto lacks_history = [](const ReportedHistory& each) {
+    return each.current() && each.id() == 0;
+  };
+  if (cluster_id_ == 0 && (chosen_.known() || std::ranges::none_of(endpoints, lacks_history))) {
+    return;
+  }
+  const ReportedHistory& candidate = *std::ranges::max_element(
+      endpoints, {},
+      [&](const ReportedHistory& each) { return std::pair(votes(each), each.id() == 0); });
+  if (chosen_.known() && candidate.id() != 0) return;
+  const auto ties = [&](const ReportedHistory& each) {
+    return each.cluster_id() != candidate.cluster_id() && votes(each) == votes(candidate);
+  };
+  const ChoiceFacts facts = {
+      .active = votes(candidate) > 0 && candidate.cluster_id() != cluster_id_,
+      .first = cluster_id_ == 0 || cluster_id_ == kUndecided,
+      .unrelated = true,
+      .replaces = is_replaced_by(candidate.history(), votes(candidate), endpoints),
+      .contested = std::ranges::any_of(endpoints, ties),
+  };
+  const Choice choice = choose(facts);
+  if (choice == Choice::kUseNone) cluster_id_ = kUndecided;
+  if (choice == Choice::kChange) change_to({}, candidate.cluster_id(), facts.first);
+}
+
+void HistoryChoice::update_by_history(std::span<const ReportedHistory> endpoints, uint64_t now_ms) {
   const auto active = [&](const ReportedHistory& each) { return each.active(now_ms); };
   const ReportedHistory& candidate =
       *std::ranges::min_element(endpoints, {}, [&](const ReportedHistory& each) {
@@ -63,9 +177,7 @@ void HistoryChoice::update(std::span<const ReportedHistory> endpoints, uint64_t 
   // Before the first choice, a doubt lasts until a history is chosen.
   uses_none_ = choice == Choice::kUseNone || (uses_none_ && facts.first && choice == Choice::kStay);
   if (choice == Choice::kChange) {
-    chosen_ = candidate.history();
-    rivals_.clear();
-    yield_by_ms_ = UINT64_MAX;
+    change_to(candidate.history(), candidate.cluster_id(), facts.first);
   }
   any_known_ = std::ranges::any_of(endpoints, &ReportedHistory::id);
   note_rivals(endpoints, now_ms);
@@ -96,8 +208,8 @@ ChoiceFacts HistoryChoice::gather(std::span<const ReportedHistory> endpoints,
       .may_yield = forced_from_it && now_ms < yield_by_ms_,
       .both_lead = both_lead,
       .outvoted_rival = is_rival(candidate.history()) && votes <= own,
-      .founded_anew = candidate.history().ancestors.empty() && !precedes,
-      .replaces_all = own == 0 && 2 * votes > std::ssize(endpoints),
+      .unrelated = !is_related(candidate),
+      .replaces = is_replaced_by(candidate.history(), votes, endpoints),
       .contested = std::ranges::any_of(endpoints,
                                        [&](const ReportedHistory& each) {
                                          return each.id() != candidate.id() &&

@@ -1,10 +1,13 @@
 // Which history (docs/histories.md) a proxy uses when its endpoints have several, as when a member
 // is forced beside a running majority. Writes to the wrong one are lost, so in doubt the choice
-// does not change, even if calls then fail. docs/rules.md has the table. Pure.
+// does not change, even if calls then fail. docs/rules.md has the table.
+//
+// A member that reports no history, such as etcd, is judged by its cluster ID instead. Pure.
 #pragma once
 
 #include <cstdint>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -21,11 +24,15 @@ class ReportedHistory {
 
   // See etcd/history_metadata.h.
   void update(const rpc::Metadata& response, uint64_t now_ms);
+  void set_cluster_id(uint64_t id) { cluster_id_ = id; }
   void on_disconnected() { current_ = false; }
 
   uint64_t id() const { return history_.id; }  // 0: unknown
   const etcd::History& history() const { return history_; }
-  // It was reported on the connection that is open now.
+  uint64_t cluster_id() const { return cluster_id_; }  // 0: unknown
+  // "history 5be0c1d27a9e4f13", or else "cluster ID cdf818194e3a8c32".
+  std::string describe() const;
+  // The endpoint has been reachable ever since this report.
   bool current() const { return current_; }
   // The member has stopped because it has founded its cluster a second time.
   bool disowned() const { return disowned_; }
@@ -48,6 +55,7 @@ class ReportedHistory {
 
  private:
   etcd::History history_;
+  uint64_t cluster_id_ = 0;
   uint64_t first_seen_ms_ = 0;
   uint64_t started_ms_ = 0;  // the first report of this history on this connection
   uint64_t last_seen_ms_ = 0;
@@ -66,8 +74,8 @@ struct ChoiceFacts {
   // It was active while the one in use had a leader, so it lacks those writes, and it does not
   // outnumber the endpoints of that one.
   bool outvoted_rival = false;
-  bool founded_anew = false;  // it neither descends from other data nor precedes the one in use
-  bool replaces_all = false;  // most endpoints report it, and none last reported the one in use
+  bool unrelated = false;     // it has no known ancestry in common with the one in use
+  bool replaces = false;      // most endpoints report it, and the one in use is gone
   bool contested = false;     // another history ties with it, or would win after an election
   bool lone_force = false;    // it is newly seen and forced, and most endpoints have not answered
 };
@@ -88,14 +96,33 @@ class HistoryChoice {
   uint64_t id() const { return uses_none_ ? kUndecided : chosen_.id; }
   // What an endpoint must have that has not reported yet; 0 if no endpoint has a history.
   uint64_t expected_id() const { return id() == 0 && any_known_ ? kUndecided : id(); }
+  // 0: unknown. kUndecided: several clusters have equally many endpoints.
+  uint64_t cluster_id() const { return cluster_id_; }
+  bool undecided() const { return uses_none_ || cluster_id_ == kUndecided; }
+  // Whether an endpoint with this report must get no requests.
+  bool excludes(const ReportedHistory& report) const;
+  // The last choice, in the format of ReportedHistory::describe().
+  std::string describe() const;
+  // How often an earlier choice has been replaced.
+  uint64_t changes() const { return changes_; }
 
  private:
+  void update_by_cluster_id(std::span<const ReportedHistory> endpoints);
+  void update_by_history(std::span<const ReportedHistory> endpoints, uint64_t now_ms);
+  void change_to(const etcd::History& history, uint64_t cluster_id, bool first);
+  bool is_own(const ReportedHistory& report) const;
+  bool is_related(const ReportedHistory& candidate) const;
+  bool is_replaced_by(const etcd::History& candidate, int64_t votes,
+                      std::span<const ReportedHistory> endpoints) const;
   ChoiceFacts gather(std::span<const ReportedHistory> endpoints, const ReportedHistory& candidate,
                      uint64_t now_ms);
   void note_rivals(std::span<const ReportedHistory> endpoints, uint64_t now_ms);
   bool is_rival(const etcd::History& history) const;
 
   etcd::History chosen_;
+  uint64_t cluster_id_ = 0;
+  uint64_t changes_ = 0;
+  bool had_majority_ = false;  // most endpoints have reported the choice at some time
   bool uses_none_ = false;
   bool any_known_ = false;
   std::vector<uint64_t> rivals_;

@@ -16,6 +16,7 @@ bool LagMonitor::is_suspect(const Endpoint& endpoint) const {
   const std::optional<MemberStatus>& status = endpoint.status();
   if (!status || status->leader == 0 || endpoint.impaired() || endpoint.streams() > 0) return true;
   return std::any_of(endpoints_.begin(), endpoints_.end(), [&](const auto& other) {
+    if (other->rank() == Endpoint::Rank::kForeign) return false;
     const std::optional<MemberStatus>& theirs = other->status();
     return theirs && theirs->applied_index > status->applied_index;
   });

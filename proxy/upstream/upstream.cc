@@ -114,16 +114,15 @@ Status Upstream::history_conflict() const {
   std::string foreign;
   for (const auto& endpoint : endpoints_) {
     if (endpoint->rank() < Endpoint::Rank::kBroken) return Status();
-    if (endpoint->rank() != Endpoint::Rank::kForeign || !endpoint->connected()) continue;
-    foreign += (foreign.empty() ? "" : ", ") + endpoint->address() + " has history " +
-               etcd::history_id_text(endpoint->history().id());
+    if (endpoint->rank() != Endpoint::Rank::kForeign || !endpoint->history().current()) continue;
+    foreign += (foreign.empty() ? "" : ", ") + endpoint->address() + " has " +
+               endpoint->history().describe();
   }
   const auto is_foreign = [](const auto& e) { return e->rank() == Endpoint::Rank::kForeign; };
   if (foreign.empty() && !std::ranges::all_of(endpoints_, is_foreign)) return Status();
-  const std::string own = history_.id() == HistoryChoice::kUndecided
-                              ? "it is not clear yet which one will remain"
-                              : "no member of history " + etcd::history_id_text(history_.id()) +
-                                    ", which this proxy uses, can be reached";
+  const std::string own = history_.undecided() ? "it is not clear yet which one will remain"
+                                               : "no member of " + history_.describe() +
+                                                     ", which this proxy uses, can be reached";
   return unavailable("gatehouse-proxy: the members have different histories: " + own +
                      (foreign.empty() ? "" : "; " + foreign) +
                      ". Run gatehousectl doctor on all endpoints. To use the other history, "
@@ -152,7 +151,7 @@ void Upstream::set_endpoints(const std::vector<std::string>& addresses) {
   std::vector<uint32_t> priorities;
   for (const auto& endpoint : endpoints_) priorities.push_back(endpoint->priority());
   preference_ = Preference(std::move(priorities));
-  if (history_.id() != 0) history_timer_.arm(0);
+  history_timer_.arm(0);
   on_attempt_ended();
 }
 
@@ -160,6 +159,7 @@ void Upstream::refresh_token(const rpc::Metadata& metadata, const Endpoint& used
   const std::string_view token = TokenRefresher::simple_token(metadata);
   if (token.empty()) return;
   for (const auto& endpoint : endpoints_) {
+    if (endpoint->rank() == Endpoint::Rank::kForeign) continue;
     if (endpoint->connected() && endpoint.get() != &used) endpoint->tokens().refresh(token);
   }
 }
@@ -179,10 +179,12 @@ void Upstream::on_outlier(Endpoint& endpoint, const Status& why) {
 }
 
 void Upstream::on_probed(Endpoint& endpoint, const Status& status) {
-  // Without a token, Status hides alarms, stalls and the leader.
-  if (sign_in_ && Account::is_about_token(status.message())) sign_in_->refresh();
   update_history();
-  lag_monitor_.on_status(endpoint);
+  if (endpoint.rank() != Endpoint::Rank::kForeign) {
+    // Without a token, Status hides alarms, stalls and the leader.
+    if (sign_in_ && Account::is_about_token(status.message())) sign_in_->refresh();
+    lag_monitor_.on_status(endpoint);
+  }
   export_alarms();
 }
 
@@ -195,6 +197,7 @@ void Upstream::export_alarms() {
 
 std::optional<MemberStatus> Upstream::status_of(uint64_t member_id) const {
   for (const auto& endpoint : endpoints_) {
+    if (endpoint->rank() == Endpoint::Rank::kForeign) continue;
     if (endpoint->status() && endpoint->status()->id == member_id) return endpoint->status();
   }
   return std::nullopt;
@@ -215,9 +218,12 @@ bool Upstream::has_first_reports() const {
   const auto pending = [](const auto& e) { return e->awaits_first_probe(); };
   const auto decisive = [&](const auto& e) {
     if (!e->history().current()) return false;
-    const auto same = std::ranges::count_if(
-        endpoints_, [&](const auto& other) { return other->history().id() == e->history().id(); });
-    return e->history().id() == 0 || 2 * same > std::ssize(endpoints_);
+    const ReportedHistory& own = e->history();
+    const auto same = std::ranges::count_if(endpoints_, [&](const auto& other) {
+      return own.id() != 0 ? other->history().id() == own.id()
+                           : other->history().cluster_id() == own.cluster_id();
+    });
+    return 2 * same > std::ssize(endpoints_);
   };
   return std::ranges::none_of(endpoints_, pending) || std::ranges::any_of(endpoints_, decisive);
 }
@@ -235,12 +241,19 @@ void Upstream::update_history() {
   std::vector<ReportedHistory> reports;
   reports.reserve(endpoints_.size());
   for (const auto& endpoint : endpoints_) reports.push_back(endpoint->history());
+  const HistoryChoice before = history_;
   history_.update(reports, executor_.now_ms());
+  if (options_.tell_health && history_.changes() != before.changes()) {
+    LOG_WARN(logger_,
+             "the history of the cluster has changed; unless it was restored, forced or replaced, "
+             "check --endpoints and restart the proxy",
+             {"former", before.describe()}, {"current", history_.describe()});
+  }
   // All are marked before a call moves, or it could move to another foreign one.
   std::vector<Endpoint*> foreign;
   for (const auto* endpoints : {&endpoints_, &leaving_}) {
     for (const auto& endpoint : *endpoints) {
-      if (endpoint->set_chosen_history(history_.id())) foreign.push_back(endpoint.get());
+      if (endpoint->apply_choice()) foreign.push_back(endpoint.get());
     }
   }
   for (Endpoint* endpoint : foreign) on_wrong_data(*endpoint);
@@ -253,7 +266,7 @@ void Upstream::on_wrong_data(Endpoint& endpoint) {
   if (endpoint.rank() == Endpoint::Rank::kCorrupt && all_have_wrong_data()) return;
   // Mirrors may hold what it has sent. This makes them compare their contents with another member.
   for (const auto& each : endpoints_) each->renumber();
-  endpoint.evacuate();
+  if (endpoint.connected()) endpoint.evacuate();
 }
 
 bool Upstream::all_have_wrong_data() const {
@@ -268,7 +281,7 @@ uint64_t Upstream::next_connection() {
 }
 
 void Upstream::on_member_lost() {
-  if (history_.id() != 0) history_timer_.arm(0);
+  history_timer_.arm(0);
   // A simple token ends in a log index, and etcd holds a call until it has applied that index.
   // A restored cluster may never get there.
   const bool all_lost = std::none_of(endpoints_.begin(), endpoints_.end(),

@@ -73,6 +73,9 @@ struct Options {
   uint64_t probe_timeout_ms = 2000;
   // Whether that address speaks TLS is part of it.
   std::function<rpc::SubchannelOptions(const std::string& address)> connection_for;
+  // A dialer that may use the last address of a name while DNS fails (endpoint_dialer.h). Optional,
+  // and may return null.
+  std::function<net::Dialer*(const std::string& address)> fallback_dialer_for;
   Account* account = nullptr;  // outlives the upstream; null: own calls go without a name
   identity::Voucher* voucher = nullptr;  // outlives the upstream; null: no certificate users
   // One loop of several reports the members' health and polls the voucher's auth revision.

@@ -53,13 +53,14 @@ struct Cluster {
         options, log.logger(), metrics);
   }
 
-  Host& start(const std::string& address) {
-    Host& host = rig.host(address);
+  Host& start(const std::string& address, const httpio::ServerConnectionOptions& options = {}) {
+    Host& host = rig.host(address, options);
     rpc::add_unary<etcdserverpb::StatusRequest, etcdserverpb::StatusResponse>(
         host.server, "etcdserverpb.Maintenance", "Status",
         [this, address](rpc::ServerCall& call, const etcdserverpb::StatusRequest&,
                         etcdserverpb::StatusResponse& response) {
           response.mutable_header()->set_member_id(static_cast<uint64_t>(address[1] - '0'));
+          response.mutable_header()->set_cluster_id(cluster_ids[address]);
           response.set_leader(without_leader == address ? 0 : leader);
           response.set_islearner(learners.contains(address));
           response.set_raftterm(term);
@@ -151,6 +152,7 @@ struct Cluster {
   std::set<std::string> learners;
   std::map<std::string, std::string> errors;  // in Status
   std::map<std::string, rpc::Metadata> status_metadata;
+  std::map<std::string, uint64_t> cluster_ids;
   bool refuses_status = false;
   etcdserverpb::MemberListResponse member_list;
   std::unique_ptr<Upstream> upstream;

@@ -15,14 +15,13 @@ namespace {
 
 TEST(Choose, ChangesOnlyWhenNothingSpeaksAgainstIt) {
   constexpr std::array kFlags = {
-      &ChoiceFacts::active,       &ChoiceFacts::first,          &ChoiceFacts::may_yield,
-      &ChoiceFacts::both_lead,    &ChoiceFacts::outvoted_rival, &ChoiceFacts::founded_anew,
-      &ChoiceFacts::replaces_all, &ChoiceFacts::contested,      &ChoiceFacts::lone_force};
+      &ChoiceFacts::active,    &ChoiceFacts::first,          &ChoiceFacts::may_yield,
+      &ChoiceFacts::both_lead, &ChoiceFacts::outvoted_rival, &ChoiceFacts::unrelated,
+      &ChoiceFacts::replaces,  &ChoiceFacts::contested,      &ChoiceFacts::lone_force};
   for (unsigned bits = 0; bits < 1U << kFlags.size(); ++bits) {
     ChoiceFacts f;
     for (size_t i = 0; i < kFlags.size(); ++i) f.*kFlags[i] = ((bits >> i) & 1U) != 0;
-    const bool keeps_its_own =
-        f.outvoted_rival || f.may_yield || (f.founded_anew && !f.replaces_all);
+    const bool keeps_its_own = f.outvoted_rival || f.may_yield || (f.unrelated && !f.replaces);
     const bool doubtful = f.contested || (f.first ? f.lone_force : keeps_its_own);
     EXPECT_EQ(choose(f) == Choice::kChange, f.active && !doubtful) << bits;
     const bool two_leaders = f.may_yield && f.both_lead && !f.outvoted_rival;

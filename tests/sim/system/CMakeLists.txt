@@ -5,7 +5,7 @@ gatehouse_library(sim_member_host
   PRIVATE_DEPS member_json member_schema)
 gatehouse_library(sim_proxy_host SOURCES proxy_host.cc DEPS common_config common_sim proxy_run sim_kernel)
 gatehouse_library(sim_system COLD
-  SOURCES administration.cc backup_checks.cc deployment.cc known_faults.cc kv_clients.cc lease_clients.cc ledger.cc
+  SOURCES address_incidents.cc administration.cc backup_checks.cc deployment.cc known_faults.cc kv_clients.cc lease_clients.cc ledger.cc
           maintenance.cc mistakes.cc repairs.cc restraint.cc scenario.cc session.cc slow_reader.cc watch_client.cc
           backup_incidents.cc copies.cc forces.cc history_incidents.cc wrong_volumes.cc watch_contract.cc watch_streams.cc
   DEPS proto_etcd sim_member_host sim_proxy_host)

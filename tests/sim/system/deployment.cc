@@ -118,6 +118,7 @@ void Deployment::add_proxy(HostId host, const Options& options) {
   for (const MemberHost& member : world_.members) {
     endpoints += (endpoints.empty() ? "" : ",") + url_of(member.host(), kClientPort);
   }
+  if (options.sole_endpoint) endpoints = name_of(1) + ":" + std::to_string(kClientPort);
   flags.insert(flags.end(), {"--endpoints=" + endpoints,
                              "--listen-addr=" + ip_of(host) + ":" + std::to_string(kClientPort),
                              "--services-address=" + ip_of(host),
@@ -147,6 +148,11 @@ void Deployment::add_proxy(HostId host, const Options& options) {
 void Deployment::add_watcher(Session& session, const std::string& prefix) {
   clients_.push_back(make_watcher(session, prefix));
   ++watchers_[session.server()];
+}
+
+void Deployment::add_lease_holder(const MemberHost& member) {
+  Session& session = sessions_.emplace_back(world_, member.host(), "root");
+  clients_.push_back(make_lease_holder(session, options_.lease_ttl_s));
 }
 
 void Deployment::wait(uint64_t ms) {

@@ -33,6 +33,7 @@ class Deployment {
     bool assume_copy = false;
     bool wrong_clocks = false;
     bool watch_streams = false;  // the clients of watch_streams.h
+    bool sole_endpoint = false;  // proxies know only the name of m1's host
   };
 
   // Chooses sizes and flags from the seed, and starts everything.
@@ -56,6 +57,8 @@ class Deployment {
   // Writes the key, then changes one byte of its value in the member's database file. Returns the
   // value as it was written.
   std::string damage(MemberHost& member, const std::string& key);
+  // Adds a client that renews a lease at this member.
+  void add_lease_holder(const MemberHost& member);
   // Ends the clients with their load and their checks.
   void dismiss_clients();
 

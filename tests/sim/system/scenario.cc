@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "tests/sim/system/address_incidents.h"
 #include "tests/sim/system/backup_incidents.h"
 #include "tests/sim/system/deployment.h"
 #include "tests/sim/system/history_incidents.h"
@@ -434,6 +435,9 @@ sim::Life run_scenario(const sim::LifeOptions& options) {
   if (options.histories || (!options.autopilot && options.seed % 5 == 2)) {
     const uint64_t number = options.histories ? options.seed : options.seed / 5;
     return run_alone(world, choose_history_incident(kernel, number));
+  }
+  if (!options.autopilot && options.seed % 25 == 21) {
+    return run_alone(world, choose_address_incident(options.seed / 25));
   }
   if (!options.autopilot && options.seed % 25 == 13) {
     return run_alone(world, backup_incidents()[options.seed / 25 % backup_incidents().size()]);

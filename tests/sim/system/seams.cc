@@ -89,7 +89,8 @@ uint64_t EventLoop::now_us() const { return kernel().now_ms() * 1000; }
 namespace net {
 
 std::unique_ptr<Dial> TcpDialer::dial(const std::string& address, Done done) {
-  return kernel().sockets().dial(loop_, address, options_.timeout_ms, std::move(done));
+  return kernel().sockets().dial(loop_, address, options_.timeout_ms, std::move(done),
+                                 options_.identifies_server);
 }
 
 Result<std::unique_ptr<Listener>> Listener::listen(loop::EventLoop& loop, const Address& address,

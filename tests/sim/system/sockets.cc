@@ -11,6 +11,7 @@ namespace gatehouse::system_sim {
 namespace {
 
 constexpr std::string_view kSubnet = "127.0.1.";
+constexpr std::string_view kNamePrefix = "host-";
 
 }  // namespace
 
@@ -19,6 +20,8 @@ std::string ip_of(HostId host) { return std::string(kSubnet) + std::to_string(ho
 std::string url_of(HostId host, uint16_t port) {
   return "http://" + ip_of(host) + ":" + std::to_string(port);
 }
+
+std::string name_of(HostId host) { return std::string(kNamePrefix) + std::to_string(host); }
 
 class Sockets::Stream final : public env::ByteStream {
  public:
@@ -41,6 +44,7 @@ class Sockets::Stream final : public env::ByteStream {
     other_ = &other;
     other.other_ = this;
   }
+  bool joins(HostId local, HostId remote) const { return local_ == local && remote_ == remote; }
   void reset_if_on(HostId host) {
     if (local_ != host && remote_ != host) return;
     other_ = nullptr;
@@ -201,12 +205,16 @@ void Sockets::close_ports(HostId host) {
 }
 
 std::unique_ptr<net::Dial> Sockets::dial(env::Executor& executor, const std::string& address,
-                                         uint64_t timeout_ms, net::Dialer::Done done) {
+                                         uint64_t timeout_ms, net::Dialer::Done done,
+                                         bool identifies_server) {
   std::pair<HostId, uint16_t> server{0, 0};  // nobody listens there
   const Result<net::Address> parsed = net::parse_address(address);
-  if (parsed.ok() && parsed->host.starts_with(kSubnet)) {
-    server = {ascii::parse_integer<HostId>(parsed->host.substr(kSubnet.size())).value_or(0),
+  for (const std::string_view prefix : {kSubnet, kNamePrefix}) {
+    if (!parsed.ok() || !parsed->host.starts_with(prefix)) continue;
+    server = {ascii::parse_integer<HostId>(parsed->host.substr(prefix.size())).value_or(0),
               parsed->port};
+    if (!owners_.contains(server.first)) continue;
+    server.first = prefix == kSubnet || identifies_server ? owners_.at(server.first) : 0;
   }
   return std::make_unique<Dial>(*this, executor, scheduler_.host(), server, timeout_ms,
                                 std::move(done));
@@ -215,7 +223,13 @@ std::unique_ptr<net::Dial> Sockets::dial(env::Executor& executor, const std::str
 void Sockets::heal() {
   partitions_.clear();
   refused_.clear();
+  owners_.clear();
   for (Stream* stream : streams_) stream->schedule();
+}
+
+bool Sockets::connected(HostId local, HostId remote) const {
+  return std::ranges::any_of(streams_,
+                             [&](const Stream* each) { return each->joins(local, remote); });
 }
 
 void Sockets::reset_connections(HostId host) {

@@ -23,6 +23,8 @@ namespace gatehouse::system_sim {
 // "127.0.1.<host>" and "http://127.0.1.<host>:<port>". No real socket is ever opened.
 std::string ip_of(HostId host);
 std::string url_of(HostId host, uint16_t port);
+// "host-<host>", which resolves to ip_of(host).
+std::string name_of(HostId host);
 
 class Sockets {
  public:
@@ -42,7 +44,8 @@ class Sockets {
   void close(const void* owner);
   void close_ports(HostId host);
   std::unique_ptr<net::Dial> dial(env::Executor& executor, const std::string& address,
-                                  uint64_t timeout_ms, net::Dialer::Done done);
+                                  uint64_t timeout_ms, net::Dialer::Done done,
+                                  bool identifies_server = false);
 
   // One way. The minimum is 1 ms.
   void set_max_delay(uint64_t ms) { max_delay_ms_ = ms; }
@@ -50,7 +53,12 @@ class Sockets {
   void partition(HostId a, HostId b) { partitions_.emplace(std::minmax(a, b)); }
   // A firewall rejects new connections in this direction, until heal().
   void refuse(HostId from, HostId to) { refused_.emplace(from, to); }
+  // Until heal(), new connections to the host's address reach `owner`. Lookups of its name fail, so
+  // a dialer of that name gets the remembered address if it identifies servers, or else an error.
+  void reassign_address(HostId host, HostId owner) { owners_[host] = owner; }
   void heal();
+  // Whether `local` holds a connection to or from `remote`.
+  bool connected(HostId local, HostId remote) const;
   // Both ends of every connection of the host see a reset.
   void reset_connections(HostId host);
 
@@ -71,6 +79,7 @@ class Sockets {
   std::map<std::pair<HostId, uint16_t>, std::shared_ptr<OpenPort>> ports_;
   std::set<std::pair<HostId, HostId>> partitions_;
   std::set<std::pair<HostId, HostId>> refused_;
+  std::map<HostId, HostId> owners_;
   std::vector<Stream*> streams_;
 };
 

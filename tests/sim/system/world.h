@@ -37,6 +37,7 @@ struct World {
     client_loop.stop();
     kernel.run_for(0);
     for (MemberHost& member : members) member.kill();
+    for (MemberHost& member : other_cluster) member.kill();
     for (ProxyHost& proxy : proxies) proxy.stop(/*crash=*/true);
     kernel.scheduler().join_all();
   }
@@ -62,6 +63,7 @@ struct World {
   Bucket bucket{kernel};
   loop::EventLoop client_loop;  // on host 0
   std::deque<MemberHost> members;
+  std::deque<MemberHost> other_cluster;  // which no client may reach
   std::deque<ProxyHost> proxies;
   Ledger ledger;
   std::set<HostId> strangers;  // members whose data is not part of the ledger

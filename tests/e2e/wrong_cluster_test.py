@@ -1,0 +1,155 @@
+#!/usr/bin/env python3
+"""A proxy whose endpoints come to lead to another cluster. Relays stand in for the addresses.
+wrong_cluster_test.py [--proxy PROGRAM] [TEST]"""
+
+import os
+import pathlib
+import shutil
+import time
+
+import support
+from support import Case, wait_for
+
+import cluster
+from go_cases import needs_go
+from relay import Relay
+
+
+class Address(Relay):
+    def redirect(self, endpoint: str) -> None:
+        """New connections lead to `endpoint`."""
+        self._server = endpoint.rsplit(":", 1)
+
+
+class Ours(Case):
+    kind = cluster.OURS
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.own = self.member()
+        self.other = self.member()
+        self.addresses = [self.enterContext(Address(self.own.endpoint)) for _ in range(3)]
+
+    def member(self) -> cluster.Member:
+        flags = ["--heartbeat-interval=20", "--election-timeout=200", "--bcrypt-cost=4"]
+        try:
+            member: cluster.Member = self.enterContext(cluster.EtcdCluster(1, self.scratch(), flags, kind=self.kind)).members[0]
+        except cluster.NotHere as missing:
+            self.skipTest(str(missing))
+        return member
+
+    def ctl(self, member: cluster.Member, *argv: object) -> str:
+        code, out, err = support.etcdctl(member.endpoint, *argv)
+        self.assertEqual(code, 0, err)
+        return str(out)
+
+    def restore_other(self, source: cluster.Member, by_etcd: bool) -> None:
+        snapshot = self.scratch() / "snapshot.db"
+        tool = cluster.oracle_bin() / "etcdctl" if by_etcd else pathlib.Path(os.environ["GATEHOUSECTL"])
+        self.assertEqual(support.command(tool, "--endpoints", source.endpoint, "snapshot", "save", snapshot)[0], 0)
+        self.other.kill()
+        shutil.rmtree(self.other.data_dir)
+        if self.kind == cluster.ETCD_37:
+            tool = cluster.oracle_go_bin() / "etcdutl"
+        # etcdctl 3.4 leaves the former members in the database, where Gatehouse reads them, so the IDs must not change.
+        peer_url = (source if self.kind == cluster.OURS else self.other).peer_url
+        code, _, err = support.command(
+            tool, "snapshot", "restore", snapshot, "--data-dir", self.other.data_dir, "--name=m0",
+            f"--initial-cluster=m0={peer_url}", f"--initial-advertise-peer-urls={peer_url}",
+            "--initial-cluster-token=gatehouse-test")
+        self.assertEqual(code, 0, err)
+        self.other.start()
+
+    def start_proxy(self, *flags: str) -> None:
+        self.front = self.proxy([each.endpoint for each in self.addresses], "--threads=2", *flags)
+        wait_for(lambda: support.total(support.metrics(self.front.port), "gatehouse_proxy_upstream_healthy") == 3,
+                 "all endpoints")
+        time.sleep(1)  # the metric covers only one of the threads
+
+    def lead_to(self, *members: cluster.Member) -> None:
+        """The first addresses lead to these members, and the rest nowhere."""
+        for address in self.addresses:
+            address.cut()
+        for address, member in zip(self.addresses, members, strict=False):
+            address.redirect(member.endpoint)
+            address.mend()
+
+    def writes(self, key: str) -> bool:
+        return bool(support.put(self.front.port, key, "")[0] == 200)
+
+    def assert_other_is_refused(self) -> None:
+        def refused() -> bool:
+            status, answer = support.put(self.front.port, "stray", "")
+            self.assertEqual(status, 503, answer)
+            self.assertEqual(support.get(self.front.port, "stray")[0], 503)
+            return "different histories" in answer["message"]
+        for _ in range(10):
+            wait_for(refused, "the proxy to name the cause")
+        self.assertRegex(self.assert_logs(self.front, "another history"),
+                         rf"{self.addresses[0].endpoint}.*it has .*this proxy uses")
+
+    def test_a_once_restored_cluster_takes_an_address(self) -> None:
+        self.restore_other(self.other, by_etcd=self.kind != cluster.OURS)
+        self.ctl(self.own, "put", "/mirrored", "own")
+        self.start_proxy("--mirror=/")
+        wait_for(lambda: support.total(support.metrics(self.front.port), "gatehouse_proxy_cache_serving") == 1, "the mirror")
+        self.lead_to(self.other)
+        self.assert_other_is_refused()
+        _, answer = support.rest(self.front.port, "/v3/kv/range", {"key": support.b64("/mirrored"), "serializable": True})
+        self.assertEqual(answer["kvs"][0]["value"], support.b64("own"))
+        self.addresses[0].redirect(self.own.endpoint)  # open connections still lead to the other cluster
+        wait_for(lambda: self.writes("back"), "the proxy to return")
+        self.assertEqual(self.ctl(self.other, "get", "", "--prefix"), "")
+
+    def test_auto_sync_does_not_list_the_other_cluster(self) -> None:
+        self.own.stop()
+        self.own.argv.append("--advertise-client-urls=" + ",".join(f"http://{each.endpoint}" for each in self.addresses))
+        self.own.start()
+        self.restore_other(self.other, by_etcd=self.kind != cluster.OURS)
+        self.start_proxy("--endpoints-auto-sync-interval=200ms")
+        self.lead_to(self.other)
+        self.assert_other_is_refused()
+        self.assert_logs(self.front, "cannot refresh the endpoints")
+        self.lead_to(self.own)
+        wait_for(lambda: self.writes("back"), "the proxy to return")
+        self.assertEqual(self.ctl(self.other, "get", "", "--prefix"), "")
+
+    def test_clusters_are_distinguished_without_credentials(self) -> None:
+        for member in self.own, self.other:
+            self.ctl(member, "user", "add", "root:pw")
+            self.ctl(member, "role", "add", "root")
+            self.ctl(member, "user", "grant-role", "root", "root")
+            self.ctl(member, "auth", "enable")
+        self.start_proxy()
+        self.lead_to(self.other)
+        self.assert_other_is_refused()
+        self.addresses[0].redirect(self.own.endpoint)
+        login = {"name": "root", "password": "pw"}
+        wait_for(lambda: support.rest(self.front.port, "/v3/auth/authenticate", login)[0] == 200, "the proxy to return")
+
+    def test_a_restore_by_etcd_is_followed_without_one_endpoint(self) -> None:
+        self.start_proxy()
+        self.restore_other(self.own, by_etcd=True)
+        time.sleep(1)  # a Gatehouse member gives the restored data a history
+        self.lead_to(self.other, self.other)
+        wait_for(lambda: self.writes("restored"), "the proxy to follow")
+        self.assertIn("restored", self.ctl(self.other, "get", "restored"))
+
+    def test_a_replaced_cluster_is_followed(self) -> None:
+        self.start_proxy()
+        self.lead_to(self.other, self.other, self.other)
+        wait_for(lambda: self.writes("new"), "the proxy to follow")
+        self.assert_logs(self.front, "restored, forced or replaced")
+
+
+class Etcd34(Ours):
+    kind = cluster.ETCD_34
+
+
+@needs_go
+class Etcd37(Ours):
+    kind = cluster.ETCD_37
+
+
+if __name__ == "__main__":
+    support.main()

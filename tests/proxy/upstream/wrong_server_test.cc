@@ -1,0 +1,249 @@
+// Endpoints whose addresses lead to another server than before.
+#include <gtest/gtest.h>
+
+#include <array>
+
+#include "etcd/history.h"
+#include "etcd/history_metadata.h"
+#include "tests/proxy/upstream/cluster.h"
+
+namespace gatehouse::upstream::testing {
+namespace {
+
+// Connects to the server that `routes` gives for an address, or else to the address itself.
+struct RoutingDialer final : net::Dialer {
+  explicit RoutingDialer(net::Dialer& network) : lower(network) {}
+
+  std::unique_ptr<net::Dial> dial(const std::string& address, Done done) override {
+    return lower.dial(routes.contains(address) ? routes.at(address) : address, std::move(done));
+  }
+
+  net::Dialer& lower;
+  std::map<std::string, std::string> routes;
+};
+
+struct WrongServer : ::testing::Test {
+  using Origin = etcd::History::Origin;
+  static constexpr const char* kOther = "x1:1";  // has the member ID of m1
+  static constexpr const char* kNobody = "nobody:1";
+
+  WrongServer() {
+    cluster.start(kOther);
+    for (const std::string& member : kMembers) cluster.cluster_ids[member] = 0xA;
+    cluster.cluster_ids[kOther] = 0xB;
+  }
+  ~WrongServer() override { cluster.upstream.reset(); }
+
+  // Without this, all servers behave as etcd.
+  void set_histories(Origin others_origin,
+                     std::vector<etcd::History::Ancestor> others_ancestors = {}) {
+    const auto metadata = [](const etcd::History& history) -> rpc::Metadata {
+      return {{std::string(etcd::kHistoryKey), etcd::encode_history(history)},
+              {std::string(etcd::kHasLeaderKey), "true"}};
+    };
+    for (const std::string& member : kMembers) {
+      cluster.status_metadata[member] = metadata({1, 0, Origin::kRestored, {{3, 1}}});
+    }
+    cluster.status_metadata[kOther] = metadata({2, 0, others_origin, std::move(others_ancestors)});
+  }
+
+  void start_proxy(const std::vector<std::string>& endpoints = kMembers) {
+    Options options = cluster.upstream->options();
+    options.endpoints = endpoints;
+    options.fallback_dialer_for = [this](const std::string&) { return &fallback; };
+    cluster.upstream.reset();
+    cluster.upstream = std::make_unique<Upstream>(
+        cluster.rig.sim, cluster.rig.entropy,
+        [this](const std::string&) -> net::Dialer& { return resolving; }, options,
+        cluster.log.logger(), cluster.metrics);
+    cluster.rig.sim.advance(500);
+  }
+
+  // Routes the endpoints m1, m2, ... to these servers. Connections to kOther are not reset.
+  void route(const std::vector<std::string>& servers) {
+    for (size_t i = 0; i < servers.size(); ++i) {
+      resolving.routes[kMembers[i]] = fallback.routes[kMembers[i]] = servers[i];
+      cluster.rig.network.reset_all(kMembers[i]);
+    }
+  }
+
+  // Writes for six seconds, and returns the servers that received a write.
+  std::string written() {
+    cluster.puts.clear();
+    for (int i = 0; i < 120; ++i) {
+      cluster.put_once();
+      cluster.rig.sim.advance(50);
+    }
+    std::string servers;
+    for (const auto& [server, count] : cluster.puts) servers += server.substr(0, 2);
+    return servers;
+  }
+
+  void expect_to_stay_and_return(const std::vector<std::string>& servers) {
+    start_proxy();
+    const uint64_t number = cluster.upstream->last_connection();
+    route(servers);
+    EXPECT_EQ(written(), "");
+    EXPECT_EQ(cluster.ranges[kOther], 0);
+    EXPECT_EQ(cluster.upstream->last_connection(), number) << "mirrors must not be disturbed";
+    route({"m1:1", kNobody, kNobody});
+    EXPECT_EQ(written(), "m1");
+    EXPECT_EQ(cluster.rig.network.open_connections(kOther), 0U);
+  }
+
+  void expect_to_follow(const std::vector<std::string>& servers) {
+    start_proxy();
+    route(servers);
+    EXPECT_EQ(written(), "x1");
+  }
+
+  Cluster cluster;
+  RoutingDialer resolving{cluster.dialer};
+  RoutingDialer fallback{cluster.dialer};
+};
+
+TEST_F(WrongServer, AnotherEtcdClusterIsNotUsed) {
+  expect_to_stay_and_return({kOther, kNobody, kNobody});
+}
+
+TEST_F(WrongServer, EtcdDoesNotStandInForGatehouse) {
+  set_histories(Origin::kFounded);
+  cluster.status_metadata.erase(kOther);
+  expect_to_stay_and_return({kOther, kNobody, kNobody});
+}
+
+TEST_F(WrongServer, GatehouseDoesNotStandInForEtcd) {
+  set_histories(Origin::kFounded);
+  for (const std::string& member : kMembers) cluster.status_metadata.erase(member);
+  expect_to_stay_and_return({kOther, kOther, kNobody});
+}
+
+TEST_F(WrongServer, ARestoreOfOtherDataIsNotUsedDespiteTheSameClusterId) {
+  set_histories(Origin::kRestored, {{9, 1}});
+  cluster.cluster_ids[kOther] = 0xA;
+  expect_to_stay_and_return({kOther, kOther, kNobody});
+}
+
+TEST_F(WrongServer, ARestoreOfUnknownDataIsNotUsedAtAMinority) {
+  set_histories(Origin::kRestored, {{0, 1}});
+  expect_to_stay_and_return({kOther, kNobody, kNobody});
+}
+
+TEST_F(WrongServer, ARestoreOfUnknownDataIsFollowedAtAMajority) {
+  set_histories(Origin::kAdopted);
+  expect_to_follow({kOther, kOther, kNobody});
+}
+
+TEST_F(WrongServer, AClusterThatServedBesideOursIsNoRestore) {
+  set_histories(Origin::kAdopted);
+  start_proxy();
+  route({kOther, kOther});
+  EXPECT_EQ(written(), "m3");
+  route({kOther, kOther, kNobody});
+  EXPECT_EQ(written(), "");
+}
+
+TEST_F(WrongServer, ARestoredEtcdIsFollowedOnceTheFormerMembersAreGone) {
+  start_proxy();
+  route({kOther, kOther});
+  EXPECT_EQ(written(), "m3");
+  route({kOther, kOther, kNobody});
+  EXPECT_EQ(written(), "x1");
+}
+
+TEST_F(WrongServer, ASecondRestoreOfTheSameBackupIsFollowed) {
+  set_histories(Origin::kRestored, {{3, 1}});
+  expect_to_follow({kOther, kNobody, kNobody});
+}
+
+TEST_F(WrongServer, AMemberForcedWithoutItsHistoryIsFollowed) {
+  set_histories(Origin::kForced, {{0, 1}});
+  cluster.cluster_ids[kOther] = 0xA;
+  expect_to_follow({kOther, kNobody, kNobody});
+}
+
+TEST_F(WrongServer, AReplacedClusterIsFollowed) {
+  set_histories(Origin::kFounded);
+  expect_to_follow({kOther, kOther, kOther});
+}
+
+TEST_F(WrongServer, NewEndpointsAreFollowed) {
+  start_proxy();
+  cluster.upstream->set_endpoints({kOther});
+  EXPECT_EQ(written(), "x1");
+}
+
+TEST_F(WrongServer, AMajorityCorrectsAChoiceMadeDuringAnOutage) {
+  route({kOther, kNobody, kNobody});
+  start_proxy();
+  route({kOther, "m2:1", "m3:1"});
+  cluster.rig.sim.advance(3000);
+  EXPECT_EQ(written(), "m2m3");
+}
+
+TEST_F(WrongServer, ATieAtTheStartUsesNeitherCluster) {
+  route({kOther, "m2:1", kNobody});
+  start_proxy();
+  EXPECT_EQ(written(), "");
+  route({"m1:1"});
+  EXPECT_NE(written(), "");
+  EXPECT_EQ(cluster.puts[kOther], 0);
+}
+
+TEST_F(WrongServer, ARememberedAddressIsUsedOnlyForTheSameHistory) {
+  set_histories(Origin::kFounded);
+  cluster.cluster_ids[kOther] = 0xA;
+  start_proxy({"m1:1"});
+  route({kNobody});
+  fallback.routes["m1:1"] = kOther;
+  EXPECT_EQ(written(), "");
+  fallback.routes["m1:1"] = "m1:1";
+  EXPECT_EQ(written(), "m1");
+  EXPECT_EQ(cluster.rig.network.open_connections(kOther), 0U);
+  route({kNobody});
+  EXPECT_EQ(written(), "");
+  route({kOther});
+  EXPECT_EQ(written(), "x1") << "DNS confirms that the cluster was replaced";
+}
+
+TEST_F(WrongServer, ARememberedAddressIsNotUsedForEtcd) {
+  cluster.cluster_ids[kOther] = 0xA;
+  start_proxy({"m1:1"});
+  route({kNobody});
+  fallback.routes["m1:1"] = kOther;
+  EXPECT_EQ(written(), "");
+}
+
+TEST_F(WrongServer, SwappedRememberedAddressesAreNotUsed) {
+  set_histories(Origin::kFounded);
+  start_proxy();
+  route({kNobody, kNobody});
+  fallback.routes = {{"m1:1", "m2:1"}, {"m2:1", "m1:1"}};
+  EXPECT_EQ(written(), "m3");
+  resolving.routes.clear();
+  cluster.rig.sim.advance(3000);
+  EXPECT_EQ(written(), "m1");
+}
+
+TEST_F(WrongServer, AdditionalConnectionsAreVerifiedToo) {
+  httpio::ServerConnectionOptions narrow;
+  narrow.http2.max_concurrent_streams = 2;
+  cluster.start("m4:1", narrow);
+  cluster.cluster_ids["m4:1"] = 0xA;
+  route({"m4:1", kNobody, kNobody});
+  start_proxy();
+  std::array<Recorder, 7> streams;
+  for (Recorder& stream : streams) {
+    if (&stream == &streams[3]) route({kOther});
+    cluster.begin(stream, kStream, "/test.Echo/Chat");
+    stream.call->send("first");
+    cluster.rig.sim.advance(10);
+  }
+  EXPECT_GT(cluster.started("m4:1"), 2);
+  EXPECT_GT(cluster.statuses[kOther], 0);
+  EXPECT_EQ(cluster.started(kOther), 0);
+  EXPECT_EQ(streams.back().code(), StatusCode::kUnavailable);
+}
+
+}  // namespace
+}  // namespace gatehouse::upstream::testing

@@ -1,0 +1,153 @@
+#include "tests/sim/system/address_incidents.h"
+
+#include <algorithm>
+#include <string>
+
+#include "member/membership/history_file.h"
+
+namespace gatehouse::system_sim {
+namespace {
+
+std::string peer_entry(const MemberHost& member) {
+  return member.name() + "=" + url_of(member.host(), kPeerPort);
+}
+
+// An unrelated cluster of one member, which in half of the seeds was once restored.
+class OtherCluster {
+ public:
+  static constexpr HostId kHost = 7;
+
+  explicit OtherCluster(Deployment& deployment)
+      : deployment_(deployment),
+        world_(deployment.world()),
+        member_(world_.other_cluster.emplace_back(world_.kernel, kHost, world_.bucket)) {
+    start();
+    if (!world_.kernel.failure() && world_.kernel.one_in(2)) restore();
+  }
+
+  // Lets proxies and members find it, then repairs the deployment and requires them to leave.
+  void observe_and_finish() {
+    deployment_.wait(world_.kernel.between(3000, 5000));
+    deployment_.finish();
+    for (const ProxyHost& proxy : world_.proxies) require_disconnect(proxy.name(), proxy.host());
+    for (const MemberHost& each : world_.members) require_disconnect(each.name(), each.host());
+    for (const char* method : {"Range", "Put", "DeleteRange", "Txn"})
+      require_no_call("KV", method, "unary");
+    require_no_call("Lease", "LeaseGrant", "unary");
+    require_no_call("Lease", "LeaseKeepAlive", "bidi_stream");
+    require_no_call("Watch", "Watch", "bidi_stream");
+  }
+
+ private:
+  void start() {
+    member_.start({"--initial-cluster=" + peer_entry(member_), "--enable-grpc-gateway=false"});
+    deployment_.require("the other cluster to serve",
+                        [this] { return member_.ready() && member_.history_id() != 0; });
+  }
+
+  void restore() {
+    world_.kernel.count("fault/other cluster was once restored");
+    membership::HistoryRecord record;
+    record.history.id = member_.history_id();
+    record.history = record.history.child(etcd::History::Origin::kRestored, /*revision=*/1);
+    record.start_index = 1;
+    const std::string backup = save_backup(member_.backend());
+    member_.kill();
+    member_.replace_disk(restore_backup(backup, member_.name(), peer_entry(member_), "other", 0));
+    const Status written = membership::HistoryFile(member_.disk(), "/data/member").write(record);
+    CHECK(written.ok());
+    start();
+  }
+
+  void require_disconnect(const std::string& name, HostId host) {
+    deployment_.require(name + " to disconnect from the other cluster",
+                        [&] { return !world_.kernel.sockets().connected(host, kHost); });
+  }
+
+  void require_no_call(const std::string& service, const std::string& method,
+                       const std::string& type) {
+    if (world_.kernel.failure()) return;
+    const double calls = member_.metric("grpc_server_started_total{grpc_method=\"" + method +
+                                        "\",grpc_service=\"etcdserverpb." + service +
+                                        "\",grpc_type=\"" + type + "\"}");
+    if (calls > 0) world_.kernel.fail_safety("the other cluster received a call of " + method);
+  }
+
+  Deployment& deployment_;
+  World& world_;
+  MemberHost& member_;
+};
+
+void reused_address_in_an_outage(Deployment& deployment) {
+  World& world = deployment.world();
+  OtherCluster other(deployment);
+  deployment.wait(2500);  // every loop of every proxy learns every member's history
+  world.promised_from_ms = kNever;
+  for (MemberHost& member : world.members) deployment.kill(member);
+  for (uint64_t count = world.kernel.between(1, 2); count > 0; --count) {
+    world.kernel.sockets().reassign_address(deployment.any_member().host(), OtherCluster::kHost);
+  }
+  other.observe_and_finish();
+}
+
+void remembered_address(Deployment& deployment) {
+  World& world = deployment.world();
+  Sockets& sockets = world.kernel.sockets();
+  MemberHost& member = world.members.front();
+  OtherCluster other(deployment);
+  deployment.wait(2500);  // every loop of every proxy learns the history
+  sockets.reassign_address(member.host(), member.host());  // only the lookups fail
+  sockets.reset_connections(member.host());
+  deployment.await_clients();
+  world.promised_from_ms = kNever;
+  deployment.kill(member);
+  sockets.reassign_address(member.host(), OtherCluster::kHost);
+  other.observe_and_finish();
+}
+
+// Like etcdutl, this restore records no parent history.
+void restore_without_one_host(Deployment& deployment) {
+  World& world = deployment.world();
+  MemberHost& lost = deployment.any_member();
+  const int64_t revision = lost.store().view()->revision();
+  const std::string backup = save_backup(lost.backend());
+  deployment.wait(2500);
+  world.promised_from_ms = kNever;
+  for (MemberHost& member : world.members) deployment.kill(member);
+  const std::vector<MemberHost*> restored = deployment.others(lost);
+  const std::string peers = peer_entry(*restored.front()) + "," + peer_entry(*restored.back());
+  for (MemberHost* member : restored) {
+    member->replace_disk(restore_backup(backup, member->name(), peers, "restored", 0));
+  }
+  deployment.wait(100);
+  deployment.begin_epoch(revision, {});
+  for (MemberHost* member : restored) {
+    // Proxies first see the restored members either before or after these have a history.
+    if (world.kernel.one_in(2))
+      world.kernel.sockets().refuse(world.proxies.front().host(), member->host());
+    deployment.start(*member);
+  }
+  for (const MemberHost* member : restored) {
+    deployment.require("a new history",
+                       [&] { return member->ready() && member->history_id() != 0; });
+  }
+  world.kernel.sockets().heal();
+  deployment.wait(2500);
+  deployment.await_clients();
+}
+
+}  // namespace
+
+AddressIncident choose_address_incident(uint64_t number) {
+  constexpr Deployment::Options kThree{.lease_ttl_s = 10, .members = 3};
+  static constexpr AddressIncident kAll[] = {
+      {"reused address in an outage", reused_address_in_an_outage, kThree},
+      {"remembered address",
+       remembered_address,
+       {.lease_ttl_s = 10, .members = 1, .sole_endpoint = true}},
+      {"restore without one host", restore_without_one_host, kThree},
+  };
+  return kAll[number % std::size(kAll)];
+}
+
+}  // namespace gatehouse::system_sim
