@@ -121,36 +121,61 @@ Exit change_service(Invocation& in, const char* method, std::string_view part, c
   return report_change(in, changed, done);
 }
 
+// What keeps a drain or a resume from being complete.
+struct Outstanding {
+  std::string error;
+  std::vector<std::string> warnings;
+  bool checking = false;  // the first check since the resume is still running
+
+  void add_unregistered(const Struct& service, bool must_pass) {
+    const auto text = [&](const char* name) { return json_member(service, name).string_value(); };
+    const std::string name = service_id(service);
+    if (json_member(service, "drained").bool_value()) {
+      warnings.push_back(name + " was drained separately, and stays drained");
+    } else if (text("state") == "healthy") {
+      error = name + " is no longer drained, but is not registered; the proxy keeps trying: " +
+              (text("error").empty() ? "see its log" : escape_cell(text("error")));
+    } else if (must_pass) {
+      error = name + " is no longer drained, but is not healthy; last check: " +
+              (text("last_check").empty() ? "no result yet" : escape_cell(text("last_check")));
+    } else {
+      warnings.push_back(name + " will be registered once its checks pass");
+      checking = checking || text("state") == "unknown";
+    }
+  }
+};
+
 // Waits until the cluster reflects a drain or a resume of the service `id`, or of all if it is
 // empty.
-Exit wait_for_cluster(LocalProxy& proxy, const std::string& id, bool drained) {
-  const auto deadline = std::chrono::steady_clock::now() + proxy.options().command_timeout;
+Exit wait_for_cluster(const Invocation& in, LocalProxy& proxy, const std::string& id,
+                      bool drained) {
+  constexpr std::chrono::minutes kWarmUp(2);
+  const bool must_pass = !drained && in.flags.boolean("wait");
+  std::chrono::nanoseconds limit = proxy.options().command_timeout;
+  if (must_pass && !in.flags.given("command-timeout")) limit = kWarmUp;
+  const auto deadline = std::chrono::steady_clock::now() + limit;
+  const Waiting waiting(must_pass ? "waiting for the checks to pass" : "waiting for the cluster");
   while (true) {
     Struct page;
     CTL_RETURN_IF_FAILED(proxy.list(page));
-    std::string pending;
-    std::vector<std::string> warnings;
+    Outstanding left;
     for (const auto& item : json_member(page, "items").list_value().values()) {
-      const auto field = [&](const char* name) { return json_member(item.struct_value(), name); };
-      const std::string name = service_id(item.struct_value());
-      if ((!id.empty() && name != id) || field("registered").bool_value() != drained) continue;
+      const Struct& service = item.struct_value();
+      const std::string name = service_id(service);
+      if (!id.empty() && name != id) continue;
+      if (json_member(service, "registered").bool_value() != drained) continue;
       if (drained) {
-        pending = name + " is drained, but the cluster still has it: see the proxy's log";
-      } else if (field("drained").bool_value()) {
-        warnings.push_back(name + " was drained separately, and stays drained");
-      } else if (field("state").string_value() != "healthy") {
-        warnings.push_back(name + " will be registered once its checks pass");
+        left.error = name + " is drained, but the cluster still has it: see the proxy's log";
       } else {
-        const std::string error = field("error").string_value();
-        pending = name + " is no longer drained, but is not registered; the proxy keeps trying: " +
-                  (error.empty() ? "see its log" : escape_cell(error));
+        left.add_unregistered(service, must_pass);
       }
     }
-    if (pending.empty()) {
-      for (const std::string& warning : warnings) warn_escaped(warning);
+    const bool late = std::chrono::steady_clock::now() >= deadline;
+    if (left.error.empty() && (late || !left.checking)) {
+      for (const std::string& warning : left.warnings) warn_escaped(warning);
       return {};
     }
-    if (std::chrono::steady_clock::now() >= deadline) return {kExitError, pending};
+    if (late) return {kExitError, left.error};
     std::this_thread::sleep_for(std::chrono::milliseconds(50));
   }
 }
@@ -217,7 +242,7 @@ Exit set_drained(Invocation& in, bool drained) {
   Struct changed;
   CTL_RETURN_IF_FAILED(send_change(in, proxy, drained ? "PUT" : "DELETE", "/drain",
                                    drained ? in.flags.text("reason") : "", changed));
-  CTL_RETURN_IF_FAILED(wait_for_cluster(proxy, whole_host ? "" : service_id(changed), drained));
+  CTL_RETURN_IF_FAILED(wait_for_cluster(in, proxy, whole_host ? "" : service_id(changed), drained));
   if (drained) CTL_RETURN_IF_FAILED(wait_for_leftovers(proxy, changed, whole_host));
   return report_change(in, changed, drained ? "drained" : "resumed");
 }

@@ -135,7 +135,11 @@ Command service_commands() {
           {.name = "resume",
            .arguments = "<name> | --host",
            .summary = "Registers a drained service or host again",
-           .flags = {instance, host},
+           .flags = {instance,
+                     host,
+                     {"wait", FlagKind::kBool, "",
+                      "fail unless the checks pass within two minutes, or --command-timeout if it "
+                      "is set"}},
            .run = run_service_resume},
       }};
 }

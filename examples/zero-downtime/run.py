@@ -95,8 +95,7 @@ class Site:
             host.kill("web")
             host.install("web.conf", version=2)
             host.start_nginx("web")
-            wait_for(lambda host=host: host.get(8080), "the new version")
-            host.run("gatehousectl --user proxy:proxy-password service resume web")
+            host.run("gatehousectl --user proxy:proxy-password service resume web --wait")
             self.versions[host] = 2
             self.settle()
 

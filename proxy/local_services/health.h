@@ -19,6 +19,11 @@ class Health {
 
   // Whether this check has changed the state.
   bool observe(bool passed);
+  // Forgets the state. The next check decides it, whether it passes or fails.
+  void reset() {
+    state_ = State::kUnknown;
+    against_ = fall_;
+  }
   State state() const { return state_; }
 
  private:

@@ -71,7 +71,10 @@ Instance::~Instance() {
 }
 
 void Instance::set_drained(bool drained) {
-  drained_ = drained;
+  if (std::exchange(drained_, drained) && !drained) {
+    for (Monitor& monitor : monitors_) monitor.recheck();
+    update_state();
+  }
   context_.metrics.drained.with({service_.name, service_.instance}).set(drained ? 1 : 0);
 }
 

@@ -54,7 +54,7 @@ class Instance {
   etcd::ServiceInstance summary(bool verdicts) const;
   void save(Verdicts& verdicts) const;
 
-  // The checks of a drained instance go on.
+  // Checks continue during a drain, but only those that begin after it can register the instance.
   void set_drained(bool drained);
   bool drained() const { return drained_; }
 

@@ -50,6 +50,15 @@ Status Monitor::latest() const {
   return latest_.ok() || options_.name.empty() ? latest_ : latest_.with_context(options_.name);
 }
 
+void Monitor::recheck() {
+  if (options_.kind == CheckOptions::Kind::kNone) return;
+  check_.reset();
+  timer_.arm(0);
+  if (health_.state() == Health::State::kUnhealthy) return;
+  verdict_.reset();
+  health_.reset();
+}
+
 void Monitor::run() {
   began_ms_ = context_.executor.now_ms();
   if (options_.kind == CheckOptions::Kind::kTtl) return on_result(check_heartbeat());

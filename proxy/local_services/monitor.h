@@ -42,6 +42,10 @@ class Monitor {
   // The result of the latest run.
   Status latest() const;
 
+  // The service may have been restarted. Discards a passing verdict and the run in flight, and
+  // starts a new run. Does not call `on_change`.
+  void recheck();
+
  private:
   void run();
   Status check_heartbeat() const;

@@ -100,6 +100,27 @@ class Checks(AgentCase):
         self.expect(web="healthy")
         wait_for(lambda: self.admin("get --prefix /skydns-status/") == "", "the status record to be deleted")
 
+    def test_resume_ignores_checks_of_the_previous_process(self):
+        web = self.web()
+        proxy = self.agent([{"name": "web", "port": web.server_port, "check": {**FAST, "http": "/", "fall": 100}}])
+
+        def service(*words):
+            return support.command(CTL, "service", *words, "web", f"--proxy={proxy.endpoint}")
+
+        self.expect(web="healthy")
+        self.assertEqual(service("drain")[0], 0)
+        web.status = 503
+        code, _, err = service("resume")
+        self.assertEqual(code, 0)
+        self.assertIn("once its checks pass", err)
+        code, out, err = service("resume", "--wait", "--command-timeout=2s")
+        self.assertEqual((code, out), (1, ""))
+        self.assertIn("HTTP 503", err)
+        self.assertEqual(self.admin("get --prefix /skydns/"), "")
+        threading.Timer(0.5, setattr, (web, "status", 200)).start()
+        self.assertEqual(service("resume", "--wait")[0], 0)
+        self.assertIn("/web/", self.admin("get --prefix /skydns/"))
+
     def test_ttl_check(self):
         proxy = self.agent([], "--services-linger=0s")
 

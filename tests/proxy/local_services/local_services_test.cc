@@ -148,6 +148,20 @@ TEST_F(LocalServicesTest, ThatAreDrainedStayOutWhateverTheirHealth) {
   EXPECT_TRUE(has(kDbKey));
 }
 
+TEST_F(LocalServicesTest, ThatAreResumedNeedANewCheck) {
+  listen(5432);
+  services_->declare({service("db", 5432)}, {{"web1.db", ""}});
+  sim_.run_until_idle();
+  ASSERT_THAT(page(), HasSubstr(R"("state":"healthy")"));
+  end(5432);
+  declare({service("db", 5432)});
+  EXPECT_FALSE(has(kDbKey));
+  EXPECT_THAT(cluster_.keys().at(kDbStatusKey), HasSubstr("failing"));
+  listen(5432);
+  sim_.advance(10'000);
+  EXPECT_TRUE(has(kDbKey));
+}
+
 TEST_F(LocalServicesTest, ThatAreDrainedJustAfterARestartGoAtOnce) {
   listen(5432);
   declare({service("db", 5432)});
