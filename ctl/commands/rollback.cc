@@ -55,7 +55,16 @@ Exit roll_back_range(Invocation& in, Client& client, const etcdserverpb::RangeRe
                                return compare(wanted, existing);
                              });
   };
-  CTL_RETURN_IF_FAILED(run_guarded(in, client, state, *base, pairs));
+  // An interrupted run is recent, and is expected to keep later writes. A conflict has any age.
+  ListPairs audit;
+  if (state.read().conflicts) {
+    audit = [&](const ComparePair& compare) {
+      return compare_revisions({old->read, range, old->revision},
+                               {read_from_cluster(client, kCompactedBaseAdvice), range, 0},
+                               compare);
+    };
+  }
+  CTL_RETURN_IF_FAILED(run_guarded(in, client, state, *base, pairs, audit));
   if (!found && !in.flags.boolean("prefix")) {
     warn_user(
         "the key exists at neither revision. To revert all keys that start with it, add --prefix.");

@@ -56,7 +56,7 @@ Result<int64_t> choose_base(Invocation& in, Client& client, const etcdserverpb::
 }
 
 Exit run_guarded(Invocation& in, Client& client, const SavedBase& state, int64_t base,
-                 const ListPairs& pairs) {
+                 const ListPairs& pairs, const ListPairs& audit) {
   const std::string command(in.path.back()->name);
   const std::string guard = guard_flag(base);
   const bool applies = in.flags.boolean("yes");
@@ -65,7 +65,8 @@ Exit run_guarded(Invocation& in, Client& client, const SavedBase& state, int64_t
     in.out.line("If this is interrupted, run it again with " + guard);
   }
   in.out.flush();
-  PlanResult result = run_planner(in, client, state, pairs, guard);
+  const bool audits = applies && resumes && !in.flags.given("if-unchanged-since");
+  PlanResult result = run_planner(in, client, state, pairs, audits ? audit : ListPairs(), guard);
   in.out.flush();
   if (!applies) return result.exit;
   if (!result.finished && result.may_have_written) {

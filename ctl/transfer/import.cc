@@ -43,14 +43,14 @@ class Import {
     CTL_RETURN_IF_ERROR(base.status());
     in_.out.line("Changes from revision " + std::to_string(*base) + " to the " +
                  count_of(keys_, "key") + " of " + name_ + ":");
-    return run_guarded(in_, client_, state, *base, [&](const ComparePair& compare) {
-      return prunes_ ? compare_range(range, *base, compare) : compare_keys(*base, compare);
-    });
+    return run_guarded(in_, client_, state, *base, pairs_at(range, *base),
+                       pairs_at(range, kCurrent));
   }
 
  private:
   using Pair = mvccpb::KeyValue;
 
+  static constexpr int64_t kCurrent = 0;
   static constexpr size_t kLookupKeys = 100;
   static constexpr size_t kLookupBytes = size_t{256} << 10;
 
@@ -149,6 +149,12 @@ class Import {
     });
   }
 
+  ListPairs pairs_at(const etcdserverpb::RangeRequest& range, int64_t revision) {
+    return [this, range, revision](const ComparePair& compare) {
+      return prunes_ ? compare_range(range, revision, compare) : compare_keys(revision, compare);
+    };
+  }
+
   Status compare_range(const etcdserverpb::RangeRequest& range, int64_t base,
                        const ComparePair& compare) {
     uint64_t leased = 0;
@@ -163,7 +169,9 @@ class Import {
         [&](const Pair& wanted) { return compare_through(&wanted, existing, unless_leased); }));
     const ProgressBar bar("pruning", 0, "", ProgressBar::kAlsoInLogs);
     GATEHOUSE_RETURN_IF_ERROR(compare_through(nullptr, existing, unless_leased));
-    if (leased > 0) in_.out.line("Not pruning " + count_of(leased, "key") + " on live leases.");
+    if (leased > 0 && base != kCurrent) {
+      in_.out.line("Not pruning " + count_of(leased, "key") + " on live leases.");
+    }
     return {};
   }
 

@@ -16,10 +16,13 @@ class Planner {
   Planner(Invocation& in, Client& client, const SavedBase& state)
       : in_(in), client_(client), state_(state), applies_(in.flags.boolean("yes")) {}
 
-  PlanResult run(const ListPairs& pairs, const std::string& guard) {
+  PlanResult run(const ListPairs& pairs, const ListPairs& audit, const std::string& guard) {
     Status status =
         pairs([this](const Pair* wanted, const Pair* base) { return compare(wanted, base); });
     if (status.ok()) status = flush();
+    if (status.ok() && audit && conflicts_ == 0) {
+      status = audit([this](const Pair* wanted, const Pair* now) { return verify(wanted, now); });
+    }
     return {status.ok() ? summarize(guard) : failed(status), status.ok(), may_have_written_,
             conflicts_ > 0};
   }
@@ -116,6 +119,17 @@ class Planner {
     }
     batch_bytes_ += bytes;
     batch_.push_back(std::move(change));
+    return {};
+  }
+
+  // Keys with leases may have been skipped on purpose, and come and go by themselves.
+  Status verify(const Pair* wanted, const Pair* current) {
+    if (wanted != nullptr && wanted->lease() != 0) return {};
+    if (current != nullptr && current->lease() != 0 && in_.flags.boolean("keep-leased")) return {};
+    Change change;
+    change.key = (wanted != nullptr ? wanted : current)->key();
+    if (wanted != nullptr) change.wanted = *wanted;
+    if (!change.is_satisfied_by(current)) report_conflict(change);
     return {};
   }
 
@@ -324,8 +338,8 @@ Status compare_through(const mvccpb::KeyValue* wanted, KeyCursor& base_keys,
 }
 
 PlanResult run_planner(Invocation& in, Client& client, const SavedBase& state,
-                       const ListPairs& pairs, const std::string& guard) {
-  return Planner(in, client, state).run(pairs, guard);
+                       const ListPairs& pairs, const ListPairs& audit, const std::string& guard) {
+  return Planner(in, client, state).run(pairs, audit, guard);
 }
 
 }  // namespace gatehouse::ctl

@@ -32,7 +32,10 @@ struct PlanResult {
 
 // Prints the changes and a summary, and applies them with --yes. `guard` is the flag that repeats
 // the command with the same base revision. Also uses --keep-leased and --detach-expired-leases.
+//
+// If set, `audit` lists the wanted and the current keys after the changes have been applied. Each
+// difference then counts as a conflict, even if the key needed no change at the base revision.
 PlanResult run_planner(Invocation& in, Client& client, const SavedBase& state,
-                       const ListPairs& pairs, const std::string& guard);
+                       const ListPairs& pairs, const ListPairs& audit, const std::string& guard);
 
 }  // namespace gatehouse::ctl

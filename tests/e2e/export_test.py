@@ -118,6 +118,23 @@ class Export(backup_support.Case):
             self.assertIn("another client changed", self.load(member, text, *flags, "--yes", code=1))
             self.assertEqual(values(member), {"app/a": "kept", "app/b": "file", "app/c": "kept"})
 
+    def test_an_old_conflict_does_not_hide_later_changes(self):
+        member = self.member(backup=False)
+        wanted = {"app/a": "file", "app/b": "file", "app/c": "file"}
+        old = put_all(member, wanted)
+        self.export(member)
+        for command in (["import", self.file], ["import", self.file, "--prune"], ["rollback", "app/", "--prefix", "--to-revision", old]):
+            previewed = put(member, "app/a", "bad")
+            put(member, "app/a", "concurrent")
+            self.ctl(member, *command, "--yes", "--if-unchanged-since", previewed, code=1)
+            put_all(member, {"app/a": "file", "app/b": "bad"})
+            self.ctl(member, "del", "app/c")
+            output = self.ctl(member, *command, "--yes", code=1)
+            self.assertIn("skipped 2 keys", output)
+            self.assertEqual(values(member), {"app/a": "file", "app/b": "bad"})
+            self.ctl(member, *command, "--yes", *output.partition("add: ")[2].split()[:2])
+            self.assertEqual(values(member), wanted)
+
     def test_incomplete_file_deletes_nothing(self):
         member = self.member(backup=False)
         put_all(member, {"app/a": "1", "app/b": "2"})
