@@ -117,6 +117,13 @@ class Chart(workloads.Case):
         self.restart_cluster()
         self.assertEqual(self.settle("reinstalled"), ids)
 
+    def test_argo_cd_keeps_what_helm_keeps(self):
+        self.deploy("restore.enabled=true", "restore.from=s3://bucket/prod")
+        for kind in ("persistentvolumeclaims", "secrets"):
+            annotations = [each["metadata"].get("annotations", {}) for each in self.objects(kind).values()]
+            self.assertEqual({each.get("argocd.argoproj.io/sync-options") for each in annotations if "helm.sh/resource-policy" in each},
+                             {"Prune=false,Delete=false"})
+
     def test_restore(self):
         s3 = s3_server.S3Server(address=(containers.GATEWAY, 0))
         self.addCleanup(s3.stop)

@@ -15,6 +15,13 @@ namespace: {{ (first .).Release.Namespace | quote }}
 labels: {{ include "gatehouse.labels" . }}
 {{- end }}
 
+{{/* Annotations of an object that must outlive its manifest. */}}
+{{- define "gatehouse.keep" -}}
+helm.sh/resource-policy: keep
+argocd.argoproj.io/sync-options: Prune=false,Delete=false
+argocd.argoproj.io/compare-options: IgnoreExtraneous
+{{- end }}
+
 {{/* A Job cannot be changed, so each revision has its own. `helm template` always renders revision 1. */}}
 {{- define "gatehouse.jobSuffix" -}}
 {{ list .Release.Revision .Chart.Version .Values | toJson | sha256sum | trunc 8 }}

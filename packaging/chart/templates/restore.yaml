@@ -10,7 +10,7 @@ metadata:
   name: data-{{ $pod }}
   namespace: {{ quote .Release.Namespace }}
   labels: {{ include "gatehouse.labels" (list . "member") }}
-  annotations: {helm.sh/resource-policy: keep}
+  annotations: {{- include "gatehouse.keep" . | nindent 4 }}
 spec: {{- include "gatehouse.claim" . | nindent 2 }}
 ---
 apiVersion: batch/v1

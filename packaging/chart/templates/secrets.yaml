@@ -10,7 +10,7 @@ metadata:
   namespace: {{ (first .).Release.Namespace | quote }}
   labels: {{ include "gatehouse.labels" (list (first .) "secret") }}
   annotations:
-    helm.sh/resource-policy: keep
+    {{- include "gatehouse.keep" . | nindent 4 }}
     {{- range slice . 3 }}
     gatehouse/request: {{ quote . }}
     {{- end }}
