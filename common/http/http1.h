@@ -30,7 +30,7 @@ struct Http1Options {
   // The request target; a client has the reason phrase under it. Longer: 414.
   size_t max_target_bytes = 8 * 1024;
   // Names and values of the head, and again of the trailers. More: 431.
-  size_t max_header_bytes = 16 * 1024;
+  size_t max_header_bytes = size_t{64} * 1024;
   size_t max_header_count = 128;
   // Body bytes a handler has not consumed, or bytes of pipelined requests behind a response under
   // way, before wants_pause() tells the driver to stop reading. At least as much as one read of the

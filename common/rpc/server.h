@@ -107,7 +107,7 @@ class ServerHandler {
 struct ServerLimits {
   // Checked against the length prefix, before any of the message is kept. What a client may send.
   size_t max_receive_bytes = 4 * 1024 * 1024;
-  size_t max_metadata_bytes = 16 * 1024;
+  size_t max_metadata_bytes = size_t{64} * 1024;
 };
 
 // Sees the start and end of every call; what metrics and logs hang on. Called on the call's thread.

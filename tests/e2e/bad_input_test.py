@@ -105,9 +105,10 @@ class BadInput(Case):
         self.assertEqual(got[3][:1], b"\x88", "15 kB of fields are within the limit")
         connection = self.h2()
         block = h2.header_block([(":method", "GET"), (":scheme", "http"), (":path", "/livez"), (":authority", "x"),
-                                 *[(f"x-{i}", "v" * 1000) for i in range(30)]])
+                                 *[(f"x-{i}", "v" * 1000) for i in range(70)]])
         connection.send(h2.frame(h2.HEADERS, h2.END_STREAM, 1, block[:16000]) +
-                        h2.frame(h2.CONTINUATION, h2.END_HEADERS, 1, block[16000:]))
+                        b"".join(h2.frame(h2.CONTINUATION, 0, 1, block[at:at + 16000]) for at in (16000, 32000, 48000)) +
+                        h2.frame(h2.CONTINUATION, h2.END_HEADERS, 1, block[64000:]))
         got = connection.read_until(h2.HEADERS)
         self.assertEqual(got[2], 1)
         self.assertIn(b"431", got[3])

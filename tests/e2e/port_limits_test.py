@@ -6,6 +6,7 @@ import http.client
 import select
 import struct
 
+import grpc
 import h2
 from auth_support import AuthCase
 
@@ -46,6 +47,19 @@ class PortLimits(AuthCase):
                                          (chunked, b"1;a=" + b"b" * 1000 + b"\r\n \r\n", 400), (chunked + b"0\r\nName:", b" ", 431)):
                 with self.subTest(head=head, filler=filler[:8]):
                     self.assertEqual(self.status_of(port, head, filler), status)
+
+    def test_headers_of_up_to_64_kib_are_accepted_and_forwarded(self):
+        body = '{"key":"aw=="}'
+        for port in self.ports:
+            channel = self.enterContext(grpc.insecure_channel(f"127.0.0.1:{port}"))
+            for size in 20_000, 64_000:
+                value = "~" * size  # HPACK cannot shorten it
+                for name in "cookie", "authorization", "grpc-metadata-groups":
+                    with self.subTest(port=port, size=size, name=name):
+                        request = f"POST /v3/kv/put HTTP/1.1\r\nHost: test\r\n{name}: {value}\r\nContent-Length: {len(body)}\r\n\r\n{body}"
+                        self.assertEqual(self.status_of(port, request.encode()), 200)
+                        self.assertTrue(channel.unary_unary("/etcdserverpb.KV/Put")(message(f1="k"), 30, [(name, value)]))
+            self.assertEqual(self.status_of(port, b"GET /livez HTTP/1.1\r\nHost: test\r\nCookie: " + b"a" * 65_536 + b"\r\n\r\n"), 431)
 
     def test_a_body_in_chunks_of_one_byte_is_accepted(self):
         body = b'{"key":"aw==","value":"' + b"A" * 100_000 + b'"}'

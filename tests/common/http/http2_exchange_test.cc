@@ -411,7 +411,7 @@ TEST(Http2Exchange, HeadersTooLargeToSend) {
 }
 
 TEST(Http2Exchange, RequestHeadersTooLargeToAccept) {
-  Pair pair;
+  Pair pair({.max_header_list_bytes = 16384});
   TestCall large;
   ASSERT_TRUE(
       large.start(*pair.client, request_head("GET", "/", {{"x", std::string(20000, 'x')}})));
