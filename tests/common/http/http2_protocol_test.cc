@@ -332,7 +332,7 @@ TEST(Http2Protocol, Connect) {
 }
 
 TEST(Http2Protocol, RequestTrailers) {
-  RawPeer peer;
+  RawPeer peer({.max_header_list_bytes = 16384});
   peer.say(kOpen + data(1, "x") + headers(1, {{"sum", "1"}, {"", ""}}));
   EXPECT_TRUE(peer.requests.served[0]->abort.has_value()) << "an empty name";
   peer.say(headers(3, post_fields(), false) + data(3, "x") + headers(3, {{"sum", "1"}}));
