@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::string_view kMetadataPrefix = "grpc-metadata-";
 constexpr std::string_view kBinarySuffix = "-bin";
+constexpr size_t kMaxRepeatedBytes = 4096;
 
 // Forwarded as grpcgateway-<name>: the permanent headers of RFC 4229 that etcd's gateway knows.
 constexpr std::string_view kStandard[] = {
@@ -175,8 +176,12 @@ Result<CallHeaders> call_headers(const Headers& http, std::string_view peer_ip) 
     if (!contains(kStandard, name) || !is_metadata_text(value)) continue;
     if (name == "host") host = value;
     if (name == "authorization") {
-      call.metadata.emplace_back("authorization", value);
       if (token.empty()) token = bearer_token(value);
+      // Three copies of a long token would exceed the member's limit on headers. "token" has
+      // precedence, so it is the one to keep.
+      const bool once = value.size() > kMaxRepeatedBytes;
+      if (!once || token.empty()) call.metadata.emplace_back("authorization", value);
+      if (once) continue;
     }
     call.metadata.emplace_back("grpcgateway-" + name, value);
   }

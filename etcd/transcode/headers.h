@@ -23,7 +23,7 @@ struct CallHeaders {
 
 // What an HTTP request's headers (names in any case) say to the gRPC call made for it:
 //   Authorization            authorization, as it is; and `token` for "Bearer <token>", which 3.4
-//                            members want
+//                            members want. A value over 4 KiB is sent under one name only
 //   Grpc-Metadata-<X>        <x>; base64-decoded where it ends in -Bin
 //   Accept, Cookie, …        grpcgateway-<name>
 //   X-Forwarded-For, -Host   with `peer_ip` appended, or the Host header

@@ -53,13 +53,14 @@ class PortLimits(AuthCase):
         for port in self.ports:
             channel = self.enterContext(grpc.insecure_channel(f"127.0.0.1:{port}"))
             for size in 20_000, 64_000:
-                value = "~" * size  # HPACK cannot shorten it
-                for name in "cookie", "authorization", "grpc-metadata-groups":
-                    with self.subTest(port=port, size=size, name=name):
-                        request = f"POST /v3/kv/put HTTP/1.1\r\nHost: test\r\n{name}: {value}\r\nContent-Length: {len(body)}\r\n\r\n{body}"
-                        self.assertEqual(self.status_of(port, request.encode()), 200)
+                for name, prefix in ("cookie", ""), ("authorization", ""), ("authorization", "Bearer "), ("grpc-metadata-x", ""):
+                    value = prefix + "~" * size  # HPACK cannot shorten it
+                    with self.subTest(port=port, size=size, name=name, prefix=prefix):
+                        head = f"POST /v3/kv/put HTTP/1.1\r\nHost: test\r\n{name}: {value}\r\nContent-Length: {len(body)}\r\n\r\n"
+                        self.assertEqual(self.status_of(port, (head + body).encode()), 200)
                         self.assertTrue(channel.unary_unary("/etcdserverpb.KV/Put")(message(f1="k"), 30, [(name, value)]))
-            self.assertEqual(self.status_of(port, b"GET /livez HTTP/1.1\r\nHost: test\r\nCookie: " + b"a" * 65_536 + b"\r\n\r\n"), 431)
+            too_long = b"GET /livez HTTP/1.1\r\nHost: test\r\nCookie: " + b"a" * 65_536 + b"\r\n\r\n"
+            self.assertEqual(self.status_of(port, too_long), 431)
 
     def test_a_body_in_chunks_of_one_byte_is_accepted(self):
         body = b'{"key":"aw==","value":"' + b"A" * 100_000 + b'"}'
