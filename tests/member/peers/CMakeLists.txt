@@ -1,2 +1,3 @@
 gatehouse_test(test_member_certificate_names SOURCES certificate_names_test.cc DEPS member_peers)
 gatehouse_test(test_member_corruption_check SOURCES corruption_check_test.cc DEPS member_peers)
+gatehouse_test(test_member_peer_proof SOURCES peer_proof_test.cc DEPS member_peers)
