@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "member/autopilot/join_identity.h"
 #include "member/autopilot/policy.h"
 #include "member/autopilot/sole_founder.h"
-#include "member/bootstrap/srv.h"
 #include "member/membership/history_file.h"
 #include "member/membership/ids.h"
 #include "member/membership/initial_cluster.h"
@@ -164,8 +164,10 @@ Status Joiner::read_flags() {
   const auto own = initial->find(options.name);
   state_.founder = blank && options.new_cluster && (own != initial->end() || !state_.may_join);
   if (state_.founder) {
-    GATEHOUSE_RETURN_IF_ERROR(membership::check_new_cluster(*initial, options.name, state_.own_urls,
-                                                            member::resolve_url));
+    const auto check = [&](const membership::Resolve& resolve) {
+      return membership::check_new_cluster(*initial, options.name, state_.own_urls, resolve);
+    };
+    GATEHOUSE_RETURN_IF_ERROR(member::compare_when_resolved(check, logger_));
   }
   founders_ = membership::initial_members(*initial, options.initial_cluster_token);
   std::vector<uint64_t> ids(founders_.size());
@@ -267,8 +269,7 @@ void Joiner::poll() {
     history::ask_histories(*fan_out_, std::move(members), dial_timeout_ms(deps_.options),
                            [this](const std::vector<history::PeerHistory>& histories) {
                              add_histories(histories);
-                             drop_strangers(state_);
-                             take(next_step(state_));
+                             decide();
                            });
   });
 }
@@ -328,6 +329,17 @@ PeerView Joiner::interpret(const Poll::Answer& answer) {
     }
   }
   return peer;
+}
+
+// Aliases are looked up for every decision, so that a changed DNS record leaves no trace.
+void Joiner::decide() {
+  const auto on_aliases = [this](const Result<std::vector<std::string>>& aliases) {
+    if (!aliases.ok()) return take({JoinStep::Kind::kWait, aliases.status().message()});
+    JoinState state = with_aliases(state_, *aliases);
+    drop_strangers(state);
+    take(next_step(state));
+  };
+  alias_finder_.find(state_.own_urls, possible_aliases(state_), on_aliases);
 }
 
 void Joiner::take(const JoinStep& step) {
@@ -433,6 +445,7 @@ void Joiner::finish(Result<member::InitialMembers> result) {
   timer_.cancel();
   poll_.reset();
   fan_out_.reset();
+  alias_finder_.cancel();
   auto report = [done = std::exchange(done_, nullptr), result = std::move(result)]() mutable {
     done(std::move(result));
   };

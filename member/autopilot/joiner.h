@@ -25,6 +25,7 @@
 #include "member/autopilot/join_policy.h"
 #include "member/autopilot/poll.h"
 #include "member/bootstrap/initial_members.h"
+#include "member/bootstrap/url_lookup.h"
 #include "member/history/reports.h"
 #include "member/peers/certificate_names.h"
 
@@ -91,6 +92,7 @@ class Joiner {
   PeerView interpret(const Poll::Answer& answer);
   void add_histories(const std::vector<history::PeerHistory>& histories);
   std::string explain_kept_data(const PeerView& source);
+  void decide();
   void take(const JoinStep& step);
   Status ask_to_replace(const membership::Member& former);
   Result<member::InitialMembers> adopt(const JoinStep& step);
@@ -107,6 +109,7 @@ class Joiner {
   transport::ConnectionPool pool_{loop_, dialer_};
   std::optional<Poll> poll_;
   std::optional<transport::FanOut> fan_out_{std::in_place, loop_, pool_};
+  member::AliasFinder alias_finder_{loop_};
   member::CertificateNames certificate_names_;
   httpio::ConnectionLog connection_log_;
   std::optional<httpio::HttpServer> server_;

@@ -3,6 +3,8 @@
 #include <string_view>
 #include <utility>
 
+#include "member/bootstrap/url_lookup.h"
+
 namespace gatehouse::member {
 
 namespace {

@@ -11,7 +11,6 @@
 #include "common/base/result.h"
 #include "common/log/log.h"
 #include "common/loop/name_service.h"
-#include "member/bootstrap/url_lookup.h"
 #include "member/membership/initial_cluster.h"
 #include "member/options/options.h"
 

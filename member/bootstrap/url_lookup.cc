@@ -71,11 +71,6 @@ Status compare_when_resolved(const CompareUrls& compare, const log::Logger& logg
   });
 }
 
-std::vector<std::string> resolve_url(const std::string& url) {
-  Status ignored;
-  return resolve_now(url, ignored);
-}
-
 void AliasFinder::find(Urls own, Urls candidates, Done done) {
   cancel();
   own_ = std::move(own);

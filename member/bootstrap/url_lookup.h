@@ -29,9 +29,6 @@ Status compare_when_resolved(const CompareUrls& compare,
                              uint64_t patience_ms = kNamePatienceMs);
 Status compare_when_resolved(const CompareUrls& compare, const log::Logger& logger);
 
-// A membership::Resolve that does not wait for a name to appear. Blocks.
-std::vector<std::string> resolve_url(const std::string& url);
-
 // The same comparison for a caller that polls on an event loop. No answer is kept between calls.
 class AliasFinder {
  public:

@@ -282,6 +282,12 @@ class Spellings(Case):
     def test_added_by_full_name_and_started_by_short_name(self):
         self.check_join(self.by_name, f"http://late:{self.peer}")
 
+    def test_autopilot_founder(self):
+        self.check_start(self.by_address, f"--initial-cluster=late={self.by_name}", "--autopilot")
+
+    def test_autopilot_added_by_name_and_started_by_address(self):
+        self.check_join(self.by_name, self.by_address, "--autopilot")
+
     def test_restore(self):
         tool = os.environ.get("GATEHOUSECTL", os.path.join(os.path.dirname(support.PROXY), "gatehousectl"))
         work, source = self.scratch(), Discovery.etcd.endpoints[0]
