@@ -19,8 +19,9 @@ add_compile_options(-pipe $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=6000
 
 # With a warm cache, linking the unit tests is most of the build.
 # mold 1.10 is faster still, but loops forever on some of them.
-find_program(GOLD_PROGRAM ld.gold)
-if(GOLD_PROGRAM AND NOT CMAKE_CROSSCOMPILING)
+# gold is deprecated, so one on PATH may belong to an older toolchain than the compiler.
+get_filename_component(linker_directory "${CMAKE_LINKER}" DIRECTORY)
+if(EXISTS ${linker_directory}/ld.gold AND NOT CMAKE_CROSSCOMPILING)
   set(GATEHOUSE_TEST_LINKER -fuse-ld=gold)
 endif()
 

@@ -14,7 +14,14 @@ endmacro()
 find_package(Threads REQUIRED)
 find_package(PkgConfig QUIET)
 require(pkg-config PkgConfig_FOUND)
-find_package(Protobuf QUIET)
+find_path(Protobuf_INCLUDE_DIR google/protobuf/message.h)
+if(EXISTS ${Protobuf_INCLUDE_DIR}/google/protobuf/json/json.h)
+  # protobuf 22 and later depend on Abseil, which only their own CMake package declares.
+  find_package(Protobuf CONFIG QUIET)
+  find_program(Protobuf_PROTOC_EXECUTABLE protoc)
+else()
+  find_package(Protobuf QUIET)
+endif()
 require(libprotobuf-dev Protobuf_FOUND)
 require(protobuf-compiler Protobuf_PROTOC_EXECUTABLE)
 find_package(ZLIB QUIET)
@@ -101,6 +108,26 @@ if(missing_packages)
                       "Then configure again. With -DGATEHOUSE_TESTS=OFF, the packages for the tests are not needed.")
 endif()
 
+# mbedtls_satisfies(variable CONDITION): evaluates a preprocessor condition. The result is not cached, so that configuring
+# again notices a replaced library.
+function(mbedtls_satisfies variable condition)
+  set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY)
+  try_compile(result SOURCE_FROM_CONTENT probe.c "#include <mbedtls/version.h>\n#if !(${condition})\n#error\n#endif\n"
+    NO_CACHE CMAKE_FLAGS -DINCLUDE_DIRECTORIES=${MBEDTLS_INCLUDE_DIR})
+  set(${variable} ${result} PARENT_SCOPE)
+endfunction()
+
+mbedtls_satisfies(MBEDTLS_IS_SUPPORTED "MBEDTLS_VERSION_NUMBER >= 0x021c0000 && MBEDTLS_VERSION_NUMBER < 0x04000000")
+if(NOT MBEDTLS_IS_SUPPORTED)
+  message(FATAL_ERROR "The version of mbed TLS in ${MBEDTLS_INCLUDE_DIR} is not supported. Install 2.28 or 3.6. "
+                      "It signs tokens and --auto-tls certificates with either TLS engine.")
+endif()
+mbedtls_satisfies(MBEDTLS_HAS_THREADING "defined(MBEDTLS_THREADING_C)")
+if(NOT MBEDTLS_HAS_THREADING AND GATEHOUSE_TLS STREQUAL "mbedtls")
+  message(FATAL_ERROR "The mbed TLS in ${MBEDTLS_INCLUDE_DIR} was built without MBEDTLS_THREADING_C, so it cannot be the "
+                      "TLS engine. Configure with -DGATEHOUSE_TLS=openssl, or install a build that has this option.")
+endif()
+
 # What servers allocate with: a sixth less CPU a put, a quarter less a list of 1,000 keys than with
 # glibc's. Sanitizers bring their own.
 add_library(server_allocator INTERFACE)
@@ -113,6 +140,10 @@ endif()
 add_library(mbedtls INTERFACE)
 target_include_directories(mbedtls SYSTEM INTERFACE ${MBEDTLS_INCLUDE_DIR})
 target_link_libraries(mbedtls INTERFACE ${MBEDTLS_LIBRARY} ${MBEDX509_LIBRARY} ${MBEDCRYPTO_LIBRARY})
+
+if(NOT TARGET yaml-cpp)  # renamed in 0.8
+  add_library(yaml-cpp ALIAS yaml-cpp::yaml-cpp)
+endif()
 
 add_library(mustache INTERFACE)
 target_include_directories(mustache SYSTEM INTERFACE ${MUSTACHE_INCLUDE_DIR})

@@ -119,6 +119,7 @@ endfunction()
 
 # gatehouse_test(name SOURCES ... DEPS ... LABELS ...): a GoogleTest binary, each case a CTest test.
 # FILTER, as for --gtest_filter, selects the cases that apply to this binary.
+# The target unit-tests builds all these binaries, and `ctest -L ^unit` runs them.
 function(gatehouse_test name)
   cmake_parse_arguments(arg "" "TIMEOUT;FILTER" "SOURCES;DEPS;LABELS" ${ARGN})
   if(GATEHOUSE_FUZZ)
@@ -139,8 +140,13 @@ function(gatehouse_test name)
   target_compile_options(${name} PRIVATE -O0)
   target_link_options(${name} PRIVATE ${GATEHOUSE_TEST_LINKER})
   gatehouse_precompile(${name} gtest ${arg_DEPS})
+  string(JOIN - label unit ${arg_LABELS})  # gtest_discover_tests cannot pass a list
   gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60 TEST_PREFIX "${name}/" TEST_FILTER "${arg_FILTER}"
-    PROPERTIES TIMEOUT ${arg_TIMEOUT} LABELS "${arg_LABELS}")
+    PROPERTIES TIMEOUT ${arg_TIMEOUT} LABELS "${label}")
+  if(NOT TARGET unit-tests)
+    add_custom_target(unit-tests)
+  endif()
+  add_dependencies(unit-tests ${name})
 endfunction()
 
 # gatehouse_fuzz(name SOURCES ... DEPS ... CORPUS dir SECONDS n OPTIONS ...): a libFuzzer target, run by CTest in the

@@ -67,7 +67,8 @@ gatehouse_program(gatehousectl SOURCES main.cc DEPS common_env ctl COMPONENT too
 # other: so those with most symbols come first, and protobuf, which is thousands of them, is linked in where it can be.
 if(NOT GATEHOUSE_SANITIZE AND NOT GATEHOUSE_FUZZ)
   find_library(PROTOBUF_ARCHIVE libprotobuf.a)
-  if(PROTOBUF_ARCHIVE)
+  # With a later protobuf, the archive would need more of Abseil, or belong to another installation.
+  if(PROTOBUF_ARCHIVE AND Protobuf_VERSION VERSION_LESS 4)
     set_target_properties(gatehousectl PROPERTIES GATEHOUSE_PROTOBUF ${PROTOBUF_ARCHIVE})
   endif()
   target_link_options(gatehousectl PRIVATE "LINKER:--gc-sections,--no-as-needed,-lcrypto,-lstdc++,-lc,-lssl,--as-needed")

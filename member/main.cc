@@ -1,5 +1,4 @@
 // gatehouse-member: options, a logger, run.
-#include <google/protobuf/stubs/logging.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -7,6 +6,7 @@
 #include <string>
 #include <variant>
 
+#include "common/codec/protobuf_log.h"
 #include "common/env/command_line.h"
 #include "common/env/init_process.h"
 #include "common/env/mapping_fault.h"
@@ -29,8 +29,7 @@ int main(int argc, char** argv) {
   if (member::is_proxy_command(command.words())) return member::exec_proxy(command.words());
   env::forbid_core_files();
   env::report_mapping_faults();
-  // It would write a raw line between ours for each string of a client that is not UTF-8.
-  const google::protobuf::LogSilencer quiet_protobuf;
+  codec::silence_protobuf_log();
   const member::ParsedOptions parsed =
       member::parse_options(command.argc(), command.argv(), environ);
   if (const auto* exit = std::get_if<config::Exit>(&parsed)) return member::report(*exit);

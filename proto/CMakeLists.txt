@@ -7,8 +7,14 @@ file(MAKE_DIRECTORY ${generated_root})
 set(messages)
 set(stubs)
 
-# generated_unit(FILE SOURCE...): generated sources as one, because nearly all of each is the same headers.
-function(generated_unit unit)
+# generated_library(name UNIT SOURCE...): a static library of generated sources. Those of protobuf 3 are compiled as the
+# single file UNIT, because they consist mostly of the same headers. Later versions' private names collide in other ways.
+function(generated_library library unit)
+  if(Protobuf_VERSION VERSION_GREATER_EQUAL 4)
+    add_library(${library} STATIC ${ARGN})
+    return()
+  endif()
+  set(unit ${CMAKE_CURRENT_BINARY_DIR}/${unit})
   set(text "")
   foreach(source ${ARGN})
     file(RELATIVE_PATH name ${generated_root} ${source})
@@ -19,6 +25,7 @@ function(generated_unit unit)
   endforeach()
   file(CONFIGURE OUTPUT ${unit} CONTENT "${text}" @ONLY)
   set_source_files_properties(${unit} PROPERTIES OBJECT_DEPENDS "${ARGN}")
+  add_library(${library} STATIC ${unit})
 endfunction()
 
 foreach(name rpc kv auth v3lock v3election health reflection_v1alpha reflection_v1)
@@ -43,16 +50,14 @@ foreach(name rpc kv auth v3lock v3election health reflection_v1alpha reflection_
 endforeach()
 
 # Generated code is not ours to warn about: neither library links gatehouse_warnings, both are system includes.
-generated_unit(${CMAKE_CURRENT_BINARY_DIR}/messages.cc ${messages})
-add_library(proto_etcd STATIC ${CMAKE_CURRENT_BINARY_DIR}/messages.cc)
+generated_library(proto_etcd messages.cc ${messages})
 target_include_directories(proto_etcd SYSTEM PUBLIC ${generated_root})
 # A program may name a build of the library that goes before the shared one.
 target_link_libraries(proto_etcd INTERFACE $<TARGET_PROPERTY:GATEHOUSE_PROTOBUF>)
 target_link_libraries(proto_etcd PUBLIC protobuf::libprotobuf)
 
 if(GATEHOUSE_TESTS)
-  generated_unit(${CMAKE_CURRENT_BINARY_DIR}/stubs.cc ${stubs})
-  add_library(proto_etcd_grpc STATIC ${CMAKE_CURRENT_BINARY_DIR}/stubs.cc)
+  generated_library(proto_etcd_grpc stubs.cc ${stubs})
   target_link_libraries(proto_etcd_grpc PUBLIC proto_etcd grpcpp)
   target_compile_options(proto_etcd_grpc PRIVATE -O0)
 endif()
@@ -75,8 +80,7 @@ list(REMOVE_ITEM internal ${extensions})
 add_library(proto_usage STATIC ${extensions})
 target_link_libraries(proto_usage PUBLIC proto_etcd)
 
-generated_unit(${CMAKE_CURRENT_BINARY_DIR}/internal.cc ${internal})
-add_library(proto_internal STATIC ${CMAKE_CURRENT_BINARY_DIR}/internal.cc)
+generated_library(proto_internal internal.cc ${internal})
 target_include_directories(proto_internal SYSTEM PUBLIC ${generated_root})
 target_link_libraries(proto_internal PUBLIC proto_etcd)
 

@@ -1,5 +1,4 @@
 // gatehouse-proxy: options, a logger, run.
-#include <google/protobuf/stubs/logging.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -10,6 +9,7 @@
 #include <vector>
 
 #include "common/base/version.h"
+#include "common/codec/protobuf_log.h"
 #include "common/env/command_line.h"
 #include "common/env/init_process.h"
 #include "common/env/service.h"
@@ -74,8 +74,7 @@ int main(int argc, char** argv) {
   std::signal(SIGHUP, SIG_IGN);  // except while a reload is possible
   const env::CommandLine command(argc, argv);
   env::forbid_core_files();
-  // It would write a raw line between ours for each string of a client that is not UTF-8.
-  const google::protobuf::LogSilencer quiet_protobuf;
+  codec::silence_protobuf_log();
   const std::vector<std::string>& words = command.words();
   if (words.size() > 1 && words[1] == "upgrade") {
     return upgrade::run_command({words.begin() + 2, words.end()});

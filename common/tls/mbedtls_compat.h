@@ -25,11 +25,6 @@
 #if MBEDTLS_VERSION_NUMBER < 0x021c0000
 #error "mbed TLS 2.28 or later is needed"
 #endif
-// A Context, with its keys and ticket keys, is used by several threads; mbed TLS guards them only
-// if built so.
-#if !defined(MBEDTLS_THREADING_C)
-#error "mbed TLS must be built with MBEDTLS_THREADING_C"
-#endif
 
 #if MBEDTLS_VERSION_MAJOR >= 3
 #include <psa/crypto.h>

@@ -11,6 +11,7 @@
 #include <optional>
 #include <utility>
 
+#include "common/base/mutex.h"
 #include "common/codec/base64.h"
 #include "common/tls/error_text.h"
 #include "common/tls/files.h"
@@ -127,6 +128,7 @@ class Rsa final : public WebSignature {
     const Hash hash = digest_.of(text);
     mbedtls_rsa_context* rsa = mbedtls_pk_rsa(*keys_->signer);
     std::string out(mbedtls_rsa_get_len(rsa), '\0');
+    const MutexLock lock(signer_mutex_);
     const int error = rsa_sign(rsa, digest_.type, hash.data(), digest_.size,
                                reinterpret_cast<unsigned char*>(out.data()));
     if (error != 0) return invalid_argument("the key cannot sign: " + error_text(error));
@@ -134,6 +136,7 @@ class Rsa final : public WebSignature {
   }
   bool verify(std::string_view text, std::string_view signature) const override {
     const Hash hash = digest_.of(text);
+    const MutexLock lock(keys_->verifier == keys_->signer ? signer_mutex_ : verifier_mutex_);
     return mbedtls_pk_verify(keys_->verifier, digest_.type, hash.data(), digest_.size,
                              octets(signature), signature.size()) == 0;
   }
@@ -141,6 +144,9 @@ class Rsa final : public WebSignature {
  private:
   const std::unique_ptr<Keys> keys_;
   const Digest digest_;
+  // Using an RSA key modifies it, and mbed TLS locks it only if built with MBEDTLS_THREADING_C.
+  mutable Mutex signer_mutex_;
+  mutable Mutex verifier_mutex_;
 };
 
 using Number = Owned<mbedtls_mpi, mbedtls_mpi_init, mbedtls_mpi_free>;

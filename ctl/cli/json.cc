@@ -74,7 +74,7 @@ std::string to_json(const Message& message, bool hex_ids) {
       const std::string value = value_of(message, field, 0, hex_ids);
       // Go has an interface for the oneof, which becomes an object around its one member.
       if (const OneofDescriptor* oneof = field.real_containing_oneof()) {
-        std::string wrapper = oneof->name();
+        std::string wrapper(oneof->name());
         wrapper[0] = static_cast<char>(wrapper[0] - 'a' + 'A');
         object.raw(wrapper, JsonObject().raw(field.name(), value).finish());
       } else {

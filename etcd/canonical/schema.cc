@@ -58,7 +58,8 @@ class Schemas {
   void add_service(const google::protobuf::ServiceDescriptor& service) {
     for (int i = 0; i < service.method_count(); ++i) {
       const auto& method = *service.method(i);
-      by_path_["/" + service.full_name() + "/" + method.name()] = add(*method.input_type());
+      by_path_["/" + std::string(service.full_name()) + "/" + std::string(method.name())] =
+          add(*method.input_type());
     }
   }
 

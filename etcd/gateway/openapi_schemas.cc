@@ -8,7 +8,9 @@ namespace {
 // Generators turn these into class names, so the package is left out.
 template <typename Type>
 std::string component_name(const Type& type) {
-  return (type.containing_type() == nullptr ? "" : type.containing_type()->name()) + type.name();
+  std::string name(type.name());
+  if (type.containing_type() != nullptr) name.insert(0, type.containing_type()->name());
+  return name;
 }
 
 std::string reference_to(const std::string& name) {
@@ -44,7 +46,7 @@ std::string OpenApiSchemas::message(const google::protobuf::Descriptor& type) {
       schema =
           json.begin_object().field("type", "array").key("items").raw(schema).end_object().take();
     }
-    properties[type.field(i)->name()] = schema;
+    properties[std::string(type.field(i)->name())] = schema;
   }
   return object(name, properties);
 }

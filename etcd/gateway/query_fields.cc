@@ -61,7 +61,7 @@ Status encode_parameter(const FieldDescriptor& field, const std::string& value, 
   }
   const Status status = transcode::append_proto(*field.containing_type(), json.end_object().take(),
                                                 out, transcode::BytesAs::kBase64);
-  return status.ok() ? status : status.with_context(field.name() + "=" + value);
+  return status.ok() ? status : status.with_context(std::string(field.name()) + "=" + value);
 }
 
 bool is_write(const google::protobuf::Message* type) {
@@ -92,7 +92,7 @@ Status check_body_fields(const google::protobuf::Descriptor& type, std::string_v
     for (bool first = true; cursor.next_member(first, quoted);) {
       const std::string_view name = quoted.text(scratch);
       if (transcode::find_field(type, name) == nullptr) {
-        return invalid_argument(std::string(name) + ": not a field of " + type.name() +
+        return invalid_argument(std::string(name) + ": not a field of " + std::string(type.name()) +
                                 "; to store a document, use PUT /v3/key");
       }
       if (!cursor.skip_value(1)) break;

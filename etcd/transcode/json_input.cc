@@ -57,7 +57,7 @@ class Reader {
       if (field == nullptr) {
         if (holds_conditions(type)) {
           return cursor_.fail("field " + std::string(name.text(scratch_)) + " is unknown to " +
-                              type.name());
+                              std::string(type.name()));
         }
         if (!cursor_.skip_value(depth + 1)) return false;
         continue;
@@ -69,7 +69,7 @@ class Reader {
       }
       const auto* oneof = field->containing_oneof();
       if (oneof != nullptr && !mark(oneofs_seen, oneof->index())) {
-        return fail(*field, "given beside another of " + oneof->name());
+        return fail(*field, "given beside another of " + std::string(oneof->name()));
       }
       const bool fits =
           field->is_repeated() ? read_list(*field, depth + 1) : read_value(*field, depth + 1);
@@ -174,7 +174,7 @@ class Reader {
   static std::string names_of(const google::protobuf::EnumDescriptor& type) {
     std::string names;
     for (int i = 0; i < type.value_count(); ++i) {
-      names += (i == 0 ? "" : ", ") + type.value(i)->name();
+      names.append(i == 0 ? "" : ", ").append(type.value(i)->name());
     }
     return names;
   }
@@ -232,7 +232,7 @@ class Reader {
   }
 
   bool fail(const FieldDescriptor& field, std::string_view what) {
-    return cursor_.fail("field " + field.name() + " " + std::string(what));
+    return cursor_.fail("field " + std::string(field.name()) + " " + std::string(what));
   }
 
   std::string_view text_;

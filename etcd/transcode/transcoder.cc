@@ -1,11 +1,11 @@
 #include "etcd/transcode/transcoder.h"
 
 #include <google/protobuf/arena.h>
-#include <google/protobuf/stubs/logging.h>
 
 #include <climits>
 #include <cstddef>
 
+#include "common/codec/protobuf_log.h"
 #include "etcd/transcode/json_input.h"
 #include "etcd/transcode/json_output.h"
 
@@ -40,11 +40,10 @@ Status Transcoder::proto_to_json(const Message& type, std::string_view bytes,
   options.initial_block_size = sizeof(block);
   Arena arena(options);
   Message* message = type.New(&arena);
-  // protobuf writes a line to standard error for a string that is not UTF-8; we return one.
-  const google::protobuf::LogSilencer silence;
+  codec::silence_protobuf_log();
   if (bytes.size() > INT_MAX ||
       !message->ParsePartialFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-    return internal_error("no valid " + type.GetDescriptor()->full_name() +
+    return internal_error("no valid " + std::string(type.GetDescriptor()->full_name()) +
                           ": malformed, or a string in it is not UTF-8");
   }
   out.reserve(out.size() + bytes.size() / 3 * 4 + kNamesBytes);  // most is bytes, in base64

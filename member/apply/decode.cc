@@ -37,7 +37,7 @@ bool decode(const Request& request, google::protobuf::Message& message) {
 }
 
 DecodedTxn::DecodedTxn(const Request& request)
-    : txn_(google::protobuf::Arena::CreateMessage<etcdserverpb::TxnRequest>(&arena_)),
+    : txn_(etcdserverpb::TxnRequest::default_instance().New(&arena_)),
       ok_(decode(request, *txn_)) {}
 
 bool decodes_strictly(const Request& request) {

@@ -3,6 +3,7 @@
 #include <cinttypes>
 #include <cstdio>
 
+#include "common/base/protobuf_text.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
 #include "member/apply/results.h"
@@ -77,7 +78,7 @@ std::string hex16(int64_t id) {
 std::string kind_name(Kind kind) {
   const FieldDescriptor* field = field_of(kind);
   if (field == nullptr) return "unknown";
-  std::string name = field->message_type()->name();
+  std::string name(field->message_type()->name());
   constexpr std::string_view kSuffix = "Request";
   if (name.size() > kSuffix.size() && name.ends_with(kSuffix)) {
     name.resize(name.size() - kSuffix.size());
@@ -87,7 +88,7 @@ std::string kind_name(Kind kind) {
 }
 
 std::string compact_text(const google::protobuf::Message& message) {
-  const std::string text = message.ShortDebugString();
+  const std::string text = single_line_text(message);
   std::string out;
   bool quotes = false;
   for (size_t i = 0; i < text.size(); ++i) {
@@ -158,7 +159,7 @@ std::string describe(const Request& request) {
     default: {
       // Others may hold a secret.
       const FieldDescriptor* field = field_of(request.kind);
-      return begin + (field != nullptr ? field->name() : "unknown") +
+      return begin + std::string(field != nullptr ? field->name() : "unknown") +
              ":<size:" + std::to_string(request.body.size()) + ">";
     }
   }

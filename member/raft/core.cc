@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/protobuf_text.h"
 #include "member/raft/conf_change.h"
 
 namespace gatehouse::raft {
@@ -182,7 +183,7 @@ Result<raftpb::ConfState> Core::apply_conf_change(const raftpb::ConfChangeV2& ch
   if (!next.ok()) return next.status();
   tracker_.install(std::move(*next), std::max<uint64_t>(log_.last_index(), 1));
   const raftpb::ConfState state = config().to_conf_state();
-  trace("configuration: " + state.ShortDebugString());
+  trace("configuration: " + single_line_text(state));
 
   if (role_ != Role::kLeader) return state;
   const Progress* self = tracker_.find(id());

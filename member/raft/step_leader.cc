@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/protobuf_text.h"
 #include "member/raft/conf_change.h"
 #include "member/raft/core.h"
 
@@ -87,7 +88,7 @@ Status Core::handle_proposal(std::vector<Entry> entries) {
       return change.status();
     }
     if (refuse_conf_change(*change)) {
-      trace("refuses a membership change: " + change->ShortDebugString());
+      trace("refuses a membership change: " + single_line_text(*change));
       entries[i] = Entry();
     } else {
       pending_conf_index_ = log_.last_index() + i + 1;

@@ -163,7 +163,7 @@ template <typename Message>
 Result<std::string> rewritten(const KeySpace& keys, std::string_view bytes) {
   Message message;
   if (!message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-    return invalid_argument("not a " + message.GetTypeName());
+    return invalid_argument("not a " + std::string(message.GetTypeName()));
   }
   change(keys, message);
   return message.SerializeAsString();

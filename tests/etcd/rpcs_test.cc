@@ -31,7 +31,8 @@ TEST(Rpcs, AreThoseOfTheContract) {
     for (int s = 0; s < file->service_count(); ++s) {
       for (int m = 0; m < file->service(s)->method_count(); ++m, ++methods) {
         const google::protobuf::MethodDescriptor& method = *file->service(s)->method(m);
-        const std::string path = "/" + method.service()->full_name() + "/" + method.name();
+        const std::string path =
+            "/" + std::string(method.service()->full_name()) + "/" + std::string(method.name());
         const Rpc* const rpc = find_rpc(path);
         ASSERT_NE(rpc, nullptr) << path << " has no line in etcd/rpcs.cc";
         EXPECT_EQ(rpc->kind, kind_of(method)) << path;

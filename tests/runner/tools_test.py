@@ -149,6 +149,17 @@ class Tools(unittest.TestCase):
         self.assertIn("cmake/install-dependencies", done.stderr)
         self.assertRegex(done.stderr, r"apt-get install .* libyaml-cpp-dev (node-llhttp|libllhttp-dev)")
 
+    def test_cmake_reports_an_unsuitable_mbed_tls(self):
+        def configure(version, engine):
+            self.write("include/mbedtls/version.h", f"#define MBEDTLS_VERSION_NUMBER {version}\n")
+            return self.command("cmake", "-G", "Ninja", "-S", catalog.ROOT, "-B", "build", "-DGATEHOUSE_TESTS=OFF",
+                                f"-DMBEDTLS_INCLUDE_DIR={self.root}/include", f"-DGATEHOUSE_TLS={engine}", check=False)
+        self.assertRegex(configure("0x04000000", "openssl").stderr, r"(?s)CMake Error.*2\.28\s+or\s+3\.6")
+        self.assertRegex(configure("0x03060000", "mbedtls").stderr, r"(?s)CMake Error.*MBEDTLS_THREADING_C.*-DGATEHOUSE_TLS=openssl")
+        done = configure("0x03060000", "openssl")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertNotIn("common_tls_mbedtls", (self.root / "build/build.ninja").read_text())
+
     def test_includes_point_one_way(self):
         for name in ("common/net/a.h", "ctl/cli/a.cc", "ctl/offline/a.cc", "member/a.cc", "proxy/a.cc"):
             self.write(name, '#include <sys/types.h>\n#include "member/wal/log.h"\n')

@@ -9,6 +9,11 @@
 #include "common/tls/library.h"
 #include "common/tls/mbedtls/certificates.h"
 
+// Several threads use one Context, including its private key and ticket keys.
+#ifndef MBEDTLS_THREADING_C
+#error "The mbed TLS engine needs MBEDTLS_THREADING_C"
+#endif
+
 namespace gatehouse::tls {
 namespace {
 

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "common/base/protobuf_text.h"
 #include "proto/rpc.pb.h"
 #include "tests/etcd/transcode/transcode_testing.h"
 
@@ -22,7 +23,7 @@ std::string read_text(std::string_view json) {
   if (!bytes.ok()) return bytes.status().to_string();
   M message;
   EXPECT_TRUE(message.ParseFromString(*bytes)) << json;
-  return message.ShortDebugString();
+  return single_line_text(message);
 }
 
 std::string print_text(const google::protobuf::Message& message) {
@@ -98,7 +99,7 @@ TEST(TextBytes, EveryByteComesBack) {
     for (const char* rest : {"", "a", "\x80"}) {
       PutRequest put;
       put.set_key(std::string(1, static_cast<char>(byte)) + rest);
-      EXPECT_EQ(read_text<PutRequest>(print_text(put)), put.ShortDebugString());
+      EXPECT_EQ(read_text<PutRequest>(print_text(put)), single_line_text(put));
     }
   }
 }

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "common/base/protobuf_text.h"
 #include "etcd/transcode/transcoder.h"
 
 namespace gatehouse::transcode {
@@ -23,7 +24,7 @@ std::string read(std::string_view json) {
   if (!bytes.ok()) return bytes.status().to_string();
   M message;
   EXPECT_TRUE(message.ParseFromString(*bytes)) << json;
-  return message.ShortDebugString();
+  return single_line_text(message);
 }
 
 template <typename M>

@@ -20,7 +20,7 @@ std::string filled_request(const google::protobuf::Descriptor& type, int depth =
     const auto* nested = field.message_type();
     codec::append_bytes_field(
         bytes, static_cast<uint32_t>(field.number()),
-        nested ? filled_request(*nested, depth + 1) : '(' + field.name() + ')');
+        nested ? filled_request(*nested, depth + 1) : '(' + std::string(field.name()) + ')');
   }
   return bytes;
 }

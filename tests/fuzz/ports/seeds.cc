@@ -86,7 +86,7 @@ void add_requests(const etcd::Rpc& rpc, std::vector<std::string>& seeds) {
       add_request(rpc, *request, seeds);
     }
     if (!rpc.rest_path.empty()) {
-      seeds.push_back("cPOST /v3" + std::string(rpc.rest_path) + "?" + field.name() +
+      seeds.push_back("cPOST /v3" + std::string(rpc.rest_path) + "?" + std::string(field.name()) +
                       "=1\n\n{\"unknown\":[0.5e-3,null,\"\\u00e9\"]}");
     }
   }

@@ -1,9 +1,11 @@
 #include <gtest/gtest.h>
 
+#include <array>
 #include <filesystem>
 #include <fstream>
 #include <memory>
 #include <string>
+#include <thread>
 
 #include "common/codec/base64.h"
 #include "member/auth/simple_tokens.h"
@@ -120,6 +122,21 @@ TEST_F(WebTokensTest, EveryAlgorithmSignsAndItsPublicKeyVerifies) {
     EXPECT_FALSE(verifying->find(other));
     EXPECT_EQ(verifying->issue({"u", 5}).status().message(),
               "auth: token signing attempted with verify-only key");
+  }
+}
+
+TEST_F(WebTokensTest, ThreadsShareAnRsaKey) {
+  const auto signature = *tls::WebSignature::open(
+      "RS256", "", key("rsa", "genpkey -algorithm rsa -pkeyopt rsa_keygen_bits:2048"));
+  std::array<std::jthread, 4> threads;
+  for (std::jthread& thread : threads) {
+    thread = std::jthread([&] {
+      for (int i = 0; i < 25; ++i) {
+        const Result<std::string> made = signature->sign("text");
+        ASSERT_TRUE(made.ok()) << made.status().to_string();
+        ASSERT_TRUE(signature->verify("text", *made));
+      }
+    });
   }
 }
 

@@ -35,7 +35,7 @@ TEST(Methods, AreExactlyThoseOfTheContract) {
     for (int s = 0; s < file->service_count(); ++s) {
       for (int m = 0; m < file->service(s)->method_count(); ++m) {
         const MethodDescriptor& method = *file->service(s)->method(m);
-        contract[method.full_name()] = kind_of(method);
+        contract[std::string(method.full_name())] = kind_of(method);
       }
     }
   }

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "common/base/protobuf_text.h"
 #include "common/rpc/local_target.h"
 #include "common/sim/executor.h"
 #include "proto/rpc.pb.h"
@@ -36,7 +37,7 @@ class OrderTest : public ::testing::Test {
       } else if (call_.method().name == "Txn") {
         pb::TxnRequest request;
         EXPECT_TRUE(request.ParseFromString(request_));
-        test_.log_ += "(" + request.ShortDebugString() + ")";
+        test_.log_ += "(" + single_line_text(request) + ")";
       }
       if (revision == 0) return call_.finish(unavailable("etcdserver: no leader"));
       call_.send_initial_metadata({{"member", std::to_string(revision)}});
