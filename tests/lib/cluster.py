@@ -25,6 +25,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 START_TIMEOUT_S = 60.0  # generous: two cores may be busy compiling
 STOP_TIMEOUT_S = 20.0
 POLL_S = 0.02
+# Runs that share a network but not free_port's lock files, such as one in a chroot, need separate ranges.
+PORTS = range(*map(int, os.environ.get("GATEHOUSE_TEST_PORTS", "12000-32000").split("-")))
 # Before the words of a command, it ends the command with the thread that started it. Popen's preexec_fn could do so, too, but
 # makes it fork(): there gRPC waits until its threads have nothing to do, and while a member is away that may be never.
 DIE_WITH_PARENT = ("setpriv", "--pdeathsig", "KILL", "--")
@@ -49,7 +51,7 @@ def free_port():
     directory = pathlib.Path(tempfile.gettempdir(), f"gatehouse-ports-{os.getuid()}")
     directory.mkdir(mode=0o700, exist_ok=True)
     while True:
-        port = random.randrange(12000, 32000)
+        port = random.choice(PORTS)
         lock = open(directory / str(port), "wb")  # noqa: SIM115  held until the process ends
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -35,10 +35,10 @@ set_tests_properties(packages/archive packages/release packages/kubeadm packages
 set_tests_properties(packages/chart PROPERTIES TIMEOUT 1800)
 set_tests_properties(packages/arm64 packages/source_install PROPERTIES TIMEOUT 5400 RESOURCE_LOCK compiler)
 
-# They compile, at low priority: begun first and one after the other, they take what the tests beside them leave.
-foreach(release bookworm trixie)
-  add_test(NAME packages/quickstart-${release}
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/quickstart_test.py ${release})
-  set_tests_properties(packages/quickstart-${release} PROPERTIES TIMEOUT 3600 COST 1000 RESOURCE_LOCK compiler
-    LABELS packages SKIP_RETURN_CODE 77)
-endforeach()
+# Each of these compiles the tree.
+set(quickstart ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/quickstart_test.py)
+add_test(NAME packages/quickstart-bookworm COMMAND ${quickstart} bookworm)
+add_test(NAME packages/quickstart-trixie COMMAND ${quickstart} trixie --sudo --tests)
+add_test(NAME packages/current_libraries COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/current_libraries)
+set_tests_properties(packages/quickstart-bookworm packages/quickstart-trixie packages/current_libraries
+  PROPERTIES TIMEOUT 7200 RESOURCE_LOCK compiler LABELS packages SKIP_RETURN_CODE 77)

@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
-"""The README's first command on a machine that has nothing: `examples/quickstart --once` in a Debian as debootstrap makes
-it, on the files that git has of this work tree.    quickstart_test.py RELEASE
+"""Runs the README's commands on a minimal Debian from debootstrap, with the files that Git tracks in this work tree.
 
-What is lent to that Debian is lent only to save time: the packages that an earlier run fetched, and this machine's compiler
-cache, which the same release finds full."""
+Only downloaded packages and a compiler cache are reused between runs. After a failure, the system is kept for --repeat."""
 
+import argparse
+import filecmp
 import os
 import pathlib
+import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -17,55 +19,102 @@ sys.dont_write_bytecode = True
 import chroot
 from chroot import cluster, run
 
-TREE = "root/gatehouse"
-COMMAND = "examples/quickstart --once"
-# Other tests run beside this one: the compiler takes what they leave. What is started then, is served as usual.
-COMPILER_NICENESS, BUILT = 10, "Built release"
+QUICKSTART = "examples/quickstart --once"
 ANSWERED = ("/v3/kv/range", "/v3/watch", "gatehousectl", "kill -9 of the leader", "restarted and caught up")
-# Mounts of a space of its own and processes that end with the first of them: nothing of it is left, whatever happens.
+USER, USER_ID = "tester", 23790
+# The system shares the host's network to reach Debian's archive, so its tests avoid the ports of the host's tests.
+PORTS = "4000-12000"
+# Runs in new mount and PID namespaces. It uses pivot_root because the kernel refuses user namespaces after chroot, and
+# some tests need them. The shell remains as process 1 to reap orphans.
 ENTER = """
-mount -t proc proc "$1/proc"
-if [ -n "$2" ]; then mount --bind "$2" "$1/var/cache/ccache"; fi
-exec chroot "$1" sh -c "cd /$3 && exec $4"
+mount --bind "$1" "$1"
+cd "$1"
+mount -t proc proc proc
+mount -t sysfs -o ro sysfs sys
+mount -t devpts -o ptmxmode=666 devpts dev/pts
+mount -t tmpfs tmpfs dev/shm
+mount --bind "$2" var/cache/ccache
+shift 2
+pivot_root . mnt
+umount --lazy /mnt
+ulimit -S -n 1024
+"$@" || exit
 """
 
 
-def main():
-    release = sys.argv[1]
-    root = chroot.BASES / f"{release}.quickstart"
-    try:
-        shutil.rmtree(root, ignore_errors=True)  # of a run that was killed
-        test(release, root)
-    except cluster.NotHere as why:
-        print(f"skipped: {why}")
-        return cluster.SKIPPED
-    finally:
-        shutil.rmtree(root, ignore_errors=True)
-    return 0
+class System:
+    """A Debian system with a copy of the sources in its user's home directory."""
 
+    def __init__(self, release: str, user: str) -> None:
+        self.release, self.user = release, user
+        self.root = chroot.BASES / f"{release}.quickstart"
+        self.tree = self.root / ("root" if user == "root" else f"home/{user}") / "gatehouse"
+        self.saved_packages = chroot.BASES / f"{release}.fetched"
+        self.apt_cache = self.root / "var/cache/apt/archives"
 
-def test(release, root):
-    chroot.fresh(release, root)
-    shutil.rmtree(root / "var/lib/apt/lists")  # images of Debian come without
-    (root / "etc/dpkg/dpkg.cfg.d/no-sync").write_text("force-unsafe-io\n", encoding="utf-8")
-    copy_files(tracked_files(), root / TREE)
-    fetched, cache = chroot.BASES / f"{release}.fetched", root / "var/cache/apt/archives"
-    link_packages(fetched, cache)
+    def create(self) -> None:
+        self.remove()
+        debian = chroot.fresh(self.release, self.root)
+        (self.root / "etc/dpkg/dpkg.cfg.d/no-sync").write_text("force-unsafe-io\n", encoding="utf-8")
+        (self.root / "etc/hosts").write_text(f"127.0.0.1 localhost\n127.0.1.1 {os.uname().nodename}\n", encoding="utf-8")
+        (self.root / "var/cache/ccache").mkdir()
+        link_packages(self.saved_packages, self.apt_cache)
+        if self.user != "root":
+            debian.run("apt-get", "-qq", "update")
+            debian.run("apt-get", "-qq", "install", "-y", "--no-install-recommends", "sudo")
+            debian.run("useradd", "--create-home", "--shell=/bin/bash", f"--uid={USER_ID}", self.user)
+            (self.root / "etc/sudoers.d" / self.user).write_text(
+                f'Defaults env_keep += "http_proxy https_proxy"\n{self.user} ALL=(ALL) NOPASSWD: ALL\n', encoding="utf-8")
+        shutil.rmtree(self.root / "var/lib/apt/lists")  # Debian's images have none
+        self.copy_sources()
 
-    code, lines = quickstart(root)
-    if code != 0 or not lines[-1].endswith("all answers are as they should be"):
-        raise AssertionError(f"{COMMAND} on a bare {release} ended with {code}")
-    answers = [line for line in lines if line.startswith("ok  ")]
-    for answered in ANSWERED:
-        if not any(answered in line for line in answers):
-            raise AssertionError(f"no answer about {answered}")
-    built = sorted(file.name for file in (root / TREE / "build/release/bin").iterdir() if file.is_file())
-    if built != ["gatehouse-member", "gatehouse-proxy", "gatehousectl"]:
-        raise AssertionError(f"these were built: {built}")
+    def remove(self) -> None:
+        shutil.rmtree(self.root, ignore_errors=True)
 
-    chroot.Chroot(root).run("apt-get", "-qq", "autoclean")  # of what the archive has replaced
-    shutil.rmtree(fetched, ignore_errors=True)
-    link_packages(cache, fetched)
+    def copy_sources(self) -> None:
+        """Copies only the files that differ, so that a repeated run compiles little."""
+        for file in tracked_files():
+            source, target = cluster.ROOT / file, self.tree / file
+            if not target.exists() or not filecmp.cmp(source, target, shallow=False):
+                target.parent.mkdir(parents=True, exist_ok=True)
+                target.unlink(missing_ok=True)
+                shutil.copy(source, target, follow_symlinks=False)
+        run("chown", "-R", f"--reference={self.tree.parent}", self.tree)
+
+    def save_packages(self) -> None:
+        chroot.Chroot(self.root).run("apt-get", "-qq", "autoclean")  # drops superseded versions
+        shutil.rmtree(self.saved_packages, ignore_errors=True)
+        link_packages(self.apt_cache, self.saved_packages)
+
+    def compiler_cache(self) -> tuple[pathlib.Path, str]:
+        """Its directory and size limit. Only root can write to the host's."""
+        directory, size = chroot.BASES / f"{self.release}.ccache", "5G"
+        if self.user == "root" and shutil.which("ccache"):
+            name, size = (run("ccache", "--get-config", key).strip() for key in ("cache_dir", "max_size"))
+            directory = pathlib.Path(name)
+        directory.mkdir(parents=True, exist_ok=True)
+        if self.user != "root":
+            shutil.chown(directory, USER_ID)
+        return directory, size
+
+    def run(self, command: str) -> list[str]:
+        """Runs a command that must succeed in the user's login shell. Prints its output with times, and returns the lines."""
+        cache, size = self.compiler_cache()
+        # The locale is part of the compiler cache's keys.
+        variables = {name: value for name, value in os.environ.items() if re.fullmatch(r"LANG|LC_\w+|https?_proxy", name)}
+        variables |= {"CCACHE_DIR": "/var/cache/ccache", "CCACHE_MAXSIZE": size, "GATEHOUSE_TEST_PORTS": PORTS}
+        login = ["su", "--login", f"--whitelist-environment={','.join(variables)}", self.user, "-c", f"cd gatehouse && {command}"]
+        began, lines = time.monotonic(), []
+        with subprocess.Popen([*cluster.DIE_WITH_PARENT, "unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-euc",
+                               ENTER, "sh", self.root, cache, *login], env=chroot.ENVIRONMENT | variables,
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              errors="replace") as process:
+            for line in process.stdout or ():
+                lines.append(line.rstrip())
+                print(f"{time.monotonic() - began:6.1f} s  {lines[-1]}", flush=True)
+        if process.returncode != 0:
+            raise AssertionError(f"{command} exited with {process.returncode} in {self.root}")
+        return lines
 
 
 def tracked_files():
@@ -76,12 +125,6 @@ def tracked_files():
     return [file for file in done.stdout.split("\0") if file and os.path.lexists(cluster.ROOT / file)]
 
 
-def copy_files(files, target):
-    for file in files:
-        (target / file).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy2(cluster.ROOT / file, target / file, follow_symlinks=False)
-
-
 def link_packages(source, target):
     target.mkdir(exist_ok=True)
     for package in source.glob("*.deb"):
@@ -89,30 +132,44 @@ def link_packages(source, target):
             os.link(package, target / package.name)
 
 
-def quickstart(root):
-    """Runs it, shows what it says and when, and returns its exit code and lines."""
-    # The language is part of the compiler cache's keys.
-    language = {name: value for name, value in os.environ.items() if name == "LANG" or name.startswith("LC_")}
-    environment, ccache = {**chroot.ENVIRONMENT, "HOME": "/root"}, ""
-    del environment["LC_ALL"]
-    environment |= language
-    if shutil.which("ccache"):
-        ccache = run("ccache", "--get-config", "cache_dir").strip()
-        environment |= {"CCACHE_DIR": "/var/cache/ccache", "CCACHE_MAXSIZE": run("ccache", "--get-config", "max_size").strip()}
-        for directory in (pathlib.Path(ccache), root / "var/cache/ccache"):
-            directory.mkdir(parents=True, exist_ok=True)
-    began, lines = time.monotonic(), []
-    with subprocess.Popen([*cluster.DIE_WITH_PARENT, "unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-euc",
-                           ENTER, "sh", root, ccache, TREE, COMMAND], env=environment, stdin=subprocess.DEVNULL,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
-                          process_group=0) as process:
-        os.setpriority(os.PRIO_PGRP, process.pid, COMPILER_NICENESS)
-        for line in process.stdout:
-            lines.append(line.rstrip())
-            print(f"{time.monotonic() - began:6.1f} s  {lines[-1]}", flush=True)
-            if line.startswith(BUILT):
-                os.setpriority(os.PRIO_PGRP, process.pid, 0)
-    return process.returncode, lines
+def check_quickstart(system: System) -> None:
+    lines = system.run(QUICKSTART)
+    if not lines[-1].endswith("all answers are as they should be"):
+        raise AssertionError(f"{QUICKSTART} did not finish its checks")
+    answers = [line for line in lines if line.startswith("ok  ")]
+    for answered in ANSWERED:
+        if not any(answered in line for line in answers):
+            raise AssertionError(f"no answer about {answered}")
+    built = sorted(file.name for file in (system.tree / "build/release/bin").iterdir() if file.is_file())
+    if built != ["gatehouse-member", "gatehouse-proxy", "gatehousectl"]:
+        raise AssertionError(f"these were built: {built}")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("release", help="Debian's codename")
+    parser.add_argument("--sudo", action="store_true", help="run as an ordinary user with sudo instead of root")
+    parser.add_argument("--tests", action="store_true", help="run tests/run after the quickstart")
+    parser.add_argument("--repeat", metavar="REGEX", help="update the sources of the kept system and run only these tests")
+    options = parser.parse_args()
+    system = System(options.release, USER if options.sudo else "root")
+    if options.repeat:
+        if not system.tree.exists():
+            parser.error(f"--repeat: no failed run has left {system.tree}")
+        system.copy_sources()
+        system.run(shlex.join(["tests/run", "--full", "default", "-R", options.repeat]))
+        return 0
+    try:
+        system.create()
+    except cluster.NotHere as why:
+        print(f"skipped: {why}")
+        return cluster.SKIPPED
+    check_quickstart(system)
+    if options.tests:
+        system.run("tests/run")
+    system.save_packages()
+    system.remove()
+    return 0
 
 
 if __name__ == "__main__":

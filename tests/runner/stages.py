@@ -91,7 +91,10 @@ STAGES = {
     "s3": Stage("backup and restore with SeaweedFS and MinIO", (r"e2e/backup_s3",), packages=("s3",), needs=S3_SERVERS),
     "browser": Stage("the web page in Chromium", (r"ui/.*",), packages=("browser",),
                      needs=(ETCD_37, NGINX_HAPROXY_PROMETHEUS)),
-    "bare": Stage("the quickstart on freshly installed Debian 12 and 13", (r"packages/quickstart-.*",), packages=("chroot",)),
+    "bare": Stage("the quickstart on freshly installed Debian 12 and 13, and the default stage on 13 as an ordinary user",
+                  (r"packages/quickstart-.*",), packages=("chroot",)),
+    "libraries": Stage("unit tests and the quickstart's checks with a current compiler and libraries from conda-forge",
+                       (r"packages/current_libraries",)),
     "arm64": Stage("the arm64 archive, cross-compiled and run under qemu-user", (r"packages/arm64",), packages=("arm64",)),
     "packages": Stage("the archive, the image, packages, source installs and Kubernetes", (r"packages/(?!manuals$).*",),
                       packages=("chroot", "image")),
@@ -111,7 +114,7 @@ WITH_GO_CASES = (r"e2e/(auth_callers|auth_streams|certificate_(users|waits)|impa
 # Other scripts may start any of the programs without naming it on their command line.
 PROGRAMS = {"gatehouse-member", "gatehouse-proxy", "gatehousectl"}
 WITHOUT_PROGRAMS = (r"lint/.*|runner/.*|pages|messages|compatibility/(differences|recording)|conformance/transcript|"
-                    r"bench/(paired|side_by_side)")
+                    r"bench/(paired|side_by_side)|packages/(quickstart-.*|current_libraries)")
 WITH_BOTH_TLS_ENGINES = r"e2e/(cert_command|certificate_reload|certificate_table|setup)|compatibility/end_to_end"
 WITH_ALL_INSTALLED_PROGRAMS = r"packages/(deb|release|source_install)|guest/.*|e2e/lifecycle|compatibility/end_to_end"
 
