@@ -1,6 +1,5 @@
 // No text ends the process, and a message survives the way to JSON and back.
 #include <google/protobuf/util/json_util.h>
-#include <google/protobuf/util/message_differencer.h>
 #include <gtest/gtest.h>
 
 #include <random>
@@ -108,7 +107,7 @@ TEST(RandomJson, MessagesOfEveryRouteArePrintedAsProtobufDoesAndSurviveTheRoundT
         ASSERT_TRUE(bytes.ok()) << bytes.status().to_string() << " " << json;
         const std::unique_ptr<Message> back(type->New());
         ASSERT_TRUE(back->ParseFromString(*bytes)) << json;
-        ASSERT_TRUE(google::protobuf::util::MessageDifferencer::Equals(*message, *back)) << json;
+        ASSERT_EQ(message->SerializeAsString(), back->SerializeAsString()) << json;
       }
     }
   }
