@@ -78,6 +78,14 @@ class OtherCluster {
   MemberHost& member_;
 };
 
+void reused_address_of_one_member(Deployment& deployment) {
+  OtherCluster other(deployment);
+  MemberHost& lost = deployment.victim();
+  deployment.kill(lost);
+  deployment.world().kernel.sockets().reassign_address(lost.host(), OtherCluster::kHost);
+  other.observe_and_finish();
+}
+
 void reused_address_in_an_outage(Deployment& deployment) {
   World& world = deployment.world();
   OtherCluster other(deployment);
@@ -103,6 +111,26 @@ void remembered_address(Deployment& deployment) {
   deployment.kill(member);
   sockets.reassign_address(member.host(), OtherCluster::kHost);
   other.observe_and_finish();
+}
+
+// The third member reconnects while the addresses are swapped, and forwards renewals.
+void swapped_addresses(Deployment& deployment) {
+  World& world = deployment.world();
+  Sockets& sockets = world.kernel.sockets();
+  const MemberHost& leader = *std::ranges::max_element(
+      world.members, {}, [](const MemberHost& each) { return each.progress().is_leader.load(); });
+  const MemberHost& second = *deployment.others(leader).front();
+  const MemberHost& third = *deployment.others(leader).back();
+  deployment.add_lease_holder(third);
+  deployment.wait(1500);
+  sockets.reassign_address(leader.host(), second.host());
+  sockets.reassign_address(second.host(), leader.host());
+  sockets.reset_connections(third.host());
+  const auto ttl_ms = static_cast<uint64_t>(deployment.options().lease_ttl_s) * 1000;
+  deployment.wait(ttl_ms / 3);
+  sockets.heal();
+  deployment.wait(ttl_ms * 2 / 3);
+  deployment.finish();
 }
 
 // Like etcdutl, this restore records no parent history.
@@ -146,6 +174,8 @@ AddressIncident choose_address_incident(uint64_t number) {
        remembered_address,
        {.lease_ttl_s = 10, .members = 1, .sole_endpoint = true}},
       {"restore without one host", restore_without_one_host, kThree},
+      {"reused address of one member", reused_address_of_one_member, kThree},
+      {"swapped addresses", swapped_addresses, kThree},
   };
   return kAll[number % std::size(kAll)];
 }
