@@ -9,6 +9,7 @@ FLAGS: list[Accepted] = []
 ROUTES: list[Accepted] = []
 METRICS: list[Accepted] = []
 END_TO_END: list[Accepted] = [
+    Accepted("bad_input/test_http2_headers", r"431", "The test expects 30 kB of headers to be refused. The limit is now 64 KiB."),
     Accepted("references/test_pages_are_current", r"also mirror",
              "The old manual has the old help texts. compatibility/flags compares names and defaults."),
     Accepted("references/test_scraped_metrics_have_the_documented_types_and_labels", r"None != \('counter', \{'reason'\}\)",
