@@ -9,6 +9,16 @@
 #include "proxy/upstream/endpoint.h"
 
 namespace gatehouse::upstream {
+namespace {
+
+// The server closed the connection in order before the call arrived, as nginx does after every
+// 1,000 requests.
+bool crossed_goaway(const rpc::CallResult& result) {
+  return result.executed == rpc::Executed::kNo &&
+         result.status.message().find("GOAWAY NO_ERROR") != std::string::npos;
+}
+
+}  // namespace
 
 Call::Call(Upstream& upstream, Endpoint& first, std::string_view path, CallKind kind,
            bool for_leader, rpc::CallOptions options, rpc::ClientHandler& handler)
@@ -146,6 +156,13 @@ void Call::on_finish(const rpc::CallResult& result) {
   if (etcd::errors::kNotForLearner.matches(kept.status) && other_endpoint_may_vote()) {
     kept.status = unavailable(kept.status.message());
     kept.executed = rpc::Executed::kNo;
+  }
+  // That is no sign of overload, so it needs no budget, and the same endpoint may serve it.
+  if (crossed_goaway(kept) && may_repeat(kept)) {
+    upstream_.metrics_.retries.add();
+    if (repeat()) return;
+    Endpoint* const again = upstream_.pick(kind_, for_leader_, {});
+    return again != nullptr ? start_attempt(*again) : handler_.on_finish(kept);
   }
   if (!may_repeat(kept) || !spend_retry() || !repeat()) handler_.on_finish(kept);
 }
