@@ -315,6 +315,16 @@ void MemberWatches::finish(const rpc::CallResult& result, std::string_view last_
 }
 
 void MemberWatches::on_message(std::string_view response) {
+  // After a restore by etcdutl, a member knows neither its history nor a parent until it has a
+  // leader. The stream would never report them, and its watchers could miss the restore.
+  if (progress_.gatehouse && !history_.known() && !creations_.empty()) {
+    const auto resumed = watchers_.find(creations_.front().member_id);
+    if (resumed != watchers_.end() && resumed->second.history_id != 0) {
+      return on_finish({unavailable("gatehouse-proxy: the member does not know its history yet"),
+                        {},
+                        rpc::Executed::kMaybe});
+    }
+  }
   resumption_.on_heard();
   retried_ = false;
   if (hold(response, 0)) return;

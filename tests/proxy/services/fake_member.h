@@ -83,6 +83,7 @@ class FakeMember {
   bool denies = false;
   std::function<Status(const rpc::Metadata&, const mirror::KeyRange&)> authorize =
       [](const rpc::Metadata&, const mirror::KeyRange&) { return Status(); };
+  rpc::Metadata watch_metadata;  // the initial metadata of new streams
   int transactions = 0;
   // Of the responses on streams of forwarded watchers, and on those of mirrors.
   uint64_t watch_delay_ms = 0;
@@ -106,6 +107,7 @@ class FakeMember {
    public:
     Stream(rpc::ServerCall& call, FakeMember& member) : call_(call), member_(member) {
       member_.streams_.insert(this);
+      if (!member_.watch_metadata.empty()) call.send_initial_metadata(member_.watch_metadata);
     }
     ~Stream() override { member_.streams_.erase(this); }
 

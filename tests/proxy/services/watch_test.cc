@@ -4,6 +4,8 @@
 #include <memory>
 #include <string>
 
+#include "etcd/history.h"
+#include "etcd/history_metadata.h"
 #include "proxy/services/resumption.h"
 #include "tests/proxy/services/fake_member.h"
 #include "tests/proxy/services/small_proxy.h"
@@ -62,6 +64,26 @@ TEST_F(WatchOfAMember, MissesNothingBeforeItsFirstEvent) {
   rig.hosts.at(kMember)->listen();
   rig.sim.advance(1'000);
   EXPECT_EQ(client.told(), expected);
+}
+
+TEST_F(WatchOfAMember, ResumesOnlyOnceTheMemberKnowsItsHistory) {
+  const auto report = [this](uint64_t id) {
+    member.watch_metadata = {{std::string(etcd::kHistoryKey), etcd::encode_history({.id = id})}};
+  };
+  for (const uint64_t later : {1U, 2U}) {
+    report(1);
+    WatchClient client(rig, *proxy);
+    client.create("/k");
+    report(0);
+    rig.network.reset_all(kMember);
+    put();
+    rig.sim.advance(3000);
+    EXPECT_EQ(client.responses().size(), 1U);
+    report(later);
+    rig.sim.advance(1000);
+    ASSERT_EQ(client.responses().size(), 2U);
+    EXPECT_EQ(client.responses().back().canceled(), later != 1);
+  }
 }
 
 TEST_F(WatchOfAMember, AnIdleWatcherResumesAtTheCurrentRevision) {
