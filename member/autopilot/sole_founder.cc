@@ -42,7 +42,10 @@ std::string founder_refusal(const std::string& evidence, const std::string& step
   return "this member has no data, and does not found a cluster because " + evidence +
          ". If a volume is missing or --data-dir is wrong, correct it and restart this member. "
          "To join that cluster without the data, " +
-         steps + ". To found a new cluster, stop that cluster's members and restart this member";
+         steps +
+         ". To found a new cluster, remove this address from that one with `gatehousectl member "
+         "remove` and restart this member. If nobody needs that cluster, you can instead stop that "
+         "cluster's members and restart this member";
 }
 
 }  // namespace

@@ -140,6 +140,8 @@ Condition other_side(const Situation& s, const PeerHistory& peer) {
             peer.url + " has " + sides,
             {"If that member's volume is missing or its --data-dir is wrong, correct it and "
              "restart that member",
+             "If another cluster now has that address, leave that server alone, and correct DNS or "
+             "run `gatehousectl member update` on this cluster",
              "To discard that member's data, run `gatehousectl snapshot save FILE` on it if "
              "clients have written to it, and replace it as in docs/recovery.md#replace-a-member"}};
   }
