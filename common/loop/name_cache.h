@@ -36,7 +36,8 @@ enum class Fallback : uint8_t { kNone, kLastAnswer };
 
 class NameCache {
  public:
-  static constexpr uint64_t kPatienceMs = 200;
+  // Short enough that a peer is still dialed within the time for which a founder listens.
+  static constexpr uint64_t kPatienceMs = 100;
   // Beyond this, the least recently requested name is forgotten. If all are being looked up, a
   // request for another one fails.
   static constexpr size_t kMaxNames = 1024;

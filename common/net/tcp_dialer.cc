@@ -268,7 +268,8 @@ class TcpDial final : public Dial {
       }
       return finish(tunneled_->take_stream());
     }
-    if (direct_->failed() && direct_->remembered()) {
+    // A peer's closed port is reported at once: a founder relies on being dialed again soon.
+    if (direct_->failed() && direct_->remembered() && (direct_->connected() || !target_.check)) {
       target_.may_recall = false;
       direct_.emplace(loop_, target_, [this] { timer_.arm(0); }).start();
     }

@@ -26,8 +26,9 @@ class PeerProof final : public loop::Attempt,
                         private http::SessionHost,
                         private http::ClientStreamHandler {
  public:
-  PeerProof(env::Executor& executor, const membership::Cluster& cluster, const std::string& url,
-            env::ByteStream& stream, UniqueFunction<void(bool)> done)
+  PeerProof(env::Executor& executor, const membership::Cluster& cluster,
+            const transport::Identity& self, const std::string& url, env::ByteStream& stream,
+            UniqueFunction<void(bool)> done)
       : executor_(executor),
         own_(cluster.history_record()),
         peer_id_(member_with_peer_url(cluster, url)),
@@ -43,6 +44,8 @@ class PeerProof final : public loop::Attempt,
     head.method = "GET";
     head.path = transport::kHistoryPath;
     head.authority = address->to_string();
+    head.headers = transport::identify(self);
+    head.headers.add("x-raft-to", transport::to_hex(peer_id_));
     request_ = session_->open(head, /*end=*/true, *this);
     std::string bytes;
     session_->take_output(bytes, http::ClientStream::kLowWater);
@@ -114,10 +117,11 @@ bool proves_peer(const membership::HistoryRecord& own, uint64_t peer_id,
           same(own.directory_of(peer_id), report.record.directory));
 }
 
-net::ServerCheck peer_check(env::Executor& executor, const membership::Cluster& cluster) {
-  return [&executor, &cluster](const std::string& url, env::ByteStream& stream,
-                               UniqueFunction<void(bool)> done) {
-    return std::make_unique<PeerProof>(executor, cluster, url, stream, std::move(done));
+net::ServerCheck peer_check(env::Executor& executor, const membership::Cluster& cluster,
+                            const transport::Identity& self) {
+  return [&executor, &cluster, self](const std::string& url, env::ByteStream& stream,
+                                     UniqueFunction<void(bool)> done) {
+    return std::make_unique<PeerProof>(executor, cluster, self, url, stream, std::move(done));
   };
 }
 

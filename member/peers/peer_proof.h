@@ -9,6 +9,7 @@
 #include "common/net/tcp_dialer.h"
 #include "member/membership/cluster.h"
 #include "member/membership/history_record.h"
+#include "member/transport/identity.h"
 
 namespace gatehouse::member {
 
@@ -16,8 +17,10 @@ namespace gatehouse::member {
 bool proves_peer(const membership::HistoryRecord& own, uint64_t peer_id,
                  const membership::HistoryReport& report);
 
-// For a dialer whose addresses are peer URLs of `cluster`; any other address fails the check. Both
-// arguments outlive the dialer.
-net::ServerCheck peer_check(env::Executor& executor, const membership::Cluster& cluster);
+// For a dialer whose addresses are peer URLs of `cluster`; any other address fails the check. The
+// request names `self`, so that a peer that has lost its data does not found another cluster.
+// `executor` and `cluster` outlive the dialer.
+net::ServerCheck peer_check(env::Executor& executor, const membership::Cluster& cluster,
+                            const transport::Identity& self);
 
 }  // namespace gatehouse::member

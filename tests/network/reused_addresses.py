@@ -7,7 +7,7 @@ import time
 
 import grpc
 from deployment import KEEP_ALIVE, eventually
-from hosts import DOMAIN, NAMESERVER, run
+from hosts import DOMAIN, NAMESERVER, SILENT_NAMESERVER, run
 
 import cluster
 import etcd_grpc
@@ -192,6 +192,31 @@ def restored_stranger_takes_the_address_of_a_member(site):
     yield "the proxy reads only from them", eventually(lambda: all(value_at(proxy) == b"own" for _ in range(6)), 30), True
 
 
+def founder_loses_its_data_while_dns_is_silent(site):
+    first, second = site.hosts[:2]
+    urls = {first: f"http://{first.name}:2380", second: f"http://{second.address}:2380"}
+
+    def start(host, listed, *flags):
+        site.start_member(host, "--listen-peer-urls=http://0.0.0.0:2380", f"--initial-advertise-peer-urls={urls[host]}",
+                          "--initial-cluster=" + ",".join(f"m{each.number}={urls[each]}" for each in listed), *flags)
+
+    start(first, [first])
+    site.all_write()
+    site.tool(site.members, "member", "add", f"m{second.number}", f"--peer-urls={urls[second]}")
+    start(second, urls, "--initial-cluster-state=existing")
+    yield "the cluster forms", site.all_write(), True
+    second.use_nameservers(SILENT_NAMESERVER)
+    founder = site.members[0]
+    founder.kill()
+    time.sleep(1)
+    founder.argv.append(f"--data-dir={first.directory}/empty")
+    founder.spawn()
+    yield "the founder acknowledges no write", not eventually(lambda: founder.get("/v3/kv/put", b'{"key":"aw=="}'), EXPOSURE_S), True
+    founder.kill()
+    site.members.remove(founder)  # etcd may have exited
+
+
 SCENARIOS = (address_is_reused_while_its_name_fails, address_is_reused_while_a_search_domain_fails,
              members_swap_addresses_while_dns_fails, members_swap_addresses_while_dns_is_stale,
-             etcd_takes_the_address_of_the_leader, restored_stranger_takes_the_address_of_a_member)
+             etcd_takes_the_address_of_the_leader, restored_stranger_takes_the_address_of_a_member,
+             founder_loses_its_data_while_dns_is_silent)
