@@ -107,7 +107,10 @@ class Watcher final : public Client, private rpc::ClientHandler {
     if (response.created()) {
       created_ = true;
       established_ = revision_ <= header && world_.promised_since(opened_ms_);
-      if (revision_ == 0) revision_ = header;
+      if (revision_ != 0) return;
+      revision_ = header;
+      // The request has waited across a restore, so the watch begins in the restored history.
+      if (header > world_.ledger.at(epoch_).revision()) epoch_ = world_.ledger.epoch();
       return;
     }
     if (violation(response)) follow_restore();
