@@ -71,6 +71,7 @@ struct DialTarget {
   bool may_recall = false;  // the last address of the name
   ServerCheck check;
   uint32_t unacknowledged_ms = 0;
+  std::optional<size_t> turn;  // selects the first address; see TcpDialerOptions::rotates
   std::string ip;  // the first that the name has resolved to here
 };
 
@@ -121,6 +122,12 @@ class DialPath {
                                     bool remembered = false) {
       if (!addresses.ok()) return finish(addresses.status());
       remembered_ = remembered;
+      if (target_.turn) {
+        // Nameservers rotate their answers too.
+        std::ranges::sort(*addresses, {}, &loop::SocketAddress::host);
+        const auto first = static_cast<ptrdiff_t>(*target_.turn % addresses->size());
+        std::ranges::rotate(*addresses, addresses->begin() + first);
+      }
       connect(*std::move(addresses));
     };
     // An HTTP proxy gets its password before any check could run.
@@ -211,11 +218,12 @@ class DialPath {
 class TcpDial final : public Dial {
  public:
   TcpDial(loop::EventLoop& loop, const TcpDialerOptions& options, const std::string& text,
-          Dialer::Done done)
+          size_t turn, Dialer::Done done)
       : loop_(loop),
         context_("dial " + text),
         done_(std::move(done)),
         timer_(loop, [this] { advance(); }) {
+    if (options.rotates) target_.turn = turn;
     target_.source = options.source;
     target_.deadline_ms = loop.now_ms() + options.timeout_ms;
     target_.min_handshake_ms = options.min_handshake_ms;
@@ -319,7 +327,7 @@ TcpDialer::TcpDialer(loop::EventLoop& loop, TcpDialerOptions options)
 }
 
 std::unique_ptr<Dial> TcpDialer::dial(const std::string& address, Done done) {
-  return std::make_unique<TcpDial>(loop_, options_, address, std::move(done));
+  return std::make_unique<TcpDial>(loop_, options_, address, dials_++, std::move(done));
 }
 
 }  // namespace gatehouse::net

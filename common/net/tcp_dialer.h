@@ -59,6 +59,8 @@ struct TcpDialerOptions {
   ServerCheck server_check = nullptr;
   // The connection breaks when output stays unacknowledged for this long. 0: the kernel's limit.
   uint32_t unacknowledged_ms = 0;
+  // Successive dials begin at successive addresses of a name, instead of the preferred one.
+  bool rotates = false;
 };
 
 // Addresses are those of parse_address(). With a TLS context everything but http:// goes over TLS.
@@ -72,6 +74,7 @@ class TcpDialer final : public Dialer {
  private:
   loop::EventLoop& loop_;
   const TcpDialerOptions options_;
+  size_t dials_ = 0;
 };
 
 }  // namespace gatehouse::net

@@ -78,7 +78,10 @@ class Subchannel::Impl final : public HttpCall::Owner,
                        [](const Connection& each) { return each.link->uploading(); });
   }
 
-  void reset_backoff() { backoff_.reset(); }
+  void reset_backoff() {
+    backoff_.reset();
+    quick_loss_ = false;
+  }
   ChannelState state() const { return state_; }
   const Status& last_error() const { return last_error_; }
   const std::string& address() const { return address_; }

@@ -164,6 +164,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // Records which server has answered a probe. Returns false if the answer must be ignored.
   bool identify(const StatusProbe::Answer& answer);
   bool is_same_server(const ReportedHistory& report, uint64_t member_id) const;
+  bool would_replace_cluster(const ReportedHistory& report) const;
   void admit();
   // Closes the connections and opens a new one.
   void redial();

@@ -35,6 +35,11 @@ bool Endpoint::identify(const StatusProbe::Answer& answer) {
   }
   if (has_ids) report.set_cluster_id(answer.header.cluster_id);
 
+  if (!identified_ && would_replace_cluster(report) && dialer_.try_alternative()) {
+    connection_.reset_backoff();
+    redial();
+    return false;
+  }
   // Only a current DNS answer can show that the name is meant to lead to another server.
   const bool remembered = !identified_ && dialer_.used_fallback();
   if (remembered && !is_same_server(report, answer.header.member_id)) {
@@ -53,6 +58,7 @@ bool Endpoint::identify(const StatusProbe::Answer& answer) {
   if (has_ids) member_id_ = answer.header.member_id;
   identified_ = true;
   wrong_server_.clear();
+  dialer_.end_search();
   // Cluster and member IDs prove nothing: all servers with the same configuration share them.
   dialer_.allow_fallback(history_.id() != 0);
   return true;
@@ -62,6 +68,13 @@ bool Endpoint::is_same_server(const ReportedHistory& report, uint64_t member_id)
   // A sole endpoint may be a load balancer, or a name for all members.
   const bool any_member = upstream_.endpoints_.size() == 1 || member_id_ == 0;
   return report.id() == history_.id() && (any_member || member_id == member_id_);
+}
+
+// No other endpoint can contradict a sole one, but its name may still list the cluster's members.
+bool Endpoint::would_replace_cluster(const ReportedHistory& report) const {
+  const HistoryChoice& choice = upstream_.history_;
+  return upstream_.endpoints_.size() == 1 && !foreign_ && choice.excludes(report) &&
+         report.history().find_ancestor(choice.id()) == nullptr;
 }
 
 bool Endpoint::apply_choice() {
@@ -95,6 +108,7 @@ void Endpoint::redial() {
 
 void Endpoint::on_connection_failed(const Status& why) {
   failed_ms_ = executor_.now_ms();
+  dialer_.end_search();
   if (std::exchange(redialing_, false)) {
     history_.on_disconnected();
     upstream_.history_timer_.arm(0);

@@ -192,6 +192,24 @@ def restored_stranger_takes_the_address_of_a_member(site):
     yield "the proxy reads only from them", eventually(lambda: all(value_at(proxy) == b"own" for _ in range(6)), 30), True
 
 
+def stranger_takes_one_address_of_a_shared_name(site):
+    yield "the cluster forms", site.start(), True
+    site.client(site.leader()).put("cluster", "own")
+    site.lan.hosts[-1].write("hosts", "".join(f"{host.address} all.{DOMAIN}\n" for host in site.hosts))
+    proxy = site.start_proxy(names=[f"all.{DOMAIN}"])
+    cluster.wait_for(lambda: value_at(proxy) == b"own", "the first read")
+    proxy.pause()
+    first = site.members[0]
+    first.kill()
+    stranger = site.launch("stranger", first.host, site.product.member, "--unsafe-no-fsync",
+                           "--listen-client-urls=http://0.0.0.0:2379", f"--advertise-client-urls=http://{first.endpoint}")
+    cluster.wait_for(stranger.writes, "the other cluster")
+    proxy.resume()
+    keep_writing([proxy], EXPOSURE_S)
+    yield "the proxy writes nothing to the other cluster", site.client(stranger).value(proxy.name) is None, True
+    yield "it reads from its own", eventually(lambda: value_at(proxy) == b"own", 10), True
+
+
 def founder_loses_its_data_while_dns_is_silent(site):
     first, second = site.hosts[:2]
     urls = {first: f"http://{first.name}:2380", second: f"http://{second.address}:2380"}
@@ -219,4 +237,4 @@ def founder_loses_its_data_while_dns_is_silent(site):
 SCENARIOS = (address_is_reused_while_its_name_fails, address_is_reused_while_a_search_domain_fails,
              members_swap_addresses_while_dns_fails, members_swap_addresses_while_dns_is_stale,
              etcd_takes_the_address_of_the_leader, restored_stranger_takes_the_address_of_a_member,
-             founder_loses_its_data_while_dns_is_silent)
+             stranger_takes_one_address_of_a_shared_name, founder_loses_its_data_while_dns_is_silent)

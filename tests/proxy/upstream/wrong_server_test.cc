@@ -206,6 +206,19 @@ TEST_F(WrongServer, ARememberedAddressIsUsedOnlyForTheSameHistory) {
   EXPECT_EQ(written(), "x1") << "DNS confirms that the cluster was replaced";
 }
 
+TEST_F(WrongServer, TheOtherAddressesOfASoleEndpointComeBeforeAnotherCluster) {
+  start_proxy({"m1:1"});
+  for (int round = 0; round < 12; ++round) {
+    route({kOther});
+    fallback.routes["m1:1"] = "m2:1";
+    cluster.rig.network.reset_all("m2:1");
+    EXPECT_EQ(written(), "m2");
+  }
+  route({kOther});
+  cluster.rig.network.reset_all("m2:1");
+  EXPECT_EQ(written(), "x1");
+}
+
 TEST_F(WrongServer, ARememberedAddressIsNotUsedForEtcd) {
   cluster.cluster_ids[kOther] = 0xA;
   start_proxy({"m1:1"});
