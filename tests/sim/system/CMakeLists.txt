@@ -12,6 +12,8 @@ gatehouse_library(sim_system COLD
 
 # An object file precedes all libraries on the link line, and the first definition of a symbol wins.
 set(seams seams.cc thread_seams.cc)
+# Later versions of libstdc++ expose a thread's state only to the code that implements threads.
+set_source_files_properties(thread_seams.cc PROPERTIES COMPILE_DEFINITIONS _GLIBCXX_THREAD_IMPL)
 # The library's copy of loop_threads.cc may have inlined the real event loop.
 add_library(sim_seams OBJECT ${seams} ${CMAKE_SOURCE_DIR}/common/loop/loop_threads.cc)
 target_link_libraries(sim_seams PRIVATE sim_member_host sim_proxy_host PkgConfig::uv gatehouse_warnings)
