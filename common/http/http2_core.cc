@@ -48,6 +48,10 @@ Http2Core::Http2Core(SessionHost& host, const Options& options)
   nghttp2_option_set_max_continuations(library, options.max_continuations);
   // FloodGuard counts resets, by our clock and with a verdict that says so.
   nghttp2_option_set_stream_reset_rate_limit(library, UINT64_MAX, UINT64_MAX);
+#if NGHTTP2_VERSION_NUM >= 0x014300
+  // This limit also counts refused streams, and would close connections before our own limits do.
+  nghttp2_option_set_glitch_rate_limit(library, UINT64_MAX, UINT64_MAX);
+#endif
   if (server) {
     nghttp2_option_set_no_http_messaging(library, 1);  // RequestRules has them
   } else {

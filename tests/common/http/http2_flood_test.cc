@@ -7,6 +7,7 @@
 #include "common/http/flood_guard.h"
 #include "common/http/http2.h"
 #include "tests/common/http/frames.h"
+#include "tests/common/http/library_version.h"
 #include "tests/common/http/recorder.h"
 #include "tests/common/http/wire.h"
 
@@ -123,8 +124,10 @@ TEST(Http2Flood, RapidResetByOurOwnHand) {
   for (; !peer.session->finished() && rounds < 1000; stream += 2, ++rounds) {
     peer.last = peer.say(headers(stream, get_fields()) + window_update(stream, 0x7fffffff));
   }
-  EXPECT_EQ(rounds, 101);
-  EXPECT_NE(peer.last.find("ENHANCE_YOUR_CALM"), std::string::npos);
+  const bool at_once = escalates_stream_errors();
+  EXPECT_EQ(rounds, at_once ? 1 : 101);
+  EXPECT_NE(peer.last.find(at_once ? "FLOW_CONTROL_ERROR" : "ENHANCE_YOUR_CALM"),
+            std::string::npos);
   EXPECT_EQ(peer.requests.alive(), 0u);
 }
 

@@ -8,6 +8,7 @@
 
 #include "common/http/http2.h"
 #include "tests/common/http/frames.h"
+#include "tests/common/http/library_version.h"
 #include "tests/common/http/recorder.h"
 #include "tests/common/http/wire.h"
 
@@ -207,7 +208,14 @@ TEST(Http2Protocol, StreamErrors) {
       RawPeer peer;
       peer.requests.on_end = nullptr;
       (bytewise ? Chunking::bytes(1) : Chunking::whole()).feed(*peer.session, one.bytes);
-      EXPECT_EQ(describe(peer.reader.read(take(*peer.session))), one.answer);
+      const std::string answer = describe(peer.reader.read(take(*peer.session)));
+      if (escalates_stream_errors() && one.answer == "RST_STREAM 1 FLOW_CONTROL_ERROR\n") {
+        EXPECT_TRUE(answer.starts_with("GOAWAY last 1 FLOW_CONTROL_ERROR")) << answer;
+        EXPECT_TRUE(peer.session->finished());
+        EXPECT_EQ(peer.requests.alive(), 0U);
+        continue;
+      }
+      EXPECT_EQ(answer, one.answer);
       EXPECT_FALSE(peer.session->finished());
       EXPECT_EQ(peer.session->active_streams(), 0u);
       for (const auto& served : peer.requests.served) {
@@ -295,7 +303,7 @@ TEST(Http2Protocol, FlowControlMustBeKept) {
     for (int i = 0; i < 7; ++i) answer += peer.say(data(1, std::string(10000, 'x')));
     EXPECT_NE(answer.find("FLOW_CONTROL_ERROR"), std::string::npos) << answer;
     EXPECT_EQ(answer.find("WINDOW_UPDATE 1 "), std::string::npos) << answer;
-    EXPECT_EQ(peer.session->finished(), whole_connection);
+    EXPECT_EQ(peer.session->finished(), whole_connection || escalates_stream_errors());
   }
 }
 
@@ -372,6 +380,7 @@ TEST(Http2Protocol, ServerErrors) {
     std::string bytes;
     std::string answer;
   };
+  const char* const malformed = escalates_stream_errors() ? "GOAWAY last 0 PROTOCOL_ERROR" : kReset;
   const ServerCase cases[] = {
       {"push although it is off",
        frame(kPushPromise, kEndHeaders, 1, big_endian(2, 4) + hpack(get_fields())),
@@ -379,14 +388,13 @@ TEST(Http2Protocol, ServerErrors) {
       {"a request", headers(2, get_fields()), "GOAWAY last 0 PROTOCOL_ERROR"},
       {"an idle stream", headers(3, {{":status", "200"}}), "GOAWAY last 0 PROTOCOL_ERROR"},
       {"DATA before HEADERS", data(1, "x"), "PROTOCOL_ERROR"},
-      {"no :status", headers(1, {{"a", "b"}}), "RST_STREAM 1 PROTOCOL_ERROR\n"},
-      {":status that is none", headers(1, {{":status", "2xx"}}), "RST_STREAM 1 PROTOCOL_ERROR\n"},
-      {"informational with the end", headers(1, {{":status", "100"}}),
-       "RST_STREAM 1 PROTOCOL_ERROR\n"},
-      {"101", headers(1, {{":status", "101"}}, false), "RST_STREAM 1 PROTOCOL_ERROR\n"},
+      {"no :status", headers(1, {{"a", "b"}}), malformed},
+      {":status that is none", headers(1, {{":status", "2xx"}}), malformed},
+      {"informational with the end", headers(1, {{":status", "100"}}), malformed},
+      {"101", headers(1, {{":status", "101"}}, false), malformed},
       {"content-length and less",
        headers(1, {{":status", "200"}, {"content-length", "3"}}, false) + data(1, "ab", true),
-       "RST_STREAM 1 PROTOCOL_ERROR\n"},
+       malformed},
   };
   for (const ServerCase& one : cases) {
     SCOPED_TRACE(one.name);
