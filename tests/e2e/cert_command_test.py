@@ -111,7 +111,7 @@ class Cert(support.Case):
             self.assertIn(f"run cert renew {ca}\n", self.cert("inspect"))
             self.cert("issue", kind, "m", "--hosts=m")
             file = self.dir / f"{ca}.crt"
-            file.write_bytes(pki.openssl("x509", "-in", file, "-key", file.with_suffix(".key"), "-days", "-1"))
+            file.write_bytes(pki.openssl("x509", "-in", file, "-key", file.with_suffix(".key"), *pki.validity(-1)))
             for words in (["inspect", ca], ["inspect", f"{kind}-m"], ["renew"]):
                 self.assertIn(f"run cert renew {ca},", self.cert(*words, code=1))
             self.cert("renew", ca)

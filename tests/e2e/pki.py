@@ -6,6 +6,7 @@ import itertools
 import pathlib
 import ssl
 import subprocess
+import time
 from collections.abc import Iterable
 
 import support
@@ -33,6 +34,14 @@ def openssl(*words: object, given: bytes = b"") -> bytes:
     return done.stdout
 
 
+def validity(days: int) -> list[str]:
+    """Options of `openssl x509`. Recent versions refuse a negative -days, and older ones cannot set dates."""
+    if days >= 0 or "-not_after" not in subprocess.getoutput("openssl x509 -help"):
+        return ["-days", str(days)]
+    start, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + day * 86400)) for day in (days - 1, days))
+    return ["-not_before", start, "-not_after", end]
+
+
 def write(content: bytes) -> pathlib.Path:
     path = support.WORK / f"{next(_serials)}.pem"
     path.write_bytes(content)
@@ -54,7 +63,7 @@ def issue(issuer: Certificate | None, *extensions: str, name: str = "", key: str
     source = ["-key", key] if isinstance(key, pathlib.Path) else ["-newkey", *key.split(), "-nodes", "-keyout", key_file]
     request = openssl("req", "-new", *source, "-subj", f"/CN={name or serial}")
     signer = ["-CA", issuer.file, "-CAkey", issuer.key] if issuer else ["-key", key_file]
-    pem = openssl("x509", "-req", *signer, "-set_serial", serial, "-days", days, *([f"-{digest}"] if digest else []),
+    pem = openssl("x509", "-req", *signer, "-set_serial", serial, *validity(days), *([f"-{digest}"] if digest else []),
                   "-extfile", write("\n".join(extensions).encode()), given=request)
     return Certificate(write(pem), key_file, serial)
 
