@@ -22,6 +22,7 @@ namespace {
 constexpr uint64_t kJoinPollMs = 200;
 // etcd and Gatehouse dial a closed port every 100 ms, however long it has been closed.
 constexpr uint64_t kMinListeningMs = 200;
+constexpr uint64_t kMaxHandshakeMs = 10'000;  // after which a peer gives up
 constexpr uint64_t kFirstLogMs = 3'000;
 constexpr uint64_t kLogIntervalMs = 10'000;
 // Bounds the connections of one poll, whatever peers claim.
@@ -31,6 +32,11 @@ constexpr size_t kMaxRequestBytes = size_t{64} << 10;
 // A peer whose connection attempt went unanswered dials again after this time.
 uint64_t dial_timeout_ms(const member::Options& options) {
   return member::peer_dialer_options(options, nullptr).timeout_ms;
+}
+
+// Somebody has connected but has sent no request yet, as during a TLS handshake.
+bool has_unheard_caller(const httpio::Traffic& traffic) {
+  return traffic.connections_opened > std::max(traffic.connections_closed, traffic.requests);
 }
 
 }  // namespace
@@ -249,7 +255,9 @@ void Joiner::poll() {
     began_ms_ = loop_.now_ms();
     if (deps_.sole_founder == nullptr) next_log_ms_ = *began_ms_ + kFirstLogMs;
   }
-  state_.listened = loop_.now_ms() >= *began_ms_ + listening_ms();
+  const uint64_t extension_ms =
+      server_ && has_unheard_caller(server_->traffic()) ? kMaxHandshakeMs : 0;
+  state_.listened = state_.listened || loop_.now_ms() >= *began_ms_ + listening_ms() + extension_ms;
   autopilotpb::Request request;
   request.set_list_members(true);
   if (applying_) *request.mutable_candidate_urls() = candidate_.peer_urls();
@@ -436,8 +444,8 @@ void Joiner::wait(const std::string& reason) {
       LOG_WARN(logger_, "autopilot is waiting to join the cluster", {"reason", reason});
     }
   }
-  const uint64_t listened_ms = std::max(now_ms, began_ms_.value_or(now_ms) + listening_ms());
-  timer_.arm(state_.listened ? kJoinPollMs : std::min(kJoinPollMs, listened_ms - now_ms));
+  const uint64_t listened_ms = began_ms_.value_or(now_ms) + listening_ms();
+  timer_.arm(now_ms >= listened_ms ? kJoinPollMs : std::min(kJoinPollMs, listened_ms - now_ms));
 }
 
 void Joiner::finish(Result<member::InitialMembers> result) {

@@ -1,6 +1,11 @@
 #!/usr/bin/env python3
 """The first member of a grown cluster, whose flags name only itself, starts without its data."""
 
+import contextlib
+import socket
+import time
+import urllib.parse
+
 from autopilot_support import CANARY, await_log, put, wipe
 from history_support import keys
 from remedy_support import RemedyCase, await_problem, change_members, force, move
@@ -58,6 +63,23 @@ class Founder(RemedyCase):
         self.attach(founder)
         founder.spawn()
         self.await_member(founder)
+
+    def test_hears_a_caller_whose_handshake_is_slow(self) -> None:
+        founder = self.grown(1)[0]
+        self.detach(founder)
+        founder.argv.append("--election-timeout=12000")  # it listens for three seconds
+        founder.spawn()
+
+        def connect() -> socket.socket | None:
+            with contextlib.suppress(ConnectionRefusedError):
+                return socket.create_connection(("127.0.0.1", urllib.parse.urlsplit(founder.peer_url).port or 0))
+            return None
+        with wait_for(connect, "the peer port") as caller:
+            time.sleep(4)
+            self.assertFalse(founder.data_dir.exists())
+            caller.sendall(("GET /history HTTP/1.1\r\nHost: m0\r\nX-Etcd-Cluster-ID: 9\r\nX-Server-From: 2\r\n"
+                            f"X-PeerURLs: http://127.0.0.1:{cluster.free_port()}\r\n\r\n").encode())
+            await_log(founder, REFUSING)
 
     def test_after_a_restore(self) -> None:
         self.check_replacement(self.restored())
