@@ -159,10 +159,12 @@ Exit wait_for_cluster(const Invocation& in, LocalProxy& proxy, const std::string
     Struct page;
     CTL_RETURN_IF_FAILED(proxy.list(page));
     Outstanding left;
+    bool listed = id.empty();  // a proxy lists no service until it knows the host's address
     for (const auto& item : json_member(page, "items").list_value().values()) {
       const Struct& service = item.struct_value();
       const std::string name = service_id(service);
       if (!id.empty() && name != id) continue;
+      listed = true;
       if (json_member(service, "registered").bool_value() != drained) continue;
       if (drained) {
         left.error = name + " is drained, but the cluster still has it: see the proxy's log";
@@ -170,6 +172,7 @@ Exit wait_for_cluster(const Invocation& in, LocalProxy& proxy, const std::string
         left.add_unregistered(service, must_pass);
       }
     }
+    if (must_pass && !listed) left.error = id + " has not been checked yet: see the proxy's log";
     const bool late = std::chrono::steady_clock::now() >= deadline;
     if (left.error.empty() && (late || !left.checking)) {
       for (const std::string& warning : left.warnings) warn_escaped(warning);
