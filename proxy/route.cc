@@ -36,7 +36,6 @@ net::TcpDialerOptions dialer_options(const RouteOptions& options,
   dialer.timeout_ms = options.connect_timeout_ms;
   dialer.reloading_tls = context;
   dialer.identifies_server = identifies_server;
-  dialer.rotates = identifies_server;
   dialer.server_name = options.tls_server_name;
   return dialer;
 }

@@ -71,7 +71,8 @@ struct DialTarget {
   bool may_recall = false;  // the last address of the name
   ServerCheck check;
   uint32_t unacknowledged_ms = 0;
-  std::optional<size_t> turn;  // selects the first address; see TcpDialerOptions::rotates
+  std::optional<size_t> turn;  // see Dialer::dial_in_turn()
+  std::vector<std::string> resolved_ips;
   std::string ip;  // the first that the name has resolved to here
 };
 
@@ -122,6 +123,10 @@ class DialPath {
                                     bool remembered = false) {
       if (!addresses.ok()) return finish(addresses.status());
       remembered_ = remembered;
+      if (!proxy_) {
+        target_.resolved_ips.clear();
+        for (const auto& each : *addresses) target_.resolved_ips.push_back(each.host());
+      }
       if (target_.turn) {
         // Nameservers rotate their answers too.
         std::ranges::sort(*addresses, {}, &loop::SocketAddress::host);
@@ -218,12 +223,12 @@ class DialPath {
 class TcpDial final : public Dial {
  public:
   TcpDial(loop::EventLoop& loop, const TcpDialerOptions& options, const std::string& text,
-          size_t turn, Dialer::Done done)
+          std::optional<size_t> turn, Dialer::Done done)
       : loop_(loop),
         context_("dial " + text),
         done_(std::move(done)),
         timer_(loop, [this] { advance(); }) {
-    if (options.rotates) target_.turn = turn;
+    target_.turn = turn;
     target_.source = options.source;
     target_.deadline_ms = loop.now_ms() + options.timeout_ms;
     target_.min_handshake_ms = options.min_handshake_ms;
@@ -238,6 +243,8 @@ class TcpDial final : public Dial {
     timer_.arm(may_tunnel_ ? std::min(head_start_ms, options.timeout_ms / 2) : options.timeout_ms);
     direct_->start();
   }
+
+  std::vector<std::string> resolved_ips() const override { return target_.resolved_ips; }
 
  private:
   using Way = KnownWays::Way;
@@ -274,6 +281,7 @@ class TcpDial final : public Dial {
       if (!direct_->failed() && !direct_->connected()) {
         KnownWays::instance().note(target_.address, Way::kTunneled);
       }
+      target_.resolved_ips.clear();
       return finish(tunneled_->take_stream());
     }
     // A peer's closed port is reported at once: a founder relies on being dialed again soon.
@@ -327,7 +335,11 @@ TcpDialer::TcpDialer(loop::EventLoop& loop, TcpDialerOptions options)
 }
 
 std::unique_ptr<Dial> TcpDialer::dial(const std::string& address, Done done) {
-  return std::make_unique<TcpDial>(loop_, options_, address, dials_++, std::move(done));
+  return std::make_unique<TcpDial>(loop_, options_, address, std::nullopt, std::move(done));
+}
+
+std::unique_ptr<Dial> TcpDialer::dial_in_turn(const std::string& address, size_t turn, Done done) {
+  return std::make_unique<TcpDial>(loop_, options_, address, turn, std::move(done));
 }
 
 }  // namespace gatehouse::net

@@ -59,8 +59,6 @@ struct TcpDialerOptions {
   ServerCheck server_check = nullptr;
   // The connection breaks when output stays unacknowledged for this long. 0: the kernel's limit.
   uint32_t unacknowledged_ms = 0;
-  // Successive dials begin at successive addresses of a name, instead of the preferred one.
-  bool rotates = false;
 };
 
 // Addresses are those of parse_address(). With a TLS context everything but http:// goes over TLS.
@@ -70,11 +68,11 @@ class TcpDialer final : public Dialer {
   TcpDialer(loop::EventLoop& loop, TcpDialerOptions options);
 
   std::unique_ptr<Dial> dial(const std::string& address, Done done) override;
+  std::unique_ptr<Dial> dial_in_turn(const std::string& address, size_t turn, Done done) override;
 
  private:
   loop::EventLoop& loop_;
   const TcpDialerOptions options_;
-  size_t dials_ = 0;
 };
 
 }  // namespace gatehouse::net

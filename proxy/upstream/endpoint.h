@@ -29,6 +29,7 @@
 #include "common/log/log.h"
 #include "common/rpc/client.h"
 #include "common/rpc/subchannel.h"
+#include "proxy/upstream/address_survey.h"
 #include "proxy/upstream/answer_time.h"
 #include "proxy/upstream/call_limits.h"
 #include "proxy/upstream/endpoint_dialer.h"
@@ -102,6 +103,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // The response to the last probe; empty if it failed or was refused.
   const std::optional<MemberStatus>& status() const { return status_; }
   const ReportedHistory& history() const { return history_; }
+  // Appends its votes in the HistoryChoice: history(), and those of an AddressSurvey.
+  void add_reports(std::vector<ReportedHistory>& reports) const;
   // It has neither answered nor failed yet.
   bool awaits_first_probe() const { return awaits_first_probe_; }
   // Admits or refuses calls as the HistoryChoice says. Returns true if it has become foreign.
@@ -164,7 +167,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // Records which server has answered a probe. Returns false if the answer must be ignored.
   bool identify(const StatusProbe::Answer& answer);
   bool is_same_server(const ReportedHistory& report, uint64_t member_id) const;
-  bool would_replace_cluster(const ReportedHistory& report) const;
+  // Returns false if other addresses of the name must be asked before this report counts.
+  bool survey_addresses(const ReportedHistory& report);
   void admit();
   // Closes the connections and opens a new one.
   void redial();
@@ -243,6 +247,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   bool corrupt_ = false;
   bool foreign_ = false;
   ReportedHistory history_;
+  std::optional<AddressSurvey> survey_;  // while a sole endpoint leads to another cluster
   std::optional<MemberStatus> status_;
   // The highest seen on this connection. The revision is visible even if Status is refused.
   uint64_t applied_index_ = 0;

@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "common/net/dialer.h"
 
@@ -16,8 +17,6 @@ namespace gatehouse::upstream {
 
 class EndpointDialer final : public net::Dialer {
  public:
-  static constexpr int kMaxAlternatives = 9;
-
   // Both outlive it. `fallback` may be null.
   EndpointDialer(net::Dialer& resolving, net::Dialer* fallback)
       : resolving_(resolving), fallback_(fallback) {}
@@ -26,23 +25,31 @@ class EndpointDialer final : public net::Dialer {
   void allow_fallback(bool allowed) { allowed_ = allowed && fallback_ != nullptr; }
   // Whether the newest connection may lead to a remembered address.
   bool used_fallback() const { return used_fallback_; }
-  // Directs the next attempt to another address of the name. Returns false if it is no name, or
-  // after kMaxAlternatives calls without end_search().
-  bool try_alternative() {
-    alternative_ = fallback_ != nullptr && alternatives_ < kMaxAlternatives;
-    if (alternative_) ++alternatives_;
-    return alternative_;
-  }
-  void end_search() { alternatives_ = 0; }
+  // The IP address of the newest connection, and all those of its name.
+  const std::string& ip() const { return ip_; }
+  const std::vector<std::string>& resolved_ips() const { return resolved_ips_; }
+  // The next attempt begins at the name's next address, instead of the preferred one.
+  void rotate() { rotates_ = true; }
 
+  // One attempt at a time.
   std::unique_ptr<net::Dial> dial(const std::string& address, Done done) override {
-    const bool falls_back = std::exchange(alternative_, false) || (allowed_ && failed_);
+    const bool falls_back = allowed_ && failed_;
     net::Dialer& dialer = falls_back ? *fallback_ : resolving_;
-    return dialer.dial(address, [this, falls_back, done = std::move(done)](auto stream) mutable {
+    Done note = [this, falls_back, done = std::move(done)](auto stream) mutable {
       failed_ = !stream.ok();
-      if (stream.ok()) used_fallback_ = falls_back;
+      if (stream.ok()) {
+        used_fallback_ = falls_back;
+        ip_ = (*stream)->peer().ip();
+        resolved_ips_ = attempt_->resolved_ips();
+      }
       done(std::move(stream));
-    });
+    };
+    std::unique_ptr<net::Dial> attempt =
+        std::exchange(rotates_, false) || falls_back
+            ? dialer.dial_in_turn(address, turn_++, std::move(note))
+            : dialer.dial(address, std::move(note));
+    attempt_ = attempt.get();
+    return attempt;
   }
 
  private:
@@ -51,8 +58,11 @@ class EndpointDialer final : public net::Dialer {
   bool allowed_ = false;
   bool failed_ = false;
   bool used_fallback_ = false;
-  bool alternative_ = false;
-  int alternatives_ = 0;
+  bool rotates_ = false;
+  size_t turn_ = 0;
+  const net::Dial* attempt_ = nullptr;  // valid until its callback has run
+  std::string ip_;
+  std::vector<std::string> resolved_ips_;
 };
 
 }  // namespace gatehouse::upstream

@@ -35,16 +35,17 @@ bool Endpoint::identify(const StatusProbe::Answer& answer) {
   }
   if (has_ids) report.set_cluster_id(answer.header.cluster_id);
 
-  if (!identified_ && would_replace_cluster(report) && dialer_.try_alternative()) {
-    connection_.reset_backoff();
-    redial();
-    return false;
-  }
   // Only a current DNS answer can show that the name is meant to lead to another server.
   const bool remembered = !identified_ && dialer_.used_fallback();
   if (remembered && !is_same_server(report, answer.header.member_id)) {
     wrong_server_ =
         "member " + etcd::history_id_text(answer.header.member_id) + " of " + report.describe();
+    redial();
+    return false;
+  }
+  if (!identified_ && !survey_addresses(report)) {
+    dialer_.rotate();
+    connection_.reset_backoff();
     redial();
     return false;
   }
@@ -58,7 +59,6 @@ bool Endpoint::identify(const StatusProbe::Answer& answer) {
   if (has_ids) member_id_ = answer.header.member_id;
   identified_ = true;
   wrong_server_.clear();
-  dialer_.end_search();
   // Cluster and member IDs prove nothing: all servers with the same configuration share them.
   dialer_.allow_fallback(history_.id() != 0);
   return true;
@@ -70,11 +70,19 @@ bool Endpoint::is_same_server(const ReportedHistory& report, uint64_t member_id)
   return report.id() == history_.id() && (any_member || member_id == member_id_);
 }
 
-// No other endpoint can contradict a sole one, but its name may still list the cluster's members.
-bool Endpoint::would_replace_cluster(const ReportedHistory& report) const {
-  const HistoryChoice& choice = upstream_.history_;
-  return upstream_.endpoints_.size() == 1 && !foreign_ && choice.excludes(report) &&
-         report.history().find_ancestor(choice.id()) == nullptr;
+bool Endpoint::survey_addresses(const ReportedHistory& report) {
+  if (upstream_.endpoints_.size() > 1 || !upstream_.history_.excludes(report)) {
+    survey_.reset();
+    return true;
+  }
+  if (!survey_) survey_.emplace(history_);
+  return survey_->add(dialer_.ip(), dialer_.resolved_ips(), report);
+}
+
+void Endpoint::add_reports(std::vector<ReportedHistory>& reports) const {
+  reports.push_back(history_);
+  if (!survey_ || !history_.current()) return;
+  reports.insert(reports.end(), survey_->others().begin(), survey_->others().end());
 }
 
 bool Endpoint::apply_choice() {
@@ -87,6 +95,7 @@ bool Endpoint::apply_choice() {
         unavailable("gatehouse-proxy: member " + address_ + " has not answered: " + fault()));
     return changed;
   }
+  if (identified_ && history_.current()) survey_.reset();
   if (identified_ && connection_.has_unverified()) admit();
   if (changed) probe_soon();  // its last probe had no token
   return false;
@@ -108,7 +117,6 @@ void Endpoint::redial() {
 
 void Endpoint::on_connection_failed(const Status& why) {
   failed_ms_ = executor_.now_ms();
-  dialer_.end_search();
   if (std::exchange(redialing_, false)) {
     history_.on_disconnected();
     upstream_.history_timer_.arm(0);

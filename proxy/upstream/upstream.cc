@@ -240,7 +240,7 @@ void Upstream::update_history() {
   }
   std::vector<ReportedHistory> reports;
   reports.reserve(endpoints_.size());
-  for (const auto& endpoint : endpoints_) reports.push_back(endpoint->history());
+  for (const auto& endpoint : endpoints_) endpoint->add_reports(reports);
   const HistoryChoice before = history_;
   history_.update(reports, executor_.now_ms());
   if (options_.tell_health && history_.changes() != before.changes()) {

@@ -206,6 +206,12 @@ def stranger_takes_one_address_of_a_shared_name(site):
     cluster.wait_for(stranger.writes, "the other cluster")
     proxy.resume()
     keep_writing([proxy], EXPOSURE_S)
+    yield "the proxy finds the other members", eventually(lambda: value_at(proxy) == b"own", 10), True
+    for member in site.members[1:]:
+        member.kill()
+    keep_writing([proxy], EXPOSURE_S)
+    for member in site.members[1:]:
+        member.spawn()
     yield "the proxy writes nothing to the other cluster", site.client(stranger).value(proxy.name) is None, True
     yield "it reads from its own", eventually(lambda: value_at(proxy) == b"own", 10), True
 

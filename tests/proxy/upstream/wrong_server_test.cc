@@ -14,10 +14,29 @@ namespace {
 struct RoutingDialer final : net::Dialer {
   explicit RoutingDialer(net::Dialer& network) : lower(network) {}
 
+  struct ListedDial final : net::Dial {
+    std::vector<std::string> resolved_ips() const override { return ips; }
+    std::unique_ptr<net::Dial> lower;
+    std::vector<std::string> ips;
+  };
+
   std::unique_ptr<net::Dial> dial(const std::string& address, Done done) override {
-    return lower.dial(routes.contains(address) ? routes.at(address) : address, std::move(done));
+    return dial_in_turn(address, 0, std::move(done));
+  }
+  std::unique_ptr<net::Dial> dial_in_turn(const std::string& address, size_t turn,
+                                          Done done) override {
+    std::string server = routes.contains(address) ? routes.at(address) : address;
+    auto attempt = std::make_unique<ListedDial>();
+    for (const std::string& each : listed) attempt->ips.push_back(each.substr(0, each.rfind(':')));
+    if (!listed.empty()) {
+      server = listed[turn % listed.size()];
+      if (!server.starts_with('m') && !server.starts_with('x')) server = listed.front();
+    }
+    attempt->lower = lower.dial(server, std::move(done));
+    return attempt;
   }
 
+  std::vector<std::string> listed;  // if not empty, every address is a name for these servers
   net::Dialer& lower;
   std::map<std::string, std::string> routes;
 };
@@ -65,6 +84,12 @@ struct WrongServer : ::testing::Test {
       resolving.routes[kMembers[i]] = fallback.routes[kMembers[i]] = servers[i];
       cluster.rig.network.reset_all(kMembers[i]);
     }
+  }
+
+  // Makes the endpoint a name for these servers. The first must be running.
+  void list(const std::vector<std::string>& servers) {
+    resolving.listed = fallback.listed = servers;
+    for (const std::string& member : kMembers) cluster.rig.network.reset_all(member);
   }
 
   // Writes for six seconds, and returns the servers that received a write.
@@ -209,13 +234,37 @@ TEST_F(WrongServer, ARememberedAddressIsUsedOnlyForTheSameHistory) {
 TEST_F(WrongServer, TheOtherAddressesOfASoleEndpointComeBeforeAnotherCluster) {
   start_proxy({"m1:1"});
   for (int round = 0; round < 12; ++round) {
-    route({kOther});
-    fallback.routes["m1:1"] = "m2:1";
-    cluster.rig.network.reset_all("m2:1");
+    list({kOther, "m2:1"});
     EXPECT_EQ(written(), "m2");
   }
-  route({kOther});
-  cluster.rig.network.reset_all("m2:1");
+  list({kOther});
+  EXPECT_EQ(written(), "x1");
+}
+
+TEST_F(WrongServer, UnreachableAddressesOfASoleEndpointOutvoteAnotherCluster) {
+  start_proxy({"m1:1"});
+  list({kOther, kNobody});
+  EXPECT_EQ(written(), "");
+  list({kOther, "m2:1"});
+  EXPECT_EQ(written(), "m2");
+  list({kOther, kNobody});
+  EXPECT_EQ(written(), "");
+  list({kOther});
+  EXPECT_EQ(written(), "x1") << "an address that DNS no longer lists does not count";
+  list({"m1:1", kNobody});
+  cluster.rig.network.reset_all(kOther);
+  EXPECT_EQ(written(), "") << "the former cluster is the stranger now";
+}
+
+TEST_F(WrongServer, AClusterThatIsReplacedAtAllAddressesOfOneFamilyIsFollowed) {
+  set_histories(Origin::kFounded);
+  cluster.start("x1b:1");
+  cluster.cluster_ids["x1b:1"] = 0xB;
+  cluster.status_metadata["x1b:1"] = cluster.status_metadata[kOther];
+  start_proxy({"m1:1"});
+  list({kOther, "x1b:1", kNobody});
+  EXPECT_EQ(written(), "");
+  list({kOther, "x1b:1", "::1:1"});
   EXPECT_EQ(written(), "x1");
 }
 

@@ -118,7 +118,9 @@ void Deployment::add_proxy(HostId host, const Options& options) {
   for (const MemberHost& member : world_.members) {
     endpoints += (endpoints.empty() ? "" : ",") + url_of(member.host(), kClientPort);
   }
-  if (options.sole_endpoint) endpoints = name_of(1) + ":" + std::to_string(kClientPort);
+  if (options.sole_endpoint != nullptr) {
+    endpoints = options.sole_endpoint + (":" + std::to_string(kClientPort));
+  }
   flags.insert(flags.end(), {"--endpoints=" + endpoints,
                              "--listen-addr=" + ip_of(host) + ":" + std::to_string(kClientPort),
                              "--services-address=" + ip_of(host),

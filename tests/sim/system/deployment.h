@@ -33,7 +33,7 @@ class Deployment {
     bool assume_copy = false;
     bool wrong_clocks = false;
     bool watch_streams = false;  // the clients of watch_streams.h
-    bool sole_endpoint = false;  // proxies know only the name of m1's host
+    const char* sole_endpoint = nullptr;  // the only host name that proxies know
   };
 
   // Chooses sizes and flags from the seed, and starts everything.

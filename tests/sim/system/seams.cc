@@ -89,8 +89,12 @@ uint64_t EventLoop::now_us() const { return kernel().now_ms() * 1000; }
 namespace net {
 
 std::unique_ptr<Dial> TcpDialer::dial(const std::string& address, Done done) {
+  return dial_in_turn(address, 0, std::move(done));
+}
+
+std::unique_ptr<Dial> TcpDialer::dial_in_turn(const std::string& address, size_t turn, Done done) {
   return kernel().sockets().dial(loop_, address, options_.timeout_ms, std::move(done),
-                                 options_.identifies_server);
+                                 options_.identifies_server, turn);
 }
 
 Result<std::unique_ptr<Listener>> Listener::listen(loop::EventLoop& loop, const Address& address,

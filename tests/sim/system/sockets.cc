@@ -21,8 +21,6 @@ std::string url_of(HostId host, uint16_t port) {
   return "http://" + ip_of(host) + ":" + std::to_string(port);
 }
 
-std::string name_of(HostId host) { return std::string(kNamePrefix) + std::to_string(host); }
-
 class Sockets::Stream final : public env::ByteStream {
  public:
   Stream(Sockets& sockets, env::Executor& executor, HostId local, HostId remote)
@@ -31,7 +29,7 @@ class Sockets::Stream final : public env::ByteStream {
         local_(local),
         remote_(remote),
         timer_(executor, [this] { deliver(); }) {
-    peer_.address = ip_of(remote) + ":1";
+    set_peer_address(remote);
     sockets_.streams_.push_back(this);
   }
   ~Stream() override {
@@ -40,6 +38,7 @@ class Sockets::Stream final : public env::ByteStream {
     if (other_ != nullptr) other_->other_ = nullptr;
   }
 
+  void set_peer_address(HostId address) { peer_.address = ip_of(address) + ":1"; }
   void connect(Stream& other) {
     other_ = &other;
     other.other_ = this;
@@ -142,22 +141,39 @@ struct Sockets::OpenPort : Port, std::enable_shared_from_this<OpenPort> {
 
 class Sockets::Dial final : public net::Dial {
  public:
-  Dial(Sockets& sockets, env::Executor& executor, HostId from, std::pair<HostId, uint16_t> to,
-       uint64_t timeout_ms, net::Dialer::Done done)
+  // Connects to the first of `addresses` that does not refuse.
+  Dial(Sockets& sockets, env::Executor& executor, HostId from, std::vector<HostId> addresses,
+       uint16_t port, uint64_t timeout_ms, net::Dialer::Done done)
       : sockets_(sockets),
         executor_(executor),
         from_(from),
-        to_(std::move(to)),
+        addresses_(std::move(addresses)),
+        to_(owner(addresses_.front()), port),
         deadline_ms_(executor.now_ms() + timeout_ms),
         done_(std::move(done)),
         timer_(executor, [this] { attempt(); }) {
     timer_.arm(2 * sockets.delay_ms());
   }
 
+  std::vector<std::string> resolved_ips() const override {
+    std::vector<std::string> ips(addresses_.size());
+    std::ranges::transform(addresses_, ips.begin(), ip_of);
+    return ips;
+  }
+
  private:
   static constexpr uint64_t kSynRetryMs = 1000;
 
+  HostId owner(HostId address) const {
+    return sockets_.owners_.contains(address) ? sockets_.owners_.at(address) : address;
+  }
+  bool refused() const {
+    return !sockets_.ports_.contains(to_) || sockets_.scheduler_.killed() ||
+           sockets_.refused_.contains({from_, to_.first});
+  }
+
   void attempt() {
+    while (refused() && current_ + 1 < addresses_.size()) to_.first = owner(addresses_[++current_]);
     const uint64_t now = executor_.now_ms();
     if (now < deadline_ms_ && sockets_.partitioned(from_, to_.first)) {
       return timer_.arm(std::min(kSynRetryMs, deadline_ms_ - now));
@@ -165,16 +181,14 @@ class Sockets::Dial final : public net::Dial {
     net::Dialer::Done done = std::move(done_);
     const std::string context = "dial " + ip_of(to_.first) + ":" + std::to_string(to_.second);
     if (now >= deadline_ms_) return done(unavailable(context + ": i/o timeout"));
-    const auto port = sockets_.ports_.find(to_);
-    if (port == sockets_.ports_.end() || sockets_.scheduler_.killed() ||
-        sockets_.refused_.contains({from_, to_.first})) {
-      return done(unavailable(context + ": connection refused"));
-    }
+    if (refused()) return done(unavailable(context + ": connection refused"));
 
+    const auto port = sockets_.ports_.find(to_);
     const size_t worker = sockets_.entropy_.below(port->second->workers.size());
     env::Executor& remote = *port->second->workers[worker];
     auto client = std::make_unique<Stream>(sockets_, executor_, from_, to_.first);
     auto server = std::make_unique<Stream>(sockets_, remote, to_.first, from_);
+    client->set_peer_address(addresses_[current_]);
     client->connect(*server);
     port->second->enqueue(worker, std::move(server));
     done(std::unique_ptr<env::ByteStream>(std::move(client)));
@@ -183,7 +197,9 @@ class Sockets::Dial final : public net::Dial {
   Sockets& sockets_;
   env::Executor& executor_;
   const HostId from_;
-  const std::pair<HostId, uint16_t> to_;
+  const std::vector<HostId> addresses_;
+  size_t current_ = 0;
+  std::pair<HostId, uint16_t> to_;  // the host that has the current address
   const uint64_t deadline_ms_;
   net::Dialer::Done done_;
   env::Timer timer_;
@@ -206,18 +222,21 @@ void Sockets::close_ports(HostId host) {
 
 std::unique_ptr<net::Dial> Sockets::dial(env::Executor& executor, const std::string& address,
                                          uint64_t timeout_ms, net::Dialer::Done done,
-                                         bool identifies_server) {
-  std::pair<HostId, uint16_t> server{0, 0};  // nobody listens there
+                                         bool identifies_server, size_t turn) {
+  std::vector<HostId> hosts = {0};  // nobody listens there
   const Result<net::Address> parsed = net::parse_address(address);
   for (const std::string_view prefix : {kSubnet, kNamePrefix}) {
     if (!parsed.ok() || !parsed->host.starts_with(prefix)) continue;
-    server = {ascii::parse_integer<HostId>(parsed->host.substr(prefix.size())).value_or(0),
-              parsed->port};
-    if (!owners_.contains(server.first)) continue;
-    server.first = prefix == kSubnet || identifies_server ? owners_.at(server.first) : 0;
+    const HostId host =
+        ascii::parse_integer<HostId>(parsed->host.substr(prefix.size())).value_or(0);
+    if (!owners_.contains(host) || prefix == kSubnet || identifies_server) hosts.front() = host;
   }
-  return std::make_unique<Dial>(*this, executor, scheduler_.host(), server, timeout_ms,
-                                std::move(done));
+  if (parsed.ok() && parsed->host == kSharedName) {
+    hosts = std::vector<HostId>{1, 2, 3};
+    std::ranges::rotate(hosts, hosts.begin() + static_cast<ptrdiff_t>(turn % hosts.size()));
+  }
+  return std::make_unique<Dial>(*this, executor, scheduler_.host(), std::move(hosts),
+                                parsed.ok() ? parsed->port : 0, timeout_ms, std::move(done));
 }
 
 void Sockets::heal() {

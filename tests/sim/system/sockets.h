@@ -23,8 +23,9 @@ namespace gatehouse::system_sim {
 // "127.0.1.<host>" and "http://127.0.1.<host>:<port>". No real socket is ever opened.
 std::string ip_of(HostId host);
 std::string url_of(HostId host, uint16_t port);
-// "host-<host>", which resolves to ip_of(host).
-std::string name_of(HostId host);
+// "host-<host>" resolves to ip_of(host). This name resolves to the addresses of hosts 1 to 3,
+// whoever has them, and its lookups never fail.
+inline constexpr const char* kSharedName = "members";
 
 class Sockets {
  public:
@@ -45,7 +46,7 @@ class Sockets {
   void close_ports(HostId host);
   std::unique_ptr<net::Dial> dial(env::Executor& executor, const std::string& address,
                                   uint64_t timeout_ms, net::Dialer::Done done,
-                                  bool identifies_server = false);
+                                  bool identifies_server = false, size_t turn = 0);
 
   // One way. The minimum is 1 ms.
   void set_max_delay(uint64_t ms) { max_delay_ms_ = ms; }
