@@ -58,5 +58,8 @@ std::unique_ptr<Client> make_slow_reader(Session& session);
 std::unique_ptr<Client> make_lease_holder(Session& session, int64_t ttl_s);
 // Sends nothing: checks the record of the proxy's local service.
 std::unique_ptr<Client> make_service_observer(World& world, const ProxyHost& proxy, int64_t ttl_s);
+// Both check a proxy that follows services (proxy_host.h) against the ledger.
+std::unique_ptr<Client> make_template_observer(World& world, ProxyHost& proxy);
+std::unique_ptr<Client> make_dns_observer(World& world, ProxyHost& proxy);
 
 }  // namespace gatehouse::system_sim

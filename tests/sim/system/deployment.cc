@@ -111,6 +111,12 @@ void Deployment::add_proxy(HostId host, const Options& options) {
   const bool has_account = options.with_users && !kernel_.one_in(4);
   if (has_account) flags.push_back(std::string("--user=root:") + kPassword);
   if (mirrors && kernel_.one_in(2)) flags.emplace_back("--mirror-dir=/mirrors");
+  const bool follows_services =
+      (has_account || !options.with_users) && !options.watch_streams && kernel_.one_in(3);
+  if (follows_services) {
+    flags.insert(flags.end(), {"--dns-addr=127.0.0.1:53", "--dns-zones=cluster.local"});
+    if (has_account) flags.emplace_back("--dns-public");
+  }
   description_ += "; proxy";
   for (const std::string& flag : flags) description_ += " " + flag;
 
@@ -125,7 +131,11 @@ void Deployment::add_proxy(HostId host, const Options& options) {
                              "--listen-addr=" + ip_of(host) + ":" + std::to_string(kClientPort),
                              "--services-address=" + ip_of(host),
                              "--services-ttl=" + std::to_string(options.lease_ttl_s) + "s"});
-  const ProxyHost& proxy = world_.proxies.emplace_back(kernel_, host, flags);
+  ProxyHost& proxy = world_.proxies.emplace_back(kernel_, host, flags);
+  if (follows_services) {
+    clients_.push_back(make_template_observer(world_, proxy));
+    clients_.push_back(make_dns_observer(world_, proxy));
+  }
 
   Session& root = sessions_.emplace_back(world_, host, "root");
   // Most seeds have a light load, which keeps them cheap.

@@ -1,10 +1,13 @@
 #include "tests/sim/system/proxy_host.h"
 
 #include <algorithm>
+#include <map>
+#include <set>
 #include <utility>
 
 #include "proxy/local_services/record.h"
 #include "proxy/node.h"
+#include "proxy/templates/render.h"
 
 namespace gatehouse::system_sim {
 namespace {
@@ -17,6 +20,31 @@ local_services::Declaration service_of(const ProxyHost& host, uint16_t port) {
   service.port = port;
   service.checks.front().kind = local_services::CheckOptions::Kind::kNone;
   return service;
+}
+
+std::string srv_query() {
+  using namespace std::string_literals;
+  return "\0\1\0\0\0\1\0\0\0\0\0\0\3web\7cluster\5local\0\0\41\0\1"s;
+}
+
+// Nothing for SERVFAIL.
+std::optional<std::string> instances_in(const std::string& response) {
+  const auto number_at = [&](size_t at) {
+    return (static_cast<uint8_t>(response.at(at)) << 8) | static_cast<uint8_t>(response.at(at + 1));
+  };
+  if (static_cast<dns::Rcode>(number_at(2) & 15) == dns::Rcode::kServFail) return std::nullopt;
+  std::set<std::string> instances;
+  size_t at = srv_query().size();
+  for (int answers = number_at(6); answers > 0; --answers) {
+    CHECK(dns::Name::read(response, at).has_value());
+    at += 16;  // type, class, TTL, length, priority, weight and port
+    const int port = number_at(at - 2);
+    const dns::Name target = dns::Name::read(response, at).value_or(dns::Name());
+    instances.insert(std::string(target.labels().at(0)) + ':' + std::to_string(port) + ' ');
+  }
+  std::string text;
+  for (const std::string& each : instances) text += each;
+  return text;
 }
 
 }  // namespace
@@ -35,14 +63,27 @@ struct ProxyHost::Process {
     node = nullptr;
   }
 
-  void declare() { on_declared({.services = {service_of(machine, machine.service_port_)}}); }
+  void declare() {
+    local_services::Declared declared{.services = {service_of(machine, machine.service_port_)}};
+    if (responder != nullptr) {
+      declared.templates.push_back(
+          {.destination = machine.name(),
+           .services = {"web"},
+           .keys = {std::begin(kTemplatePrefixes), std::end(kTemplatePrefixes)}});
+      by_destination[machine.name()] = &machine;
+    }
+    on_declared(std::move(declared));
+  }
 
   static inline Process* starting = nullptr;
+  static inline std::map<std::string, ProxyHost*> by_destination;
 
   ProxyHost& machine;
   const std::shared_ptr<env::SimFileSystem> disk;
   loop::EventLoop loop;
   proxy::Node* node = nullptr;
+  env::Executor* dns_loop = nullptr;
+  dns::Responder* responder = nullptr;
   local_services::DeclaredFiles::OnChange on_declared;
 };
 
@@ -55,6 +96,35 @@ void ProxyHost::follow_declarations(env::Executor& main_loop,
   CHECK(process != nullptr && &process->loop == &main_loop);
   process->on_declared = std::move(on_change);
   process->declare();
+}
+
+void ProxyHost::serve_dns(env::Executor& loop, dns::Responder& responder) {
+  CHECK(Process::starting != nullptr);
+  Process::starting->dns_loop = &loop;
+  Process::starting->responder = &responder;
+}
+
+void ProxyHost::send_dns_query() {
+  if (!running()) return;
+  process_->dns_loop->post([this, responder = process_->responder] {
+    if (kernel_.scheduler().killed()) return;
+    const auto answer = instances_in(responder->respond(srv_query(), dns::Transport::kTcp));
+    if (answer) dns_answers_.push_back(*answer);
+  });
+}
+
+void ProxyHost::render(const std::string& destination, const templates::Input& input) {
+  ProxyHost& host = *Process::by_destination.at(destination);
+  if (!input.error.ok() || host.kernel_.scheduler().killed()) return;
+  std::string source;
+  for (const char* prefix : kTemplatePrefixes) {
+    source.append("{{#keys.").append(prefix).append("}}{{name}}={{{value}}} ");
+    source.append("{{/keys.").append(prefix).append("}}|");
+  }
+  const Result<std::string> text =
+      templates::render(source + "{{#services.web}}{{instance}}:{{port}} {{/services.web}}", input);
+  CHECK_MSG(text.ok(), text.status().to_string());
+  host.rendered_files_.push_back(*text);
 }
 
 void ProxyHost::start() {

@@ -1,4 +1,5 @@
 // ProxyHost: a machine with a process that runs a proxy::Node and registers one local service.
+// With --dns-addr it also *follows services*: it renders a template and answers DNS queries.
 //
 // Only the scenario may start and stop processes.
 #pragma once
@@ -6,6 +7,8 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "common/log/log.h"
 #include "common/sim/file_system.h"
@@ -13,15 +16,28 @@
 #include "tests/sim/system/kernel.h"
 #include "tests/sim/system/program.h"
 
+namespace gatehouse::dns {
+class Responder;
+}
+namespace gatehouse::templates {
+struct Input;
+}
+
 namespace gatehouse::system_sim {
 
 class ProxyHost {
  public:
+  static constexpr const char* kTemplatePrefixes[] = {"/mirrored/public/", "/plain/public/"};
+
   ProxyHost(Kernel& kernel, HostId host, Flags flags);
 
   // Replaces the service files of the process with this main loop (seams.cc).
   static void follow_declarations(env::Executor& main_loop,
                                   local_services::DeclaredFiles::OnChange on_change);
+  // Replaces the DNS sockets of the process that is starting.
+  static void serve_dns(env::Executor& loop, dns::Responder& responder);
+  // Replaces the files of a template.
+  static void render(const std::string& destination, const templates::Input& input);
 
   HostId host() const { return host_; }
   std::string name() const { return "p" + std::to_string(host_); }
@@ -42,6 +58,12 @@ class ProxyHost {
   std::string service_key() const;
   std::string service_value() const;
 
+  // Each has "NAME=VALUE " for the keys of each prefix, followed by "|", and then the instances.
+  std::vector<std::string> take_rendered_files() { return std::exchange(rendered_files_, {}); }
+  // Asks for the service's SRV records. An answer is "INSTANCE:PORT " for each, in order.
+  void send_dns_query();
+  std::vector<std::string> take_dns_answers() { return std::exchange(dns_answers_, {}); }
+
  private:
   struct Process;
 
@@ -50,6 +72,8 @@ class ProxyHost {
   const Flags flags_;
   const log::Logger logger_;
   uint16_t service_port_ = 8000;
+  std::vector<std::string> rendered_files_;
+  std::vector<std::string> dns_answers_;
   // A stopped process keeps itself and its former disk until its threads have ended.
   std::shared_ptr<env::SimFileSystem> disk_ = std::make_shared<env::SimFileSystem>();
   std::shared_ptr<Process> process_;

@@ -15,7 +15,9 @@
 #include "common/net/tcp_dialer.h"
 #include "member/auth/password.h"
 #include "member/replica/storage.h"
+#include "proxy/dns/server.h"
 #include "proxy/local_services/catalog.h"
+#include "proxy/templates/templates.h"
 #include "proxy/upgrade/upgrader.h"
 #include "tests/sim/system/kernel.h"
 #include "tests/sim/system/proxy_host.h"
@@ -134,6 +136,20 @@ void upgrade::Upgrader::open() {}
 void local_services::Catalog::open(DeclaredFiles::OnChange on_change) {
   on_change_ = on_change;
   system_sim::ProxyHost::follow_declarations(executor_, std::move(on_change));
+}
+
+Result<net::Address> dns::Server::listen(const net::Address& address, loop::ListeningSockets*) {
+  system_sim::ProxyHost::serve_dns(loop_, responder_);
+  return address;
+}
+
+void templates::Templates::declare(const std::vector<TemplateDeclaration>& declared) {
+  if (declared.empty()) return groups_.clear();
+  std::optional<InputFeed>& feed = groups_[declared.front().destination].feed;
+  if (feed) return;
+  feed.emplace(upstream_, options_, declared, Sightings(), [](const Inputs& inputs) {
+    for (const auto& [name, input] : inputs) system_sim::ProxyHost::render(name, input);
+  });
 }
 
 // --- Passwords. Even at its lowest cost, bcrypt would dominate the seeds with authentication.
