@@ -1,7 +1,6 @@
 #include "member/watch/large_revision.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 #include <vector>
 
@@ -18,9 +17,6 @@ namespace {
 constexpr size_t kRowsPerStep = 2048;
 // Each part verifies the whole event that it starts in, so parts are larger than those of a list.
 constexpr size_t kEventPartBytes = size_t{128} * 1024 - 1;
-constexpr size_t kFragmentFieldBytes = 2;
-
-using EventPieces = std::array<std::string_view, 4>;
 
 }  // namespace
 
@@ -53,7 +49,6 @@ Status LargeRevision::scan(int64_t& sub, const Visit& visit) const {
   size_t rows = 0;
   size_t bytes = 0;
   std::string tombstone;
-  std::string prefixes;
   std::vector<mvcc::Item> items;
   const auto take = [&](const mvcc::View::Row& row) {
     if (++rows > kRowsPerStep || bytes > WatchGroup::kScanBytes) return false;
@@ -75,13 +70,7 @@ Status LargeRevision::scan(int64_t& sub, const Visit& visit) const {
       event.previous = *found;
       bytes += found->size();
     }
-    prefixes.clear();
-    etcd::append_pair_prefix(prefixes, event);
-    const size_t split = prefixes.size();
-    etcd::append_previous_prefix(prefixes, event);
-    const std::string_view both = prefixes;
-    return visit(EventPieces{both.substr(0, split), event.pair, both.substr(split), event.previous},
-                 both.size() + event.pair.size() + event.previous.size());
+    return visit(event);
   };
   const mvcc::Revision first{revision_, std::exchange(sub, last_sub_ + 1)};
   const bool intact = view_->history_from(first, revision_, [&](const mvcc::View::Row& row) {
@@ -99,9 +88,10 @@ Status LargeRevision::step(WatchSink& sink) {
 }
 
 Status LargeRevision::measure() {
-  const size_t head_bytes = head_.size() + kFragmentFieldBytes;
+  const size_t head_bytes = head_.size() + etcd::EventSlicer::kFragmentFieldBytes;
   bool full = false;
-  const auto add = [&](const EventPieces&, size_t size) {
+  const auto add = [&](const etcd::EventView& event) {
+    const size_t size = slicer_.encoded_size(event);
     full = measured_bytes_ > 0 && head_bytes + measured_bytes_ + size >= fragment_bytes_;
     if (!full) measured_bytes_ += size;
     return !full;
@@ -127,17 +117,8 @@ Status LargeRevision::send_part(WatchSink& sink) {
   const size_t fill = std::min(total, kEventPartBytes / (client_memory::over_budget() ? 4 : 1));
   part.reserve(fill);
   uint64_t events = 0;
-  const auto copy = [&](const EventPieces& pieces, size_t size) {
-    size_t skip = sent_offset_;
-    for (std::string_view piece : pieces) {
-      const size_t skipped = std::min(skip, piece.size());
-      skip -= skipped;
-      piece = piece.substr(skipped, fill - part.size());
-      part += piece;
-      sent_offset_ += piece.size();
-    }
-    if (sent_offset_ < size) return false;
-    sent_offset_ = 0;
+  const auto copy = [&](const etcd::EventView& event) {
+    if (!slicer_.append(event, part, fill)) return false;
     ++events;
     return true;
   };

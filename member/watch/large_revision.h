@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 
+#include "etcd/event_slicer.h"
 #include "etcd/response_header.h"
 #include "member/mvcc/store.h"
 #include "member/watch/group.h"
@@ -53,7 +54,7 @@ class LargeRevision {
   int64_t measured_sub_;       // the first change that is not measured
   size_t measured_bytes_ = 0;  // of the events of a response that has not begun
   int64_t sent_sub_;           // the first change that is not sent completely
-  size_t sent_offset_ = 0;     // within its event
+  etcd::EventSlicer slicer_;
   size_t remaining_ = 0;       // event bytes of the response; 0 while it is being measured
 };
 

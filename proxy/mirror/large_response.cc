@@ -1,5 +1,6 @@
 #include "proxy/mirror/large_response.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/check.h"
@@ -20,23 +21,17 @@ LargeResponse::LargeResponse(std::shared_ptr<const Step> step, Options options)
   unsent_bytes_ = bytes_;
 }
 
-std::array<std::string_view, 4> LargeResponse::encode(const Change& change) {
+std::optional<etcd::EventView> LargeResponse::event_of(const Change& change) const {
   if (options_.shape.drops(change.deleted)) return {};
   if (!options_.range->view().contains(change.entry->key())) return {};
   etcd::EventView event{.deleted = change.deleted, .pair = change.entry->record()};
   if (options_.shape.prev_kv && change.previous) event.previous = change.previous->record();
-  tags_.clear();
-  etcd::append_pair_prefix(tags_, event);
-  const size_t before_pair = tags_.size();
-  etcd::append_previous_prefix(tags_, event);
-  const std::string_view tags = tags_;
-  return {tags.substr(0, before_pair), event.pair, tags.substr(before_pair), event.previous};
+  return event;
 }
 
 size_t LargeResponse::encoded_size(const Change& change) {
-  size_t size = 0;
-  for (const std::string_view slice : encode(change)) size += slice.size();
-  return size;
+  const std::optional<etcd::EventView> event = event_of(change);
+  return event ? slicer_.encoded_size(*event) : 0;
 }
 
 void LargeResponse::begin_message(std::string& out) {
@@ -47,7 +42,7 @@ void LargeResponse::begin_message(std::string& out) {
     remaining_ = unsent_bytes_;
     return;
   }
-  const size_t head_bytes = out.size() + 2;  // with the fragment field
+  const size_t head_bytes = out.size() + etcd::EventSlicer::kFragmentFieldBytes;
   for (size_t i = index_; remaining_ < unsent_bytes_; ++i) {
     const size_t size = encoded_size(step_->changes[i]);
     if (remaining_ > 0 && head_bytes + remaining_ + size >= options_.fragment_bytes) break;
@@ -61,22 +56,14 @@ LargeResponse::Part LargeResponse::next_part() {
   std::string out;
   out.reserve(rpc::kPartBytes);
   if (remaining_ == 0) begin_message(out);
-  while (remaining_ > 0 && out.size() < rpc::kPartBytes) {
-    size_t end = 0;  // of the slice, in the event
-    for (const std::string_view slice : encode(step_->changes[index_])) {
-      end += slice.size();
-      if (offset_ >= end || out.size() == rpc::kPartBytes) continue;
-      const std::string_view taken =
-          slice.substr(slice.size() - (end - offset_), rpc::kPartBytes - out.size());
-      out += taken;
-      offset_ += taken.size();
-      remaining_ -= taken.size();
-      unsent_bytes_ -= taken.size();
-    }
-    if (offset_ < end) break;
-    ++index_;
-    offset_ = 0;
+  const size_t head_bytes = out.size();
+  const size_t fill = std::min(head_bytes + remaining_, rpc::kPartBytes);
+  while (out.size() < fill) {
+    const std::optional<etcd::EventView> event = event_of(step_->changes[index_]);
+    if (!event || slicer_.append(*event, out, fill)) ++index_;
   }
+  remaining_ -= fill - head_bytes;
+  unsent_bytes_ -= fill - head_bytes;
   return {std::move(out), remaining_};
 }
 

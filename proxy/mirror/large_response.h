@@ -4,13 +4,14 @@
 // Pure; one thread at a time.
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
+#include "etcd/event_slicer.h"
 #include "etcd/response_header.h"
 #include "etcd/watch_index.h"
 #include "proxy/mirror/store.h"
@@ -42,9 +43,8 @@ class LargeResponse {
   Part next_part();
 
  private:
-  // The slices that make up the encoded event, all empty if the watcher does not want it. Valid
-  // until the next call.
-  std::array<std::string_view, 4> encode(const Change& change);
+  // Nothing if the watcher does not want it.
+  std::optional<etcd::EventView> event_of(const Change& change) const;
   size_t encoded_size(const Change& change);
   void begin_message(std::string& out);
 
@@ -55,8 +55,7 @@ class LargeResponse {
   size_t unsent_bytes_ = 0;
   size_t remaining_ = 0;  // of the current message
   size_t index_ = 0;      // of the current change
-  size_t offset_ = 0;     // in its event
-  std::string tags_;      // for encode()
+  etcd::EventSlicer slicer_;
 };
 
 }  // namespace gatehouse::mirror
