@@ -23,7 +23,7 @@ gatehouse_library(ctl
           cert/commands.cc cert/directory.cc cert/x509.cc client/join_probe.cc commands/service_cluster.cc
           commands/service_support.cc offline/own_log.cc
   CATCHING_SOURCES offline/migrate_directory.cc
-  DEPS common_base common_tls etcd_usage_report proto_etcd
+  DEPS common_base common_tls etcd_client etcd_usage_report proto_etcd
   PRIVATE_DEPS common_codec common_decompressor common_env common_httpio common_log common_loop common_net common_rpc etcd_transcode
                etcd_services etcd_v2keys_layout etcd member_apply member_backend member_backup member_membership member_mvcc member_options
                member_replica member_schema member_snap member_url_lookup member_wal PkgConfig::openssl rapidjson Threads::Threads)
@@ -42,24 +42,6 @@ else()
   # The tool waits for servers, so -O2 would only lengthen the build.
   target_compile_options(ctl PRIVATE $<$<CONFIG:Release>:-O1>)
 endif()
-
-# The constants of client/methods.h: one for each `rpc` line of the contract.
-set(contract ${CMAKE_SOURCE_DIR}/proto/rpc.proto)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${contract})
-file(READ ${contract} text)
-set(type "\\((stream )?([A-Za-z]+)\\)")
-set(method "\n +rpc ([A-Za-z]+)${type}[ \n]+returns ${type}")
-string(REGEX MATCHALL "\nservice [A-Za-z]+|${method}" declarations "${text}")
-set(methods "")
-foreach(declaration IN LISTS declarations)
-  if(declaration MATCHES "${method}")
-    string(APPEND methods "inline constexpr Method<pb::${CMAKE_MATCH_3}, pb::${CMAKE_MATCH_5}> "
-                          "k${CMAKE_MATCH_1}{\"/etcdserverpb.${service}/${CMAKE_MATCH_1}\"};\n")
-  else()
-    string(REPLACE "\nservice " "" service "${declaration}")
-  endif()
-endforeach()
-file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/generated/ctl/methods.inc CONTENT "${methods}" @ONLY)
 
 gatehouse_program(gatehousectl SOURCES main.cc DEPS common_env ctl COMPONENT tools)
 

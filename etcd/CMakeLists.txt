@@ -5,6 +5,7 @@ gatehouse_library(etcd
 
 add_subdirectory(canonical)
 add_subdirectory(transcode)
+add_subdirectory(client)
 add_subdirectory(access)
 add_subdirectory(concurrency)
 add_subdirectory(ui)

@@ -7,6 +7,7 @@
 #include "common/rpc/reflection.h"
 #include "common/web/answer.h"
 #include "etcd/access/rpc_routes.h"
+#include "etcd/client/methods.h"
 #include "etcd/errors.h"
 #include "etcd/lasting_methods.h"
 #include "etcd/rpcs.h"
@@ -189,7 +190,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
   rpc::add_reflection(server_);
   // The watch service ends its streams itself, after sending their progress.
   lasting.watch_over(server_, [](std::string_view path) {
-    return etcd::is_lasting_method(path) && path != "/etcdserverpb.Watch/Watch";
+    return etcd::is_lasting_method(path) && path != client::kWatch.path;
   });
   waiting_calls_.watch_over(server_, waits_for_other_clients);
   server_metrics_.prepare(server_.methods());

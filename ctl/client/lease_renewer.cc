@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::ctl {

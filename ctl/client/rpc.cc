@@ -8,7 +8,6 @@
 #include "common/rpc/client.h"
 #include "common/rpc/typed.h"
 #include "ctl/client/connections.h"
-#include "ctl/client/methods.h"
 #include "ctl/client/password.h"
 #include "etcd/errors.h"
 #include "etcd/rpcs.h"

@@ -21,6 +21,7 @@
 
 #include "common/base/result.h"
 #include "ctl/client/tls.h"
+#include "etcd/client/methods.h"
 
 namespace gatehouse::ctl {
 
@@ -38,11 +39,8 @@ struct ClientOptions {
   std::string token;  // ready-made (--auth-jwt-token)
 };
 
-// A method of the contract and its messages (methods.h).
-template <typename Request, typename Response>
-struct Method {
-  const char* path;
-};
+namespace rpc = client;  // rpc::kRange
+using client::Method;
 
 // For an answer. A connection that a call needs is given up after the command timeout, whatever is
 // said here; a stream waits for one as long as it takes, and says for what.

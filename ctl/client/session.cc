@@ -1,7 +1,7 @@
 #include "ctl/client/session.h"
 
 #include "ctl/cli/go_text.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/commands/kv.h"
 
 namespace gatehouse::ctl {

@@ -1,6 +1,6 @@
 #include "ctl/client/watcher.h"
 
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::ctl {

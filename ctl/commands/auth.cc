@@ -1,5 +1,5 @@
 #include "ctl/cli/invocation.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 #include "etcd/errors.h"
 

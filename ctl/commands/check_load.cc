@@ -12,7 +12,7 @@
 #include "ctl/cli/statistics.h"
 #include "ctl/client/http_get.h"
 #include "ctl/client/member_list.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/kv.h"
 

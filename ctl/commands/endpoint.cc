@@ -8,7 +8,7 @@
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/json.h"
 #include "ctl/client/member_list.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 #include "etcd/errors.h"
 

@@ -1,7 +1,7 @@
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/json.h"
 #include "ctl/client/lease_renewer.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/kv.h"
 #include "etcd/errors.h"

@@ -6,7 +6,7 @@
 #include "ctl/cli/json.h"
 #include "ctl/cli/progress.h"
 #include "ctl/client/member_list.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 
 namespace gatehouse::ctl {

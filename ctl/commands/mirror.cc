@@ -6,7 +6,7 @@
 #include <thread>
 
 #include "ctl/cli/invocation.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/client/watcher.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/kv.h"

@@ -2,7 +2,7 @@
 
 #include "common/base/ascii.h"
 #include "ctl/cli/invocation.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/kv.h"
 

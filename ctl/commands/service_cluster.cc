@@ -5,7 +5,7 @@
 
 #include "common/base/ascii.h"
 #include "common/base/prefix.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/service_support.h"
 #include "etcd/services/listing.h"

@@ -14,7 +14,7 @@
 #include "common/env/whole_file.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/progress.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 
 namespace gatehouse::ctl {

@@ -4,7 +4,7 @@
 #include "common/base/trim.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/words.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/kv.h"
 #include "ctl/commands/txn_language.h"

@@ -1,6 +1,6 @@
 #include "ctl/cli/invocation.h"
-#include "ctl/client/methods.h"
 #include "ctl/client/password.h"
+#include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/role.h"
 

@@ -7,7 +7,7 @@
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/json.h"
 #include "ctl/cli/process.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/client/watcher.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/kv.h"

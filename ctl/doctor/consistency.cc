@@ -5,7 +5,7 @@
 #include <optional>
 #include <set>
 
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/doctor/in_parallel.h"
 
 namespace gatehouse::ctl {

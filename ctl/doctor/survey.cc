@@ -12,7 +12,7 @@
 #include "common/net/address.h"
 #include "ctl/cli/go_text.h"
 #include "ctl/client/http_get.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/doctor/diagnosis.h"
 #include "ctl/doctor/in_parallel.h"
 #include "etcd/history.h"

@@ -4,7 +4,7 @@
 
 #include "ctl/cli/go_text.h"
 #include "ctl/cli/progress.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::ctl {

@@ -5,7 +5,7 @@
 #include "common/env/disk_file_system.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/progress.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 #include "ctl/offline/v2_tree.h"
 #include "etcd/v2keys/clock.h"

@@ -11,7 +11,7 @@
 #include "ctl/cli/invocation.h"
 #include "ctl/client/http_get.h"
 #include "ctl/client/member_list.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 #include "ctl/doctor/consistency.h"
 #include "ctl/doctor/metrics_page.h"

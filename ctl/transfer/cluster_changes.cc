@@ -6,7 +6,7 @@
 #include "common/base/ascii.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/progress.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/transfer/cluster_keys.h"
 #include "etcd/errors.h"
 #include "etcd/key_range.h"

@@ -1,6 +1,6 @@
 #include "ctl/transfer/cluster_keys.h"
 
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/commands/kv.h"
 #include "etcd/errors.h"
 

@@ -7,7 +7,7 @@
 #include "common/codec/crc32c.h"
 #include "common/env/file_error.h"
 #include "ctl/cli/progress.h"
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "ctl/transfer/cluster_keys.h"
 #include "ctl/transfer/commands.h"
 #include "ctl/transfer/entry_sorter.h"

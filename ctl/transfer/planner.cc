@@ -5,7 +5,7 @@
 #include <span>
 #include <unordered_map>
 
-#include "ctl/client/methods.h"
+#include "ctl/client/rpc.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::ctl {

@@ -6,12 +6,12 @@
 #include <utility>
 
 #include "etcd/access/http_caller.h"
+#include "etcd/client/methods.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::etcd {
 namespace {
 
-constexpr std::string_view kTxnMethod = "/etcdserverpb.KV/Txn";
 constexpr uint64_t kKeyCheckTimeoutMs = 2000;
 
 // Members check both branches of a transaction, and without a comparison never run the second.
@@ -48,12 +48,12 @@ class PageWithKeys final : public http::StreamHandler {
     };
     if (cluster.addressed) {
       caller_.emplace(stream_, *cluster.members, kKeyCheckTimeoutMs);
-      return caller_->call(kTxnMethod, may_read_all_request(), done);
+      return caller_->call(client::kTxn.path, may_read_all_request(), done);
     }
     rpc::CallOptions options;
     options.deadline_ms = executor_.now_ms() + kKeyCheckTimeoutMs;
-    calls_.push_back(
-        rpc::call_unary(*cluster.members, kTxnMethod, options, may_read_all_request(), done));
+    calls_.push_back(rpc::call_unary(*cluster.members, client::kTxn.path, options,
+                                     may_read_all_request(), done));
   }
 
   void show() {

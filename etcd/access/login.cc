@@ -3,6 +3,7 @@
 #include "common/base/check.h"
 #include "common/rpc/typed.h"
 #include "etcd/access/credentials.h"
+#include "etcd/client/call.h"
 #include "etcd/errors.h"
 #include "proto/rpc.pb.h"
 
@@ -25,8 +26,8 @@ Login::Login(rpc::CallTarget& target, const rpc::CallOptions& options, const std
   etcdserverpb::AuthenticateRequest request;
   request.set_name(name);
   request.set_password(password);
-  call_ = rpc::call_unary_typed<etcdserverpb::AuthenticateResponse>(
-      target, "/etcdserverpb.Auth/Authenticate", options, request,
+  call_ = client::call(
+      target, client::kAuthenticate, options, request,
       [this, done = std::move(done)](const rpc::CallResult& result, const auto& response) mutable {
         done(token_.emplace(issued_token(result.status, response.token())), result.executed);
         for (env::Timer* waiter : waiters_) waiter->arm(0);

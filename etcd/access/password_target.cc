@@ -8,6 +8,7 @@
 #include "common/rpc/typed.h"
 #include "etcd/access/credentials.h"
 #include "etcd/access/password_attempt.h"
+#include "etcd/client/methods.h"
 #include "etcd/rpcs.h"
 #include "proto/rpc.pb.h"
 
@@ -54,7 +55,7 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
       options_.peer = &peer_;
     }
     // A read is first tried anonymously: during an outage, a proxy's mirror serves only those.
-    if (token_.empty() && path_ != "/etcdserverpb.KV/Range") token_ = kPlaceholderToken;
+    if (token_.empty() && path_ != client::kRange.path) token_ = kPlaceholderToken;
     needs_token_check() ? check_token() : start_call();
   }
 
@@ -102,7 +103,7 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
   }
 
   void check_token() {
-    check_ = rpc::call_unary(target_, "/etcdserverpb.KV/Txn", options_with_token(/*is_check=*/true),
+    check_ = rpc::call_unary(target_, client::kTxn.path, options_with_token(/*is_check=*/true),
                              token_check_request(token_),
                              [this](const rpc::CallResult& result, std::string_view) {
                                should_renew(result.status.message()) ? renew_token() : resume();
@@ -168,7 +169,7 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
   }
   void on_message(std::string_view message) override {
     // A watch is refused in a message, possibly by another member than the one that was checked.
-    if (!committed_ && path_ == "/etcdserverpb.Watch/Watch") {
+    if (!committed_ && path_ == client::kWatch.path) {
       etcdserverpb::WatchResponse response;
       if (rpc::parse_message(message, response).ok() && should_renew(response.cancel_reason())) {
         return renew_token();

@@ -1,3 +1,3 @@
 gatehouse_library(etcd_concurrency COLD
   SOURCES concurrency.cc election.cc lock.cc queue_place.cc
-  DEPS common_base common_rpc proto_etcd)
+  DEPS common_base common_rpc etcd_client proto_etcd)

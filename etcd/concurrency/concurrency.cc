@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "common/env/byte_stream.h"
+#include "etcd/client/call.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::concurrency {
@@ -86,7 +87,7 @@ Watch::Watch(rpc::CallTarget& target, const rpc::CallOptions& options,
     : on_events_(std::move(on_events)), on_end_(std::move(on_end)) {
   pb::WatchRequest create;
   *create.mutable_create_request() = request;
-  call_ = target.start(kWatch, options, *this);
+  call_ = target.start(client::kWatch.path, options, *this);
   call_->send(rpc::serialize_message(create));
 }
 
@@ -144,16 +145,15 @@ void Turn::look() {
   request.set_sort_target(pb::RangeRequest::CREATE);
   request.set_limit(1);
   request.set_max_create_revision(max_create_revision_);
-  range_ = rpc::call_unary_typed<pb::RangeResponse>(
-      target_, kRange, options_, request,
-      [this](const rpc::CallResult& result, const pb::RangeResponse& response) {
-        if (result.status.ok() && response.kvs_size() > 0) {
-          watch(response.kvs(0).key(), response.header().revision());
-          return;
-        }
-        Done done = std::move(done_);
-        done(result.status.ok() ? Status() : as_told(result.status));
-      });
+  range_ = client::call(target_, client::kRange, options_, request,
+                        [this](const rpc::CallResult& result, const pb::RangeResponse& response) {
+                          if (result.status.ok() && response.kvs_size() > 0) {
+                            watch(response.kvs(0).key(), response.header().revision());
+                            return;
+                          }
+                          Done done = std::move(done_);
+                          done(result.status.ok() ? Status() : as_told(result.status));
+                        });
 }
 
 void Turn::watch(const std::string& key, int64_t revision) {

@@ -28,6 +28,7 @@
 #include "common/rpc/client.h"
 #include "common/rpc/server.h"
 #include "common/rpc/typed.h"
+#include "etcd/client/call.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::concurrency {
@@ -56,12 +57,6 @@ Status as_told(const Status& inner);
 // Whether the caller is expected to retry after this result of as_told(): its member is stopping,
 // or a proxy has lost it.
 inline bool invites_retry(const Status& told) { return told.code() == StatusCode::kUnavailable; }
-
-inline constexpr std::string_view kRange = "/etcdserverpb.KV/Range";
-inline constexpr std::string_view kTxn = "/etcdserverpb.KV/Txn";
-inline constexpr std::string_view kDeleteRange = "/etcdserverpb.KV/DeleteRange";
-inline constexpr std::string_view kLeaseGrant = "/etcdserverpb.Lease/LeaseGrant";
-inline constexpr std::string_view kWatch = "/etcdserverpb.Watch/Watch";
 
 // Calls that outlive the one that made them: who is cancelled while it waits still gives up its
 // place. Destroying it cancels them.
@@ -174,9 +169,9 @@ class Served : public rpc::ServerHandler {
   // One inner call at a time. `done`: void(const Response&), for a good answer; a failure ends the
   // call.
   template <typename Response, typename InnerRequest, typename Done>
-  void ask(std::string_view path, const InnerRequest& inner, Done done) {
-    inner_ = rpc::call_unary_typed<Response>(
-        service.target, path, options_for(call), inner,
+  void ask(client::Method<InnerRequest, Response> method, const InnerRequest& inner, Done done) {
+    inner_ = client::call(
+        service.target, method, options_for(call), inner,
         [this, done = std::move(done)](const rpc::CallResult& result, const Response& response) {
           if (result.status.ok()) {
             done(response);
@@ -192,8 +187,7 @@ class Served : public rpc::ServerHandler {
     if (lease != 0) return done(lease);
     etcdserverpb::LeaseGrantRequest grant;
     grant.set_ttl(kLeaseSeconds);
-    ask<etcdserverpb::LeaseGrantResponse>(
-        kLeaseGrant, grant,
+    ask(client::kLeaseGrant, grant,
         [done = std::move(done)](const etcdserverpb::LeaseGrantResponse& granted) {
           done(granted.id());
         });

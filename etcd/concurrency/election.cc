@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "etcd/client/call.h"
 #include "etcd/concurrency/queue_place.h"
 #include "proto/v3election.pb.h"
 
@@ -86,8 +87,7 @@ class Proclaim final : public Served<election::ProclaimRequest> {
   void run() override {
     if (!request.has_leader()) return call.finish(no_leader_field());
     with_lease(request.leader().lease(), [this](int64_t lease) {
-      ask<pb::TxnResponse>(
-          kTxn,
+      ask(client::kTxn,
           proclamation(request.leader().key(), request.leader().rev(), lease, request.value()),
           [this](const pb::TxnResponse& said) {
             if (!said.succeeded()) return call.finish(not_leader());
@@ -106,12 +106,12 @@ class Resign final : public Served<election::ResignRequest> {
  private:
   void run() override {
     if (!request.has_leader()) return call.finish(no_leader_field());
-    ask<pb::TxnResponse>(kTxn, resignation(request.leader().key(), request.leader().rev()),
-                         [this](const pb::TxnResponse& resigned) {
-                           election::ResignResponse response;
-                           *response.mutable_header() = resigned.header();
-                           answer(response);
-                         });
+    ask(client::kTxn, resignation(request.leader().key(), request.leader().rev()),
+        [this](const pb::TxnResponse& resigned) {
+          election::ResignResponse response;
+          *response.mutable_header() = resigned.header();
+          answer(response);
+        });
   }
 };
 
@@ -121,8 +121,7 @@ class Leader final : public Served<election::LeaderRequest> {
 
  private:
   void run() override {
-    ask<pb::RangeResponse>(
-        kRange, first_in_queue(queue_prefix(request.name())),
+    ask(client::kRange, first_in_queue(queue_prefix(request.name())),
         [this](const pb::RangeResponse& first) {
           if (first.kvs_size() == 0) {
             return call.finish(Status(StatusCode::kUnknown, "election: no leader"));
@@ -154,15 +153,14 @@ class Observe final : public Served<election::LeaderRequest> {
   }
 
   void find() {
-    find_ = rpc::call_unary_typed<pb::RangeResponse>(
-        service.target, kRange, options_for(call), first_in_queue(prefix_),
-        [this](const rpc::CallResult& result, const pb::RangeResponse& first) {
-          if (is_refusal(result.status)) return call.finish(Status());
-          if (!result.status.ok()) return lost();
-          if (first.kvs_size() == 0) return await(first.header().revision());
-          tell(first.header(), first.kvs(0));
-          follow(first.kvs(0).key(), first.header().revision() + 1);
-        });
+    find_ = client::call(service.target, client::kRange, options_for(call), first_in_queue(prefix_),
+                         [this](const rpc::CallResult& result, const pb::RangeResponse& first) {
+                           if (is_refusal(result.status)) return call.finish(Status());
+                           if (!result.status.ok()) return lost();
+                           if (first.kvs_size() == 0) return await(first.header().revision());
+                           tell(first.header(), first.kvs(0));
+                           follow(first.kvs(0).key(), first.header().revision() + 1);
+                         });
   }
 
   // The first put below the prefix is the leader's.

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "etcd/client/methods.h"
 #include "etcd/concurrency/queue_place.h"
 #include "proto/v3lock.pb.h"
 
@@ -56,12 +57,11 @@ class Unlock final : public Served<v3lockpb::UnlockRequest> {
   void run() override {
     pb::DeleteRangeRequest range;
     range.set_key(request.key());
-    ask<pb::DeleteRangeResponse>(kDeleteRange, range,
-                                 [this](const pb::DeleteRangeResponse& deleted) {
-                                   v3lockpb::UnlockResponse response;
-                                   *response.mutable_header() = deleted.header();
-                                   answer(response);
-                                 });
+    ask(client::kDeleteRange, range, [this](const pb::DeleteRangeResponse& deleted) {
+      v3lockpb::UnlockResponse response;
+      *response.mutable_header() = deleted.header();
+      answer(response);
+    });
   }
 };
 

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "etcd/client/call.h"
+
 namespace gatehouse::concurrency {
 namespace {
 
@@ -29,7 +31,7 @@ void delete_if_unchanged(Service& service, const rpc::CallOptions& options,
     operation = unless_first.add_failure();
   }
   operation->mutable_request_delete_range()->set_key(key);
-  service.farewells.call(service.target, kTxn, options, rpc::serialize_message(txn));
+  service.farewells.call(service.target, client::kTxn.path, options, rpc::serialize_message(txn));
 }
 
 }  // namespace
@@ -101,8 +103,8 @@ void QueuePlace::write(int64_t create_revision, const std::string& value) {
                                     caller_.peer(),
                                     {request_.prefix, request_.lease, request_.own_lease, {}, {}},
                                     create_revision});
-  call_ = rpc::call_unary_typed<pb::TxnResponse>(
-      service_.target, kTxn, write_->options, txn,
+  call_ = client::call(
+      service_.target, client::kTxn, write_->options, txn,
       [write = write_](const rpc::CallResult& result, const pb::TxnResponse& response) {
         const bool malformed = result.status.ok() && response.responses_size() != 2;
         write->on_end(
@@ -133,30 +135,29 @@ void QueuePlace::adopt(const mvccpb::KeyValue& pair, bool first) {
   if (!first || value != pair.value()) return write(create_revision_, value);
   pb::RangeRequest at_creation = first_in_queue(request_.prefix);
   at_creation.set_revision(create_revision_);
-  call_ = rpc::call_unary_typed<pb::RangeResponse>(
-      service_.target, kRange, options_for(caller_), at_creation,
-      [this, value = std::move(value)](const rpc::CallResult& result,
-                                       const pb::RangeResponse& response) {
-        const bool never_waited = result.status.ok() && is_first(response, key_);
-        never_waited ? done_(Status()) : write(create_revision_, value);
-      });
+  call_ = client::call(service_.target, client::kRange, options_for(caller_), at_creation,
+                       [this, value = std::move(value)](const rpc::CallResult& result,
+                                                        const pb::RangeResponse& response) {
+                         const bool never_waited = result.status.ok() && is_first(response, key_);
+                         never_waited ? done_(Status()) : write(create_revision_, value);
+                       });
 }
 
 // While it waited, the lease may have ended, or another call may have adopted the key.
 void QueuePlace::confirm() {
   pb::RangeRequest range;
   range.set_key(key_);
-  call_ = rpc::call_unary_typed<pb::RangeResponse>(
-      service_.target, kRange, options_for(caller_), range,
-      [this](const rpc::CallResult& result, const pb::RangeResponse& response) {
-        if (!result.status.ok()) return done_(as_told(result.status));
-        const int64_t written = std::exchange(waiting_revision_, 0);
-        if (response.kvs_size() == 0) return done_(request_.expired);
-        const mvccpb::KeyValue& pair = response.kvs(0);
-        if (pair.mod_revision() != written) return write(pair.create_revision(), pair.value());
-        last_header_ = response.header();
-        done_(Status());
-      });
+  call_ = client::call(service_.target, client::kRange, options_for(caller_), range,
+                       [this](const rpc::CallResult& result, const pb::RangeResponse& response) {
+                         if (!result.status.ok()) return done_(as_told(result.status));
+                         const int64_t written = std::exchange(waiting_revision_, 0);
+                         if (response.kvs_size() == 0) return done_(request_.expired);
+                         const mvccpb::KeyValue& pair = response.kvs(0);
+                         if (pair.mod_revision() != written)
+                           return write(pair.create_revision(), pair.value());
+                         last_header_ = response.header();
+                         done_(Status());
+                       });
 }
 
 }  // namespace gatehouse::concurrency

@@ -10,6 +10,7 @@
 #include "common/websocket/handshake.h"
 #include "etcd/access/credentials.h"
 #include "etcd/access/password_attempt.h"
+#include "etcd/client/methods.h"
 #include "etcd/gateway/exchange.h"
 #include "etcd/gateway/key_resource.h"
 #include "etcd/gateway/peer.h"
@@ -33,7 +34,7 @@ transcode::Headers fields_of(const http::RequestHead& head) {
 }
 
 bool waits_for_others(const transcode::Route& route) {
-  static constexpr std::string_view kPaths[] = {"/etcdserverpb.Watch/Watch", "/v3lockpb.Lock/Lock",
+  static constexpr std::string_view kPaths[] = {client::kWatch.path, "/v3lockpb.Lock/Lock",
                                                 "/v3electionpb.Election/Campaign",
                                                 "/v3electionpb.Election/Observe"};
   return std::find(std::begin(kPaths), std::end(kPaths), route.grpc_path) != std::end(kPaths);

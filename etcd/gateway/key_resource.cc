@@ -8,6 +8,7 @@
 #include "common/rpc/typed.h"
 #include "common/web/parameters.h"
 #include "etcd/access/credentials.h"
+#include "etcd/client/methods.h"
 #include "etcd/errors.h"
 #include "etcd/gateway/key_request.h"
 #include "etcd/transcode/envelope.h"
@@ -122,7 +123,7 @@ class KeyResource final : public http::StreamHandler {
     range.set_key(request_.key);
     range.set_revision(request_.revision);
     range.set_serializable(request_.serializable);
-    call("/etcdserverpb.KV/Range", range, &KeyResource::on_read);
+    call(client::kRange.path, range, &KeyResource::on_read);
   }
 
   void on_read(const pb::RangeResponse& response) {
@@ -145,7 +146,7 @@ class KeyResource final : public http::StreamHandler {
   void grant_lease() {
     pb::LeaseGrantRequest grant;
     grant.set_ttl(request_.ttl_s);
-    call("/etcdserverpb.Lease/LeaseGrant", grant, &KeyResource::on_lease);
+    call(client::kLeaseGrant.path, grant, &KeyResource::on_lease);
   }
 
   void on_lease(const pb::LeaseGrantResponse& response) {
@@ -193,7 +194,7 @@ class KeyResource final : public http::StreamHandler {
       put.set_value(value_);
       put.set_lease(request_.lease);
     }
-    call("/etcdserverpb.KV/Txn", txn, &KeyResource::on_written);
+    call(client::kTxn.path, txn, &KeyResource::on_written);
   }
 
   void on_written(const pb::TxnResponse& response) {
@@ -223,8 +224,8 @@ class KeyResource final : public http::StreamHandler {
     if (!owns_lease_) return respond(std::move(answer));
     pb::LeaseRevokeRequest revoke;
     revoke.set_id(request_.lease);
-    call_ = rpc::call_unary(context_.info.target, "/etcdserverpb.Lease/LeaseRevoke",
-                            context_.options, rpc::serialize_message(revoke),
+    call_ = rpc::call_unary(context_.info.target, client::kLeaseRevoke.path, context_.options,
+                            rpc::serialize_message(revoke),
                             [this, answer = std::move(answer)](
                                 const rpc::CallResult&, std::string_view) { respond(answer); });
   }

@@ -3,6 +3,7 @@
 
 #include "common/base/client_memory.h"
 #include "common/web/answer.h"
+#include "etcd/client/methods.h"
 #include "etcd/gateway/exchange.h"
 #include "etcd/gateway/line_collector.h"
 #include "etcd/transcode/envelope.h"
@@ -16,9 +17,7 @@ namespace {
 
 using transcode::Streaming;
 
-bool is_watch(const transcode::Route& route) {
-  return route.grpc_path == "/etcdserverpb.Watch/Watch";
-}
+bool is_watch(const transcode::Route& route) { return route.grpc_path == client::kWatch.path; }
 
 // The JSON is larger than the message, and exists twice for a moment.
 bool fits_as_json(size_t message_bytes) { return message_bytes <= client_memory::max_bytes() / 4; }

@@ -1,8 +1,8 @@
 gatehouse_library(etcd_services COLD
   SOURCES listing.cc lost_record.cc records.cc
   DEPS common_base proto_etcd
-  PRIVATE_DEPS common_codec etcd_transcode)
+  PRIVATE_DEPS common_codec etcd_client etcd_transcode)
 gatehouse_library(etcd_services_http COLD
   SOURCES handler.cc
   DEPS common_env common_http common_rpc common_web etcd_access etcd_services
-  PRIVATE_DEPS etcd_gateway proto_etcd)
+  PRIVATE_DEPS etcd_client etcd_gateway proto_etcd)

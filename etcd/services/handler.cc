@@ -2,8 +2,9 @@
 
 #include <utility>
 
-#include "common/base/prefix.h"
 #include "common/rpc/typed.h"
+#include "etcd/client/methods.h"
+#include "etcd/client/requests.h"
 #include "etcd/gateway/on_behalf.h"
 #include "proto/rpc.pb.h"
 
@@ -29,11 +30,9 @@ class ClusterServices final : public http::StreamHandler {
 
  private:
   void read(const std::string& prefix) {
-    etcdserverpb::RangeRequest request;
-    request.set_key(prefix);
-    request.set_range_end(prefix_end(prefix));
+    etcdserverpb::RangeRequest request = client::prefix_request(prefix);
     request.set_serializable(true);
-    caller_.call("/etcdserverpb.KV/Range", rpc::serialize_message(request),
+    caller_.call(client::kRange.path, rpc::serialize_message(request),
                  [this](const rpc::CallResult& result, std::string_view response) {
                    if (!result.status.ok()) return on_read(result.status);
                    etcdserverpb::RangeResponse range;

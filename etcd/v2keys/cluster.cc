@@ -9,6 +9,7 @@
 
 #include "common/codec/json_string.h"
 #include "common/rpc/typed.h"
+#include "etcd/client/methods.h"
 #include "etcd/transcode/json_cursor.h"
 #include "etcd/v2keys/conversation.h"
 #include "proto/rpc.pb.h"
@@ -118,8 +119,8 @@ class ClusterRequest final : public http::StreamHandler {
   void answer(const web::Answer& with) { web::send(stream_, with, service_.cors()); }
 
   template <typename Response, typename Message, typename Then>
-  void call(std::string_view method, const Message& request, Then then) {
-    caller_.call(method, rpc::serialize_message(request),
+  void call(client::Method<Message, Response> method, const Message& request, Then then) {
+    caller_.call(method.path, rpc::serialize_message(request),
                  [this, then = std::move(then)](const rpc::CallResult& result,
                                                 std::string_view bytes) mutable {
                    Response response;
@@ -146,16 +147,16 @@ class ClusterRequest final : public http::StreamHandler {
 
   template <typename Then>
   void list(Then then) {
-    call<MemberListResponse>("/etcdserverpb.Cluster/MemberList", MemberListRequest(),
-                             [this, then = std::move(then)](const MemberListResponse& listed) {
-                               MemberListResponse all = listed;
-                               for (Member& member : *all.mutable_members()) {
-                                 for (std::string& url : *member.mutable_clienturls()) {
-                                   url = with_scheme(url, stream_.peer().tls);
-                                 }
-                               }
-                               then(std::as_const(all));
-                             });
+    call(client::kMemberList, MemberListRequest(),
+         [this, then = std::move(then)](const MemberListResponse& listed) {
+           MemberListResponse all = listed;
+           for (Member& member : *all.mutable_members()) {
+             for (std::string& url : *member.mutable_clienturls()) {
+               url = with_scheme(url, stream_.peer().tls);
+             }
+           }
+           then(std::as_const(all));
+         });
   }
 
   static web::Answer machines(const MemberListResponse& all) {
@@ -188,11 +189,10 @@ class ClusterRequest final : public http::StreamHandler {
   template <typename Then>
   void with_status(Then then) {
     using etcdserverpb::StatusResponse;
-    call<StatusResponse>(
-        "/etcdserverpb.Maintenance/Status", etcdserverpb::StatusRequest(),
-        [this, then = std::move(then)](const StatusResponse& status) {
-          list([then, status](const MemberListResponse& all) { then(status, all); });
-        });
+    call(client::kStatus, etcdserverpb::StatusRequest(),
+         [this, then = std::move(then)](const StatusResponse& status) {
+           list([then, status](const MemberListResponse& all) { then(status, all); });
+         });
   }
 
   void tell_leader() {
@@ -239,9 +239,8 @@ class ClusterRequest final : public http::StreamHandler {
     if (!urls) return;
     etcdserverpb::MemberAddRequest request;
     request.mutable_peerurls()->Assign(urls->begin(), urls->end());
-    call<etcdserverpb::MemberAddResponse>(
-        "/etcdserverpb.Cluster/MemberAdd", request,
-        [this](const auto& done) { answer(json_answer(201, member_text(done.member()) + "\n")); });
+    call(client::kMemberAdd, request,
+         [this](const auto& done) { answer(json_answer(201, member_text(done.member()) + "\n")); });
   }
 
   void update() {
@@ -250,15 +249,13 @@ class ClusterRequest final : public http::StreamHandler {
     etcdserverpb::MemberUpdateRequest request;
     request.set_id(id_);
     request.mutable_peerurls()->Assign(urls->begin(), urls->end());
-    call<etcdserverpb::MemberUpdateResponse>("/etcdserverpb.Cluster/MemberUpdate", request,
-                                             [this](const auto&) { answer(done()); });
+    call(client::kMemberUpdate, request, [this](const auto&) { answer(done()); });
   }
 
   void remove() {
     etcdserverpb::MemberRemoveRequest request;
     request.set_id(id_);
-    call<etcdserverpb::MemberRemoveResponse>("/etcdserverpb.Cluster/MemberRemove", request,
-                                             [this](const auto&) { answer(done()); });
+    call(client::kMemberRemove, request, [this](const auto&) { answer(done()); });
   }
 
   static web::Answer done() {

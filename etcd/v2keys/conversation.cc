@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "etcd/access/credentials.h"
+#include "etcd/client/methods.h"
 
 namespace gatehouse::v2keys {
 
@@ -50,10 +51,10 @@ Step Conversation::fail_now(ErrorCode code, std::string cause) {
   RangeRequest range;
   range.set_key(layout_.record());
   range.set_count_only(true);
-  return call<RangeResponse>(
-      kRange, range, [error = Error{code, std::move(cause)}](const RangeResponse& answer) -> Step {
-        return error_response(error, answer.header().revision());
-      });
+  return call(client::kRange, range,
+              [error = Error{code, std::move(cause)}](const RangeResponse& answer) -> Step {
+                return error_response(error, answer.header().revision());
+              });
 }
 
 Step Conversation::explain_from(std::vector<std::string> ancestors, size_t first, int64_t revision,

@@ -12,15 +12,11 @@
 #include <vector>
 
 #include "common/rpc/typed.h"
+#include "etcd/client/methods.h"
 #include "etcd/v2keys/operation.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::v2keys {
-
-inline constexpr std::string_view kRange = "/etcdserverpb.KV/Range";
-inline constexpr std::string_view kTxn = "/etcdserverpb.KV/Txn";
-inline constexpr std::string_view kLeaseGrant = "/etcdserverpb.Lease/LeaseGrant";
-inline constexpr std::string_view kLeaseRevoke = "/etcdserverpb.Lease/LeaseRevoke";
 
 // The error of v2 for a call that failed for no reason of the operation's own.
 Error error_of(const Status& status);
@@ -37,7 +33,8 @@ class Conversation : public Operation {
   // not.
   using Otherwise = std::function<std::optional<Step>(const Status& status)>;
   template <typename Answer, typename Message, typename Then>
-  Call call(std::string_view method, const Message& message, Then then, Otherwise otherwise = {}) {
+  Call call(client::Method<Message, Answer> method, const Message& message, Then then,
+            Otherwise otherwise = {}) {
     then_ = [this, then = std::move(then), otherwise = std::move(otherwise)](
                 const Status& status, std::string_view bytes) -> Step {
       Answer answer;
@@ -51,12 +48,12 @@ class Conversation : public Operation {
       }
       return error_response(error_of(parsed), 0);
     };
-    return {method, rpc::serialize_message(message)};
+    return {method.path, rpc::serialize_message(message)};
   }
 
   template <typename Then>
   Call txn(const etcdserverpb::TxnRequest& message, Then then, Otherwise otherwise = {}) {
-    return call<etcdserverpb::TxnResponse>(kTxn, message, std::move(then), std::move(otherwise));
+    return call(client::kTxn, message, std::move(then), std::move(otherwise));
   }
 
   // An error of the store's as it is now: asks for the revision first.

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "common/rpc/typed.h"
+#include "etcd/client/methods.h"
 #include "etcd/v2keys/clock.h"
 #include "etcd/v2keys/conversation.h"
 #include "etcd/v2keys/lifetime.h"
@@ -52,7 +53,7 @@ void Expiry::read(const std::string& key, int64_t revision) {
   range.set_limit(page_keys_);
   range.set_serializable(true);
   reading_ =
-      rpc::call_unary(store_, kRange, call_options(), rpc::serialize_message(range),
+      rpc::call_unary(store_, client::kRange.path, call_options(), rpc::serialize_message(range),
                       [this, revision](const rpc::CallResult& result, std::string_view message) {
                         if (result.status.code() == StatusCode::kResourceExhausted) {
                           page_keys_ = std::max<int64_t>(page_keys_ / 4, 1);
@@ -137,7 +138,7 @@ void Expiry::end(const std::string& key, int64_t lease) {
   record.set_key(layout_.record());
   record.set_value("expire " + place.path);
   under_way_[key] =
-      rpc::call_unary(store_, kTxn, call_options(), rpc::serialize_message(txn),
+      rpc::call_unary(store_, client::kTxn.path, call_options(), rpc::serialize_message(txn),
                       [this, key, lease](const rpc::CallResult& result, std::string_view) {
                         // Where nobody could end it now, it is tried again.
                         if (!result.status.ok() && !nodes_.contains(key)) {

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "etcd/client/methods.h"
 #include "etcd/v2keys/lifetime.h"
 
 namespace gatehouse::v2keys {
@@ -181,9 +182,8 @@ Step PutInOrder::begin() {
   RangeRequest range;
   range.set_key(layout_.record());
   range.set_count_only(true);
-  return call<RangeResponse>(kRange, range, [this](const RangeResponse& found) {
-    return put_after(found.header().revision());
-  });
+  return call(client::kRange, range,
+              [this](const RangeResponse& found) { return put_after(found.header().revision()); });
 }
 
 Step PutInOrder::put_after(int64_t revision) {

@@ -4,6 +4,8 @@
 #include <limits>
 #include <utility>
 
+#include "etcd/client/methods.h"
+
 namespace gatehouse::v2keys {
 
 using etcdserverpb::RangeRequest;
@@ -58,8 +60,8 @@ Step Read::read_on(const std::string& key) {
   range.set_limit(page());
   range.set_revision(revision_);
   range.set_serializable(serializable());
-  return call<RangeResponse>(
-      kRange, range, [this](const RangeResponse& found) { return add(found); },
+  return call(
+      client::kRange, range, [this](const RangeResponse& found) { return add(found); },
       [this, key](const Status& status) -> std::optional<Step> {
         if (status.code() != StatusCode::kOutOfRange || !serializable()) return std::nullopt;
         needs_leader_ = true;
@@ -91,8 +93,8 @@ Step Wait::look(int64_t revision) {
   range.set_keys_only(true);
   range.set_serializable(request_.one_member);
   range.set_revision(revision);
-  return call<RangeResponse>(
-      kRange, range,
+  return call(
+      client::kRange, range,
       [this](const RangeResponse& found) -> Step {
         Response response;
         response.index = found.header().revision();

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "common/rpc/typed.h"
+#include "etcd/client/methods.h"
 #include "etcd/v2keys/cluster.h"
 #include "etcd/v2keys/conversation.h"
 #include "etcd/v2keys/keys.h"
@@ -99,10 +100,11 @@ void Service::tidy(const Response& response, const rpc::CallOptions& options) {
     etcdserverpb::LeaseRevokeRequest revoke;
     revoke.set_id(lease);
     const uint64_t id = next_call_++;
-    background_[id] = rpc::call_unary(store_, kLeaseRevoke, options, rpc::serialize_message(revoke),
-                                      [this, id](const rpc::CallResult&, std::string_view) {
-                                        background_.erase(id);  // the lease ends by itself, too
-                                      });
+    background_[id] =
+        rpc::call_unary(store_, client::kLeaseRevoke.path, options, rpc::serialize_message(revoke),
+                        [this, id](const rpc::CallResult&, std::string_view) {
+                          background_.erase(id);  // the lease ends by itself, too
+                        });
   }
 }
 

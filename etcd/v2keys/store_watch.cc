@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "common/rpc/typed.h"
+#include "etcd/client/methods.h"
 #include "etcd/transcode/wire_walker.h"
 #include "proto/rpc.pb.h"
 
@@ -46,7 +47,7 @@ class StoreWatch::Decoder final : private transcode::WireWalker::Visitor {
 
 StoreWatch::StoreWatch(rpc::CallTarget& store, const rpc::CallOptions& options,
                        const Layout& layout, int64_t from, Reader& reader)
-    : reader_(reader), call_(store.start("/etcdserverpb.Watch/Watch", options, *this)) {
+    : reader_(reader), call_(store.start(client::kWatch.path, options, *this)) {
   etcdserverpb::WatchRequest request;
   etcdserverpb::WatchCreateRequest& create = *request.mutable_create_request();
   create.set_key(layout.record());

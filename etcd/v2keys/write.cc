@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "etcd/client/methods.h"
 #include "etcd/v2keys/lifetime.h"
 
 namespace gatehouse::v2keys {
@@ -110,8 +111,8 @@ Step Write::grant(const std::string& path, int64_t ends_ms, const std::function<
   LeaseGrantRequest message;
   message.set_id(*id);
   message.set_ttl(static_cast<int64_t>(*request_.ttl_s) + kGraceSeconds);
-  return call<LeaseGrantResponse>(
-      kLeaseGrant, message,
+  return call(
+      client::kLeaseGrant, message,
       [this, then](const LeaseGrantResponse& granted) -> Step {
         lease_ = granted.id();
         return then();

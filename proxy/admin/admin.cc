@@ -5,6 +5,7 @@
 
 #include "common/httpio/one_request.h"
 #include "common/web/answer.h"
+#include "etcd/client/methods.h"
 #include "etcd/transcode/envelope.h"
 #include "proxy/upstream/read_probe.h"
 
@@ -112,7 +113,7 @@ std::unique_ptr<rpc::ClientCall> check_members(
   options.deadline_ms = upstream.executor().now_ms() + kHealthTimeoutMs;
   upstream::Target target(upstream, {.repeat = upstream::Repeat::kUntilAnswered});
   return rpc::call_unary(
-      target, upstream::kProbePath, options, upstream::probe_request(),
+      target, client::kRange.path, options, upstream::probe_request(),
       [done = std::move(done)](const rpc::CallResult& result, std::string_view) mutable {
         done(upstream::shows_current(result.status) ? "" : "GET ERROR:" + result.status.message());
       });

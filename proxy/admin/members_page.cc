@@ -7,6 +7,7 @@
 #include "common/httpio/one_request.h"
 #include "common/web/answer.h"
 #include "etcd/access/http_caller.h"
+#include "etcd/client/methods.h"
 #include "etcd/gateway/on_behalf.h"
 #include "etcd/ui/member_urls.h"
 #include "etcd/ui/members.h"
@@ -25,7 +26,7 @@ class Statuses final : public http::StreamHandler {
   Statuses(http::ServerStream& stream, const Context& parts, etcd::PasswordTarget& members)
       : stream_(stream), parts_(parts), caller_(stream, members, kAllMs) {
     // This comes first because it also exchanges a password for a token.
-    caller_.call("/etcdserverpb.Cluster/MemberList", "",
+    caller_.call(client::kMemberList.path, "",
                  [this](const rpc::CallResult& result, std::string_view list) {
                    on_member_list(result.status, list);
                  });

@@ -11,4 +11,4 @@ gatehouse_library(proxy_dns_records
 gatehouse_library(proxy_dns
   SOURCES connection.cc external_hosts.cc lease_times.cc responder.cc server.cc service_list.cc
   DEPS common_env common_loop common_metrics common_net common_rpc etcd_access etcd_services proxy_dns_records proxy_feed proxy_upstream
-  PRIVATE_DEPS common_codec etcd_gateway etcd_services_http common_web proto_etcd)
+  PRIVATE_DEPS common_codec common_web etcd_client etcd_gateway etcd_services_http proto_etcd)

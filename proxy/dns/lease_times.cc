@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/codec/proto_fields.h"
+#include "etcd/client/methods.h"
 #include "etcd/fields.h"
 
 namespace gatehouse::dns {
@@ -27,7 +28,7 @@ void LeaseTimes::ask(int64_t lease) {
   rpc::CallOptions options;
   options.deadline_ms = now + kCallTimeoutMs;
   calls_[lease] =
-      rpc::call_unary(members_, "/etcdserverpb.Lease/LeaseTimeToLive", options, request,
+      rpc::call_unary(members_, client::kLeaseTimeToLive.path, options, request,
                       [this, lease, now](const rpc::CallResult& result, std::string_view response) {
                         const auto call = calls_.find(lease);
                         executor_.destroy_later(std::move(call->second));

@@ -12,6 +12,7 @@
 #include "common/net/address.h"
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
+#include "etcd/client/methods.h"
 #include "etcd/gateway/on_behalf.h"
 #include "etcd/services/handler.h"
 #include "proto/rpc.pb.h"
@@ -21,7 +22,6 @@ namespace gatehouse::dns {
 
 namespace {
 
-constexpr std::string_view kRangePath = "/etcdserverpb.KV/Range";
 constexpr uint64_t kListTimeoutMs = 5000;
 
 Result<ListOptions> list_options(const http::RequestHead& head, const std::string& domain) {
@@ -100,7 +100,7 @@ class ServiceList final : public http::StreamHandler {
     request.set_key(prefix + '/');
     request.set_range_end(prefix_end(prefix + '/'));
     request.set_serializable(true);  // the list is wanted also while the members have no leader
-    caller_.call(kRangePath, rpc::serialize_message(request),
+    caller_.call(client::kRange.path, rpc::serialize_message(request),
                  [this](const rpc::CallResult& result, std::string_view response) {
                    etcdserverpb::RangeResponse range;
                    const Status status =

@@ -4,6 +4,7 @@
 
 #include "common/rpc/typed.h"
 #include "etcd/access/credentials.h"
+#include "etcd/client/call.h"
 #include "etcd/errors.h"
 #include "proto/rpc.pb.h"
 
@@ -43,16 +44,15 @@ void AuthRevision::verify() {
   if (call_) return;
   waiting_ = std::exchange(waiting_for_next_, {});
   call_ = rpc::call_unary(
-      members_, "/etcdserverpb.KV/Txn", options_with(voucher_.token_for(kProbeUser)), "",
+      members_, client::kTxn.path, options_with(voucher_.token_for(kProbeUser)), "",
       [this](const rpc::CallResult& result, std::string_view) {
         etcd::is_old_auth_revision(result.status.message()) ? ask() : finish(result.status);
       });
 }
 
 void AuthRevision::ask() {
-  call_ = rpc::call_unary_typed<etcdserverpb::AuthStatusResponse>(
-      members_, "/etcdserverpb.Auth/AuthStatus", options_with(""),
-      etcdserverpb::AuthStatusRequest(),
+  call_ = client::call(
+      members_, client::kAuthStatus, options_with(""), etcdserverpb::AuthStatusRequest(),
       [this](const rpc::CallResult& result, const etcdserverpb::AuthStatusResponse& status) {
         if (!result.status.ok()) return search(0, 0);
         voucher_.set_revision(status.authrevision());
@@ -71,7 +71,7 @@ void AuthRevision::search(uint64_t too_old, uint64_t accepted) {
   read.set_key(kProbeUser);
   read.set_count_only(true);
   call_ = rpc::call_unary(
-      members_, "/etcdserverpb.KV/Range", options_with(voucher_.sign(kProbeUser, guess)),
+      members_, client::kRange.path, options_with(voucher_.sign(kProbeUser, guess)),
       rpc::serialize_message(read),
       [this, too_old, accepted, guess](const rpc::CallResult& result, std::string_view) {
         if (etcd::is_old_auth_revision(result.status.message())) return search(guess, accepted);

@@ -11,6 +11,7 @@
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
 #include "common/web/parameters.h"
+#include "etcd/client/methods.h"
 #include "etcd/gateway/on_behalf.h"
 #include "proto/rpc.pb.h"
 #include "proxy/dns/name.h"
@@ -204,7 +205,7 @@ class ApiRequest final : public http::StreamHandler {
     range->set_key(change_.whole_host() ? service_key(context_.prefix, context_.domain, "")
                                         : key());
     if (change_.whole_host()) range->set_range_end(prefix_end(range->key()));
-    caller_.call("/etcdserverpb.KV/Txn", rpc::serialize_message(request),
+    caller_.call(client::kTxn.path, rpc::serialize_message(request),
                  [this](const rpc::CallResult& result, std::string_view) {
                    if (result.status.ok())
                      change_.heartbeat.authorized_ms = context_.executor.now_ms();
@@ -232,7 +233,7 @@ class ApiRequest final : public http::StreamHandler {
     request.set_key(key());
     request.set_serializable(true);
     request.set_revision(-1);  // the newest, like 0, but a check of credentials is worth no mirror
-    caller_.call("/etcdserverpb.KV/Range", rpc::serialize_message(request),
+    caller_.call(client::kRange.path, rpc::serialize_message(request),
                  [this](const rpc::CallResult& result, std::string_view) {
                    if (accepts(result.status)) return apply();
                    grace_.cancel();

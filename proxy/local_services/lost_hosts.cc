@@ -6,13 +6,11 @@
 #include <set>
 #include <utility>
 
-#include "common/base/prefix.h"
 #include "common/base/trim.h"
 #include "common/base/utf8.h"
-#include "common/rpc/typed.h"
+#include "etcd/client/requests.h"
 #include "etcd/services/lost_record.h"
 #include "proxy/local_services/leased_records.h"
-#include "proxy/local_services/member_paths.h"
 
 namespace gatehouse::local_services {
 namespace {
@@ -42,8 +40,7 @@ std::string utc_now() {
 
 LostHosts::LostHosts(env::Executor& executor, rpc::CallTarget& members, Options options,
                      const Metrics& metrics, log::Logger logger, std::function<void()> on_readable)
-    : executor_(executor),
-      members_(members),
+    : caller_(executor, members, kLostHostsTimeoutMs),
       options_(std::move(options)),
       metrics_(metrics),
       logger_(std::move(logger)),
@@ -58,28 +55,17 @@ LostHosts::~LostHosts() {
   export_metrics();
 }
 
-template <typename Response, typename Request, typename Done>
-void LostHosts::call(std::string_view path, const Request& request, Done done) {
-  call_ = rpc::call_unary_typed<Response>(
-      members_, path, {.deadline_ms = executor_.now_ms() + kLostHostsTimeoutMs}, request,
-      [this, done = std::move(done)](const rpc::CallResult& result, const Response& response) {
-        executor_.destroy_later(std::move(call_));
-        done(result.status, response);
-      });
-}
-
 void LostHosts::poll(bool list) {
   const etcd::ServiceKeys& keys = options_.keys;
   TxnRequest request;
   for (const std::string& prefix : {keys.alive(), keys.known(), keys.lost()}) {
     etcdserverpb::RangeRequest* const range = request.add_success()->mutable_request_range();
-    range->set_key(prefix);
-    range->set_range_end(prefix_end(prefix));
+    *range = client::prefix_request(prefix);
     range->set_serializable(!list);
     range->set_keys_only(true);
     range->set_count_only(!list && prefix != keys.lost());
   }
-  call<TxnResponse>(kTxnPath, request, [this, list](const Status& status, const TxnResponse& txn) {
+  caller_.call(client::kTxn, request, [this, list](const Status& status, const TxnResponse& txn) {
     const uint64_t longest_ms = kLongestPollInTtls * options_.ttl_ms;
     if (!status.ok()) {
       const bool outage = status.code() == StatusCode::kUnavailable ||
@@ -116,19 +102,17 @@ void LostHosts::on_keys(const TxnResponse& keys) {
   // Somebody has deleted a host's record. Without this key too, that host's audit writes both
   // again.
   TxnRequest request;
-  etcdserverpb::Compare* const absent = request.add_compare();
-  absent->set_key(options_.keys.known() + etcd::host_id_of(*alive.begin()));
-  absent->set_version(0);
-  request.add_success()->mutable_request_delete_range()->set_key(*alive.begin());
-  call<TxnResponse>(kTxnPath, request, [this](const Status&, const auto&) { read_next(); });
+  client::if_modified_at(request, options_.keys.known() + etcd::host_id_of(*alive.begin()), 0);
+  client::then_delete(request, *alive.begin());
+  caller_.call(client::kTxn, request, [this](const Status&, const auto&) { read_next(); });
 }
 
 void LostHosts::read_next() {
   if (due_.empty()) return finish_round();
   TxnRequest request;
-  request.add_success()->mutable_request_range()->set_key(due_.back());
+  client::then_get(request, due_.back());
   due_.pop_back();
-  call<TxnResponse>(kTxnPath, request, [this](const Status& status, const TxnResponse& txn) {
+  caller_.call(client::kTxn, request, [this](const Status& status, const TxnResponse& txn) {
     if (!status.ok()) return finish_round();
     const auto& pairs = range_at(txn, 0).kvs();
     const auto record = pairs.empty() ? std::nullopt : etcd::parse_host_record(pairs[0].value());
@@ -148,10 +132,10 @@ void LostHosts::check_instances(const std::string& after) {
   for (auto next = instances.upper_bound(after);
        next != instances.end() && paths.size() < LeasedRecords::kMaxOperations; ++next) {
     paths.push_back(next->first);
-    request.add_success()->mutable_request_range()->set_key(options_.keys.record_key(next->first));
+    client::then_get(request, options_.keys.record_key(next->first));
   }
   if (paths.empty()) return grant_and_write();
-  call<TxnResponse>(kTxnPath, request, [this, paths](const Status& status, const TxnResponse& txn) {
+  caller_.call(client::kTxn, request, [this, paths](const Status& status, const TxnResponse& txn) {
     // A role that is confined to its own services can still record the loss.
     if (!status.ok() && status.code() != StatusCode::kPermissionDenied) return finish_round();
     for (size_t i = 0; i < paths.size(); ++i) {
@@ -177,19 +161,17 @@ void LostHosts::grant_and_write() {
   const int64_t lease = current_.stored.lease();
   if (!may_write_ || (lease != 0 && !pruned_)) return read_next();
   if (lease != 0 || current_.record.instances.empty()) return write(lease);
-  etcdserverpb::LeaseGrantRequest request;
-  request.set_ttl(current_.record.retention_s);
-  call<etcdserverpb::LeaseGrantResponse>(kGrantPath, request,
-                                         [this](const Status& status, const auto& granted) {
-                                           may_write_ = status.ok();
-                                           may_write_ ? write(granted.id()) : read_next();
-                                         });
+  caller_.call(client::kLeaseGrant, client::grant_request(current_.record.retention_s),
+               [this](const Status& status, const auto& granted) {
+                 may_write_ = status.ok();
+                 may_write_ ? write(granted.id()) : read_next();
+               });
 }
 
 void LostHosts::write(int64_t lease) {
   const TxnRequest request =
       etcd::replace_lost_record(options_.keys, current_.stored, current_.record, lease);
-  call<TxnResponse>(kTxnPath, request, [this, lease](const Status& status, const TxnResponse& txn) {
+  caller_.call(client::kTxn, request, [this, lease](const Status& status, const TxnResponse& txn) {
     const bool granted = lease != current_.stored.lease();
     const bool written = status.ok() && txn.succeeded();
     may_write_ = written;
@@ -209,17 +191,12 @@ void LostHosts::write(int64_t lease) {
 
 // A transaction that reports a failure may have succeeded at an earlier attempt, so ask first.
 void LostHosts::release(int64_t lease) {
-  etcdserverpb::LeaseTimeToLiveRequest request;
-  request.set_id(lease);
-  request.set_keys(true);
-  call<etcdserverpb::LeaseTimeToLiveResponse>(
-      kTimeToLivePath, request, [this, lease](const Status& status, const auto& attached) {
-        if (!status.ok() || !attached.keys().empty()) return read_next();
-        etcdserverpb::LeaseRevokeRequest revoke;
-        revoke.set_id(lease);
-        call<etcdserverpb::LeaseRevokeResponse>(
-            kRevokePath, revoke, [this](const Status&, const auto&) { read_next(); });
-      });
+  caller_.call(client::kLeaseTimeToLive, client::lease_keys_request(lease),
+               [this, lease](const Status& status, const auto& attached) {
+                 if (!status.ok() || !attached.keys().empty()) return read_next();
+                 caller_.call(client::kLeaseRevoke, client::revoke_request(lease),
+                              [this](const Status&, const auto&) { read_next(); });
+               });
 }
 
 void LostHosts::finish_round() {

@@ -23,6 +23,7 @@
 #include "common/env/executor.h"
 #include "common/log/log.h"
 #include "common/rpc/client.h"
+#include "etcd/client/call.h"
 #include "etcd/services/records.h"
 #include "proto/rpc.pb.h"
 #include "proxy/local_services/metrics.h"
@@ -59,11 +60,7 @@ class LostHosts {
   void finish_round();
   void export_metrics();
 
-  template <typename Response, typename Request, typename Done>
-  void call(std::string_view path, const Request& request, Done done);
-
-  env::Executor& executor_;
-  rpc::CallTarget& members_;
+  client::SerialCaller caller_;
   const Options options_;
   const Metrics& metrics_;
   const log::Logger logger_;
@@ -77,7 +74,6 @@ class LostHosts {
   uint64_t interval_ms_;
   Counts by_host_;  // as exported
   Counts by_service_;
-  std::unique_ptr<rpc::ClientCall> call_;
   env::Timer timer_;
 };
 

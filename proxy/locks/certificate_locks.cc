@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "etcd/client/methods.h"
 #include "etcd/concurrency/election.h"
 #include "etcd/concurrency/lock.h"
 #include "etcd/errors.h"
@@ -59,7 +60,7 @@ bool CertificateLocks::leave_queues() {
 std::unique_ptr<rpc::ClientCall> CertificateLocks::start(std::string_view path,
                                                          const rpc::CallOptions& options,
                                                          rpc::ClientHandler& handler) {
-  const bool reads = path == concurrency::kRange || path == concurrency::kWatch;
+  const bool reads = path == client::kRange.path || path == client::kWatch.path;
   // Every step counts as a stream, as a forwarded Lock does. Otherwise --max-requests-per-member
   // could refuse the step that takes the turn or leaves the queue.
   return upstream_.start(

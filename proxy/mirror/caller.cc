@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "etcd/access/credentials.h"
+#include "etcd/client/methods.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::mirror {
@@ -20,7 +21,7 @@ std::unique_ptr<rpc::ClientCall> Caller::call(upstream::Upstream& upstream, std:
       upstream,
       {.repeat = upstream::Repeat::kUntilAnswered, .own = own, .max_connection = max_connection});
   // Some releases of etcd reserve the other methods for root.
-  if (!refused || path != kRangePath) {
+  if (!refused || path != client::kRange.path) {
     return rpc::call_unary(target, path, options, request, std::move(done));
   }
   return rpc::call_unary(target, path, options, request,
@@ -38,7 +39,7 @@ std::unique_ptr<rpc::ClientCall> Caller::open_watch(upstream::Upstream& upstream
   options.metadata.insert(options.metadata.end(), credentials.begin(), credentials.end());
   kind.stream = true;
   kind.own = own;
-  return upstream.start("/etcdserverpb.Watch/Watch", kind, std::move(options), handler);
+  return upstream.start(client::kWatch.path, kind, std::move(options), handler);
 }
 
 }  // namespace gatehouse::mirror

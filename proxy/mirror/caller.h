@@ -19,7 +19,6 @@ struct CallKind;
 
 namespace gatehouse::mirror {
 
-inline constexpr std::string_view kRangePath = "/etcdserverpb.KV/Range";
 // A key that does not exist in practice, for requests that only need a revision.
 inline constexpr std::string_view kNobodysKey("\0", 1);
 

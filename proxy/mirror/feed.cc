@@ -7,6 +7,7 @@
 
 #include "common/codec/proto_fields.h"
 #include "etcd/access/credentials.h"
+#include "etcd/client/methods.h"
 #include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "etcd/history.h"
@@ -16,7 +17,6 @@ namespace gatehouse::mirror {
 
 namespace {
 
-constexpr std::string_view kStatusPath = "/etcdserverpb.Maintenance/Status";
 constexpr uint64_t kCallTimeoutMs = 10'000;
 
 bool signed_in(const upstream::Upstream& upstream) {
@@ -81,7 +81,7 @@ void Feed::ask_version() {
   const std::optional<Caller> caller = mirrors_.prober(mirror_, executor_.now_ms());
   if (!caller) return;
   version_call_ = caller->call(
-      upstream_, kStatusPath, {.deadline_ms = executor_.now_ms() + kCallTimeoutMs},
+      upstream_, client::kStatus.path, {.deadline_ms = executor_.now_ms() + kCallTimeoutMs},
       etcd::kStatusRequestWithHistory,
       [this](const rpc::CallResult& result, std::string_view response) {
         const std::unique_ptr<rpc::ClientCall> done = std::move(version_call_);

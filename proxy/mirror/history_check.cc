@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/codec/proto_fields.h"
+#include "etcd/client/methods.h"
 #include "etcd/fields.h"
 #include "proxy/mirror/revision_question.h"
 
@@ -37,7 +38,7 @@ void HistoryCheck::read(Step step) {
   rpc::CallOptions options;
   options.deadline_ms = upstream_.executor().now_ms() + kTimeoutMs;
   call_ = caller_.call(
-      upstream_, kRangePath, std::move(options), revision_request(caller_.key, 0),
+      upstream_, client::kRange.path, std::move(options), revision_request(caller_.key, 0),
       [this, step](const rpc::CallResult& result, std::string_view response) {
         on_response(step, result.status, response);
       },

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/codec/proto_fields.h"
+#include "etcd/client/methods.h"
 #include "etcd/fields.h"
 #include "etcd/response_header.h"
 #include "proxy/mirror/reader.h"
@@ -36,7 +37,7 @@ void Listing::ask_page() {
   options.deadline_ms = upstream_.executor().now_ms() + kPageTimeoutMs;
   if (page_ > 1) options.max_receive_bytes = kMaxPageBytes;
   call_ = caller_.call(
-      upstream_, kRangePath, std::move(options), request,
+      upstream_, client::kRange.path, std::move(options), request,
       [this](const rpc::CallResult& result, std::string_view response) {
         if (!result.status.ok()) return on_error(result.status);
         on_response(response);

@@ -5,6 +5,7 @@
 
 #include "common/base/check.h"
 #include "common/codec/proto_fields.h"
+#include "etcd/client/methods.h"
 #include "etcd/response_header.h"
 #include "proxy/mirror/revision_check.h"
 
@@ -145,7 +146,7 @@ void Reader::probe() {
     }
   }
   probe_call_ = caller->call(
-      upstream_, kRangePath, std::move(options), revision_request(caller->key, history),
+      upstream_, client::kRange.path, std::move(options), revision_request(caller->key, history),
       [this, replaceable = caller->refused != nullptr](const rpc::CallResult& result,
                                                        std::string_view response) {
         executor_.at_turn_end(*this);  // the next probe, and the end of views taken here
@@ -159,7 +160,7 @@ void Reader::probe() {
 // An empty transaction needs no user, but is only serializable.
 void Reader::probe_without_credentials(const rpc::CallOptions& options) {
   probe_call_ =
-      Caller().call(upstream_, "/etcdserverpb.KV/Txn", options, "",
+      Caller().call(upstream_, client::kTxn.path, options, "",
                     [this](const rpc::CallResult& result, std::string_view response) {
                       executor_.at_turn_end(*this);
                       const std::unique_ptr<rpc::ClientCall> done = std::move(probe_call_);

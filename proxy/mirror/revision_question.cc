@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/codec/proto_fields.h"
+#include "etcd/client/methods.h"
 #include "etcd/fields.h"
 
 namespace gatehouse::mirror {
@@ -34,7 +35,7 @@ void RevisionQuestion::ask(int64_t revision) {
   silence_timer_.cancel();
   rpc::CallOptions options;
   options.deadline_ms = upstream_.executor().now_ms() + kTimeoutMs;
-  call_ = caller_.call(upstream_, kRangePath, std::move(options),
+  call_ = caller_.call(upstream_, client::kRange.path, std::move(options),
                        revision_request(caller_.key, revision),
                        [this, revision](const rpc::CallResult& result, std::string_view response) {
                          on_answer(revision, result, response);

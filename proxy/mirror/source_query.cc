@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "etcd/client/methods.h"
 #include "proxy/mirror/history_check.h"
 #include "proxy/mirror/sources.h"
 #include "proxy/upstream/upstream.h"
@@ -21,7 +22,7 @@ struct SourceQuery::Batch : std::enable_shared_from_this<Batch> {
   }
 
   void start(upstream::Upstream& upstream, const Caller& caller) {
-    call = caller.call(upstream, Sources::kPath,
+    call = caller.call(upstream, client::kMemberList.path,
                        {.deadline_ms = upstream.executor().now_ms() + HistoryCheck::kTimeoutMs},
                        Sources::request(),
                        [this](const rpc::CallResult& result, std::string_view response) {

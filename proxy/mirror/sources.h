@@ -14,7 +14,6 @@ namespace gatehouse::mirror {
 
 class Sources {
  public:
-  static constexpr std::string_view kPath = "/etcdserverpb.Cluster/MemberList";
   static std::string request();
 
   void add_member(uint64_t id) {

@@ -10,14 +10,13 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <string>
 #include <string_view>
 
 #include "common/base/unique_function.h"
 #include "common/env/executor.h"
 #include "common/log/log.h"
-#include "common/rpc/client.h"
+#include "etcd/client/call.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::registration {
@@ -45,16 +44,15 @@ class Registration {
   void put();
   void renew();
   void fail(std::string_view what, const Status& why);
-  // One call at a time.
-  void call(std::string_view path, const std::string& request, uint64_t timeout_ms,
-            rpc::UnaryDone done);
 
   upstream::Upstream& upstream_;
   const Options options_;
   const log::Logger logger_;
   int64_t lease_ = 0;  // 0: none
   bool withdrawn_ = false;
-  std::unique_ptr<rpc::ClientCall> call_;
+  // Each call may be sent twice: a surplus lease expires.
+  upstream::Target members_{upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = true}};
+  client::SerialCaller caller_{upstream_.executor(), members_, /*timeout_ms=*/5000};
   env::Timer timer_;
   void (Registration::*next_)() = &Registration::grant;  // when timer_ fires
   UniqueFunction<void()> done_;

@@ -6,6 +6,7 @@
 #include "common/base/prefix.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/access/credentials.h"
+#include "etcd/client/methods.h"
 #include "etcd/fields.h"
 #include "etcd/response_header.h"
 #include "proxy/mirror/reader.h"
@@ -18,7 +19,6 @@ using etcd::is_credential;
 using etcd::KeyRange;
 namespace fields = etcd::fields;
 
-constexpr std::string_view kTxnPath = "/etcdserverpb.KV/Txn";
 constexpr size_t kAsWanted = std::string::npos;
 // A mirror is confirmed every second. An election is no outage.
 constexpr int64_t kOutageMs = 3000;
@@ -110,7 +110,7 @@ Authorizer::Authorizer(upstream::Upstream& upstream, const mirror::Metrics& metr
       executor_(upstream.executor()),
       metrics_(metrics),
       loans_(loans),
-      questions_(upstream, kTxnPath, limits, mirror::Reader::kPatienceMs) {}
+      questions_(upstream, client::kTxn.path, limits, mirror::Reader::kPatienceMs) {}
 
 bool Authorizer::allows(const rpc::Metadata& metadata, const KeyRange& range) {
   return recent_.knows(credentials_of(metadata), range, /*allowed=*/true, executor_.now_ms());

@@ -6,6 +6,7 @@
 #include "common/base/check.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/access/credentials.h"
+#include "etcd/client/methods.h"
 #include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "etcd/usage/forwarded.h"
@@ -16,8 +17,6 @@
 namespace gatehouse::services {
 
 namespace {
-
-constexpr std::string_view kKeepAlivePath = "/etcdserverpb.Lease/LeaseKeepAlive";
 
 // `number` is that of the ID field, which differs between request and response.
 bool parse_lease(std::string_view message, uint32_t number, int64_t& lease) {
@@ -135,8 +134,8 @@ void KeepAlives::ask(int64_t lease, KeepAliveCall& call) {
 }
 
 void KeepAlives::open() {
-  stream_ = upstream_.start(kKeepAlivePath, {.stream = true, .repeat = upstream::Repeat::kNever},
-                            options_, *this);
+  stream_ = upstream_.start(client::kLeaseKeepAlive.path,
+                            {.stream = true, .repeat = upstream::Repeat::kNever}, options_, *this);
   for (const auto& [lease, calls] : waiting_) send(lease);
 }
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "etcd/access/credentials.h"
+#include "etcd/client/methods.h"
 #include "etcd/history.h"
 #include "etcd/history_metadata.h"
 #include "proxy/mirror/history_check.h"
@@ -14,7 +15,6 @@ namespace gatehouse::services {
 
 namespace {
 
-constexpr std::string_view kWatchPath = "/etcdserverpb.Watch/Watch";
 // How long a member has to answer the client's progress request before the proxy sends its own.
 constexpr uint64_t kClientProgressMs = 5000;
 
@@ -56,7 +56,8 @@ void MemberWatches::open() {
   history_ = {};
   rpc::CallOptions options = onward_options(client_, limits_);
   options.metadata.emplace_back(etcd::kAskHistoryKey, "true");
-  call_ = upstream_.start(kWatchPath, {.stream = true, .repeat = upstream::Repeat::kUntilAnswered},
+  call_ = upstream_.start(client::kWatch.path,
+                          {.stream = true, .repeat = upstream::Repeat::kUntilAnswered},
                           std::move(options), *this);
   const std::deque<Creation> unanswered = std::exchange(creations_, {});
   for (auto& [member_id, watched] : watchers_) {

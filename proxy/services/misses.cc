@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/codec/varint.h"
+#include "etcd/client/methods.h"
 #include "etcd/usage/forwarded.h"
 
 namespace gatehouse::services {
@@ -118,7 +119,8 @@ void Misses::on_large(Flight& flight, const MemberCall::Answer& first, size_t si
     join(std::to_string(++unshared_calls_), flight.metadata, flight.request, true, *other);
   }
   std::unique_ptr<MemberCall> call = std::move(flight.call);
-  if (path_ == Relay::kRangePath) call->allow_resume({&upstream_, flight.metadata, flight.request});
+  if (path_ == client::kRange.path)
+    call->allow_resume({&upstream_, flight.metadata, flight.request});
   start_next(flight);
   if (!first.initial.empty()) waiter.on_metadata(first.initial);
   waiter.on_relay(std::move(call), first.response);

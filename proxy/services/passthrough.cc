@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "etcd/client/methods.h"
 #include "etcd/errors.h"
 #include "etcd/transcode/wire_walker.h"
 #include "etcd/usage/forwarded.h"
@@ -44,7 +45,7 @@ class Passthrough final : public rpc::ServerHandler {
     }
     if (!call_) open();
     call_->send(message);
-    if (route_.path == Relay::kRangePath) range_request_ = message;
+    if (route_.path == client::kRange.path) range_request_ = message;
     if (!route_.kind.stream) return;
     if (call_->can_send()) {
       downstream_.call.want_message();

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "etcd/client/methods.h"
 
 namespace gatehouse::services {
 
@@ -63,7 +64,7 @@ void Relay::resume() {
   if (!request) return end(failure_.status, failure_.trailing);
   responding_ = false;
   member_ = range_->upstream->start(
-      kRangePath, {.repeat = upstream::Repeat::kUntilAnswered},
+      client::kRange.path, {.repeat = upstream::Repeat::kUntilAnswered},
       {.metadata = range_->metadata, .deadline_ms = client_.deadline_ms()}, *this);
   member_->send(*request);
   member_->half_close();

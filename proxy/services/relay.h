@@ -26,7 +26,6 @@ namespace gatehouse::services {
 
 class Relay final : private rpc::ClientHandler {
  public:
-  static constexpr std::string_view kRangePath = "/etcdserverpb.KV/Range";
   // For one response. The pauses between them add up to 4.2 s, which outlasts an election.
   static constexpr uint64_t kMaxResumeAttempts = 8;
   static constexpr uint64_t kBackoffStepMs = 150;

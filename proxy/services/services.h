@@ -5,6 +5,7 @@
 #include <string>
 
 #include "common/rpc/server.h"
+#include "etcd/client/methods.h"
 #include "proxy/mirror/reader.h"
 #include "proxy/registration/roster.h"
 #include "proxy/services/authorizer.h"
@@ -32,7 +33,7 @@ struct FromMirrors {
   FromMirrors(mirror::Mirrors& mirrors, upstream::Upstream& upstream,
               const mirror::Metrics& metrics, UpstreamLimits limits)
       : reader(mirrors, upstream, metrics),
-        misses(upstream, "/etcdserverpb.KV/Range", limits),
+        misses(upstream, client::kRange.path, limits),
         authorizer(upstream, metrics, limits,
                    mirrors.options().by_use ? &mirrors.demand.loans : nullptr),
         watch(reader, authorizer, upstream, limits) {}

@@ -6,6 +6,7 @@
 #include "common/base/check.h"
 #include "common/base/prefix.h"
 #include "common/rpc/typed.h"
+#include "etcd/client/call.h"
 #include "etcd/history_metadata.h"
 #include "etcd/watch_progress.h"
 #include "proto/rpc.pb.h"
@@ -140,7 +141,7 @@ void PrefixSet::read(const std::string& prefix, int64_t revision, bool count_onl
       {.repeat = upstream::Repeat::kUntilAnswered, .own = true, .max_connection = max_connection_});
   ++pending_reads_;
   calls_.push_back(rpc::call_unary(
-      target, "/etcdserverpb.KV/Range", options, rpc::serialize_message(request),
+      target, client::kRange.path, options, rpc::serialize_message(request),
       [this, done = std::move(done)](const rpc::CallResult& result, std::string_view response) {
         if (list_timer_.armed()) return;  // another read has failed
         etcdserverpb::RangeResponse range;
@@ -167,7 +168,7 @@ void PrefixSet::watch() {
   options.metadata.emplace_back("hasleader", "true");
   upstream::Target target(upstream_,
                           {.stream = true, .own = true, .max_connection = max_connection_});
-  watch_ = target.start("/etcdserverpb.Watch/Watch", options, *this);
+  watch_ = target.start(client::kWatch.path, options, *this);
   for (const Copies::iterator entry : watched_) {
     etcdserverpb::WatchRequest request;
     request.mutable_create_request()->set_key(entry->first);
@@ -183,11 +184,11 @@ void PrefixSet::ask_version() {
   rpc::CallOptions options;
   options.deadline_ms = upstream_.executor().now_ms() + kReadTimeoutMs;
   upstream::Target target(upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = true});
-  calls_.push_back(rpc::call_unary_typed<etcdserverpb::StatusResponse>(
-      target, "/etcdserverpb.Maintenance/Status", options, etcdserverpb::StatusRequest(),
-      [this](const rpc::CallResult&, const etcdserverpb::StatusResponse& status) {
-        reliable_progress_ = etcd::has_reliable_progress(status.version());
-      }));
+  calls_.push_back(
+      client::call(target, client::kStatus, options, etcdserverpb::StatusRequest(),
+                   [this](const rpc::CallResult&, const etcdserverpb::StatusResponse& status) {
+                     reliable_progress_ = etcd::has_reliable_progress(status.version());
+                   }));
 }
 
 void PrefixSet::on_message(std::string_view message) {

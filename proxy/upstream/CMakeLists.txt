@@ -5,4 +5,4 @@ gatehouse_library(proxy_upstream
     own_call.cc picker.cc preference.cc prefix_copy.cc read_probe.cc sign_in.cc signed_call.cc slow_start.cc
     status_probe.cc token_refresher.cc upstream.cc
   DEPS common_base common_debug common_env common_httpio common_log common_metrics common_net common_rpc etcd_access proxy_identity
-  PRIVATE_DEPS common_codec etcd proto_etcd)
+  PRIVATE_DEPS common_codec etcd etcd_client proto_etcd)

@@ -2,13 +2,10 @@
 
 #include <algorithm>
 
+#include "etcd/client/methods.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::upstream {
-
-namespace {
-constexpr std::string_view kMemberListPath = "/etcdserverpb.Cluster/MemberList";
-}  // namespace
 
 MemberSync::MemberSync(Upstream& upstream, uint64_t interval_ms)
     : upstream_(upstream),
@@ -21,7 +18,7 @@ void MemberSync::ask() {
   rpc::CallOptions options;
   options.deadline_ms = upstream_.executor().now_ms() + upstream_.options().probe_timeout_ms;
   Target target(upstream_, {.repeat = Repeat::kUntilAnswered, .own = true});
-  call_ = rpc::call_unary(target, kMemberListPath, options, /*request=*/"",
+  call_ = rpc::call_unary(target, client::kMemberList.path, options, /*request=*/"",
                           [this](const rpc::CallResult& result, std::string_view response) {
                             on_answer(result, response);
                           });

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/codec/proto_fields.h"
+#include "etcd/client/methods.h"
 #include "etcd/fields.h"
 #include "proxy/upstream/account.h"
 
@@ -27,7 +28,7 @@ void ReadProbe::send() {
   rpc::CallOptions options;
   options.deadline_ms = executor_.now_ms() + kTimeoutMs;
   if (account_ != nullptr) account_->sign(options);  // members count and log refusals
-  call_ = rpc::call_unary(member_, kProbePath, options, probe_request(),
+  call_ = rpc::call_unary(member_, client::kRange.path, options, probe_request(),
                           [this](const rpc::CallResult& result, std::string_view) {
                             const std::unique_ptr<rpc::ClientCall> done = std::move(call_);
                             if (!shows_current(result.status)) return;

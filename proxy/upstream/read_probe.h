@@ -19,7 +19,6 @@ namespace gatehouse::upstream {
 
 class Account;
 
-inline constexpr std::string_view kProbePath = "/etcdserverpb.KV/Range";
 std::string probe_request();
 // Whether a linearizable read that ended with `status` shows that the member is current.
 bool shows_current(const Status& status);

@@ -5,6 +5,7 @@
 
 #include "common/codec/proto_fields.h"
 #include "etcd/access/credentials.h"
+#include "etcd/client/methods.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::upstream {
@@ -72,7 +73,7 @@ void SignedCall::on_initial_metadata(const rpc::Metadata& metadata) {
 }
 
 void SignedCall::on_message(std::string_view message) {
-  if (!committed_ && path_ == "/etcdserverpb.Watch/Watch") {
+  if (!committed_ && path_ == client::kWatch.path) {
     const std::string_view reason = cancel_reason_of(message);
     if (should_repeat(reason, etcd::is_auth_error(reason))) return update_and_repeat();
   }

@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "common/codec/proto_fields.h"
+#include "etcd/client/methods.h"
+#include "etcd/client/requests.h"
 #include "etcd/history.h"
 #include "etcd/history_metadata.h"
 #include "proto/rpc.pb.h"
@@ -38,7 +40,7 @@ void StatusProbe::send(rpc::CallTarget& target, rpc::CallOptions options, bool n
   done_ = std::move(done);
   options.metadata.emplace_back(etcd::kAskHistoryKey, "true");
   status_ = rpc::call_unary(
-      target, "/etcdserverpb.Maintenance/Status", options, /*request=*/"",
+      target, client::kStatus.path, options, /*request=*/"",
       [this, &target, needs_ids, deadline_ms = options.deadline_ms](const rpc::CallResult& result,
                                                                     std::string_view response) {
         answer_.result = result;
@@ -57,11 +59,9 @@ void StatusProbe::cancel() {
 }
 
 void StatusProbe::start_watch(rpc::CallTarget& target, const rpc::CallOptions& options) {
-  etcdserverpb::WatchRequest request;
-  request.mutable_create_request()->set_key("gatehouse-proxy-probe");
-  request.mutable_create_request()->set_range_end(request.create_request().key());
-  watch_ = target.start("/etcdserverpb.Watch/Watch", options, *this);
-  watch_->send(request.SerializeAsString());
+  constexpr std::string_view kKey = "gatehouse-proxy-probe";
+  watch_ = target.start(client::kWatch.path, options, *this);
+  watch_->send(client::encode_watch({kKey, kKey}));
 }
 
 void StatusProbe::on_message(std::string_view message) {

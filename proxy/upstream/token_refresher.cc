@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "etcd/access/credentials.h"
+#include "etcd/client/methods.h"
 
 namespace gatehouse::upstream {
 
@@ -32,7 +33,7 @@ void TokenRefresher::refresh(std::string_view token) {
   options.metadata.emplace_back("token", entry.token);
   options.deadline_ms = now + interval;
   entry.call =
-      rpc::call_unary(member_, "/etcdserverpb.KV/Txn", options, "",
+      rpc::call_unary(member_, client::kTxn.path, options, "",
                       [&entry](const rpc::CallResult&, std::string_view) { entry.call.reset(); });
 }
 

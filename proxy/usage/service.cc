@@ -6,6 +6,7 @@
 #include "common/env/lifetime.h"
 #include "common/rpc/typed.h"
 #include "etcd/access/credentials.h"
+#include "etcd/client/methods.h"
 #include "etcd/usage/forwarded.h"
 #include "etcd/usage/report.h"
 #include "proto/autopilot_service.pb.h"
@@ -14,7 +15,7 @@ namespace gatehouse::usage {
 namespace {
 
 // Every release of etcd answers this to root only.
-constexpr std::string_view kRootProbePath = "/etcdserverpb.Auth/UserList";
+constexpr std::string_view kRootProbePath = client::kUserList.path;
 
 struct ServiceParts {
   upstream::Upstream& members;

@@ -7,7 +7,6 @@
 #include <chrono>
 
 #include "common/rpc/typed.h"
-#include "ctl/client/methods.h"
 #include "ctl/client/rpc.h"
 #include "tests/common/rpc/sockets.h"
 
