@@ -263,8 +263,9 @@ void Route::begin_registration(const std::string& inherited) {
     }
   }
   if (!options_.registration) return;
-  roster_ = std::make_unique<registration::Roster>(upstream_, options_.registration->prefix,
-                                                   shared_.registered);
+  roster_ = std::make_unique<templates::PrefixSet>(
+      upstream_, templates::PrefixSet::Copies{{options_.registration->prefix + '/', {}}},
+      [this](const auto& copies) { shared_.registered.set(copies.begin()->second.values); });
   registration_ = std::make_unique<registration::Registration>(upstream_, *options_.registration,
                                                                shared_.logger);
 }

@@ -98,7 +98,7 @@ struct Shared {
   std::optional<upstream::CallLimits> call_limits;  // of members, where there are any
   std::optional<upstream::Account> account;         // the proxy's own, where it has one
   std::unique_ptr<identity::Voucher> voucher;       // where certificates name users
-  registration::Addresses registered;  // by this proxy's roster; empty where there is none
+  registration::Roster registered;                  // empty without --resolver-prefix
   // Towards members; null where no endpoint wants TLS. The second offers HTTP/1.1 only.
   std::unique_ptr<tls::ReloadingContext> member_tls;
   std::unique_ptr<tls::ReloadingContext> member_http_tls;
@@ -196,7 +196,7 @@ class Route {
   std::optional<v2keys::Expiry> v2_expiry_;
   const admin::Context admin_;
   std::unique_ptr<upstream::MemberSync> member_sync_;
-  std::unique_ptr<registration::Roster> roster_;
+  std::unique_ptr<templates::PrefixSet> roster_;
   std::unique_ptr<registration::Registration> registration_;
   std::unique_ptr<local_services::Agent> agent_;  // of the loop that registers
   bool agent_withdrawn_ = false;

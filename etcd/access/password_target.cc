@@ -10,6 +10,7 @@
 #include "etcd/access/password_attempt.h"
 #include "etcd/client/methods.h"
 #include "etcd/rpcs.h"
+#include "etcd/watch_messages.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::etcd {
@@ -169,11 +170,9 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
   }
   void on_message(std::string_view message) override {
     // A watch is refused in a message, possibly by another member than the one that was checked.
-    if (!committed_ && path_ == client::kWatch.path) {
-      etcdserverpb::WatchResponse response;
-      if (rpc::parse_message(message, response).ok() && should_renew(response.cancel_reason())) {
-        return renew_token();
-      }
+    if (!committed_ && path_ == client::kWatch.path &&
+        should_renew(parse_watch_response(message).cancel_reason)) {
+      return renew_token();
     }
     commit();
     handler_.on_message(message);

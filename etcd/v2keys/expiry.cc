@@ -15,8 +15,6 @@ namespace gatehouse::v2keys {
 using etcdserverpb::Compare;
 using etcdserverpb::DeleteRangeRequest;
 using etcdserverpb::PutRequest;
-using etcdserverpb::RangeRequest;
-using etcdserverpb::RangeResponse;
 using etcdserverpb::TxnRequest;
 
 Expiry::Expiry(env::Executor& executor, env::Entropy& entropy, rpc::CallTarget& store,
@@ -26,7 +24,7 @@ Expiry::Expiry(env::Executor& executor, env::Entropy& entropy, rpc::CallTarget& 
       watches_(watches),
       layout_(prefix),
       delay_ms_(entropy.below(kMaxDelayMs)),
-      begin_timer_(executor, [this] { read(layout_.record(), 0); }),
+      begin_timer_(executor, [this] { read_all(); }),
       due_timer_(executor, [this] { end_due(); }) {
   begin_timer_.arm(0);
 }
@@ -40,39 +38,34 @@ rpc::CallOptions Expiry::call_options() const {
   return options;
 }
 
-void Expiry::read(const std::string& key, int64_t revision) {
-  if (revision == 0) {
-    nodes_.clear();
-    by_end_.clear();
-  }
-  RangeRequest range;
-  range.set_key(key);
-  range.set_range_end(layout_.end());
-  range.set_revision(revision);
-  // Not keys_only, with which etcd 3.7 omits the leases.
-  range.set_limit(page_keys_);
-  range.set_serializable(true);
+// With values, because etcd 3.7 omits the leases from a list of keys.
+void Expiry::read_all() {
+  nodes_.clear();
+  by_end_.clear();
+  pager_ = client::Pager({layout_.record(), layout_.end()}, /*revision=*/0, /*serializable=*/true);
+  read_page();
+}
+
+void Expiry::read_page() {
+  rpc::CallOptions options = call_options();
+  options.max_receive_bytes = pager_.max_response_bytes();
   reading_ =
-      rpc::call_unary(store_, client::kRange.path, call_options(), rpc::serialize_message(range),
-                      [this, revision](const rpc::CallResult& result, std::string_view message) {
-                        if (result.status.code() == StatusCode::kResourceExhausted) {
-                          page_keys_ = std::max<int64_t>(page_keys_ / 4, 1);
-                        }
-                        if (!result.status.ok()) return begin_timer_.arm(kRetryMs);
-                        on_read(message, revision);
+      rpc::call_unary(store_, client::kRange.path, options, pager_.request(),
+                      [this](const rpc::CallResult& result, std::string_view message) {
+                        if (result.status.ok()) return on_page(message);
+                        pager_.shrink(result.status) ? read_page() : begin_timer_.arm(kRetryMs);
                       });
 }
 
-void Expiry::on_read(std::string_view message, int64_t revision) {
-  RangeResponse found;
-  if (!rpc::parse_message(message, found).ok()) return begin_timer_.arm(kRetryMs);
-  for (const mvccpb::KeyValue& kv : found.kvs()) note(kv);
-  if (revision == 0) revision = found.header().revision();
-  if (found.more() && found.kvs_size() > 0) {
-    return read(found.kvs(found.kvs_size() - 1).key() + '\0', revision);
-  }
+void Expiry::on_page(std::string_view message) {
+  const auto page = pager_.read(message, [this](const etcd::KeyValue&, std::string_view pair) {
+    if (mvccpb::KeyValue kv; rpc::parse_message(pair, kv).ok()) note(kv);
+  });
+  if (!page.ok()) return begin_timer_.arm(kRetryMs);
+  if (!pager_.done()) return read_page();
   StoreWatch::Reader& self = *this;
-  watch_ = std::make_unique<StoreWatch>(watches_, rpc::CallOptions(), layout_, revision + 1, self);
+  watch_ = std::make_unique<StoreWatch>(watches_, rpc::CallOptions(), layout_,
+                                        pager_.revision() + 1, self);
   wait_for_next();
 }
 

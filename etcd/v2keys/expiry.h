@@ -22,6 +22,7 @@
 #include "common/env/entropy.h"
 #include "common/env/executor.h"
 #include "common/rpc/client.h"
+#include "etcd/client/pager.h"
 #include "etcd/v2keys/layout.h"
 #include "etcd/v2keys/store_watch.h"
 
@@ -49,8 +50,9 @@ class Expiry final : private StoreWatch::Reader {
   rpc::CallOptions call_options() const;
 
   // Reads the keys from `key` on, as they were at the revision; 0: as they are.
-  void read(const std::string& key, int64_t revision);
-  void on_read(std::string_view message, int64_t revision);
+  void read_all();
+  void read_page();
+  void on_page(std::string_view message);
   void on_change(mvccpb::Event change) override;
   void on_revision_end() override { wait_for_next(); }
   void on_watch_end(int64_t compacted) override;
@@ -67,7 +69,7 @@ class Expiry final : private StoreWatch::Reader {
   rpc::CallTarget& watches_;
   const Layout layout_;
   const uint64_t delay_ms_;
-  int64_t page_keys_ = 256;  // reduced if a page is too large
+  client::Pager pager_{etcd::kAllKeys};
 
   // By their keys in v3.
   std::map<std::string, Ending> nodes_;

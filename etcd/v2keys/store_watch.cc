@@ -1,60 +1,21 @@
 #include "etcd/v2keys/store_watch.h"
 
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "common/rpc/typed.h"
 #include "etcd/client/methods.h"
-#include "etcd/transcode/wire_walker.h"
-#include "proto/rpc.pb.h"
+#include "etcd/client/requests.h"
 
 namespace gatehouse::v2keys {
-
-// Splits one response into its encoded events as its parts arrive.
-class StoreWatch::Decoder final : private transcode::WireWalker::Visitor {
- public:
-  explicit Decoder(size_t size) : walker_(*Message::descriptor(), size, *this) {}
-
-  // False if the response is malformed or cancels the watch.
-  bool feed(std::string_view part) { return walker_.feed(part) && !canceled_; }
-  std::vector<std::string> take_events() { return std::exchange(events_, {}); }
-  int64_t compacted() const { return compacted_; }
-
- private:
-  using Message = etcdserverpb::WatchResponse;
-  using Walker = transcode::WireWalker;
-
-  void on_number(Walker::Field field, std::string_view, uint64_t value) override {
-    const int number = field != nullptr ? field->number() : 0;
-    if (number == Message::kCanceledFieldNumber) canceled_ = value != 0;
-    if (number == Message::kCompactRevisionFieldNumber) compacted_ = static_cast<int64_t>(value);
-  }
-  Walker::Content on_length(Walker::Field field, std::string_view, size_t) override {
-    in_event_ = field != nullptr && field->number() == Message::kEventsFieldNumber;
-    return in_event_ ? Walker::Content::kWhole : Walker::Content::kChunks;
-  }
-  void on_bytes(std::string_view bytes, bool) override {
-    if (in_event_) events_.emplace_back(bytes);
-  }
-
-  Walker walker_;
-  std::vector<std::string> events_;
-  int64_t compacted_ = 0;
-  bool canceled_ = false;
-  bool in_event_ = false;
-};
 
 StoreWatch::StoreWatch(rpc::CallTarget& store, const rpc::CallOptions& options,
                        const Layout& layout, int64_t from, Reader& reader)
     : reader_(reader), call_(store.start(client::kWatch.path, options, *this)) {
-  etcdserverpb::WatchRequest request;
-  etcdserverpb::WatchCreateRequest& create = *request.mutable_create_request();
-  create.set_key(layout.record());
-  create.set_range_end(layout.end());
-  create.set_start_revision(from);
-  create.set_prev_kv(true);
-  call_->send(rpc::serialize_message(request));
+  call_->send(client::encode_watch({layout.record(), layout.end()},
+                                   {.start_revision = from, .prev_kv = true}));
 }
 
 StoreWatch::~StoreWatch() {
@@ -63,19 +24,29 @@ StoreWatch::~StoreWatch() {
 
 void StoreWatch::on_part(std::string_view bytes, size_t remaining) {
   if (ended_) return;
-  if (decoder_ == nullptr) decoder_ = std::make_unique<Decoder>(bytes.size() + remaining);
-  if (!decoder_->feed(bytes)) return end(decoder_->compacted());
+  if (!response_) {
+    response_.emplace(bytes.size() + remaining, std::bind_front(&StoreWatch::add_change, this));
+  }
+  if (!response_->feed(bytes) || response_->summary().canceled) {
+    return end(response_->summary().compact_revision);
+  }
   call_->want_message();
-  for (const std::string& encoded : decoder_->take_events()) {
-    mvccpb::Event change;
-    if (!rpc::parse_message(encoded, change).ok()) return end(0);
+  for (mvccpb::Event& change : std::exchange(changes_, {})) {
     if (change.kv().mod_revision() != revision_ && !end_revision()) return;
     revision_ = change.kv().mod_revision();
     reader_.on_change(std::move(change));
   }
   if (remaining > 0) return;
-  decoder_.reset();
+  response_.reset();
   end_revision();
+}
+
+bool StoreWatch::add_change(const etcd::EventView& event) {
+  mvccpb::Event& change = changes_.emplace_back();
+  if (event.deleted) change.set_type(mvccpb::Event::DELETE);
+  return rpc::parse_message(event.pair, *change.mutable_kv()).ok() &&
+         (event.previous.empty() ||
+          rpc::parse_message(event.previous, *change.mutable_prev_kv()).ok());
 }
 
 bool StoreWatch::end_revision() {

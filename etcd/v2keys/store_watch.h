@@ -5,9 +5,12 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string_view>
+#include <vector>
 
 #include "common/rpc/client.h"
+#include "etcd/client/watch_reader.h"
 #include "etcd/v2keys/layout.h"
 #include "proto/kv.pb.h"
 
@@ -36,12 +39,11 @@ class StoreWatch final : private rpc::ClientHandler {
   ~StoreWatch();
 
  private:
-  class Decoder;
-
   bool accepts_parts() const override { return true; }
   void on_message(std::string_view message) override { on_part(message, 0); }
   void on_part(std::string_view bytes, size_t remaining) override;
   void on_finish(const rpc::CallResult& result) override;
+  bool add_change(const etcd::EventView& event);
   // False if the reader has destroyed this object.
   bool end_revision();
   void end(int64_t compacted);
@@ -50,7 +52,8 @@ class StoreWatch final : private rpc::ClientHandler {
   bool ended_ = false;
   bool* destroyed_ = nullptr;         // during end_revision()
   int64_t revision_ = 0;              // that has begun and not ended; 0: none
-  std::unique_ptr<Decoder> decoder_;  // of an incomplete response
+  std::optional<client::WatchReader> response_;  // while it is incomplete
+  std::vector<mvccpb::Event> changes_;           // of the current part
   std::unique_ptr<rpc::ClientCall> call_;
 };
 

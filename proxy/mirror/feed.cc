@@ -458,7 +458,7 @@ void Feed::on_canceled(const std::string& reason) {
 }
 
 void Feed::publish(const FeedResponse& response) {
-  const int64_t reached = response.events > 0 ? response.last_revision : response.header.revision;
+  const int64_t reached = response.events > 0 ? response.last_applied : response.header.revision;
   const int64_t last = std::max(mirror_.store.revision(), reached);
   metrics_.events_in.add(response.applied);
   mirror_.count_changes(response.applied);

@@ -8,10 +8,10 @@
 
 #include "common/codec/proto_fields.h"
 #include "common/env/executor.h"
+#include "etcd/client/requests.h"
 #include "etcd/fields.h"
 #include "etcd/watch_frames.h"
 #include "etcd/watch_messages.h"
-#include "proxy/mirror/feed_events.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::mirror {
@@ -40,7 +40,8 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
     const int64_t id = next_id_++;
     watches_.emplace(id, Watch{.handler = &handler, .earlier_requests = unanswered_});
     creations_.push_back(id);
-    call_->send(feed_watch_request(range, from, id));
+    call_->send(client::encode_watch(
+        range, {.start_revision = from, .progress_notify = true, .watch_id = id}));
     return id;
   }
 

@@ -12,6 +12,7 @@
 
 #include "common/base/status.h"
 #include "common/rpc/client.h"
+#include "etcd/client/pager.h"
 #include "proxy/mirror/caller.h"
 #include "proxy/mirror/tree.h"
 #include "proxy/upstream/upstream.h"
@@ -20,10 +21,6 @@ namespace gatehouse::mirror {
 
 class Listing final {
  public:
-  static constexpr int64_t kFirstPage = 500;  // keys; then so many as make some kPageBytes
-  static constexpr size_t kPageBytes = 2 * 1024 * 1024;
-  // A larger page is refused before it is received, and requested again with fewer keys.
-  static constexpr size_t kMaxPageBytes = 4 * kPageBytes;
   static constexpr uint64_t kPageTimeoutMs = 10'000;
 
   // Never called before the constructor has returned. May destroy the listing in any of these.
@@ -41,7 +38,7 @@ class Listing final {
     ~Owner() = default;
   };
 
-  // All outlive it, what `range` refers to, too. `revision` 0 is the newest.
+  // The upstream and the owner outlive it. `revision` 0 is the newest.
   Listing(KeyRange range, upstream::Upstream& upstream, Caller caller, Owner& owner,
           int64_t revision = 0);
 
@@ -51,20 +48,16 @@ class Listing final {
 
  private:
   void ask_page();
-  void on_error(const Status& status);
   void on_response(std::string_view response);
 
-  const KeyRange range_;
+  client::Pager pager_;
   upstream::Upstream& upstream_;
   const Caller caller_;
   Owner& owner_;
   std::unique_ptr<rpc::ClientCall> call_;
   const uint64_t asked_ms_;
-  std::string next_key_;
-  int64_t page_ = kFirstPage;
   Tree keys_;
   size_t bytes_ = 0;
-  int64_t revision_;  // 0: until the first page is there
   uint64_t connection_ = upstream::kAnyConnection;
 };
 

@@ -4,6 +4,8 @@
 
 #include "common/codec/proto_fields.h"
 #include "etcd/client/methods.h"
+#include "etcd/client/requests.h"
+#include "etcd/client/watch_reader.h"
 #include "etcd/fields.h"
 
 namespace gatehouse::mirror {
@@ -52,28 +54,17 @@ void RevisionQuestion::on_answer(int64_t revision, const rpc::CallResult& result
 }
 
 void RevisionQuestion::look_for_compaction(int64_t from) {
-  std::string create;
-  codec::append_bytes_field(create, etcd::fields::WatchCreateRequest::kKey, caller_.key);
-  codec::append_int64_field(create, etcd::fields::WatchCreateRequest::kStartRevision, from);
-  std::string request;
-  codec::append_bytes_field(request, etcd::fields::WatchRequest::kCreateRequest, create);
   rpc::CallOptions options;
   options.deadline_ms = upstream_.executor().now_ms() + kTimeoutMs;
   call_ = caller_.open_watch(upstream_, {.repeat = upstream::Repeat::kUntilAnswered},
                              std::move(options), *this);
-  call_->send(request);
+  call_->send(client::encode_watch({caller_.key, {}}, {.start_revision = from}));
 }
 
 void RevisionQuestion::on_message(std::string_view response) {
-  bool created = false;
-  int64_t compact_revision = 0;
-  codec::ProtoFields fields(response);
-  while (fields.next()) {
-    if (fields.number() == etcd::fields::WatchResponse::kCreated) created = fields.boolean();
-    if (fields.number() == etcd::fields::WatchResponse::kCompactRevision) {
-      compact_revision = fields.int64();
-    }
-  }
+  client::WatchReader reader(response.size());
+  const bool created = reader.feed(response) && reader.summary().created;
+  const int64_t compact_revision = reader.summary().compact_revision;
   if (compact_revision == 0 && created) {
     silence_timer_.arm(kCompactionWaitMs);
     return call_->want_message();

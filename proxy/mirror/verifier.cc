@@ -116,7 +116,7 @@ void Verifier::compare() {
 bool Verifier::on_page(std::string_view header, size_t bytes, size_t /*to_come*/) {
   compared_sources_.add_member(etcd::parse_header(header).member_id);
   // Pairs take less room in responses than in the store, so this bounds the memory of a comparison.
-  const bool larger = bytes > mirror_.store.bytes() + Listing::kPageBytes;
+  const bool larger = bytes > mirror_.store.bytes() + client::Pager::kPageBytes;
   if (!larger && etcd::parse_header(header).cluster_id == cluster_id_) return true;
   listing_.reset();
   owner_.on_unverifiable(true, 0);

@@ -1,39 +1,26 @@
-// Roster: the proxies that are registered below a prefix. While members are away it keeps what it
-// had.
+// Roster: the addresses of the proxies that are registered below a prefix.
 //
-// Thread: the upstream's loop; addresses() on any.
+// Thread: any.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
 #include "common/base/mutex.h"
-#include "proxy/upstream/prefix_copy.h"
 
 namespace gatehouse::registration {
 
-// What the roster tells other loops. Outlives it.
-class Addresses {
+class Roster {
  public:
-  void set(std::vector<std::string> addresses);
+  // Takes all records (record.h), by key. Invalid ones are ignored.
+  void set(const std::map<std::string, std::string>& records);
   // In the order of their keys.
   std::vector<std::string> get() const;
 
  private:
   mutable Mutex mutex_;
   std::vector<std::string> addresses_ GUARDED_BY(mutex_);
-};
-
-class Roster {
- public:
-  // Both outlive it.
-  Roster(upstream::Upstream& upstream, const std::string& prefix, Addresses& addresses);
-
- private:
-  void on_change();
-
-  Addresses& addresses_;
-  upstream::PrefixCopy records_;
 };
 
 }  // namespace gatehouse::registration

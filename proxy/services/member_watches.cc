@@ -358,22 +358,18 @@ void MemberWatches::on_message(std::string_view response) {
 void MemberWatches::on_part(std::string_view bytes, size_t remaining) {
   if (hold(bytes, remaining)) return;
   const bool first = relayed_ == nullptr;
-  if (first) relayed_ = std::make_unique<Relayed>(bytes.size() + remaining);
-  if (!relayed_->scanner.feed(bytes)) {
+  if (first) relayed_ = std::make_unique<client::WatchReader>(bytes.size() + remaining);
+  const client::WatchSummary& response = relayed_->summary();
+  if (!relayed_->feed(bytes) || response.events == 0) {
     return finish({internal_error("gatehouse-proxy: the member's response is malformed"), {}});
   }
-  const std::string_view head = bytes.substr(0, first ? relayed_->scanner.head_bytes() : 0);
-  if (first) {
-    const WatchResponseHead parsed = parse_watch_response(head);
-    relayed_->member_id = parsed.watch_id;
-    relayed_->fragment = parsed.fragment;
-  }
-  if (const auto found = watchers_.find(relayed_->member_id); found != watchers_.end()) {
+  const std::string_view head = bytes.substr(0, first ? response.head_bytes : 0);
+  if (const auto found = watchers_.find(response.watch_id); found != watchers_.end()) {
     Watched& watched = found->second;
     std::string part = first ? with_watch_id(head, watched.id) : std::string();
     part += bytes.substr(head.size());
-    output_.relay_part(std::move(part), remaining, relayed_->fragment);
-    on_events_sent(watched, relayed_->fragment || remaining > 0, relayed_->scanner.revision() + 1);
+    output_.relay_part(std::move(part), remaining, response.fragment);
+    on_events_sent(watched, response.fragment || remaining > 0, response.last_revision + 1);
   }
   if (remaining == 0) relayed_.reset();
   read_on();

@@ -25,13 +25,13 @@
 #include "common/base/client_memory.h"
 #include "common/rpc/client.h"
 #include "common/rpc/server.h"
+#include "etcd/client/watch_reader.h"
 #include "etcd/history.h"
 #include "etcd/response_header.h"
 #include "proxy/mirror/metrics.h"
 #include "proxy/services/passthrough.h"
 #include "proxy/services/resumption.h"
 #include "proxy/services/watch_output.h"
-#include "proxy/services/watch_scanner.h"
 #include "proxy/services/watch_wire.h"
 #include "proxy/upstream/upstream.h"
 
@@ -134,13 +134,6 @@ class MemberWatches final : private rpc::ClientHandler {
     bool quiet;  // the client has had its answer long ago
     int64_t replaces = 0;  // a member ID; see replace_future_watchers()
   };
-  // A response that arrives in parts.
-  struct Relayed {
-    explicit Relayed(size_t size) : scanner(size) {}
-    WatchScanner scanner;
-    int64_t member_id = 0;
-    bool fragment = false;
-  };
   // A message, or its first part, that arrived during a pause or a mirror's large response.
   struct Held {
     std::string bytes;
@@ -202,7 +195,7 @@ class MemberWatches final : private rpc::ClientHandler {
   bool asked_ = false;
   bool retried_ = false;  // a stream that no member had processed was opened again
   bool waits_ = false;  // for room towards the client
-  std::unique_ptr<Relayed> relayed_;
+  std::unique_ptr<client::WatchReader> relayed_;  // of a response that arrives in parts
   std::optional<Held> held_;
 
   // Progress requests on the current stream. A member ignores them while a watcher is behind, so

@@ -22,7 +22,7 @@ struct Options {
   std::string advertise_client_url;  // "": MemberList tells the members' own URLs
   // Where proxies register themselves: MemberList tells all of them. May be null; outlives the
   // server.
-  const registration::Addresses* registered = nullptr;
+  const registration::Roster* registered = nullptr;
   Order* order = nullptr;  // null: serializable reads come as they come; outlives the server
   std::shared_ptr<StalePermissions> stale_permissions;  // may be null
 };

@@ -7,9 +7,10 @@
 #include "common/base/prefix.h"
 #include "common/rpc/typed.h"
 #include "etcd/client/call.h"
+#include "etcd/client/requests.h"
 #include "etcd/history_metadata.h"
+#include "etcd/watch_messages.h"
 #include "etcd/watch_progress.h"
-#include "proto/rpc.pb.h"
 #include "proxy/upstream/account.h"
 
 namespace gatehouse::templates {
@@ -34,20 +35,6 @@ bool has_directory(const PrefixSet::Copy& copy, const std::string& relative) {
   return first != copy.values.end() && first->first.starts_with(relative);
 }
 
-void assign(PrefixSet::Copy& copy, const std::string& prefix,
-            const etcdserverpb::RangeResponse& range) {
-  Input::Values values;
-  copy.modified = 0;
-  for (const mvccpb::KeyValue& pair : range.kvs()) {
-    if (!pair.key().starts_with(prefix)) continue;
-    values[pair.key().substr(prefix.size())] = pair.value();
-    copy.modified = std::max(copy.modified, pair.mod_revision());
-  }
-  if (!copy.refusal.ok() || values != copy.values) copy.changed = true;
-  copy.refusal = Status();
-  copy.values = std::move(values);
-}
-
 }  // namespace
 
 PrefixSet::PrefixSet(upstream::Upstream& upstream, Copies wanted,
@@ -64,6 +51,8 @@ void PrefixSet::list() {
   watch_.reset();
   watched_.clear();
   events_.clear();
+  response_.reset();
+  received_ = 0;
   pending_reads_ = 0;
   unanswered_ = 0;
   revision_ = 0;
@@ -78,36 +67,56 @@ void PrefixSet::list() {
 void PrefixSet::continue_listing() {
   const bool serial = revision_ == 0 || upstream_.options().call_limits != nullptr;
   while (unlisted_ != copies_.end() && pending_reads_ < (serial ? 1 : kMaxParallelReads)) {
-    list_prefix(unlisted_++);
+    const client::Pager pager({unlisted_->first, prefix_end(unlisted_->first)}, revision_);
+    read_page(std::make_shared<Listing>(Listing{unlisted_++, pager}));
   }
   if (pending_reads_ > 0) return;
   watch();
   publish();
 }
 
-void PrefixSet::list_prefix(Copies::iterator entry) {
-  const auto done = [this, entry](const Status& status, const etcdserverpb::RangeResponse& range) {
-    auto& [prefix, copy] = *entry;
+void PrefixSet::read_page(const std::shared_ptr<Listing>& listing) {
+  const auto done = [this, listing](Status status, std::string_view response) {
+    auto& [prefix, copy] = *listing->entry;
     if (status.code() == StatusCode::kPermissionDenied ||
         upstream::Account::is_about_token(status.message())) {
       if (copy.refusal.ok()) copy.changed = true;
       copy.refusal = status.with_context("the proxy's --user may not read " + prefix);
       return;
     }
-    if (!status.ok()) return retry(status.message());
-    if (revision_ == 0) {
-      revision_ = std::max<int64_t>(range.header().revision(), 1);
-      cluster_id_ = range.header().cluster_id();
-      max_connection_ = upstream_.last_connection();
-    }
-    assign(copy, prefix, range);
-    if (copy.sighting && !has_keys(prefix, copy)) check_if_lost(prefix, *copy.sighting);
-    if (!copy.directories) return;
-    for (auto& [directory, sighting] : *copy.directories) {
-      if (!has_directory(copy, directory.substr(prefix.size()))) check_if_lost(directory, sighting);
-    }
+    if (status.ok()) status = on_page(*listing, response);
+    if (!status.ok() && !listing->pager.shrink(status)) return retry(status.message());
+    listing->pager.done() ? on_listed(*listing) : read_page(listing);
   };
-  read(entry->first, revision_, /*count_only=*/false, done);
+  read(listing->pager.request(), listing->pager.max_response_bytes(), done);
+}
+
+Status PrefixSet::on_page(Listing& listing, std::string_view response) {
+  const std::string& prefix = listing.entry->first;
+  const auto page = listing.pager.read(response, [&](const etcd::KeyValue& pair, std::string_view) {
+    if (!pair.key.starts_with(prefix)) return;
+    listing.values.emplace(pair.key.substr(prefix.size()), pair.value);
+    listing.modified = std::max(listing.modified, pair.modified);
+  });
+  if (page.ok() && revision_ == 0) {
+    revision_ = listing.pager.revision();
+    cluster_id_ = etcd::parse_header(page->header).cluster_id;
+    max_connection_ = upstream_.last_connection();
+  }
+  return page.status();
+}
+
+void PrefixSet::on_listed(Listing& listing) {
+  auto& [prefix, copy] = *listing.entry;
+  if (!copy.refusal.ok() || listing.values != copy.values) copy.changed = true;
+  copy.refusal = Status();
+  copy.values = std::move(listing.values);
+  copy.modified = listing.modified;
+  if (copy.sighting && !has_keys(prefix, copy)) check_if_lost(prefix, *copy.sighting);
+  if (!copy.directories) return;
+  for (auto& [directory, sighting] : *copy.directories) {
+    if (!has_directory(copy, directory.substr(prefix.size()))) check_if_lost(directory, sighting);
+  }
 }
 
 void PrefixSet::check_if_lost(const std::string& prefix, Sighting& sighting) {
@@ -119,33 +128,33 @@ void PrefixSet::check_if_lost(const std::string& prefix, Sighting& sighting) {
   if (cluster_id_ != sighting.cluster_id || revision_ < sighting.revision) sighting.lost = true;
   if (sighting.lost) return;
   // The same history still has the keys at that revision, unless it has been compacted.
-  read(prefix, sighting.revision, /*count_only=*/true,
-       [this, &sighting](const Status& status, const etcdserverpb::RangeResponse& range) {
+  etcdserverpb::RangeRequest request = client::prefix_request(prefix);
+  request.set_revision(sighting.revision);
+  request.set_count_only(true);
+  read(rpc::serialize_message(request), SIZE_MAX,
+       [this, &sighting](Status status, std::string_view response) {
          if (status.code() == StatusCode::kOutOfRange) return;
+         etcdserverpb::RangeResponse range;
+         if (status.ok()) status = rpc::parse_message(response, range);
          if (!status.ok()) return retry(status.message());
          sighting.lost = range.count() == 0;
        });
 }
 
-void PrefixSet::read(const std::string& prefix, int64_t revision, bool count_only, OnRange done) {
-  etcdserverpb::RangeRequest request;
-  request.set_key(prefix);
-  request.set_range_end(prefix_end(prefix));
-  request.set_revision(revision);
-  request.set_count_only(count_only);
+void PrefixSet::read(const std::string& request, size_t max_bytes, OnRange done) {
   rpc::CallOptions options;
   options.deadline_ms = upstream_.executor().now_ms() + kReadTimeoutMs;
-  if (revision == 0) options.metadata.emplace_back(etcd::kAskHistoryKey, "true");
+  options.max_receive_bytes = max_bytes;
+  if (revision_ == 0) options.metadata.emplace_back(etcd::kAskHistoryKey, "true");
   upstream::Target target(
       upstream_,
       {.repeat = upstream::Repeat::kUntilAnswered, .own = true, .max_connection = max_connection_});
   ++pending_reads_;
   calls_.push_back(rpc::call_unary(
-      target, client::kRange.path, options, rpc::serialize_message(request),
+      target, client::kRange.path, options, request,
       [this, done = std::move(done)](const rpc::CallResult& result, std::string_view response) {
         if (list_timer_.armed()) return;  // another read has failed
-        etcdserverpb::RangeResponse range;
-        done(result.status.ok() ? rpc::parse_message(response, range) : result.status, range);
+        done(result.status, response);
         --pending_reads_;
         if (!list_timer_.armed()) continue_listing();
       },
@@ -170,11 +179,8 @@ void PrefixSet::watch() {
                           {.stream = true, .own = true, .max_connection = max_connection_});
   watch_ = target.start(client::kWatch.path, options, *this);
   for (const Copies::iterator entry : watched_) {
-    etcdserverpb::WatchRequest request;
-    request.mutable_create_request()->set_key(entry->first);
-    request.mutable_create_request()->set_range_end(prefix_end(entry->first));
-    request.mutable_create_request()->set_start_revision(revision_ + 1);
-    watch_->send(rpc::serialize_message(request));
+    watch_->send(client::encode_watch({entry->first, prefix_end(entry->first)},
+                                      {.start_revision = revision_ + 1}));
   }
   reliable_progress_ = history_.known();
   if (watched_.size() > 1 && !reliable_progress_) ask_version();
@@ -191,27 +197,36 @@ void PrefixSet::ask_version() {
                    }));
 }
 
-void PrefixSet::on_message(std::string_view message) {
+void PrefixSet::on_part(std::string_view bytes, size_t remaining) {
   if (!watch_) return;
-  etcdserverpb::WatchResponse response;
-  if (!rpc::parse_message(message, response).ok() || response.canceled()) {
-    if (upstream::Account* account = upstream_.options().account) {
-      account->on_refused(response.cancel_reason());
-    }
-    return retry("the watch was cancelled: " + response.cancel_reason());
+  if (!response_) {
+    response_ = std::make_unique<client::WatchReader>(bytes.size() + remaining,
+                                                      std::bind_front(&PrefixSet::add_event, this));
   }
+  if (!response_->feed(bytes)) return retry("a watch response is malformed");
   watch_->want_message();
-  if (response.watch_id() == -1) return apply_events(response.header().revision());
-  const auto id = static_cast<size_t>(response.watch_id());
-  if (id >= watched_.size()) return retry("a response has an unknown watch ID");
-  auto& [prefix, copy] = *watched_[id];
-  for (const mvccpb::Event& event : response.events()) {
-    const mvccpb::KeyValue& pair = event.kv();
-    if (!pair.key().starts_with(prefix)) continue;
-    events_.push_back({pair.mod_revision(), &copy, pair.key().substr(prefix.size()), {}});
-    if (event.type() != mvccpb::Event::DELETE) events_.back().value = pair.value();
+  if (remaining > 0) return;
+  const client::WatchSummary response = std::exchange(response_, nullptr)->summary();
+  if (response.canceled) {
+    if (upstream::Account* account = upstream_.options().account) {
+      account->on_refused(response.reason);
+    }
+    return retry("the watch was cancelled: " + response.reason);
   }
+  if (response.is_stream_progress()) return apply_events(response.header.revision);
+  received_ = std::max(received_, response.last_revision);
   if (!events_.empty() && !sync_timer_.armed()) sync_timer_.arm(kGatherMs);
+}
+
+bool PrefixSet::add_event(const etcd::EventView& event) {
+  const auto id = static_cast<size_t>(response_->summary().watch_id);
+  etcd::KeyValue pair;
+  if (id >= watched_.size() || !etcd::parse_key_value(event.pair, pair)) return false;
+  auto& [prefix, copy] = *watched_[id];
+  if (!pair.key.starts_with(prefix)) return true;
+  events_.push_back({event.revision, &copy, std::string(pair.key.substr(prefix.size())), {}});
+  if (!event.deleted) events_.back().value = pair.value;
+  return true;
 }
 
 void PrefixSet::on_finish(const rpc::CallResult& result) {
@@ -220,14 +235,12 @@ void PrefixSet::on_finish(const rpc::CallResult& result) {
 
 void PrefixSet::synchronize() {
   if (events_.empty()) return;
-  if (watched_.size() == 1) return apply_events(events_.back().revision);
+  if (watched_.size() == 1) return apply_events(received_);
   if (!reliable_progress_ || ++unanswered_ > kMaxUnanswered) {
     const uint64_t now_ms = upstream_.executor().now_ms();
     return now_ms < relist_from_ms_ ? sync_timer_.arm(relist_from_ms_ - now_ms) : list();
   }
-  etcdserverpb::WatchRequest request;
-  request.mutable_progress_request();
-  watch_->send(rpc::serialize_message(request));
+  watch_->send(etcd::encode_progress());
   sync_timer_.arm(kGatherMs);
 }
 
@@ -287,7 +300,7 @@ void PrefixSet::retry(const std::string& why) {
   LOG_WARN_LIMITED(upstream_.logger(), "failed to follow the keys below a prefix; will try again",
                    {"prefix", copies_.begin()->first}, {"error", why});
   upstream_.executor().destroy_later(std::move(watch_));  // this may be one of its callbacks
-  // With a single watcher, the events that have arrived are whole revisions.
+  // With a single watcher, complete responses are whole revisions.
   if (watched_.size() > 1) sync_timer_.cancel();
   list_timer_.arm(kRelistMs);
 }

@@ -18,13 +18,11 @@
 
 #include "common/env/executor.h"
 #include "common/rpc/client.h"
+#include "etcd/client/pager.h"
+#include "etcd/client/watch_reader.h"
 #include "etcd/history.h"
 #include "proxy/templates/input.h"
 #include "proxy/upstream/upstream.h"
-
-namespace etcdserverpb {
-class RangeResponse;
-}
 
 namespace gatehouse::templates {
 
@@ -55,15 +53,25 @@ class PrefixSet final : private rpc::ClientHandler {
     std::string name;
     std::optional<std::string> value;  // empty: deleted
   };
-  using OnRange = std::function<void(const Status&, const etcdserverpb::RangeResponse&)>;
+  // One prefix while its pages arrive.
+  struct Listing {
+    Copies::iterator entry;
+    client::Pager pager;
+    Input::Values values;
+    int64_t modified = 0;
+  };
+  using OnRange = std::function<void(const Status&, std::string_view response)>;
 
   void list();
   void continue_listing();
-  void list_prefix(Copies::iterator entry);
+  void read_page(const std::shared_ptr<Listing>& listing);
+  Status on_page(Listing& listing, std::string_view response);
+  void on_listed(Listing& listing);
   void check_if_lost(const std::string& prefix, Sighting& sighting);
-  void read(const std::string& prefix, int64_t revision, bool count_only, OnRange done);
+  void read(const std::string& request, size_t max_bytes, OnRange done);
   void watch();
   void ask_version();
+  bool add_event(const etcd::EventView& event);
   void synchronize();
   void apply_events(int64_t revision);
   bool refresh(std::optional<Sighting>& sighting, bool has_keys, int64_t modified) const;
@@ -72,7 +80,9 @@ class PrefixSet final : private rpc::ClientHandler {
   void retry(const std::string& why);
 
   // rpc::ClientHandler, for the watch
-  void on_message(std::string_view message) override;
+  bool accepts_parts() const override { return true; }
+  void on_message(std::string_view message) override { on_part(message, 0); }
+  void on_part(std::string_view bytes, size_t remaining) override;
   void on_finish(const rpc::CallResult& result) override;
 
   upstream::Upstream& upstream_;
@@ -89,6 +99,8 @@ class PrefixSet final : private rpc::ClientHandler {
   std::unique_ptr<rpc::ClientCall> watch_;
   std::vector<Copies::iterator> watched_;  // by watch ID
   std::vector<Event> events_;              // not applied yet
+  std::unique_ptr<client::WatchReader> response_;  // while it is incomplete
+  int64_t received_ = 0;                           // the last revision of a complete response
   bool reliable_progress_ = false;
   size_t unanswered_ = 0;  // progress requests
   uint64_t relist_from_ms_ = 0;

@@ -3,25 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/codec/proto_fields.h"
 #include "etcd/access/credentials.h"
 #include "etcd/client/methods.h"
-#include "proto/rpc.pb.h"
+#include "etcd/watch_messages.h"
 
 namespace gatehouse::upstream {
-namespace {
-
-std::string_view cancel_reason_of(std::string_view watch_response) {
-  codec::ProtoFields fields(watch_response);
-  while (fields.next()) {
-    if (fields.number() == etcdserverpb::WatchResponse::kCancelReasonFieldNumber) {
-      return fields.bytes();
-    }
-  }
-  return {};
-}
-
-}  // namespace
 
 SignedCall::SignedCall(Upstream& upstream, Signer& signer, std::string user, std::string_view path,
                        CallKind kind, rpc::CallOptions options, rpc::ClientHandler& handler)
@@ -74,7 +60,7 @@ void SignedCall::on_initial_metadata(const rpc::Metadata& metadata) {
 
 void SignedCall::on_message(std::string_view message) {
   if (!committed_ && path_ == client::kWatch.path) {
-    const std::string_view reason = cancel_reason_of(message);
+    const std::string_view reason = etcd::parse_watch_response(message).cancel_reason;
     if (should_repeat(reason, etcd::is_auth_error(reason))) return update_and_repeat();
   }
   commit();
