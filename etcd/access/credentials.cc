@@ -52,16 +52,20 @@ Credentials credentials_of(const rpc::Metadata& metadata, const env::PeerInfo& p
 }
 
 Credentials credentials_of(const http::ServerStream& stream) {
-  const http::Headers& headers = stream.request().headers;
+  return credentials_of(stream.request(), stream.peer());
+}
+
+Credentials credentials_of(const http::RequestHead& head, const env::PeerInfo& peer) {
+  const http::Headers& headers = head.headers;
   HeaderValue authorization = headers.get("authorization");
-  if (rpc::Server::is_grpc(stream.request())) {
-    return resolve(headers.get("token"), authorization, stream.peer());
+  if (rpc::Server::is_grpc(head)) {
+    return resolve(headers.get("token"), authorization, peer);
   }
   HeaderValue token = headers.get("grpc-metadata-token");
   if (!token) token = after_scheme(authorization, kBearerScheme);
   if (!authorization) authorization = headers.get("grpc-metadata-authorization");
-  Credentials credentials = resolve(token, authorization, stream.peer());
-  if (credentials.kind == Credentials::Kind::kPassword && web::may_be_forged(stream.request())) {
+  Credentials credentials = resolve(token, authorization, peer);
+  if (credentials.kind == Credentials::Kind::kPassword && web::may_be_forged(head)) {
     credentials.value = kCrossSitePassword;
   }
   return credentials;

@@ -43,6 +43,7 @@ inline bool is_credential(std::string_view name) {
 Credentials credentials_of(const rpc::Metadata& metadata, const env::PeerInfo& peer);
 // For any HTTP request, gRPC included.
 Credentials credentials_of(const http::ServerStream& stream);
+Credentials credentials_of(const http::RequestHead& head, const env::PeerInfo& peer);
 
 // The request's token or password as the metadata "authorization" of a call to a PasswordTarget.
 // Empty if it has neither.

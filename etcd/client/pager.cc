@@ -41,7 +41,7 @@ Result<Pager::Page> Pager::read(std::string_view response, const OnPair& on_pair
     if (fields.number() == Field::kCount) count = fields.int64();
     if (fields.number() != Field::kKvs) continue;
     etcd::KeyValue pair;
-    if (!etcd::parse_key_value(fields.bytes(), pair)) {
+    if (!etcd::parse_key_value(fields.bytes(), pair) || pair.key.empty()) {
       return internal_error("the response contains a malformed key-value pair");
     }
     ++here;

@@ -11,6 +11,7 @@
 #include "etcd/access/credentials.h"
 #include "etcd/access/password_attempt.h"
 #include "etcd/client/methods.h"
+#include "etcd/gateway/browser.h"
 #include "etcd/gateway/exchange.h"
 #include "etcd/gateway/key_resource.h"
 #include "etcd/gateway/peer.h"
@@ -55,10 +56,10 @@ Result<const transcode::Route*> route_of(const http::RequestHead& head) {
 }
 
 // Leaves one copy of a password in the metadata, which the PasswordTarget removes.
-void set_password(rpc::Metadata& metadata, const http::ServerStream& stream) {
-  if (etcd::credentials_of(stream).kind != etcd::Credentials::Kind::kPassword) return;
+void set_password(rpc::Metadata& metadata, const etcd::Credentials& credentials) {
+  if (credentials.kind != etcd::Credentials::Kind::kPassword) return;
   std::erase_if(metadata, [](const auto& entry) { return entry.first.ends_with("authorization"); });
-  metadata.emplace_back("authorization", etcd::authorization_of(stream));
+  metadata.emplace_back("authorization", "Basic " + std::string(credentials.value));
 }
 
 }  // namespace
@@ -120,20 +121,10 @@ Gateway::Gateway(env::Executor& executor, const TargetFor& target_for, etcd::Tok
   routes_.try_emplace(&key_route(), key_route(), any_method_, metrics_);
 }
 
-std::unique_ptr<http::StreamHandler> Gateway::start(http::ServerStream& stream) {
-  const auto start = [this](http::ServerStream& request) {
-    return start_request(request, /*chunked=*/false);
-  };
-  if (stream.upgradable() && websocket::asks_for_upgrade(stream.request())) {
-    return start_websocket(stream, executor_, limits_, start);
-  }
-  if (asks_to_watch(stream.request())) return start_watch_get(stream, executor_, cors_, start);
-  return start_request(stream, /*chunked=*/stream.http_major() == 1);
-}
-
-std::unique_ptr<http::StreamHandler> Gateway::start_request(http::ServerStream& stream,
-                                                            bool chunked) {
-  const http::RequestHead& head = stream.request();
+template <typename Start>
+std::unique_ptr<http::StreamHandler> Gateway::with_context(http::ServerStream& stream,
+                                                           const http::RequestHead& head,
+                                                           const Start& start) {
   const auto refuse = [&](const Status& status, std::string_view path) {
     web::Answer answer;
     answer.status = transcode::http_status(status.code());
@@ -152,11 +143,10 @@ std::unique_ptr<http::StreamHandler> Gateway::start_request(http::ServerStream& 
 
   const RouteInfo& info = routes_.at(*route);
   Context context{stream, info, executor_, transcoder_, limits_, cors_, /*options=*/{}, *form};
-  context.chunked = chunked;
   context.options.metadata = std::move(headers->metadata);
   std::erase_if(context.options.metadata,
                 [](const auto& entry) { return entry.first == etcd::PasswordAttempt::kMark; });
-  set_password(context.options.metadata, stream);
+  set_password(context.options.metadata, etcd::credentials_of(head, stream.peer()));
   context.options.max_receive_bytes = limits_.max_receive_bytes;
   context.address_only = std::make_shared<env::PeerInfo>(peer_for(stream.peer()));
   context.options.peer = context.address_only.get();
@@ -165,10 +155,35 @@ std::unique_ptr<http::StreamHandler> Gateway::start_request(http::ServerStream& 
     const auto timeout = std::chrono::ceil<std::chrono::milliseconds>(*headers->timeout);
     context.options.deadline_ms = executor_.now_ms() + static_cast<uint64_t>(timeout.count());
   }
-  if (*route == &key_route()) return start_key_resource(std::move(context));
-  context.query = QueryFields::parse(info.route, web::query_of(head), head.headers);
-  return info.route.streaming == transcode::Streaming::kUnary ? start_unary(std::move(context))
-                                                              : start_stream(std::move(context));
+  return start(std::move(context));
+}
+
+std::unique_ptr<http::StreamHandler> Gateway::start(http::ServerStream& stream) {
+  const auto start = [this](http::ServerStream& request) {
+    return start_request(request, /*chunked=*/false);
+  };
+  if (stream.upgradable() && websocket::asks_for_upgrade(stream.request())) {
+    return start_websocket(stream, executor_, limits_, start);
+  }
+  if (asks_to_watch(stream.request())) {
+    return with_context(stream, post_for(stream.request()), [this](Context context) {
+      return start_watch_get(std::move(context), any_method_);
+    });
+  }
+  return start_request(stream, /*chunked=*/stream.http_major() == 1);
+}
+
+std::unique_ptr<http::StreamHandler> Gateway::start_request(http::ServerStream& stream,
+                                                            bool chunked) {
+  const http::RequestHead& head = stream.request();
+  return with_context(stream, head, [&](Context context) {
+    const transcode::Route& route = context.info.route;
+    context.chunked = chunked;
+    if (&route == &key_route()) return start_key_resource(std::move(context));
+    context.query = QueryFields::parse(route, web::query_of(head), head.headers);
+    return route.streaming == transcode::Streaming::kUnary ? start_unary(std::move(context))
+                                                           : start_stream(std::move(context));
+  });
 }
 
 }  // namespace gatehouse::gateway

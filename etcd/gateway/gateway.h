@@ -96,6 +96,11 @@ class Gateway {
   };
 
   std::unique_ptr<http::StreamHandler> start_request(http::ServerStream& stream, bool chunked);
+  // Passes the request's Context to `start`, or refuses it. `head` stands for the stream's own.
+  template <typename Start>
+  std::unique_ptr<http::StreamHandler> with_context(http::ServerStream& stream,
+                                                    const http::RequestHead& head,
+                                                    const Start& start);
 
   env::Executor& executor_;
   const transcode::Transcoder& transcoder_;

@@ -6,10 +6,9 @@
 #include "etcd/client/methods.h"
 #include "etcd/gateway/exchange.h"
 #include "etcd/gateway/line_collector.h"
+#include "etcd/gateway/result_lines.h"
 #include "etcd/transcode/envelope.h"
 #include "etcd/transcode/json_splitter.h"
-#include "etcd/transcode/json_stream.h"
-#include "proto/rpc.pb.h"
 
 namespace gatehouse::gateway {
 
@@ -19,14 +18,8 @@ using transcode::Streaming;
 
 bool is_watch(const transcode::Route& route) { return route.grpc_path == client::kWatch.path; }
 
-// The JSON is larger than the message, and exists twice for a moment.
-bool fits_as_json(size_t message_bytes) { return message_bytes <= client_memory::max_bytes() / 4; }
-
 class Stream final : public http::StreamHandler {
  public:
-  // Lines that wait for a slow client; the member is asked for no more until they are gone.
-  static constexpr size_t kMaxUnsentBytes = 256 * 1024;
-
   explicit Stream(Context context)
       : context_(std::move(context)),
         splitter_(context_.limits.max_body_bytes),
@@ -66,7 +59,7 @@ class Stream final : public http::StreamHandler {
   struct FromMember final : rpc::ClientHandler {
     explicit FromMember(Stream& owner) : self(owner) {}
     void on_initial_metadata(const rpc::Metadata& initial) override { self.source_.note(initial); }
-    void on_message(std::string_view message) override { self.on_message(message); }
+    void on_message(std::string_view message) override { self.on_part(message, 0); }
     bool accepts_parts() const override { return is_watch(self.context_.info.route); }
     void on_part(std::string_view bytes, size_t remaining) override {
       self.on_part(bytes, remaining);
@@ -117,34 +110,15 @@ class Stream final : public http::StreamHandler {
     if (!is_watch(context_.info.route)) call_->half_close();
   }
 
-  void on_message(std::string_view message) {
-    if (!fits_as_json(message.size())) {
-      return fail(
-          resource_exhausted("gatehouse: a response of " + std::to_string(message.size()) +
-                             " bytes is too large to convert to JSON in this server's memory; use "
-                             "gRPC, or watch with fragment or without prev_kv"));
-    }
-    std::string line;
-    const Status status = transcode::append_result_line(context_.transcoder, context_.info.route,
-                                                        message, line, context_.form);
-    if (!status.ok()) return fail(status);
-    send_text(line, kMaxUnsentBytes);
-  }
-
   void on_part(std::string_view bytes, size_t remaining) {
-    std::string json;
-    if (streamed_ == nullptr) {
-      streamed_ = std::make_unique<transcode::JsonStream>(
-          *etcdserverpb::WatchResponse::descriptor(), bytes.size() + remaining, context_.form);
-      json = R"({"result":)";
-      if (context_.chunked && fits_as_json(bytes.size() + remaining)) {
-        collector_ = std::make_unique<LineCollector>();
-      }
+    const bool whole = !lines_.within_line() && remaining == 0;
+    if (!lines_.within_line() && !whole && context_.chunked &&
+        ResultLines::fits_in_memory(bytes.size() + remaining)) {
+      collector_ = std::make_unique<LineCollector>();
     }
-    if (!streamed_->feed(bytes, json)) return fail(internal_error("malformed response"));
-    if (remaining == 0) {
-      std::exchange(streamed_, nullptr)->finish(json);
-      json += "}\n";
+    std::string json;
+    if (const Status status = lines_.append(bytes, remaining, json); !status.ok()) {
+      return fail(status);
     }
     if (collector_ != nullptr) {
       collector_->append(json);
@@ -152,7 +126,7 @@ class Stream final : public http::StreamHandler {
       // Without room the rest is streamed, which clients that read lines still understand.
       json = std::exchange(collector_, nullptr)->take();
     }
-    send_text(json, http::ServerStream::kLowWater);
+    send_text(json, whole ? ResultLines::kMaxUnsentBytes : http::ServerStream::kLowWater);
   }
 
   void send_text(std::string_view text, size_t max_unsent_bytes) {
@@ -184,9 +158,11 @@ class Stream final : public http::StreamHandler {
 
   void finish(const Status& status) {
     call_.reset();
-    if (std::exchange(collector_, nullptr) != nullptr) streamed_.reset();  // none of it was sent
+    const bool held_back = std::exchange(collector_, nullptr) != nullptr;
     // Within a line, only a broken transfer can report a failure.
-    if (streamed_ != nullptr) return context_.stream.abort(http::ErrorCode::kInternalError);
+    if (lines_.within_line() && !held_back) {
+      return context_.stream.abort(http::ErrorCode::kInternalError);
+    }
     std::string line;
     if (!status.ok()) transcode::append_error_line(status, line);
     if (!status.ok() && !head_sent_) {
@@ -211,8 +187,8 @@ class Stream final : public http::StreamHandler {
   FromMember from_member_;
   std::unique_ptr<rpc::ClientCall> call_;
   std::unique_ptr<http::StreamHandler> rest_;  // after an early error: reads what still comes
-  std::unique_ptr<transcode::JsonStream> streamed_;  // within a response that arrives in parts
-  std::unique_ptr<LineCollector> collector_;         // while that response is held back
+  ResultLines lines_{context_};
+  std::unique_ptr<LineCollector> collector_;  // while a response in parts is held back
   std::string waiting_;
   client_memory::Hold memory_;  // of requests
   bool body_ended_ = false;
