@@ -15,12 +15,9 @@
 namespace gatehouse::ctl {
 namespace {
 
-using google::protobuf::Struct;
-
 // "web1.db"
-std::string service_id(const Struct& service) {
-  return json_member(service, "instance").string_value() + '.' +
-         json_member(service, "service").string_value();
+std::string service_id(const JsonValue& service) {
+  return service["instance"].text() + '.' + service["service"].text();
 }
 
 // Flags go as the texts that they are: the proxy has the rules and the defaults.
@@ -83,12 +80,12 @@ Exit service_path(const Invocation& in, LocalProxy& proxy, std::string_view part
     return bad_arguments("names of services and instances are of letters, digits, '-', '_', '.'");
   }
   if (instance.empty()) {
-    Struct page;
+    JsonValue page;
     CTL_RETURN_IF_FAILED(proxy.list(page));
     size_t found = 0;
-    for (const auto& item : json_member(page, "items").list_value().values()) {
-      if (json_member(item.struct_value(), "service").string_value() != name) continue;
-      instance = ++found == 1 ? json_member(item.struct_value(), "instance").string_value() : "";
+    for (const auto& item : page["items"].elements()) {
+      if (item["service"].text() != name) continue;
+      instance = ++found == 1 ? item["instance"].text() : "";
     }
   }
   path = "/local/services/" + name;
@@ -96,16 +93,16 @@ Exit service_path(const Invocation& in, LocalProxy& proxy, std::string_view part
   return {};
 }
 
-Exit report_change(Invocation& in, const Struct& changed, const char* done) {
-  const std::string what = in.words.empty() ? "Host " + json_member(changed, "host").string_value()
-                                            : "Service " + service_id(changed);
+Exit report_change(Invocation& in, const JsonValue& changed, const char* done) {
+  const std::string what =
+      in.words.empty() ? "Host " + changed["host"].text() : "Service " + service_id(changed);
   const auto say = [&](Output& out) { out.line(what + ' ' + done); };
   return emit_services(in, changed, {.simple = say, .table = say});
 }
 
 // Without a name on the command line, the change is for the whole host.
 Exit send_change(Invocation& in, LocalProxy& proxy, const char* method, std::string_view part,
-                 std::string_view reason, Struct& changed) {
+                 std::string_view reason, JsonValue& changed) {
   CTL_RETURN_IF_FAILED(proxy.connect(in));
   std::string path = "/local/host" + std::string(part);
   if (!in.words.empty()) CTL_RETURN_IF_FAILED(service_path(in, proxy, part, path));
@@ -116,7 +113,7 @@ Exit send_change(Invocation& in, LocalProxy& proxy, const char* method, std::str
 Exit change_service(Invocation& in, const char* method, std::string_view part, const char* done,
                     std::string_view reason = "") {
   LocalProxy proxy;
-  Struct changed;
+  JsonValue changed;
   CTL_RETURN_IF_FAILED(send_change(in, proxy, method, part, reason, changed));
   return report_change(in, changed, done);
 }
@@ -127,10 +124,10 @@ struct Outstanding {
   std::vector<std::string> warnings;
   bool checking = false;  // the first check since the resume is still running
 
-  void add_unregistered(const Struct& service, bool must_pass) {
-    const auto text = [&](const char* name) { return json_member(service, name).string_value(); };
+  void add_unregistered(const JsonValue& service, bool must_pass) {
+    const auto text = [&](const char* name) { return service[name].text(); };
     const std::string name = service_id(service);
-    if (json_member(service, "drained").bool_value()) {
+    if (service["drained"].is_true()) {
       warnings.push_back(name + " was drained separately, and stays drained");
     } else if (text("state") == "healthy") {
       error = name + " is no longer drained, but is not registered; the proxy keeps trying: " +
@@ -156,16 +153,15 @@ Exit wait_for_cluster(const Invocation& in, LocalProxy& proxy, const std::string
   const auto deadline = std::chrono::steady_clock::now() + limit;
   const Waiting waiting(must_pass ? "waiting for the checks to pass" : "waiting for the cluster");
   while (true) {
-    Struct page;
+    JsonValue page;
     CTL_RETURN_IF_FAILED(proxy.list(page));
     Outstanding left;
     bool listed = id.empty();  // a proxy lists no service until it knows the host's address
-    for (const auto& item : json_member(page, "items").list_value().values()) {
-      const Struct& service = item.struct_value();
+    for (const JsonValue& service : page["items"].elements()) {
       const std::string name = service_id(service);
       if (!id.empty() && name != id) continue;
       listed = true;
-      if (json_member(service, "registered").bool_value() != drained) continue;
+      if (service["registered"].is_true() != drained) continue;
       if (drained) {
         left.error = name + " is drained, but the cluster still has it: see the proxy's log";
       } else {
@@ -185,50 +181,44 @@ Exit wait_for_cluster(const Invocation& in, LocalProxy& proxy, const std::string
 
 // Whether a healthy instance of the cluster may be what `drain` covers, as the previous process
 // registered it. `local` is the list of this host.
-bool may_be_leftover(const Struct& instance, const Struct& drain, const Struct& local) {
-  const auto text = [](const Struct& object, const char* name) {
-    return json_member(object, name).string_value();
-  };
+bool may_be_leftover(const JsonValue& instance, const JsonValue& drain, const JsonValue& local) {
+  const auto text = [](const JsonValue& object, const char* name) { return object[name].text(); };
   const auto without_port = [](const std::string& full) { return full.substr(0, full.rfind(':')); };
-  const auto& items = json_member(local, "items").list_value().values();
+  const auto& items = local["items"].elements();
   const auto any_item = [&](const auto& test) {
-    return std::any_of(items.begin(), items.end(),
-                       [&](const auto& item) { return test(item.struct_value()); });
+    return std::any_of(items.begin(), items.end(), [&](const auto& item) { return test(item); });
   };
   if (text(instance, "state") != "healthy") return false;
   const std::string host = text(instance, "host_name");
   const std::string address = text(instance, "address");
   if (text(drain, "service").empty()) {
     return host.empty() || host == text(drain, "host") || items.empty() ||
-           any_item([&](const Struct& item) {
+           any_item([&](const JsonValue& item) {
              return without_port(text(item, "address")) == without_port(address);
            });
   }
   return host != text(drain, "host") &&
          text(instance, "service").starts_with(text(drain, "service") + '.') &&
-         any_item([&](const Struct& item) {
+         any_item([&](const JsonValue& item) {
            return service_id(item) == service_id(drain) && text(item, "address") == address;
          });
 }
 
 // After a restart with other declarations or another host name, the cluster has records that the
 // proxy does not know. Waits until none can be left.
-Exit wait_for_leftovers(LocalProxy& proxy, const Struct& drain, bool whole_host) {
-  const std::chrono::duration<double, std::milli> at_most(
-      json_member(drain, "leftovers_ms").number_value());
+Exit wait_for_leftovers(LocalProxy& proxy, const JsonValue& drain, bool whole_host) {
+  const std::chrono::duration<double, std::milli> at_most(drain["leftovers_ms"].integer());
   const auto deadline = std::chrono::steady_clock::now() + at_most;
   const Waiting waiting("waiting for any records from before the proxy's restart to expire");
   while (std::chrono::steady_clock::now() < deadline) {
-    Struct local;
+    JsonValue local;
     CTL_RETURN_IF_FAILED(proxy.list(local));
-    Struct page;
+    JsonValue page;
     // A user who may write only one service cannot list, and must not wait at every deployment.
     const bool known =
         proxy.send({.path = "/cluster/services?state=all"}, page).ok() || !whole_host;
-    const auto& all = json_member(page, "instances").list_value().values();
-    const auto is_left = [&](const auto& each) {
-      return may_be_leftover(each.struct_value(), drain, local);
-    };
+    const auto& all = page["instances"].elements();
+    const auto is_left = [&](const auto& each) { return may_be_leftover(each, drain, local); };
     if (known && std::none_of(all.begin(), all.end(), is_left)) break;
     std::this_thread::sleep_for(std::chrono::seconds(1));
   }
@@ -242,7 +232,7 @@ Exit set_drained(Invocation& in, bool drained) {
             true};
   }
   LocalProxy proxy;
-  Struct changed;
+  JsonValue changed;
   CTL_RETURN_IF_FAILED(send_change(in, proxy, drained ? "PUT" : "DELETE", "/drain",
                                    drained ? in.flags.text("reason") : "", changed));
   CTL_RETURN_IF_FAILED(wait_for_cluster(in, proxy, whole_host ? "" : service_id(changed), drained));
@@ -250,11 +240,10 @@ Exit set_drained(Invocation& in, bool drained) {
   return report_change(in, changed, drained ? "drained" : "resumed");
 }
 
-std::vector<std::string> service_row(const Struct& service) {
-  const auto text = [&](const char* name) { return json_member(service, name).string_value(); };
-  const auto holds = [&](const char* name) { return json_member(service, name).bool_value(); };
-  const std::chrono::seconds lasted(
-      static_cast<int64_t>(json_member(service, "for_ms").number_value() / 1000));
+std::vector<std::string> service_row(const JsonValue& service) {
+  const auto text = [&](const char* name) { return service[name].text(); };
+  const auto holds = [&](const char* name) { return service[name].is_true(); };
+  const std::chrono::seconds lasted(service["for_ms"].integer() / 1000);
   const char* const absent = holds("drained") ? "drained" : "not registered";
   return {text("service"),
           text("instance"),
@@ -272,7 +261,7 @@ Exit run_service_add(Invocation& in) {
   CTL_RETURN_IF_FAILED(service_entry(in, entry));
   LocalProxy proxy;
   CTL_RETURN_IF_FAILED(proxy.connect(in));
-  Struct service;
+  JsonValue service;
   CTL_RETURN_IF_FAILED(
       proxy.send({.method = "POST", .path = "/local/services", .body = entry}, service));
   return report_change(in, service, "added");
@@ -297,18 +286,18 @@ Exit run_service_list(Invocation& in) {
   }
   LocalProxy proxy;
   CTL_RETURN_IF_FAILED(proxy.connect(in));
-  Struct page;
+  JsonValue page;
   CTL_RETURN_IF_FAILED(proxy.list(page));
   std::vector<std::vector<std::string>> rows;
   std::set<std::string> warned;
-  for (const auto& item : json_member(page, "items").list_value().values()) {
-    rows.push_back(service_row(item.struct_value()));
+  for (const auto& item : page["items"].elements()) {
+    rows.push_back(service_row(item));
     for (const char* field : {"error", "status_error", "host_error"}) {
-      const std::string& text = json_member(item.struct_value(), field).string_value();
+      const std::string text = item[field].text();
       if (warned.insert(text).second) warn_escaped(text);
     }
   }
-  if (json_member(page, "left_out").number_value() > 0) {
+  if (page["left_out"].integer() > 0) {
     warn_escaped("the list is incomplete; upgrade the proxy to see all services");
   }
   return emit_service_rows(

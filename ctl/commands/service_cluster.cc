@@ -1,20 +1,17 @@
 // service list --cluster and service forget: the instances of all hosts.
-#include <google/protobuf/util/json_util.h>
 
 #include <set>
 
 #include "common/base/ascii.h"
-#include "common/base/prefix.h"
 #include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/service_support.h"
+#include "etcd/client/requests.h"
 #include "etcd/services/listing.h"
 #include "etcd/services/lost_record.h"
 
 namespace gatehouse::ctl {
 namespace {
-
-using google::protobuf::Struct;
 
 bool uses_endpoints(const Invocation& in) {
   return !in.flags.given("proxy") &&
@@ -38,15 +35,13 @@ Exit service_filter_of(const Invocation& in, std::initializer_list<const char*> 
 
 Status read_service_keys(Client& client, const std::string& prefix, bool serializable,
                          etcdserverpb::RangeResponse& response) {
-  etcdserverpb::RangeRequest request;
-  request.set_key(prefix);
-  request.set_range_end(gatehouse::prefix_end(prefix));
+  etcdserverpb::RangeRequest request = rpc::prefix_request(prefix);
   request.set_serializable(serializable);
   return client.call(rpc::kRange, request, &response);
 }
 
 // By the KV API, so that the endpoints may be any etcd.
-Exit list_from_endpoints(Invocation& in, const etcd::ServiceFilter& filter, Struct& page) {
+Exit list_from_endpoints(Invocation& in, const etcd::ServiceFilter& filter, JsonValue& page) {
   etcd::ServiceListing listing(dns_prefix_of(in), filter);
   while (const std::optional<std::string> prefix = listing.next_prefix()) {
     etcdserverpb::RangeResponse response;
@@ -54,12 +49,12 @@ Exit list_from_endpoints(Invocation& in, const etcd::ServiceFilter& filter, Stru
     for (const auto& pair : response.kvs()) listing.add(pair.key(), pair.value());
     CTL_RETURN_IF_ERROR(listing.finish_prefix(read));
   }
-  const auto parsed = google::protobuf::util::JsonStringToMessage(listing.json(), &page);
-  return parsed.ok() ? Exit{} : Exit{kExitError, parsed.ToString()};
+  page = *JsonValue::parse_object(listing.json());
+  return {};
 }
 
 Exit list_from_proxy(Invocation& in, LocalProxy& proxy, const etcd::ServiceFilter& filter,
-                     Struct& page) {
+                     JsonValue& page) {
   std::string path = "/cluster/services";
   add_parameter(path, "prefix", in.flags.text("dns-prefix"));
   for (const std::string& value : filter.services) add_parameter(path, "service", value);
@@ -117,8 +112,8 @@ Exit forget_host(Invocation& in, Client& client) {
     forgotten += erased;
   }
   if (forgotten == 0) return {kExitError, go_quote(name) + ": " + why_none};
-  Struct answer;
-  (*answer.mutable_fields())["forgotten"].set_number_value(static_cast<double>(forgotten));
+  const JsonValue answer =
+      *JsonValue::parse_object(R"({"forgotten":)" + std::to_string(forgotten) + "}");
   const auto say = [&](Output& out) {
     out.line("Forgot " + std::to_string(forgotten) + " lost instance" +
              (forgotten == 1 ? "" : "s") + " of " + escape_cell(name));
@@ -133,38 +128,37 @@ Exit run_service_list_cluster(Invocation& in) {
   CTL_RETURN_IF_FAILED(service_filter_of(in, {"service", "tag", "state"}, filter));
   LocalProxy proxy;
   CTL_RETURN_IF_FAILED(uses_endpoints(in) ? in.connect() : proxy.connect(in));
-  const auto list = [&](Struct& result) {
+  const auto list = [&](JsonValue& result) {
     return uses_endpoints(in) ? list_from_endpoints(in, filter, result)
                               : list_from_proxy(in, proxy, filter, result);
   };
-  Struct page;
+  JsonValue page;
   CTL_RETURN_IF_FAILED(list(page));
-  const std::string& warning = json_member(page, "warning").string_value();
-  for (const auto& state : json_member(page, "unlisted").list_value().values()) {
+  const std::string warning = page["warning"].text();
+  for (const auto& state : page["unlisted"].elements()) {
     // An empty list would say that nothing is lost.
-    if (state.string_value() == "lost" && !filter.names("all")) return {kExitError, warning};
+    if (state.text() == "lost" && !filter.names("all")) return {kExitError, warning};
   }
   warn_escaped(warning);
   if (filter.states.empty() && warning.empty()) {
     filter.states = {"lost"};
-    Struct lost;
+    JsonValue lost;
     static_cast<void>(list(lost));  // a proxy of 0.2.0 refuses that state
-    if (const int count = json_member(lost, "instances").list_value().values_size(); count > 0) {
+    if (const size_t count = lost["instances"].elements().size(); count > 0) {
       warn_escaped("lost instances are not shown (" + std::to_string(count) + "); add --state all");
     }
   }
   std::vector<std::vector<std::string>> rows;
-  for (const auto& item : json_member(page, "instances").list_value().values()) {
-    const Struct& instance = item.struct_value();
+  for (const JsonValue& instance : page["instances"].elements()) {
     std::vector<std::string>& row = rows.emplace_back();
     for (const char* name : {"service", "instance", "address", "state"}) {
-      row.push_back(escape_cell(json_member(instance, name).string_value()));
+      row.push_back(escape_cell(instance[name].text()));
     }
     std::string& tags = row.emplace_back();
-    for (const auto& tag : json_member(instance, "tags").list_value().values()) {
-      tags.append(tags.empty() ? "" : " ").append(escape_cell(tag.string_value()));
+    for (const auto& tag : instance["tags"].elements()) {
+      tags.append(tags.empty() ? "" : " ").append(escape_cell(tag.text()));
     }
-    row.push_back(go_quote(json_member(instance, "reason").string_value()));
+    row.push_back(go_quote(instance["reason"].text()));
   }
   return emit_service_rows(in, page, {"service", "instance", "address", "state", "tags", "reason"},
                            rows);

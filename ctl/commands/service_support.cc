@@ -1,7 +1,5 @@
 #include "ctl/commands/service_support.h"
 
-#include <google/protobuf/util/json_util.h>
-
 #include <cctype>
 #include <chrono>
 #include <thread>
@@ -9,8 +7,6 @@
 #include "etcd/errors.h"
 
 namespace gatehouse::ctl {
-
-using google::protobuf::Struct;
 
 Exit LocalProxy::connect(Invocation& in) {
   CTL_RETURN_IF_FAILED(in.client_options(options_));
@@ -22,13 +18,13 @@ Exit LocalProxy::connect(Invocation& in) {
   return {};
 }
 
-Exit LocalProxy::list(Struct& page) {
+Exit LocalProxy::list(JsonValue& page) {
   CTL_RETURN_IF_FAILED(ask({.path = "/debug/services"}, page));
-  if (json_member(page, "silent").list_value().values().empty()) return {};
+  if (page["silent"].elements().empty()) return {};
   return {kExitError, "the proxy is too busy to list its services; try again"};
 }
 
-Exit LocalProxy::send(httpio::OneRequest::Content request, Struct& answer) {
+Exit LocalProxy::send(httpio::OneRequest::Content request, JsonValue& answer) {
   const Result<std::unique_ptr<Client>> client = Client::connect(options_);
   if (!client.ok()) return failed(client.status(), kExitBadConnection);
   const std::string token = (*client)->token();
@@ -36,7 +32,7 @@ Exit LocalProxy::send(httpio::OneRequest::Content request, Struct& answer) {
   return ask(request, answer);
 }
 
-Exit LocalProxy::ask(const httpio::OneRequest::Content& request, Struct& answer) {
+Exit LocalProxy::ask(const httpio::OneRequest::Content& request, JsonValue& answer) {
   const std::string& proxy = options_.endpoints.front();
   const auto deadline = std::chrono::steady_clock::now() + options_.command_timeout;
   Result<httpio::Response> response = http_ask(proxy, options_.tls, request);
@@ -47,7 +43,8 @@ Exit LocalProxy::ask(const httpio::OneRequest::Content& request, Struct& answer)
     response = http_ask(proxy, options_.tls, request);
   }
   if (!response.ok()) return failed(response.status().with_context("--proxy"), kExitBadConnection);
-  if (!google::protobuf::util::JsonStringToMessage(response->body, &answer).ok()) {
+  const Result<JsonValue> parsed = JsonValue::parse_object(response->body);
+  if (!parsed.ok()) {
     if (response->status == 400 && response->body.find("HTTPS server") != std::string::npos) {
       return {kExitError, proxy +
                               " requires TLS: pass --cacert, --cert and --key, or set "
@@ -59,19 +56,14 @@ Exit LocalProxy::ask(const httpio::OneRequest::Content& request, Struct& answer)
     return {kExitError, proxy + " is no gatehouse-proxy of this host: HTTP " +
                             std::to_string(response->status)};
   }
+  answer = *parsed;
   if (const auto age = response->headers.get("x-gatehouse-age");
       age && !std::exchange(warned_of_age_, true)) {
     warn_escaped("the proxy has lost contact with the members; this list is " + std::string(*age) +
                  " old");
   }
   if (response->status == 200) return {};
-  return {kExitError, json_member(answer, "message").string_value()};
-}
-
-const google::protobuf::Value& json_member(const Struct& object, const std::string& name) {
-  const auto found = object.fields().find(name);
-  return found == object.fields().end() ? google::protobuf::Value::default_instance()
-                                        : found->second;
+  return {kExitError, answer["message"].text()};
 }
 
 void add_parameter(std::string& path, std::string_view name, std::string_view value) {
@@ -85,17 +77,18 @@ void add_parameter(std::string& path, std::string_view name, std::string_view va
   }
 }
 
-Exit emit_services(Invocation& in, const Struct& answer, Look look) {
+Exit emit_services(Invocation& in, const JsonValue& answer, Look look) {
   look.protobuf = false;
   look.json = [&] {
-    std::string json;
-    static_cast<void>(google::protobuf::util::MessageToJsonString(answer, &json).ok());
+    std::string json(answer.raw());
+    std::erase(json, '\n');
     return json;
   };
-  return emit(in.out, answer, look);
+  return emit(in.out, etcdserverpb::ResponseHeader(), look);
 }
 
-Exit emit_service_rows(Invocation& in, const Struct& page, const std::vector<std::string>& headings,
+Exit emit_service_rows(Invocation& in, const JsonValue& page,
+                       const std::vector<std::string>& headings,
                        const std::vector<std::vector<std::string>>& rows) {
   const auto simple = [&](Output& out) {
     for (const auto& row : rows) {

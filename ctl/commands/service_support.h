@@ -5,11 +5,13 @@
 #include <string_view>
 #include <vector>
 
-#include "common/codec/proto_struct.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/client/http_get.h"
+#include "etcd/transcode/json_value.h"
 
 namespace gatehouse::ctl {
+
+using transcode::JsonValue;
 
 class LocalProxy {
  public:
@@ -17,20 +19,17 @@ class LocalProxy {
   Exit connect(Invocation& in);
   const ClientOptions& options() const { return options_; }
 
-  Exit list(google::protobuf::Struct& page);
+  Exit list(JsonValue& page);
   // Logs in, if there is a user, and sends the request with the token.
-  Exit send(httpio::OneRequest::Content request, google::protobuf::Struct& answer);
+  Exit send(httpio::OneRequest::Content request, JsonValue& answer);
 
  private:
-  Exit ask(const httpio::OneRequest::Content& request, google::protobuf::Struct& answer);
+  Exit ask(const httpio::OneRequest::Content& request, JsonValue& answer);
 
   ClientOptions options_;
   bool warned_of_age_ = false;
 };
 
-// An empty value if the object has no such member.
-const google::protobuf::Value& json_member(const google::protobuf::Struct& object,
-                                           const std::string& name);
 // Appends a query parameter, unless its value is empty.
 void add_parameter(std::string& path, std::string_view name, std::string_view value);
 
@@ -38,8 +37,8 @@ void add_parameter(std::string& path, std::string_view name, std::string_view va
 std::string escape_cell(const std::string& text);
 // Prints the text, if there is any, to standard error.
 void warn_escaped(const std::string& text);
-Exit emit_services(Invocation& in, const google::protobuf::Struct& answer, Look look);
-Exit emit_service_rows(Invocation& in, const google::protobuf::Struct& page,
+Exit emit_services(Invocation& in, const JsonValue& answer, Look look);
+Exit emit_service_rows(Invocation& in, const JsonValue& page,
                        const std::vector<std::string>& headings,
                        const std::vector<std::vector<std::string>>& rows);
 

@@ -16,7 +16,7 @@
 #include "ctl/doctor/diagnosis.h"
 #include "ctl/doctor/in_parallel.h"
 #include "etcd/history.h"
-#include "etcd/transcode/json_cursor.h"
+#include "etcd/transcode/json_value.h"
 #include "etcd/transcode/transcoder.h"
 #include "etcd/ui/members.h"
 
@@ -114,20 +114,6 @@ EndpointProbe probe_endpoint(ClientOptions options, const std::string& endpoint)
   return probe;
 }
 
-void read_relayed_history(std::string_view object, SurveyedMember& member) {
-  transcode::JsonCursor cursor(object);
-  transcode::JsonString name;
-  std::string scratch;
-  if (!cursor.take('{')) return;
-  for (bool first = true; cursor.next_member(first, name);) {
-    transcode::JsonString value;
-    if (!cursor.read_string(value)) return;
-    const std::string text(value.text(scratch));
-    if (name.text(scratch) == "id") member.history_id = std::strtoull(text.c_str(), nullptr, 16);
-    if (name.text(scratch) == "description") member.history = text;
-  }
-}
-
 // The highest commit index among the members that share a log with `member`.
 uint64_t committed_for(const SurveyedMember& member, const std::vector<SurveyedMember>& members) {
   uint64_t committed = 0;
@@ -146,39 +132,29 @@ uint64_t committed_for(const SurveyedMember& member, const std::vector<SurveyedM
   return committed;
 }
 
-// The statuses and histories in the body that etcd/ui/members.h describes.
-std::vector<SurveyedMember> relayed_statuses(std::string_view body) {
-  std::vector<SurveyedMember> statuses;
-  transcode::JsonCursor cursor(body);
-  transcode::JsonString name;
-  std::string scratch;
-  bool first = true;
-  if (!cursor.take('{') || !cursor.next_member(first, name)) return statuses;
-  // A proxy sends the fields in any order.
-  while (name.text(scratch) != "members") {
-    if (!cursor.skip_value(1) || !cursor.next_member(first, name)) return statuses;
-  }
-  if (!cursor.take('[')) return statuses;
-  for (first = true; !cursor.failed() && cursor.next_element(first) && cursor.take('{');) {
-    SurveyedMember& member = statuses.emplace_back();
-    for (bool first_field = true; cursor.next_member(first_field, name);) {
-      const size_t start = cursor.offset();
-      if (!cursor.skip_value(3)) return statuses;
-      if (name.text(scratch) == "history")
-        read_relayed_history(body.substr(start, cursor.offset() - start), member);
-      if (name.text(scratch) != "status") continue;
-      etcdserverpb::StatusResponse status;
-      const Result<std::string> bytes = transcode::Transcoder().json_to_proto(
-          status, body.substr(start, cursor.offset() - start));
-      if (bytes.ok() && status.ParseFromString(*bytes)) member.status = std::move(status);
-    }
-  }
-  return statuses;
+// The entries of the body that etcd/ui/members.h describes.
+std::vector<transcode::JsonValue> relayed_entries(const std::string& body) {
+  const auto page = transcode::JsonValue::parse_object(body);
+  return page.ok() ? (*page)["members"].elements() : std::vector<transcode::JsonValue>();
+}
+
+// Takes the status and the history from an entry, if it is about this member.
+void adopt_relayed(const transcode::JsonValue& entry, SurveyedMember& member) {
+  etcdserverpb::StatusResponse status;
+  const Result<std::string> bytes =
+      transcode::Transcoder().json_to_proto(status, entry["status"].raw());
+  if (!bytes.ok() || !status.ParseFromString(*bytes)) return;
+  if (member.status || status.header().member_id() != member.id) return;
+  member.status = std::move(status);
+  member.history_id = std::strtoull(entry["history"]["id"].text().c_str(), nullptr, 16);
+  member.history = entry["history"]["description"].text();
 }
 
 // Whether the server that sent this body has failed to reach the member.
-bool reports_failure(std::string_view body, const SurveyedMember& member) {
-  return body.find(R"("who":")" + hex(member.id) + '"') != std::string_view::npos;
+bool reports_failure(const std::string& body, const SurveyedMember& member) {
+  return std::ranges::any_of(relayed_entries(body), [&](const auto& entry) {
+    return entry["who"].text() == hex(member.id);
+  });
 }
 
 class Surveyor {
@@ -372,16 +348,8 @@ class Surveyor {
     auto& members = survey_.members;
     if (has_every_status()) return;
     const std::string page = members_page(*survey_.entry);
-    for (const SurveyedMember& relayed : relayed_statuses(page)) {
-      for (SurveyedMember& member : members) {
-        if (member.status || !relayed.status || member.id != relayed.status->header().member_id())
-          continue;
-        member.status = relayed.status;
-        member.history_id = relayed.history_id;
-        member.history = relayed.history;
-      }
-    }
     for (SurveyedMember& member : members) {
+      for (const auto& entry : relayed_entries(page)) adopt_relayed(entry, member);
       if (reports_failure(page, member) && member.error.empty())
         member.error = "the other members cannot reach it";
     }

@@ -17,7 +17,7 @@
 #include "ctl/doctor/metrics_page.h"
 #include "ctl/offline/data_directory.h"
 #include "etcd/errors.h"
-#include "etcd/transcode/json_cursor.h"
+#include "etcd/transcode/json_value.h"
 #include "member/membership/release.h"
 #include "member/options/options.h"
 #include "member/options/version.h"
@@ -38,24 +38,8 @@ std::string short_release(const Release& release) {
 
 // {"cmdline":["etcd","--name=a"],…}: what the process was started with.
 std::vector<std::string> command_line_in(const std::string& variables) {
-  std::vector<std::string> words;
-  transcode::JsonCursor cursor(variables);
-  transcode::JsonString text;
-  std::string scratch;
-  if (!cursor.take('{')) return words;
-  for (bool first = true; cursor.next_member(first, text);) {
-    if (text.text(scratch) != "cmdline" || cursor.peek() != '[') {
-      if (!cursor.skip_value(1)) return {};
-      continue;
-    }
-    cursor.take('[');
-    for (bool first_word = true; cursor.next_element(first_word);) {
-      if (cursor.peek() != '"' || !cursor.read_string(text)) return {};
-      words.emplace_back(text.text(scratch));
-    }
-    return words;
-  }
-  return words;
+  const auto page = transcode::JsonValue::parse_object(variables);
+  return page.ok() ? (*page)["cmdline"].texts() : std::vector<std::string>();
 }
 
 struct MemberState {

@@ -14,8 +14,8 @@
 #include "common/web/answer.h"
 #include "common/web/parameters.h"
 #include "etcd/fields.h"
-#include "etcd/transcode/json_cursor.h"
 #include "etcd/transcode/json_input.h"
+#include "etcd/transcode/json_value.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::gateway {
@@ -84,22 +84,17 @@ bool sets_field(std::string_view message, uint32_t number) {
 // The transcoder skips unknown fields, as etcd does, so a document that was meant as the value
 // would be stored as an empty one. It has validated the values of the known fields.
 Status check_body_fields(const google::protobuf::Descriptor& type, std::string_view json) {
-  transcode::JsonCursor cursor(json);
-  if (cursor.peek() == transcode::JsonCursor::kEnd) return Status();
-  if (cursor.take('{')) {
-    transcode::JsonString quoted;
-    std::string scratch;
-    for (bool first = true; cursor.next_member(first, quoted);) {
-      const std::string_view name = quoted.text(scratch);
-      if (transcode::find_field(type, name) == nullptr) {
-        return invalid_argument(std::string(name) + ": not a field of " + std::string(type.name()) +
-                                "; to store a document, use PUT /v3/key");
-      }
-      if (!cursor.skip_value(1)) break;
-    }
-  }
-  const bool complete = !cursor.failed() && cursor.peek() == transcode::JsonCursor::kEnd;
-  return complete ? Status() : invalid_argument("the body is not one JSON object");
+  if (json.find_first_not_of(" \t\r\n") == std::string_view::npos) return Status();
+  Status unknown;
+  const Status parsed =
+      transcode::JsonValue::visit_object(json, [&](std::string_view name, const auto&) {
+        if (!unknown.ok() || transcode::find_field(type, name) != nullptr) return;
+        unknown =
+            invalid_argument(std::string(name) + ": not a field of " + std::string(type.name()) +
+                             "; to store a document, use PUT /v3/key");
+      });
+  return parsed.ok() || !unknown.ok() ? unknown
+                                      : invalid_argument("the body is not one JSON object");
 }
 
 }  // namespace

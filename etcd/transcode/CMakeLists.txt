@@ -8,6 +8,7 @@ gatehouse_library(etcd_transcode SOURCES
   json_output.cc
   json_splitter.cc
   json_stream.cc
+  json_value.cc
   route_table.cc
   transcoder.cc
   wire_walker.cc

@@ -1,30 +1,22 @@
 #include "etcd/ui/member_urls.h"
 
-#include <google/protobuf/util/json_util.h>
-
 #include <algorithm>
 #include <charconv>
 
-#include "common/codec/proto_struct.h"
+#include "common/codec/json_writer.h"
 #include "common/http/fields.h"
+#include "etcd/transcode/json_value.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::ui {
 namespace {
 
-using google::protobuf::Value;
+using transcode::JsonValue;
 
-const Value& property(const Value& object, const std::string& name) {
-  const auto& fields = object.struct_value().fields();
-  const auto found = fields.find(name);
-  return found == fields.end() ? Value::default_instance() : found->second;
-}
-
-bool describes(const Value& entry, const etcdserverpb::Member& member) {
-  const Value& header = property(property(entry, "status"), "header");
-  if (property(header, "member_id").string_value() == std::to_string(member.id())) return true;
+bool describes(const JsonValue& entry, const etcdserverpb::Member& member) {
+  if (entry["status"]["header"]["member_id"].text() == std::to_string(member.id())) return true;
   // A failure names the member by its hexadecimal ID or by an endpoint.
-  const std::string& who = property(entry, "who").string_value();
+  const std::string who = entry["who"].text();
   char hex[16];
   if (who == std::string(hex, std::to_chars(hex, hex + sizeof hex, member.id(), 16).ptr))
     return true;
@@ -37,24 +29,31 @@ bool describes(const Value& entry, const etcdserverpb::Member& member) {
 
 std::string add_member_urls(const std::string& body, std::string_view member_list) {
   etcdserverpb::MemberListResponse list;
-  google::protobuf::Struct document;
-  if (!list.ParseFromString(std::string(member_list)) ||
-      !google::protobuf::util::JsonStringToMessage(body, &document).ok() ||
-      !document.fields().contains("members")) {
+  const Result<JsonValue> document = JsonValue::parse_object(body);
+  if (!list.ParseFromString(std::string(member_list)) || !document.ok() ||
+      (*document)["members"].is_null()) {
     return body;
   }
-  Value& entries = document.mutable_fields()->at("members");
-  for (Value& entry : *entries.mutable_list_value()->mutable_values()) {
+  codec::JsonWriter json;
+  const auto copy = [&](std::string_view name, const JsonValue& value) {
+    if (name != "members" && name != "id" && name != "name" && name != "url")
+      json.key(name).raw(value.raw());
+  };
+  json.begin_object().key("members").begin_array();
+  for (const JsonValue& entry : (*document)["members"].elements()) {
+    json.begin_object();
+    entry.visit_members(copy);
     for (const etcdserverpb::Member& member : list.members()) {
       if (!describes(entry, member)) continue;
-      auto& fields = *entry.mutable_struct_value()->mutable_fields();
-      fields["id"].set_string_value(std::to_string(member.id()));
-      fields["name"].set_string_value(member.name());
-      if (!member.clienturls().empty()) fields["url"].set_string_value(member.clienturls(0));
+      json.field("id", std::to_string(member.id())).field("name", member.name());
+      if (!member.clienturls().empty()) json.field("url", member.clienturls(0));
+      break;
     }
+    json.end_object();
   }
-  std::string result;
-  return google::protobuf::util::MessageToJsonString(document, &result).ok() ? result : body;
+  json.end_array();
+  document->visit_members(copy);
+  return json.end_object().take();
 }
 
 }  // namespace gatehouse::ui

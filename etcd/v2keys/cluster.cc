@@ -10,7 +10,7 @@
 #include "common/codec/json_string.h"
 #include "common/rpc/typed.h"
 #include "etcd/client/methods.h"
-#include "etcd/transcode/json_cursor.h"
+#include "etcd/transcode/json_value.h"
 #include "etcd/v2keys/conversation.h"
 #include "proto/rpc.pb.h"
 
@@ -64,24 +64,13 @@ std::string member_text(const Member& member) {
 
 // {"peerURLs":["http://10.0.0.10:2380"]}; nothing where it has none, or is no JSON.
 std::vector<std::string> read_peer_urls(std::string_view json) {
-  transcode::JsonCursor cursor(json);
-  transcode::JsonString text;
-  std::string scratch;
+  const auto body = transcode::JsonValue::parse_object(std::string(json));
+  if (!body.ok()) return {};
   std::vector<std::string> urls;
-  cursor.peek();
-  if (!cursor.take('{')) return {};
-  for (bool first = true; cursor.next_member(first, text);) {
-    if (text.text(scratch) != "peerURLs") {
-      cursor.skip_value(1);
-      continue;
-    }
-    if (!cursor.take('[')) return {};
-    for (bool first_url = true; cursor.next_element(first_url);) {
-      if (cursor.peek() != '"' || !cursor.read_string(text)) return {};
-      urls.emplace_back(text.text(scratch));
-    }
+  for (const transcode::JsonValue& url : (*body)["peerURLs"].elements()) {
+    if (!url.is_string()) return {};
+    urls.push_back(url.text());
   }
-  if (cursor.failed()) return {};
   return urls;
 }
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "etcd/transcode/json_cursor.h"
+#include "etcd/transcode/json_value.h"
 
 namespace gatehouse::member {
 
@@ -11,19 +11,9 @@ namespace {
 
 // The text of this name in an object; "" where it has none.
 Result<std::string> text_of(std::string_view json, std::string_view name) {
-  transcode::JsonCursor cursor(json);
-  transcode::JsonString text;
-  std::string scratch;
-  std::string found;
-  if (cursor.take('{')) {
-    for (bool first = true; cursor.next_member(first, text);) {
-      const bool wanted = text.text(scratch) == name && cursor.peek() == '"';
-      if (wanted ? !cursor.read_string(text) : !cursor.skip_value(1)) break;
-      if (wanted) found = text.text(scratch);
-    }
-  }
-  if (cursor.failed()) return cursor.status();
-  return found;
+  const auto object = transcode::JsonValue::parse_object(std::string(json));
+  if (!object.ok()) return object.status();
+  return (*object)[name].text();
 }
 
 }  // namespace

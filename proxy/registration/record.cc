@@ -1,10 +1,9 @@
 #include "proxy/registration/record.h"
 
-#include <google/protobuf/util/json_util.h>
-
 #include "common/base/saved_text.h"
-#include "common/codec/proto_struct.h"
+#include "common/base/utf8.h"
 #include "etcd/transcode/envelope.h"
+#include "etcd/transcode/json_value.h"
 
 namespace gatehouse::registration {
 
@@ -24,15 +23,12 @@ std::string record_value(std::string_view address, std::string_view host_name) {
 }
 
 std::optional<std::string> record_address(std::string_view value) {
-  google::protobuf::Struct record;
-  const auto parsed =
-      google::protobuf::util::JsonStringToMessage(utf8_of_saved_text(value), &record);
-  if (!parsed.ok()) return std::nullopt;
-  const auto address = record.fields().find("Addr");
-  if (address == record.fields().end() || address->second.string_value().empty()) {
+  const auto record = transcode::JsonValue::parse_object(utf8_of_saved_text(value));
+  if (!record.ok()) return std::nullopt;
+  const transcode::JsonValue address = (*record)["Addr"];
+  if (!address.is_string() || address.text().empty() || !is_utf8(address.raw()))
     return std::nullopt;
-  }
-  return address->second.string_value();
+  return address.text();
 }
 
 }  // namespace gatehouse::registration
