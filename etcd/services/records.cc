@@ -2,97 +2,38 @@
 
 #include <utility>
 
-#include "common/base/ascii.h"
 #include "common/base/saved_text.h"
 #include "common/base/trim.h"
 #include "common/codec/json_writer.h"
-#include "etcd/transcode/json_cursor.h"
+#include "etcd/services/live_record.h"
 
 namespace gatehouse::etcd {
 namespace {
 
-// Any client can write records, so a value of an unexpected type is skipped.
-class RecordReader {
- public:
-  explicit RecordReader(std::string_view value) : json_(utf8_of_saved_text(value)) {}
+using transcode::JsonValue;
 
-  // A string or a number, as text.
-  std::string scalar() {
-    const int next = cursor_.peek();
-    transcode::JsonString string;
-    std::string scratch;
-    std::string_view text;
-    if (next == '"') {
-      if (cursor_.read_string(string)) text = string.text(scratch);
-    } else if (next >= '0' && next <= '9') {
-      cursor_.read_number(text);
-    } else {
-      skip();
-    }
-    return std::string(text);
-  }
-
-  // `read` is given each member's name, and must consume its value.
-  template <typename Read>
-  void object(Read read) {
-    if (cursor_.peek() != '{') return skip();
-    cursor_.take('{');
-    transcode::JsonString name;
-    std::string scratch;
-    for (bool first = true; !cursor_.failed() && cursor_.next_member(first, name);) {
-      read(std::string(name.text(scratch)));
-    }
-  }
-
-  template <typename Read>
-  void array(Read read) {
-    if (cursor_.peek() != '[') return skip();
-    cursor_.take('[');
-    for (bool first = true; !cursor_.failed() && cursor_.next_element(first);) read();
-  }
-
-  std::map<std::string, std::string> scalars() {
-    std::map<std::string, std::string> all;
-    object([&](const std::string& name) { all[name] = scalar(); });
-    return all;
-  }
-
-  bool complete() { return !cursor_.failed() && cursor_.peek() == transcode::JsonCursor::kEnd; }
-
- private:
-  void skip() { cursor_.skip_value(2); }
-
-  const std::string json_;
-  transcode::JsonCursor cursor_{json_};
-};
-
-std::string join_host_port(const std::string& host, const std::string& port) {
-  if (host.empty() || port.empty() || port == "0") return host;
-  return (host.find(':') == std::string::npos ? host : '[' + host + ']') + ':' + port;
+std::string join_host_port(const std::string& host, uint16_t port) {
+  if (port == 0) return host;
+  return (host.find(':') == std::string::npos ? host : '[' + host + ']') + ':' +
+         std::to_string(port);
 }
 
-ServiceInstance read_instance(RecordReader& reader, bool live) {
-  ServiceInstance instance;
-  std::map<std::string, std::string> fields;
-  reader.object([&](const std::string& given) {
-    const std::string name = ascii::lower(given);  // SkyDNS ignores case
-    if (name == "tags") {
-      reader.array([&] { instance.tags.push_back(reader.scalar()); });
-    } else if (name == "meta") {
-      instance.meta = reader.scalars();
-    } else if (name == "checks" && !live) {
-      reader.array([&] {
-        auto check = reader.scalars();
-        instance.checks.push_back({check["name"], check["state"], check["reason"]});
-      });
-    } else {
-      fields[name] = reader.scalar();
-    }
-  });
-  instance.address = live ? join_host_port(fields["host"], fields["port"]) : fields["address"];
-  instance.state = live ? "healthy" : fields["state"];
-  instance.reason = live ? "" : fields["reason"];
-  instance.owner = fields["owner"];
+// Null if it is not a JSON object.
+JsonValue record_object(std::string_view value) {
+  const Result<JsonValue> object = JsonValue::parse_object(utf8_of_saved_text(value));
+  return object.ok() ? *object : JsonValue();
+}
+
+ServiceInstance read_instance(const JsonValue& object) {
+  ServiceInstance instance{.address = object["address"].text(),
+                           .state = object["state"].text(),
+                           .reason = object["reason"].text(),
+                           .tags = object["tags"].texts(),
+                           .meta = read_meta(object["meta"])};
+  for (const JsonValue& check : object["checks"].elements()) {
+    instance.checks.push_back(
+        {check["name"].text(), check["state"].text(), check["reason"].text()});
+  }
   return instance;
 }
 
@@ -159,36 +100,33 @@ InstanceId InstanceId::of_path(std::string_view path) {
 }
 
 std::optional<ServiceInstance> parse_live_record(std::string_view value) {
-  RecordReader reader(value);
-  ServiceInstance instance = read_instance(reader, /*live=*/true);
-  if (!reader.complete() || instance.address.empty()) return std::nullopt;
-  return instance;
+  LiveRecord record;
+  const Status status = read_live_record(value, record);
+  if (record.host.empty()) return std::nullopt;
+  return ServiceInstance{
+      .address = join_host_port(record.host, record.port),
+      .state = status.ok() ? "healthy" : "failing",
+      .reason = status.ok() ? "" : "DNS cannot serve this record: " + status.message(),
+      .tags = std::move(record.tags),
+      .meta = std::move(record.meta),
+      .owner = std::move(record.owner)};
 }
 
 std::optional<ServiceInstance> parse_status_record(std::string_view value) {
-  RecordReader reader(value);
-  ServiceInstance status = read_instance(reader, /*live=*/false);
-  if (!reader.complete() || status.state.empty() || status.state == "healthy") return std::nullopt;
+  ServiceInstance status = read_instance(record_object(value));
+  if (status.state.empty() || status.state == "healthy") return std::nullopt;
   return status;
 }
 
 std::optional<HostRecord> parse_host_record(std::string_view value) {
-  RecordReader reader(value);
-  HostRecord host;
-  std::map<std::string, std::string> fields;
-  reader.object([&](const std::string& name) {
-    if (name == "instances") {
-      reader.object([&](const std::string& path) {
-        host.instances[path] = read_instance(reader, /*live=*/false);
-      });
-    } else {
-      fields[name] = reader.scalar();
-    }
+  const JsonValue object = record_object(value);
+  HostRecord host{.host_name = object["host_name"].text(),
+                  .retention_s = object["retention"].integer(),
+                  .lost_at = object["lost_at"].text()};
+  if (host.retention_s <= 0 || host.retention_s > INT32_MAX) return std::nullopt;
+  object["instances"].visit_members([&](std::string_view path, const JsonValue& instance) {
+    host.instances[std::string(path)] = read_instance(instance);
   });
-  host.host_name = fields["host_name"];
-  host.lost_at = fields["lost_at"];
-  host.retention_s = ascii::parse_integer<int32_t>(fields["retention"]).value_or(0);
-  if (!reader.complete() || host.retention_s <= 0) return std::nullopt;
   return host;
 }
 

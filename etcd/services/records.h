@@ -1,9 +1,9 @@
 // The records that describe service instances, and their keys. With the DNS prefix /skydns:
 //
-//   /skydns/local/cluster/db/a          {"host":"10.0.0.1","port":5432,…}         a healthy
-//   instance /skydns-status/local/cluster/db/b   {"state":"failing","address":…,…}         failing
-//   or drained /skydns-hosts/alive/ID              a checksum of the next, on the host's lease
-//   /skydns-hosts/known/ID              {"host_name":…,"instances":{PATH:{…}}}    without a lease
+//   /skydns/local/cluster/db/a          a healthy instance (live_record.h)
+//   /skydns-status/local/cluster/db/b   a failing or drained one: {"state":…,"address":…,…}
+//   /skydns-hosts/alive/ID              a checksum of the next, on the host's lease
+//   /skydns-hosts/known/ID              {"host_name":…,"instances":{PATH:{…}}}, without a lease
 //   /skydns-hosts/lost/ID               the same with "lost_at", on a lease for the retention
 //
 // A host is lost if it has no "alive" key. The first proxy that notices moves its record from
@@ -94,6 +94,7 @@ struct InstanceId {
 };
 
 // Each returns nothing if the value is not a record of its kind. Unknown fields are ignored.
+// A live record that DNS cannot serve is "failing", with the reason.
 std::optional<ServiceInstance> parse_live_record(std::string_view value);
 std::optional<ServiceInstance> parse_status_record(std::string_view value);
 std::optional<HostRecord> parse_host_record(std::string_view value);

@@ -4,8 +4,8 @@ gatehouse_library(proxy_dns_message
   DEPS common_base common_codec)
 gatehouse_library(proxy_dns_records
   SOURCES directory.cc index.cc look_up.cc service.cc vicinity.cc
-  DEPS common_base common_log proxy_dns_message proxy_mirror
-  PRIVATE_DEPS common_codec etcd_transcode)
+  DEPS common_base common_log etcd_live_record proxy_dns_message proxy_mirror
+  PRIVATE_DEPS common_codec)
 
 # Served by UDP and TCP.
 gatehouse_library(proxy_dns

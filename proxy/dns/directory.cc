@@ -243,7 +243,7 @@ Services Directory::find_names_of(const std::string& address) {
   visit_from(index_.addresses(), {prefix, end}, start, [&](const mirror::Entry& item) {
     if (!spend(steps_left_)) return false;
     Found found = parse(*index_.keys().find(item.key().substr(prefix.size())));
-    found.service = {.name = found.own_name(), .ttl_s = found.service.ttl_s};
+    found.service = {{.ttl_s = found.service.ttl_s}, /*address=*/"", found.own_name()};
     if (!found.service.name || index_.zones().around(*found.service.name) == nullptr) return true;
     services.exists = true;
     services.all.push_back(std::move(found));

@@ -352,6 +352,23 @@ TEST(ServiceListing, AnInstanceIsLostOnlyIfNoLiveHostHasIt) {
   EXPECT_THAT(found, ::testing::ElementsAre("lost@a", "unregistered@b", "healthy@"));
 }
 
+TEST(ServiceListing, ARecordIsHealthyOnlyIfDnsServesIt) {
+  std::vector<std::string> hosts = {"a",    "a.", ".",       "..",
+                                    "a..b", ".a", "fd00::1", R"(a","ttl":"30s)"};
+  for (const size_t bytes : {61, 62, 63, 64}) {
+    const std::string label = std::string(63, 'a') + '.';
+    hosts.emplace_back(bytes, 'b');
+    hosts.push_back(std::string(label).append(label).append(label).append(bytes, 'b'));
+  }
+  for (const std::string& host : hosts) {
+    const std::string record = R"({"host":")" + host + R"("})";
+    const Result<dns::Service> served = dns::parse_service(record);
+    const auto listed = etcd::parse_live_record(record).value_or(etcd::ServiceInstance());
+    EXPECT_EQ(listed.state, served.ok() && served->has_host() ? "healthy" : "failing") << record;
+    EXPECT_THAT(listed.reason, HasSubstr(served.status().message()));
+  }
+}
+
 TEST(ServiceListing, ALiveRecordHidesOnlyTheStatusOfItsOwnHost) {
   etcd::ServiceListing listing("/skydns/", {.services = {"db"}});
   for (const char* owner : {"web1.fra", "web1.ams"}) {

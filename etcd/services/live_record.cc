@@ -1,0 +1,85 @@
+#include "etcd/services/live_record.h"
+
+#include <algorithm>
+
+#include "common/base/ascii.h"
+#include "common/base/saved_text.h"
+
+namespace gatehouse::etcd {
+namespace {
+
+using transcode::JsonValue;
+
+// The limits of RFC 1035, which the text of an IP address also meets.
+bool fits_dns(std::string_view host) {
+  if (host.ends_with('.')) host.remove_suffix(1);
+  for (size_t begin = 0; !host.empty() && begin <= host.size();) {
+    const size_t end = std::min(host.find('.', begin), host.size());
+    if (end == begin || end - begin > 63) return false;
+    begin = end + 1;
+  }
+  return host.size() <= 253;
+}
+
+Status read_record_field(std::string_view name, const JsonValue& value, LiveRecord& record) {
+  const auto text = [&](std::string& to) {
+    to = value.text();
+    return value.is_string() ? Status() : invalid_argument(std::string(name) + " is no text");
+  };
+  const auto number = [&]<typename T>(uint64_t max, T& to) {
+    const auto parsed = ascii::parse_integer<uint64_t>(value.text());
+    if (!parsed || *parsed > max) {
+      return invalid_argument(std::string(name) + " must be a number from 0 to " +
+                              std::to_string(max));
+    }
+    if (*parsed != 0) to = static_cast<T>(*parsed);
+    return Status();
+  };
+  if (name == "host") return text(record.host);
+  if (name == "port") return number(UINT16_MAX, record.port);
+  if (name == "priority") return number(UINT16_MAX, record.priority);
+  if (name == "weight") return number(UINT16_MAX, record.weight);
+  if (name == "ttl") return number(INT32_MAX, record.ttl_s);  // RFC 2181, section 8
+  if (name == "text") return text(record.text);
+  if (name == "group") return text(record.group);
+  if (name == "targetstrip") return number(UINT8_MAX, record.target_strip);
+  if (name == "mail") {
+    record.mail = value.is_true();
+    if (!record.mail && !value.is_false()) {
+      return invalid_argument("mail: expected a value of true or false");
+    }
+  }
+  // SkyDNS ignores these, so other types are no error.
+  if (name == "tags") record.tags = value.texts();
+  if (name == "meta") record.meta = read_meta(value);
+  if (name == "owner") record.owner = value.text();
+  return Status();
+}
+
+}  // namespace
+
+std::map<std::string, std::string> read_meta(const JsonValue& object) {
+  std::map<std::string, std::string> meta;
+  object.visit_members([&](std::string_view name, const JsonValue& value) {
+    if (value.is_string() || value.is_number()) meta[std::string(name)] = value.text();
+  });
+  return meta;
+}
+
+Status read_live_record(std::string_view value, LiveRecord& record) {
+  Status invalid;
+  Status parsed = JsonValue::visit_object(
+      utf8_of_saved_text(value), [&](std::string_view name, const JsonValue& field) {
+        if (field.is_null()) return;
+        const Status status = read_record_field(ascii::lower(name), field, record);
+        if (invalid.ok() && !status.ok()) invalid = status;
+      });
+  if (!parsed.ok()) {
+    record = {};
+    return parsed;
+  }
+  if (fits_dns(record.host)) return invalid;
+  return invalid_argument("host is neither an IP address nor a name");
+}
+
+}  // namespace gatehouse::etcd
