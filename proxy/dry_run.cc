@@ -9,9 +9,9 @@
 
 #include "common/env/disk_file_system.h"
 #include "common/loop/event_loop.h"
+#include "proxy/agent/templates/input_feed.h"
+#include "proxy/agent/templates/nested_instances.h"
 #include "proxy/settings.h"
-#include "proxy/templates/input_feed.h"
-#include "proxy/templates/nested_instances.h"
 
 namespace gatehouse::proxy {
 namespace {
@@ -94,9 +94,9 @@ Status print_template(const templates::TemplateDeclaration& declared, const temp
 }  // namespace
 
 int dry_run_templates(Options options) {
-  local_services::Sources sources = service_sources(options);
+  agent::Sources sources = service_sources(options);
   sources.dry_run = true;
-  const local_services::Declared declared = local_services::read_declared(sources);
+  const agent::Declared declared = agent::read_declared(sources);
   for (const std::string& error : declared.rejected) print_diagnostic(error);
   const Result<TemplateList> selected =
       select_templates(declared.templates, options.dry_run_template);

@@ -55,7 +55,7 @@ Status Lifecycle::prepare(const std::function<Status()>& listen) {
 void Lifecycle::serve() {
   parts_.inheritance.sockets.take_over();
   resume_duties(inherited_duties_);
-  parts_.process.catalog->open([this](local_services::Declared declared) {
+  parts_.process.catalog->open([this](agent::Declared declared) {
     declared_ = std::move(declared);
     declare();
   });

@@ -76,7 +76,7 @@ class Lifecycle final : private upgrade::Upgrader::Host {
   State state_ = State::kServing;
   bool owns_service_ = false;  // the service manager takes this process for the main one
   bool on_duty_ = false;       // it maintains the host's services and templates
-  std::optional<local_services::Declared> declared_;
+  std::optional<agent::Declared> declared_;
   std::string inherited_duties_;
   size_t pending_steps_ = 0;
   uint64_t drain_after_grace_ms_ = 0;

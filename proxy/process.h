@@ -15,9 +15,9 @@
 #include "common/web/browsers.h"
 #include "etcd/transcode/transcoder.h"
 #include "etcd/usage/audit_log.h"
+#include "proxy/agent/declarations/catalog.h"
 #include "proxy/debug_pages.h"
 #include "proxy/limits/client_limits.h"
-#include "proxy/local_services/catalog.h"
 
 namespace gatehouse::proxy {
 
@@ -31,7 +31,7 @@ struct Process {
   debug::Pages pages{debug_pages()};
   const transcode::Transcoder transcoder;
   std::optional<limits::ClientLimits> client_limits;  // where there are any
-  std::optional<local_services::Catalog> catalog;     // there before the first request
+  std::optional<agent::Catalog> catalog;              // there before the first request
   env::BackgroundThreads background;                  // converts large REST responses
   web::BrowserRules browsers;
   rpc::HealthService health;

@@ -12,9 +12,9 @@
 #include "etcd/lasting_methods.h"
 #include "etcd/rpcs.h"
 #include "etcd/services/handler.h"
+#include "proxy/agent/api.h"
 #include "proxy/dns/service_list.h"
 #include "proxy/key_space/confined.h"
-#include "proxy/local_services/api.h"
 #include "proxy/services/write.h"
 
 namespace gatehouse::proxy {
@@ -251,10 +251,10 @@ void Route::end_waiting_calls() {
 void Route::begin_registration(const std::string& inherited) {
   if (options_.local_services) {
     const bool first = std::exchange(agent_, nullptr) == nullptr;
-    const std::optional<local_services::Catalog>& catalog = shared_.process.catalog;
-    agent_ = std::make_unique<local_services::Agent>(loop_, upstream_, *options_.local_services,
-                                                     shared_.registry, shared_.logger,
-                                                     catalog ? &catalog->heartbeats() : nullptr);
+    const std::optional<agent::Catalog>& catalog = shared_.process.catalog;
+    agent_ =
+        std::make_unique<agent::Agent>(loop_, upstream_, *options_.local_services, shared_.registry,
+                                       shared_.logger, catalog ? &catalog->heartbeats() : nullptr);
     agent_->take_over(inherited);
     if (first) {
       sources_.push_back(
@@ -270,7 +270,7 @@ void Route::begin_registration(const std::string& inherited) {
                                                                shared_.logger);
 }
 
-void Route::declare(const local_services::Declared& declared) {
+void Route::declare(const agent::Declared& declared) {
   agent_->declare(declared);
   if (!templates_ && !declared.templates.empty()) {
     const auto& records = options_.local_services->services;
@@ -319,10 +319,10 @@ std::unique_ptr<http::StreamHandler> Route::start_service_list(http::ServerStrea
 }
 std::unique_ptr<http::StreamHandler> Route::start_local_services(http::ServerStream& stream) {
   if (!options_.local_services) return nullptr;
-  return local_services::start_api(
-      stream, {loop_, local(), *shared_.process.catalog, options_.service_prefix,
-               options_.local_services->services.domain,
-               options_.local_services->services.lease.lifetime_ms()});
+  return agent::start_api(stream,
+                          {loop_, local(), *shared_.process.catalog, options_.service_prefix,
+                           options_.local_services->services.domain,
+                           options_.local_services->services.lease.lifetime_ms()});
 }
 
 net::Dialer& Route::dialer_for(const std::string& address, net::TcpDialer& over_tls) {

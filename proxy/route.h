@@ -28,11 +28,12 @@
 #include "etcd/v2keys/expiry.h"
 #include "etcd/v2keys/service.h"
 #include "proxy/admin/admin.h"
+#include "proxy/agent/agent.h"
+#include "proxy/agent/templates/templates.h"
 #include "proxy/call_log.h"
 #include "proxy/dns/server.h"
 #include "proxy/identity/voucher.h"
 #include "proxy/key_space/key_space.h"
-#include "proxy/local_services/agent.h"
 #include "proxy/locks/certificate_locks.h"
 #include "proxy/mirror/keeper.h"
 #include "proxy/process.h"
@@ -40,7 +41,6 @@
 #include "proxy/registration/roster.h"
 #include "proxy/rest/targets.h"
 #include "proxy/services/services.h"
-#include "proxy/templates/templates.h"
 #include "proxy/upstream/account.h"
 #include "proxy/upstream/member_sync.h"
 #include "proxy/upstream/shared_probes.h"
@@ -69,7 +69,7 @@ struct RouteOptions {
   bool ends_v2_nodes = false;            // one loop of several does
   std::string service_prefix;            // of DNS's keys as clients see them
   std::optional<registration::Registration::Options> registration;  // of the loop that registers
-  std::optional<local_services::AgentOptions> local_services;       // of the route without a name
+  std::optional<agent::AgentOptions> local_services;                // of the route without a name
 };
 
 // What the loops have in common of one route. Outlives them.
@@ -143,7 +143,7 @@ class Route {
   std::string hand_over_registration();
   void withdraw_registration(UniqueFunction<void()> done);
   // The services and templates of this host, after begin_registration().
-  void declare(const local_services::Declared& declared);
+  void declare(const agent::Declared& declared);
 
   // Answers DNS from now on, until it is destroyed. Once, on one loop of several.
   Result<net::Address> listen_for_dns(const net::Address& address, dns::Zones zones);
@@ -198,7 +198,7 @@ class Route {
   std::unique_ptr<upstream::MemberSync> member_sync_;
   std::unique_ptr<templates::PrefixSet> roster_;
   std::unique_ptr<registration::Registration> registration_;
-  std::unique_ptr<local_services::Agent> agent_;  // of the loop that registers
+  std::unique_ptr<agent::Agent> agent_;  // of the loop that registers
   bool agent_withdrawn_ = false;
   std::optional<templates::Templates> templates_;  // from the first one on
   std::unique_ptr<dns::Server> dns_;

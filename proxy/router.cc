@@ -136,7 +136,7 @@ void Router::begin_registration(const std::string& inherited) {
 }
 
 // A package's directory of services is no reason to need a cluster; services in it are.
-void Router::declare(const local_services::Declared& declared) {
+void Router::declare(const agent::Declared& declared) {
   if (others_ != nullptr) return others_->declare(declared);
   LOG_ERROR(process_.logger, "services of this host are not registered: that needs --endpoints",
             {"services", declared.services.size()}, {"templates", declared.templates.size()});

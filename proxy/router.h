@@ -69,7 +69,7 @@ class Router {
   std::string hand_over_registration() { return others_ ? others_->hand_over_registration() : ""; }
   dns::Server* dns_server() { return others_ ? others_->dns_server() : nullptr; }
   void withdraw_registration(UniqueFunction<void()> done);
-  void declare(const local_services::Declared& declared);
+  void declare(const agent::Declared& declared);
   // As the route without a name, which there is.
   Result<net::Address> listen_for_dns(const net::Address& address, dns::Zones zones) {
     return others_->listen_for_dns(address, std::move(zones));

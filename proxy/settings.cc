@@ -161,7 +161,7 @@ registration::Registration::Options registration_options(const Options& options)
   return {options.resolver_prefix, options.advertise_client_url, host_name, options.resolver_ttl_s};
 }
 
-local_services::AgentOptions agent_options(const Options& options) {
+agent::AgentOptions agent_options(const Options& options) {
   std::error_code ignored;
   return {.services = {.prefix = dns_zones(options).prefix,
                        .domain = options.services_domain,

@@ -1,5 +1,5 @@
 // service add, list, drain, resume, remove, pass, fail: the services of this host, by the local API
-// of its proxy (proxy/local_services/api.h).
+// of its proxy (proxy/agent/api.h).
 #include <algorithm>
 #include <cctype>
 #include <chrono>

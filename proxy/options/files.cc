@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "common/tls/faults.h"
-#include "proxy/templates/render.h"
+#include "proxy/agent/templates/render.h"
 
 namespace gatehouse::proxy {
 
@@ -55,7 +55,7 @@ void check_files(const Options& options, config::Mistakes* mistakes) {
     mistakes->add(fault.field == "ca_file" ? "cacert" : key ? "key" : "cert", fault.status);
   }
   for (std::string& mistake :
-       local_services::find_mistakes(service_sources(options), templates::check_source)) {
+       agent::find_mistakes(service_sources(options), templates::check_source)) {
     mistakes->add("", std::move(mistake));
   }
   for (const Options::Route& route : options.routes) {

@@ -12,7 +12,7 @@
 #include "common/config/mistakes.h"
 #include "common/env/resource_limits.h"
 #include "common/otlp/options.h"
-#include "proxy/local_services/declaration.h"
+#include "proxy/agent/declarations/declaration.h"
 #include "proxy/options/table.h"
 #include "proxy/options/translation.h"
 
@@ -488,9 +488,8 @@ class Translator {
         std::chrono::duration_cast<std::chrono::seconds>(settings_.duration("services-retention"));
     options_.services_address = settings_.string("services-address");
     if (!options_.services_address.empty()) {
-      wrong(
-          "services-address",
-          local_services::check_host(options_.services_address).with_context("--services-address"));
+      wrong("services-address",
+            agent::check_host(options_.services_address).with_context("--services-address"));
     }
   }
 
@@ -578,7 +577,7 @@ Options translate(const Settings& settings, config::Mistakes* mistakes) {
   return Translator(settings, mistakes).run();
 }
 
-local_services::Sources service_sources(const Options& options) {
+agent::Sources service_sources(const Options& options) {
   char host_name[HOST_NAME_MAX + 1] = {};
   gethostname(host_name, HOST_NAME_MAX);
   return {options.config_file, options.services_dir, host_name};

@@ -25,9 +25,9 @@
 #include "common/tls/options.h"
 #include "common/web/browsers.h"
 #include "etcd/usage/audit_options.h"
+#include "proxy/agent/declarations/declared_files.h"
 #include "proxy/dns/zones.h"
 #include "proxy/limits/client_limits.h"
-#include "proxy/local_services/declared_files.h"
 #include "proxy/upstream/picker.h"
 
 namespace gatehouse::proxy {
@@ -155,7 +155,7 @@ struct Options : Destination {
 };
 
 // Where services of this host are declared.
-local_services::Sources service_sources(const Options& options);
+agent::Sources service_sources(const Options& options);
 
 // A host as it is compared: in lower case, without the dot that may end it.
 std::string canonical_host(std::string_view host);

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "common/base/check.h"
-#include "proxy/templates/sighting.h"
+#include "proxy/agent/templates/sighting.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace gatehouse::templates;

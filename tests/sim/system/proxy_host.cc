@@ -5,20 +5,20 @@
 #include <set>
 #include <utility>
 
-#include "proxy/local_services/record.h"
+#include "proxy/agent/declarations/record.h"
+#include "proxy/agent/templates/render.h"
 #include "proxy/node.h"
-#include "proxy/templates/render.h"
 
 namespace gatehouse::system_sim {
 namespace {
 
-local_services::Declaration service_of(const ProxyHost& host, uint16_t port) {
-  local_services::Declaration service;
+agent::Declaration service_of(const ProxyHost& host, uint16_t port) {
+  agent::Declaration service;
   service.name = "web";
   service.instance = host.name();
   service.address = ip_of(host.host());
   service.port = port;
-  service.checks.front().kind = local_services::CheckOptions::Kind::kNone;
+  service.checks.front().kind = agent::CheckOptions::Kind::kNone;
   return service;
 }
 
@@ -64,7 +64,7 @@ struct ProxyHost::Process {
   }
 
   void declare() {
-    local_services::Declared declared{.services = {service_of(machine, machine.service_port_)}};
+    agent::Declared declared{.services = {service_of(machine, machine.service_port_)}};
     if (responder != nullptr) {
       declared.templates.push_back(
           {.destination = machine.name(),
@@ -84,14 +84,14 @@ struct ProxyHost::Process {
   proxy::Node* node = nullptr;
   env::Executor* dns_loop = nullptr;
   dns::Responder* responder = nullptr;
-  local_services::DeclaredFiles::OnChange on_declared;
+  agent::DeclaredFiles::OnChange on_declared;
 };
 
 ProxyHost::ProxyHost(Kernel& kernel, HostId host, Flags flags)
     : kernel_(kernel), host_(host), flags_(std::move(flags)), logger_(kernel.logger_for(name())) {}
 
 void ProxyHost::follow_declarations(env::Executor& main_loop,
-                                    local_services::DeclaredFiles::OnChange on_change) {
+                                    agent::DeclaredFiles::OnChange on_change) {
   Process* const process = std::exchange(Process::starting, nullptr);
   CHECK(process != nullptr && &process->loop == &main_loop);
   process->on_declared = std::move(on_change);
@@ -171,7 +171,7 @@ void ProxyHost::change_service() {
 std::string ProxyHost::service_key() const { return "/skydns/local/cluster/web/" + name(); }
 
 std::string ProxyHost::service_value() const {
-  return local_services::record_value(service_of(*this, service_port_), ip_of(host_));
+  return agent::record_value(service_of(*this, service_port_), ip_of(host_));
 }
 
 }  // namespace gatehouse::system_sim

@@ -12,7 +12,7 @@
 
 #include "common/log/log.h"
 #include "common/sim/file_system.h"
-#include "proxy/local_services/declared_files.h"
+#include "proxy/agent/declarations/declared_files.h"
 #include "tests/sim/system/kernel.h"
 #include "tests/sim/system/program.h"
 
@@ -33,7 +33,7 @@ class ProxyHost {
 
   // Replaces the service files of the process with this main loop (seams.cc).
   static void follow_declarations(env::Executor& main_loop,
-                                  local_services::DeclaredFiles::OnChange on_change);
+                                  agent::DeclaredFiles::OnChange on_change);
   // Replaces the DNS sockets of the process that is starting.
   static void serve_dns(env::Executor& loop, dns::Responder& responder);
   // Replaces the files of a template.

@@ -15,9 +15,9 @@
 #include "common/net/tcp_dialer.h"
 #include "member/auth/password.h"
 #include "member/replica/storage.h"
+#include "proxy/agent/declarations/catalog.h"
+#include "proxy/agent/templates/templates.h"
 #include "proxy/dns/server.h"
-#include "proxy/local_services/catalog.h"
-#include "proxy/templates/templates.h"
 #include "proxy/upgrade/upgrader.h"
 #include "tests/sim/system/kernel.h"
 #include "tests/sim/system/proxy_host.h"
@@ -133,7 +133,7 @@ Status env::notify_supervisor(std::string_view) { return Status(); }
 
 void upgrade::Upgrader::open() {}
 
-void local_services::Catalog::open(DeclaredFiles::OnChange on_change) {
+void agent::Catalog::open(DeclaredFiles::OnChange on_change) {
   on_change_ = on_change;
   system_sim::ProxyHost::follow_declarations(executor_, std::move(on_change));
 }

@@ -1,0 +1,188 @@
+#include "proxy/agent/checks/check.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "common/base/check.h"
+#include "common/env/entropy.h"
+#include "common/httpio/one_request.h"
+#include "common/net/address.h"
+#include "common/rpc/subchannel.h"
+#include "common/rpc/typed.h"
+#include "proto/health.pb.h"
+#include "proxy/agent/checks/bare_line_feeds.h"
+
+namespace gatehouse::agent {
+
+namespace {
+
+constexpr size_t kMaxWordsBytes = 200;  // of an answer's text
+
+class TcpCheck final : public Check {
+ public:
+  TcpCheck(env::Executor& executor, net::Dialer& dialer, const CheckOptions& options,
+           const std::string& address, CheckDone done)
+      : done_(std::move(done)), timer_(executor, [this, address] {
+          dial_.reset();
+          finish(unavailable("dial " + address + ": no connection in time"));
+        }) {
+    timer_.arm(options.timeout_ms);
+    // A stream that comes is closed with the result.
+    dial_ = dialer.dial(address, [this](Result<std::unique_ptr<env::ByteStream>> stream) {
+      timer_.cancel();
+      finish(stream.ok() ? Status() : stream.status());
+    });
+  }
+
+ private:
+  void finish(const Status& status) {
+    CheckDone done = std::move(done_);
+    done(status);
+  }
+
+  CheckDone done_;
+  env::Timer timer_;
+  std::unique_ptr<net::Dial> dial_;
+};
+
+// The first line, as far as it fits a log.
+std::string first_words(std::string_view body) {
+  return std::string(body.substr(0, std::min(body.find_first_of("\r\n"), kMaxWordsBytes)));
+}
+
+// The Host header, or else the TLS server name. "": the address.
+std::string virtual_host(const CheckOptions& options, const std::string& address) {
+  for (const auto& [name, value] : options.headers) {
+    if (name == "host") return value;
+  }
+  const Result<net::Address> parsed = net::parse_address(address);
+  if (!options.tls || options.tls->server_name.empty() || !parsed.ok()) return "";
+  return net::Address{.host = options.tls->server_name, .port = parsed->port}.to_string();
+}
+
+httpio::OneRequest::Content check_request(const CheckOptions& options, const std::string& address) {
+  httpio::OneRequest::Content request{.path = options.path};
+  if (const std::string host = virtual_host(options, address); !host.empty()) {
+    request.headers.add("host", host);
+  }
+  for (const auto& [name, value] : options.headers) {
+    if (name != "host") request.headers.add(name, value);
+  }
+  return request;
+}
+
+class HttpCheck final : public Check {
+ public:
+  HttpCheck(env::Executor& executor, net::Dialer& dialer, const CheckOptions& options,
+            const std::string& address, CheckDone done)
+      : dialer_(dialer),
+        request_(executor, dialer_, address, check_request(options, address), options.timeout_ms,
+                 [address, expected = options.statuses,
+                  done = std::move(done)](const Result<httpio::Response>& response) mutable {
+                   CheckDone last = std::move(done);
+                   last(verdict(address, expected, response));
+                 }) {}
+
+ private:
+  static Status verdict(const std::string& address,
+                        const std::vector<std::pair<int, int>>& expected,
+                        const Result<httpio::Response>& response) {
+    if (!response.ok()) return response.status();
+    for (const auto& [low, high] : expected) {
+      if (response->status >= low && response->status <= high) return Status();
+    }
+    const std::string words = first_words(response->body);
+    return unavailable(address + ": HTTP " + std::to_string(response->status) +
+                       (words.empty() ? "" : ": " + words));
+  }
+
+  BareLineFeeds dialer_;
+  httpio::OneRequest request_;
+};
+
+// By gRPC's health checking protocol, on a connection of its own.
+class GrpcCheck final : public Check {
+ public:
+  GrpcCheck(env::Executor& executor, net::Dialer& dialer, const CheckOptions& options,
+            const std::string& address, CheckDone done)
+      : channel_(executor, dialer, entropy_, address,
+                 {.authority = virtual_host(options, address), .tls = options.tls.has_value()}),
+        // Not from within the call's callback, where the channel must not be destroyed.
+        timer_(executor, [this, done = std::move(done)]() mutable { done(Status(verdict_)); }) {
+    grpc::health::v1::HealthCheckRequest request;
+    request.set_service(options.path);
+    rpc::CallOptions call{.deadline_ms = executor.now_ms() + options.timeout_ms,
+                          .max_receive_bytes = 4096};
+    for (const auto& [name, value] : options.headers) {
+      if (name != "host") call.metadata.emplace_back(name, value);
+    }
+    call_ = rpc::call_unary_typed<Response>(
+        channel_, "/grpc.health.v1.Health/Check", call, request,
+        [this, address](const rpc::CallResult& result, const Response& response) {
+          if (!result.status.ok()) {
+            verdict_ = unavailable(address + ": gRPC: " + first_words(result.status.message()));
+          } else if (response.status() != Response::SERVING) {
+            verdict_ =
+                unavailable(address + ": gRPC: " + Response::ServingStatus_Name(response.status()));
+          }
+          timer_.arm(0);
+        });
+  }
+
+ private:
+  using Response = grpc::health::v1::HealthCheckResponse;
+
+  env::SystemEntropy entropy_;
+  rpc::Subchannel channel_;
+  Status verdict_;
+  env::Timer timer_;
+  std::unique_ptr<rpc::ClientCall> call_;
+};
+
+class ExecCheck final : public Check {
+ public:
+  ExecCheck(env::CommandRunner& commands, const CheckOptions& options, CheckDone done)
+      : command_(commands.run(options.command, options.timeout_ms, std::move(done))) {}
+
+ private:
+  const std::unique_ptr<env::RunningCommand> command_;
+};
+
+class NoCheck final : public Check {
+ public:
+  NoCheck(env::Executor& executor, CheckDone done)
+      : timer_(executor, [done = std::move(done)]() mutable {
+          CheckDone last = std::move(done);
+          last(Status());
+        }) {
+    timer_.arm(0);
+  }
+
+ private:
+  env::Timer timer_;
+};
+
+}  // namespace
+
+std::unique_ptr<Check> begin_check(env::Executor& executor, net::Dialer& dialer,
+                                   env::CommandRunner& commands, const CheckOptions& options,
+                                   const std::string& address, CheckDone done) {
+  CHECK(options.kind != CheckOptions::Kind::kTtl);
+  switch (options.kind) {
+    case CheckOptions::Kind::kTtl:
+    case CheckOptions::Kind::kNone:
+      break;
+    case CheckOptions::Kind::kTcp:
+      return std::make_unique<TcpCheck>(executor, dialer, options, address, std::move(done));
+    case CheckOptions::Kind::kHttp:
+      return std::make_unique<HttpCheck>(executor, dialer, options, address, std::move(done));
+    case CheckOptions::Kind::kGrpc:
+      return std::make_unique<GrpcCheck>(executor, dialer, options, address, std::move(done));
+    case CheckOptions::Kind::kExec:
+      return std::make_unique<ExecCheck>(commands, options, std::move(done));
+  }
+  return std::make_unique<NoCheck>(executor, std::move(done));
+}
+
+}  // namespace gatehouse::agent

@@ -1,0 +1,269 @@
+#include "proxy/agent/declarations/check_options.h"
+
+#include <algorithm>
+#include <initializer_list>
+#include <optional>
+#include <string_view>
+
+#include "common/base/ascii.h"
+#include "common/base/trim.h"
+#include "common/http/fields.h"
+#include "proxy/agent/declarations/fields.h"
+#include "proxy/dns/name.h"
+
+namespace gatehouse::agent {
+namespace {
+
+using CheckKind = CheckOptions::Kind;
+
+constexpr const char* kKindFields[] = {"http", "https", "grpc", "exec", "ttl"};
+constexpr size_t kMaxChecks = 16;
+constexpr uint64_t kTtlPollMs = 250;
+
+Status check_request_path(const config::Value& value) {
+  const std::string& text = std::get<std::string>(value);
+  const auto visible = [](char c) { return c > ' ' && c < '\x7f'; };
+  if (text.starts_with('/') && std::all_of(text.begin(), text.end(), visible)) return Status();
+  return invalid_argument("must be a path that begins with '/', without spaces");
+}
+
+// 0 if it is not an HTTP status.
+int parse_http_status(std::string_view text) {
+  const int status = ascii::parse_integer<int>(text).value_or(0);
+  return status >= 200 && status <= 599 ? status : 0;
+}
+
+class CheckReader {
+ public:
+  CheckReader(const config::Settings& entry, std::string prefix)
+      : entry_(entry), prefix_(std::move(prefix)) {}
+
+  // `word` is the kind in "check: http", and applies if no field names one.
+  Result<CheckOptions> read(std::string word) {
+    size_t kinds = 0;
+    for (const char* kind : kKindFields) {
+      if (!given(kind)) continue;
+      word = kind;
+      ++kinds;
+    }
+    if (kinds > 1) {
+      return invalid_argument(
+          "a check has one of http, https, grpc, exec and ttl; list several under \"checks:\"");
+    }
+    if (kinds == 0) {
+      word = kind_without_value().value_or(word);
+      if (word == "exec") return invalid_argument("exec needs a command, such as [pg_isready, -q]");
+      if (word == "ttl") return invalid_argument("ttl needs a duration, such as 30s");
+    }
+    check_.name = text("name");
+    check_.address = text("address");
+    check_.port = static_cast<uint16_t>(entry_.uint32(prefix_ + "port"));
+    check_.interval_ms = whole_ms(entry_.duration(prefix_ + "interval"));
+    check_.timeout_ms = whole_ms(entry_.duration(prefix_ + "timeout"));
+    check_.rise = entry_.uint32(prefix_ + "rise");
+    check_.fall = entry_.uint32(prefix_ + "fall");
+    read_kind(word);
+    GATEHOUSE_RETURN_IF_ERROR(reject_unused_fields(word == "https"));
+    GATEHOUSE_RETURN_IF_ERROR(read_tls(word == "https"));
+    GATEHOUSE_RETURN_IF_ERROR(read_headers());
+    GATEHOUSE_RETURN_IF_ERROR(read_statuses());
+    return std::move(check_);
+  }
+
+ private:
+  bool given(const std::string& name) const { return entry_.is_set(prefix_ + name); }
+  const std::string& text(const std::string& name) const { return entry_.string(prefix_ + name); }
+
+  // "grpc:" alone names the kind. Several such fields are a serializer's nulls, and name none.
+  std::optional<std::string> kind_without_value() const {
+    std::optional<std::string> found;
+    for (const char* kind : kKindFields) {
+      if (!given(std::string(kind) + ':')) continue;
+      if (found) return std::nullopt;
+      found = kind;
+    }
+    return found;
+  }
+
+  void read_kind(const std::string& word) {
+    if (word == "http" || word == "https") {
+      check_.kind = CheckKind::kHttp;
+      check_.path = given(word) ? text(word) : "/";
+    } else if (word == "grpc") {
+      check_.kind = CheckKind::kGrpc;
+      check_.path = text(word);
+    } else if (word == "exec") {
+      check_.kind = CheckKind::kExec;
+      check_.command = entry_.list(prefix_ + word);
+    } else if (word == "ttl") {
+      check_.kind = CheckKind::kTtl;
+      check_.ttl_ms = whole_ms(entry_.duration(prefix_ + word));
+      check_.interval_ms = kTtlPollMs;
+      check_.rise = check_.fall = 1;
+    } else if (word == "none") {
+      check_.kind = CheckKind::kNone;
+    }
+  }
+
+  Status only_if(bool applies, std::initializer_list<const char*> names, const char* why) const {
+    for (const char* name : names) {
+      if (!applies && given(name)) return invalid_argument(prefix_ + name + ' ' + why);
+    }
+    return Status();
+  }
+
+  // An ignored field would leave the operator believing that it is checked.
+  Status reject_unused_fields(bool https) const {
+    const CheckKind kind = check_.kind;
+    const bool tls = entry_.boolean(prefix_ + "tls");
+    GATEHOUSE_RETURN_IF_ERROR(only_if(kind == CheckKind::kHttp, {"status"}, "needs http or https"));
+    GATEHOUSE_RETURN_IF_ERROR(only_if(kind == CheckKind::kHttp || kind == CheckKind::kGrpc,
+                                      {"headers"}, "needs http, https or grpc"));
+    GATEHOUSE_RETURN_IF_ERROR(only_if(check_.connects(), {"address", "port", "tls"},
+                                      "does not apply to exec and ttl checks"));
+    GATEHOUSE_RETURN_IF_ERROR(only_if(tls || !https, {"tls"}, "cannot be false with https"));
+    GATEHOUSE_RETURN_IF_ERROR(only_if(
+        tls || https, {"ca-file", "cert-file", "key-file", "server-name", "insecure-skip-verify"},
+        "needs https or \"tls: true\""));
+    return only_if(kind != CheckKind::kTtl, {"interval", "timeout", "rise", "fall"},
+                   "does not apply to a ttl check");
+  }
+
+  Status read_tls(bool https) {
+    if (!https && !entry_.boolean(prefix_ + "tls")) return Status();
+    check_.tls = {.ca_file = text("ca-file"),
+                  .cert_file = text("cert-file"),
+                  .key_file = text("key-file"),
+                  .server_name = text("server-name"),
+                  .skip_verify = entry_.boolean(prefix_ + "insecure-skip-verify")};
+    if (given("cert-file") == given("key-file")) return Status();
+    return invalid_argument("cert-file and key-file must be set together");
+  }
+
+  // Errors do not quote values, which may be credentials.
+  Status read_headers() {
+    for (const std::string_view line : entry_.list(prefix_ + "headers")) {
+      const size_t colon = line.find(':');
+      std::string name = dns::fold(trim(line.substr(0, colon)));
+      if (colon == std::string_view::npos || !http::is_token(name)) {
+        return invalid_argument("headers: expected NAME: VALUE, without spaces in the name");
+      }
+      const std::string_view value = trim(line.substr(colon + 1));
+      const char lowest = name == "host" ? '!' : ' ';
+      if (std::any_of(value.begin(), value.end(), [&](char c) { return c < lowest || c > '~'; })) {
+        return invalid_argument("headers: the value of " + name + " has an invalid character");
+      }
+      const bool grpc_own = name.starts_with("grpc-") || name == "content-type" || name == "te";
+      if (http::is_connection_specific(name) || name == "content-length" ||
+          (check_.kind == CheckKind::kGrpc && grpc_own)) {
+        return invalid_argument("headers: " + name + " is set by the proxy; remove it");
+      }
+      check_.headers.emplace_back(std::move(name), value);
+    }
+    return Status();
+  }
+
+  Status read_statuses() {
+    const std::vector<std::string>& ranges = entry_.list(prefix_ + "status");
+    if (!ranges.empty()) check_.statuses.clear();
+    for (const std::string_view range : ranges) {
+      const size_t dash = range.find('-');
+      const int low = parse_http_status(trim(range.substr(0, dash)));
+      const int high =
+          dash == std::string_view::npos ? low : parse_http_status(trim(range.substr(dash + 1)));
+      if (low == 0 || high < low) {
+        return invalid_argument("status: \"" + std::string(range) +
+                                "\" is not a code from 200 to 599 or a range such as 200-299");
+      }
+      check_.statuses.emplace_back(low, high);
+    }
+    return Status();
+  }
+
+  const config::Settings& entry_;
+  const std::string prefix_;
+  CheckOptions check_;
+};
+
+Result<std::vector<CheckOptions>> read_check_list(const config::Settings& service) {
+  std::vector<CheckOptions> checks;
+  if (service.items().empty()) {
+    Result<CheckOptions> check = CheckReader(service, "check.").read(service.string("check"));
+    if (!check.ok()) return check.status();
+    checks.push_back(*std::move(check));
+    return checks;
+  }
+  for (const auto& [field, value] : service.effective(/*only_set=*/true)) {
+    if (field.starts_with("check") && !field.ends_with(':'))
+      return invalid_argument("set either check or checks, not both");
+  }
+  for (const config::Settings& item : service.items()) {
+    const std::string place = "checks[" + std::to_string(checks.size()) + ']';
+    Result<CheckOptions> check = CheckReader(item, "").read("tcp");
+    if (!check.ok()) return check.status().with_context(place);
+    if (check->name.empty()) check->name = place;
+    checks.push_back(*std::move(check));
+  }
+  return checks;
+}
+
+}  // namespace
+
+tls::ClientOptions CheckTls::client_options() const {
+  return {.ca_file = ca_file,
+          .cert_file = cert_file,
+          .key_file = key_file,
+          .insecure_skip_verify = skip_verify};
+}
+
+std::vector<config::Option> check_fields(const std::string& prefix) {
+  using config::Type;
+  const auto count = check_number<1, 100>;
+  std::vector<config::Option> fields = {
+      {.name = "name", .validate = check_short_text},
+      {.name = "http", .validate = check_request_path},
+      {.name = "https", .validate = check_request_path},
+      {.name = "grpc", .validate = check_short_text},
+      {.name = "exec", .type = Type::kList, .validate = check_command},
+      {.name = "ttl", .type = Type::kDuration, .validate = check_pause},
+      {.name = "address", .validate = check_host_field},
+      {.name = "port", .type = Type::kUint32, .validate = check_number<1, UINT16_MAX>},
+      {.name = "headers", .type = Type::kList, .verbatim = true},
+      {.name = "status", .type = Type::kList},
+      {.name = "tls", .type = Type::kBool},
+      {.name = "ca-file", .validate = check_file_path},
+      {.name = "cert-file", .validate = check_file_path},
+      {.name = "key-file", .validate = check_file_path},
+      {.name = "server-name", .validate = check_host_field},
+      {.name = "insecure-skip-verify", .type = Type::kBool},
+      {.name = "interval", .type = Type::kDuration, .default_text = "2s", .validate = check_pause},
+      {.name = "timeout", .type = Type::kDuration, .default_text = "2s", .validate = check_pause},
+      {.name = "rise", .type = Type::kUint32, .default_text = "2", .validate = count},
+      {.name = "fall", .type = Type::kUint32, .default_text = "3", .validate = count},
+  };
+  // The file's reader sets these for a field without a value.
+  for (const char* kind : kKindFields) {
+    fields.push_back({.name = std::string(kind) + ':', .type = Type::kBool, .hidden = true});
+  }
+  for (config::Option& field : fields) field.name.insert(0, prefix);
+  return fields;
+}
+
+Result<std::vector<CheckOptions>> checks_of(const config::Settings& service, bool trusted) {
+  if (service.items().size() > kMaxChecks) {
+    return invalid_argument("a service has at most " + std::to_string(kMaxChecks) + " checks");
+  }
+  Result<std::vector<CheckOptions>> checks = read_check_list(service);
+  if (!checks.ok()) return checks;
+  size_t ttl_checks = 0;
+  for (const CheckOptions& check : *checks) {
+    if (check.kind == CheckKind::kTtl) ++ttl_checks;
+    if (trusted) continue;
+    if (check.kind == CheckKind::kExec) return needs_root("a check by exec");
+    if (check.tls && !check.tls->key_file.empty()) return needs_root("a client certificate");
+  }
+  if (ttl_checks > 1) return invalid_argument("a service has at most one ttl check");
+  return checks;
+}
+
+}  // namespace gatehouse::agent

@@ -1,0 +1,190 @@
+#include "proxy/agent/declarations/declaration.h"
+
+#include <algorithm>
+#include <cctype>
+#include <set>
+#include <utility>
+
+#include "common/base/duration.h"
+#include "common/config/config.h"
+#include "common/env/whole_file.h"
+#include "proxy/dns/name.h"
+
+namespace gatehouse::agent {
+
+namespace {
+
+using config::Settings;
+using config::Type;
+using config::Value;
+
+Status service_name(const Value& value) { return check_service_name(std::get<std::string>(value)); }
+
+Status instance_name(const Value& value) { return check_label(std::get<std::string>(value)); }
+
+// Of "30" or "30s"; 0 if it is invalid.
+uint32_t ttl_seconds(const std::string& text) {
+  const bool bare = text.find_first_not_of("0123456789") == std::string::npos;
+  const Result<std::chrono::nanoseconds> given = parse_duration(bare ? text + 's' : text);
+  if (!given.ok() || *given < std::chrono::seconds(1) || *given > std::chrono::hours(24)) return 0;
+  return static_cast<uint32_t>(std::chrono::floor<std::chrono::seconds>(*given).count());
+}
+
+Status ttl(const Value& value) {
+  if (ttl_seconds(std::get<std::string>(value)) != 0) return Status();
+  return invalid_argument("must be from 1 to 86400 seconds, as a number or a duration such as 30s");
+}
+
+// The file's reader presents a mapping as a list of "key: value".
+Result<std::map<std::string, std::string>> parse_meta(const std::vector<std::string>& pairs) {
+  constexpr size_t kMaxMetaBytes = 8192;
+  const auto fits = [](unsigned char c) { return std::isalnum(c) != 0 || c == '_'; };
+  std::map<std::string, std::string> meta;
+  size_t bytes = 0;
+  for (const std::string& pair : pairs) {
+    bytes += pair.size();
+    if (bytes > kMaxMetaBytes) return invalid_argument("is larger than 8 KiB");
+    const size_t colon = pair.find(": ");
+    if (colon == std::string::npos) return invalid_argument("expected a mapping, {version: 2.1}");
+    const std::string key = pair.substr(0, colon);
+    if (key.empty() || (key[0] >= '0' && key[0] <= '9') ||
+        !std::all_of(key.begin(), key.end(), fits)) {
+      return invalid_argument("the key \"" + key +
+                              "\" must be letters, digits and '_', and not begin with a digit");
+    }
+    if (!meta.emplace(key, pair.substr(colon + 2)).second) {
+      return invalid_argument("the key \"" + key + "\" is given twice");
+    }
+  }
+  return meta;
+}
+
+Status check_meta(const Value& value) {
+  return parse_meta(std::get<std::vector<std::string>>(value)).status();
+}
+
+std::vector<config::Option> service_fields() {
+  std::vector<config::Option> fields = {
+      {.name = "name", .type = Type::kString, .validate = service_name},
+      {.name = "instance", .type = Type::kString, .validate = instance_name},
+      {.name = "address", .type = Type::kString, .validate = check_host_field},
+      {.name = "port", .type = Type::kUint32, .validate = check_number<1, UINT16_MAX>},
+      {.name = "priority",
+       .type = Type::kUint32,
+       .default_text = "10",
+       .validate = check_number<1, UINT16_MAX>},
+      {.name = "weight",
+       .type = Type::kUint32,
+       .default_text = "100",
+       .validate = check_number<1, UINT16_MAX>},
+      {.name = "ttl", .type = Type::kString, .default_text = "5", .validate = ttl},
+      {.name = "text", .type = Type::kString, .validate = check_short_text},
+      {.name = "tags", .type = Type::kList},
+      {.name = "meta", .type = Type::kList, .validate = check_meta, .verbatim = true},
+      {.name = "check",
+       .type = Type::kEnum,
+       .default_text = "tcp",
+       .choices = {"tcp", "http", "https", "grpc", "none"}},
+  };
+  for (config::Option& field : check_fields("check.")) fields.push_back(std::move(field));
+  return fields;
+}
+
+config::Items check_list() { return {.key = "checks", .options = check_fields("")}; }
+
+Result<Declaration> declaration_of(const Settings& entry, const std::string& host_name,
+                                   bool of_root) {
+  Declaration service;
+  service.name = dns::fold(entry.string("name"));
+  if (service.name.empty()) return invalid_argument("an entry needs a name");
+  service.instance = entry.string("instance");
+  if (service.instance.empty()) service.instance = host_name;
+  if (service.instance.find('.') != std::string::npos) service.owner = dns::fold(host_name);
+  service.instance = host_label(service.instance);
+  service.address = entry.string("address");
+  service.port = static_cast<uint16_t>(entry.uint32("port"));
+  service.priority = entry.uint32("priority");
+  service.weight = entry.uint32("weight");
+  service.ttl_s = ttl_seconds(entry.string("ttl"));
+  service.text = entry.string("text");
+  service.tags = entry.list("tags");
+  service.meta = *parse_meta(entry.list("meta"));
+  Result<std::vector<CheckOptions>> checks = checks_of(entry, of_root);
+  if (!checks.ok()) return checks.status();
+  service.checks = *std::move(checks);
+  for (const CheckOptions& check : service.checks) {
+    if (check.connects() && check.port == 0 && service.port == 0) {
+      return invalid_argument(service.name + " needs a port, or \"check: none\"");
+    }
+  }
+  return service;
+}
+
+// Appends what `declare` makes of each entry below the key, with its place, or else a mistake.
+template <typename Entry, typename Declare>
+void take_entries(const config::Listed& listed, const std::string& path, const char* key,
+                  Declare declare, std::vector<Entry>& entries,
+                  std::vector<std::string>& mistakes) {
+  // What is wrong with the file as a whole comes once for each key.
+  const std::set<std::string> known(mistakes.begin(), mistakes.end());
+  for (const std::string& mistake : listed.mistakes) {
+    if (!known.contains(mistake)) mistakes.push_back(mistake);
+  }
+  for (const Settings& entry : listed.items) {
+    std::string place = entry.first_line();
+    if (place.empty()) place = path;
+    auto declared = declare(entry);
+    if (declared.ok()) {
+      entries.push_back({*std::move(declared), std::move(place)});
+    } else {
+      mistakes.push_back(declared.status().with_context(key).with_context(place).message());
+    }
+  }
+}
+
+}  // namespace
+
+Result<Declaration> parse_declaration(const std::string& source, const std::string& text,
+                                      const std::string& host_name, bool saved) {
+  const Result<Settings> entry =
+      config::load_text({.options = service_fields(), .items = check_list()}, source, text);
+  if (!entry.ok()) return entry.status();
+  for (const std::string& warning : entry->warnings()) {
+    if (saved || warning.find("second document") == std::string::npos) continue;
+    return invalid_argument(source + ": more than one document; add one service per request");
+  }
+  return declaration_of(*entry, host_name, /*of_root=*/false);
+}
+
+Result<DeclaredFile> read_declarations(const std::string& path, const std::string& host_name,
+                                       bool has_options, bool dry_run) {
+  const Result<env::WholeFile> read = env::read_whole_file(path, config::kMaxConfigFileBytes);
+  if (!read.ok()) return read.status();
+  const Result<config::Listed> services = config::load_items(
+      {.items = {.key = "services", .options = service_fields(), .nested = {check_list()}},
+       .keys_of_others = {"templates"}},
+      path, read->bytes);
+  if (!services.ok()) return services.status();
+  const Result<config::Listed> templates = config::load_items(
+      {.items = {.key = "templates", .options = template_fields()}}, path, read->bytes);
+  if (!templates.ok()) return templates.status();
+
+  const bool trusted = read->only_root_writes || dry_run;
+  const auto service = [&](const Settings& entry) {
+    return declaration_of(entry, host_name, trusted);
+  };
+  const auto rendered = [&](const Settings& entry) {
+    return trusted ? template_of(entry) : needs_root("a template");
+  };
+  DeclaredFile file;
+  take_entries(*services, path, "services", service, file.entries, file.mistakes);
+  take_entries(*templates, path, "templates", rendered, file.templates, file.mistakes);
+  if (!has_options) {
+    for (const std::string& place : services->unknown_keys) {
+      file.mistakes.push_back(place + ": unknown key; declare services under \"services:\"");
+    }
+  }
+  return file;
+}
+
+}  // namespace gatehouse::agent

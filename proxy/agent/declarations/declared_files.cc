@@ -1,0 +1,197 @@
+#include "proxy/agent/declarations/declared_files.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <set>
+#include <system_error>
+#include <utility>
+
+#include "common/tls/context.h"
+#include "proxy/dns/name.h"
+
+namespace gatehouse::agent {
+
+namespace {
+
+// In the order in which the first of two entries for the same thing holds.
+std::vector<std::string> paths_of(const Sources& sources) {
+  std::vector<std::string> paths;
+  std::error_code error;
+  if (!sources.directory.empty()) {
+    std::filesystem::directory_iterator entry(sources.directory, error);
+    for (; !error && entry != std::filesystem::directory_iterator(); entry.increment(error)) {
+      const std::filesystem::path& path = entry->path();
+      const std::string ending = dns::fold(path.extension().string());
+      const bool hidden = path.filename().string().starts_with('.');
+      if (!hidden && (ending == ".yaml" || ending == ".yml" || ending == ".json")) {
+        paths.push_back(path.string());
+      }
+    }
+  }
+  std::sort(paths.begin(), paths.end());
+  if (!sources.config_file.empty()) paths.insert(paths.begin(), sources.config_file);
+  return paths;
+}
+
+Result<DeclaredFile> read_file(const std::string& path, const Sources& sources) {
+  return read_declarations(path, sources.host_name, /*has_options=*/path == sources.config_file,
+                           sources.dry_run);
+}
+
+// Of all files together: their services, and what two of them have in common.
+class Union {
+ public:
+  void add(const DeclaredFile& file) {
+    for (const DeclaredFile::Entry& entry : file.entries) {
+      const auto [first, is_new] = declared.places.emplace(entry.service.id(), entry.place);
+      if (is_new) {
+        declared.services.push_back(entry.service);
+      } else {
+        mistakes.push_back(entry.place + ": services: " + entry.service.name + " is declared at " +
+                           first->second + " already; set a different instance name for each");
+      }
+    }
+    for (const DeclaredFile::Template& entry : file.templates) {
+      const auto [first, is_new] = declared.places.emplace(entry.file.destination, entry.place);
+      if (is_new) {
+        declared.templates.push_back(entry.file);
+      } else {
+        mistakes.push_back(entry.place + ": templates: " + entry.file.destination +
+                           " is the destination of " + first->second + " already");
+      }
+    }
+  }
+
+  Declared declared;
+  std::vector<std::string> mistakes;
+};
+
+}  // namespace
+
+Declared read_declared(const Sources& sources) {
+  std::vector<std::string> mistakes;
+  if (!sources.directory.empty() && !file_state(sources.directory).exists()) {
+    mistakes.push_back("--services-dir: " + sources.directory + " does not exist");
+  }
+  Union all;
+  for (const std::string& path : paths_of(sources)) {
+    Result<DeclaredFile> file = read_file(path, sources);
+    if (file.ok()) {
+      std::move(file->mistakes.begin(), file->mistakes.end(), std::back_inserter(mistakes));
+      all.add(*file);
+    } else if (path != sources.config_file) {  // of which the reader of the options says it
+      mistakes.push_back(file.status().message());
+    }
+  }
+  std::move(all.mistakes.begin(), all.mistakes.end(), std::back_inserter(mistakes));
+  all.declared.rejected = std::move(mistakes);
+  return std::move(all.declared);
+}
+
+std::vector<std::string> find_mistakes(
+    const Sources& sources,
+    const std::function<Status(const TemplateDeclaration&)>& check_template) {
+  const Declared declared = read_declared(sources);
+  std::vector<std::string> mistakes = declared.rejected;
+  const auto note = [&](const std::string& id, const char* key, const Status& status) {
+    if (status.ok()) return;
+    mistakes.push_back(status.with_context(key).with_context(declared.places.at(id)).message());
+  };
+  for (const Declaration& service : declared.services) {
+    for (const CheckOptions& check : service.checks) {
+      if (!check.tls) continue;
+      note(service.id(), "services", tls::Context::client(check.tls->client_options()).status());
+    }
+  }
+  for (const TemplateDeclaration& each : declared.templates) {
+    note(each.destination, "templates", check_template(each));
+  }
+  return mistakes;
+}
+
+DeclaredFiles::DeclaredFiles(env::Executor& executor, Sources sources, log::Logger logger,
+                             OnChange on_change)
+    : sources_(std::move(sources)),
+      logger_(std::move(logger)),
+      on_change_(std::move(on_change)),
+      timer_(executor, [this] { look(); }) {
+  std::error_code error;
+  if (!sources_.directory.empty()) {
+    static_cast<void>(std::filesystem::directory_iterator(sources_.directory, error));
+  }
+  if (error == std::errc::no_such_file_or_directory) {
+    LOG_WARN(logger_, "--services-dir does not exist; it is read once it is created",
+             {"directory", sources_.directory});
+  } else if (error) {
+    LOG_ERROR(logger_, "cannot read --services-dir", {"directory", sources_.directory},
+              {"error", error.message()});
+  }
+  for (const std::string& path : paths_of(sources_)) {
+    File& file = files_[path];
+    file.seen = file_state(path);
+    read(path, file);
+  }
+  report();
+  if (sources_.any()) timer_.arm(kLookMs);
+}
+
+void DeclaredFiles::look() {
+  timer_.arm(kLookMs);
+  const std::vector<std::string> paths = paths_of(sources_);
+  bool changed = std::erase_if(files_, [&](const auto& file) {
+                   return std::find(paths.begin(), paths.end(), file.first) == paths.end();
+                 }) > 0;
+  for (const std::string& path : paths) {
+    File& file = files_[path];
+    // Not while it is being written: only what has not changed since the last look.
+    const FileState now = file_state(path);
+    const bool at_rest = std::exchange(file.seen, now) == now;
+    if (!at_rest || now == file.read || !now.exists()) continue;
+    read(path, file);
+    changed = true;
+  }
+  if (changed) report();
+}
+
+void DeclaredFiles::read(const std::string& path, File& file) {
+  const bool first = file.content.entries.empty() && file.content.templates.empty();
+  file.read = file.seen;
+  Result<DeclaredFile> found = read_file(path, sources_);
+  DeclaredFile content;
+  if (found.ok()) {
+    content = *std::move(found);
+  } else {
+    content.mistakes.push_back(found.status().message());
+  }
+  for (const std::string& mistake : content.mistakes) {
+    LOG_ERROR(logger_,
+              first ? "ignoring an invalid service entry"
+                    : "a changed services file is invalid; keeping its previous declarations",
+              {"error", mistake});
+  }
+  if (first || content.mistakes.empty()) {
+    file.content = std::move(content);
+  } else {
+    file.content.mistakes = std::move(content.mistakes);
+  }
+}
+
+void DeclaredFiles::report() {
+  Union all;
+  for (const std::string& path : paths_of(sources_)) {
+    const auto file = files_.find(path);
+    if (file == files_.end()) continue;
+    const DeclaredFile& content = file->second.content;
+    all.add(content);
+    for (const std::string& mistake : content.mistakes) all.declared.rejected.push_back(mistake);
+  }
+  for (const std::string& mistake : all.mistakes) {
+    all.declared.rejected.push_back(mistake);
+    LOG_ERROR(logger_, "ignoring an invalid service entry", {"error", mistake});
+  }
+  if (all.declared == reported_) return;
+  reported_ = all.declared;
+  on_change_(std::move(all.declared));
+}
+
+}  // namespace gatehouse::agent

@@ -1,0 +1,87 @@
+// DeclaredFiles: the services and templates that the proxy's configuration file and the files of a
+// directory declare, read again when one of them has changed.
+//
+// At the start each entry stands for itself. Later a file with a mistake changes nothing: what it
+// declared before stays, as with the proxy's other options. Each mistake is a line in the log.
+//
+// Thread: that of the executor, which waits for the disk.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "common/base/file_state.h"
+#include "common/env/executor.h"
+#include "common/log/log.h"
+#include "proxy/agent/declarations/declaration.h"
+
+namespace gatehouse::agent {
+
+struct Sources {
+  std::string config_file;  // "": none
+  // Its files end in .yaml, .yml or .json. "": none. It may come and go.
+  std::string directory;
+  std::string host_name;
+  bool dry_run = false;  // nothing is run or written, so the files may belong to anyone
+
+  bool any() const { return !config_file.empty() || !directory.empty(); }
+};
+
+// The reason for each drain, which may be empty, by the id of the service.
+using Drains = std::map<std::string, std::string>;
+// In place of an id: all services of the host, including those that are declared later.
+inline constexpr char kWholeHost[] = "@host";
+
+// All that is declared on a host.
+struct Declared {
+  std::vector<Declaration> services;
+  std::vector<TemplateDeclaration> templates;
+  // "<file>:<line>", by the id of a service or the destination of a template.
+  std::map<std::string, std::string> places;
+  Drains drained;
+  std::vector<std::string> rejected;  // errors, each with its file and line
+
+  friend bool operator==(const Declared&, const Declared&) = default;
+};
+
+// Reads the files once.
+Declared read_declared(const Sources& sources);
+
+// What a first start would refuse, but for a configuration file that nobody can read; and what
+// `check_template` says of each template.
+std::vector<std::string> find_mistakes(
+    const Sources& sources,
+    const std::function<Status(const TemplateDeclaration&)>& check_template);
+
+class DeclaredFiles {
+ public:
+  static constexpr uint64_t kLookMs = 1000;
+
+  using OnChange = std::function<void(Declared declared)>;
+
+  // `on_change` comes from inside the constructor if there are any, then whenever there are others.
+  DeclaredFiles(env::Executor& executor, Sources sources, log::Logger logger, OnChange on_change);
+
+ private:
+  struct File {
+    FileState seen;
+    FileState read;
+    DeclaredFile content;
+  };
+
+  void look();
+  void read(const std::string& path, File& file);
+  void report();
+
+  const Sources sources_;
+  const log::Logger logger_;
+  const OnChange on_change_;
+  std::map<std::string, File> files_;  // by path
+  Declared reported_;
+  env::Timer timer_;
+};
+
+}  // namespace gatehouse::agent

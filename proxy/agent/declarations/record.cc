@@ -1,0 +1,67 @@
+#include "proxy/agent/declarations/record.h"
+
+#include <string_view>
+
+#include "common/codec/json_writer.h"
+#include "common/net/address.h"
+#include "etcd/services/records.h"
+
+namespace gatehouse::agent {
+
+namespace {
+
+// "/local/cluster" of "cluster.local"
+std::string path_of(std::string_view name) {
+  std::string path;
+  while (!name.empty()) {
+    const size_t dot = name.rfind('.');
+    const size_t begin = dot == std::string_view::npos ? 0 : dot + 1;
+    if (begin < name.size()) path.append("/").append(name.substr(begin));
+    name = name.substr(0, dot == std::string_view::npos ? 0 : dot);
+  }
+  return path;
+}
+
+}  // namespace
+
+std::string service_key(const std::string& prefix, const std::string& domain,
+                        const std::string& name) {
+  return prefix + path_of(domain) + path_of(name) + '/';
+}
+
+std::string record_key(const std::string& prefix, const std::string& domain,
+                       const Declaration& service) {
+  return service_key(prefix, domain, service.name) + service.instance;
+}
+
+std::string record_value(const Declaration& service, const std::string& address) {
+  codec::JsonWriter json;
+  json.begin_object().field("host", address);
+  if (service.port != 0) json.field("port", service.port);
+  json.field("priority", service.priority)
+      .field("weight", service.weight)
+      .field("ttl", service.ttl_s);
+  if (!service.text.empty()) json.field("text", service.text);
+  if (!service.tags.empty()) {
+    json.key("tags").begin_array();
+    for (const std::string& tag : service.tags) json.value(tag);
+    json.end_array();
+  }
+  if (!service.meta.empty()) {
+    json.key("meta").begin_object();
+    for (const auto& [key, value] : service.meta) json.field(key, value);
+    json.end_object();
+  }
+  if (service.port != 0) {
+    json.field("Addr", net::Address{.host = address, .port = service.port}.to_string());
+  }
+  if (!service.owner.empty()) json.field("owner", service.owner);
+  return json.end_object().take();
+}
+
+bool has_other_owner(const std::string& value, const std::string& owner) {
+  const std::optional<etcd::ServiceInstance> record = etcd::parse_live_record(value);
+  return record && !record->owner.empty() && record->owner != owner;
+}
+
+}  // namespace gatehouse::agent

@@ -1,0 +1,24 @@
+// Record: a service as the cluster has it: the keys and values that DNS is answered from
+// (proxy/dns/service.h), with the tags beside them, and with "Addr", which makes the same value
+// an endpoint of etcd's gRPC naming.
+//
+//   /skydns/local/cluster/db/web1   {"host":"10.0.0.1","port":5432,"priority":10,…,"tags":["eu"]}
+#pragma once
+
+#include <string>
+
+#include "proxy/agent/declarations/declaration.h"
+
+namespace gatehouse::agent {
+
+// `prefix` as members have it, without a slash at its end; `domain` as "cluster.local".
+// The keys of all instances of a name begin with service_key().
+std::string service_key(const std::string& prefix, const std::string& domain,
+                        const std::string& name);
+std::string record_key(const std::string& prefix, const std::string& domain,
+                       const Declaration& service);
+std::string record_value(const Declaration& service, const std::string& address);
+// Whether `value` was made by record_value() on a host with another full name than `owner`.
+bool has_other_owner(const std::string& value, const std::string& owner);
+
+}  // namespace gatehouse::agent

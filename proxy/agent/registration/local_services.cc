@@ -1,0 +1,268 @@
+#include "proxy/agent/registration/local_services.h"
+
+#include <algorithm>
+#include <iomanip>
+#include <sstream>
+#include <utility>
+
+#include "common/codec/crc32c.h"
+#include "proxy/agent/declarations/record.h"
+#include "proxy/agent/registration/host_presence.h"
+#include "proxy/agent/registration/lost_hosts.h"
+
+namespace gatehouse::agent {
+namespace {
+
+// In the state that is handed over. An older release takes them for checks that it does not have.
+constexpr char kRecordsEntry[] = "lease of records";
+constexpr char kStatusesEntry[] = "lease of statuses";
+
+}  // namespace
+
+LocalServices::LocalServices(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer,
+                             env::CommandRunner& commands, Options options, const Metrics& metrics,
+                             const log::Logger& logger, CheckSupport support)
+    : options_(std::move(options)),
+      context_{{executor, dialer, commands, std::move(support)}, metrics, logger},
+      members_(members),
+      presence_(std::make_unique<HostPresence>(keys_, options_.lease.ttl_s * 1000, logger)),
+      records_(executor, members, options_.lease, metrics.registered, logger, presence_.get()),
+      statuses_(
+          executor, members,
+          {.ttl_s = options_.lease.ttl_s, .linger_s = options_.lease.linger_s, .optional = true},
+          metrics.unavailable, logger) {
+  if (options_.always_observe) observe_hosts();
+}
+
+LocalServices::~LocalServices() = default;
+
+void LocalServices::observe_hosts() {
+  if (lost_hosts_ || options_.retention_s == 0) return;
+  const auto ttl_ms = static_cast<uint64_t>(options_.lease.ttl_s) * 1000;
+  // A denied write costs a Raft entry, so it is repeated only while reads are allowed.
+  lost_hosts_ = std::make_unique<LostHosts>(
+      context_.executor, members_, LostHosts::Options{keys_, options_.domain, ttl_ms},
+      context_.metrics, context_.logger, [this] { presence_->retry(context_.executor.now_ms()); });
+}
+
+void LocalServices::declare(std::vector<Declaration> services, Drains drained) {
+  drained_ = std::move(drained);
+  declared_.clear();
+  for (Declaration& service : services) {
+    std::string key = record_key(options_.prefix, options_.domain, service);
+    declared_.emplace(std::move(key), std::move(service));
+  }
+  update();
+}
+
+void LocalServices::set_host_address(const std::string& address) {
+  if (address == host_address_) return;
+  host_address_ = address;
+  update();
+}
+
+void LocalServices::update() {
+  if (withdrawn_) return;
+  for (auto instance = instances_.begin(); instance != instances_.end();) {
+    if (declared_.contains(instance->first)) {
+      ++instance;
+      continue;
+    }
+    records_.erase(key_in_use(instance->first));
+    statuses_.erase(status_key(instance->first));
+    moved_.erase(instance->first);
+    judged_.erase(instance->first);
+    instance = instances_.erase(instance);
+  }
+  for (const auto& [key, service] : declared_) {
+    const std::string& host = service.address.empty() ? host_address_ : service.address;
+    if (host.empty()) continue;
+    std::unique_ptr<Instance>& instance = instances_[key];
+    if (!instance || instance->service() != service || instance->host() != host) {
+      if (instance && instance->service().owner != service.owner) statuses_.erase(status_key(key));
+      instance.reset();
+      instance = std::make_unique<Instance>(context_, service, host, inherited_,
+                                            [this, key = key] { publish(key); });
+    }
+    const bool drained = drain_of(service) != nullptr;
+    if (drained && !instance->drained()) erase_inherited(key);
+    instance->set_drained(drained);
+    publish(key);
+  }
+  if (!declared_.empty() && instances_.size() == declared_.size()) inherited_.clear();
+  publish_host();
+}
+
+const std::string* LocalServices::drain_of(const Declaration& service) const {
+  auto drain = drained_.find(service.id());
+  if (drain == drained_.end()) drain = drained_.find(kWholeHost);
+  return drain == drained_.end() ? nullptr : &drain->second;
+}
+
+void LocalServices::erase_inherited(const std::string& key) {
+  const Instance& instance = *instances_.at(key);
+  const std::string value = record_value(instance.service(), instance.host());
+  records_.erase_inherited(key, value);
+  if (instance.service().owner.empty()) return;
+  records_.erase_inherited(qualified_key(instance.service()), value);
+}
+
+void LocalServices::publish_host() {
+  // Each change rewrites the whole record. This bounds what a script that adds 1,000 services
+  // costs.
+  constexpr size_t kHostBytesPerMs = 32;
+  if (withdrawn_ || options_.retention_s == 0 || host_address_.empty()) return;
+  const uint64_t now = context_.executor.now_ms();
+  if (now < host_due_ms_) return host_timer_.arm(host_due_ms_ - now);
+  std::string key;
+  if (!instances_.empty()) {
+    etcd::HostRecord host{.host_name = options_.host_name, .retention_s = options_.retention_s};
+    for (const auto& [record, instance] : instances_) {
+      host.instances[path(record)] = instance->summary(/*verdicts=*/false);
+    }
+    // Cloned hosts can have the same name, and must not overwrite each other's records.
+    key = keys_.alive() + host_label(options_.host_name) + '@' +
+          std::to_string(codec::crc32c(options_.host_name + ' ' + host_address_ + ' ' +
+                                       options_.installation));
+    records_.set(key, presence_->set(std::move(host)));
+    host_due_ms_ = now + presence_->bytes() / kHostBytesPerMs;
+    observe_hosts();
+  }
+  if (key != alive_key_) records_.erase(std::exchange(alive_key_, key));
+}
+
+// The record stays as it is until the first check has passed, or enough have failed.
+void LocalServices::publish(const std::string& key) {
+  if (withdrawn_) return;
+  const Instance& instance = *instances_.at(key);
+  if (instance.drained() || instance.state() == Health::State::kUnhealthy) {
+    // A process that crashed has left its record, which would stay in rotation until it expires.
+    if (judged_.insert(key).second && !instance.drained()) erase_inherited(key);
+    records_.erase(key_in_use(key));
+    etcd::ServiceInstance status = instance.summary(/*verdicts=*/true);
+    status.state = "failing";
+    status.reason = instance.reason();
+    if (instance.drained()) {
+      const std::string& reason = *drain_of(instance.service());
+      status.state = "drained";
+      status.reason = reason.empty() ? "drained by an operator" : reason;
+    }
+    statuses_.set(status_key(key), etcd::service_status_value(status));
+  } else if (instance.state() == Health::State::kHealthy) {
+    judged_.insert(key);
+    LeasedRecords::OnTaken taken;
+    if (!instance.service().owner.empty() && !moved_.contains(key)) {
+      taken = [this, key](const std::string& value) { on_taken(key, value); };
+    }
+    records_.set(key_in_use(key), record_value(instance.service(), instance.host()),
+                 std::move(taken));
+    statuses_.erase(status_key(key));
+  }
+}
+
+std::string LocalServices::status_key(const std::string& key) const {
+  return keys_.statuses() + path(key);
+}
+
+std::string LocalServices::path(const std::string& key) const {
+  return keys_.path(key_in_use(key), instances_.at(key)->service().owner);
+}
+
+void LocalServices::on_taken(const std::string& key, const std::string& value) {
+  const Declaration& service = instances_.at(key)->service();
+  if (service.owner.empty() || !has_other_owner(value, service.owner)) return;
+  moved_[key] = qualified_key(service);
+  LOG_WARN(context_.logger, "another host has the same short name; registering under the full name",
+           {"taken", key}, {"key", moved_[key]});
+  records_.erase(key);
+  publish(key);
+  publish_host();
+}
+
+std::string LocalServices::qualified_key(const Declaration& service) const {
+  std::string name = service.owner;
+  std::replace(name.begin(), name.end(), '.', '-');
+  return service_key(options_.prefix, options_.domain, service.name) + host_label(name);
+}
+
+const std::string& LocalServices::key_in_use(const std::string& key) const {
+  const auto moved = moved_.find(key);
+  return moved == moved_.end() ? key : moved->second;
+}
+
+void LocalServices::withdraw(UniqueFunction<void()> done) {
+  withdrawn_ = true;
+  lost_hosts_.reset();
+  struct Pending {
+    int left;
+    UniqueFunction<void()> done;
+  };
+  const auto finish = [pending = std::make_shared<Pending>(Pending{2, std::move(done)})] {
+    if (--pending->left == 0) pending->done();
+  };
+  records_.withdraw(finish);
+  statuses_.withdraw(finish);
+}
+
+void LocalServices::reconcile() {
+  records_.reconcile();
+  statuses_.reconcile();
+}
+
+// One line for each check: its key and its failure, both quoted. A passing check has "".
+// The leases have lines of the same form.
+std::string LocalServices::hand_over() {
+  withdrawn_ = true;
+  lost_hosts_.reset();
+  std::ostringstream state;
+  state << std::quoted(kRecordsEntry) << ' ' << std::quoted(records_.save()) << '\n';
+  state << std::quoted(kStatusesEntry) << ' ' << std::quoted(statuses_.save()) << '\n';
+  records_.abandon();
+  statuses_.abandon();
+  Verdicts verdicts = inherited_;
+  for (const auto& [key, instance] : instances_) instance->save(verdicts);
+  for (const auto& [key, verdict] : verdicts) {
+    state << std::quoted(key) << ' ' << std::quoted(verdict.message()) << '\n';
+  }
+  return state.str();
+}
+
+void LocalServices::take_over(const std::string& state) {
+  std::istringstream lines(state);
+  for (std::string key, text; lines >> std::quoted(key) >> std::quoted(text);) {
+    if (key == kRecordsEntry) {
+      records_.adopt(text);
+    } else if (key == kStatusesEntry) {
+      statuses_.adopt(text);
+    } else {
+      inherited_[key] = text.empty() ? Status() : unavailable(text);
+    }
+  }
+}
+
+void LocalServices::describe(debug::Part& part) const {
+  part.lift_limit();
+  for (const auto& [key, instance] : instances_) {
+    instance->describe(part);
+    const std::string problem = records_.problem(key_in_use(key));
+    // A drain waits until the record is certainly gone, and a resume until it is certainly there.
+    const std::string& record = key_in_use(key);
+    const bool registered = instance->drained()
+                                ? records_.written(record) || records_.inherited(record)
+                                : records_.confirmed(record);
+    part.add("registered", registered && problem.empty());
+    if (records_.overdue()) {
+      part.add("host_error",
+               "the proxy cannot renew its lease; unless the whole cluster is down, these services "
+               "are no longer registered");
+    } else if (!presence_->problem().empty()) {
+      part.add("host_error", presence_->problem());
+    }
+    if (!problem.empty()) part.add("error", problem);
+    const std::string unpublished = statuses_.problem(status_key(key));
+    if (!unpublished.empty()) part.add("status_error", status_key(key) + ": " + unpublished);
+    if (moved_.contains(key)) part.add("key", key_in_use(key));
+  }
+}
+
+}  // namespace gatehouse::agent

@@ -1,0 +1,113 @@
+// LocalServices: the services of this host, each in the cluster while its checks pass: what is
+// declared becomes instances that are checked, and their health becomes records.
+//
+// A failing or drained service has a status record instead (etcd/services/records.h). Those are on
+// a lease of their own, because members check the permission for every key of a lease, and
+// registration must work with a role that does not cover them.
+//
+// A host record lists all declared services. It outlives the leases, and then shows what was lost.
+//
+// A service that nobody has checked yet leaves the cluster as it is: its record may be there from
+// before this process.
+//
+// Thread: the executor's.
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "common/base/unique_function.h"
+#include "common/debug/part.h"
+#include "common/env/executor.h"
+#include "common/log/log.h"
+#include "common/net/dialer.h"
+#include "common/rpc/client.h"
+#include "proxy/agent/checks/instance.h"
+#include "proxy/agent/declarations/declared_files.h"
+#include "proxy/agent/metrics.h"
+#include "proxy/agent/registration/leased_records.h"
+
+namespace gatehouse::agent {
+
+class HostPresence;
+class LostHosts;
+
+class LocalServices {
+ public:
+  struct Options {
+    std::string prefix;  // of DNS's keys as members have them: "/skydns"
+    std::string domain;  // that the names of services are in
+    LeasedRecords::Options lease;
+    int64_t retention_s = 0;  // of lost instances; 0: no host record is written or read
+    std::string host_name;
+    std::string installation;     // distinguishes the proxies of one host, and survives restarts
+    bool always_observe = false;  // look for lost hosts even while no service is declared
+  };
+
+  // `members` as LeasedRecords has them, `dialer` and `commands` as begin_check(). All outlive it.
+  LocalServices(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer,
+                env::CommandRunner& commands, Options options, const Metrics& metrics,
+                const log::Logger& logger, CheckSupport support = {});
+  ~LocalServices();
+
+  // All that is declared, in place of what was before. A service that is declared as before goes on
+  // as if nothing had happened. The `drained` ones are not registered.
+  void declare(std::vector<Declaration> services, Drains drained = {});
+  // Where others reach this host. Before that, only services with an address of their own are
+  // there.
+  void set_host_address(const std::string& address);
+
+  void reconcile();
+  // As LeasedRecords::withdraw().
+  void withdraw(UniqueFunction<void()> done);
+
+  // For an upgrade: stops all writes without deregistering anything, and returns the verdicts of
+  // the checks and the leases. A later withdraw() completes at once.
+  std::string hand_over();
+  // In the new process, before declare(): its records do not wait for the first checks.
+  void take_over(const std::string& state);
+
+  // An item for each service.
+  void describe(debug::Part& part) const;
+
+ private:
+  void update();
+  void publish(const std::string& key);
+  void publish_host();
+  void observe_hosts();
+  void erase_inherited(const std::string& key);
+  // The reason, which may be empty, or null if the service is not drained.
+  const std::string* drain_of(const Declaration& service) const;
+  std::string path(const std::string& key) const;
+  std::string status_key(const std::string& key) const;
+  void on_taken(const std::string& key, const std::string& value);
+  std::string qualified_key(const Declaration& service) const;
+  const std::string& key_in_use(const std::string& key) const;
+
+  const Options options_;
+  const etcd::ServiceKeys keys_{options_.prefix};
+  const Instance::Context context_;
+  std::map<std::string, Declaration> declared_;                 // by the record's key
+  std::map<std::string, std::unique_ptr<Instance>> instances_;  // the same
+  std::string host_address_;                                    // "": not known yet
+  Drains drained_;
+  Verdicts inherited_;
+  // Keys held by another host with the same short name, and the keys used in their place.
+  std::map<std::string, std::string> moved_;
+  bool withdrawn_ = false;
+  std::set<std::string> judged_;  // keys that this process has published as healthy or not
+  rpc::CallTarget& members_;
+  const std::unique_ptr<HostPresence> presence_;
+  std::string alive_key_;  // "": none is wanted
+  uint64_t host_due_ms_ = 0;
+  env::Timer host_timer_{context_.executor, [this] { publish_host(); }};
+  std::unique_ptr<LostHosts> lost_hosts_;
+  LeasedRecords records_;
+  LeasedRecords statuses_;
+};
+
+}  // namespace gatehouse::agent

@@ -1,0 +1,233 @@
+#include "proxy/agent/registration/lost_hosts.h"
+
+#include <algorithm>
+#include <chrono>
+#include <ctime>
+#include <set>
+#include <utility>
+
+#include "common/base/trim.h"
+#include "common/base/utf8.h"
+#include "etcd/client/requests.h"
+#include "etcd/services/lost_record.h"
+#include "proxy/agent/registration/leased_records.h"
+
+namespace gatehouse::agent {
+namespace {
+
+using etcdserverpb::TxnRequest;
+using etcdserverpb::TxnResponse;
+
+constexpr uint64_t kLostHostsTimeoutMs = 5000;
+constexpr uint64_t kLongestPollInTtls = 4;
+
+// The ranges of a poll.
+enum PollRange { kAliveRange, kKnownRange, kLostRange };
+
+const etcdserverpb::RangeResponse& range_at(const TxnResponse& txn, int index) {
+  return index < txn.responses_size() ? txn.responses(index).response_range()
+                                      : etcdserverpb::RangeResponse::default_instance();
+}
+
+std::string utc_now() {
+  const std::time_t now = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
+  std::tm fields{};
+  char text[sizeof("2006-01-02T15:04:05Z")];
+  return {text, std::strftime(text, sizeof(text), "%FT%TZ", gmtime_r(&now, &fields))};
+}
+
+}  // namespace
+
+LostHosts::LostHosts(env::Executor& executor, rpc::CallTarget& members, Options options,
+                     const Metrics& metrics, log::Logger logger, std::function<void()> on_readable)
+    : caller_(executor, members, kLostHostsTimeoutMs),
+      options_(std::move(options)),
+      metrics_(metrics),
+      logger_(std::move(logger)),
+      on_readable_(std::move(on_readable)),
+      interval_ms_(options_.ttl_ms / 3),
+      timer_(executor, [this] { poll(/*list=*/false); }) {
+  timer_.arm(interval_ms_);
+}
+
+LostHosts::~LostHosts() {
+  hosts_.clear();
+  export_metrics();
+}
+
+void LostHosts::poll(bool list) {
+  const etcd::ServiceKeys& keys = options_.keys;
+  TxnRequest request;
+  for (const std::string& prefix : {keys.alive(), keys.known(), keys.lost()}) {
+    etcdserverpb::RangeRequest* const range = request.add_success()->mutable_request_range();
+    *range = client::prefix_request(prefix);
+    range->set_serializable(!list);
+    range->set_keys_only(true);
+    range->set_count_only(!list && prefix != keys.lost());
+  }
+  caller_.call(client::kTxn, request, [this, list](const Status& status, const TxnResponse& txn) {
+    const uint64_t longest_ms = kLongestPollInTtls * options_.ttl_ms;
+    if (!status.ok()) {
+      const bool outage = status.code() == StatusCode::kUnavailable ||
+                          status.code() == StatusCode::kDeadlineExceeded;
+      return timer_.arm(outage ? interval_ms_ : longest_ms);
+    }
+    const int64_t alive = range_at(txn, kAliveRange).count();
+    interval_ms_ = std::clamp(static_cast<uint64_t>(alive) * options_.ttl_ms / 9,
+                              options_.ttl_ms / 3, longest_ms);
+    if (!list && alive != range_at(txn, kKnownRange).count()) return poll(/*list=*/true);
+    on_readable_();
+    on_keys(txn);
+  });
+}
+
+void LostHosts::on_keys(const TxnResponse& keys) {
+  std::set<std::string> alive;
+  for (const auto& pair : range_at(keys, kAliveRange).kvs()) alive.insert(pair.key());
+  std::map<std::string, Host> previous = std::exchange(hosts_, {});
+  std::vector<std::string> unchanged;
+  for (const PollRange range : {kKnownRange, kLostRange}) {
+    for (const mvccpb::KeyValue& pair : range_at(keys, range).kvs()) {
+      const std::string id = etcd::host_id_of(pair.key());
+      if (alive.erase(options_.keys.alive() + id) > 0) continue;
+      hosts_.insert(previous.extract(id));
+      const bool same = hosts_[id].stored.mod_revision() == pair.mod_revision();
+      (same && range == kLostRange ? unchanged : due_).push_back(pair.key());
+    }
+  }
+  // Its instances may have been registered elsewhere since. One per round bounds the load.
+  if (!unchanged.empty()) due_.push_back(unchanged[rounds_++ % unchanged.size()]);
+  may_write_ = true;
+  if (alive.empty()) return read_next();
+  // Somebody has deleted a host's record. Without this key too, that host's audit writes both
+  // again.
+  TxnRequest request;
+  client::if_modified_at(request, options_.keys.known() + etcd::host_id_of(*alive.begin()), 0);
+  client::then_delete(request, *alive.begin());
+  caller_.call(client::kTxn, request, [this](const Status&, const auto&) { read_next(); });
+}
+
+void LostHosts::read_next() {
+  if (due_.empty()) return finish_round();
+  TxnRequest request;
+  client::then_get(request, due_.back());
+  due_.pop_back();
+  caller_.call(client::kTxn, request, [this](const Status& status, const TxnResponse& txn) {
+    if (!status.ok()) return finish_round();
+    const auto& pairs = range_at(txn, 0).kvs();
+    const auto record = pairs.empty() ? std::nullopt : etcd::parse_host_record(pairs[0].value());
+    if (!record) return read_next();
+    current_ = {pairs[0], *record};
+    current_.stored.clear_value();
+    pruned_ = false;
+    check_instances("");
+  });
+}
+
+// The reads are linearizable: a member that lags might still have the lost host's own records.
+void LostHosts::check_instances(const std::string& after) {
+  const auto& instances = current_.record.instances;
+  TxnRequest request;
+  std::vector<std::string> paths;
+  for (auto next = instances.upper_bound(after);
+       next != instances.end() && paths.size() < LeasedRecords::kMaxOperations; ++next) {
+    paths.push_back(next->first);
+    client::then_get(request, options_.keys.record_key(next->first));
+  }
+  if (paths.empty()) return grant_and_write();
+  caller_.call(client::kTxn, request, [this, paths](const Status& status, const TxnResponse& txn) {
+    // A role that is confined to its own services can still record the loss.
+    if (!status.ok() && status.code() != StatusCode::kPermissionDenied) return finish_round();
+    for (size_t i = 0; i < paths.size(); ++i) {
+      for (const mvccpb::KeyValue& pair : range_at(txn, static_cast<int>(i)).kvs()) {
+        const auto live = etcd::parse_live_record(pair.value());
+        if (!live || live->owner != etcd::InstanceId::of_path(paths[i]).owner) continue;
+        current_.record.instances.erase(paths[i]);
+        pruned_ = true;
+      }
+    }
+    check_instances(paths.back());
+  });
+}
+
+void LostHosts::grant_and_write() {
+  Host& host = hosts_[etcd::host_id_of(current_.stored.key())];
+  if (current_.record.lost_at.empty()) {
+    // The first sighting counts, even if the members refused the write then.
+    const bool seen = host.stored.mod_revision() == current_.stored.mod_revision();
+    current_.record.lost_at = seen ? host.record.lost_at : utc_now();
+  }
+  host = current_;
+  const int64_t lease = current_.stored.lease();
+  if (!may_write_ || (lease != 0 && !pruned_)) return read_next();
+  if (lease != 0 || current_.record.instances.empty()) return write(lease);
+  caller_.call(client::kLeaseGrant, client::grant_request(current_.record.retention_s),
+               [this](const Status& status, const auto& granted) {
+                 may_write_ = status.ok();
+                 may_write_ ? write(granted.id()) : read_next();
+               });
+}
+
+void LostHosts::write(int64_t lease) {
+  const TxnRequest request =
+      etcd::replace_lost_record(options_.keys, current_.stored, current_.record, lease);
+  caller_.call(client::kTxn, request, [this, lease](const Status& status, const TxnResponse& txn) {
+    const bool granted = lease != current_.stored.lease();
+    const bool written = status.ok() && txn.succeeded();
+    may_write_ = written;
+    if (written && granted) {
+      LOG_WARN(logger_, "a host has stopped renewing its services, which are now listed as lost",
+               {"host", current_.record.host_name},
+               {"instances", current_.record.instances.size()});
+    }
+    const bool refused =
+        !written && (status.ok() || status.code() == StatusCode::kPermissionDenied);
+    if (lease != 0 && (granted ? refused : written && current_.record.instances.empty())) {
+      return release(lease);
+    }
+    read_next();
+  });
+}
+
+// A transaction that reports a failure may have succeeded at an earlier attempt, so ask first.
+void LostHosts::release(int64_t lease) {
+  caller_.call(client::kLeaseTimeToLive, client::lease_keys_request(lease),
+               [this, lease](const Status& status, const auto& attached) {
+                 if (!status.ok() || !attached.keys().empty()) return read_next();
+                 caller_.call(client::kLeaseRevoke, client::revoke_request(lease),
+                              [this](const Status&, const auto&) { read_next(); });
+               });
+}
+
+void LostHosts::finish_round() {
+  due_.clear();
+  export_metrics();
+  timer_.arm(interval_ms_);
+}
+
+void LostHosts::export_metrics() {
+  const std::string suffix = '.' + std::string(trim(options_.domain, "."));
+  Counts by_host;
+  Counts by_service;
+  for (const auto& [id, host] : hosts_) {
+    for (const auto& [path, instance] : host.record.instances) {
+      std::string service = etcd::InstanceId::of_path(path).service;
+      if (service.ends_with(suffix)) service.resize(service.size() - suffix.size());
+      // Prometheus rejects the whole page for one label that is not UTF-8.
+      if (!is_utf8(service) || !is_utf8(host.record.host_name)) continue;
+      ++by_service[service];
+      ++by_host[host.record.host_name];
+    }
+  }
+  const auto replace = [](const auto& family, Counts& exported, Counts counts) {
+    for (const auto& [label, count] : exported) {
+      if (!counts.contains(label)) family.remove({label});
+    }
+    for (const auto& [label, count] : counts) family.with({label}).set(count);
+    exported = std::move(counts);
+  };
+  replace(metrics_.lost_by_host, by_host_, std::move(by_host));
+  replace(metrics_.lost_by_service, by_service_, std::move(by_service));
+}
+
+}  // namespace gatehouse::agent

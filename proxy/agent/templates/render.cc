@@ -1,0 +1,362 @@
+#include "proxy/agent/templates/render.h"
+
+#include <algorithm>
+#include <cctype>
+#include <charconv>
+#include <kainjow/mustache.hpp>
+#include <optional>
+#include <sstream>
+#include <string_view>
+#include <utility>
+
+#include "common/base/saved_text.h"
+#include "common/base/trim.h"
+#include "common/env/whole_file.h"
+#include "common/net/address.h"
+#include "proxy/agent/templates/nested_instances.h"
+#include "proxy/dns/service.h"
+
+namespace gatehouse::templates {
+namespace {
+
+namespace mustache = kainjow::mustache;
+
+constexpr size_t kMaxSourceBytes = size_t{1024} * 1024;
+
+// The syntax of the file is unknown, so what a service says of itself keeps only the characters
+// that end no word, string or line in any.
+std::string as_one_word(std::string_view text) {
+  constexpr std::string_view kHarmless = "-_.:/=@+";
+  constexpr std::string_view kDigits = "0123456789ABCDEF";
+  std::string word;
+  for (const char c : text) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (std::isalnum(byte) != 0 || kHarmless.find(c) != std::string_view::npos) {
+      word += c;
+    } else {
+      word += {'%', kDigits[byte >> 4], kDigits[byte & 15]};
+    }
+  }
+  return word;
+}
+
+std::optional<mustache::data> instance_of(const std::string& name, const std::string& record,
+                                          const std::vector<std::string>& required_tags) {
+  const Result<dns::Service> service = dns::parse_service(record);
+  if (!service.ok() || !service->has_host()) return std::nullopt;
+  for (const std::string& tag : required_tags) {
+    if (std::count(service->tags.begin(), service->tags.end(), tag) == 0) return std::nullopt;
+  }
+  const std::string host = service->host_text();
+  if (host.empty() || host != as_one_word(host)) return std::nullopt;
+  mustache::list tags;
+  for (const std::string& tag : service->tags) tags.emplace_back(as_one_word(tag));
+  mustache::object meta;
+  for (const auto& [key, value] : service->meta) meta.emplace(key, as_one_word(value));
+  const net::Address address{.host = host, .port = service->port};
+  return mustache::data(mustache::object{
+      {"instance", as_one_word(name)},
+      {"host", host},
+      {"port", std::to_string(service->port)},
+      {"address", service->port == 0 ? host : address.to_string()},
+      {"priority", std::to_string(service->priority)},
+      {"weight", std::to_string(service->weight)},
+      {"text", as_one_word(service->text)},
+      {"tags", tags},
+      {"meta", meta},
+  });
+}
+
+// For lists with commas in between.
+mustache::data with_last_marked(mustache::list items) {
+  for (mustache::data& item : items) item.set("last", &item == &items.back());
+  return mustache::data(items);
+}
+
+mustache::data key_list(const Input::Values& values) {
+  mustache::list keys;
+  keys.reserve(values.size());
+  for (const auto& [name, value] : values) {
+    keys.emplace_back(mustache::object{{"name", name}, {"value", value}});
+  }
+  return with_last_marked(std::move(keys));
+}
+
+mustache::data instance_list(const Input::Values& records, const std::vector<std::string>& tags,
+                             bool nested = false) {
+  mustache::list instances;
+  for (const auto& [name, record] : records) {
+    if (!nested && name.find('/') != std::string::npos) continue;  // of "admin.db", not of "db"
+    if (auto instance = instance_of(name, record, tags)) instances.push_back(*std::move(instance));
+  }
+  return with_last_marked(std::move(instances));
+}
+
+// The value of "services" or "services.NAME", each followed by any number of "@TAG".
+std::optional<mustache::data> select_services(const Input& input, std::string name) {
+  std::vector<std::string> tags = input.tags;
+  for (size_t at = name.rfind('@'); at != std::string::npos; at = name.rfind('@')) {
+    if (!input.is_sample) tags.push_back(name.substr(at + 1));
+    name.resize(at);
+  }
+  constexpr std::string_view kOne = "services.";
+  if (name.starts_with(kOne)) {
+    const bool nested = name.ends_with(kWithNested);
+    if (nested) name.resize(name.size() - kWithNested.size());
+    const std::string service = dns::fold(name.substr(kOne.size()));
+    const auto found = input.services.find(service);
+    if (nested && !input.is_sample && (found != input.services.end() || input.all_services)) {
+      return instance_list(records_below(input, service), tags, nested);
+    }
+    if (found != input.services.end()) return instance_list(found->second, tags);
+    if (!input.all_services) return std::nullopt;
+    return instance_list(input.is_sample ? input.services.begin()->second : Input::Values(), tags);
+  }
+  if (name != "services" || (input.services.empty() && !input.all_services)) return std::nullopt;
+  mustache::list services;
+  for (const auto& [service, records] : input.services) {
+    const mustache::data instances = instance_list(records, tags);
+    if (instances.is_empty_list()) continue;
+    services.emplace_back(
+        mustache::object{{"name", as_one_word(service)}, {"instances", instances}});
+  }
+  return with_last_marked(std::move(services));
+}
+
+// The library splits names at their dots, which keys and services have, too, and renders a misspelt
+// name as nothing.
+class Names final : public mustache::context<std::string> {
+ public:
+  explicit Names(const Input& input) : input_(input) {
+    for (const auto& [prefix, values] : input.prefixes) {
+      whole_.set("keys." + prefix, key_list(values));
+      const std::string stem = "key." + prefix;
+      for (const auto& [name, value] : values) whole_.set(stem + name, value);
+    }
+    for (const auto& [name, value] : input.keys) {
+      whole_.set("key." + name, value);
+      // The prefix was declared without its last slash.
+      if (name.starts_with('/') && !input.keys.contains(name.substr(1))) {
+        whole_.set("key." + name.substr(1), value);
+      }
+    }
+    whole_.set("keys", key_list(input.keys));
+    push(&whole_);
+  }
+
+  const mustache::data* get(const std::string& name) const override {
+    latest_ = name;
+    if (constexpr std::string_view kMeta = "meta."; name.starts_with(kMeta)) {
+      // Instances differ in their metadata, so a missing entry is not an error.
+      if (const mustache::data* meta = context::get("meta")) {
+        return meta->get(name.substr(kMeta.size()));
+      }
+    }
+    const mustache::data* found = whole_.get(name);
+    if (found == nullptr && name.starts_with("services")) found = selection(name);
+    if (found == nullptr) found = context::get(name);
+    if (found == nullptr && !name.starts_with("key.")) {
+      refuse(name.starts_with("services.") ? "is not among the template's services" : "is unknown");
+    }
+    if (found == nullptr) missing_.insert(name);
+    return found;
+  }
+
+  // A partial would read a key's value as a template.
+  const mustache::data* get_partial(const std::string& name) const override {
+    latest_ = '>' + name;
+    refuse("is a partial; partials are not supported");
+    return nullptr;
+  }
+
+  // Of the name that was looked up last.
+  void refuse(const std::string& why) const {
+    if (status_.ok()) status_ = invalid_argument("{{" + latest_ + "}} " + why);
+  }
+  const Status& status() const { return status_; }
+  const std::set<std::string>& missing() const { return missing_; }
+  std::set<std::string> selections_without_tags() const {
+    std::set<std::string> used;
+    for (const auto& [name, value] : selections_)
+      used.insert(dns::fold(name.substr(0, name.find('@'))));
+    return used;
+  }
+
+ private:
+  const mustache::data* selection(const std::string& name) const {
+    auto found = selections_.find(name);
+    if (found == selections_.end()) {
+      found = selections_.emplace(name, select_services(input_, name)).first;
+    }
+    const std::optional<mustache::data>& value = found->second;
+    return value ? &*value : nullptr;
+  }
+
+  const Input& input_;
+  mustache::data whole_;
+  mutable std::map<std::string, std::optional<mustache::data>> selections_;
+  mutable std::string latest_;
+  mutable Status status_;
+  mutable std::set<std::string> missing_;
+};
+
+// The library's messages end in " at <offset>".
+std::string with_line(const std::string& message, std::string_view source) {
+  constexpr std::string_view kAt = " at ";
+  const size_t at = message.rfind(kAt);
+  if (at == std::string::npos) return message;
+  size_t offset = 0;
+  std::from_chars(message.data() + at + kAt.size(), message.data() + message.size(), offset);
+  const std::string_view before = source.substr(0, offset);
+  const auto line = std::count(before.begin(), before.end(), '\n') + 1;
+  return "line " + std::to_string(line) + ": " + message.substr(0, at);
+}
+
+struct Prepared {
+  std::string source;
+  std::set<std::string> sections;  // their names
+};
+
+// The specification removes a line that holds only a comment or a change of delimiters. The library
+// does that only for sections, and only if it renders them. `source` has been accepted by the
+// library.
+Prepared prepare(std::string_view source) {
+  Prepared prepared;
+  std::string open = "{{";
+  std::string close = "}}";
+  size_t done = 0;
+  while (true) {
+    const size_t begin = source.find(open, done);
+    if (begin == std::string_view::npos) break;
+    const size_t inner = begin + open.size();
+    const size_t closing = source.find(close, inner);
+    if (closing == std::string_view::npos) break;
+    const size_t end = closing + close.size();
+    const std::string_view tag = trim(source.substr(inner, closing - inner));
+    if (tag.starts_with('#') || tag.starts_with('^'))
+      prepared.sections.emplace(trim(tag.substr(1)));
+    if (tag.starts_with('=')) {
+      std::istringstream(std::string(tag.substr(1, tag.size() - 2))) >> open >> close;
+    }
+    size_t left = begin;
+    while (left > done && (source[left - 1] == ' ' || source[left - 1] == '\t')) --left;
+    const size_t right = std::min(source.find_first_not_of(" \t\r", end), source.size());
+    const bool alone = (left == 0 || source[left - 1] == '\n') &&
+                       (right == source.size() || source[right] == '\n');
+    const bool standalone = alone && (tag.starts_with('!') || tag.starts_with('='));
+    prepared.source += source.substr(done, (standalone ? left : begin) - done);
+    prepared.source += source.substr(begin, end - begin);
+    if (alone && tag.starts_with('/')) {
+      // An empty section that is always rendered makes the library remove the line.
+      prepared.source.append(open).append("#.").append(close).append(open).append("/.").append(
+          close);
+    }
+    done = standalone ? std::min(right + 1, source.size()) : end;
+  }
+  prepared.source += source.substr(done);
+  return prepared;
+}
+
+size_t count_instances(const Input& input, const std::string& service, bool nested) {
+  if (service != agent::kAllServices) {
+    return instance_list(records_below(input, service), input.tags, nested).list_value().size();
+  }
+  size_t count = 0;
+  for (const auto& [name, records] : input.services) {
+    count += instance_list(records, input.tags).list_value().size();
+  }
+  return count;
+}
+
+Status check_minimums(const TemplateDeclaration& declared, const Input& input, const Names& names) {
+  if (input.keys.size() < declared.min_keys) {
+    return not_found("min-keys is " + std::to_string(declared.min_keys) +
+                     ", but the number of keys is " + std::to_string(input.keys.size()));
+  }
+  if (declared.min_instances == 0) return Status();
+  const std::set<std::string> used = names.selections_without_tags();
+  for (const std::string& service : declared.services) {
+    const bool nested = used.contains(("services." + service).append(kWithNested));
+    const size_t count = count_instances(input, service, nested);
+    if (count >= declared.min_instances) continue;
+    return not_found("min-instances is " + std::to_string(declared.min_instances) +
+                     ", but the number of healthy instances of " + service + " is " +
+                     std::to_string(count));
+  }
+  return Status();
+}
+
+Result<std::string> render_text(const TemplateDeclaration& declared, const std::string& source,
+                                const Input& input, std::set<std::string>* missing,
+                                std::set<std::string>* omitted) {
+  const mustache::mustache original(source);
+  if (!original.is_valid()) return invalid_argument(with_line(original.error_message(), source));
+  const Prepared prepared = prepare(source);
+  mustache::mustache parsed(prepared.source);
+  if (!parsed.is_valid()) return invalid_argument(parsed.error_message());
+  Names names(input);
+  parsed.set_custom_escape([&names](const std::string& value) {
+    if (std::any_of(value.begin(), value.end(), [](unsigned char c) { return c < ' '; })) {
+      names.refuse("has a line break or a control character, which requires triple braces");
+    }
+    return value;
+  });
+  std::string text = parsed.render(names);
+  GATEHOUSE_RETURN_IF_ERROR(names.status());
+  GATEHOUSE_RETURN_IF_ERROR(check_minimums(declared, input, names));
+  for (const std::string& name : names.missing()) {
+    if (missing != nullptr && !prepared.sections.contains(name)) missing->insert(name);
+  }
+  if (omitted != nullptr)
+    *omitted = services_with_omissions(input, names.selections_without_tags());
+  return text;
+}
+
+}  // namespace
+
+Result<std::string> render(const std::string& source, const Input& input,
+                           std::set<std::string>* missing, std::set<std::string>* omitted) {
+  return render_text({}, source, input, missing, omitted);
+}
+
+Result<std::string> render_source(const TemplateDeclaration& declared, const Input& input,
+                                  std::set<std::string>* missing, std::set<std::string>* omitted) {
+  const Result<env::WholeFile> source = env::read_whole_file(declared.source, kMaxSourceBytes);
+  if (!source.ok()) return source.status();
+  const std::string content = utf8_of_saved_text(source->bytes);
+  // What a failed download, a full disk or a power failure leaves behind.
+  if (std::all_of(content.begin(), content.end(), [](unsigned char c) { return c <= ' '; })) {
+    return invalid_argument(declared.source +
+                            " is empty; to render an empty file, write {{! empty }} in it");
+  }
+  std::set<std::string> absent;
+  Result<std::string> text = render_text(declared, content, input, &absent, omitted);
+  if (!text.ok()) return text.status().with_context(declared.source);
+  if (declared.strict && !absent.empty()) {
+    return not_found(describe_missing(declared, *absent.begin())).with_context(declared.source);
+  }
+  if (missing != nullptr) *missing = std::move(absent);
+  return text;
+}
+
+std::string describe_missing(const TemplateDeclaration& declared, const std::string& name) {
+  std::string prefixes;
+  for (const std::string& prefix : declared.keys) {
+    prefixes.append(prefixes.empty() ? "" : " or ").append(prefix);
+  }
+  if (prefixes.empty()) prefixes = "any prefix: the template declares no keys";
+  return "{{" + name + "}} names no key below " + prefixes;
+}
+
+Status check_source(const TemplateDeclaration& declared) {
+  Input sample{.keys = {{"name", "value"}}};
+  for (const std::string& prefix : declared.keys) sample.prefixes[prefix] = sample.keys;
+  for (const std::string& name : declared.services) {
+    if (name == agent::kAllServices) sample.all_services = true;
+    sample.services[name]["instance"] = R"({"host":"localhost","tags":["tag"]})";
+  }
+  sample.is_sample = true;
+  return render_source({.source = declared.source}, sample).status();
+}
+
+}  // namespace gatehouse::templates

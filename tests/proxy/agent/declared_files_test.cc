@@ -1,0 +1,113 @@
+#include "proxy/agent/declarations/declared_files.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <stdlib.h>
+
+#include <filesystem>
+#include <fstream>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "common/log/capture.h"
+#include "common/sim/executor.h"
+
+namespace gatehouse::agent {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+
+class DeclaredFilesTest : public ::testing::Test {
+ protected:
+  DeclaredFilesTest() {
+    std::string name = ::testing::TempDir() + "gatehouse-services-XXXXXX";
+    EXPECT_NE(mkdtemp(name.data()), nullptr);
+    directory_ = name;
+    sources_ = {(directory_ / "proxy.yaml").string(), (directory_ / "services.d").string(), "h"};
+    std::filesystem::create_directory(directory_ / "services.d");
+  }
+  ~DeclaredFilesTest() override { std::filesystem::remove_all(directory_); }
+
+  void write(const std::string& file, const std::string& text) {
+    std::ofstream(directory_ / file) << text;
+  }
+  void start() {
+    files_.emplace(sim_, sources_, log_.logger(), [this](const Declared& declared) {
+      ++changes_;
+      names_.clear();
+      for (const Declaration& service : declared.services) names_.push_back(service.name);
+    });
+  }
+  void look(int times) { sim_.advance(times * DeclaredFiles::kLookMs); }
+
+  std::filesystem::path directory_;
+  Sources sources_;
+  env::SimExecutor sim_;
+  log::Capture log_;
+  std::vector<std::string> names_;
+  int changes_ = 0;
+  std::optional<DeclaredFiles> files_;
+};
+
+TEST_F(DeclaredFilesTest, AreTheProxysAndThoseOfADirectory) {
+  write("proxy.yaml", "endpoints: a:1\nservices: [{name: own, port: 1}]\n");
+  write("services.d/b.yaml", "services: [{name: b, port: 1}]\n");
+  write("services.d/a.yml", "services: [{name: a, port: 1}]\n");
+  write("services.d/c.json", R"({"services": [{"name": "c", "port": 1}]})");
+  write("services.d/b.yaml.dpkg-new", "services: [{name: no, port: 1}]\n");
+  write("services.d/.b.yaml", "services: [{name: no, port: 1}]\n");
+  start();
+  EXPECT_THAT(names_, ElementsAre("own", "a", "b", "c"));
+  look(10);
+  EXPECT_EQ(changes_, 1);
+}
+
+TEST_F(DeclaredFilesTest, ComeAndGo) {
+  write("proxy.yaml", "");  // an unreadable file would be reported as rejected
+  std::filesystem::remove(directory_ / "services.d");
+  start();
+  EXPECT_EQ(changes_, 0);
+  std::filesystem::create_directory(directory_ / "services.d");
+  write("services.d/a.yaml", "services: [{name: a, port: 1}]\n");
+  look(1);
+  EXPECT_THAT(names_, IsEmpty()) << "it may still be written";
+  look(1);
+  EXPECT_THAT(names_, ElementsAre("a"));
+  write("services.d/a.yaml", "services: [{name: a, port: 1}, {name: b, port: 1}]\n");
+  look(2);
+  EXPECT_THAT(names_, ElementsAre("a", "b"));
+  std::filesystem::remove(directory_ / "services.d/a.yaml");
+  look(1);
+  EXPECT_THAT(names_, IsEmpty());
+}
+
+TEST_F(DeclaredFilesTest, WithAMistakeChangeNothing) {
+  write("services.d/a.yaml", "services: [{name: a, port: 1}, {name: b}]\n");
+  write("services.d/c.yaml", "services: [{name: c, port: 1}]\n");
+  start();
+  EXPECT_THAT(names_, ElementsAre("a", "c")) << "at the start each entry stands for itself";
+  EXPECT_EQ(log_.count("a.yaml:1: services: b needs a port"), 1u);
+  write("services.d/a.yaml", "services: [{name: new, port: 1}, {name: b, prot: 1}]\n");
+  write("services.d/c.yaml", "services: [{name: c\n");
+  look(5);
+  EXPECT_THAT(names_, ElementsAre("a", "c"));
+  EXPECT_EQ(log_.count("keeping its previous declarations"), 2u) << "once for each change";
+}
+
+TEST_F(DeclaredFilesTest, CannotDeclareOneThingTwice) {
+  write("services.d/a.yaml", "services: [{name: a, port: 1}]\n");
+  write("services.d/b.yaml",
+        "services:\n- {name: a, port: 2}\n- {name: a, port: 3, instance: x}\n");
+  start();
+  EXPECT_THAT(names_, ElementsAre("a", "a"));
+  const std::string directory = sources_.directory;
+  EXPECT_THAT(find_mistakes(sources_, [](const TemplateDeclaration&) { return Status(); }),
+              ElementsAre(directory + "/b.yaml:2: services: a is declared at " + directory +
+                          "/a.yaml:1 already; set a different instance name for each"));
+}
+
+}  // namespace
+}  // namespace gatehouse::agent

@@ -1,0 +1,192 @@
+// Members in memory, on virtual time: as much of leases and transactions as the records of services
+// need, and what became of each key.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "common/rpc/local_target.h"
+#include "common/rpc/server.h"
+#include "common/rpc/typed.h"
+#include "common/sim/executor.h"
+#include "proto/rpc.pb.h"
+
+namespace gatehouse::agent::testing {
+
+class FakeCluster {
+ public:
+  explicit FakeCluster(env::SimExecutor& sim) : sim_(sim), target(server_, sim) {
+    add<etcdserverpb::LeaseGrantRequest, etcdserverpb::LeaseGrantResponse>(
+        "etcdserverpb.Lease", "LeaseGrant", [this](const auto& request, auto& response) {
+          const int64_t id = ++last_lease_;
+          leases_[id] = {request.ttl(), sim_.now_ms() + ms(request.ttl())};
+          response.set_id(id);
+          response.set_ttl(request.ttl());
+          return Status();
+        });
+    add<etcdserverpb::LeaseKeepAliveRequest, etcdserverpb::LeaseKeepAliveResponse>(
+        "etcdserverpb.Lease", "LeaseKeepAlive", [this](const auto& request, auto& response) {
+          ++renewals;
+          const auto lease = leases_.find(request.id());
+          if (lease == leases_.end()) return Status();
+          lease->second.ends_ms = sim_.now_ms() + ms(lease->second.ttl_s);
+          response.set_ttl(lease->second.ttl_s);
+          return Status();
+        });
+    add<etcdserverpb::LeaseRevokeRequest, etcdserverpb::LeaseRevokeResponse>(
+        "etcdserverpb.Lease", "LeaseRevoke", [this](const auto& request, auto&) {
+          revoke(request.id());
+          return Status();
+        });
+    add<etcdserverpb::LeaseTimeToLiveRequest, etcdserverpb::LeaseTimeToLiveResponse>(
+        "etcdserverpb.Lease", "LeaseTimeToLive", [this](const auto& request, auto& response) {
+          response.set_ttl(leases_.contains(request.id()) ? 1 : -1);
+          for (const auto& [key, record] : records_) {
+            if (record.lease == request.id()) response.add_keys(key);
+          }
+          return Status();
+        });
+    add<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse>(
+        "etcdserverpb.KV", "Txn",
+        [this](const auto& request, auto& response) { return carry_out(request, response); });
+  }
+
+  // The keys that are there now, with their values.
+  std::map<std::string, std::string> keys() {
+    expire();
+    std::map<std::string, std::string> all;
+    for (const auto& [key, record] : records_) all[key] = record.value;
+    return all;
+  }
+  int64_t lease_of(const std::string& key) { return records_.at(key).lease; }
+  size_t leases() {
+    expire();
+    return leases_.size();
+  }
+  void revoke(int64_t lease) {
+    leases_.erase(lease);
+    std::erase_if(records_, [&](const auto& record) {
+      if (record.second.lease != lease) return false;
+      deleted.push_back(record.first);
+      return true;
+    });
+  }
+  // As another client does.
+  void put(const std::string& key, const std::string& value, int64_t lease = 0) {
+    records_[key] = {value, lease, ++revision_};
+  }
+  void remove(const std::string& key) { records_.erase(key); }
+  // No leader: nothing is answered and no lease ends; when there is one again, their time begins
+  // anew.
+  void set_away(bool away) {
+    expire();
+    away_ = away;
+    for (auto& [id, lease] : leases_) lease.ends_ms = sim_.now_ms() + ms(lease.ttl_s);
+  }
+
+  int writes = 0;              // transactions that do more than read
+  int reads = 0;               // the others
+  bool loses_answers = false;  // of transactions that it has carried out
+  bool denies = false;
+  bool read_only = false;
+  int renewals = 0;
+  std::vector<std::string> deleted;  // keys, whyever they went
+
+ private:
+  struct Lease {
+    int64_t ttl_s;
+    uint64_t ends_ms;
+  };
+  struct Record {
+    std::string value;
+    int64_t lease;
+    int64_t revision;
+  };
+
+  static uint64_t ms(int64_t seconds) { return static_cast<uint64_t>(seconds) * 1000; }
+
+  template <typename Request, typename Response, typename Function>
+  void add(const char* service, const char* method, Function function) {
+    rpc::add_unary<Request, Response>(
+        server_, service, method,
+        [this, function](rpc::ServerCall&, const Request& request, Response& response) {
+          if (away_) return unavailable("etcdserver: no leader");
+          if (denies) return invalid_argument("etcdserver: user name is empty");
+          expire();
+          return function(request, response);
+        });
+  }
+
+  void expire() {
+    if (away_) return;
+    std::vector<int64_t> ended;
+    for (const auto& [id, lease] : leases_) {
+      if (lease.ends_ms <= sim_.now_ms()) ended.push_back(id);
+    }
+    for (const int64_t id : ended) revoke(id);
+  }
+
+  Status carry_out(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse& response) {
+    ++(request.success(0).has_request_range() ? reads : writes);
+    if (read_only && !request.success(0).has_request_range()) {
+      return Status(StatusCode::kPermissionDenied, "etcdserver: permission denied");
+    }
+    GATEHOUSE_RETURN_IF_ERROR(apply(request, response));
+    return loses_answers ? unavailable("etcdserver: request timed out") : Status();
+  }
+
+  Status apply(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse& response) {
+    response.set_succeeded(true);
+    for (const auto& compare : request.compare()) {
+      const auto found = records_.find(compare.key());
+      const Record record = found == records_.end() ? Record{} : found->second;
+      const bool holds = compare.target() == etcdserverpb::Compare::VALUE
+                             ? record.value == compare.value()
+                         : compare.target() == etcdserverpb::Compare::MOD
+                             ? record.revision == compare.mod_revision()
+                             : record.lease == compare.lease();
+      if (!holds) response.set_succeeded(false);
+    }
+    const auto& operations = response.succeeded() ? request.success() : request.failure();
+    for (const auto& operation : operations) {
+      if (operation.has_request_put() && !leases_.contains(operation.request_put().lease())) {
+        return not_found("etcdserver: requested lease not found");
+      }
+    }
+    for (const auto& operation : operations) {
+      if (operation.has_request_txn()) {
+        etcdserverpb::TxnResponse inner;
+        GATEHOUSE_RETURN_IF_ERROR(apply(operation.request_txn(), inner));
+      } else if (operation.has_request_range()) {
+        auto* const range = response.add_responses()->mutable_response_range();
+        const auto found = records_.find(operation.request_range().key());
+        if (found == records_.end()) continue;
+        mvccpb::KeyValue* const pair = range->add_kvs();
+        pair->set_value(found->second.value);
+        pair->set_lease(found->second.lease);
+        pair->set_mod_revision(found->second.revision);
+      } else if (operation.has_request_put()) {
+        const auto& put = operation.request_put();
+        records_[put.key()] = {put.value(), put.lease(), ++revision_};
+      } else if (records_.erase(operation.request_delete_range().key()) > 0) {
+        deleted.push_back(operation.request_delete_range().key());
+      }
+    }
+    return Status();
+  }
+
+  env::SimExecutor& sim_;
+  rpc::Server server_;
+  std::map<int64_t, Lease> leases_;
+  std::map<std::string, Record> records_;
+  int64_t revision_ = 1;
+  int64_t last_lease_ = 100;
+  bool away_ = false;
+
+ public:
+  rpc::LocalTarget target;  // last: it refers to the server
+};
+
+}  // namespace gatehouse::agent::testing

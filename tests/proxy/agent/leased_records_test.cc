@@ -1,0 +1,246 @@
+#include "proxy/agent/registration/leased_records.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <map>
+#include <optional>
+#include <string>
+
+#include "common/log/capture.h"
+#include "common/sim/executor.h"
+#include "tests/proxy/agent/fake_cluster.h"
+
+namespace gatehouse::agent {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+
+using Keys = std::map<std::string, std::string>;
+
+class LeasedRecordsTest : public ::testing::Test {
+ protected:
+  void start(int64_t linger_s = 10) {
+    records_.emplace(sim_, cluster_.target, LeasedRecords::Options{.linger_s = linger_s},
+                     registry_.gauge("written", ""), log_.logger());
+  }
+  void set(const std::string& key, const std::string& value) {
+    records_->set(key, value);
+    sim_.run_until_idle();
+  }
+  // Whether the withdrawal was over within its time.
+  bool withdraw() {
+    bool done = false;
+    records_->withdraw([&] { done = true; });
+    EXPECT_FALSE(done) << "from a later turn";
+    sim_.advance(LeasedRecords::kWithdrawMs);
+    return done;
+  }
+
+  env::SimExecutor sim_;
+  testing::FakeCluster cluster_{sim_};
+  metrics::Registry registry_;
+  log::Capture log_;
+  std::optional<LeasedRecords> records_;
+};
+
+TEST_F(LeasedRecordsTest, AskNothingWithoutKeys) {
+  start();
+  sim_.advance(60'000);
+  EXPECT_EQ(cluster_.leases(), 0u);
+}
+
+TEST_F(LeasedRecordsTest, AreAdoptedWithTheirLease) {
+  start();
+  for (const char* key : {"erased", "kept", "undeclared"}) set(key, "1");
+  const std::string saved = records_->save();
+  start();
+  records_->adopt(saved);
+  records_->erase("erased");
+  set("kept", "1");
+  sim_.advance(1000);
+  EXPECT_EQ(cluster_.keys(), (Keys{{"kept", "1"}, {"undeclared", "1"}}));
+  EXPECT_EQ(cluster_.leases(), 1u);
+  sim_.advance(20'000);
+  EXPECT_EQ(cluster_.keys(), (Keys{{"kept", "1"}}));
+}
+
+TEST_F(LeasedRecordsTest, ComeBackAfterADeletionWhoseAnswerWasLost) {
+  start();
+  set("a", "1");
+  cluster_.loses_answers = true;
+  records_->erase("a");
+  sim_.run_until_idle();
+  cluster_.loses_answers = false;
+  set("a", "1");
+  sim_.advance(LeasedRecords::kRetryMs);
+  EXPECT_EQ(cluster_.keys(), (Keys{{"a", "1"}}));
+}
+
+TEST_F(LeasedRecordsTest, AreKeptUnderOneLeaseWithoutFurtherWrites) {
+  start();
+  set("a", "1");
+  set("b", "2");
+  EXPECT_EQ(cluster_.keys(), (Keys{{"a", "1"}, {"b", "2"}}));
+  const int writes = cluster_.writes;
+  sim_.advance(600'000);
+  EXPECT_EQ(cluster_.keys(), (Keys{{"a", "1"}, {"b", "2"}}));
+  EXPECT_EQ(cluster_.leases(), 1u);
+  EXPECT_EQ(cluster_.writes, writes);
+  EXPECT_EQ(cluster_.renewals, 600 / 5);
+  set("a", "1");
+  EXPECT_EQ(cluster_.writes, writes) << "what is there already is not written again";
+}
+
+TEST_F(LeasedRecordsTest, ComeInBatches) {
+  start();
+  Keys all;
+  for (int i = 0; i < 300; ++i) {
+    all[std::to_string(i)] = "x";
+    records_->set(std::to_string(i), "x");
+  }
+  sim_.run_until_idle();
+  EXPECT_EQ(cluster_.keys(), all);
+  EXPECT_EQ(cluster_.writes, 5);
+}
+
+TEST_F(LeasedRecordsTest, GoWhenTheyAreNotWanted) {
+  start();
+  set("a", "1");
+  set("b", "2");
+  records_->erase("a");
+  sim_.run_until_idle();
+  EXPECT_EQ(cluster_.keys(), (Keys{{"b", "2"}}));
+}
+
+TEST_F(LeasedRecordsTest, ThatOthersWroteMeanwhileStay) {
+  start();
+  set("a", "1");
+  cluster_.put("a", "of another host with this name");
+  records_->erase("a");
+  sim_.run_until_idle();
+  EXPECT_EQ(cluster_.keys().size(), 1u);
+}
+
+TEST_F(LeasedRecordsTest, ThatOthersDeleteComeBack) {
+  start();
+  Keys all;
+  for (int i = 100; i < 300; ++i) set(std::to_string(i), all[std::to_string(i)] = "x");
+  sim_.advance(1'000);
+  for (const char* key : {"100", "163", "164", "299"}) cluster_.remove(key);
+  cluster_.put("200", all["200"] = "of another host with this name");
+  sim_.advance(30'000);
+  EXPECT_EQ(cluster_.keys(), all);
+  EXPECT_EQ(log_.count("somebody has deleted the record"), 4u);
+  EXPECT_EQ(cluster_.reads, 4) << "200 keys, once";
+}
+
+TEST_F(LeasedRecordsTest, OutliveMembersThatAreAway) {
+  start();
+  set("a", "1");
+  const int writes = cluster_.writes;
+  cluster_.set_away(true);
+  sim_.advance(60'000);
+  cluster_.set_away(false);
+  sim_.advance(60'000);
+  EXPECT_THAT(cluster_.deleted, IsEmpty());
+  EXPECT_EQ(cluster_.writes, writes);
+}
+
+TEST_F(LeasedRecordsTest, ThatChangeMeanwhileFollow) {
+  start();
+  set("a", "1");
+  set("b", "2");
+  cluster_.set_away(true);
+  set("c", "3");
+  set("a", "4");
+  records_->erase("b");
+  records_->erase("c");  // whose write may have come through
+  sim_.advance(20'000);
+  cluster_.set_away(false);
+  sim_.advance(LeasedRecords::kRetryMs);
+  EXPECT_EQ(cluster_.keys(), (Keys{{"a", "4"}}));
+}
+
+TEST_F(LeasedRecordsTest, AreWrittenAnewWhenTheLeaseHasEnded) {
+  start();
+  set("a", "1");
+  set("b", "2");
+  const int64_t first = cluster_.lease_of("a");
+  cluster_.revoke(first);
+  sim_.advance(5'000);  // the next renewal
+  EXPECT_EQ(cluster_.keys(), (Keys{{"a", "1"}, {"b", "2"}}));
+  // The same when a write finds it out.
+  cluster_.revoke(cluster_.lease_of("a"));
+  set("c", "3");
+  EXPECT_EQ(cluster_.keys().size(), 3u);
+  EXPECT_EQ(log_.count("the lease of this host's services has expired"), 2u);
+}
+
+TEST_F(LeasedRecordsTest, StayForARestartThatNobodyNotices) {
+  start();
+  set("a", "1");
+  set("b", "2");
+  EXPECT_TRUE(withdraw());
+  sim_.advance(5'000);
+  start();
+  set("a", "1");
+  sim_.advance(60'000);
+  EXPECT_EQ(cluster_.keys(), (Keys{{"a", "1"}}));
+  EXPECT_THAT(cluster_.deleted, ElementsAre("b")) << "which was not wanted again";
+}
+
+// A rolling restart may start the new proxy first.
+TEST_F(LeasedRecordsTest, StayWithTheProcessThatWroteThemLast) {
+  start();
+  set("a", "1");
+  LeasedRecords next(sim_, cluster_.target, {}, registry_.gauge("written", ""), log_.logger());
+  next.set("a", "1");
+  sim_.run_until_idle();
+  EXPECT_TRUE(withdraw());
+  sim_.advance(60'000);
+  EXPECT_EQ(cluster_.keys().size(), 1u);
+  EXPECT_THAT(cluster_.deleted, IsEmpty());
+}
+
+TEST_F(LeasedRecordsTest, GoAfterTheEndOfTheProcess) {
+  start();
+  set("a", "1");
+  EXPECT_TRUE(withdraw());
+  EXPECT_EQ(cluster_.leases(), 1u);
+  sim_.advance(8'000);
+  EXPECT_EQ(cluster_.keys().size(), 1u);
+  sim_.advance(2'000);
+  EXPECT_EQ(cluster_.keys().size(), 0u);
+}
+
+TEST_F(LeasedRecordsTest, GoAtOnceWhereNothingMayLinger) {
+  start(/*linger_s=*/0);
+  set("a", "1");
+  EXPECT_TRUE(withdraw());
+  EXPECT_EQ(cluster_.keys().size(), 0u);
+  EXPECT_EQ(cluster_.leases(), 0u);
+}
+
+TEST_F(LeasedRecordsTest, DoNotHoldUpTheEndOfTheProcess) {
+  start();
+  EXPECT_TRUE(withdraw()) << "without any";
+  start();
+  set("a", "1");
+  cluster_.set_away(true);
+  EXPECT_TRUE(withdraw());
+  EXPECT_EQ(log_.count("stay registered until their lease expires"), 1u);
+}
+
+TEST_F(LeasedRecordsTest, AreReconciledAfterARestore) {
+  start();
+  set("a", "new");
+  cluster_.put("a", "old", cluster_.lease_of("a"));
+  cluster_.put("drained", "old", cluster_.lease_of("a"));
+  sim_.advance(31'000);
+  EXPECT_EQ(cluster_.keys(), (Keys{{"a", "new"}}));
+}
+
+}  // namespace
+}  // namespace gatehouse::agent

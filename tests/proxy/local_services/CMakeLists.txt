@@ -1,4 +1,0 @@
-gatehouse_test(test_proxy_local_services
-  SOURCES check_test.cc declaration_test.cc declared_files_test.cc health_test.cc host_address_test.cc
-          leased_records_test.cc local_services_test.cc
-  DEPS common_httpio common_loop common_rpc etcd_services proxy_dns_records proxy_local_services proto_etcd)
