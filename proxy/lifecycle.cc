@@ -85,19 +85,25 @@ std::set<std::string> Lifecycle::lacking() {
 std::string Lifecycle::suspend_duties() {
   on_duty_ = false;
   std::string state;
-  parts_.threads.run_on(0, [&] { state = router(0).hand_over_registration(); });
+  if (parts_.agent) parts_.threads.run_on(0, [&] { state = parts_.agent->hand_over(); });
   return state;
 }
 
 void Lifecycle::resume_duties(const std::string& state) {
   on_duty_ = true;
-  parts_.threads[0].post([&first = router(0), state] { first.begin_registration(state); });
+  if (parts_.agent) parts_.threads[0].post([agent = parts_.agent, state] { agent->begin(state); });
   declare();
 }
 
 void Lifecycle::declare() {
   if (!on_duty_ || !declared_) return;
-  parts_.threads[0].post([&first = router(0), declared = *declared_] { first.declare(declared); });
+  if (parts_.agent == nullptr) {
+    LOG_ERROR(parts_.process.logger,
+              "services of this host are not registered: that needs --endpoints",
+              {"services", declared_->services.size()}, {"templates", declared_->templates.size()});
+    return;
+  }
+  parts_.threads[0].post([agent = parts_.agent, all = *declared_] { agent->declare(all); });
 }
 
 // While two processes overlap, either may serve a request that adds or drains a service.
@@ -141,7 +147,7 @@ void Lifecycle::release() {
     for (const auto& route : parts_.routes) {
       if (route->mirror_copies) route->mirror_copies->release();
     }
-    router(0).withdraw_registration(done);
+    parts_.agent ? parts_.agent->withdraw(done) : done();
   });
 }
 

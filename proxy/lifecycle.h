@@ -20,6 +20,7 @@
 
 #include "common/env/watchdog.h"
 #include "common/loop/loop_threads.h"
+#include "proxy/agent/agent.h"
 #include "proxy/entrances.h"
 #include "proxy/upgrade/upgrader.h"
 
@@ -36,6 +37,7 @@ class Lifecycle final : private upgrade::Upgrader::Host {
     const Routes& routes;
     Process& process;
     upgrade::Inheritance& inheritance;
+    agent::Agent* agent;  // on the first loop; null without --endpoints
   };
 
   Lifecycle(Parts parts, const Options& options);

@@ -82,7 +82,13 @@ Node::Node(loop::EventLoop& main_loop, const Options& options, env::FileSystem& 
   process_.has_predecessor = inheritance.predecessor.has_value();
 }
 
-Node::~Node() = default;
+Node::~Node() {
+  if (!threads_) return;
+  threads_->run_on(0, [this] {
+    agent_pages_.clear();
+    agent_.reset();
+  });
+}
 
 Status Node::load() {
   Result<Routes> routes = load_routes(options_, process_, files_);
@@ -120,19 +126,35 @@ Status Node::start() {
   GATEHOUSE_RETURN_IF_ERROR(load());
   threads_.emplace("proxy", thread_count(options_));
   routers_ = std::make_unique<Routers>(*threads_, process_, routes_, options_.tracing);
+  if (!options_.nowhere()) threads_->run_on(0, [this] { create_agent(); });
   const auto router_on = [&routers = *routers_](const env::Executor& executor) -> Router& {
     return routers.on(executor);
   };
   entrances_.emplace(loop_, threads_->loops(), router_on, options_, routes_, process_);
-  lifecycle_.emplace(
-      Lifecycle::Parts{loop_, *threads_, router_on, *entrances_, routes_, process_, inheritance_},
-      options_);
+  lifecycle_.emplace(Lifecycle::Parts{loop_, *threads_, router_on, *entrances_, routes_, process_,
+                                      inheritance_, agent_.get()},
+                     options_);
   prepared_ = lifecycle_->prepare([this] {
     // DNS first: clients get every socket from systemd that is still unclaimed.
     GATEHOUSE_RETURN_IF_ERROR(open_dns());
     return entrances_->open(client_tls_.get());
   });
   return Status();
+}
+
+void Node::create_agent() {
+  CHECK(threads_ && process_.catalog && routes_.back()->name.empty());
+  loop::EventLoop& first = (*threads_)[0];
+  agent_ = std::make_unique<agent::Agent>(
+      first, routers_->first().members(routes_.size() - 1), agent_options(options_),
+      process_.registry, process_.catalog->heartbeats(), routes_.back()->registered);
+  const auto add_page = [&](std::string_view name, auto describe) {
+    agent_pages_.push_back(
+        process_.pages.add(name, "loop 0", first, std::bind_front(describe, agent_.get())));
+  };
+  add_page(kServicesPage, &agent::Agent::describe_services);
+  add_page(kDeclarationsPage, &agent::Agent::describe_rejected);
+  add_page(kTemplatesPage, &agent::Agent::describe_templates);
 }
 
 Status Node::open_dns() {

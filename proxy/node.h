@@ -1,5 +1,5 @@
-// Node: a proxy's routes, loops and listeners, and the order in which they start and stop. The
-// product (proxy.h) and the simulator both run it.
+// Node: a proxy's routes, loops, listeners and agent, and the order in which they start and stop.
+// The product (proxy.h) and the simulator both run it.
 //
 // Thread: the main loop's.
 #pragma once
@@ -39,6 +39,7 @@ class Node {
   class Routers;
 
   Status load();
+  void create_agent();
   Status open_dns();
 
   loop::EventLoop& loop_;
@@ -51,6 +52,9 @@ class Node {
   std::unique_ptr<tls::ReloadingContext> client_tls_;  // null for clear text
   std::optional<loop::LoopThreads> threads_;
   std::unique_ptr<Routers> routers_;
+  // Both belong to the first loop.
+  std::unique_ptr<agent::Agent> agent_;
+  std::vector<std::unique_ptr<debug::Pages::Source>> agent_pages_;
   std::optional<Entrances> entrances_;
   std::optional<Lifecycle> lifecycle_;
   Status prepared_;

@@ -12,7 +12,6 @@
 #include "etcd/lasting_methods.h"
 #include "etcd/rpcs.h"
 #include "etcd/services/handler.h"
-#include "proxy/agent/api.h"
 #include "proxy/dns/service_list.h"
 #include "proxy/key_space/confined.h"
 #include "proxy/services/write.h"
@@ -228,12 +227,6 @@ void Route::show() {
   });
   add(kWatchersPage, [this](debug::Part& part) { from_mirrors_.watch.tell(part); });
   if (keeper_) add(kMirrorsPage, [this](debug::Part& part) { keeper_->tell(part); });
-  add(kDeclarationsPage, [this](debug::Part& part) {
-    if (agent_) agent_->describe_rejected(part);
-  });
-  add(kTemplatesPage, [this](debug::Part& part) {
-    if (templates_) templates_->describe(part);
-  });
 }
 
 void Route::end_waiting_calls() {
@@ -248,56 +241,6 @@ void Route::end_waiting_calls() {
   waiting_calls_timer_->arm(kWaitingCallGraceMs);
 }
 
-void Route::begin_registration(const std::string& inherited) {
-  if (options_.local_services) {
-    const bool first = std::exchange(agent_, nullptr) == nullptr;
-    const std::optional<agent::Catalog>& catalog = shared_.process.catalog;
-    agent_ =
-        std::make_unique<agent::Agent>(loop_, upstream_, *options_.local_services, shared_.registry,
-                                       shared_.logger, catalog ? &catalog->heartbeats() : nullptr);
-    agent_->take_over(inherited);
-    if (first) {
-      sources_.push_back(
-          shared_.process.pages.add(kServicesPage, options_.name, loop_,
-                                    [this](debug::Part& part) { agent_->describe(part); }));
-    }
-  }
-  if (!options_.registration) return;
-  roster_ = std::make_unique<templates::PrefixSet>(
-      upstream_, templates::PrefixSet::Copies{{options_.registration->prefix + '/', {}}},
-      [this](const auto& copies) { shared_.registered.set(copies.begin()->second.values); });
-  registration_ = std::make_unique<registration::Registration>(upstream_, *options_.registration,
-                                                               shared_.logger);
-}
-
-void Route::declare(const agent::Declared& declared) {
-  agent_->declare(declared);
-  if (!templates_ && !declared.templates.empty()) {
-    const auto& records = options_.local_services->services;
-    templates_.emplace(
-        upstream_,
-        templates::Templates::Options{options_.key_namespace, records.prefix, records.domain},
-        shared_.registry);
-  }
-  if (templates_) templates_->declare(declared.templates);
-}
-
-std::string Route::hand_over_registration() {
-  templates_.reset();
-  registration_.reset();
-  return agent_ ? agent_->hand_over() : "";
-}
-
-void Route::withdraw_registration(UniqueFunction<void()> done) {
-  templates_.reset();  // the next process may start while this one drains
-  if (agent_ && !std::exchange(agent_withdrawn_, true)) {
-    return agent_->withdraw(
-        [this, done = std::move(done)]() mutable { withdraw_registration(std::move(done)); });
-  }
-  if (registration_ == nullptr) return loop_.post(std::move(done));
-  registration_->withdraw(std::move(done));
-}
-
 Result<net::Address> Route::listen_for_dns(const net::Address& address, dns::Zones zones) {
   dns_ = std::make_unique<dns::Server>(loop_, std::move(zones), shared_.mirrors, upstream_,
                                        shared_.registry);
@@ -308,21 +251,19 @@ std::unique_ptr<http::StreamHandler> Route::start_call(http::ServerStream& strea
   return server_.start(stream, loop_);
 }
 std::unique_ptr<http::StreamHandler> Route::start_cluster_services(http::ServerStream& stream) {
-  if (!options_.local_services) return etcd::start_cluster_services(stream, local());
-  return etcd::start_cluster_services(stream, local(), options_.service_prefix,
-                                      options_.local_services->services.domain);
+  if (!options_.host_services) return etcd::start_cluster_services(stream, local());
+  return etcd::start_cluster_services(stream, local(), options_.host_services->prefix,
+                                      options_.host_services->domain);
 }
 std::unique_ptr<http::StreamHandler> Route::start_service_list(http::ServerStream& stream) {
-  if (!options_.local_services) return nullptr;
-  return dns::start_service_list(stream, local(), options_.service_prefix,
-                                 options_.local_services->services.domain);
+  if (!options_.host_services) return nullptr;
+  return dns::start_service_list(stream, local(), options_.host_services->prefix,
+                                 options_.host_services->domain);
 }
 std::unique_ptr<http::StreamHandler> Route::start_local_services(http::ServerStream& stream) {
-  if (!options_.local_services) return nullptr;
+  if (!options_.host_services) return nullptr;
   return agent::start_api(stream,
-                          {loop_, local(), *shared_.process.catalog, options_.service_prefix,
-                           options_.local_services->services.domain,
-                           options_.local_services->services.lease.lifetime_ms()});
+                          {loop_, local(), *shared_.process.catalog, *options_.host_services});
 }
 
 net::Dialer& Route::dialer_for(const std::string& address, net::TcpDialer& over_tls) {

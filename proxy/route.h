@@ -28,8 +28,7 @@
 #include "etcd/v2keys/expiry.h"
 #include "etcd/v2keys/service.h"
 #include "proxy/admin/admin.h"
-#include "proxy/agent/agent.h"
-#include "proxy/agent/templates/templates.h"
+#include "proxy/agent/api.h"
 #include "proxy/call_log.h"
 #include "proxy/dns/server.h"
 #include "proxy/identity/voucher.h"
@@ -37,7 +36,6 @@
 #include "proxy/locks/certificate_locks.h"
 #include "proxy/mirror/keeper.h"
 #include "proxy/process.h"
-#include "proxy/registration/registration.h"
 #include "proxy/registration/roster.h"
 #include "proxy/rest/targets.h"
 #include "proxy/services/services.h"
@@ -67,9 +65,7 @@ struct RouteOptions {
   std::string key_namespace;             // "": none
   std::optional<v2keys::Options> v2;     // --enable-v2
   bool ends_v2_nodes = false;            // one loop of several does
-  std::string service_prefix;            // of DNS's keys as clients see them
-  std::optional<registration::Registration::Options> registration;  // of the loop that registers
-  std::optional<agent::AgentOptions> local_services;                // of the route without a name
+  std::optional<agent::ApiOptions> host_services;  // of the route without a name
 };
 
 // What the loops have in common of one route. Outlives them.
@@ -135,16 +131,6 @@ class Route {
     upstream_.set_endpoints(endpoints);
   }
 
-  // This proxy serves: it is registered from now on, where that is wanted; or no more.
-  // `inherited` is empty, or the result of hand_over_registration() in this or the previous
-  // process.
-  void begin_registration(const std::string& inherited);
-  // Stops maintaining the records and templates, and leaves them in place for the next process.
-  std::string hand_over_registration();
-  void withdraw_registration(UniqueFunction<void()> done);
-  // The services and templates of this host, after begin_registration().
-  void declare(const agent::Declared& declared);
-
   // Answers DNS from now on, until it is destroyed. Once, on one loop of several.
   Result<net::Address> listen_for_dns(const net::Address& address, dns::Zones zones);
   dns::Server* dns_server() { return dns_.get(); }  // null on the other loops
@@ -196,11 +182,6 @@ class Route {
   std::optional<v2keys::Expiry> v2_expiry_;
   const admin::Context admin_;
   std::unique_ptr<upstream::MemberSync> member_sync_;
-  std::unique_ptr<templates::PrefixSet> roster_;
-  std::unique_ptr<registration::Registration> registration_;
-  std::unique_ptr<agent::Agent> agent_;  // of the loop that registers
-  bool agent_withdrawn_ = false;
-  std::optional<templates::Templates> templates_;  // from the first one on
   std::unique_ptr<dns::Server> dns_;
   std::vector<std::unique_ptr<debug::Pages::Source>> sources_;
 };

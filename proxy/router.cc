@@ -52,7 +52,6 @@ Router::Router(loop::EventLoop& loop, size_t index, Process& process, const Rout
     options.ends_v2_nodes = index == 0;
     const std::string suffix = shared->name.empty() ? "" : ", " + shared->name;
     options.name = "loop " + std::to_string(index) + suffix;
-    if (index != 0) options.registration.reset();
     routes_.push_back(std::make_unique<Route>(loop, *shared, options,
                                               spans_ ? &spans_->tracer() : nullptr, lasting_));
     Route& route = *routes_.back();
@@ -129,22 +128,6 @@ Router::Table Router::make_table() {
         {.metrics_port = true, .without_cluster = true, .audit_reads = true}},
        [this](auto& stream, Route* route) { return start_debug(stream, route); }},
   };
-}
-
-void Router::begin_registration(const std::string& inherited) {
-  if (others_ != nullptr) others_->begin_registration(inherited);
-}
-
-// A package's directory of services is no reason to need a cluster; services in it are.
-void Router::declare(const agent::Declared& declared) {
-  if (others_ != nullptr) return others_->declare(declared);
-  LOG_ERROR(process_.logger, "services of this host are not registered: that needs --endpoints",
-            {"services", declared.services.size()}, {"templates", declared.templates.size()});
-}
-
-void Router::withdraw_registration(UniqueFunction<void()> done) {
-  if (others_ == nullptr) return loop_.post(std::move(done));
-  others_->withdraw_registration(std::move(done));
 }
 
 template <typename Start>

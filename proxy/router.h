@@ -19,7 +19,6 @@
 #include <vector>
 
 #include "common/base/status.h"
-#include "common/base/unique_function.h"
 #include "common/env/entropy.h"
 #include "common/http/exchange.h"
 #include "common/loop/event_loop.h"
@@ -64,12 +63,8 @@ class Router {
     for (const auto& route : routes_) route->end_waiting_calls();
   }
 
-  // As those of the route without a name, where there is one.
-  void begin_registration(const std::string& inherited = "");
-  std::string hand_over_registration() { return others_ ? others_->hand_over_registration() : ""; }
+  // That of the route without a name, or null.
   dns::Server* dns_server() { return others_ ? others_->dns_server() : nullptr; }
-  void withdraw_registration(UniqueFunction<void()> done);
-  void declare(const agent::Declared& declared);
   // As the route without a name, which there is.
   Result<net::Address> listen_for_dns(const net::Address& address, dns::Zones zones) {
     return others_->listen_for_dns(address, std::move(zones));

@@ -161,6 +161,8 @@ registration::Registration::Options registration_options(const Options& options)
   return {options.resolver_prefix, options.advertise_client_url, host_name, options.resolver_ttl_s};
 }
 
+}  // namespace
+
 agent::AgentOptions agent_options(const Options& options) {
   std::error_code ignored;
   return {.services = {.prefix = dns_zones(options).prefix,
@@ -172,10 +174,12 @@ agent::AgentOptions agent_options(const Options& options) {
                        .installation = std::filesystem::weakly_canonical(
                            std::filesystem::absolute(options.data_dir, ignored), ignored),
                        .always_observe = !options.services_dir.empty() || options.dns_address},
-          .host_address = options.services_address};
+          .host_address = options.services_address,
+          .key_namespace = options.key_namespace,
+          .resolver = options.resolver_prefix.empty()
+                          ? std::nullopt
+                          : std::optional(registration_options(options))};
 }
-
-}  // namespace
 
 size_t max_body_bytes(const Options& options) {
   return options.max_receive_bytes() / 3 * 4 + 64 * 1024;
@@ -226,12 +230,9 @@ Result<Routes> load_routes(const Options& options, Process& process, env::FileSy
     if (!endpoints.ok()) return endpoints.status();
     RouteOptions route = route_options(options, destination, *endpoints);
     route.hosts = std::move(hosts);
-    if (name.empty() && !options.resolver_prefix.empty()) {
-      route.registration = registration_options(options);
-    }
     if (name.empty()) {
-      route.service_prefix = options.dns.prefix;
-      route.local_services = agent_options(options);
+      route.host_services = {options.dns.prefix, options.services_domain,
+                             agent_options(options).services.lease.lifetime_ms()};
     }
     mirror::MirrorsOptions mirrors = mirrors_options(destination);
     if (name.empty() && options.dns_address) add_dns_mirror(options, mirrors);

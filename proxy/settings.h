@@ -10,6 +10,7 @@
 #include "common/base/result.h"
 #include "common/httpio/server.h"
 #include "common/tls/reloading_context.h"
+#include "proxy/agent/agent.h"
 #include "proxy/options/options.h"
 #include "proxy/process.h"
 #include "proxy/router.h"
@@ -21,6 +22,8 @@ size_t max_body_bytes(const Options& options);
 
 // With the keys' prefix as the members have it.
 dns::Zones dns_zones(const Options& options);
+
+agent::AgentOptions agent_options(const Options& options);
 
 httpio::HttpServerOptions server_options(const Options& options);
 

@@ -18,21 +18,31 @@ bool is_loopback(const std::string& address) {
 
 }  // namespace
 
-Agent::Agent(loop::EventLoop& loop, upstream::Upstream& upstream, const AgentOptions& options,
-             metrics::Registry& registry, const log::Logger& logger, const Heartbeats* heartbeats)
+Agent::Agent(loop::EventLoop& loop, upstream::Upstream& upstream, AgentOptions options,
+             metrics::Registry& registry, const Heartbeats& heartbeats,
+             registration::Roster& roster)
     : loop_(loop),
       upstream_(upstream),
-      logger_(logger),
-      metrics_(registry),
-      // What goes to members may go twice: a lease too many ends by itself.
-      members_(upstream, {.repeat = upstream::Repeat::kUntilAnswered, .own = true}),
+      options_(std::move(options)),
+      registry_(registry),
+      heartbeats_(heartbeats),
+      roster_(roster),
       dialer_(loop, {.timeout_ms = kDialTimeoutMs}),
-      commands_(loop),
-      tls_dialers_(loop, kDialTimeoutMs, logger),
-      services_(loop, members_, dialer_, commands_, options.services, metrics_, logger,
-                {std::bind_front(&TlsDialers::make, &tls_dialers_), heartbeats}) {
-  address_ = options.host_address;
-  services_.set_host_address(address_);
+      tls_dialers_(loop, kDialTimeoutMs, logger_) {}
+
+void Agent::begin(const std::string& inherited) {
+  services_.reset();  // first, because it removes its metrics
+  services_ = std::make_unique<LocalServices>(
+      loop_, members_, dialer_, commands_, options_.services, metrics_, logger_,
+      CheckSupport{std::bind_front(&TlsDialers::make, &tls_dialers_), &heartbeats_});
+  services_->set_host_address(address_);
+  services_->take_over(inherited);
+  if (!options_.resolver) return;
+  proxy_records_ = std::make_unique<templates::PrefixSet>(
+      upstream_, templates::PrefixSet::Copies{{options_.resolver->prefix + '/', {}}},
+      [this](const auto& copies) { roster_.set(copies.begin()->second.values); });
+  own_record_ =
+      std::make_unique<registration::Registration>(upstream_, *options_.resolver, logger_);
 }
 
 void Agent::declare(const Declared& declared) {
@@ -44,7 +54,37 @@ void Agent::declare(const Declared& declared) {
         [this](const std::string& address) { on_address(address); });
   }
   if (!connection_timer_.armed()) check_connections();
-  services_.declare(declared.services, declared.drained);
+  services_->declare(declared.services, declared.drained);
+  if (!templates_ && !declared.templates.empty()) {
+    templates_ = std::make_unique<templates::Templates>(
+        upstream_,
+        templates::Templates::Options{options_.key_namespace, options_.services.prefix,
+                                      options_.services.domain},
+        registry_);
+  }
+  if (templates_) templates_->declare(declared.templates);
+}
+
+std::string Agent::hand_over() {
+  templates_.reset();
+  own_record_.reset();
+  return services_ ? services_->hand_over() : "";
+}
+
+void Agent::withdraw(UniqueFunction<void()> done) {
+  templates_.reset();  // the next process may start while this one drains
+  if (!services_) return loop_.post(std::move(done));
+  services_->withdraw([this, done = std::move(done)]() mutable {
+    own_record_ ? own_record_->withdraw(std::move(done)) : loop_.post(std::move(done));
+  });
+}
+
+void Agent::describe_services(debug::Part& part) const {
+  if (services_) services_->describe(part);
+}
+
+void Agent::describe_templates(debug::Part& part) const {
+  if (templates_) templates_->describe(part);
 }
 
 void Agent::describe_rejected(debug::Part& part) const {
@@ -57,7 +97,7 @@ void Agent::describe_rejected(debug::Part& part) const {
 void Agent::check_connections() {
   connection_timer_.arm(kConnectionCheckMs);
   const uint64_t last = upstream_.last_connection();
-  if (std::exchange(seen_connection_, last) != last) services_.reconcile();
+  if (std::exchange(seen_connection_, last) != last) services_->reconcile();
 }
 
 void Agent::on_address(const std::string& address) {
@@ -68,7 +108,7 @@ void Agent::on_address(const std::string& address) {
              "reach; set --services-address",
              {"address", address});
   }
-  services_.set_host_address(address);
+  services_->set_host_address(address);
 }
 
 }  // namespace gatehouse::agent

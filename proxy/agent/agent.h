@@ -1,9 +1,13 @@
-// Agent: what a proxy has of the services of its host: their checks over real sockets, and its own
-// way to the members for their records.
+// Agent: what a proxy does for its host. It checks and registers the host's services, renders its
+// templates, and registers the proxy itself. No client request passes through it.
 //
-// Thread: the loop's, which is the upstream's, too.
+//   off duty ── begin() ──> on duty ── hand_over() ──> off duty
+//                              └────── withdraw() ───> finished
+//
+// Thread: the loop's, which is also the upstream's.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -18,27 +22,37 @@
 #include "proxy/agent/checks/tls_dialers.h"
 #include "proxy/agent/registration/host_address.h"
 #include "proxy/agent/registration/local_services.h"
+#include "proxy/agent/templates/templates.h"
+#include "proxy/registration/registration.h"
+#include "proxy/registration/roster.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::agent {
 
 struct AgentOptions {
   LocalServices::Options services;
-  std::string host_address;  // "": that by which the members are reached
+  std::string host_address;  // "": the one from which the members are reached
+  std::string key_namespace;
+  std::optional<registration::Registration::Options> resolver;  // --resolver-prefix
 };
 
 class Agent {
  public:
-  // All that is referred to outlives it. `heartbeats` may be null if there are no TTL checks.
-  Agent(loop::EventLoop& loop, upstream::Upstream& upstream, const AgentOptions& options,
-        metrics::Registry& registry, const log::Logger& logger, const Heartbeats* heartbeats);
+  // All references outlive it. It keeps `roster` current if it has `options.resolver`.
+  Agent(loop::EventLoop& loop, upstream::Upstream& upstream, AgentOptions options,
+        metrics::Registry& registry, const Heartbeats& heartbeats, registration::Roster& roster);
 
-  // As LocalServices has them.
+  // `inherited` is empty, or the result of hand_over() in this or the previous process.
+  void begin(const std::string& inherited);
+  // On duty. Replaces all earlier declarations.
   void declare(const Declared& declared);
-  std::string hand_over() { return services_.hand_over(); }
-  void take_over(const std::string& state) { services_.take_over(state); }
-  void withdraw(UniqueFunction<void()> done) { services_.withdraw(std::move(done)); }
-  void describe(debug::Part& part) const { services_.describe(part); }
+  // Leaves the records and files in place for the next process, and returns what that needs.
+  std::string hand_over();
+  // Deregisters the host. `done` is called in a later turn.
+  void withdraw(UniqueFunction<void()> done);
+
+  void describe_services(debug::Part& part) const;
+  void describe_templates(debug::Part& part) const;
   // An item for each error in the declarations.
   void describe_rejected(debug::Part& part) const;
 
@@ -48,18 +62,26 @@ class Agent {
 
   loop::EventLoop& loop_;
   upstream::Upstream& upstream_;
-  const log::Logger logger_;
-  const Metrics metrics_;
-  upstream::Target members_;
+  const AgentOptions options_;
+  metrics::Registry& registry_;
+  const Heartbeats& heartbeats_;
+  registration::Roster& roster_;
+  const log::Logger logger_ = upstream_.logger();
+  const Metrics metrics_{registry_};
+  // Each call may be sent twice: a surplus lease expires.
+  upstream::Target members_{upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = true}};
   net::TcpDialer dialer_;
-  loop::ChildProcesses commands_;
+  loop::ChildProcesses commands_{loop_};
   TlsDialers tls_dialers_;
-  LocalServices services_;
+  std::unique_ptr<LocalServices> services_;          // from begin() on
+  std::unique_ptr<templates::Templates> templates_;  // from the first template on
+  std::unique_ptr<registration::Registration> own_record_;
+  std::unique_ptr<templates::PrefixSet> proxy_records_;
   std::vector<std::string> rejected_;
   uint64_t seen_connection_ = 0;
   env::Timer connection_timer_{loop_, [this] { check_connections(); }};
-  std::string address_;
-  std::optional<HostAddress> host_address_;  // from the first service on, where it is wanted
+  std::string address_ = options_.host_address;
+  std::optional<HostAddress> host_address_;  // from the first service on, unless it is configured
 };
 
 }  // namespace gatehouse::agent

@@ -196,14 +196,17 @@ class ApiRequest final : public http::StreamHandler {
     web::send(stream(), gateway::error_answer(why), web::Cors::none());
   }
 
-  std::string key() const { return record_key(context_.prefix, context_.domain, change_.service); }
+  std::string key() const {
+    return record_key(context_.options.prefix, context_.options.domain, change_.service);
+  }
 
   // Members check both branches of a transaction, and without a comparison never take the second.
   void authorize() {
     etcdserverpb::TxnRequest request;
     auto* const range = request.add_failure()->mutable_request_delete_range();
-    range->set_key(change_.whole_host() ? service_key(context_.prefix, context_.domain, "")
-                                        : key());
+    range->set_key(change_.whole_host()
+                       ? service_key(context_.options.prefix, context_.options.domain, "")
+                       : key());
     if (change_.whole_host()) range->set_range_end(prefix_end(range->key()));
     caller_.call(client::kTxn.path, rpc::serialize_message(request),
                  [this](const rpc::CallResult& result, std::string_view) {
@@ -254,7 +257,7 @@ class ApiRequest final : public http::StreamHandler {
       if (change.whole_host() || change.action == Change::Action::kDrain) {
         const uint64_t up_ms = context.catalog.executor().now_ms() - context.catalog.started_ms();
         json.field("host", context.catalog.host_name());
-        json.field("leftovers_ms", std::max(context.record_lifetime_ms, up_ms) - up_ms);
+        json.field("leftovers_ms", std::max(context.options.record_lifetime_ms, up_ms) - up_ms);
       }
       if (!change.whole_host()) {
         json.field("service", change.service.name).field("instance", change.service.instance);

@@ -29,14 +29,18 @@
 
 namespace gatehouse::agent {
 
+struct ApiOptions {
+  std::string prefix;  // of the records' keys, as clients see them
+  std::string domain;
+  uint64_t record_lifetime_ms = 0;  // how long records can outlive their process
+};
+
 // All that it refers to outlives the stream.
 struct ApiContext {
   env::Executor& executor;        // the stream's
   etcd::PasswordTarget& members;  // for calls with the client's credentials
   Catalog& catalog;
-  const std::string& prefix;  // of the records' keys, as clients see them
-  const std::string& domain;
-  uint64_t record_lifetime_ms;  // how long records can outlive their process
+  const ApiOptions& options;
 };
 
 // For the paths above.
