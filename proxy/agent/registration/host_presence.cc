@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/codec/crc32c.h"
+#include "etcd/client/requests.h"
 #include "etcd/services/lost_record.h"
 
 namespace gatehouse::agent {
@@ -19,18 +20,12 @@ std::string HostPresence::set(etcd::HostRecord host) {
 void HostPresence::add_write(etcdserverpb::TxnRequest& txn, const std::string& alive_key,
                              int64_t lease) const {
   const std::string id = etcd::host_id_of(alive_key);
-  etcdserverpb::PutRequest* const put = txn.add_success()->mutable_request_put();
-  put->set_key(keys_.known() + id);
-  put->set_value(record_);
-  put->set_lease(lease);
-  etcdserverpb::DeleteRangeRequest* const lost = txn.add_success()->mutable_request_delete_range();
-  lost->set_key(keys_.lost() + id);
-  lost->set_prev_kv(true);
+  client::then_put(txn, keys_.known() + id, record_, lease);
+  client::then_delete(txn, keys_.lost() + id).set_prev_kv(true);
 }
 
 void HostPresence::add_delete(etcdserverpb::TxnRequest& txn, const std::string& alive_key) const {
-  txn.add_success()->mutable_request_delete_range()->set_key(keys_.known() +
-                                                             etcd::host_id_of(alive_key));
+  client::then_delete(txn, keys_.known() + etcd::host_id_of(alive_key));
 }
 
 void HostPresence::on_written() {

@@ -1,20 +1,14 @@
-// LeasedRecords: keys of the cluster that are there while this process wants them, all under one
-// lease.
+// LeasedRecords: keeps the wanted keys in the cluster, on one lease. plan.h decides what to write;
+// this class makes the calls, one at a time, and records their results.
 //
-//   wanted ── set(), erase() ──> a transaction ──> written        one call at a time
-//   lease  ── a third of the TTL ──> kept alive
-//   written ── twice the TTL ──> audit
+// The lease is renewed after a third of its TTL. Every two TTLs, an audit reads back what a restore
+// or another client may have changed. A key that is on another lease, or on none, is reported and
+// left alone, because two hosts with one name would otherwise overwrite each other forever.
 //
-// The audit makes the keys and values on the lease equal to what is wanted, whatever a restore or
-// another client has done to them. A key that is on another lease, or none, is reported and left
-// alone: two hosts of one name would overwrite each other for ever.
+// Failed calls are repeated every second. Members expire no lease while they have no leader, so
+// the keys stay meanwhile. An expired lease is replaced at once.
 //
-// Members that do not answer are asked again each second; meanwhile the keys stay: members end no
-// lease while they have no leader, and begin its time anew when they have one. A lease that has
-// ended all the same is replaced at once, with all its keys.
-//
-// A process that ends leaves its keys behind for a few seconds, under a lease that ends by itself:
-// the one that is started in its place writes them again, and nobody has missed them.
+// A process that stops leaves its keys on a short lease, so that a restart goes unnoticed.
 //
 // Thread: the executor's.
 #pragma once
@@ -23,9 +17,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -34,18 +26,15 @@
 #include "common/env/executor.h"
 #include "common/log/log.h"
 #include "common/metrics/metrics.h"
-#include "common/rpc/client.h"
+#include "etcd/client/call.h"
+#include "proxy/agent/registration/plan.h"
 
 namespace gatehouse::agent {
-
-class HostPresence;
 
 class LeasedRecords {
  public:
   static constexpr uint64_t kRetryMs = 1000;
   static constexpr uint64_t kWithdrawMs = 1000;
-  static constexpr int kMaxOperations = 64;  // of a transaction; members take 128 by default
-  static constexpr size_t kBatchBytes = size_t{256} * 1024;  // a transaction is full from here on
 
   struct Options {
     int64_t ttl_s = 15;
@@ -75,17 +64,18 @@ class LeasedRecords {
   // or where a key of this process was edited by hand and so has lost its lease.
   void erase_inherited(const std::string& key, std::string value);
   // Whether the cluster has the key, or may have it, from this process or from an earlier one.
-  bool written(const std::string& key) const { return written_.contains(key); }
-  bool inherited(const std::string& key) const { return inherited_.contains(key); }
+  bool written(const std::string& key) const { return records_.known.contains(key); }
+  bool inherited(const std::string& key) const { return records_.leftovers.contains(key); }
   // Whether the members have acknowledged the last write of the key.
-  bool confirmed(const std::string& key) const { return written(key) && written_.at(key); }
+  bool confirmed(const std::string& key) const {
+    return written(key) && records_.known.at(key).value;
+  }
   // Why the cluster may not have a wanted key as it was set; empty if nothing is known against it.
   std::string problem(const std::string& key) const;
 
   // Whether the lease has gone unrenewed for so long that a working cluster has ended it.
   bool overdue() const {
-    return lease_ != 0 && renew_at_ms_ != 0 &&
-           executor_.now_ms() > renew_at_ms_ + static_cast<uint64_t>(options_.ttl_s) * 1000;
+    return records_.lease != 0 && renew_at_ms_ != 0 && executor_.now_ms() > renew_at_ms_ + ttl_ms();
   }
 
   // Audits now: the cluster may have been restored.
@@ -105,72 +95,46 @@ class LeasedRecords {
   void adopt(const std::string& saved);
 
  private:
-  using Batch = std::vector<std::pair<std::string, std::string>>;  // keys and values
-
   // Does what is due next, if anything is.
   void step();
   void probe_permission();
   void grant();
   void renew();
-  bool write_some();
-  void claim(const std::string& key, const std::string& value);
-  void on_written(const std::string& key, const std::string& value);
+  void send(Write write);
+  void on_put(const Write& write, const etcdserverpb::TxnResponse& response);
+  void on_deleted(const Write& write, const Status& status);
   void offer(const std::string& key, const std::string& their_value);
-  bool delete_one();
-  bool delete_inherited();
   bool audit();
   bool read_back();
   void on_read_back(const std::string& key, const std::string& value, int64_t lease);
   void on_lease_lost();
   void forget_lease();
   void on_failure(std::string_view what, const Status& why);
-  void count();
-  bool is_presence(const std::string& key) const;
-  // The "alive" key that may be on the lease, or null.
-  const std::string* written_presence() const;
   void check_presence_permission(const std::string& alive_key);
-  void release(int64_t unused_lease);
-
-  void hand_over(int64_t lease, Batch left);
-  void delete_presence(const std::function<void()>& next);
-  void revoke();
+  void count();
+  // Then revokes the lease, unless there was an `error`: the keys then stay until it expires.
+  void send_last(std::vector<etcdserverpb::TxnRequest> writes, const Status& error = {});
   void finish_withdrawal(const Status& status);
-
-  // `done`: void(const Status&, const Response&), from a later turn; the call is over by then.
-  template <typename Response, typename Request, typename Done>
-  void call(std::string_view path, const Request& request, Done done);
+  uint64_t ttl_ms() const { return static_cast<uint64_t>(options_.ttl_s) * 1000; }
 
   env::Executor& executor_;
-  rpc::CallTarget& members_;
   const Options options_;
   const metrics::Gauge count_;
   const log::Logger logger_;
   HostPresence* const presence_;
-
-  std::map<std::string, std::string> wanted_;
-  std::map<std::string, std::string> inherited_;  // to be deleted; none of wanted_
-  // Under lease_. Nothing for a value: it is not known what became of the last write.
-  std::map<std::string, std::optional<std::string>> written_;
-  struct Claim {
-    OnTaken on_taken;
-    int64_t revision = 0;  // of the value that may be overwritten; 0: the key must not exist
-  };
-  std::map<std::string, Claim> claims_;  // of wanted_
-  std::set<std::string> conflicts_;      // of written_: somebody else has overwritten them
-  std::set<std::string> drained_;        // of written_: to be deleted also if they have no lease
+  client::SerialCaller caller_;
+  Records records_{.presence = presence_};
+  std::map<std::string, OnTaken> on_taken_;  // for the claimed keys
   std::string refusal_;                  // why the members deny our calls; empty if they do not
   std::string failure_;                  // the last error, until a write or an audit succeeds
-  int64_t lease_ = 0;                    // 0: none
   bool must_probe_;                      // optional records: no read has shown permission yet
   int denied_writes_ = 0;                // consecutive
-  std::set<std::string> adopted_;        // of written_: kept until adopted_until_ms_ unless erased
   bool deletes_first_ = false;
-  uint64_t adopted_until_ms_ = 0;
+  uint64_t adopted_until_ms_ = UINT64_MAX;
   uint64_t renew_at_ms_ = 0;
   uint64_t retry_at_ms_ = 0;
   uint64_t audit_at_ms_ = 0;
   std::optional<std::string> audited_key_;  // while keys are read back: the last one so far
-  std::unique_ptr<rpc::ClientCall> call_;
   env::Timer timer_;
   std::optional<UniqueFunction<void()>> withdrawn_;  // who waits for the withdrawal
 };

@@ -10,7 +10,7 @@
 #include "common/base/utf8.h"
 #include "etcd/client/requests.h"
 #include "etcd/services/lost_record.h"
-#include "proxy/agent/registration/leased_records.h"
+#include "proxy/agent/registration/plan.h"
 
 namespace gatehouse::agent {
 namespace {
@@ -130,7 +130,7 @@ void LostHosts::check_instances(const std::string& after) {
   TxnRequest request;
   std::vector<std::string> paths;
   for (auto next = instances.upper_bound(after);
-       next != instances.end() && paths.size() < LeasedRecords::kMaxOperations; ++next) {
+       next != instances.end() && paths.size() < kMaxOperations; ++next) {
     paths.push_back(next->first);
     client::then_get(request, options_.keys.record_key(next->first));
   }

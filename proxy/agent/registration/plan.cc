@@ -1,0 +1,97 @@
+#include "proxy/agent/registration/plan.h"
+
+#include "etcd/client/requests.h"
+
+namespace gatehouse::agent {
+namespace {
+
+using etcdserverpb::TxnRequest;
+
+bool is_full(const TxnRequest& txn) {
+  constexpr size_t kBatchBytes = size_t{256} * 1024;
+  return txn.success_size() >= kMaxOperations || txn.ByteSizeLong() >= kBatchBytes;
+}
+
+Write claim_of(const std::string& key, const WantedRecord& wanted, int64_t lease) {
+  Write write{Write::Kind::kClaim, {{key, wanted.value}}};
+  client::if_modified_at(write.request, key, wanted.replaceable);
+  client::then_put(write.request, key, wanted.value, lease);
+  write.request.add_failure()->mutable_request_range()->set_key(key);
+  return write;
+}
+
+std::optional<Write> next_put(const Records& records) {
+  Write write{Write::Kind::kPut};
+  for (const auto& [key, wanted] : records.wanted) {
+    const auto known = records.known.find(key);
+    if (known != records.known.end() && known->second.value == wanted.value) continue;
+    if (wanted.claimed) return claim_of(key, wanted, records.lease);
+    if (records.is_presence(key)) {
+      if (records.presence->suspended()) continue;
+      records.presence->add_write(write.request, key, /*lease=*/0);
+    }
+    client::then_put(write.request, key, wanted.value, records.lease);
+    write.records.emplace_back(key, wanted.value);
+    if (is_full(write.request)) break;
+  }
+  if (write.records.empty()) return std::nullopt;
+  return write;
+}
+
+// The condition spares a key that another host, or this proxy's successor, has written since.
+TxnRequest deletion_of(const Records& records, const std::string& key, int64_t lease) {
+  TxnRequest request;
+  client::if_on_lease(request, key, lease);
+  client::then_delete(request, key);
+  if (records.is_presence(key)) records.presence->add_delete(request, key);
+  return request;
+}
+
+std::optional<Write> next_delete(const Records& records) {
+  for (const auto& [key, known] : records.known) {
+    if (records.wanted.contains(key) || known.adopted) continue;
+    Write write{Write::Kind::kDelete, {{key, ""}}, deletion_of(records, key, records.lease)};
+    if (known.drained) {
+      *write.request.add_failure()->mutable_request_txn() = deletion_of(records, key, /*lease=*/0);
+    }
+    return write;
+  }
+  if (records.leftovers.empty()) return std::nullopt;
+  const auto& [key, value] = *records.leftovers.begin();
+  Write write{Write::Kind::kDeleteLeftover, {{key, ""}}};
+  client::if_has_value(write.request, key, value);
+  client::then_delete(write.request, key);
+  return write;
+}
+
+}  // namespace
+
+std::optional<Write> next_write(const Records& records, bool deletes_first) {
+  if (deletes_first || records.wanted.empty()) {
+    if (std::optional<Write> write = next_delete(records)) return write;
+  }
+  if (records.lease == 0) return std::nullopt;
+  if (std::optional<Write> write = next_put(records)) return write;
+  return next_delete(records);
+}
+
+std::vector<TxnRequest> last_writes(const Records& records, int64_t linger_lease) {
+  std::vector<TxnRequest> writes;
+  std::vector<TxnRequest> deletions;  // last and apart, because the role may not allow them
+  for (const auto& [key, known] : records.known) {
+    const bool presence = records.is_presence(key);
+    if (linger_lease == 0 || !records.wanted.contains(key) || (presence && !known.value)) {
+      if (presence) deletions.push_back(deletion_of(records, key, records.lease));
+      continue;
+    }
+    if (writes.empty() || is_full(writes.back())) writes.emplace_back();
+    TxnRequest& move = *writes.back().add_success()->mutable_request_txn();
+    client::if_on_lease(move, key, records.lease);
+    client::then_put(move, key, records.wanted.at(key).value, linger_lease);
+    if (presence) records.presence->add_write(move, key, linger_lease);
+  }
+  writes.insert(writes.end(), deletions.begin(), deletions.end());
+  return writes;
+}
+
+}  // namespace gatehouse::agent
