@@ -179,48 +179,20 @@ Exit wait_for_cluster(const Invocation& in, LocalProxy& proxy, const std::string
   }
 }
 
-// Whether a healthy instance of the cluster may be what `drain` covers, as the previous process
-// registered it. `local` is the list of this host.
-bool may_be_leftover(const JsonValue& instance, const JsonValue& drain, const JsonValue& local) {
-  const auto text = [](const JsonValue& object, const char* name) { return object[name].text(); };
-  const auto without_port = [](const std::string& full) { return full.substr(0, full.rfind(':')); };
-  const auto& items = local["items"].elements();
-  const auto any_item = [&](const auto& test) {
-    return std::any_of(items.begin(), items.end(), [&](const auto& item) { return test(item); });
-  };
-  if (text(instance, "state") != "healthy") return false;
-  const std::string host = text(instance, "host_name");
-  const std::string address = text(instance, "address");
-  if (text(drain, "service").empty()) {
-    return host.empty() || host == text(drain, "host") || items.empty() ||
-           any_item([&](const JsonValue& item) {
-             return without_port(text(item, "address")) == without_port(address);
-           });
-  }
-  return host != text(drain, "host") &&
-         text(instance, "service").starts_with(text(drain, "service") + '.') &&
-         any_item([&](const JsonValue& item) {
-           return service_id(item) == service_id(drain) && text(item, "address") == address;
-         });
-}
-
-// After a restart with other declarations or another host name, the cluster has records that the
-// proxy does not know. Waits until none can be left.
-Exit wait_for_leftovers(LocalProxy& proxy, const JsonValue& drain, bool whole_host) {
-  const std::chrono::duration<double, std::milli> at_most(drain["leftovers_ms"].integer());
-  const auto deadline = std::chrono::steady_clock::now() + at_most;
+// Waits until the proxy has found no record from before its restart, or until none can be left.
+Exit wait_for_leftovers(LocalProxy& proxy, const JsonValue& drain) {
+  const auto deadline =
+      std::chrono::steady_clock::now() + std::chrono::milliseconds(drain["leftovers_ms"].integer());
   const Waiting waiting("waiting for any records from before the proxy's restart to expire");
+  const auto is_clear = [&](const JsonValue& service) {
+    return service["leftovers"].is_false() &&
+           (drain["service"].is_null() || service_id(service) == service_id(drain));
+  };
   while (std::chrono::steady_clock::now() < deadline) {
-    JsonValue local;
-    CTL_RETURN_IF_FAILED(proxy.list(local));
     JsonValue page;
-    // A user who may write only one service cannot list, and must not wait at every deployment.
-    const bool known =
-        proxy.send({.path = "/cluster/services?state=all"}, page).ok() || !whole_host;
-    const auto& all = page["instances"].elements();
-    const auto is_left = [&](const auto& each) { return may_be_leftover(each, drain, local); };
-    if (known && std::none_of(all.begin(), all.end(), is_left)) break;
-    std::this_thread::sleep_for(std::chrono::seconds(1));
+    CTL_RETURN_IF_FAILED(proxy.list(page));
+    if (std::ranges::any_of(page["items"].elements(), is_clear)) break;
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
   }
   return {};
 }
@@ -236,7 +208,7 @@ Exit set_drained(Invocation& in, bool drained) {
   CTL_RETURN_IF_FAILED(send_change(in, proxy, drained ? "PUT" : "DELETE", "/drain",
                                    drained ? in.flags.text("reason") : "", changed));
   CTL_RETURN_IF_FAILED(wait_for_cluster(in, proxy, whole_host ? "" : service_id(changed), drained));
-  if (drained) CTL_RETURN_IF_FAILED(wait_for_leftovers(proxy, changed, whole_host));
+  if (drained) CTL_RETURN_IF_FAILED(wait_for_leftovers(proxy, changed));
   return report_change(in, changed, drained ? "drained" : "resumed");
 }
 

@@ -67,11 +67,13 @@ void then_get(TxnRequest& txn, const std::string& key) {
   txn.add_success()->mutable_request_range()->set_key(key);
 }
 
-void then_put(TxnRequest& txn, const std::string& key, const std::string& value, int64_t lease) {
+etcdserverpb::PutRequest& then_put(TxnRequest& txn, const std::string& key,
+                                   const std::string& value, int64_t lease) {
   etcdserverpb::PutRequest& put = *txn.add_success()->mutable_request_put();
   put.set_key(key);
   put.set_value(value);
   put.set_lease(lease);
+  return put;
 }
 
 etcdserverpb::DeleteRangeRequest& then_delete(TxnRequest& txn, const std::string& key) {

@@ -23,8 +23,8 @@ void if_has_value(etcdserverpb::TxnRequest& txn, const std::string& key, const s
 
 // Operations that run if the conditions hold.
 void then_get(etcdserverpb::TxnRequest& txn, const std::string& key);
-void then_put(etcdserverpb::TxnRequest& txn, const std::string& key, const std::string& value,
-              int64_t lease);
+etcdserverpb::PutRequest& then_put(etcdserverpb::TxnRequest& txn, const std::string& key,
+                                   const std::string& value, int64_t lease);
 etcdserverpb::DeleteRangeRequest& then_delete(etcdserverpb::TxnRequest& txn,
                                               const std::string& key);
 

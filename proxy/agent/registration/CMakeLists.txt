@@ -2,4 +2,4 @@
 gatehouse_library(proxy_host_records COLD
   SOURCES host_address.cc host_presence.cc leased_records.cc local_services.cc lost_hosts.cc plan.cc
   DEPS common_loop common_rpc etcd_client etcd_services proxy_checks
-  PRIVATE_DEPS common_codec proxy_upstream)
+  PRIVATE_DEPS common_codec etcd_live_record proxy_upstream)

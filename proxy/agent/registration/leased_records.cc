@@ -165,6 +165,8 @@ void LeasedRecords::on_put(const Write& write, const etcdserverpb::TxnResponse& 
     LOG_INFO(logger_, "registered a service of this host", {"key", key}, {"value", value});
   }
   for (const auto& result : response.responses()) {
+    const int64_t replaced = result.response_put().prev_kv().lease();  // of the "alive" key
+    if (replaced != 0 && replaced != records_.lease) previous_lease_ = replaced;
     for (const mvccpb::KeyValue& holder : result.response_range().kvs()) {  // a claim has failed
       const std::string& key = write.records.front().first;
       if (records_.wanted.contains(key))

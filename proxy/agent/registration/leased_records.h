@@ -73,6 +73,10 @@ class LeasedRecords {
   // Why the cluster may not have a wanted key as it was set; empty if nothing is known against it.
   std::string problem(const std::string& key) const;
 
+  // Whether this is our lease, or the one on which the previous process left this host's record.
+  bool is_own_lease(int64_t lease) const {
+    return lease != 0 && (lease == records_.lease || lease == previous_lease_);
+  }
   // Whether the lease has gone unrenewed for so long that a working cluster has ended it.
   bool overdue() const {
     return records_.lease != 0 && renew_at_ms_ != 0 && executor_.now_ms() > renew_at_ms_ + ttl_ms();
@@ -129,6 +133,7 @@ class LeasedRecords {
   std::string failure_;                  // the last error, until a write or an audit succeeds
   bool must_probe_;                      // optional records: no read has shown permission yet
   int denied_writes_ = 0;                // consecutive
+  int64_t previous_lease_ = 0;
   bool deletes_first_ = false;
   uint64_t adopted_until_ms_ = UINT64_MAX;
   uint64_t renew_at_ms_ = 0;

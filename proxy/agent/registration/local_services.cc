@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/codec/crc32c.h"
+#include "etcd/services/live_record.h"
 #include "proxy/agent/declarations/record.h"
 #include "proxy/agent/registration/host_presence.h"
 #include "proxy/agent/registration/lost_hosts.h"
@@ -16,6 +17,8 @@ namespace {
 // In the state that is handed over. An older release takes them for checks that it does not have.
 constexpr char kRecordsEntry[] = "lease of records";
 constexpr char kStatusesEntry[] = "lease of statuses";
+
+std::string directory_of(const std::string& key) { return key.substr(0, key.rfind('/') + 1); }
 
 }  // namespace
 
@@ -91,6 +94,38 @@ void LocalServices::update() {
   }
   if (!declared_.empty() && instances_.size() == declared_.size()) inherited_.clear();
   publish_host();
+  search_leftovers();
+}
+
+void LocalServices::search_leftovers() {
+  std::set<std::string> prefixes;
+  for (const auto& [key, instance] : instances_) {
+    if (instance->drained()) prefixes.insert(directory_of(key));
+  }
+  if (drained_.contains(kWholeHost) || prefixes.size() > kMaxOperations) {
+    prefixes = {service_key(options_.prefix, options_.domain, "")};
+  }
+  leftovers_.search(prefixes);
+}
+
+// Only its lease proves that a record is ours to delete. Another one that leads to a drained address
+// may belong to a running proxy, so the drain only waits for it.
+bool LocalServices::inspect_leftover(const mvccpb::KeyValue& record) {
+  const auto declared = instances_.find(record.key());
+  if (withdrawn_ || (declared != instances_.end() && !declared->second->drained())) return false;
+  etcd::LiveRecord live;
+  if (!etcd::read_live_record(record.value(), live).ok()) return false;
+  const bool whole_host = drained_.contains(kWholeHost);
+  const bool leads_here = std::ranges::any_of(instances_, [&](const auto& each) {
+    const Instance& instance = *each.second;
+    return instance.drained() && instance.host() == live.host &&
+           (whole_host || (instance.service().port == live.port &&
+                           directory_of(each.first) == directory_of(record.key())));
+  });
+  if (!records_.is_own_lease(record.lease())) return leads_here;
+  if (!leads_here && !whole_host && declared == instances_.end()) return false;
+  records_.erase_inherited(record.key(), record.value());
+  return true;
 }
 
 const std::string* LocalServices::drain_of(const Declaration& service) const {
@@ -262,6 +297,7 @@ void LocalServices::describe(debug::Part& part) const {
     const std::string unpublished = statuses_.problem(status_key(key));
     if (!unpublished.empty()) part.add("status_error", status_key(key) + ": " + unpublished);
     if (moved_.contains(key)) part.add("key", key_in_use(key));
+    if (instance->drained()) part.add("leftovers", leftovers_.may_remain());
   }
 }
 

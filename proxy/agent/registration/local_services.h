@@ -30,6 +30,7 @@
 #include "proxy/agent/declarations/declared_files.h"
 #include "proxy/agent/metrics.h"
 #include "proxy/agent/registration/leased_records.h"
+#include "proxy/agent/registration/leftovers.h"
 
 namespace gatehouse::agent {
 
@@ -80,6 +81,8 @@ class LocalServices {
   void publish_host();
   void observe_hosts();
   void erase_inherited(const std::string& key);
+  void search_leftovers();
+  bool inspect_leftover(const mvccpb::KeyValue& record);
   // The reason, which may be empty, or null if the service is not drained.
   const std::string* drain_of(const Declaration& service) const;
   std::string path(const std::string& key) const;
@@ -108,6 +111,8 @@ class LocalServices {
   std::unique_ptr<LostHosts> lost_hosts_;
   LeasedRecords records_;
   LeasedRecords statuses_;
+  Leftovers leftovers_{context_.executor, members_, options_.lease.lifetime_ms(),
+                       [this](const auto& record) { return inspect_leftover(record); }};
 };
 
 }  // namespace gatehouse::agent

@@ -30,7 +30,8 @@ std::optional<Write> next_put(const Records& records) {
       if (records.presence->suspended()) continue;
       records.presence->add_write(write.request, key, /*lease=*/0);
     }
-    client::then_put(write.request, key, wanted.value, records.lease);
+    client::then_put(write.request, key, wanted.value, records.lease)
+        .set_prev_kv(records.is_presence(key));
     write.records.emplace_back(key, wanted.value);
     if (is_full(write.request)) break;
   }
