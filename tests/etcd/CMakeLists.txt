@@ -3,6 +3,7 @@ gatehouse_test(test_etcd
   DEPS common_env etcd etcd_canonical proto_etcd proto_internal)
 
 add_subdirectory(access)
+add_subdirectory(client)
 add_subdirectory(transcode)
 add_subdirectory(gateway)
 add_subdirectory(v2keys)

@@ -1,0 +1,1 @@
+gatehouse_test(test_etcd_client SOURCES client_test.cc DEPS etcd_client)
