@@ -177,8 +177,11 @@ function(gatehouse_fuzz name)
   set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT ${limit} LABELS fuzz)
 endfunction()
 
+# Runs a test script with its import path.
+set(GATEHOUSE_PYTHON ${CMAKE_SOURCE_DIR}/tests/python)
+
 # gatehouse_script_tests(suite ARGUMENT...): registers each NAME_test.py of this directory as suite/NAME, unless that test
-# exists already. The scripts find the programs in the environment, and run under Debian's Python, which has gRPC.
+# exists already. The scripts find the programs in the environment.
 function(gatehouse_script_tests suite)
   set(programs GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member> GATEHOUSE_PROXY=$<TARGET_FILE:gatehouse-proxy>
                GATEHOUSECTL=$<TARGET_FILE:gatehousectl>)
@@ -188,7 +191,7 @@ function(gatehouse_script_tests suite)
     string(REGEX REPLACE "^/" "" name ${name})
     string(REPLACE _ - hyphenated ${name})
     if(NOT TEST ${name} AND NOT TEST ${hyphenated})
-      add_test(NAME ${name} COMMAND /usr/bin/python3 ${script} ${ARGN})
+      add_test(NAME ${name} COMMAND ${GATEHOUSE_PYTHON} ${script} ${ARGN})
       set_tests_properties(${name} PROPERTIES TIMEOUT 300 LABELS "${suite}" SKIP_RETURN_CODE 77 ENVIRONMENT "${programs}")
     endif()
   endforeach()

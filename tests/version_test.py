@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The programs, the manual and the manifests name the version of CMakeLists.txt, and a build names its commit."""
 
 import os
@@ -6,12 +6,10 @@ import pathlib
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "lib"))
-import cluster
+from tests.lib import cluster
 
 
 def output(*command: str | pathlib.Path) -> str:

@@ -25,10 +25,10 @@ import time
 from collections.abc import Iterator
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests/lib"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2]))
 
-import cluster
-from cluster import Member, wait_for
+from tests.lib import cluster
+from tests.lib.cluster import Member, wait_for
 
 MAX_LOSS_S = 2.0
 SETTINGS = {f"config/{i}": f"setting number {i:03}" for i in range(100)}

@@ -22,10 +22,9 @@ from collections.abc import Callable
 
 sys.dont_write_bytecode = True
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parents[1] / "tests/lib"))
+sys.path.insert(0, str(HERE.parents[1]))
 
-import cluster
-import network
+from tests.lib import cluster, network
 
 NGINX = cluster.ROOT / "build/nginx/usr/sbin/nginx"
 PORTS = {"web": 8080, "db": 5432}

@@ -19,9 +19,9 @@ import threading
 import time
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests/lib"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2]))
 
-import cluster
+from tests.lib import cluster
 
 WRITERS, READERS = 3, 3
 CALL_TIMEOUT_S = 2.0  # then the client asks the next member

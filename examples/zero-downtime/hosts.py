@@ -14,10 +14,9 @@ from collections.abc import Iterator
 from typing import Self
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parents[1] / "tests/lib"))
+sys.path.insert(0, str(HERE.parents[1]))
 
-import cluster
-import network
+from tests.lib import cluster, network
 
 HAPROXY = cluster.ROOT / "build/haproxy/usr/sbin/haproxy"
 NGINX = cluster.ROOT / "build/nginx/usr/sbin/nginx"

@@ -19,14 +19,13 @@ add_subdirectory(gatehouse_bench)
 
 # The program as users run it, in builds without a sanitizer.
 if(NOT GATEHOUSE_FUZZ AND NOT GATEHOUSE_SANITIZE)
-  find_package(Python3 REQUIRED COMPONENTS Interpreter)
   add_test(NAME bench/operations
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/operations_test.py
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/operations_test.py
             $<TARGET_FILE:gatehouse-bench> $<TARGET_FILE:echo_bare>)
   set_tests_properties(bench/operations PROPERTIES TIMEOUT 180 LABELS bench)
-  add_test(NAME bench/paired COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/paired_test.py)
+  add_test(NAME bench/paired COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/paired_test.py)
   add_test(NAME bench/side_by_side
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/side_by_side_test.py)
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/side_by_side_test.py)
   set_tests_properties(bench/paired bench/side_by_side PROPERTIES TIMEOUT 30 LABELS bench)
 endif()
 

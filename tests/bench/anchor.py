@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What a member's requests cost beside the least that they could: the bare echo on libuv and nghttp2, which has no store."""
 
 import argparse
@@ -6,17 +6,11 @@ import contextlib
 import functools
 import pathlib
 import statistics
-import sys
 import tempfile
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import echo
-import paired
-import side_by_side as bench
-
-import cluster
+from tests.bench import echo, paired
+from tests.bench import side_by_side as bench
+from tests.lib import cluster
 
 # Connections, streams, and what a get may cost beside the echo.
 SHAPES = ((64, 1, 1.15), (16, 16, 1.5))

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """What authentication costs a member of ours and one of etcd 3.7, in processor time: a login, and a get and a put without
 authentication, with simple and with signed tokens.
 
@@ -17,14 +17,9 @@ import sys
 import tempfile
 from collections.abc import Callable
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-from paired import turns
-from side_by_side import cpu_seconds
-
-import cluster
-import etcd_grpc
+from tests.bench.paired import turns
+from tests.bench.side_by_side import cpu_seconds
+from tests.lib import cluster, etcd_grpc
 
 LOGINS, REQUESTS = 10, 1000
 KINDS = ("no authentication", "simple tokens", "signed tokens (RS256)")

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Put throughput with and without --backup-to DIR. Every round starts a new cluster, and the two sides alternate."""
 
 import argparse
@@ -8,15 +8,10 @@ import pathlib
 import re
 import statistics
 import subprocess
-import sys
 import tempfile
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-from paired import by_turns, ratio
-
-import cluster
+from tests.bench.paired import by_turns, ratio
+from tests.lib import cluster
 
 
 def backup_metric(member: cluster.Member, name: str) -> float:

@@ -1,21 +1,16 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The cost of the database's checksums against their budget. --vs names a gatehouse-member built without them."""
 
 import argparse
 import contextlib
 import functools
 import pathlib
-import sys
 import tempfile
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import paired
-import side_by_side as bench
-from size import CPU, FLAGS, start_as
-
-import cluster
+from tests.bench import paired
+from tests.bench import side_by_side as bench
+from tests.bench.size import CPU, FLAGS, start_as
+from tests.lib import cluster
 
 # Name: the load, and the highest ratio of CPU time.
 LOADS = {"get": (["get"], 1.05), "list": (["range", "-c16", "-s1", "--range-keys=1000"], 1.2), "put": (["put"], 1.05)}

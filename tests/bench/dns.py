@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """CPU time per DNS query with 1,000 and 100,000 instances. Fails if they differ by more than a factor of two.
 
 One service has 990 instances, or half of all if that is more, so its answers are about equally long at both sizes. The other
@@ -20,13 +20,8 @@ import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import side_by_side
-
-import cluster
-import dns_message
+from tests.bench import side_by_side
+from tests.lib import cluster, dns_message
 
 SIZES = (1000, 100_000)
 MAX_RATIO = 2

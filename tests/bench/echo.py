@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What our rpc layer costs: the same unary echo of 300 bytes by bare libuv + nghttp2, by our rpc layer and by gRPC C++.
 
     cmake --build build/release --target echo_bare echo_grpcpp rpc_echo
@@ -15,9 +15,8 @@ import socket
 import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import cluster  # noqa: E402
-import side_by_side as bench  # noqa: E402
+from tests.bench import side_by_side as bench
+from tests.lib import cluster
 
 TITLE = "Echo: our rpc layer between bare nghttp2 and gRPC C++"
 PATH = "/bench.Echo/Echo"

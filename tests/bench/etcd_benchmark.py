@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """etcd's own `benchmark` tool on three members, with the put and range cases of etcd's performance guide."""
 
 import argparse
@@ -7,16 +7,10 @@ import pathlib
 import re
 import resource
 import subprocess
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import paired
-import publish
-import side_by_side as bench
-import spread
-import target
-
-import cluster
+from tests.bench import paired, publish, spread, target
+from tests.bench import side_by_side as bench
+from tests.lib import cluster
 
 KEY = "rangekey"
 ONE, MANY = ["--conns=1", "--clients=1"], ["--conns=100", "--clients=1000"]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Time and peak memory of `gatehousectl export` and `import`, for a tenth of the keys and for all of them."""
 
 import argparse
@@ -10,10 +10,7 @@ import sys
 import tempfile
 import time
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster
+from tests.lib import cluster
 
 MAX_MEGABYTES = 256
 MAX_GROWTH = 2  # of the time per key; it would be 10 if the time were quadratic

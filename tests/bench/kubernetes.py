@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The Kubernetes workload (gatehouse-bench kubernetes) on three members with mutual TLS: CPU and p99 at a fixed rate.
 
 With --search: the highest rate with p99 under 50 ms, with a compaction every five seconds. That threshold varies widely between runs.
@@ -12,12 +12,8 @@ import sys
 import tempfile
 from collections.abc import Sequence
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import paired
-import publish
-import side_by_side as bench
-import spread
-import target
+from tests.bench import paired, publish, spread, target
+from tests.bench import side_by_side as bench
 
 SLOW_SYNC = bench.ROOT / "build/release/bin/slow_sync"
 DISKS = {"local disk": [], "2 ms added to each sync": [str(SLOW_SYNC), "2000"]}

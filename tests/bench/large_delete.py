@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Peak memory that deleting many keys under eight prev_kv watchers adds to a member, to proxies and to etcd."""
 
 import argparse
@@ -11,15 +11,12 @@ import tempfile
 import time
 from collections.abc import Iterator
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
 import grpc
-import publish
-import side_by_side as bench
 
-import cluster
-from etcd_grpc import COMPACT, DELETE, TXN, WATCH, Client, fields, message
+from tests.bench import publish
+from tests.bench import side_by_side as bench
+from tests.lib import cluster
+from tests.lib.etcd_grpc import COMPACT, DELETE, TXN, WATCH, Client, fields, message
 
 WATCHERS = 8
 PREFIX = b"/registry/jobs/"

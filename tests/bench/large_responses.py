@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Large responses: small requests on a connection shared with lists, the CPU cost of REST lists, and peak memory."""
 
 import argparse
@@ -10,18 +10,13 @@ import pathlib
 import re
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Iterator
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import paired
-import side_by_side as bench
-
-import cluster
+from tests.bench import paired
+from tests.bench import side_by_side as bench
+from tests.lib import cluster
 
 PROXIES = {"proxy": ["--mirror-by-use=false"], "mirror": ["--mirror=ns/"], "namespace": ["--mirror-by-use=false", "--namespace=ns/"]}
 PROBES = ("put", "get", "event")

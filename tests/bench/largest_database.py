@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Fills one member until the disk is nearly full, then measures a restart, gets and puts. The data is removed afterwards.
 
 size.py compares smaller databases with etcd, including compaction and defragmentation.
@@ -15,13 +15,9 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import publish
-import side_by_side as bench
-import size
-import spread
-
-import cluster
+from tests.bench import publish, size, spread
+from tests.bench import side_by_side as bench
+from tests.lib import cluster
 
 # Frequent snapshots keep the WAL short, although each entry of the fill holds 100 keys.
 FLAGS = ["--log-level=error", f"--quota-backend-bytes={1 << 40}", "--snapshot-count=2000"]

@@ -7,9 +7,8 @@ import socket
 import subprocess
 from collections.abc import Iterator
 
-import side_by_side as bench
-
-import cluster
+from tests.bench import side_by_side as bench
+from tests.lib import cluster
 
 HAPROXY = bench.ROOT / "build/haproxy/usr/sbin/haproxy"
 NGINX = bench.ROOT / "build/nginx/usr/sbin/nginx"

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """gatehouse-member beside stock etcd: one member each, on one disk, the same load by turns.
 
     cmake --build build/release --target gatehouse-bench gatehouse-member
@@ -14,16 +14,13 @@ import os
 import pathlib
 import re
 import statistics
-import sys
 import tempfile
 import time
 from collections.abc import Sequence
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import cluster  # noqa: E402
-import paired  # noqa: E402
-import side_by_side as bench  # noqa: E402
-import spread
+from tests.bench import paired, spread
+from tests.bench import side_by_side as bench
+from tests.lib import cluster
 
 TITLE = "One member"
 KEYS = 10000

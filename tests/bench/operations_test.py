@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Every operation of gatehouse-bench against stock etcd, as short as it can be: what is wanted is that it works, not its
 figures.
 
@@ -14,8 +14,7 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import cluster  # noqa: E402
+from tests.lib import cluster
 
 KEYS = 250
 REQUESTS = 300

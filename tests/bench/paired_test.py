@@ -1,9 +1,9 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The arithmetic by which a row is called better or worse."""
 
 import unittest
 
-import paired
+from tests.bench import paired
 
 
 def report(ours: list[float], theirs: list[float]) -> paired.Report:

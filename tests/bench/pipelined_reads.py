@@ -2,16 +2,11 @@
 
 import socket
 import struct
-import sys
 from collections.abc import Sequence
 
-from proxy_setups import Server
-
-import cluster
-import etcd_grpc
-
-sys.path.insert(0, str(cluster.ROOT / "tests/e2e"))
-import h2
+from tests.bench.proxy_setups import Server
+from tests.e2e import h2
+from tests.lib import etcd_grpc
 
 IN_FLIGHT = 64
 FIRST_DYNAMIC_INDEX = 62  # RFC 7541, section 2.3.3

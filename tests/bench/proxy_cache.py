@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """What a proxy caches and coalesces without configuration, and what that costs the members. See README.md."""
 
 import argparse
@@ -14,16 +14,11 @@ import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import paired
-import pipelined_reads
-import side_by_side as bench
-from proxy_setups import Plain, Production, Server
-
-import cluster
-import etcd_grpc
-from etcd_grpc import message
+from tests.bench import paired, pipelined_reads
+from tests.bench import side_by_side as bench
+from tests.bench.proxy_setups import Plain, Production, Server
+from tests.lib import cluster, etcd_grpc
+from tests.lib.etcd_grpc import message
 
 TITLE = "Caching without configuration"
 OURS, FORWARDING, ETCD = "gatehouse", "forwarding", "etcd"

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Linearizable gets forwarded to one member by gatehouse-proxy, HAProxy, nginx and `etcd grpc-proxy`. Only the proxy's CPU counts.
 
 Mirrors are off, and keys are chosen at random from enough of them that concurrent reads do not share a response.
@@ -10,18 +10,11 @@ import functools
 import os
 import pathlib
 import re
-import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import load_balancers
-import paired
-import proxy_mirror
-import publish
-import side_by_side as bench
-import spread
-
-import cluster
+from tests.bench import load_balancers, paired, proxy_mirror, publish, spread
+from tests.bench import side_by_side as bench
+from tests.lib import cluster
 
 KEYS = 100_000
 OURS = "gatehouse-proxy"

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Reads, watches and leases through a mirror of gatehouse-proxy beside `etcd grpc-proxy`, before one and the same member.
 
     cmake --build build/release --target gatehouse-bench gatehouse-proxy gatehouse-member
@@ -12,14 +12,12 @@ import argparse
 import contextlib
 import pathlib
 import re
-import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import cluster  # noqa: E402
-import member as one_member  # noqa: E402
-import paired  # noqa: E402
-import side_by_side as bench  # noqa: E402
+from tests.bench import member as one_member
+from tests.bench import paired
+from tests.bench import side_by_side as bench
+from tests.lib import cluster
 
 TITLE = "Mirrors"
 PREFIX = "gatehouse-bench/"

@@ -12,9 +12,7 @@ import tempfile
 import urllib.request
 from collections.abc import Iterator
 
-import certificates
-import cluster
-import etcd_grpc
+from tests.lib import certificates, cluster, etcd_grpc
 
 PASSWORD = "made-up-password"
 # gatehouse-setup uses fixed ports, so each host gets its own loopback address.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Measures and records the tables of docs/performance.md. Needs a clean work tree and an idle machine.
 
 The part "largest" temporarily fills the disk of build/, except for 8 GB. A failed part does not stop the others.
@@ -6,15 +6,12 @@ The part "largest" temporarily fills the disk of build/, except for 8 GB. A fail
 
 import argparse
 import os
-import pathlib
 import shlex
 import subprocess
 import sys
 import time
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import side_by_side as bench
+from tests.bench import side_by_side as bench
 
 # The command, and the flags that --smoke adds.
 PARTS = {

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Measures how long a wiped member with --autopilot takes to become a voter again. Exits with 1 above the limit."""
 
 import argparse
@@ -9,10 +9,7 @@ import subprocess
 import sys
 import time
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster
+from tests.lib import cluster
 
 
 def main() -> int:

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What the services of many hosts cost three members. Each host is a real proxy on loopback, with checks of the kind "none"."""
 
 import argparse
@@ -11,12 +11,8 @@ import tempfile
 import time
 from collections.abc import Callable
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import side_by_side
-
-import cluster
+from tests.bench import side_by_side
+from tests.lib import cluster
 
 TTL_S = 15  # the default of --services-ttl
 

@@ -20,10 +20,8 @@ import tempfile
 import time
 from collections.abc import Collection, Mapping, Sequence
 
-import certificates
-import cluster
-import paired
-import publish
+from tests.bench import paired, publish
+from tests.lib import certificates, cluster
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """How the comparisons start their load and publish their results."""
 
 import argparse
@@ -10,10 +10,7 @@ import sys
 import tempfile
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import publish
-import side_by_side
-import spread
+from tests.bench import publish, side_by_side, spread
 
 # In the place of gatehouse-bench: reports the scheduling policy that it was started with.
 TOOL = f"""#!{sys.executable}

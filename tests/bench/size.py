@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What size costs a member, beside etcd: `size.py database` for gigabytes and keys, `size.py clients` for watchers and connections.
 
 One data directory grows step by step, and at each step both programs run on it by turns. It takes twice the largest size of
@@ -13,18 +13,13 @@ import json
 import pathlib
 import resource
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Sequence
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import paired
-import side_by_side as bench
-
-import cluster
+from tests.bench import paired
+from tests.bench import side_by_side as bench
+from tests.lib import cluster
 
 FLAGS = ["--log-level=error", f"--quota-backend-bytes={200 << 30}"]
 VALUE = "--value-size=1700"  # two keys a page

@@ -3,7 +3,7 @@
 import statistics
 from collections.abc import Mapping, Sequence
 
-import paired
+from tests.bench import paired
 
 RATE, P99, CPU = "Per second", "p99 latency, ms", "CPU per operation, µs"
 Figures = Mapping[str, float]  # one round, by column

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Conditional updates with periodic compaction, compared with etcd.
 
     tests/bench/sustained.py one     one member
@@ -18,12 +18,10 @@ import sys
 import time
 from collections.abc import Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import publish
-import side_by_side as bench
-from target import Target, running
-
-import cluster
+from tests.bench import publish
+from tests.bench import side_by_side as bench
+from tests.bench.target import Target, running
+from tests.lib import cluster
 
 COMPACTION_INTERVAL_S = 15
 SECTOR_BYTES = 512

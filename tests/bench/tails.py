@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Whether small requests wait for large ones, over TLS: p99.9 of puts, gets and watch events while others are at heavy work.
 
 Three clients ask once a millisecond each. Those who disturb them run at the lowest priority, as they stand for other hosts.
@@ -15,19 +15,13 @@ import socket
 import ssl
 import statistics
 import subprocess
-import sys
 import tempfile
 import threading
 from collections.abc import Callable
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import paired
-import side_by_side as bench
-
-import certificates
-import cluster
+from tests.bench import paired
+from tests.bench import side_by_side as bench
+from tests.lib import certificates, cluster
 
 KEYS = 100_000
 PROBES = {"put": ["put"], "get": ["get"], "event": ["watch", "--watchers=1"]}

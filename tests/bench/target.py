@@ -8,10 +8,8 @@ import tempfile
 import urllib.request
 from collections.abc import Iterator, Sequence
 
-import side_by_side as bench
-
-import certificates
-import cluster
+from tests.bench import side_by_side as bench
+from tests.lib import certificates, cluster
 
 
 @dataclasses.dataclass

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Three of gatehouse-member beside three of stock etcd on one disk, the same load by turns.
 
     cmake --build build/release --target gatehouse-bench gatehouse-member
@@ -16,18 +16,15 @@ import pathlib
 import re
 import statistics
 import subprocess
-import sys
 import tempfile
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "crash"))
-import cluster  # noqa: E402
-import failover  # noqa: E402
-import member as one_member  # noqa: E402
-import paired  # noqa: E402
-import side_by_side as bench  # noqa: E402
+from tests.bench import member as one_member
+from tests.bench import paired
+from tests.bench import side_by_side as bench
+from tests.crash import failover
+from tests.lib import cluster
 
 TITLE = "Three members"
 FLAGS = [*one_member.FLAGS, "--snapshot-count=10000", "--snapshot-catchup-entries=100"]

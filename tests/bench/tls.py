@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What TLS costs a member: with mbed TLS, with OpenSSL (GATEHOUSE_TLS, docs/install.md), and the newest etcd.
 
     cmake --build build/release -t gatehouse-bench gatehouse-member-mbedtls gatehouse-member-static
@@ -18,12 +18,9 @@ import statistics
 import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import paired
-import side_by_side as bench
-
-import certificates
-import cluster
+from tests.bench import paired
+from tests.bench import side_by_side as bench
+from tests.lib import certificates, cluster
 
 TITLE = "TLS"
 HANDSHAKES = 600

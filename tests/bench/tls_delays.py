@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """How long clients wait over TLS, beside etcd: for a watch's events while others list, and for a command of the tool."""
 
 import argparse
@@ -10,14 +10,9 @@ import sys
 import tempfile
 import time
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import paired
-import side_by_side as bench
-
-import certificates
-import cluster
+from tests.bench import paired
+from tests.bench import side_by_side as bench
+from tests.lib import certificates, cluster
 
 ROWS = ("watch event, p50", "watch event, p99", "`get` by gatehousectl or etcdctl 3.7.1, both at our member")
 COMMANDS = 20

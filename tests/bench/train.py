@@ -1,16 +1,13 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Runs typical requests through instrumented programs, which write their profiles when they exit (packaging/optimize)."""
 
 import argparse
 import pathlib
 import subprocess
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import side_by_side as bench
-import target
-
-import cluster
+from tests.bench import side_by_side as bench
+from tests.bench import target
+from tests.lib import cluster
 
 LOADS = ["put -c1 -s1", "put", "txn", "get", "get -c64 -s1 --serializable", "range -s1 --range-keys=1000", "count -s1",
          "watch -s1 --watchers=1000", "lease-keepalive", "rest-get", "rest-put"]

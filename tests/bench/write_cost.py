@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Puts to the leader of three members: at a fixed low rate, from one sequential writer, and saturated. The CPU of all members counts.
 
 Each round starts a new cluster, so that the other server's heartbeats do not run during it.
@@ -6,16 +6,10 @@ Each round starts a new cluster, so that the other server's heartbeats do not ru
 
 import argparse
 import pathlib
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-import paired
-import publish
-import side_by_side as bench
-import spread
-import target
-
-import cluster
+from tests.bench import paired, publish, spread, target
+from tests.bench import side_by_side as bench
+from tests.lib import cluster
 
 LOADS = {"fixed": (publish.FIXED_PUTS, ["-c1", "-s1", "--interval=5ms"]),
          "sequential": (publish.SEQUENTIAL_PUTS, ["-c1", "-s1"]),

@@ -5,12 +5,9 @@ if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE)
   return()
 endif()
 
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-
 function(client_test name member)
-  # Debian's packages are for Debian's Python.
-  add_test(NAME clients/python-${name} COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/python_test.py --member ${member})
-  add_test(NAME clients/go-${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/go_test.py --member ${member})
+  add_test(NAME clients/python-${name} COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/python_test.py --member ${member})
+  add_test(NAME clients/go-${name} COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/go_test.py --member ${member})
   set_tests_properties(clients/python-${name} clients/go-${name} PROPERTIES
     TIMEOUT 300 LABELS clients SKIP_RETURN_CODE 77)
 endfunction()
@@ -22,7 +19,7 @@ endif()
 
 # Four client libraries behind one protocol (drivers.py). Each of these tests keeps two cores busy.
 function(driver_test name timeout script)
-  add_test(NAME clients/${name} COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${script}
+  add_test(NAME clients/${name} COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${script}
     --member $<TARGET_FILE:gatehouse-member> --proxy $<TARGET_FILE:gatehouse-proxy> ${ARGN})
   set_tests_properties(clients/${name} PROPERTIES TIMEOUT ${timeout} LABELS clients SKIP_RETURN_CODE 77 RUN_SERIAL ON)
 endfunction()

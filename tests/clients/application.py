@@ -3,9 +3,8 @@
 import functools
 import time
 
-from dataset import Dataset, check_same
-
-from etcd_grpc import REVOKE, message
+from tests.clients.dataset import Dataset, check_same
+from tests.lib.etcd_grpc import REVOKE, message
 
 SMALL_CALL_S = 10  # far more than a busy machine needs, and less than a paused reader may take
 WATCHED = "/changing/000"

@@ -5,9 +5,7 @@ import random
 import threading
 import zlib
 
-import support  # noqa: F401
-
-from etcd_grpc import TXN, message
+from tests.lib.etcd_grpc import TXN, message
 
 BATCH_BYTES = 1_000_000
 BATCH_KEYS = 128

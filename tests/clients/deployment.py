@@ -3,10 +3,9 @@
 import contextlib
 import re
 
-from support import cluster
-
-from etcd_grpc import Client, one
-from relay import Relay
+from tests.lib import cluster
+from tests.lib.etcd_grpc import Client, one
+from tests.lib.relay import Relay
 
 NAMESPACE = "/tenant"
 MIRRORED = "/mirrored/"

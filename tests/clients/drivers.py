@@ -25,7 +25,7 @@ import pathlib
 import subprocess
 import threading
 
-from support import cluster
+from tests.lib import cluster
 
 HANG_S = 60
 

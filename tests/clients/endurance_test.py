@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """The quickstart's cluster, with a limited heap, serves four client libraries (application.py) beside paused, slow and greedy
 readers (readers.py), while up to 10 MB/s are overwritten and compacted. No answer is wrong, no server exits, no alarm is raised.
 
@@ -10,15 +10,13 @@ import collections
 import contextlib
 import resource
 
-from application import Application
-from drivers import Driver
-from readers import INTERVALS_S, Readers
-from workload import Workload
-
-import support
-
-import cluster
-from etcd_grpc import Client, fields
+from tests.clients import support
+from tests.clients.application import Application
+from tests.clients.drivers import Driver
+from tests.clients.readers import INTERVALS_S, Readers
+from tests.clients.workload import Workload
+from tests.lib import cluster
+from tests.lib.etcd_grpc import Client, fields
 
 MB = 1 << 20
 UNTOUCHED_BYTES = 512 * MB  # RLIMIT_DATA also counts unused thread stacks and the address space that jemalloc retains

@@ -9,7 +9,7 @@ import signal
 import subprocess
 import time
 
-from deployment import PATHS, PROXY_FLAGS
+from tests.clients.deployment import PATHS, PROXY_FLAGS
 
 PAUSE_S = 3
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The usual calls of the official Go client (go/main.go) against one member.
 
     go_test.py [--member KIND]
@@ -9,11 +9,9 @@ import pathlib
 import subprocess
 import sys
 
-sys.dont_write_bytecode = True
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "lib"))
+from tests.lib import cluster
 
-import cluster  # noqa: E402
+HERE = pathlib.Path(__file__).resolve().parent
 
 
 def main():

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """The usual calls of python3-etcd3, Debian's client for Python, against one member.
 
     python_test.py [--member KIND]
@@ -6,17 +6,14 @@
 
 import argparse
 import os
-import pathlib
 import queue
 import sys
 import tempfile
 import unittest
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 os.environ.setdefault("PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION", "python")  # its generated code is older than protobuf 4
 
-import cluster  # noqa: E402
+from tests.lib import cluster
 
 try:
     import etcd3

@@ -5,12 +5,11 @@ import hashlib
 import zlib
 
 import grpc
-from dataset import check_same, end_of
 
-import support
-
-from etcd_grpc import RANGE, TXN, WATCH, Answer, Client, WatchAnswer, fields, message, one
-from relay import Relay
+from tests.clients import support
+from tests.clients.dataset import check_same, end_of
+from tests.lib.etcd_grpc import RANGE, TXN, WATCH, Answer, Client, WatchAnswer, fields, message, one
+from tests.lib.relay import Relay
 
 SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot"
 GATE_BYTES = 30_000

@@ -3,14 +3,13 @@
 import contextlib
 import time
 
-from dataset import Dataset, check_same, end_of
-from deployment import MIRRORED, namespace_of
-from drivers import HANG_S, CallError
-
-from support import LANGUAGES, cluster
-
-from etcd_grpc import REVOKE, message
-from relay import Relay
+from tests.clients.dataset import Dataset, check_same, end_of
+from tests.clients.deployment import MIRRORED, namespace_of
+from tests.clients.drivers import HANG_S, CallError
+from tests.clients.support import LANGUAGES
+from tests.lib import cluster
+from tests.lib.etcd_grpc import REVOKE, message
+from tests.lib.relay import Relay
 
 # A client that has received so little has not enlarged its flow-control window, so the rest is still in the servers.
 GATE_BYTES = 30_000

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Every scenario (scenarios.py), with every client (drivers.py), on every path (deployment.py), during each fault (faults.py).
 
 All cases of a fault run at once, each on its own connection through a relay that stops the answer halfway.
@@ -9,16 +9,14 @@ import contextlib
 import itertools
 import time
 
-from dataset import Dataset
-from deployment import MIRRORED, NAMESPACE, PATHS, Deployment, leader_among, namespace_of
-from drivers import Driver
-from faults import FAULTS
-from scenarios import SCENARIOS
-
-import support
-
-import cluster
-from etcd_grpc import Client
+from tests.clients import support
+from tests.clients.dataset import Dataset
+from tests.clients.deployment import MIRRORED, NAMESPACE, PATHS, Deployment, leader_among, namespace_of
+from tests.clients.drivers import Driver
+from tests.clients.faults import FAULTS
+from tests.clients.scenarios import SCENARIOS
+from tests.lib import cluster
+from tests.lib.etcd_grpc import Client
 
 # All answers must be in flight at once. endurance_test.py covers the default budget.
 MEMBER_FLAGS = [f"--response-memory-bytes={2 << 30}"]

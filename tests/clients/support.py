@@ -1,8 +1,7 @@
-"""The command line and the frame of the tests that use drivers. Importing it makes tests/lib importable."""
+"""The command line and the frame of the tests that use drivers."""
 
 import argparse
 import contextlib
-import importlib.util
 import os
 import pathlib
 import random
@@ -10,16 +9,9 @@ import resource
 import sys
 import tempfile
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster
+from tests.lib import cluster
 
 LANGUAGES = ("go", "python", "node", "java")
-
-if not importlib.util.find_spec("grpc"):
-    print("skipped: python3-grpcio is not installed")
-    sys.exit(cluster.SKIPPED)
 
 
 def describe(error):

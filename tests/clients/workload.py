@@ -5,9 +5,8 @@ import random
 import threading
 import time
 
-from dataset import Dataset
-
-import support
+from tests.clients import support
+from tests.clients.dataset import Dataset
 
 FINISH_S = 180
 

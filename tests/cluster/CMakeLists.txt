@@ -4,17 +4,15 @@ if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE OR NOT TARGET gatehouse-member)
   return()
 endif()
 
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-
 foreach(theme failover snapshot membership lease corruption many_keys mixed auth taken_over restart released stops backups downgrade)
   add_test(NAME cluster/${theme}
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${theme}_test.py --member $<TARGET_FILE:gatehouse-member>)
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${theme}_test.py --member $<TARGET_FILE:gatehouse-member>)
   set_tests_properties(cluster/${theme} PROPERTIES TIMEOUT 240 LABELS cluster SKIP_RETURN_CODE 77)
 endforeach()
 
 # By itself it goes on for as long as --seconds says. It begins first, beside the unit tests.
 add_test(NAME cluster/mixed_for_long
-  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/mixed_for_long_test.py --member $<TARGET_FILE:gatehouse-member>
+  COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/mixed_for_long_test.py --member $<TARGET_FILE:gatehouse-member>
           --traffic $<TARGET_FILE:conformance-odd-traffic> --seconds 600)
 set_tests_properties(cluster/mixed_for_long PROPERTIES TIMEOUT 1000 COST 2000 LABELS cluster SKIP_RETURN_CODE 77)
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Users, roles and the lock of a cluster of etcd's members, of ours, and of both: whoever serves, the same people get in, and
 all members keep the same."""
 
@@ -10,10 +10,10 @@ import subprocess
 import tempfile
 import threading
 
-import support
-from support import MEMBER_BINARY, SHORT_LOG, Case, Members, Rest, b64, cluster, wait_for
-
-import certificates
+from tests.cluster import support
+from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case, Members, Rest, b64
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
 
 ROOT = ["--user", "root:secret"]
 USER = ["--user", "u:pass"]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """gatehousectl autopilot, and the limit on replacements."""
 
 import json
@@ -8,10 +8,9 @@ import re
 import subprocess
 from typing import Any
 
-from autopilot_support import CANARY, AutopilotCase, await_log, put, wipe
-
-import support
-from support import wait_for
+from tests.cluster import support
+from tests.cluster.autopilot_support import CANARY, AutopilotCase, await_log, put, wipe
+from tests.lib.cluster import wait_for
 
 
 def autopilot(member: Any, *words: str) -> subprocess.CompletedProcess[str]:

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """With --autopilot, a member on a copy of its data votes only when that cannot lose a write."""
 
 import http.client
@@ -8,11 +8,12 @@ import shutil
 import socket
 import subprocess
 
-from autopilot_support import AutopilotCase, await_log, call, put, wipe
-from history_support import keys
-
-import support
-from support import b64, cluster, wait_for
+from tests.cluster import support
+from tests.cluster.autopilot_support import AutopilotCase, await_log, call, put, wipe
+from tests.cluster.history_support import keys
+from tests.cluster.support import b64
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 ABSTAINS = "runs on a copy of its data and does not vote"
 ASSUME = "--autopilot-assume-copy"

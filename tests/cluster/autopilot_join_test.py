@@ -1,12 +1,11 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """--join, and the cases in which the autopilot must leave the membership alone."""
 
 import signal
 
-from autopilot_support import AutopilotCase, await_log, wipe
-
-import support
-from support import wait_for
+from tests.cluster import support
+from tests.cluster.autopilot_support import AutopilotCase, await_log, wipe
+from tests.lib.cluster import wait_for
 
 
 class Join(AutopilotCase):

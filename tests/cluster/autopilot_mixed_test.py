@@ -1,10 +1,9 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The autopilot in a cluster that etcd leads."""
 
-from autopilot_support import AutopilotCase, await_log, corrupt, put, wipe
-
-import support
-from support import wait_for
+from tests.cluster import support
+from tests.cluster.autopilot_support import AutopilotCase, await_log, corrupt, put, wipe
+from tests.lib.cluster import wait_for
 
 
 class Mixed(AutopilotCase):

@@ -1,14 +1,12 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """With --autopilot, a member without usable data rejoins with an unchanged command line."""
 
 import shutil
 
-from autopilot_support import CANARY, AutopilotCase, call, corrupt, put, wipe
-
-import support
-from support import wait_for
-
-import certificates
+from tests.cluster import support
+from tests.cluster.autopilot_support import CANARY, AutopilotCase, call, corrupt, put, wipe
+from tests.lib import certificates
+from tests.lib.cluster import wait_for
 
 
 class Rejoin(AutopilotCase):

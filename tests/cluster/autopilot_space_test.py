@@ -1,13 +1,13 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The autopilot with a full quota, a full filesystem, and directories that are mount points."""
 
 import os
 import shutil
 
-from autopilot_support import AutopilotCase, await_log, call, put
-
-import support
-from support import b64, wait_for
+from tests.cluster import support
+from tests.cluster.autopilot_support import AutopilotCase, await_log, call, put
+from tests.cluster.support import b64
+from tests.lib.cluster import wait_for
 
 MIB = 1 << 20
 NOSPACE = "database space exceeded"

@@ -5,8 +5,10 @@ import json
 import shutil
 import subprocess
 
-import support
-from support import Case, b64, cluster, wait_for
+from tests.cluster import support
+from tests.cluster.support import Case, b64
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 CANARY = "written before the incident"
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Backups go both ways: of members of etcd and of ours, restored by etcdutl and by our tool with every flag, opened by either."""
 
 import itertools
@@ -7,12 +7,10 @@ import pathlib
 import shutil
 import subprocess
 
-import support
-from support import MEMBER_BINARY, SHORT_LOG, Case, Members, cluster, wait_for
-
-# isort: split
-import bolt  # found by way of support
-import member_rows
+from tests.cluster import support
+from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case, Members
+from tests.lib import bolt, cluster, member_rows
+from tests.lib.cluster import wait_for
 
 BUMP = 1000
 

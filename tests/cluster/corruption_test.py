@@ -1,13 +1,13 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """A member whose database file has no checksums and was changed behind its back: it is found, and named."""
 
 import shutil
 
-from autopilot_support import await_log, call, without_checksums
-from history_support import tool
-
-import support
-from support import Case, b64, etcdctl, wait_for
+from tests.cluster import support
+from tests.cluster.autopilot_support import await_log, call, without_checksums
+from tests.cluster.history_support import tool
+from tests.cluster.support import Case, b64, etcdctl
+from tests.lib.cluster import wait_for
 
 GOOD = b"what was written and acknowledged"
 EVIL = b"what some other program has done!"

@@ -1,11 +1,13 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """DATA-DIR/member is deleted under a running member."""
 
 import shutil
 import time
 
-import support
-from support import Case, cluster, wait_for
+from tests.cluster import support
+from tests.cluster.support import Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 REASON = "data files were deleted"
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """A cluster goes back to etcd 3.6 as one of etcd does: its version is lowered first, then one member after the other goes on as
 the older release, on its directory."""
 
@@ -7,8 +7,10 @@ import pathlib
 import unittest
 from collections.abc import Iterable
 
-import support
-from support import MEMBER_BINARY, Case, Members, Rest, cluster, wait_for
+from tests.cluster import support
+from tests.cluster.support import MEMBER_BINARY, Case, Members, Rest
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 class Downgrade(Case):

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Unusual encodings get etcd 3.7's answers, and neither stop nor split a cluster that is shared with etcd 3.6 and 3.7.
 
     [SEED=N] [ROUNDS=N] encodings_test.py [--member PROGRAM] [TEST]
@@ -12,15 +12,17 @@ import subprocess
 import sys
 import urllib.request
 
-import support
-from support import Case, cluster, wait_for
+from tests.cluster import support
+from tests.cluster.support import Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 try:
     import grpc
     from google.protobuf import json_format, symbol_database
-    from odd_encodings import Encoder
 
-    import etcd_grpc
+    from tests.cluster.odd_encodings import Encoder
+    from tests.lib import etcd_grpc
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Three members by the flags of etcd's Procfile: served by each, and by two of them whichever goes."""
 
 import json
@@ -6,10 +6,10 @@ import signal
 import subprocess
 import time
 
-import support
-from support import Case, etcdctl, wait_for
-
-import cluster
+from tests.cluster import support
+from tests.cluster.support import Case, etcdctl
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 class Failover(Case):

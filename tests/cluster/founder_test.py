@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The first member of a grown cluster, whose flags name only itself, starts without its data."""
 
 import contextlib
@@ -6,12 +6,12 @@ import socket
 import time
 import urllib.parse
 
-from autopilot_support import CANARY, await_log, put, wipe
-from history_support import keys
-from remedy_support import RemedyCase, await_problem, change_members, force, move
-
-import support
-from support import cluster, wait_for
+from tests.cluster import support
+from tests.cluster.autopilot_support import CANARY, await_log, put, wipe
+from tests.cluster.history_support import keys
+from tests.cluster.remedy_support import RemedyCase, await_problem, change_members, force, move
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 REFUSING = "refusing to found a second cluster"
 

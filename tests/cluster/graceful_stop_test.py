@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What clients see when a member or a proxy gets SIGTERM.    [ROUNDS=N] graceful_stop_test.py [--member PROGRAM] [TEST]"""
 
 import concurrent.futures
@@ -7,15 +7,16 @@ import sys
 import threading
 import time
 
-import support
-from support import MEMBER_BINARY, Case, cluster, wait_for
-
-from go_cases import needs_go
+from tests.cluster import support
+from tests.cluster.support import MEMBER_BINARY, Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.go_cases import needs_go
 
 try:
     import grpc
 
-    import etcd_grpc
+    from tests.lib import etcd_grpc
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)

@@ -1,15 +1,15 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Histories in clusters and files that are shared with etcd."""
 
 import pathlib
 import shutil
 
-from autopilot_support import await_log, call, put
-from history_support import WAITING, HistoryCase, keys
-from remedy_support import RemedyCase, await_problem
-
-import support
-from support import cluster, wait_for
+from tests.cluster import support
+from tests.cluster.autopilot_support import await_log, call, put
+from tests.cluster.history_support import WAITING, HistoryCase, keys
+from tests.cluster.remedy_support import RemedyCase, await_problem
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 def switch(member: cluster.Member, program: pathlib.Path) -> None:

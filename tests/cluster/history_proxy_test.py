@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """A proxy whose endpoints have different histories does not mix them."""
 
 import http.client
@@ -6,11 +6,12 @@ import json
 import pathlib
 import time
 
-from autopilot_support import call, put, wipe
-from history_support import HistoryCase, keys
-
-import support
-from support import b64, cluster, wait_for
+from tests.cluster import support
+from tests.cluster.autopilot_support import call, put, wipe
+from tests.cluster.history_support import HistoryCase, keys
+from tests.cluster.support import b64
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 class SplitCluster(HistoryCase):

@@ -5,10 +5,11 @@ import pathlib
 import shutil
 import subprocess
 
-from autopilot_support import AutopilotCase, await_log, call, put, wipe
-
-import support
-from support import b64, cluster, wait_for
+from tests.cluster import support
+from tests.cluster.autopilot_support import AutopilotCase, await_log, call, put, wipe
+from tests.cluster.support import b64
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 WAITING = "this member's data is from another history"
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Members agree on the identity of their history, and data of another history is left alone."""
 
 import pathlib
@@ -7,11 +7,12 @@ import shutil
 import signal
 import subprocess
 
-from autopilot_support import await_log, call, put, wipe
-from history_support import WAITING, HistoryCase, keys, tool
-
-import support
-from support import b64, cluster, wait_for
+from tests.cluster import support
+from tests.cluster.autopilot_support import await_log, call, put, wipe
+from tests.cluster.history_support import WAITING, HistoryCase, keys, tool
+from tests.cluster.support import b64
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 class Histories(HistoryCase):

@@ -1,15 +1,15 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Histories in clusters and files that are shared with the last release before histories."""
 
 import pathlib
 import subprocess
 
-from autopilot_support import await_log, put, wipe
-from history_mixed_test import MixedCase, switch
-from history_support import WAITING, keys, tool
-
-import support
-from support import cluster, wait_for
+from tests.cluster import support
+from tests.cluster.autopilot_support import await_log, put, wipe
+from tests.cluster.history_mixed_test import MixedCase, switch
+from tests.cluster.history_support import WAITING, keys, tool
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 def previous_member() -> pathlib.Path:

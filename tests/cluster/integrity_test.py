@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Members whose database changes under them.
 
 test_sample makes one seeded change. GATEHOUSE_DAMAGE_SAMPLE=N makes N, also to etcd 3.7, and prints the outcomes."""
@@ -9,13 +9,13 @@ import random
 import subprocess
 
 import grpc
-from autopilot_support import AutopilotCase, await_log, call, put
 
-import support
-from support import b64, cluster, wait_for
-
-import etcd_grpc
-from go_cases import needs_go
+from tests.cluster import support
+from tests.cluster.autopilot_support import AutopilotCase, await_log, call, put
+from tests.cluster.support import b64
+from tests.lib import cluster, etcd_grpc
+from tests.lib.cluster import wait_for
+from tests.lib.go_cases import needs_go
 
 PAGE = 4096
 DATA = {f"k{n:03}": f"value-{n:03}-" * 20 for n in range(120)}

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Leases live at the leader; every member renews them and tells of them."""
 
 import contextlib
@@ -8,8 +8,9 @@ import pathlib
 import subprocess
 import sys
 
-import support
-from support import Case, Rest, b64, etcdctl, wait_for
+from tests.cluster import support
+from tests.cluster.support import Case, Rest, b64, etcdctl
+from tests.lib.cluster import wait_for
 
 
 def slow_log(member):

@@ -1,8 +1,8 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Requests about so many keys that members carry them out on another thread say what they always said."""
 
-import support
-from support import Case, Rest, b64
+from tests.cluster import support
+from tests.cluster.support import Case, Rest, b64
 
 KEYS = 10_500  # more than apply::kManyKeys
 IN_ONE = 125

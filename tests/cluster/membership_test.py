@@ -1,12 +1,12 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Members come, are promoted, move and go, while the others serve."""
 
 import socket
 
-import support
-from support import Case, etcdctl, wait_for
-
-import cluster
+from tests.cluster import support
+from tests.cluster.support import Case, etcdctl
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 class Membership(Case):

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Clusters of etcd's members and of ours that stay mixed: whatever is asked of them and whoever leads, all keep the same.
 
     mixed_for_long_test.py --traffic PROGRAM [--member PROGRAM] [--seconds N] [--seed N]
@@ -25,13 +25,7 @@ import tempfile
 import time
 from collections.abc import Callable, Iterable
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import member_rows
-
-import cluster
-import network
+from tests.lib import cluster, member_rows, network
 
 ARRANGEMENTS = (
     (cluster.ETCD_37, cluster.ETCD_37, cluster.OURS),

@@ -1,10 +1,12 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Members of ours and of stock etcd in one cluster, each kind leading and each kind lagging."""
 
 import json
 
-import support
-from support import SHORT_LOG, Case, MEMBER_BINARY, Members, cluster, wait_for
+from tests.cluster import support
+from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case, Members
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 class Mixed(Case):

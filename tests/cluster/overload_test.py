@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Clients, neighbours and log readers that take more than their share do not stop the cluster."""
 
 import concurrent.futures
@@ -10,10 +10,10 @@ import socket
 import subprocess
 import time
 
-import support
-from support import Case, b64, cluster, wait_for
-
-import certificates
+from tests.cluster import support
+from tests.cluster.support import Case, b64
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
 
 DEFAULT_TIMEOUTS = ["--heartbeat-interval=100", "--election-timeout=1000"]
 FEW_DESCRIPTORS = ["prlimit", "--nofile=512", "--"]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Writes released/VERSION.tar.xz with the data and the answers of a build. released_test.py describes the contents.
 
 Usage: record_release.py [--member PATH/gatehouse-member]
@@ -12,12 +12,11 @@ import subprocess
 import tarfile
 import urllib.request
 
-from released_test import FIRST_PORTS, OLD_REVISION, ReleasedCase, get_as_root
-
-import support
-from support import MEMBER_BINARY, cluster, wait_for
-
-import network
+from tests.cluster import support
+from tests.cluster.released_test import FIRST_PORTS, OLD_REVISION, ReleasedCase, get_as_root
+from tests.cluster.support import MEMBER_BINARY
+from tests.lib import cluster, network
+from tests.lib.cluster import wait_for
 
 DATA = support.WORK / "data"
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Follows the procedures of docs/recovery.md, from the symptom that `doctor` shows."""
 
 import json
@@ -8,11 +8,12 @@ import shutil
 import subprocess
 import time
 
-from autopilot_support import await_log, call, put, wipe
-from history_support import HistoryCase, keys, tool
-
-import support
-from support import b64, cluster, wait_for
+from tests.cluster import support
+from tests.cluster.autopilot_support import await_log, call, put, wipe
+from tests.cluster.history_support import HistoryCase, keys, tool
+from tests.cluster.support import b64
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 class Recovery(HistoryCase):

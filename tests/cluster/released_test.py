@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What a released build stored opens whole in the programs of today.
 
 released/*.tar.xz holds, in "data", what each such build left on the disk, and what it answered then:
@@ -29,10 +29,10 @@ import subprocess
 import tarfile
 import tempfile
 
-import support
-from support import MEMBER_BINARY, Case, cluster, wait_for
-
-import network
+from tests.cluster import support
+from tests.cluster.support import MEMBER_BINARY, Case
+from tests.lib import cluster, network
+from tests.lib.cluster import wait_for
 
 ARCHIVES = sorted((pathlib.Path(__file__).parent / "released").glob("*.tar.xz"))
 FIRST_PORTS = {"one": 27100, "m1": 27110, "m2": 27120, "m3": 27130, "users": 27160, "restored": 27170}

@@ -1,15 +1,15 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Members that stay out of their cluster return when the printed remedy is followed to the letter."""
 
 import re
 import shutil
 
-from autopilot_support import put, wipe
-from history_support import keys
-from remedy_support import RemedyCase, await_problem, change_members, force, move
-
-import support
-from support import cluster, wait_for
+from tests.cluster import support
+from tests.cluster.autopilot_support import put, wipe
+from tests.cluster.history_support import keys
+from tests.cluster.remedy_support import RemedyCase, await_problem, change_members, force, move
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 class Remedies(RemedyCase):

@@ -5,11 +5,11 @@ import re
 import shlex
 import subprocess
 
-from autopilot_support import put
-from history_support import HistoryCase, tool
-
-import support
-from support import cluster, wait_for
+from tests.cluster import support
+from tests.cluster.autopilot_support import put
+from tests.cluster.history_support import HistoryCase, tool
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 def run_tool(endpoints: str, *argv: str) -> subprocess.CompletedProcess[str]:

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Members that return on the wrong data directory, and peers that answer late or not as peers."""
 
 import http.server
@@ -6,10 +6,11 @@ import shutil
 import threading
 import time
 
-import support
-from support import Case, cluster, wait_for
-
-from go_cases import needs_go
+from tests.cluster import support
+from tests.cluster.support import Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.go_cases import needs_go
 
 
 def set_flag(member, flag, value):

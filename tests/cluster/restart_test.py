@@ -1,14 +1,14 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What a member that was stopped owes the others, and what they owe it, when it ends and when it is started again."""
 
 import signal
 import threading
 import time
 
-import support
-from support import MEMBER_BINARY, Case, etcdctl, wait_for, without_first_start
-
-import cluster
+from tests.cluster import support
+from tests.cluster.support import MEMBER_BINARY, Case, etcdctl, without_first_start
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 class Restart(Case):

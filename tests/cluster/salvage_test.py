@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Stopped members whose files were damaged, removed or mixed up."""
 
 import os
@@ -6,11 +6,11 @@ import pathlib
 import shutil
 from collections.abc import Callable
 
-from autopilot_support import AutopilotCase, without_checksums
-from integrity_test import DATA, PAGE, damage, fill, get, overwrite, tool, write
-
-import support
-from support import b64, cluster
+from tests.cluster import support
+from tests.cluster.autopilot_support import AutopilotCase, without_checksums
+from tests.cluster.integrity_test import DATA, PAGE, damage, fill, get, overwrite, tool, write
+from tests.cluster.support import b64
+from tests.lib import cluster
 
 DB = "member/snap/db"
 WAL = "member/wal/0000000000000000-0000000000000000.wal"

@@ -1,13 +1,13 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Followers that need more of the log than there is: a snapshot is streamed to them while the others serve."""
 
 import json
 import subprocess
 
-import support
-from support import SHORT_LOG, Case, wait_for
-
-import cluster
+from tests.cluster import support
+from tests.cluster.support import SHORT_LOG, Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 class Snapshots(Case):

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """A stop at any moment costs nothing: whatever a member was doing, and however it ends and comes back.
 
     stops_test.py --member PROGRAM [--seed N] [--all] [--only WORD,WORD] [--budget SECONDS]
@@ -19,10 +19,10 @@ import threading
 import time
 import unittest
 
-import support
-from support import MEMBER_BINARY, SHORT_LOG, Case, b64, etcdctl, wait_for, without_first_start
-
-import cluster
+from tests.cluster import support
+from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case, b64, etcdctl, without_first_start
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 STOPS = ("term", "kill", "term_twice", "kill_twice")
 STARTS = ("same_flags", "no_initial_flags", "other_urls")

@@ -15,12 +15,8 @@ import sys
 import tempfile
 import unittest
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster  # noqa: E402
-import go_cases
-from cluster import wait_for  # noqa: E402
+from tests.lib import cluster, go_cases
+from tests.lib.cluster import wait_for
 
 MEMBER = cluster.OURS
 CALL_TIMEOUT_S = 30.0

@@ -1,12 +1,14 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What other programs leave is taken: directories that a restore of any kind made, data directories with other files in them."""
 
 import contextlib
 import json
 import subprocess
 
-import support
-from support import MEMBER_BINARY, SHORT_LOG, Case, Members, cluster, wait_for
+from tests.cluster import support
+from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case, Members
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 BUMP = ["--bump-revision=1000", "--mark-compacted"]
 

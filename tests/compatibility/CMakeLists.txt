@@ -12,7 +12,7 @@ endforeach()
 
 foreach(part differences flags routes metrics recording rolling end_to_end)
   add_test(NAME compatibility/${part}
-    COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${part}_test.py ${${part}_arguments})
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${part}_test.py ${${part}_arguments})
   set_tests_properties(compatibility/${part} PROPERTIES TIMEOUT 600 LABELS compatibility SKIP_RETURN_CODE 77)
 endforeach()
 set_tests_properties(compatibility/end_to_end PROPERTIES TIMEOUT 5400 RUN_SERIAL ON)

@@ -3,7 +3,7 @@
 Accept a difference only if it corrects a wrong result or if no user can depend on it.
 """
 
-from differences import Accepted
+from tests.compatibility.differences import Accepted
 
 FLAGS: list[Accepted] = []
 ROUTES: list[Accepted] = []

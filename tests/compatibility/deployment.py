@@ -6,9 +6,8 @@ import subprocess
 import tempfile
 from collections.abc import Iterator
 
-import support
-
-import cluster
+from tests.compatibility import support
+from tests.lib import cluster
 
 
 def run(*words: object) -> str:

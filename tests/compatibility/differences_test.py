@@ -1,13 +1,12 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """The rules by which the compatibility stage passes or fails."""
 
 import subprocess
 import sys
 import unittest
 
-import recording
-import unittest_output
-from differences import Accepted, Difference, between, judge
+from tests.compatibility import recording, unittest_output
+from tests.compatibility.differences import Accepted, Difference, between, judge
 
 SCRIPT = """
 import unittest

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Runs the previous release's tests/e2e, unmodified, against the current programs.
 
 The output of each script is saved in build/previous/COMMIT/logs.
@@ -8,17 +8,13 @@ import concurrent.futures
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import time
 
-import accepted
-import differences
-import unittest_output
-
-import support
-
-import cluster
+from tests.compatibility import accepted, differences, support, unittest_output
+from tests.lib import cluster
 
 TIMEOUT_S = 900
 SERIAL = ("slow_clients", "client_memory", "heavy_requests")  # these saturate the machine and measure deadlines
@@ -35,12 +31,15 @@ class Suite:
             "GATEHOUSE_MEMBER": str(programs.member), "GATEHOUSECTL": str(programs.ctl),
             "GATEHOUSE_DNS_QUERY": str(dns_query.resolve()), "GATEHOUSE_SLOW_SYNC": str(slow_sync.resolve())}
         self.environment.pop("GATEHOUSE_PROXY", None)  # it would also replace etcd's proxy in comparisons
+        # The scripts must import their own harness. Up to 0.3.0, they set the path themselves.
+        self.environment.pop("PYTHONPATH", None)
+        self.python = shutil.which(source / "tests/python") or sys.executable
         self.proxy = programs.proxy
 
     def run(self, name: str) -> list[differences.Difference]:
         log, began = self.logs / f"{name}.log", time.monotonic()
         with log.open("wb") as file:
-            code = subprocess.run(["timeout", "--kill-after=10", str(TIMEOUT_S), sys.executable, self.scripts[name],
+            code = subprocess.run(["timeout", "--kill-after=10", str(TIMEOUT_S), self.python, self.scripts[name],
                                    "--proxy", self.proxy],
                                   stdin=subprocess.DEVNULL, stdout=file, stderr=file, env=self.environment, cwd=self.logs,
                                   check=False).returncode

@@ -1,20 +1,12 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Every command, flag and route key in the previous release's --help still exists, with the same type and default."""
 
 import re
 import sys
 
-import accepted
-import differences
-import recording
-import reference_pages
-
-import support
-
-import cluster
-
-sys.path.insert(0, str(cluster.ROOT / "packaging/manuals"))
 import references
+
+from tests.compatibility import accepted, differences, recording, reference_pages, support
 
 
 def flags(programs: support.Programs) -> dict[str, str]:

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Every metric of the previous release keeps its name, type, label names and buckets.
 
 A scrape omits families that have no series yet, so the metrics registered in the two source trees are compared as well.
@@ -8,18 +8,11 @@ import collections
 import re
 import sys
 
-import accepted
-import differences
-import recording
-import reference_pages
-from deployment import deployed, port_of, scrape
-
-import support
-
-import cluster
-
-sys.path.insert(0, str(cluster.ROOT / "packaging/manuals"))
 import references
+
+from tests.compatibility import accepted, differences, recording, reference_pages, support
+from tests.compatibility.deployment import deployed, port_of, scrape
+from tests.lib import cluster
 
 # These appear only if a member started before its peers were listening. The comparison of the sources covers them.
 INCIDENTAL = r"etcd_network_(peer_(sent|received)_failures|disconnected_peers)_total"

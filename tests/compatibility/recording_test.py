@@ -1,16 +1,10 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """The files in recorded/ list exactly the flags, routes and metrics of the latest release's programs."""
 
 import argparse
 import sys
 
-import differences
-import flags_test
-import metrics_test
-import recording
-import routes_test
-
-import support
+from tests.compatibility import differences, flags_test, metrics_test, recording, routes_test, support
 
 
 def main() -> int:

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Upgrades three members and two proxies one at a time, then rolls them back, under the checked load of tests/crash/go.
 
 In each mixed cluster, every member leads once, and a restarted member catches up from a snapshot. One proxy is restarted on
@@ -15,11 +15,9 @@ import signal
 import subprocess
 import time
 
-from deployment import Deployment, deployed, run, scrape
-
-import support
-
-import cluster
+from tests.compatibility import support
+from tests.compatibility.deployment import Deployment, deployed, run, scrape
+from tests.lib import cluster
 
 SNAPSHOT_COUNT = 100
 SERVICE_TTL_S = 5

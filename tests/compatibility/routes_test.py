@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Every HTTP route and gRPC method answers each kind of caller with the same status as in the previous release.
 
 When a release is recorded, the candidate paths are the string literals in its source and the pages that /debug/ lists. A path
@@ -11,14 +11,9 @@ import json
 import re
 import sys
 
-import accepted
-import differences
-import recording
-from deployment import Deployment, deployed, port_of, scrape
-
-import support
-
-import cluster
+from tests.compatibility import accepted, differences, recording, support
+from tests.compatibility.deployment import Deployment, deployed, port_of, scrape
+from tests.lib import cluster
 
 try:
     import grpc

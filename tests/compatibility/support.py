@@ -5,10 +5,7 @@ import pathlib
 import subprocess
 import sys
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster
+from tests.lib import cluster
 
 
 class Programs:

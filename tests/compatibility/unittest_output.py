@@ -2,7 +2,7 @@
 
 import re
 
-from differences import Difference
+from tests.compatibility.differences import Difference
 
 FAILURE = re.compile(r"^={70}\n(?:FAIL|ERROR): (\w+) (.*?)^-{70}\n(.*?)(?=^={70}$|^-{70}\nRan )", re.MULTILINE | re.DOTALL)
 # e2e/beside_etcd.py repeats each check with etcd's proxy in front of etcd. Such a subtest runs no Gatehouse program, so its

@@ -5,8 +5,6 @@ if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE)
   return()
 endif()
 
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-
 # These clients wait for servers: optimising them would only cost the compiler's time.
 add_compile_options(-O0)
 
@@ -43,13 +41,13 @@ foreach(program conformance-odd-values conformance-odd-traffic)
   gatehouse_precompile(${program} grpc)
 endforeach()
 
-add_test(NAME conformance/transcript COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/transcript_test.py)
+add_test(NAME conformance/transcript COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/transcript_test.py)
 set_tests_properties(conformance/transcript PROPERTIES TIMEOUT 30 LABELS conformance)
 
 # conformance_test(name arguments...): one run of run.py.
 function(conformance_test name)
   add_test(NAME conformance/${name}
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py ${ARGN} --client $<TARGET_FILE:conformance-grpc-client>)
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/run.py ${ARGN} --client $<TARGET_FILE:conformance-grpc-client>)
   set_tests_properties(conformance/${name} PROPERTIES TIMEOUT 300 LABELS conformance SKIP_RETURN_CODE 77)
 endfunction()
 
@@ -70,13 +68,13 @@ if(TARGET gatehouse-member)
     conformance_test(cluster-${session} ${session} --oracle etcd-3.7 --members 3
       --member $<TARGET_FILE:gatehouse-member> --skip lease-order)
   endforeach()
-  add_test(NAME conformance/odd-values COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/odd_values_test.py
+  add_test(NAME conformance/odd-values COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/odd_values_test.py
     --member $<TARGET_FILE:gatehouse-member> --client $<TARGET_FILE:conformance-odd-values>)
   set_tests_properties(conformance/odd-values PROPERTIES TIMEOUT 180 LABELS conformance SKIP_RETURN_CODE 77)
   # What has no session: metrics, warnings, and directories of older releases.
   foreach(theme member_metrics slow_log old_data)
     string(REPLACE _ - name ${theme})
-    add_test(NAME conformance/${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${theme}_test.py
+    add_test(NAME conformance/${name} COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${theme}_test.py
       --member $<TARGET_FILE:gatehouse-member>)
     set_tests_properties(conformance/${name} PROPERTIES TIMEOUT 180 LABELS conformance SKIP_RETURN_CODE 77)
   endforeach()
@@ -84,7 +82,7 @@ endif()
 
 # v2_test(name arguments...): the tables of v2_keys/.
 function(v2_test name)
-  add_test(NAME conformance/v2-${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/v2_keys_test.py ${ARGN})
+  add_test(NAME conformance/v2-${name} COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/v2_keys_test.py ${ARGN})
   set_tests_properties(conformance/v2-${name} PROPERTIES TIMEOUT 180 LABELS conformance SKIP_RETURN_CODE 77)
 endfunction()
 v2_test(etcd-3.4 --member etcd-3.4)
@@ -125,7 +123,7 @@ if(TARGET gatehouse-member)
   foreach(session etcdctl rest grpc random)
     conformance_test(cluster-mirror-${session} ${session} --members 3 ${ours} --mirror *)
   endforeach()
-  add_test(NAME conformance/auth-matrix COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/auth_matrix_test.py
+  add_test(NAME conformance/auth-matrix COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/auth_matrix_test.py
     --member $<TARGET_FILE:gatehouse-member> --proxy $<TARGET_FILE:gatehouse-proxy>)
   set_tests_properties(conformance/auth-matrix PROPERTIES TIMEOUT 240 LABELS conformance SKIP_RETURN_CODE 77)
 endif()

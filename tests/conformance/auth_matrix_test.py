@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Every RPC, by everybody, on every road: what etcd 3.7 lets pass passes here, and what it refuses is refused in its words.
 
     auth_matrix_test.py [--member KIND] [--proxy PROGRAM] [--show]
@@ -18,10 +18,7 @@ import sys
 import tempfile
 import time
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster
+from tests.lib import cluster
 
 try:
     import grpc

@@ -6,9 +6,9 @@ import os
 import re
 import subprocess
 
-import cluster
-from background import STEP_TIMEOUT_S, Background
-from target import flatten_events
+from tests.conformance.background import STEP_TIMEOUT_S, Background
+from tests.conformance.target import flatten_events
+from tests.lib import cluster
 
 # A busy machine is no reason for etcdctl to give up; a call that hangs still shows.
 PATIENT = ["--dial-timeout=20s", "--command-timeout=20s"]

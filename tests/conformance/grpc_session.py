@@ -5,7 +5,7 @@ import pathlib
 import re
 import subprocess
 
-from transcript import ABSENT, Allowed
+from tests.conformance.transcript import ABSENT, Allowed
 
 CLIENT = None  # the program; run.py sets it from --client
 TIMEOUT_S = 200

@@ -8,7 +8,7 @@ though it fronts a 3.4, NAMESPACE what a proxy with a namespace must refuse.
 import copy
 import re
 
-from transcript import ABSENT, Allowed
+from tests.conformance.transcript import ABSENT, Allowed
 
 UNARY_STREAM = "3.4 has no RangeStream"
 GZIP = "3.7 accepts gzip, which 3.4 does not"

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What stock etcd 3.7 exports at /metrics, ours exports too: every family of it but those listed with a reason, with the
 same type, help, labels and buckets; and what a session counts in the one it counts in the other.
 
@@ -15,10 +15,7 @@ import tempfile
 import urllib.error
 import urllib.request
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster  # noqa: E402
+from tests.lib import cluster
 
 # Families of stock etcd that ours has not, and why.
 NOT_OURS = {

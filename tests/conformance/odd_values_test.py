@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Requests with odd values, to etcd 3.7 and to a member of ours: the same answers, the same bytes. Then to one cluster that
 both are in, where a difference would last for ever.
 
@@ -14,10 +14,7 @@ import subprocess
 import sys
 import tempfile
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster
+from tests.lib import cluster
 
 FLAGS = ["--unsafe-no-fsync"]  # the machine does not fail here
 

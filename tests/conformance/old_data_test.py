@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """A data directory of etcd 3.4.23 taken over: keys, revisions, leases and members are there, and writes go on.
 
     old_data_test.py --member PROGRAM
@@ -12,10 +12,7 @@ import subprocess
 import sys
 import tempfile
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster  # noqa: E402
+from tests.lib import cluster
 
 KEYS = 45
 

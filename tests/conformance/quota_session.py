@@ -1,6 +1,6 @@
 """A store that is filled up to its quota (grpc_client/quota.cc)."""
 
-import grpc_session
+from tests.conformance import grpc_session
 
 CLIENT = None  # the program; run.py sets it from --client
 SERVER_FLAGS = ["--quota-backend-bytes=16777216"]

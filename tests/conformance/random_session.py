@@ -6,7 +6,7 @@ GATEHOUSE_SEED sets the seed, which is printed; else every run has its own.
 import os
 import random
 
-import grpc_session
+from tests.conformance import grpc_session
 
 CLIENT = None  # the program; run.py sets it from --client
 OPERATIONS = 1500

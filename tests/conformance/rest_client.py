@@ -5,10 +5,9 @@ import json
 import re
 import subprocess
 
-import cluster
-import websocket
-from background import STEP_TIMEOUT_S, Background
-from transcript import ABSENT
+from tests.conformance.background import STEP_TIMEOUT_S, Background
+from tests.conformance.transcript import ABSENT
+from tests.lib import cluster, websocket
 
 COMPARED_HEADERS = ("content-type", "grpc-metadata-content-type", "allow", "access-control-allow-origin",
                     "access-control-allow-methods", "access-control-allow-headers", "www-authenticate", "location")

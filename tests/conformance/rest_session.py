@@ -9,10 +9,10 @@ import hashlib
 import json
 import re
 
-import websocket
-from rest_client import Rest, Socket, ask_once, b64
-from target import flatten_events
-from transcript import ABSENT, Allowed
+from tests.conformance.rest_client import Rest, Socket, ask_once, b64
+from tests.conformance.target import flatten_events
+from tests.conformance.transcript import ABSENT, Allowed
+from tests.lib import websocket
 
 
 def results(messages):

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The differential test: one session on two roads must see the same answers.
 
     run.py SESSION [--oracle KIND] [--members N] [--tls] [--client PROGRAM] [--skip PART,...]
@@ -25,14 +25,10 @@ import sys
 import tempfile
 import time
 
-sys.dont_write_bytecode = True
-
-import target as road  # noqa: E402  (puts tests/lib on the path)
-import certificates  # noqa: E402
-import cluster  # noqa: E402
-import known_differences  # noqa: E402
-from transcript import compare  # noqa: E402
-
+from tests.conformance import known_differences
+from tests.conformance import target as road
+from tests.conformance.transcript import compare
+from tests.lib import certificates, cluster
 
 # By default a proxy refuses by itself to send on more than etcd's usual --max-request-bytes; here the members' own
 # limits are to show.
@@ -119,7 +115,7 @@ class Roads:
 
 def main():
     options = parse_arguments()
-    session = importlib.import_module(f"{options.session}_session")
+    session = importlib.import_module(f"tests.conformance.{options.session}_session")
     if options.client:
         session.CLIENT = options.client
     began = time.monotonic()

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The warnings about what takes long, as etcd words them and with its fields: --warning-apply-duration and
 --warning-unary-request-duration.
 
@@ -13,10 +13,7 @@ import sys
 import tempfile
 import urllib.request
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster  # noqa: E402
+from tests.lib import cluster
 
 KEYS = 9000  # deleting so many takes milliseconds
 VALUE = "v" * 700

@@ -3,14 +3,10 @@
 import json
 import pathlib
 import re
-import sys
 import urllib.request
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster  # noqa: E402
-from transcript import Names, Transcript  # noqa: E402
+from tests.conformance.transcript import Names, Transcript
+from tests.lib import cluster
 
 
 class Target:

@@ -1,14 +1,11 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """That the comparison finds what differs, names what may, and forgives only what is listed."""
 
 import base64
 import re
-import sys
 import unittest
 
-sys.dont_write_bytecode = True
-
-from transcript import ABSENT, Allowed, Names, Transcript, compare  # noqa: E402
+from tests.conformance.transcript import ABSENT, Allowed, Names, Transcript, compare
 
 
 def transcripts(direct, proxied, step="a step"):

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The v2 keys API: requests and waits with the answers of etcd 3.4.23 (v2_keys/), as a member or a proxy gives them.
 
     v2_keys_test.py --member KIND [--members N] [--proxy PROGRAM]
@@ -19,11 +19,8 @@ import tempfile
 from collections.abc import Iterator
 from typing import Any
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster
-from v2_client import Client
+from tests.lib import cluster
+from tests.lib.v2_client import Client
 
 TABLES = pathlib.Path(__file__).resolve().parent / "v2_keys"
 QUIET_S = 0.4  # so long nothing more may come of a wait

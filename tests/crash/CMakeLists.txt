@@ -6,7 +6,7 @@ gatehouse_test(crash_ledger_test SOURCES ledger_test.cc DEPS crash_ledger LABELS
 
 # sanitized_test(name rounds LAUNCHER...)
 function(sanitized_test name rounds)
-  add_test(NAME ${name} COMMAND ${ARGN} /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/sanitized_test.py --rounds ${rounds}
+  add_test(NAME ${name} COMMAND ${ARGN} ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/sanitized_test.py --rounds ${rounds}
     --member $<TARGET_FILE:gatehouse-member> --proxy $<TARGET_FILE:gatehouse-proxy>)
   math(EXPR timeout "300 + 120 * ${rounds}")
   set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout} LABELS crash SKIP_RETURN_CODE 77)
@@ -23,8 +23,6 @@ if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE)
   return()
 endif()
 
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-
 add_executable(crash-client crash_client.cc)
 target_include_directories(crash-client PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(crash-client PRIVATE crash_ledger proto_etcd_grpc Threads::Threads gatehouse_warnings)
@@ -37,7 +35,7 @@ target_link_libraries(failing-fsync PRIVATE ${CMAKE_DL_LIBS})
 function(crash_test name member timeout)
   string(REGEX REPLACE "-.*" "" script ${name})
   add_test(NAME crash/${name}
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${script}_test.py --member ${member}
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${script}_test.py --member ${member}
             --client $<TARGET_FILE:crash-client> --failing-fsync $<TARGET_FILE:failing-fsync> ${ARGN})
   set_tests_properties(crash/${name} PROPERTIES TIMEOUT ${timeout} LABELS crash SKIP_RETURN_CODE 77)
 endfunction()
@@ -64,7 +62,7 @@ if(TARGET gatehouse-proxy)
 endif()
 function(cluster_test name member)
   add_test(NAME crash/cluster-${name}
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/cluster_test.py --member ${member} ${proxy} ${ARGN})
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/cluster_test.py --member ${member} ${proxy} ${ARGN})
   set_tests_properties(crash/cluster-${name} PROPERTIES TIMEOUT 180 LABELS crash SKIP_RETURN_CODE 77)
 endfunction()
 
@@ -74,7 +72,7 @@ if(TARGET gatehouse-member)
     cluster_test(${faults} $<TARGET_FILE:gatehouse-member> --faults ${faults} --seconds 20)
   endforeach()
   # The clock counts: nothing else runs meanwhile.
-  add_test(NAME crash/failover COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/failover.py
+  add_test(NAME crash/failover COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/failover.py
     --member $<TARGET_FILE:gatehouse-member> --times 7 --limit 1.2)
   set_tests_properties(crash/failover PROPERTIES TIMEOUT 120 LABELS crash RUN_SERIAL ON SKIP_RETURN_CODE 77)
   cluster_test(five $<TARGET_FILE:gatehouse-member> --faults all --members 5 --seconds 25)

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Clusters of real processes, each in a network namespace, under faults and a load whose history is checked.
 
     cluster_test.py [--faults kill|links|pause|rolling|proxies|all] [--members N] [--member KIND] [--proxy PROGRAM]
@@ -21,13 +21,9 @@ import sys
 import tempfile
 import time
 
-sys.dont_write_bytecode = True
+from tests.lib import cluster, network
+
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "lib"))
-
-import cluster  # noqa: E402
-import network  # noqa: E402
-
 FLAGS = ["--heartbeat-interval=50", "--election-timeout=400", "--snapshot-count=10000000"]
 PROXY_FLAGS = ["--health-check-interval=500ms", "--experimental-serializable-ordering"]
 MIRRORS = [["--mirror=*"], []]  # of each proxy

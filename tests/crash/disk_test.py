@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """A disk that is full (a small tmpfs; needs root) and one that loses writes (fsync fails, or is slow; needs a dynamically
 linked member, ours): the member stays up and says no, or ends and says why; nothing acknowledged is lost.
 
@@ -12,7 +12,7 @@ import pathlib
 import subprocess
 import time
 
-import support
+from tests.crash import support
 
 DISK_BYTES = 220 << 20  # two log segments of 64 MB and then some
 LEFT_BYTES = 4 << 20

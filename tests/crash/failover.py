@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """How long a cluster takes no writes after kill -9 of its leader: from the signal to the first write that a member accepts.
 
     failover.py [--member KIND]... [--times N] [--election-timeout MS] [--limit FACTOR]
@@ -20,10 +20,7 @@ import sys
 import threading
 import time
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), os.pardir, "lib"))
-
-import cluster  # noqa: E402
+from tests.lib import cluster
 
 PUT = json.dumps({"key": "ZmFpbG92ZXI=", "value": "eA=="})
 DEADLINE_S = 0.1

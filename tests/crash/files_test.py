@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Files that are not what they were: a flipped bit, a cut, another program's directory, another cluster's log. A member
 must refuse to start with an error that names the file and where in it, and must leave every file as it was.
 
@@ -10,10 +10,9 @@ import random
 import re
 import shutil
 import subprocess
-import sys
 import time
 
-import support
+from tests.crash import support
 
 EXIT_TIMEOUT_S = 30.0
 PAGE = 4096

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """kill -9 at random moments under load, hundreds of times on one data directory; often the log gets the torn tail that a
 loss of power leaves. After each start every acknowledged write has to be there with its revision, and nothing else.
 
@@ -11,7 +11,7 @@ import struct
 import sys
 import time
 
-import support
+from tests.crash import support
 
 
 def tear_log(data_dir, random_):

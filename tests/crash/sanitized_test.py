@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Three members and a proxy, built with a sanitizer, under random faults and the checked load of cluster_test.py.
 
 Leases, compaction, Raft snapshots, backup, hash checks and a mirror are active, and metrics must show that each ran. Every
@@ -16,14 +16,9 @@ import subprocess
 import sys
 import time
 
-sys.dont_write_bytecode = True
-
-from cluster_test import HERE, PROXY_FLAGS, Faults, Wrong, wait_healthy
-
-import support
-
-import cluster
-import network
+from tests.crash import support
+from tests.crash.cluster_test import HERE, PROXY_FLAGS, Faults, Wrong, wait_healthy
+from tests.lib import cluster, network
 
 TIMEOUT_S = 120
 SNAPSHOT_ENTRIES = 50

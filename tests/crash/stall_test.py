@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """One disk hangs or crawls, at default timeouts. The leader hands over, probes name the disk, no kept-alive lease is lost,
 and through the proxy writes pause for at most 2 s and watches for at most 5 s. If all disks are slow, the leader stays.
 
@@ -14,9 +14,8 @@ import threading
 import time
 import unittest.mock
 
-import failover
-import support
-from support import cluster
+from tests.crash import failover, support
+from tests.lib import cluster
 
 HANG, CRAWL = "!", "~"  # see failing_fsync.c
 TTL_S = 5

@@ -12,10 +12,7 @@ import subprocess
 import sys
 import tempfile
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster  # noqa: E402
+from tests.lib import cluster
 
 # Elections within milliseconds: a member alone must wait for one whenever it starts. A segment's worth of snapshots, too.
 FAST = ["--heartbeat-interval=10", "--election-timeout=100", "--snapshot-count=2000"]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Backups of ours into etcd, and of etcd into ours: saved by either tool, restored by either with every flag, and started.
 
     backups_test.py --tool GATEHOUSECTL [--member PROGRAM]
@@ -17,10 +17,7 @@ import subprocess
 import sys
 import tempfile
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster
+from tests.lib import cluster
 
 TIMEOUT_S = 60
 BUMP = 1000

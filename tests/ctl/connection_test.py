@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """gatehousectl where an endpoint cannot be reached: every command says why, and a lock that is lost ends its command only."""
 
 import argparse
@@ -14,11 +14,7 @@ import sys
 import tempfile
 import threading
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import certificates
-import cluster
+from tests.lib import certificates, cluster
 
 failures: list[str] = []
 TIMEOUT_S = 60

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What moves from etcd 3.4, and what is broken: gatehousectl migrate check, migrate directory, check data-dir, check snapshot."""
 
 import argparse
@@ -12,10 +12,7 @@ import sys
 import tempfile
 import urllib.request
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster
+from tests.lib import cluster
 
 TIMEOUT_S = 60
 PAGE = 4096

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """gatehousectl beside stock etcdctl and etcdutl 3.7: the same commands, each tool against a cluster of its own that
 has seen the same commands before, must print the same and end with the same exit code.
 
@@ -13,19 +13,13 @@ import argparse
 import contextlib
 import os
 import pathlib
-import subprocess
 import sys
 import tempfile
 import time
 
-sys.dont_write_bytecode = True
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "lib"))
-
-import certificates  # noqa: E402
-import cluster  # noqa: E402
-import parts  # noqa: E402
-from normal import Side  # noqa: E402
+from tests.ctl import parts
+from tests.ctl.normal import Side
+from tests.lib import certificates, cluster
 
 STEP_TIMEOUT_S = 60
 # Passwords need not be hard to guess here; and members may come at once.

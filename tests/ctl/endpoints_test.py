@@ -1,18 +1,13 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What gatehousectl sends to a Unix socket and prints about an endpoint, as etcdctl 3.7.5 does."""
 
 import os
-import pathlib
 import re
 import subprocess
-import sys
 import tempfile
 import unittest
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster
+from tests.lib import cluster
 
 TOOL = os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl")
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """`gatehousectl import-v2`: what an etcd 3.4 that was killed has of v2, in a snapshot and in the log after it, is in a new
 cluster, node for node; and a second run changes nothing.
 
@@ -14,12 +14,8 @@ import sys
 import tempfile
 from typing import Any
 
-sys.dont_write_bytecode = True
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests/lib"))
-
-import cluster
-from v2_client import Client
+from tests.lib import cluster
+from tests.lib.v2_client import Client
 
 WRITES = ["PUT /a < value=x", "PUT /d/e/f < value=%3C%00%FF", "PUT /d/e/g < value=2", "PUT /d.x < value=1", "PUT /_h/i < value=h",
           "PUT /m?dir=true < ttl=1000", "PUT /m/n < value=n", "PUT /t < value=t&ttl=1000", "PUT /gone < value=1&ttl=1",

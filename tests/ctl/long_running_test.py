@@ -1,20 +1,15 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Long-running commands of gatehousectl survive token expiry, member restarts, reset streams and members that hang."""
 
 import os
 import pathlib
 import subprocess
-import sys
 import tempfile
 import unittest
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-from resetting_relay import ResettingRelay
-
-import cluster
-from cluster import wait_for
+from tests.ctl.resetting_relay import ResettingRelay
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 TOOL = os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl")
 LOGIN = ["--user=root:pw", "--dial-timeout=10s"]

@@ -7,12 +7,12 @@ endif()
 
 foreach(name rules schema states shipping prometheus overview)
   add_test(NAME dashboards/${name}
-    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py
             --member $<TARGET_FILE:gatehouse-member> --proxy $<TARGET_FILE:gatehouse-proxy>)
   set_tests_properties(dashboards/${name} PROPERTIES TIMEOUT 240 LABELS dashboards SKIP_RETURN_CODE 77)
 endforeach()
 
 add_test(NAME dashboards/production-soak
-  COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/production_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
+  COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/production_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
 set_tests_properties(dashboards/production-soak PROPERTIES TIMEOUT 1200 LABELS dashboards SKIP_RETURN_CODE 77 RUN_SERIAL ON
   ENVIRONMENT "GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>;GATEHOUSECTL=$<TARGET_FILE:gatehousectl>")

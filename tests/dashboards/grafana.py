@@ -4,7 +4,7 @@ import json
 import re
 from typing import Any
 
-import support
+from tests.dashboards import support
 
 Json = dict[str, Any]
 BOARDS: dict[str, Json] = {path.stem: json.loads(path.read_text())

@@ -6,9 +6,8 @@ import json
 import subprocess
 import threading
 
-import cluster
-import dns_message
-import support
+from tests.dashboards import support
+from tests.lib import cluster, dns_message
 
 PAUSE_S = 0.1  # between turns, which leaves CPU for Prometheus and for other tests
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What the overview shows while a real cluster, scraped by a real Prometheus, goes through faults."""
 
 import os
@@ -10,13 +10,8 @@ import time
 import unittest
 from collections.abc import Iterable
 
-import grafana
-import load
-
-import support
-
-import certificates
-import cluster
+from tests.dashboards import grafana, load, support
+from tests.lib import certificates, cluster
 
 GREEN = "green"
 KEY, VALUE = load.b64("key"), "a value that the test damages"

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """No alert fires on the cluster of docs/production.md in ten minutes of ordinary work. Disabling authentication then raises one.
 
     production_test.py [--proxy PROGRAM]
@@ -9,23 +9,19 @@ import itertools
 import json
 import pathlib
 import subprocess
-import sys
 import threading
 import time
 import urllib.parse
 from collections.abc import Callable
 
+from tests.e2e import support
+from tests.e2e.auth_support import etcd_grpc, grpc
+from tests.e2e.setup_test import HOSTS, MEMBER, SetupCase
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.etcd_grpc import message, one
+
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "e2e"))
-
-from auth_support import etcd_grpc, grpc
-from setup_test import HOSTS, MEMBER, SetupCase
-
-import support
-from support import cluster, wait_for
-
-from etcd_grpc import message, one
-
 # Rules that wait for ten minutes first need a few scrapes.
 DURATION_S = 660
 

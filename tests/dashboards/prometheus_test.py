@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Every panel and every rule, asked of a real Prometheus that scrapes three members and a proxy under a little load.
 
     prometheus_test.py [--member PROGRAM] [--proxy PROGRAM] [TEST]
@@ -10,17 +10,11 @@ import subprocess
 import time
 import unittest
 
-import community
-import grafana
-import load
 import panels
-import promql
 
-import support
-from support import wait_for
-
-import certificates
-import cluster
+from tests.dashboards import community, grafana, load, promql, support
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
 
 DATA_TIMEOUT_S = 90.0  # for all queries together: some histograms fill slowly, such as that of the round trips
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Dashboards and rules as files: up to date, well-formed, and each alert with a scene in which it fires.
 
     rules_test.py [TEST]
@@ -10,13 +10,10 @@ import subprocess
 import sys
 import unittest
 
-import support
-from support import DASHBOARDS, HERE, RULES
-
-import community
-import grafana
 import panels
-import promql
+
+from tests.dashboards import community, grafana, promql, support
+from tests.dashboards.support import DASHBOARDS, HERE, RULES
 
 # Gauges of members and proxies, without "gatehouse_", that signal no fault of their own.
 INFORMATIONAL = {

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Validates the dashboards against the Go types of grafana-foundation-sdk."""
 
 import json
@@ -6,9 +6,7 @@ import subprocess
 import sys
 import unittest
 
-import grafana
-
-import support
+from tests.dashboards import grafana, support
 
 
 class Schema(unittest.TestCase):

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Each way to deploy includes every dashboard and rule file. tests/packages checks the packages."""
 
 import pathlib
@@ -8,7 +8,7 @@ import unittest
 
 import yaml  # type: ignore[import-untyped]
 
-import support
+from tests.dashboards import support
 
 EXAMPLES = support.DASHBOARDS.parent / "examples"
 MONITORING = EXAMPLES / "monitoring"

@@ -1,13 +1,11 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The overview's states that overview_test.py does not provoke, from synthetic samples under promtool."""
 
 import json
 import subprocess
 import unittest
 
-import grafana
-
-import support
+from tests.dashboards import grafana, support
 
 CERTIFICATE, CRL = (f'gatehouse_tls_expiry_timestamp_seconds kind="{kind}"' for kind in ("certificate", "crl"))
 CRITICAL, WARNING = (f'ALERTS alertname="A",alertstate="firing",severity="{each}"' for each in ("critical", "warning"))

@@ -11,15 +11,12 @@ import tempfile
 import unittest
 import urllib.parse
 
-sys.dont_write_bytecode = True
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+
 HERE = pathlib.Path(__file__).resolve().parent
 DASHBOARDS = HERE.parents[1] / "dashboards"
 RULES = sorted((DASHBOARDS / "prometheus").glob("*.rules.yml"))
-sys.path += [str(DASHBOARDS), str(HERE.parent / "lib")]
-
-import cluster  # noqa: E402
-from cluster import wait_for  # noqa: E402
-
 WORK = pathlib.Path(tempfile.mkdtemp(prefix="gatehouse-dashboards-"))
 PROGRAMS = {"member": str(cluster.ROOT / "build/release/bin/gatehouse-member"),
             "proxy": str(cluster.ROOT / "build/release/bin/gatehouse-proxy")}

@@ -5,18 +5,15 @@ if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE OR NOT TARGET gatehouse-proxy)
   return()
 endif()
 
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-
 foreach(theme tls lifecycle faults bad_input slow_clients metrics discovery gateway namespace registration)
   add_test(NAME e2e/${theme}
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${theme}_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${theme}_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
   set_tests_properties(e2e/${theme} PROPERTIES TIMEOUT 240 LABELS e2e SKIP_RETURN_CODE 77)
 endforeach()
-# These speak gRPC: Debian's packages are for Debian's Python.
 foreach(theme
     proxy_weaknesses proxy_faults mirror_auth mirror_consistency client_limits range_stream serializable_ordering routes)
   add_test(NAME e2e/${theme}
-    COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${theme}_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${theme}_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
   set_tests_properties(e2e/${theme} PROPERTIES TIMEOUT 300 LABELS e2e SKIP_RETURN_CODE 77)
 endforeach()
 # Ten thousand connections, and deadlines that are measured.
@@ -26,20 +23,20 @@ if(TARGET gatehouse-member)
   foreach(theme tracing debug_pages watch_get compaction balancing mirrors_by_use gone_clients
       frozen_members mirror_truth strangers local_services certificate_users odd_requests renewal memory)
     add_test(NAME e2e/${theme}
-      COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${theme}_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
+      COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${theme}_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
   endforeach()
-  add_test(NAME e2e/peers COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/peers_test.py)
-  add_test(NAME e2e/in_place COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/in_place_test.py
+  add_test(NAME e2e/peers COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/peers_test.py)
+  add_test(NAME e2e/in_place COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/in_place_test.py
            --proxy $<TARGET_FILE:gatehouse-proxy>)
-  add_test(NAME e2e/deadlines COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/deadlines_test.py
+  add_test(NAME e2e/deadlines COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/deadlines_test.py
            --proxy $<TARGET_FILE:gatehouse-proxy>)
-  add_test(NAME e2e/rolling COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/rolling_test.py
+  add_test(NAME e2e/rolling COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/rolling_test.py
            --proxy $<TARGET_FILE:gatehouse-proxy>)
   set_tests_properties(e2e/discovery e2e/mirror_auth PROPERTIES ENVIRONMENT GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>)
   add_executable(dns_query dns_query.cc)
   set_target_properties(dns_query PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   target_link_libraries(dns_query PRIVATE PkgConfig::cares common_base gatehouse_warnings)
-  add_test(NAME e2e/dns COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/dns_test.py
+  add_test(NAME e2e/dns COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/dns_test.py
            --proxy $<TARGET_FILE:gatehouse-proxy>)
   set_tests_properties(e2e/dns PROPERTIES TIMEOUT 240 LABELS e2e SKIP_RETURN_CODE 77
     ENVIRONMENT "GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>;GATEHOUSE_DNS_QUERY=$<TARGET_FILE:dns_query>")
@@ -70,14 +67,14 @@ endif()
 
 if(TEST e2e/watch_resume)
   add_test(NAME e2e/watch_resume-soak
-    COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/watch_resume_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/watch_resume_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
   set_tests_properties(e2e/watch_resume-soak PROPERTIES TIMEOUT 900 LABELS e2e SKIP_RETURN_CODE 77
     ENVIRONMENT "GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>;GATEHOUSE_ROUNDS=12")
 endif()
 
 if(TEST e2e/certificate_waits)
   add_test(NAME e2e/certificate_waits-soak
-    COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/certificate_waits_test.py --proxy $<TARGET_FILE:gatehouse-proxy>
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/certificate_waits_test.py --proxy $<TARGET_FILE:gatehouse-proxy>
             Expiry.outlast_the_token)
   set_tests_properties(e2e/certificate_waits-soak PROPERTIES TIMEOUT 900 LABELS e2e SKIP_RETURN_CODE 77
     ENVIRONMENT GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>)

@@ -6,14 +6,12 @@ import json
 import os
 import signal
 
-from auth_support import PASSWORD, RpcError, basic, fetch
-from usage_support import UsageCase, tool
-
-import support
-from support import b64, cluster, wait_for
-
-import certificates
-import websocket
+from tests.e2e import support
+from tests.e2e.auth_support import PASSWORD, RpcError, basic, fetch
+from tests.e2e.support import b64
+from tests.e2e.usage_support import UsageCase, tool
+from tests.lib import certificates, cluster, websocket
+from tests.lib.cluster import wait_for
 
 VALUE = "confidential"
 DROPPED = "gatehouse_audit_dropped_lines_total"

@@ -1,16 +1,15 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Who a request runs as, and what that user may see, on each kind of path.    auth_callers_test.py [--proxy PROGRAM] [TEST]"""
 
 import json
 import re
 
-from auth_support import AuthCase, Code, RpcError, basic, etcd_grpc, fetch, grpc
-
-import support
-from support import b64, cluster, wait_for
-
-import certificates
-from go_cases import needs_go
+from tests.e2e import support
+from tests.e2e.auth_support import AuthCase, Code, RpcError, basic, etcd_grpc, fetch, grpc
+from tests.e2e.support import b64
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
+from tests.lib.go_cases import needs_go
 
 KEY = {"key": b64("/v2/k")}
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Access over time: each change of state against every way to read.    auth_changes_test.py [--proxy PROGRAM] [TEST]
 
 After a change, a new secret is written. An entitled client must get it on every surface, long-running consumers must carry on, and
@@ -11,13 +11,12 @@ import os
 import socket
 import time
 
-from auth_support import PASSWORD, AuthCase, RpcError, basic, etcd_grpc, fetch
-
-import support
-from support import b64, cluster, wait_for
-
-import dns_message
-from relay import Relay
+from tests.e2e import support
+from tests.e2e.auth_support import PASSWORD, AuthCase, RpcError, basic, etcd_grpc, fetch
+from tests.e2e.support import b64
+from tests.lib import cluster, dns_message
+from tests.lib.cluster import wait_for
+from tests.lib.relay import Relay
 
 CTL = os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl")
 MIRRORED, UNMIRRORED = "/skydns/local/cluster/web/a", "/v2/k"

@@ -1,15 +1,15 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Streams and tokens at the proxy while authentication or the members change.    auth_streams_test.py [--proxy PROGRAM] [TEST]"""
 
 import time
 
-from auth_support import PASSWORD, AuthCase, Code, RpcError, etcd_grpc
-
-import support
-from support import b64, cluster, wait_for
-
-from go_cases import needs_go
-from relay import Relay
+from tests.e2e import support
+from tests.e2e.auth_support import PASSWORD, AuthCase, Code, RpcError, etcd_grpc
+from tests.e2e.support import b64
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.go_cases import needs_go
+from tests.lib.relay import Relay
 
 
 class AnonymousWatch(AuthCase):

@@ -5,13 +5,15 @@ import http.client
 import json
 import sys
 
-import support
-from support import b64, cluster, wait_for
+from tests.e2e import support
+from tests.e2e.support import b64
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 try:
     import grpc
 
-    import etcd_grpc
+    from tests.lib import etcd_grpc
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)

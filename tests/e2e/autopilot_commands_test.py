@@ -1,9 +1,8 @@
 """gatehousectl autopilot with authentication, an audit log and a proxy."""
 
-from audit_test import logged
-from usage_support import UsageCase, tool
-
-import support
+from tests.e2e import support
+from tests.e2e.audit_test import logged
+from tests.e2e.usage_support import UsageCase, tool
 
 
 class Commands(UsageCase):

@@ -1,15 +1,14 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Backups that are intact, but may not hold the state that the operator means."""
 
 import datetime
 import shutil
 import time
 
-import backup_support
-from backup_support import call, put, start, wait_for_backup
-
-import support
-from support import cluster, wait_for
+from tests.e2e import backup_support, support
+from tests.e2e.backup_support import call, put, start, wait_for_backup
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 PRECISION_S = 1
 

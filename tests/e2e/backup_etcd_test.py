@@ -1,11 +1,9 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Continuous backup of a cluster whose leader is etcd 3.7, restored and rolled back with etcd."""
 
-import backup_support
-from backup_support import BUMP, call, pairs, put, start, values, wait_for_backup
-
-import support
-from support import cluster
+from tests.e2e import backup_support, support
+from tests.e2e.backup_support import BUMP, call, pairs, put, start, values, wait_for_backup
+from tests.lib import cluster
 
 
 class Mixed(backup_support.Case):

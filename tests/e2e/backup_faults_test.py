@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Continuous backup while members and targets fail, and when a cluster's history is replaced."""
 
 import contextlib
@@ -7,12 +7,10 @@ import shutil
 import signal
 import time
 
-import backup_support
-from backup_support import call, metric, pairs, port, put, start, values, wait_for_backup
-from s3_server import S3Server
-
-import support
-from support import wait_for
+from tests.e2e import backup_support, support
+from tests.e2e.backup_support import call, metric, pairs, port, put, start, values, wait_for_backup
+from tests.lib.cluster import wait_for
+from tests.lib.s3_server import S3Server
 
 
 def leads(member):

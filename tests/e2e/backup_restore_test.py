@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Restores beside old logs, other clusters and unreadable generations, and the state of what is restored."""
 
 import datetime
@@ -6,12 +6,11 @@ import os
 import shutil
 import unittest
 
-import backup_support
-from backup_support import call, metric, put, values, wait_for_backup
-from s3_server import S3Server, error
-
-import support
-from support import cluster, wait_for
+from tests.e2e import backup_support, support
+from tests.e2e.backup_support import call, metric, put, values, wait_for_backup
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.s3_server import S3Server, error
 
 DB = "member/snap/db"
 OLD_LOG = "is not from that restore"

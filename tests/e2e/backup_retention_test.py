@@ -1,16 +1,14 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Who may delete from a backup, and what members report when it cannot be restored."""
 
 import pathlib
 import shutil
 import tempfile
 
-import backup_support
-from backup_support import metric, put, values, wait_for_backup
-from s3_server import S3Server
-
-import support
-from support import wait_for
+from tests.e2e import backup_support, support
+from tests.e2e.backup_support import metric, put, values, wait_for_backup
+from tests.lib.cluster import wait_for
+from tests.lib.s3_server import S3Server
 
 SHORT = ("--backup-snapshot-interval=500ms", "--backup-retention=1ms")
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Continuous backup to SeaweedFS and MinIO, with ordinary, versioned and locked buckets. botocore sets up the buckets and
 recomputes signatures. It is always given a local endpoint and keys, so it looks for no others."""
 
@@ -8,24 +8,19 @@ import hmac
 import http.server
 import json
 import os
-import sys
 import threading
 import time
 
-import backup_support
-from backup_support import pairs, put, wait_for_backup
-from s3_server import S3Server, error
-
-import support
-from support import cluster, wait_for
-
-import certificates
+from tests.e2e import backup_support, support
+from tests.e2e.backup_support import pairs, put, wait_for_backup
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
+from tests.lib.s3_server import S3Server, error
 
 KEY, SECRET = "test-key", "test/secret+1"
 
 
 def import_botocore():
-    sys.path.append("/usr/lib/python3/dist-packages")  # for a Python that is not Debian's
     try:
         import botocore.auth
         import botocore.session

@@ -5,8 +5,10 @@ import json
 import pathlib
 import shutil
 
-import support
-from support import b64, cluster, wait_for
+from tests.e2e import support
+from tests.e2e.support import b64
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 BUMP = 1_000_000_000
 

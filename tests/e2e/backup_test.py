@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Continuous backup of a single member, and `gatehousectl backup`."""
 
 import datetime
@@ -6,12 +6,10 @@ import fcntl
 import json
 import pathlib
 
-import backup_support
-from backup_support import BUMP, call, metric, pairs, put, put_all, values, wait_for_backup
-from s3_server import S3Server
-
-import support
-from support import wait_for
+from tests.e2e import backup_support, support
+from tests.e2e.backup_support import BUMP, call, metric, pairs, put, put_all, values, wait_for_backup
+from tests.lib.cluster import wait_for
+from tests.lib.s3_server import S3Server
 
 
 def flip_bit(path):

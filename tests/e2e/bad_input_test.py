@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What no client should send, over real sockets. After each the proxy still answers a good request.
 
     bad_input_test.py [--proxy PROGRAM] [TEST]
@@ -11,11 +11,9 @@ import socket
 import struct
 import unittest
 
-import support
-from support import Case
-
-import cluster
-import h2
+from tests.e2e import h2, support
+from tests.e2e.support import Case
+from tests.lib import cluster
 
 MIB = 1024 * 1024
 

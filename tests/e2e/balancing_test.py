@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The proxy before members that are slow, that fail, or that have enough to do.
 
     balancing_test.py [--proxy PROGRAM] [TEST]
@@ -11,11 +11,10 @@ import time
 
 import grpc
 
-import support
-from support import Case, total, wait_for
-
-import cluster
-import etcd_grpc
+from tests.e2e import support
+from tests.e2e.support import Case, total
+from tests.lib import cluster, etcd_grpc
+from tests.lib.cluster import wait_for
 
 READERS = 4
 STATUS = "/etcdserverpb.Maintenance/Status"

@@ -7,12 +7,13 @@ Importing it ends a program by "skipped" where there is no grpcio.
 import sys
 import time
 
-import relay
-import support
-from support import Case, cluster, wait_for
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster, relay
+from tests.lib.cluster import wait_for
 
 try:
-    import etcd_grpc
+    from tests.lib import etcd_grpc
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Automatic mirrors in a cluster with authentication, behind a proxy whose own user may not read the keys."""
 
 import json
@@ -6,12 +6,12 @@ import os
 import random
 import time
 
-from auth_support import PASSWORD, AuthCase, Code, RpcError, fetch
-
-import support
-from support import b64, cluster, wait_for
-
-from go_cases import needs_go
+from tests.e2e import support
+from tests.e2e.auth_support import PASSWORD, AuthCase, Code, RpcError, fetch
+from tests.e2e.support import b64
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.go_cases import needs_go
 
 REVOCATION_S = 1.0
 REFUSALS = (Code.PERMISSION_DENIED, Code.UNAUTHENTICATED, Code.INVALID_ARGUMENT)

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """A response that is interrupted halfway arrives whole, or fails in a way that no client can take for success.
 
     broken_responses_test.py [--proxy PROGRAM] [TEST]
@@ -13,16 +13,13 @@ import struct
 import subprocess
 import time
 
-import h2
-from auth_support import AuthCase
-from large_responses_test import LIST, LIST_IN_TXN, MB, PROXIES, REST_LIST, metric, pairs, port_of
-
-import support
-from support import b64, wait_for
-
-import certificates
-import cluster
-from etcd_grpc import DELETE, RANGE, TXN, Answer, message
+from tests.e2e import h2, support
+from tests.e2e.auth_support import AuthCase
+from tests.e2e.large_responses_test import LIST, LIST_IN_TXN, MB, PROXIES, REST_LIST, metric, pairs, port_of
+from tests.e2e.support import b64
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
+from tests.lib.etcd_grpc import DELETE, RANGE, TXN, Answer, message
 
 DATA = [(b"/k/%02d" % i, random.Random(i).randbytes(MB)) for i in range(12)]
 BROKEN = (http.client.IncompleteRead, ConnectionError)

@@ -5,9 +5,7 @@ import ssl
 import subprocess
 import time
 
-import pki
-
-import support
+from tests.e2e import pki, support
 
 TOOL = os.environ.get("GATEHOUSECTL", support.cluster.ROOT / "build/release/bin/gatehousectl")
 CA = ("basicConstraints=critical,CA:TRUE", "keyUsage=critical,keyCertSign")

@@ -3,7 +3,7 @@
 import dataclasses
 import time
 
-from pki import CA, LOOPBACK, Certificate, bundle, crl, issue
+from tests.e2e.pki import CA, LOOPBACK, Certificate, bundle, crl, issue
 
 PERMITTED = "permitted;DNS:example.test,permitted;IP:127.0.0.0/255.0.0.0"
 INSIDE, OUTSIDE = f"{LOOPBACK},DNS:a.example.test", f"{LOOPBACK},DNS:a.other.test"

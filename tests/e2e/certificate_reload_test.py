@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """CRLs and certificates that change under running servers.    certificate_reload_test.py [--proxy PROGRAM] [TEST]
 
 A member and a proxy of each TLS engine share one set of files, so that they wait for each change together.
@@ -8,12 +8,9 @@ import socket
 import ssl
 import time
 
-import pki
-
-import support
-from support import wait_for
-
-import cluster
+from tests.e2e import pki, support
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 DAY_S = 24 * 3600
 DISTRIBUTION_POINT = "issuingDistributionPoint=critical,@point\n[point]\nfullname=URI:http://crl.test/1"

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """One table of certificate chains against etcd 3.7 and both TLS engines.    certificate_table_test.py [--proxy PROGRAM] [TEST]"""
 
 import concurrent.futures
@@ -8,12 +8,9 @@ import pathlib
 import socket
 import ssl
 
-import pki
-from certificate_cases import Row, Table
-
-import support
-
-import cluster
+from tests.e2e import pki, support
+from tests.e2e.certificate_cases import Row, Table
+from tests.lib import cluster
 
 CTL = os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl")
 REJECTED = "rejected connection"

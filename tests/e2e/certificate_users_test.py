@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Users by certificate through the proxy, which etcd's proxy cannot have: before members of ours and of etcd 3.7.
 
     certificate_users_test.py [--proxy PROGRAM] [TEST]
@@ -8,12 +8,11 @@ import http.client
 import json
 import subprocess
 
-import support
-from support import Case, b64, etcdctl, wait_for
-
-import certificates
-import cluster
-from go_cases import needs_go
+from tests.e2e import support
+from tests.e2e.support import Case, b64, etcdctl
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
+from tests.lib.go_cases import needs_go
 
 FLAGS = ("--bcrypt-cost=4", "--unsafe-no-fsync")
 BROWSERS = ({"Sec-Fetch-Site": "cross-site"}, {"Sec-Fetch-Site": "same-site"}, {"User-Agent": "Mozilla/5.0"})

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Calls of certificate users that outlast the token which the proxy signs for them.
 
     certificate_waits_test.py [--proxy PROGRAM] [TEST]
@@ -11,14 +11,13 @@ import itertools
 import json
 import time
 
-from auth_support import AuthCase, Code, etcd_grpc, fetch, grpc
-
-import support
-from support import b64, cluster, wait_for
-
-import certificates
-from etcd_grpc import fields, message, one
-from go_cases import needs_go
+from tests.e2e import support
+from tests.e2e.auth_support import AuthCase, Code, etcd_grpc, fetch, grpc
+from tests.e2e.support import b64
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
+from tests.lib.etcd_grpc import fields, message, one
+from tests.lib.go_cases import needs_go
 
 LOCK, CAMPAIGN, OBSERVE = "/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign", "/v3electionpb.Election/Observe"
 TOKEN_LIFE_S, PATIENCE_S, LEASE_S = 300, 30, 3600

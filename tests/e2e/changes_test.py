@@ -1,14 +1,13 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """`gatehousectl changes`."""
 
 import json
 import shutil
 
-import backup_support
-from backup_support import call, program, put, put_all, values, wait_for_backup
-
-import support
-from support import b64, cluster, go_cases
+from tests.e2e import backup_support, support
+from tests.e2e.backup_support import call, program, put, put_all, values, wait_for_backup
+from tests.e2e.support import b64
+from tests.lib import cluster, go_cases
 
 
 class Changes(backup_support.Case):

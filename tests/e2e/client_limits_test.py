@@ -1,15 +1,14 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Limits of each client of a proxy.    client_limits_test.py [--proxy PROGRAM] [TEST]"""
 
 import http.client
 
 import grpc
 
-import support
-from support import Case, connect, read_all, total, wait_for
-
-import cluster
-import etcd_grpc
+from tests.e2e import support
+from tests.e2e.support import Case, connect, read_all, total
+from tests.lib import cluster, etcd_grpc
+from tests.lib.cluster import wait_for
 
 
 class ClientLimits(Case):

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Servers with little memory beside many paused and greedy clients, and what slow or distant clients receive.
 
     client_memory_test.py [--proxy PROGRAM] [TEST]
@@ -14,16 +14,14 @@ import struct
 import time
 
 import grpc
-import h2
-from greedy_readers_test import WATCH, messages_of
-from large_responses_test import LIST, LIST_IN_TXN, MB, REST_LIST, PausedCall, metric, pairs, port_of, range_in
-from small_servers import FORWARDING, HEAP_BYTES, SmallServers
 
-import support
-from support import wait_for
-
-from etcd_grpc import RANGE, TXN, Answer, message
-from relay import Relay
+from tests.e2e import h2, support
+from tests.e2e.greedy_readers_test import WATCH, messages_of
+from tests.e2e.large_responses_test import LIST, LIST_IN_TXN, MB, REST_LIST, PausedCall, metric, pairs, port_of, range_in
+from tests.e2e.small_servers import FORWARDING, HEAP_BYTES, SmallServers
+from tests.lib.cluster import wait_for
+from tests.lib.etcd_grpc import RANGE, TXN, Answer, message
+from tests.lib.relay import Relay
 
 HELD = "gatehouse_client_memory_bytes"
 PUT = "/etcdserverpb.KV/Put"

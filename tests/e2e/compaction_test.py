@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Physical compactions of a member are answered when their work is done: not a tick later, when something else wakes the
 loop that waits.
 
@@ -8,13 +8,10 @@ loop that waits.
 import statistics
 import threading
 import time
-import unittest
 
-import support
-from support import Case
-
-import cluster
-import etcd_grpc
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster, etcd_grpc
 
 CONNECTIONS = 8  # over both loops, most likely
 ROUNDS = 20

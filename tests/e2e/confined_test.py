@@ -1,13 +1,12 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The programs under the restrictions of older container runtimes and of resource limits."""
 
 import os
 import sys
 
-import support
-from support import Case
-
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster
 
 # Becomes the program in its arguments, under a seccomp filter that fails clone3 (435 on every architecture) with EPERM.
 WITHOUT_CLONE3 = (sys.executable, "-c", """

@@ -1,18 +1,15 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """What counts as credentials: a proxy's certificate, a password file, and a CA that clients and peers share."""
 
 import pathlib
 import re
 import subprocess
 
-from auth_support import AuthCase, RpcError, basic, fetch
-from cert_command_test import TOOL
-from route_tables_test import get_paths
-
-import support
-from support import cluster
-
-import certificates
+from tests.e2e import support
+from tests.e2e.auth_support import AuthCase, RpcError, basic, fetch
+from tests.e2e.cert_command_test import TOOL
+from tests.e2e.route_tables_test import get_paths
+from tests.lib import certificates, cluster
 
 
 class ProxyCertificate(AuthCase):

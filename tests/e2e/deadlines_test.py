@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What a call is told whose time runs out, by a member and by the proxy.
 
     deadlines_test.py [--proxy PROGRAM] [TEST]
@@ -12,10 +12,9 @@ import re
 import shutil
 import tempfile
 
-import support
-from support import Case
-
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster
 
 PUT = b"\x0a\x01k\x12\x01v"
 RANGE = b"\x0a\x01k"

@@ -1,15 +1,13 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The pages below /debug/ of members and proxies.    debug_pages_test.py [--proxy PROGRAM] [TEST]"""
 
 import json
 import signal
-import unittest
 
-import support
-from support import Case, wait_for
-
-import cluster
-import etcd_grpc
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster, etcd_grpc
+from tests.lib.cluster import wait_for
 
 
 def port_of(endpoint):

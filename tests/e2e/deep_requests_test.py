@@ -1,17 +1,16 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Deeply nested requests must not exhaust the proxy's stack.    deep_requests_test.py [--proxy PROGRAM] [TEST]"""
 
 import sys
 
-import support
-from support import Case
-
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster
 
 try:
     import grpc
 
-    import etcd_grpc
+    from tests.lib import etcd_grpc
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)

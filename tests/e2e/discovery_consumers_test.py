@@ -1,15 +1,14 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What load balancers and daemons need from DNS and templates.    discovery_consumers_test.py [--proxy PROGRAM] [TEST]"""
 
 import json
 import os
 import struct
 
-import support
-from support import Case, wait_for
-
-import cluster
-import dns_message
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster, dns_message
+from tests.lib.cluster import wait_for
 
 SRV, OPT = 33, 41
 

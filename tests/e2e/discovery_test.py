@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """--discovery-srv and names in peer URLs, with a name server of the test's own.    discovery_test.py [--proxy PROGRAM] [TEST]
 
 They ask the servers of /etc/resolv.conf, on port 53. So the programs run in mount and network namespaces of their
@@ -16,11 +16,10 @@ import sys
 import threading
 import unittest
 
-import support
-from support import Case, wait_for
-
-import certificates
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
 
 INSIDE = "GATEHOUSE_E2E_INSIDE"
 SKIPPED = 77  # the exit code that CMakeLists.txt tells CTest of

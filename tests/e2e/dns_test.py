@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """--dns-addr: services found by DNS, asked for by c-ares.    dns_test.py [--proxy PROGRAM] [TEST]"""
 
 import contextlib
@@ -7,13 +7,12 @@ import os
 import random
 import socket
 import time
-import unittest
 
-import support
-from support import Case, b64, rest, wait_for
-
-import cluster
-from dns_message import ask, question
+from tests.e2e import support
+from tests.e2e.support import Case, b64, rest
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.dns_message import ask, question
 
 QUERY = os.environ.get("GATEHOUSE_DNS_QUERY", cluster.ROOT / "build/release/tests/dns_query")
 NOERROR, SERVFAIL, REFUSED = 0, 2, 5

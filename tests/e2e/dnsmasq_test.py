@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """getaddrinfo through dnsmasq, in private network and mount namespaces.    dnsmasq_test.py [--proxy PROGRAM] [TEST]"""
 
 import json
@@ -8,10 +8,9 @@ import socket
 import subprocess
 import sys
 
-from host_agent import AgentCase
-
-import support
-from support import wait_for
+from tests.e2e import support
+from tests.e2e.host_agent import AgentCase
+from tests.lib.cluster import wait_for
 
 INSIDE = "GATEHOUSE_DNSMASQ_NAMESPACE"
 DNSMASQ = shutil.which("dnsmasq", path=os.environ["PATH"] + ":/usr/sbin")

@@ -1,9 +1,7 @@
 """gatehousectl doctor against etcd."""
 
-import doctor_test
-
-import support
-from support import cluster
+from tests.e2e import doctor_test, support
+from tests.lib import cluster
 
 
 class Etcd34(doctor_test.Doctor):

@@ -2,13 +2,11 @@
 
 import json
 
-from auth_support import RpcError
-from usage_support import UsageCase, tool
-
-import support
-from support import cluster, wait_for
-
-import certificates
+from tests.e2e import support
+from tests.e2e.auth_support import RpcError
+from tests.e2e.usage_support import UsageCase, tool
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
 
 
 class DoctorCase(UsageCase):

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """`gatehousectl export` and `import`. GATEHOUSE_SEED repeats a round trip."""
 
 import gzip
@@ -7,11 +7,10 @@ import os
 import random
 import subprocess
 
-import backup_support
-from backup_support import call, pairs, program, put, put_all, values, wait_for_backup
-
-import support
-from support import b64, cluster, go_cases
+from tests.e2e import backup_support, support
+from tests.e2e.backup_support import call, pairs, program, put, put_all, values, wait_for_backup
+from tests.e2e.support import b64
+from tests.lib import cluster, go_cases
 
 CONTROL = "[\x00-\x09\x0b-\x1f\x7f-\x9f]"
 

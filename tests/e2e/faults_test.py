@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Members that die, stall, leave and come back under load.    faults_test.py [--proxy PROGRAM] [TEST]"""
 
 import base64
@@ -7,10 +7,10 @@ import http.client
 import json
 import threading
 
-import support
-from support import Case, wait_for
-
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 UNAVAILABLE = 14
 HANG_S = 12.0  # what a client would call a hang; far beyond what an election takes

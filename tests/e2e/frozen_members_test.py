@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Members that freeze or vanish while streams are on them: the proxy's streams go on elsewhere, within the time in which
 its calls do, and tell each event once.    frozen_members_test.py [--proxy PROGRAM] [TEST]"""
 
@@ -7,14 +7,14 @@ import sys
 import threading
 import time
 
-import support
-from support import Case, b64, wait_for
-
-import cluster
-from relay import Relay
+from tests.e2e import support
+from tests.e2e.support import Case, b64
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.relay import Relay
 
 try:
-    import etcd_grpc
+    from tests.lib import etcd_grpc
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """`gatehouse-proxy gateway start`: connections go to members as they are.    gateway_test.py [--proxy PROGRAM] [TEST]"""
 
 import contextlib
@@ -8,12 +8,11 @@ import os
 import signal
 import socket
 import threading
-import unittest
 
-import support
-from support import Case, connect, read_all, wait_for
-
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case, connect, read_all
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 READY = "ready to proxy client requests"
 MEGABYTES = 64

@@ -1,13 +1,13 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """A proxy behind a load balancer that limits the requests per connection.    goaway_test.py [--proxy PROGRAM]"""
 
 import concurrent.futures
 import subprocess
 
-import support
-from support import Case, wait_for
-
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 PUTS = 1000
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """REST clients that give up while they wait: their calls end with their connections, at a member and at the proxy.
     gone_clients_test.py [--proxy PROGRAM] [TEST]"""
 
@@ -6,10 +6,10 @@ import contextlib
 import json
 import socket
 
-import support
-from support import Case, b64, wait_for
-
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case, b64
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 CLOSE_WAIT = "08"  # of /proc/net/tcp
 

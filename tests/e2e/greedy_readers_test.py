@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What one client's reads can cost a member and its other clients: memory, database space and threads.
 
     greedy_readers_test.py [--proxy PROGRAM] [TEST]
@@ -10,15 +10,13 @@ import random
 import struct
 
 import grpc
-import h2
-from auth_support import AuthCase
-from large_responses_test import LIST, LIST_IN_TXN, MB, RANGE_STREAM, PausedCall, metric, pairs, port_of, range_in
 
-import support
-from support import wait_for
-
-import cluster
-from etcd_grpc import RANGE, TXN, Answer, Kv, fields, message, one
+from tests.e2e import h2, support
+from tests.e2e.auth_support import AuthCase
+from tests.e2e.large_responses_test import LIST, LIST_IN_TXN, MB, RANGE_STREAM, PausedCall, metric, pairs, port_of, range_in
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.etcd_grpc import RANGE, TXN, Answer, Kv, fields, message, one
 
 SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot"
 WATCH = "/etcdserverpb.Watch/Watch"

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Requests that cost far more than their size, on servers with little memory.
 
     heavy_requests_test.py [--proxy PROGRAM] [TEST]
@@ -13,14 +13,12 @@ import os
 import resource
 
 import grpc
-import h2
-from large_responses_test import LIST, MB, metric
-from small_servers import HEAP_BYTES, SmallServers
 
-import support
-
-import cluster
-from etcd_grpc import RANGE, TXN, WATCH, WatchAnswer, message
+from tests.e2e import h2, support
+from tests.e2e.large_responses_test import LIST, MB, metric
+from tests.e2e.small_servers import HEAP_BYTES, SmallServers
+from tests.lib import cluster
+from tests.lib.etcd_grpc import RANGE, TXN, WATCH, WatchAnswer, message
 
 PUT = "/etcdserverpb.KV/Put"
 SLOW_SYNC = os.environ.get("GATEHOUSE_SLOW_SYNC", cluster.ROOT / "build/release/bin/slow_sync")

@@ -3,9 +3,8 @@
 import json
 import os
 
-import support
-
-import cluster
+from tests.e2e import support
+from tests.lib import cluster
 
 CTL = os.environ.get("GATEHOUSECTL") or cluster.ROOT / "build/release/bin/gatehousectl"
 FAST = {"interval": "200ms", "timeout": "10s", "rise": 1, "fall": 1}

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """What idle watchers receive when a member stops after a compaction. The client libraries are in tests/clients."""
 
 import http.client
@@ -6,12 +6,10 @@ import json
 import os
 import subprocess
 
-from auth_support import AuthCase
-from large_responses_test import metric
-
-import support
-
-import cluster
+from tests.e2e import support
+from tests.e2e.auth_support import AuthCase
+from tests.e2e.large_responses_test import metric
+from tests.lib import cluster
 
 
 class IdleWatchers(AuthCase):

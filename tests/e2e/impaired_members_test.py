@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """A proxy in front of members that answer but are impaired: a hung disk, an alarm, no quorum. The time bounds are tested on
 virtual time (tests/proxy/upstream/lag_monitor_test.cc); here the pauses are printed.
 impaired_members_test.py [--proxy PROGRAM] [TEST]"""
@@ -7,16 +7,16 @@ import shutil
 import sys
 import time
 
-import support
-from support import Case, wait_for
-
-import cluster
-from go_cases import needs_go
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.go_cases import needs_go
 
 try:
     import grpc
 
-    import etcd_grpc
+    from tests.lib import etcd_grpc
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Members and proxy started with command lines, files and certificates that an etcd was started with.
 
     in_place_test.py [--proxy PROGRAM] [TEST]
@@ -10,12 +10,11 @@ import socket
 import ssl
 import subprocess
 
-import support
-from support import Case, curl, etcdctl, wait_for
-
-import certificates
-import cluster
-from go_cases import needs_go
+from tests.e2e import support
+from tests.e2e.support import Case, curl, etcdctl
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
+from tests.lib.go_cases import needs_go
 
 
 def urls(client, peer, peer_scheme="http"):

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """A member streams a large deletion to its watchers, over every protocol and with etcd's results.
 
     large_delete_test.py [--proxy PROGRAM] [TEST]
@@ -10,15 +10,13 @@ import json
 import resource
 
 import grpc
-from auth_support import AuthCase
-from greedy_readers_test import messages_of
-from large_responses_test import LIST, REST_LIST, PausedCall, metric, port_of
 
-import support
-
-import cluster
-import websocket
-from etcd_grpc import COMPACT, REVOKE, TXN, WATCH, Answer, fields, message, one
+from tests.e2e import support
+from tests.e2e.auth_support import AuthCase
+from tests.e2e.greedy_readers_test import messages_of
+from tests.e2e.large_responses_test import LIST, REST_LIST, PausedCall, metric, port_of
+from tests.lib import cluster, websocket
+from tests.lib.etcd_grpc import COMPACT, REVOKE, TXN, WATCH, Answer, fields, message, one
 
 KEYS = 6_000
 WITH_PREVIOUS = message(f1=LIST + message(f6=True))

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Large responses are streamed: their content, the memory they take, and what happens when a client or member stops halfway.
 
     large_responses_test.py [--proxy PROGRAM] [TEST]
@@ -12,14 +12,13 @@ import socket
 import struct
 
 import grpc
-import h2
-from auth_support import PASSWORD, AuthCase, basic
 
-import support
-from support import b64, wait_for
-
-import cluster
-from etcd_grpc import DELETE, RANGE, TXN, Answer, Kv, fields, message, one
+from tests.e2e import h2, support
+from tests.e2e.auth_support import PASSWORD, AuthCase, basic
+from tests.e2e.support import b64
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.etcd_grpc import DELETE, RANGE, TXN, Answer, Kv, fields, message, one
 
 LIST = message(f1="/k/", f2="/k0")
 LIST_IN_TXN = message(f2=message(f1=LIST))

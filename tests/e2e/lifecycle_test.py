@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """How the proxy starts, is told what to do, drains and ends.    lifecycle_test.py [--proxy PROGRAM] [TEST]"""
 
 import contextlib
@@ -11,11 +11,10 @@ import subprocess
 import threading
 import unittest
 
-import support
-from support import Case, command, wait_for
-
-import cluster
-import h2
+from tests.e2e import h2, support
+from tests.e2e.support import Case, command
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 def setUpModule():

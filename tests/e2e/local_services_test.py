@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Services of a host, in the cluster while their checks pass.    local_services_test.py [--proxy PROGRAM] [TEST]"""
 
 import base64
@@ -14,12 +14,12 @@ import time
 import unittest
 from collections.abc import Iterator
 
-import support
-from support import Case, b64, rest, wait_for
-
-import cluster
-from dns_message import ask, question
-from go_cases import needs_go
+from tests.e2e import support
+from tests.e2e.support import Case, b64, rest
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.dns_message import ask, question
+from tests.lib.go_cases import needs_go
 
 NAME_ERROR = 3
 LINGER_S = 3

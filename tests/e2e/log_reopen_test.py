@@ -1,12 +1,11 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """SIGHUP reopens log files.    log_reopen_test.py [--proxy PROGRAM] [TEST]"""
 
 import signal
 
-import support
-from support import wait_for
-
-import cluster
+from tests.e2e import support
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 class Reopen(support.Case):

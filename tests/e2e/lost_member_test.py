@@ -1,9 +1,8 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """A proxy without clients logs why it cannot reach a member."""
 
-from auth_support import AuthCase
-
-import support
+from tests.e2e import support
+from tests.e2e.auth_support import AuthCase
 
 
 class LostMember(AuthCase):

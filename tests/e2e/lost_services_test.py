@@ -1,16 +1,14 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Lost hosts, drained hosts and the details of instances.    lost_services_test.py [--proxy PROGRAM] [TEST]"""
 
 import datetime
 import socket
 import time
 
-from host_agent import CTL, FAST, AgentCase
-
-import support
-from support import wait_for
-
-import cluster
+from tests.e2e import support
+from tests.e2e.host_agent import CTL, FAST, AgentCase
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 HOST = socket.gethostname()
 

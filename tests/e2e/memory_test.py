@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The memory that clients took goes back to the system once they have left or are idle, though no further request comes.
     memory_test.py [--proxy PROGRAM] [TEST]"""
 
@@ -9,13 +9,10 @@ import os
 import struct
 from collections.abc import Callable, Iterator
 
-import h2
-
-import support
-from support import Case, wait_for
-
-import cluster
-import websocket
+from tests.e2e import h2, support
+from tests.e2e.support import Case
+from tests.lib import cluster, websocket
+from tests.lib.cluster import wait_for
 
 CONNECTIONS = 900  # below the usual limit of open files
 PADDING = [("padding", "x" * 8000)]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What the proxy tells of known traffic.    metrics_test.py [--proxy PROGRAM] [TEST]"""
 
 import os
@@ -6,10 +6,10 @@ import shutil
 import subprocess
 import unittest
 
-import support
-from support import Case, total, wait_for
-
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case, total
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 PROMTOOL_DISLIKES = 3  # its exit code for a page that is right, but for names and help texts
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Mirrors of a cluster with authentication: who may read reads out of them, who may not gets the member's own words, and
 what is taken back is gone when it should be. On etcd 3.4 and 3.7, and on ours.
 """
@@ -6,26 +6,24 @@ what is taken back is gone when it should be. On etcd 3.4 and 3.7, and on ours.
 import contextlib
 import http.client
 import json
-import pathlib
 import sys
 import time
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import support  # noqa: E402
-from support import Case, cluster, wait_for  # noqa: E402
-
-from go_cases import needs_go
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.go_cases import needs_go
 
 try:
-    import etcd_grpc
     import grpc
+
+    from tests.lib import etcd_grpc
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)
 
-from etcd_grpc import ALL, message, one  # noqa: E402
+from tests.lib.etcd_grpc import ALL, message, one
 
 AUTH = "/etcdserverpb.Auth/"
 PASSWORD = "pa:ss"

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Several writers, directly and through two proxies, while the member and a proxy are killed: what readers and watchers
 of the mirrors see must be a history that could have been.
 
@@ -12,23 +12,21 @@ The seed is printed; GATEHOUSE_SEED sets it.
 
 import collections
 import os
-import pathlib
 import queue
 import random
 import sys
 import threading
 import time
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import relay  # noqa: E402
-import support  # noqa: E402
-from support import Case, cluster, wait_for  # noqa: E402
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster, relay
+from tests.lib.cluster import wait_for
 
 try:
-    import etcd_grpc
     import grpc
+
+    from tests.lib import etcd_grpc
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)

@@ -1,18 +1,18 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What a mirror must not show: what was there before a write that this proxy has answered, and what a compaction made
 elsewhere took away.    mirror_truth_test.py [--proxy PROGRAM] [TEST]"""
 
 import sys
 
-import support
-from support import Case, wait_for
-
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 try:
     import grpc
 
-    import etcd_grpc
+    from tests.lib import etcd_grpc
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)

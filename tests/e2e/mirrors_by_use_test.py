@@ -1,23 +1,22 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Mirrors that make themselves, on a proxy with its defaults before a real member: a range that is read or watched much is
 held, whatever is written past the proxy is seen, and what nobody uses or has no room is let go. And the copy on disk, which
 a proxy that is started while no member answers has to tell from."""
 
 import json
-import pathlib
 import sys
 import threading
 import time
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import support  # noqa: E402
-from support import Case, cluster, wait_for  # noqa: E402
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 try:
-    import etcd_grpc
     import grpc
+
+    from tests.lib import etcd_grpc
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)

@@ -1,16 +1,15 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """--namespace: what is below a prefix, and nothing else.    namespace_test.py [--proxy PROGRAM] [TEST]
 
 That all looks as without it is for the conformance sessions; here is what must not be seen or reached from within, and
 where etcd's own proxy lets it.
 """
 
-import unittest
 
-import support
-from support import Case, b64, rest, wait_for
-
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case, b64, rest
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 NAMESPACE = "/team/"
 

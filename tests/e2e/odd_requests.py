@@ -11,14 +11,10 @@ import urllib.parse
 from dataclasses import dataclass
 from typing import Any
 
-import h2
 from google.protobuf import descriptor_pb2  # type: ignore[import-untyped]
 
-import support
-
-import cluster
-import etcd_grpc
-import websocket
+from tests.e2e import h2, support
+from tests.lib import cluster, etcd_grpc, websocket
 
 Field = descriptor_pb2.FieldDescriptorProto
 Headers = list[tuple[str, str]]

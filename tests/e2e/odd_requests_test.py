@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Whole programs among clients that ask odd things, beside each other, and leave at any moment. Each program goes on serving,
 logs JSON only and ends in good order. The fuzz targets have the parts; this has what lies between them.
 
@@ -17,14 +17,12 @@ import struct
 import sys
 from typing import Any
 
-import support
-from support import Case
-
-import cluster
-import dns_message
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster, dns_message
 
 try:
-    from odd_requests import OddRequests
+    from tests.e2e.odd_requests import OddRequests
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """/openapi.json, checked by a validator, a generated client and schemathesis. SEED selects other requests."""
 
 import json
@@ -7,10 +7,9 @@ import re
 import subprocess
 import sys
 
-from rest_support import RestCase
-
-import support
-from support import cluster
+from tests.e2e import support
+from tests.e2e.rest_support import RestCase
+from tests.lib import cluster
 
 TOOLS = ("openapi-spec-validator==0.9.0", "openapi-python-client==0.29.1", "schemathesis==4.32.5")
 # These never end, wait for other clients, or would reconfigure the cluster and make it dial generated URLs.

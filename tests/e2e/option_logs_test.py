@@ -1,12 +1,11 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Log lines about options that scripts written for etcd match.    option_logs_test.py [TEST]"""
 
 import json
 
-import support
-
-import cluster
-from go_cases import needs_go
+from tests.e2e import support
+from tests.lib import cluster
+from tests.lib.go_cases import needs_go
 
 
 def lines(member: cluster.Member, message: str) -> list[dict]:

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What no peer should send to a member, and what no operator should tell it.
 
     peers_test.py [TEST]
@@ -18,10 +18,10 @@ import struct
 import threading
 import unittest
 
-import support
-from support import Case, wait_for
-
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 OTHER_CLUSTER = "1234567812345678"
 MOST_LINES = 30  # that one kind of refusal may log in a test: it comes a hundred times and more

@@ -9,9 +9,8 @@ import subprocess
 import time
 from collections.abc import Iterable
 
-import support
-
-import cluster
+from tests.e2e import support
+from tests.lib import cluster
 
 ENGINES = ("mbedtls", "openssl")
 P256 = "ec -pkeyopt ec_paramgen_curve:prime256v1"

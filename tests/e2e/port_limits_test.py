@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Input that is within the protocols' grammar but beyond any client's needs, at a member and at a proxy."""
 
 import contextlib
@@ -7,14 +7,11 @@ import select
 import struct
 
 import grpc
-import h2
-from auth_support import AuthCase
 
-import support
-
-import cluster
-import websocket
-from etcd_grpc import WATCH, message
+from tests.e2e import h2, support
+from tests.e2e.auth_support import AuthCase
+from tests.lib import cluster, websocket
+from tests.lib.etcd_grpc import WATCH, message
 
 LOCK, UNLOCK = "/v3lockpb.Lock/Lock", "/v3lockpb.Lock/Unlock"
 

@@ -1,21 +1,13 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """What etcd's own grpc-proxy does not survive, does not take or does not have, and ours does."""
 
 import itertools
-import pathlib
 import queue
-import sys
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import support  # noqa: E402
-from beside_etcd import SOON_S, BesideEtcd  # noqa: E402
-
-import cluster  # noqa: E402
-import etcd_grpc  # noqa: E402
-import grpc  # noqa: E402
-from etcd_grpc import message  # noqa: E402
+from tests.e2e import support
+from tests.e2e.beside_etcd import SOON_S, BesideEtcd
+from tests.lib import cluster, etcd_grpc
+from tests.lib.etcd_grpc import grpc, message
 
 
 class Faults(BesideEtcd):

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Watchers without events, across a new mirror, a member's restart, and the proxy's stop or upgrade."""
 
 import contextlib
@@ -10,12 +10,9 @@ import socket
 import socketserver
 import threading
 
-import h2
-from auth_support import PASSWORD, AuthCase, Code, fetch
-
-import support
-
-import cluster
+from tests.e2e import h2, support
+from tests.e2e.auth_support import PASSWORD, AuthCase, Code, fetch
+from tests.lib import cluster
 
 
 class ProxyIdleWatchers(AuthCase):

@@ -1,16 +1,14 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Large revisions and large pages pass through a proxy that has little memory."""
 
 import resource
 
-from auth_support import AuthCase
-from greedy_readers_test import messages_of
-from large_responses_test import PausedCall
-
-import support
-
-import cluster
-from etcd_grpc import TXN, WATCH, message
+from tests.e2e import support
+from tests.e2e.auth_support import AuthCase
+from tests.e2e.greedy_readers_test import messages_of
+from tests.e2e.large_responses_test import PausedCall
+from tests.lib import cluster
+from tests.lib.etcd_grpc import TXN, WATCH, message
 
 FORWARDING = "--mirror-by-use=false"
 VALUE = bytes(range(250)) * 2000

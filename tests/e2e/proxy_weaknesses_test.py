@@ -1,22 +1,15 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Where the cache, the watches and the leases of etcd's own grpc-proxy are wrong, and the proxy with --mirror is not."""
 
-import pathlib
 import queue
-import sys
 import threading
 import time
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import support  # noqa: E402
-from beside_etcd import SOON_S, BesideEtcd  # noqa: E402
-from support import wait_for  # noqa: E402
-
-import etcd_grpc  # noqa: E402
-import grpc  # noqa: E402
-from etcd_grpc import message, one  # noqa: E402
+from tests.e2e import support
+from tests.e2e.beside_etcd import SOON_S, BesideEtcd
+from tests.lib import etcd_grpc
+from tests.lib.cluster import wait_for
+from tests.lib.etcd_grpc import grpc, message, one
 
 
 class Weaknesses(BesideEtcd):

@@ -1,23 +1,22 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """KV.RangeStream out of a mirror, before members of 3.4, which have no such RPC."""
 
-import pathlib
 import sys
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import support  # noqa: E402
-from support import Case, cluster, wait_for  # noqa: E402
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 try:
-    import etcd_grpc
     import grpc
+
+    from tests.lib import etcd_grpc
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)
 
-from etcd_grpc import Answer, message, one  # noqa: E402
+from tests.lib.etcd_grpc import Answer, message, one
 
 KEYS = 2000
 VALUE = b"v" * 20_000

@@ -1,17 +1,14 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The generated references are current and agree with running programs.    references_test.py [--proxy PROGRAM] [TEST]"""
 
 import os
 import pathlib
 import re
-import sys
 
-import support
-
-import cluster
-
-sys.path.insert(0, str(cluster.ROOT / "packaging/manuals"))
 import references
+
+from tests.e2e import support
+from tests.lib import cluster
 
 CTL = pathlib.Path(os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl"))
 

@@ -1,15 +1,14 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """--resolver-prefix: proxies that are found in the cluster.    registration_test.py [--proxy PROGRAM] [TEST]"""
 
 import json
 import signal
 import time
-import unittest
 
-import support
-from support import Case, wait_for
-
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 PREFIX = "/proxies"
 TTL_S = 2

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Certificates that are replaced under running programs, on the side that dials.    renewal_test.py [--proxy PROGRAM] [TEST]
 
 The new files are of another authority: nobody takes the old ones any more, as if they had expired.
@@ -6,11 +6,10 @@ The new files are of another authority: nobody takes the old ones any more, as i
 
 import json
 
-import support
-from support import Case, wait_for
-
-import certificates
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
 
 LOADED = '"msg":"certificate files changed and were loaded","for":"dialing"'
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """HTTP Basic on a member and through proxies."""
 
 import concurrent.futures
@@ -6,13 +6,12 @@ import os
 import re
 import time
 
-from auth_support import PASSWORD, basic
-from rest_support import RestCase, request
-
-import support
-from support import b64, cluster, wait_for
-
-import websocket
+from tests.e2e import support
+from tests.e2e.auth_support import PASSWORD, basic
+from tests.e2e.rest_support import RestCase, request
+from tests.e2e.support import b64
+from tests.lib import cluster, websocket
+from tests.lib.cluster import wait_for
 
 KEY = "/v3/key?key=/k"
 READS = (("GET", KEY), ("POST", "/v3/kv/range?key=/k"), ("POST", "/v3/lease/leases"), ("GET", "/ui/members"),

@@ -4,7 +4,7 @@ import contextlib
 import http.client
 import json
 
-from auth_support import AuthCase
+from tests.e2e.auth_support import AuthCase
 
 
 def request(server, method, path, body=None, headers=None):

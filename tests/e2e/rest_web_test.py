@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """/v3/key, query parameters and gzip, on a member and through proxies."""
 
 import concurrent.futures
@@ -9,12 +9,11 @@ import os
 import subprocess
 import urllib.request
 
-from rest_support import RestCase, request
-
-import support
-from support import b64, cluster, wait_for
-
-import websocket
+from tests.e2e import support
+from tests.e2e.rest_support import RestCase, request
+from tests.e2e.support import b64
+from tests.lib import cluster, websocket
+from tests.lib.cluster import wait_for
 
 KEY = "/v3/key?key=/k"
 GZIP = {"Accept-Encoding": "gzip"}

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """On every writing route of our extensions, each parameter, precondition and body takes effect or is refused.
 
 Every input is added to every route's plain request. Either the response is a 4xx and nothing has changed, or the outcome differs
@@ -9,10 +9,10 @@ import json
 import re
 from collections.abc import Callable, Iterator
 
-from rest_support import RestCase, request
-
-import support
-from support import b64, cluster
+from tests.e2e import support
+from tests.e2e.rest_support import RestCase, request
+from tests.e2e.support import b64
+from tests.lib import cluster
 
 FIELDS = {"key": "k2", "value": "new", "range_end": "z", "lease": "8", "ID": "8", "TTL": "700", "ttl": "700", "prev_kv": True,
           "ignore_value": True, "ignore_lease": True, "prefix": True, "from_key": True, "limit": "1", "revision": "999999",

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """A proxy that keeps running while its cluster is restored from an older snapshot, and its copies on disk.
 restore_test.py [--proxy PROGRAM] [TEST]"""
 
@@ -8,18 +8,17 @@ import shutil
 import socket
 import sys
 
-import support
-from support import Case, wait_for
-
-import cluster
-import dns_message
-from go_cases import needs_go
-from relay import Relay
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster, dns_message
+from tests.lib.cluster import wait_for
+from tests.lib.go_cases import needs_go
+from tests.lib.relay import Relay
 
 try:
     import grpc
 
-    import etcd_grpc
+    from tests.lib import etcd_grpc
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """`gatehousectl rollback --from`: by time, and which backups it accepts."""
 
 import concurrent.futures
@@ -6,11 +6,10 @@ import datetime
 import pathlib
 import shutil
 
-import backup_support
-from backup_support import call, put, values, wait_for_backup
-
-import support
-from support import cluster, wait_for
+from tests.e2e import backup_support, support
+from tests.e2e.backup_support import call, put, values, wait_for_backup
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 def now() -> str:

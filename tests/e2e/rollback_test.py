@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """`gatehousectl rollback`."""
 
 import os
@@ -10,10 +10,8 @@ import threading
 import time
 import types
 
-import backup_support
-from backup_support import call, pairs, port, program, put, put_all, values, wait_for_backup
-
-import support
+from tests.e2e import backup_support, support
+from tests.e2e.backup_support import call, pairs, port, program, put, put_all, values, wait_for_backup
 
 
 class Rollback(backup_support.Case):

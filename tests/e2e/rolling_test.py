@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The proxy before three members that are restarted one after the other.
 
     rolling_test.py [--proxy PROGRAM] [TEST]
@@ -7,10 +7,10 @@
 import base64
 import threading
 
-import support
-from support import Case, wait_for
-
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 READERS = 4
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Rules for every row of the route tables: audit lines and cache headers. The rows are read from the source."""
 
 import contextlib
@@ -6,12 +6,13 @@ import http.client
 import pathlib
 import re
 
-from audit_test import lines_of, logged, login, matching
-from auth_support import PASSWORD, RpcError, basic
-from rest_support import RestCase, request
-
-import support
-from support import b64, cluster, wait_for
+from tests.e2e import support
+from tests.e2e.audit_test import lines_of, logged, login, matching
+from tests.e2e.auth_support import PASSWORD, RpcError, basic
+from tests.e2e.rest_support import RestCase, request
+from tests.e2e.support import b64
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 # Paths for the rows that have a wildcard or a constant.
 EXAMPLES = {

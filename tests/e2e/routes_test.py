@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Routes: several clusters and namespaces behind one proxy.    routes_test.py [--proxy PROGRAM] [TEST]
 
 Two clusters of one member. By the names of loopback, which need no DNS:
@@ -14,15 +14,15 @@ import sys
 import threading
 import unittest
 
-import support
-from support import Case, b64, curl, wait_for
-
-import certificates
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case, b64, curl
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
 
 try:
-    import etcd_grpc
     import grpc
+
+    from tests.lib import etcd_grpc
 except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)

@@ -1,16 +1,14 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The S3 client's connections, retries and credentials, against a local mock of S3 and STS."""
 
 import itertools
 import json
 import signal
 
-import backup_support
-from backup_support import metric, pairs, put, start, wait_for_backup
-from s3_server import S3Server, error
-
-import support
-from support import wait_for
+from tests.e2e import backup_support, support
+from tests.e2e.backup_support import metric, pairs, put, start, wait_for_backup
+from tests.lib.cluster import wait_for
+from tests.lib.s3_server import S3Server, error
 
 
 class S3Client(backup_support.Case):

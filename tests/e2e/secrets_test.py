@@ -1,17 +1,18 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Every secret gets a marked value, which must appear in no output, log, page, data directory or backup."""
 
 import json
 import re
 import subprocess
 
-from auth_support import AuthCase, basic, fetch
-from cert_command_test import TOOL
-from route_tables_test import get_paths
-from s3_server import S3Server
-
-import support
-from support import b64, cluster, wait_for
+from tests.e2e import support
+from tests.e2e.auth_support import AuthCase, basic, fetch
+from tests.e2e.cert_command_test import TOOL
+from tests.e2e.route_tables_test import get_paths
+from tests.e2e.support import b64
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.s3_server import S3Server
 
 MARK = "MarkedSecret"
 MEMBER = cluster.server_binary(cluster.OURS)

@@ -1,28 +1,25 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """--experimental-serializable-ordering: what a client reads never goes back in time, though one of the members that answer
 is cut off from the others and knows nothing new. Etcd's proxy takes the flag, and shows the past all the same.
 """
 
-import pathlib
 import sys
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster  # noqa: E402
-import network  # noqa: E402
+from tests.lib import cluster, network
 
 try:
-    import etcd_grpc
     import grpc
+
+    from tests.lib import etcd_grpc
     network.enter()
 except (ImportError, cluster.NotHere) as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)
 
-import support  # noqa: E402
-from etcd_grpc import message  # noqa: E402
-from support import Case, wait_for  # noqa: E402
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib.cluster import wait_for
+from tests.lib.etcd_grpc import message
 
 FLAG = "--experimental-serializable-ordering"
 READS = 30

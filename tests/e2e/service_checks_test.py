@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Health checks and the cluster's list of services.    service_checks_test.py [--proxy PROGRAM] [TEST]"""
 
 import http.server
@@ -7,13 +7,10 @@ import os
 import ssl
 import threading
 
-from host_agent import CTL, FAST, AgentCase
-
-import support
-from support import wait_for
-
-import certificates
-import cluster
+from tests.e2e import support
+from tests.e2e.host_agent import CTL, FAST, AgentCase
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
 
 
 class Health(http.server.BaseHTTPRequestHandler):

@@ -10,11 +10,10 @@ import socket
 import ssl
 import subprocess
 
-import pki
-from cert_command_test import CA, TOOL
-
-import support
-from support import cluster, wait_for
+from tests.e2e import pki, support
+from tests.e2e.cert_command_test import CA, TOOL
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 # The ports are fixed, so concurrent runs differ in their addresses.
 *HOSTS, EXTRA = (str(ipaddress.ip_address("127.64.0.0") + os.getpid() % 2**20 * 8 + index) for index in range(1, 5))

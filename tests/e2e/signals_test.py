@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Signals, and the programs as process 1 of a PID namespace.    signals_test.py [--proxy PROGRAM] [TEST]"""
 
 import contextlib
@@ -8,8 +8,9 @@ import pathlib
 import signal
 import socket
 
-import support
-from support import cluster, wait_for
+from tests.e2e import support
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 CTL = os.environ.get("GATEHOUSECTL", str(cluster.ROOT / "build/release/bin/gatehousectl"))
 AS_PROCESS_1 = ["unshare", *(["--map-root-user"] if os.geteuid() else []), "--pid", "--kill-child"]

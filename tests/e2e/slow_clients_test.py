@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Clients that are slow, silent or many: each costs little, and none keeps the others waiting.
 
     slow_clients_test.py [--proxy PROGRAM] [TEST]
@@ -11,11 +11,10 @@ import socket
 import struct
 import unittest
 
-import support
-from support import Case, wait_for
-
-import cluster
-import h2
+from tests.e2e import h2, support
+from tests.e2e.support import Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 MIB = 1024 * 1024
 CONNECTIONS = 10_000

@@ -6,9 +6,8 @@ import random
 import resource
 import threading
 
-from auth_support import AuthCase
-
-import cluster
+from tests.e2e.auth_support import AuthCase
+from tests.lib import cluster
 
 HEAP_BYTES = 512 << 20
 FORWARDING = "--mirror-by-use=false"

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Snapshots that are compressed, archived or saved to something other than a regular file."""
 
 import bz2
@@ -10,10 +10,8 @@ import shutil
 import socket
 import subprocess
 
-import backup_support
-from backup_support import pairs, program, put
-
-import support
+from tests.e2e import backup_support, support
+from tests.e2e.backup_support import pairs, program, put
 
 
 class SnapshotFiles(backup_support.Case):

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """A proxy on sockets that systemd has opened.    socket_activation_test.py [--proxy PROGRAM] [TEST]"""
 
 import os
@@ -6,10 +6,11 @@ import socket
 import subprocess
 import sys
 
-from upgrade_support import Load, UnixConnection, UpgradeCase, connection_to, request, resolves
-
-import support
-from support import b64, cluster, wait_for
+from tests.e2e import support
+from tests.e2e.support import b64
+from tests.e2e.upgrade_support import Load, UnixConnection, UpgradeCase, connection_to, request, resolves
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 ACTIVATE = "systemd-socket-activate"
 # Unlike systemd-socket-activate, this leaves the sockets open in the test, as systemd does across restarts.

@@ -7,12 +7,11 @@ import re
 import threading
 from collections.abc import Iterator
 
-import pki
-from cert_command_test import CA, TOOL
-from setup_test import EXTRA, HOSTS, MEMBER, SetupCase
-
-import support
-from support import cluster, wait_for
+from tests.e2e import pki, support
+from tests.e2e.cert_command_test import CA, TOOL
+from tests.e2e.setup_test import EXTRA, HOSTS, MEMBER, SetupCase
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 FIRST = HOSTS[0]
 UNITS = "gatehouse-proxy gatehouse-member"

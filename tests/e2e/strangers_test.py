@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """A member and a proxy among strangers: limits, requests hidden in others, pages of the web, and secrets.
 
     strangers_test.py [--proxy PROGRAM] [TEST]
@@ -13,13 +13,10 @@ import resource
 import struct
 import subprocess
 
-import h2
-
-import support
-from support import Case, b64, connect, read_all, wait_for
-
-import certificates
-import cluster
+from tests.e2e import h2, support
+from tests.e2e.support import Case, b64, connect, read_all
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
 
 MEMBER = os.environ.get("GATEHOUSE_MEMBER", cluster.OURS)
 CTL = os.environ.get("GATEHOUSECTL", str(cluster.ROOT / "build/release/bin/gatehousectl"))

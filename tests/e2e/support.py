@@ -19,12 +19,8 @@ import tempfile
 import time
 import unittest
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster  # noqa: E402
-import go_cases
-from cluster import wait_for  # noqa: E402,F401
+from tests.lib import cluster, go_cases
+from tests.lib.cluster import wait_for
 
 CALL_TIMEOUT_S = 20.0
 PROXY = os.environ.get("GATEHOUSE_PROXY") or str(cluster.ROOT / "build/release/bin/gatehouse-proxy")

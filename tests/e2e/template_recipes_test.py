@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The manual's recipes, with real nginx and HAProxy.    template_recipes_test.py [--proxy PROGRAM] [TEST]"""
 
 import collections
@@ -10,12 +10,10 @@ import ssl
 import subprocess
 import unittest
 
-from host_agent import CTL, AgentCase
-
-import support
-from support import wait_for
-
-import cluster
+from tests.e2e import support
+from tests.e2e.host_agent import CTL, AgentCase
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 EXAMPLE = cluster.ROOT / "examples/zero-downtime"
 NGINX = cluster.ROOT / "build/nginx/usr/sbin/nginx"

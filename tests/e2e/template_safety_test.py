@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Templates during transactions, crashes and data loss.    template_safety_test.py [--proxy PROGRAM] [TEST]"""
 
 import json
@@ -6,10 +6,10 @@ import os
 import shutil
 import unittest
 
-import support
-from support import b64, wait_for
-
-import cluster
+from tests.e2e import support
+from tests.e2e.support import b64
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 @unittest.skipUnless(os.geteuid() == 0, "templates are taken only from files of root")

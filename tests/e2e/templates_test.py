@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Templates: the dry run, and how errors are reported.    templates_test.py [--proxy PROGRAM] [TEST]"""
 
 import json
@@ -7,10 +7,9 @@ import pathlib
 import struct
 import unittest
 
-from host_agent import AgentCase
-
-import support
-from support import wait_for
+from tests.e2e import support
+from tests.e2e.host_agent import AgentCase
+from tests.lib.cluster import wait_for
 
 as_root = unittest.skipUnless(os.geteuid() == 0, "templates are taken only from files of root")
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """How many event loops the servers start, and what they cost the members.    threads_test.py [--proxy PROGRAM] [TEST]"""
 
 import contextlib
@@ -7,10 +7,10 @@ import pathlib
 import re
 import time
 
-from auth_support import AuthCase
-
-import support
-from support import cluster, wait_for
+from tests.e2e import support
+from tests.e2e.auth_support import AuthCase
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 def loops(daemon):

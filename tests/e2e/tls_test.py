@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """TLS on both sides of the proxy, with stock clients and a stock member.    tls_test.py [--proxy PROGRAM] [TEST]"""
 
 import contextlib
@@ -8,11 +8,10 @@ import socket
 import ssl
 import unittest
 
-import support
-from support import Case, curl, etcdctl, wait_for
-
-import certificates
-import cluster
+from tests.e2e import support
+from tests.e2e.support import Case, curl, etcdctl
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
 
 
 def setUpModule():

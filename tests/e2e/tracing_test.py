@@ -1,15 +1,12 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Spans of members and proxies, as a collector gets them.    tracing_test.py [--proxy PROGRAM] [TEST]"""
 
 import time
-import unittest
 
-import support
-from support import Case, total, wait_for
-
-import cluster
-import etcd_grpc
-import otlp_collector
+from tests.e2e import support
+from tests.e2e.support import Case, total
+from tests.lib import cluster, etcd_grpc, otlp_collector
+from tests.lib.cluster import wait_for
 
 TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
 PARENT = "00f067aa0ba902b7"

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Runs the `console` blocks of the tutorial and the README, on free ports.    tutorial_test.py [--proxy PROGRAM] [TEST]
 
 Each command must succeed and print the lines that follow it on the page, where "..." matches any text.
@@ -10,9 +10,8 @@ import re
 import signal
 import subprocess
 
-import support
-
-import cluster
+from tests.e2e import support
+from tests.lib import cluster
 
 CTL = os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl")
 DONE = "<command done>"

@@ -12,12 +12,11 @@ import socket
 import struct
 import threading
 
-from auth_support import AuthCase
-
-import support
-from support import b64, cluster, wait_for
-
-import dns_message
+from tests.e2e import support
+from tests.e2e.auth_support import AuthCase
+from tests.e2e.support import b64
+from tests.lib import cluster, dns_message
+from tests.lib.cluster import wait_for
 
 
 def running(pid):

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Handing a proxy's sockets and services to a new process.    upgrade_test.py [--proxy PROGRAM] [TEST]"""
 
 import json
@@ -7,10 +7,11 @@ import re
 import signal
 import socket
 
-from upgrade_support import UpgradeCase, connection_to, request, resolves, running
-
-import support
-from support import b64, cluster, wait_for
+from tests.e2e import support
+from tests.e2e.support import b64
+from tests.e2e.upgrade_support import UpgradeCase, connection_to, request, resolves, running
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 RECORD = "/skydns/local/cluster/web/one"
 

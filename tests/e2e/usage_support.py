@@ -3,10 +3,9 @@
 import json
 import os
 
-from auth_support import PASSWORD, AuthCase
-
-import support
-from support import cluster
+from tests.e2e import support
+from tests.e2e.auth_support import PASSWORD, AuthCase
+from tests.lib import cluster
 
 TOOL = os.environ.get("GATEHOUSECTL") or str(cluster.ROOT / "build/release/bin/gatehousectl")
 

@@ -4,11 +4,12 @@ import contextlib
 import http.client
 import json
 
-from auth_support import RpcError, basic, fetch
-from usage_support import UsageCase, tool
-
-import support
-from support import b64, cluster, wait_for
+from tests.e2e import support
+from tests.e2e.auth_support import RpcError, basic, fetch
+from tests.e2e.support import b64
+from tests.e2e.usage_support import UsageCase, tool
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 
 def by_name(rows):

@@ -9,9 +9,9 @@ import threading
 import zlib
 
 import grpc
-from watch_contract import RESUME_RULES, Event, Response, Transcript
 
-from etcd_grpc import WATCH, WatchAnswer, message
+from tests.e2e.watch_contract import RESUME_RULES, Event, Response, Transcript
+from tests.lib.etcd_grpc import WATCH, WatchAnswer, message
 
 # Without the probe, gRPC keeps a small window, so a paused client's backlog stays at the server.
 CHANNEL_OPTIONS = [("grpc.http2.bdp_probe", 0), ("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0),

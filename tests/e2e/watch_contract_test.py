@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """The watch contract (watch_contract.py) on streams with several watchers, at members and through a proxy.
 
 Each case runs rounds of random load until it has reached every situation that it is meant to check. GATEHOUSE_SEED determines the
@@ -16,16 +16,13 @@ import unittest
 import zlib
 from collections.abc import Callable, Sequence
 
-from auth_support import PASSWORD, AuthCase, fetch
-from watch_contract import RESUME_RULES, Event, Response, Transcript
-from watch_contract_client import StreamClient, prefix_end
-
-import support
-
-import cluster
-import etcd_grpc
-from etcd_grpc import message
-from relay import Relay
+from tests.e2e import support
+from tests.e2e.auth_support import PASSWORD, AuthCase, fetch
+from tests.e2e.watch_contract import RESUME_RULES, Event, Response, Transcript
+from tests.e2e.watch_contract_client import StreamClient, prefix_end
+from tests.lib import cluster, etcd_grpc
+from tests.lib.etcd_grpc import message
+from tests.lib.relay import Relay
 
 SEED = int(os.environ.get("GATEHOUSE_SEED", random.randrange(1 << 32)))
 MIN_ROUNDS = int(os.environ.get("GATEHOUSE_ROUNDS", "1"))

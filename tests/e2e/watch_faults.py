@@ -11,13 +11,13 @@ import random
 import signal
 from collections.abc import Callable, Sequence
 
-from auth_support import AuthCase
-from upgrade_support import running
-
-import support
-from support import b64, cluster, wait_for
-
-from relay import Relay
+from tests.e2e import support
+from tests.e2e.auth_support import AuthCase
+from tests.e2e.support import b64
+from tests.e2e.upgrade_support import running
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.relay import Relay
 
 PREFIX, PREFIX_END = "/v2/", "/v20"
 V2_DIRECTORY = "/v2/w/"  # each revision changes at most one key here, as a v2 write does

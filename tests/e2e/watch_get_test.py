@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Watching by GET: Server-Sent Events and long polls.    watch_get_test.py [--proxy PROGRAM] [TEST]"""
 
 import base64
@@ -6,14 +6,12 @@ import http.client
 import json
 import threading
 import time
-import unittest
 import urllib.parse
 
-import support
-from support import Case, wait_for
-
-import cluster
-import etcd_grpc
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster, etcd_grpc
+from tests.lib.cluster import wait_for
 
 TIMEOUT_S = 10.0
 

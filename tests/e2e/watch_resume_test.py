@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """A client that resumes as the manual says sees every event once, or a compaction. EventSource is in tests/ui."""
 
 import concurrent.futures
@@ -10,12 +10,10 @@ import random
 import threading
 from collections.abc import Callable, Iterator
 
-from auth_support import etcd_grpc
-from watch_faults import PREFIX, PREFIX_END, V2_DIRECTORY, Event, Seen, WatchFaults
-
-import support
-
-import websocket
+from tests.e2e import support
+from tests.e2e.auth_support import etcd_grpc
+from tests.e2e.watch_faults import PREFIX, PREFIX_END, V2_DIRECTORY, Event, Seen, WatchFaults
+from tests.lib import websocket
 
 ROUNDS = int(os.environ.get("GATEHOUSE_ROUNDS", "1"))
 WATCH = f"/v3/watch?key={PREFIX}&prefix&encoding=text&progress_notify"

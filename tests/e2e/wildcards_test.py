@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Listeners on 0.0.0.0 and [::], in a network namespace.    wildcards_test.py [--proxy PROGRAM] [TEST]"""
 
 import contextlib
@@ -7,12 +7,10 @@ import pathlib
 import socket
 import sys
 
-from upgrade_support import UpgradeCase, running
-
-import support
-from support import cluster, wait_for
-
-import network
+from tests.e2e import support
+from tests.e2e.upgrade_support import UpgradeCase, running
+from tests.lib import cluster, network
+from tests.lib.cluster import wait_for
 
 BOTH = ["127.0.0.1", "::1"]
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """A proxy whose endpoints come to lead to another cluster. Relays stand in for the addresses.
 wrong_cluster_test.py [--proxy PROGRAM] [TEST]"""
 
@@ -7,12 +7,12 @@ import pathlib
 import shutil
 import time
 
-import support
-from support import Case, wait_for
-
-import cluster
-from go_cases import needs_go
-from relay import Relay
+from tests.e2e import support
+from tests.e2e.support import Case
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.go_cases import needs_go
+from tests.lib.relay import Relay
 
 
 class Address(Relay):

@@ -7,15 +7,14 @@ endif()
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 foreach(example procfile compose)
-  # Debian's packages (YAML) are for Debian's Python.
-  add_test(NAME examples/${example} COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${example}_test.py
+  add_test(NAME examples/${example} COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${example}_test.py
            --member $<TARGET_FILE:gatehouse-member> --proxy $<TARGET_FILE:gatehouse-proxy>)
   set_tests_properties(examples/${example} PROPERTIES TIMEOUT 180 LABELS examples SKIP_RETURN_CODE 77)
 endforeach()
 
 # The classical uses, each in two languages; one that is not there is left out.
 foreach(use service-discovery publish-subscribe load-balancing coordination lock-and-queue leader-election)
-  add_test(NAME examples/${use} COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/uses_test.py ${use}
+  add_test(NAME examples/${use} COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/uses_test.py ${use}
            --member $<TARGET_FILE:gatehouse-member> --proxy $<TARGET_FILE:gatehouse-proxy>)
   set_tests_properties(examples/${use} PROPERTIES TIMEOUT 240 LABELS examples SKIP_RETURN_CODE 77)
 endforeach()

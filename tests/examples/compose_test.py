@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """examples/docker-compose.yml starts a cluster of three members and a proxy.
 
 Docker is not used. Each service gets a loopback address of its own, as it gets a host name of its own from Docker, and a
@@ -9,7 +9,7 @@ import re
 import shlex
 import sys
 
-import support
+from tests.examples import support
 
 try:
     import yaml

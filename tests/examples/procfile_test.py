@@ -1,11 +1,11 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """examples/Procfile starts a cluster of three members and a proxy."""
 
 import re
 import shlex
 import sys
 
-import support
+from tests.examples import support
 
 
 def read(ports):

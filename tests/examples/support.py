@@ -11,11 +11,8 @@ import subprocess
 import sys
 import tempfile
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster  # noqa: E402
-from cluster import wait_for  # noqa: E402
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
 
 EXAMPLES = cluster.ROOT / "examples"
 

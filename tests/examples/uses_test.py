@@ -1,10 +1,9 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """The examples of one use, as its README runs them, against a member behind the proxy: what each program prints, how
 those of different languages work together, and that they get over a proxy that restarts."""
 
 import argparse
 import os
-import pathlib
 import re
 import shutil
 import signal
@@ -14,11 +13,8 @@ import tempfile
 import threading
 import time
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster  # noqa: E402
-from cluster import NotHere  # noqa: E402
+from tests.lib import cluster
+from tests.lib.cluster import NotHere
 
 EXAMPLES = cluster.ROOT / "examples"
 TIMEOUT_S = 60.0  # generous: two cores may be busy compiling

@@ -5,6 +5,6 @@ if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE OR NOT TARGET gatehousectl)
 endif()
 
 add_test(NAME guest/debian
-  COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/debian_test.py --build ${CMAKE_BINARY_DIR}
+  COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/debian_test.py --build ${CMAKE_BINARY_DIR}
           --static-member $<TARGET_FILE:gatehouse-member-static>)
 set_tests_properties(guest/debian PROPERTIES TIMEOUT 3600 RUN_SERIAL ON LABELS guest SKIP_RETURN_CODE 77)

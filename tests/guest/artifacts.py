@@ -6,7 +6,8 @@ import shutil
 import subprocess
 import tempfile
 
-from disk import cluster, run
+from tests.guest.disk import run
+from tests.lib import cluster
 
 PROGRAMS = {"member": "gatehouse-member", "proxy": "gatehouse-proxy", "tools": "gatehousectl"}
 RELEASES = {"0.1.0": "5d0c108", "0.2.0": "a8ed771e"}

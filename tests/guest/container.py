@@ -1,8 +1,8 @@
 """The image under Docker."""
 
-import manual
-from disk import cluster
-from machine import Guest
+from tests.guest import manual
+from tests.guest.machine import Guest
+from tests.lib import cluster
 
 ETCDCTL = "etcdctl --dial-timeout=60s --command-timeout=60s"
 

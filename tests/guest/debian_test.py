@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Runs the packages, the image and the manual's procedures in Debian guests, with a real kernel, systemd and Docker."""
 
 import argparse
@@ -11,18 +11,9 @@ import sys
 import tempfile
 import time
 
-sys.dont_write_bytecode = True
-
-import artifacts
-import container
-import disk
-import installation
-import migration
-import power
-import production
-import units
-from disk import cluster
-from machine import Guest
+from tests.guest import artifacts, container, disk, installation, migration, power, production, units
+from tests.guest.machine import Guest
+from tests.lib import cluster
 
 # Each begins and ends with a running guest on which Gatehouse is not installed.
 SCENARIOS = {scenario.__name__: scenario for scenario in (

@@ -4,12 +4,10 @@ import fcntl
 import hashlib
 import pathlib
 import shutil
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "packages"))
-
-import chroot
-from chroot import cluster, run
+from tests.lib import cluster
+from tests.packages import chroot
+from tests.packages.chroot import run
 
 CACHE: pathlib.Path = cluster.ROOT / "build/guest"
 INSTALLED = ("linux-image-cloud-amd64", "initramfs-tools", "systemd-sysv", "dbus", "openssh-server", "sudo", "iproute2", "procps",

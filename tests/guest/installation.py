@@ -2,9 +2,8 @@
 
 import shlex
 
-import artifacts
-import manual
-from machine import Guest
+from tests.guest import artifacts, manual
+from tests.guest.machine import Guest
 
 INSTALL = "apt install ./gatehouse-*.deb"
 PACKAGES = "gatehouse-member gatehouse-proxy gatehouse-tools"

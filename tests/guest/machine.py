@@ -9,7 +9,8 @@ import shlex
 import subprocess
 import time
 
-from disk import cluster, run
+from tests.guest.disk import run
+from tests.lib import cluster
 
 TIMEOUT_S = 300  # emulation is 10 to 20 times slower than the machine
 

@@ -2,7 +2,7 @@
 
 import re
 
-from disk import cluster
+from tests.lib import cluster
 
 
 def section(page: str, heading: str) -> str:

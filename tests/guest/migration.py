@@ -2,9 +2,9 @@
 
 import json
 
-import manual
-from installation import CTL, INSTALL, purge
-from machine import Guest
+from tests.guest import manual
+from tests.guest.installation import CTL, INSTALL, purge
+from tests.guest.machine import Guest
 
 DEFAULT = "/var/lib/etcd/default"
 

@@ -9,9 +9,9 @@ import json
 import os
 import random
 
-from disk import cluster
-from installation import CTL, INSTALL, purge, start_local_cluster
-from machine import TIMEOUT_S, Guest
+from tests.guest.installation import CTL, INSTALL, purge, start_local_cluster
+from tests.guest.machine import TIMEOUT_S, Guest
+from tests.lib import cluster
 
 ROUNDS, WRITERS = 3, 6
 PORTS = (2379, 12379, 22379)

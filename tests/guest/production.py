@@ -3,10 +3,10 @@
 import concurrent.futures
 import contextlib
 
-import manual
-from installation import purge
-from machine import Guest
-from s3_server import S3Server
+from tests.guest import manual
+from tests.guest.installation import purge
+from tests.guest.machine import Guest
+from tests.lib.s3_server import S3Server
 
 PAGE = "production.md"
 SERVICES = "gatehouse-member gatehouse-proxy"

@@ -3,10 +3,10 @@
 import contextlib
 import http.client
 
-import manual
-from installation import CTL, INSTALL, PROXIED, purge
-from machine import TIMEOUT_S, Guest
-from s3_server import S3Server
+from tests.guest import manual
+from tests.guest.installation import CTL, INSTALL, PROXIED, purge
+from tests.guest.machine import TIMEOUT_S, Guest
+from tests.lib.s3_server import S3Server
 
 MEMBER, PROXY, VERIFY = "gatehouse-member", "gatehouse-proxy", "gatehouse-backup-verify"
 SERVICES = "/etc/gatehouse/services.d"

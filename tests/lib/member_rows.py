@@ -6,10 +6,7 @@ import subprocess
 import time
 from collections.abc import Sequence
 
-import bolt
-
-import cluster
-import network
+from tests.lib import bolt, cluster, network
 
 TIMEOUT_S = 60.0
 SAME_TIMEOUT_S = 30.0

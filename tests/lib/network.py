@@ -14,7 +14,7 @@ import subprocess
 import sys
 import urllib.request
 
-import cluster
+from tests.lib import cluster
 
 INSIDE = "GATEHOUSE_TEST_NAMESPACE"
 CLIENT_PORT = 2379

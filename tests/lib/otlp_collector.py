@@ -7,7 +7,7 @@ import threading
 
 import grpc
 
-from etcd_grpc import fields, message, one
+from tests.lib.etcd_grpc import fields, message, one
 
 EXPORT = "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
 SERVER = 2  # SpanKind

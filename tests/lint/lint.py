@@ -235,13 +235,12 @@ def python() -> int:
     files = new_files("*.py")
     result = check_scripts(files, new_lines(RELEASE, ["*.py"]), lambda names: output_of(
         tools / "bin/ruff", "check", "--quiet", "--output-format=concise", *names).splitlines())
-    # A room at a time: each has a support.py of its own.
-    for room in sorted({str(pathlib.Path(file).parent) for file in files}):
-        mine = [file for file in files if str(pathlib.Path(file).parent) == room]
-        paths = {"PYTHONPATH": str(tools), "MYPYPATH": f"{ROOT / room}:{ROOT / 'tests/lib'}"}
-        result |= subprocess.run([sys.executable, "-m", "mypy", "--ignore-missing-imports", "--follow-imports=silent",
-                                  "--cache-dir", ROOT / "build/mypy", "--no-error-summary", *mine], cwd=ROOT,
-                                 env=os.environ | paths, check=False).returncode
+    # Outside the package `tests`, a script imports the modules of its own directory.
+    standalone = {os.path.dirname(file) for file in files if not re.match(r"tests/(?!lint/|runner/)", file)}
+    paths = {"PYTHONPATH": str(tools), "MYPYPATH": ":".join(sorted(standalone))}
+    result |= subprocess.run([sys.executable, "-m", "mypy", "--ignore-missing-imports", "--follow-imports=silent",
+                              "--explicit-package-bases", "--cache-dir", ROOT / "build/mypy", "--no-error-summary", *files],
+                             cwd=ROOT, env=os.environ | paths, check=False).returncode
     return 1 if result else 0
 
 

@@ -6,7 +6,7 @@ endif()
 
 foreach(group brief names addresses failures proxies delay leases)
   add_test(NAME network/${group}
-    COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/scenarios_test.py --member $<TARGET_FILE:gatehouse-member>
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/scenarios_test.py --member $<TARGET_FILE:gatehouse-member>
             --proxy $<TARGET_FILE:gatehouse-proxy> --tool $<TARGET_FILE:gatehousectl> ${group})
   set_tests_properties(network/${group} PROPERTIES TIMEOUT 900 LABELS network SKIP_RETURN_CODE 77)
 endforeach()

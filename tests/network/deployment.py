@@ -13,12 +13,9 @@ import time
 from collections.abc import Callable, Sequence
 
 import grpc
-from hosts import Host, Lan, run
 
-import certificates
-import cluster
-import etcd_grpc
-import network
+from tests.lib import certificates, cluster, etcd_grpc, network
+from tests.network.hosts import Host, Lan, run
 
 KEEP_ALIVE, LEASES = "/etcdserverpb.Lease/LeaseKeepAlive", "/etcdserverpb.Lease/LeaseLeases"
 PATIENCE_S = 60  # for anything that should eventually happen

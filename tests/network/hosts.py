@@ -12,8 +12,7 @@ import socket
 import subprocess
 import sys
 
-import cluster
-import dns_message
+from tests.lib import cluster, dns_message
 
 NAMESERVER, SILENT_NAMESERVER = "10.80.0.254", "10.80.0.253"
 DOMAIN = "cluster.test"

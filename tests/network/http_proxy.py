@@ -7,7 +7,7 @@ import re
 import socket
 import threading
 
-from hosts import DOMAIN, NAMESERVER
+from tests.network.hosts import DOMAIN, NAMESERVER
 
 USER = "ops:p@ss"
 REQUESTED: list[str] = []

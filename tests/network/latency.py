@@ -1,15 +1,12 @@
 """Times requests from the host on which it runs, and prints their medians in milliseconds as JSON.    latency.py ENDPOINT CASE..."""
 
 import json
-import pathlib
 import statistics
 import sys
 import time
 from collections.abc import Callable
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import etcd_grpc
+from tests.lib import etcd_grpc
 
 LARGE = b"x" * 1_000_000
 TIMEOUT_S = 60

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Measures clusters whose members are at different sites, Gatehouse beside etcd 3.7, for docs/sites.md. Needs idle CPUs.
 
 Clients run on the host of the server that they call. Nothing is synced to disk, so the figures show the network alone.
@@ -10,10 +10,8 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-from deployment import Deployment, Product, add_program_options, enter_lab, eventually
-from hosts import Lan
+from tests.network.deployment import Deployment, Product, add_program_options, enter_lab, eventually
+from tests.network.hosts import Lan
 
 MAX_ROUND_TRIPS_PER_WRITE = 1.2
 NOISE = 1.1

@@ -6,11 +6,10 @@ import threading
 import time
 
 import grpc
-from deployment import KEEP_ALIVE, eventually
-from hosts import DOMAIN, NAMESERVER, SILENT_NAMESERVER, run
 
-import cluster
-import etcd_grpc
+from tests.lib import cluster, etcd_grpc
+from tests.network.deployment import KEEP_ALIVE, eventually
+from tests.network.hosts import DOMAIN, NAMESERVER, SILENT_NAMESERVER, run
 
 EXPOSURE_S = 5  # covers several attempts to reconnect
 

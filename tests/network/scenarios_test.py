@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Runs each scenario on Gatehouse and on etcd 3.7, and fails if Gatehouse does worse than etcd or than expected.
 
 A scenario yields observations: a description, a result of which more is better, and the result expected of Gatehouse.
@@ -13,15 +13,12 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
 import grpc
-import http_proxy
-import reused_addresses
-from deployment import Deployment, add_program_options, enter_lab, eventually
-from hosts import DOMAIN, NAMESERVER, SILENT_NAMESERVER, Lan
 
-import cluster
+from tests.lib import cluster
+from tests.network import http_proxy, reused_addresses
+from tests.network.deployment import Deployment, add_program_options, enter_lab, eventually
+from tests.network.hosts import DOMAIN, NAMESERVER, SILENT_NAMESERVER, Lan
 
 
 def renewals_with_few_local_ports(site):

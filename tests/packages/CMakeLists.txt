@@ -8,26 +8,23 @@ endif()
 add_custom_target(packed-programs ALL)
 add_dependencies(packed-programs programs)
 
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-
-# Debian's packages (YAML) are for Debian's Python.
 add_test(NAME packages/deb
-  COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/packages_test.py --build ${CMAKE_BINARY_DIR})
+  COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/packages_test.py --build ${CMAKE_BINARY_DIR})
 add_test(NAME packages/manuals
-  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/manuals_test.py
+  COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/manuals_test.py
           $<TARGET_FILE_DIR:gatehouse-manuals>/man8 $<TARGET_FILE:gatehouse-member> $<TARGET_FILE:gatehouse-proxy>)
 set_tests_properties(packages/deb packages/manuals PROPERTIES TIMEOUT 400 LABELS packages SKIP_RETURN_CODE 77)
 
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # tests/run substitutes the static programs for the first three.
-  add_test(NAME hardening COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/hardening_test.py
+  add_test(NAME hardening COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/hardening_test.py
     $<TARGET_FILE:gatehouse-member> $<TARGET_FILE:gatehouse-proxy> $<TARGET_FILE:gatehousectl> $<TARGET_FILE:gatehouse-bench>)
 endif()
 
 set(static_programs GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member-static> GATEHOUSE_PROXY=$<TARGET_FILE:gatehouse-proxy-static>
                     GATEHOUSECTL=$<TARGET_FILE:gatehousectl-static>)
 foreach(name archive release kubeadm kubernetes chart compose arm64 source_install)
-  add_test(NAME packages/${name} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
+  add_test(NAME packages/${name} COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   set_tests_properties(packages/${name} PROPERTIES TIMEOUT 900 LABELS packages SKIP_RETURN_CODE 77)
 endforeach()
 set_tests_properties(packages/archive packages/release packages/kubeadm packages/kubernetes packages/chart packages/compose
@@ -36,7 +33,7 @@ set_tests_properties(packages/chart PROPERTIES TIMEOUT 1800)
 set_tests_properties(packages/arm64 packages/source_install PROPERTIES TIMEOUT 5400 RESOURCE_LOCK compiler)
 
 # Each of these compiles the tree.
-set(quickstart ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/quickstart_test.py)
+set(quickstart ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/quickstart_test.py)
 add_test(NAME packages/quickstart-bookworm COMMAND ${quickstart} bookworm)
 add_test(NAME packages/quickstart-trixie COMMAND ${quickstart} trixie --sudo --tests)
 add_test(NAME packages/current_libraries COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/current_libraries)

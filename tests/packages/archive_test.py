@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The archive, run by an unprivileged user in a root that contains nothing else: no libraries, /proc, /dev or /tmp."""
 
 import dataclasses
@@ -6,10 +6,9 @@ import json
 import os
 import shutil
 
-import containers
-from chroot import cluster, run
-
-import certificates
+from tests.lib import certificates, cluster
+from tests.packages import containers
+from tests.packages.chroot import run
 
 USER = 1234
 TLS = ("--cacert=/pki/ca.pem", "--cert=/pki/cert.pem", "--key=/pki/key.pem")

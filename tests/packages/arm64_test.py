@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Cross-builds the arm64 archive and runs it, and the unit tests of the file formats, under qemu-user.
 
 Set GATEHOUSE_ARM64_BUILD to test a build directory that is already complete.
@@ -11,10 +11,9 @@ import subprocess
 import tempfile
 import unittest
 
-import containers
-from chroot import cluster, run
-
-import certificates
+from tests.lib import certificates, cluster
+from tests.packages import containers
+from tests.packages.chroot import run
 
 UNIT_TESTS = ("test_common_codec", "test_member_wal", "test_member_backend")
 QEMU = "qemu-aarch64"

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """packaging/chart: Helm installs it in a real API server, and the stored pods run through upgrades, a reinstall and a restore.
 
 The test plays the controllers, the kubelet, the cluster's DNS and cert-manager.
@@ -7,13 +7,12 @@ The test plays the controllers, the kubelet, the cluster's DNS and cert-manager.
 import json
 import re
 
-import containers
-import control_plane
-import s3_server
-import workloads
 import yaml
-from chroot import cluster, run
-from workloads import MEMBERS, PROXIES
+
+from tests.lib import cluster, s3_server
+from tests.packages import containers, control_plane, workloads
+from tests.packages.chroot import run
+from tests.packages.workloads import MEMBERS, PROXIES
 
 CHART = cluster.ROOT / "packaging/chart"
 CUSTOM_KINDS = {"Issuer": "cert-manager.io", "Certificate": "cert-manager.io",

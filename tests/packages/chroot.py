@@ -12,14 +12,11 @@ import shutil
 import socket
 import struct
 import subprocess
-import sys
 import threading
 import time
 import urllib.request
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-
-import cluster  # noqa: E402
+from tests.lib import cluster
 
 ARCHIVE = "http://deb.debian.org/debian"
 BASES = cluster.ROOT / "build/debian"  # what debootstrap made, by release, kept for the next run

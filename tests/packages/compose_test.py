@@ -1,11 +1,12 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The health checks of examples/docker-compose.yml run in the image, and pass only while there is a quorum."""
 
 import shlex
 
-import containers
 import yaml
-from chroot import cluster
+
+from tests.lib import cluster
+from tests.packages import containers
 
 
 class Compose(containers.Case):

@@ -16,8 +16,9 @@ import sys
 import tempfile
 import unittest
 
-import chroot
-from chroot import cluster, run
+from tests.lib import cluster
+from tests.packages import chroot
+from tests.packages.chroot import run
 
 GATEWAY = "10.79.0.1"  # the test itself and its DNS server
 DOMAIN = "default.svc.cluster.local"

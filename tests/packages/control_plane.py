@@ -12,10 +12,12 @@ import shutil
 import ssl
 import time
 
-import containers
 import yaml
-from chroot import cluster, run
-from containers import GATEWAY
+
+from tests.lib import cluster
+from tests.packages import containers
+from tests.packages.chroot import run
+from tests.packages.containers import GATEWAY
 
 PROBES = ("startupProbe", "livenessProbe", "readinessProbe")
 

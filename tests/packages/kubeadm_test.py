@@ -1,13 +1,13 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The image replaces etcd's in kubeadm's static pod, with the command, mounts and probes that kubeadm generates."""
 
 import json
 import signal
 import ssl
 
-import containers
-import control_plane
-from chroot import cluster, run
+from tests.lib import cluster
+from tests.packages import containers, control_plane
+from tests.packages.chroot import run
 
 PKI = "/etc/kubernetes/pki/etcd"
 ETCDCTL = ("etcdctl", f"--cacert={PKI}/ca.crt", f"--cert={PKI}/healthcheck-client.crt", f"--key={PKI}/healthcheck-client.key")

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """examples/kubernetes: a real API server accepts the manifests, and the pods that it stores survive scaling and a lost volume.
 
 The test plays the controllers, the kubelet and the cluster's DNS.
@@ -7,13 +7,12 @@ The test plays the controllers, the kubelet and the cluster's DNS.
 import re
 import shutil
 
-import containers
-import control_plane
-import s3_server
-import workloads
 import yaml
-from chroot import cluster, run
-from workloads import MEMBERS, PROXIES
+
+from tests.lib import cluster, s3_server
+from tests.packages import containers, control_plane, workloads
+from tests.packages.chroot import run
+from tests.packages.workloads import MEMBERS, PROXIES
 
 MANIFESTS = cluster.ROOT / "examples/kubernetes"
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The Debian packages, from `cpack` to `apt-get purge`, in a chroot of a fresh Debian: they install with what they depend
 on, the units' command lines start and serve, an upgrade keeps settings and data, and nothing stays behind."""
 
@@ -14,10 +14,9 @@ import tempfile
 import time
 import urllib.request
 
-sys.dont_write_bytecode = True
-
-import chroot
-from chroot import Unit, cluster, run
+from tests.lib import cluster
+from tests.packages import chroot
+from tests.packages.chroot import Unit, run
 
 COMPONENTS = ("member", "proxy", "tools")
 STATE = "var/lib/gatehouse"

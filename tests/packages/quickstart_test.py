@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Runs the README's commands on a minimal Debian from debootstrap, with the files that Git tracks in this work tree.
 
 Only downloaded packages and a compiler cache are reused between runs. After a failure, the system is kept for --repeat."""
@@ -14,10 +14,9 @@ import subprocess
 import sys
 import time
 
-sys.dont_write_bytecode = True
-
-import chroot
-from chroot import cluster, run
+from tests.lib import cluster
+from tests.packages import chroot
+from tests.packages.chroot import run
 
 QUICKSTART = "examples/quickstart --once"
 ANSWERED = ("/v3/kv/range", "/v3/watch", "gatehousectl", "kill -9 of the leader", "restarted and caught up")

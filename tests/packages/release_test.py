@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """packaging/release, on the build directory of the static programs under test."""
 
 import json
@@ -7,7 +7,8 @@ import pathlib
 import tempfile
 import unittest
 
-from chroot import cluster, run
+from tests.lib import cluster
+from tests.packages.chroot import run
 
 BUILD = pathlib.Path(os.environ.get("GATEHOUSE_MEMBER", cluster.ROOT / "build/release/bin/static/gatehouse-member")).parents[2]
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Clones the last commit from a Git URL, installs it as docs/install.md says, deletes the clone and runs the tutorial."""
 
 import os
@@ -6,11 +6,11 @@ import pathlib
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 import unittest
 
-from chroot import cluster, run
+from tests.lib import cluster
+from tests.packages.chroot import run
 
 
 class SourceInstall(unittest.TestCase):
@@ -48,7 +48,7 @@ class SourceInstall(unittest.TestCase):
         shutil.rmtree(clone)
         for server in ("gatehouse-member", "gatehouse-proxy"):
             self.assertIn(f'ExecStart="{prefix}/bin/{server}"', (prefix / f"lib/systemd/system/{server}.service").read_text())
-        run(sys.executable, "-B", cluster.ROOT / "tests/e2e/tutorial_test.py", "--proxy", prefix / "bin/gatehouse-proxy",
+        run(cluster.ROOT / "tests/python", cluster.ROOT / "tests/e2e/tutorial_test.py", "--proxy", prefix / "bin/gatehouse-proxy",
             env={"PATH": os.defpath, "GATEHOUSE_MEMBER": f"{prefix}/bin/gatehouse-member",
                  "GATEHOUSECTL": f"{prefix}/bin/gatehousectl"})
 

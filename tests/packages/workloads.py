@@ -5,9 +5,8 @@ import json
 import shutil
 import signal
 
-import containers
-import control_plane
-from chroot import cluster
+from tests.lib import cluster
+from tests.packages import containers, control_plane
 
 MEMBERS, PROXIES = "statefulset/gatehouse-member", "daemonset/gatehouse-proxy"
 

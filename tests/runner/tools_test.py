@@ -1,16 +1,12 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The test runner, the lint script and CMake's check of dependencies, each on a small project."""
 
 import pathlib
 import re
 import subprocess
-import sys
 import tempfile
 import unittest
 from unittest import mock
-
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lint"))
 
 import catalog
 import lint
@@ -41,10 +37,9 @@ class Sample:
     def test_secure(self): certificates.make()
 print("got", os.environ["GATEHOUSE_MEMBER"], *sys.argv[1:])
 """
-GO_SAMPLE = f"""
-import sys, unittest
-sys.path.insert(0, "{catalog.ROOT}/tests/lib")
-import go_cases
+GO_SAMPLE = """
+import unittest
+from tests.lib import go_cases
 class Mixed(unittest.TestCase):
     def test_plain(self): pass
     @go_cases.needs_go

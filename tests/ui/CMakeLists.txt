@@ -4,24 +4,22 @@ if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE OR NOT TARGET gatehouse-proxy OR NOT TAR
   return()
 endif()
 
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-
 add_test(NAME ui/chromium
-  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/ui_test.py
+  COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/ui_test.py
           --member $<TARGET_FILE:gatehouse-member> --proxy $<TARGET_FILE:gatehouse-proxy>)
 # It measures how soon a leader change is seen.
 set_tests_properties(ui/chromium PROPERTIES TIMEOUT 300 LABELS ui SKIP_RETURN_CODE 77 RUN_SERIAL ON)
 
 foreach(name banners keys scale)
   add_test(NAME ui/${name}
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py
             --member $<TARGET_FILE:gatehouse-member> --proxy $<TARGET_FILE:gatehouse-proxy>)
   set_tests_properties(ui/${name} PROPERTIES TIMEOUT 600 LABELS ui SKIP_RETURN_CODE 77)
 endforeach()
 
 foreach(name event_source origins)
   add_test(NAME ui/${name}
-    COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
   set_tests_properties(ui/${name} PROPERTIES TIMEOUT 300 LABELS ui SKIP_RETURN_CODE 77
     ENVIRONMENT GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>)
 endforeach()

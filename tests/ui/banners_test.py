@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """What the page says when the cluster is in trouble."""
 
 import os
@@ -7,11 +7,10 @@ import shutil
 import socket
 import time
 
-import browser
-from ui_case import UiCase, b64, enable_auth, main, port_of, post, put
-
-import cluster
-from cluster import wait_for
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.ui import browser
+from tests.ui.ui_case import UiCase, b64, enable_auth, main, port_of, post, put
 
 
 class Banners(UiCase):

@@ -6,12 +6,9 @@ import subprocess
 import sys
 import time
 
-sys.dont_write_bytecode = True
+from tests.lib import cluster
+
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "lib"))
-
-import cluster
-
 CHROMIUM = ("chromium", "chromium-browser", "google-chrome")
 WAIT_MS = 15000  # for what is not measured; two cores may be busy
 POLL_MS = 20

@@ -1,20 +1,14 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Chromium's EventSource, which reconnects by itself, sees every event once or a compaction.
 
     event_source_test.py [--proxy PROGRAM] [TEST]
 """
 
 import os
-import pathlib
-import sys
 
-import browser
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-
-from watch_faults import PREFIX, Seen, WatchFaults
-
-import support
+from tests.e2e import support
+from tests.e2e.watch_faults import PREFIX, Seen, WatchFaults
+from tests.ui import browser
 
 WATCH = """urls => {
   window.clients = urls.map(url => {

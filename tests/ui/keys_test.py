@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The Keys view: folders, JSON, diffs and editing."""
 
 import base64
@@ -6,10 +6,9 @@ import subprocess
 import urllib.parse
 from typing import Any
 
-import browser
-from ui_case import HOSTILE, UiCase, b64, enable_auth, main, port_of, post, put
-
-import cluster
+from tests.lib import cluster
+from tests.ui import browser
+from tests.ui.ui_case import HOSTILE, UiCase, b64, enable_auth, main, port_of, post, put
 
 DOCUMENT = '{"id":18446744073709551615,"2":1.10,"1":[ ],"2":"a, \\"{b}\\u00e9","pool":{"size":%d}}'
 

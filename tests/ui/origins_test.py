@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env tests/python
 """Another site calls every route from a Chromium that holds a client certificate. It learns nothing and changes nothing.
 
     origins_test.py [--proxy PROGRAM] [TEST]
@@ -8,22 +8,16 @@ import functools
 import http.server
 import json
 import os
-import pathlib
 import re
-import sys
 import threading
 
-import browser
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-
-from auth_support import PASSWORD, AuthCase, fetch
-from route_tables_test import AGENT_WRITES, HTTP_WRITES, REFUSED, get_paths
-
-import support
-from support import b64, cluster, wait_for
-
-import certificates
+from tests.e2e import support
+from tests.e2e.auth_support import PASSWORD, AuthCase, fetch
+from tests.e2e.route_tables_test import AGENT_WRITES, HTTP_WRITES, REFUSED, get_paths
+from tests.e2e.support import b64
+from tests.lib import certificates, cluster
+from tests.lib.cluster import wait_for
+from tests.ui import browser
 
 PUBLIC = r"/(proxy/)?(health|metrics)|/(livez|readyz).*|/version|/openapi.json|/ui|/debug/vars|/v3/auth/status"
 # Valid for most RPCs at once, as unknown fields are ignored.

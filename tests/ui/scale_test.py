@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The page with 10,000 service instances and with a million keys."""
 
 import itertools
@@ -6,7 +6,7 @@ import json
 import time
 from collections.abc import Iterable, Iterator
 
-from ui_case import HOSTILE, UiCase, b64, enable_auth, main, port_of, post
+from tests.ui.ui_case import HOSTILE, UiCase, b64, enable_auth, main, port_of, post
 
 BATCH = 5000
 ODD = "<b>%2F#+&\r\n"

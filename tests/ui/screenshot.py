@@ -1,12 +1,11 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Retakes docs/images/ui*.png from a three-member cluster under light load. The arguments are those of ui_case.py."""
 
 import json
 
-import browser
-from ui_case import UiCase, main, port_of, put
-
-import cluster
+from tests.lib import cluster
+from tests.ui import browser
+from tests.ui.ui_case import UiCase, main, port_of, put
 
 SERVICES = {"api": "hhhhhhff", "cache": "hhh", "db": "hhh", "mail": "ff", "search": "hhhh", "web": "hhhhhhhhhhhd"}  # the instances' states
 

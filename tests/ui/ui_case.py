@@ -13,9 +13,8 @@ import tempfile
 import unittest
 from typing import Any
 
-import browser
-
-import cluster
+from tests.lib import cluster
+from tests.ui import browser
 
 PROGRAMS = {"member": str(cluster.ROOT / "build/release/bin/gatehouse-member"),
             "proxy": str(cluster.ROOT / "build/release/bin/gatehouse-proxy"), "screenshots": ""}

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """The page at /ui in a real browser, served by members and by a proxy.
 
     ui_test.py [--member PROGRAM] [--proxy PROGRAM] [--screenshots DIRECTORY] [TEST]
@@ -15,10 +15,9 @@ import threading
 import time
 import unittest
 
-from ui_case import HOSTILE, PROGRAMS, UiCase, b64, main, port_of, post, put
-
-import cluster
-from cluster import wait_for
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.ui.ui_case import HOSTILE, PROGRAMS, UiCase, b64, main, port_of, post, put
 
 WORK = pathlib.Path(tempfile.mkdtemp(prefix="gatehouse-ui-"))
 LEADER_CHANGE_MS = 2000  # what the page promises

@@ -14,7 +14,6 @@ gatehouse_test(member_api_lock_election_test
 # Lock and Election beside stock etcd's own, on stock etcd's keys. The programs run as users' do, so only builds without
 # a sanitizer have the test.
 if(NOT GATEHOUSE_FUZZ AND NOT GATEHOUSE_SANITIZE)
-  find_package(Python3 REQUIRED COMPONENTS Interpreter)
   add_executable(lock_election_server lock_election_server.cc)
   target_link_libraries(lock_election_server PRIVATE
     common_httpio common_loop common_net etcd_concurrency proxy_services proxy_upstream gatehouse_warnings)
@@ -28,7 +27,7 @@ if(NOT GATEHOUSE_FUZZ AND NOT GATEHOUSE_SANITIZE)
     target_include_directories(${program} PRIVATE ${CMAKE_SOURCE_DIR})
   endforeach()
   add_test(NAME conformance/lock-election
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tests/conformance/run.py grpc
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_SOURCE_DIR}/tests/conformance/run.py grpc
             --proxy $<TARGET_FILE:lock_election_server> --client $<TARGET_FILE:lock_election_client>)
   set_tests_properties(conformance/lock-election PROPERTIES TIMEOUT 200 LABELS conformance)
 endif()

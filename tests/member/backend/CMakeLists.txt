@@ -10,10 +10,7 @@ if(NOT GATEHOUSE_FUZZ)
   add_executable(backend_bench backend_bench.cc)
   target_link_libraries(backend_bench PRIVATE member_backend gatehouse_warnings)
 
-  find_package(Python3 COMPONENTS Interpreter QUIET)
-  if(Python3_FOUND)
-    add_test(NAME test_member_backend/interop
-      COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/interop_test.py $<TARGET_FILE:backend_tool>)
-    set_tests_properties(test_member_backend/interop PROPERTIES TIMEOUT 600)
-  endif()
+  add_test(NAME test_member_backend/interop
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/interop_test.py $<TARGET_FILE:backend_tool>)
+  set_tests_properties(test_member_backend/interop PROPERTIES TIMEOUT 600)
 endif()

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Files of ours read by the real bbolt, files of bbolt and of stock etcd read by us.
 
 interop_test.py BACKEND_TOOL. Without go, or without its module proxy, the part of bbolt is skipped with a line.
@@ -13,10 +13,9 @@ import sys
 import tempfile
 import urllib.request
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "..", "lib"))
+from tests.lib import cluster
 
-import cluster  # noqa: E402
+HERE = os.path.dirname(os.path.abspath(__file__))
 
 
 def output(*command):

@@ -4,11 +4,10 @@ gatehouse_test(test_member_transport
 
 # One cluster of stock etcd and members of ours: real processes, so only builds without a sanitizer have it.
 if(NOT GATEHOUSE_FUZZ AND NOT GATEHOUSE_SANITIZE)
-  find_package(Python3 REQUIRED COMPONENTS Interpreter)
   add_executable(interop_members interop_members.cc)
   set_target_properties(interop_members PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   target_link_libraries(interop_members PRIVATE member_transport common_loop gatehouse_warnings)
   add_test(NAME member/transport-interop
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/interop_test.py --members $<TARGET_FILE:interop_members>)
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/interop_test.py --members $<TARGET_FILE:interop_members>)
   set_tests_properties(member/transport-interop PROPERTIES TIMEOUT 300 LABELS conformance)
 endif()

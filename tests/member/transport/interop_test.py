@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Stock etcd and two members of ours in one cluster: they elect each other, and replicate both ways.
 
 Ours are tests/member/transport/interop_members.cc: Raft and the transport over a log in memory. What etcd commits is
@@ -15,8 +15,7 @@ import tempfile
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "lib"))
-import cluster  # noqa: E402
+from tests.lib import cluster
 
 TOKEN = "gatehouse-test"
 

@@ -9,10 +9,7 @@ if(NOT GATEHOUSE_FUZZ)
   add_executable(wal_bench wal_bench.cc)
   target_link_libraries(wal_bench PRIVATE member_wal gatehouse_warnings)
 
-  find_package(Python3 COMPONENTS Interpreter QUIET)
-  if(Python3_FOUND)
-    add_test(NAME test_member_wal/interop
-      COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/interop_test.py $<TARGET_FILE:wal_tool>)
-    set_tests_properties(test_member_wal/interop PROPERTIES TIMEOUT 600)
-  endif()
+  add_test(NAME test_member_wal/interop
+    COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/interop_test.py $<TARGET_FILE:wal_tool>)
+  set_tests_properties(test_member_wal/interop PROPERTIES TIMEOUT 600)
 endif()

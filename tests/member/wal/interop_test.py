@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env tests/python
 """Logs of ours read and continued by etcd's own package, logs of stock etcd read by us, and back.
 
 interop_test.py WAL_TOOL. Without go, or without its module proxy, the part of etcd's package is skipped with a line.
@@ -13,10 +13,9 @@ import sys
 import tempfile
 import urllib.request
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "..", "lib"))
+from tests.lib import cluster
 
-import cluster  # noqa: E402
+HERE = os.path.dirname(os.path.abspath(__file__))
 
 
 def output(*command):
