@@ -8,7 +8,6 @@ services have five each. Every instance has its own address, and ten share a lea
 import argparse
 import base64
 import contextlib
-import http.client
 import ipaddress
 import json
 import pathlib
@@ -22,6 +21,7 @@ from typing import Any, NamedTuple
 
 from tests.bench import side_by_side
 from tests.lib import cluster, dns_message
+from tests.lib.etcd_rest import Rest
 
 SIZES = (1000, 100_000)
 MAX_RATIO = 2
@@ -60,11 +60,11 @@ class Site:
         self.large = max(990, size // 2)
         self.sent = 0
         members = ending.enter_context(cluster.EtcdCluster(1, kind=str(programs / "gatehouse-member")))
-        self.member = http.client.HTTPConnection(members.endpoints[0], timeout=30)
-        with contextlib.closing(self.member):
+        rest = Rest(members.endpoints[0])
+        with contextlib.closing(rest):
             for first in range(0, size, 10):
-                lease = self.post("/v3/lease/grant", {"TTL": 86_400})["ID"]
-                self.post("/v3/kv/txn", {"success": [self.put(i, lease) for i in range(first, first + 10)]})
+                lease = rest("/v3/lease/grant", {"TTL": 86_400})["ID"]
+                rest("/v3/kv/txn", {"success": [self.put(i, lease) for i in range(first, first + 10)]})
         port = cluster.free_port()
         self.proxy = cluster.Proxy(members.endpoints, programs / "gatehouse-proxy",
                                    flags=[f"--dns-addr=127.0.0.1:{port}", "--dns-zones=cluster.local,10.in-addr.arpa",
@@ -78,13 +78,6 @@ class Site:
         self.client.connect(("127.0.0.1", port))
         for i in range(0, size, 10):  # the proxy asks for a lease's TTL when it first needs it
             self.ask(QUERIES["PTR"], i)
-
-    def post(self, path: str, body: dict[str, Any]) -> Any:
-        self.member.request("POST", path, json.dumps(body))
-        response = self.member.getresponse()
-        if response.status != 200:
-            sys.exit(f"{path}: {response.read().decode()}")
-        return json.load(response)
 
     def put(self, i: int, lease: str) -> dict[str, Any]:
         service, canary = ("large", i >= self.large - 5) if i < self.large else (f"s{i // 5}", i % 5 == 0)

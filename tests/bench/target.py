@@ -2,14 +2,12 @@
 
 import contextlib
 import dataclasses
-import json
 import pathlib
 import tempfile
-import urllib.request
 from collections.abc import Iterator, Sequence
 
 from tests.bench import side_by_side as bench
-from tests.lib import certificates, cluster
+from tests.lib import certificates, cluster, etcd_rest
 
 
 @dataclasses.dataclass
@@ -18,9 +16,7 @@ class Target:
     tls: certificates.Certificates | None
 
     def post(self, member: cluster.Member, path: str, body: dict) -> dict:
-        context = self.tls.client_context() if self.tls else None
-        with urllib.request.urlopen(member.client_url + path, json.dumps(body).encode(), 60, context=context) as response:
-            return json.load(response)
+        return etcd_rest.post(member, path, body, tls=self.tls, timeout_s=60)
 
     def status(self, member: cluster.Member) -> dict:
         return self.post(member, "/v3/maintenance/status", {})

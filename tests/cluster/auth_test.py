@@ -11,9 +11,10 @@ import tempfile
 import threading
 
 from tests.cluster import support
-from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case, Members, Rest, b64
+from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case, Members
 from tests.lib import certificates, cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import Rest, b64
 
 ROOT = ["--user", "root:secret"]
 USER = ["--user", "u:pass"]

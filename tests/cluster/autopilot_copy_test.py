@@ -11,9 +11,9 @@ import subprocess
 from tests.cluster import support
 from tests.cluster.autopilot_support import AutopilotCase, await_log, call, put, wipe
 from tests.cluster.history_support import keys
-from tests.cluster.support import b64
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 
 ABSTAINS = "runs on a copy of its data and does not vote"
 ASSUME = "--autopilot-assume-copy"

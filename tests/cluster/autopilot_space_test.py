@@ -6,8 +6,8 @@ import shutil
 
 from tests.cluster import support
 from tests.cluster.autopilot_support import AutopilotCase, await_log, call, put
-from tests.cluster.support import b64
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 
 MIB = 1 << 20
 NOSPACE = "database space exceeded"

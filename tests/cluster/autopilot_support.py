@@ -1,29 +1,25 @@
 """What the autopilot tests share."""
 
-import http.client
 import json
 import shutil
 import subprocess
 
 from tests.cluster import support
-from tests.cluster.support import Case, b64
-from tests.lib import cluster
+from tests.cluster.support import Case
+from tests.lib import cluster, etcd_rest
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 
 CANARY = "written before the incident"
 
 
 def call(member, path, body=None, token=None):
     """The JSON of a REST call, or of a GET without `body`. Failures have a "code"."""
-    connection = http.client.HTTPConnection(member.endpoint, timeout=10)
+    method, headers = "GET" if body is None else "POST", {"Authorization": token} if token else {}
     try:
-        connection.request("GET" if body is None else "POST", path, None if body is None else json.dumps(body),
-                           {"Authorization": token} if token else {})
-        return json.loads(connection.getresponse().read())
-    except (OSError, http.client.HTTPException) as error:
+        return json.loads(etcd_rest.request(member, method, path, body, headers, timeout_s=10).data)
+    except etcd_rest.NO_RESPONSE as error:
         return {"code": 14, "message": str(error)}
-    finally:
-        connection.close()
 
 
 def put(member, key, value="v"):

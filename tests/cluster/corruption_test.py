@@ -6,8 +6,9 @@ import shutil
 from tests.cluster import support
 from tests.cluster.autopilot_support import await_log, call, without_checksums
 from tests.cluster.history_support import tool
-from tests.cluster.support import Case, b64, etcdctl
+from tests.cluster.support import Case, etcdctl
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 
 GOOD = b"what was written and acknowledged"
 EVIL = b"what some other program has done!"

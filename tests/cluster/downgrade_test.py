@@ -8,9 +8,10 @@ import unittest
 from collections.abc import Iterable
 
 from tests.cluster import support
-from tests.cluster.support import MEMBER_BINARY, Case, Members, Rest
+from tests.cluster.support import MEMBER_BINARY, Case, Members
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import Rest
 
 
 class Downgrade(Case):

@@ -16,6 +16,7 @@ from tests.cluster import support
 from tests.cluster.support import Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import Rest, b64
 
 try:
     import grpc
@@ -226,11 +227,11 @@ class Encodings(Case):
         self.assertIsInstance(change("MemberRemove", ID=learner), dict)
 
     def use_gateways(self):
-        rest = support.Rest(self.group[0])
+        rest = Rest(self.group[0])
         self.addCleanup(rest.close)
         for key in KEYS:
             self.client.put(key, "v")
-        one = {"key": support.b64("k0"), "range_end": ""}
+        one = {"key": b64("k0"), "range_end": ""}
         rest("/v3/kv/deleterange", one)
         rest("/v3/kv/txn", {"compare": [one], "success": [{"request_delete_range": one}]})
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))

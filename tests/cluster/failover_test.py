@@ -10,6 +10,7 @@ from tests.cluster import support
 from tests.cluster.support import Case, etcdctl
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import Rest
 
 
 class Failover(Case):
@@ -55,7 +56,7 @@ class Failover(Case):
         follower = next(member for member in members if member is not leader)
         leader.process.send_signal(signal.SIGTERM)
         begun = time.monotonic()
-        wait_for(lambda: support.Rest(follower)("/v3/maintenance/status", {})["raftTerm"] != str(term), "the next term")
+        wait_for(lambda: Rest(follower)("/v3/maintenance/status", {})["raftTerm"] != str(term), "the next term")
         support.put_many(follower, 1)  # not by etcdctl, whose start would count
         # An election would have taken an election timeout, and then some.
         self.assertLess(time.monotonic() - begun, 0.4)

@@ -11,6 +11,7 @@ from tests.cluster import support
 from tests.cluster.support import MEMBER_BINARY, Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import Rest, b64
 from tests.lib.go_cases import needs_go
 
 try:
@@ -98,9 +99,9 @@ class GracefulStop(Case):
             client.call(path, etcd_grpc.message(f1=name, f2=holder))
             retries.append((path, etcd_grpc.message(f1=name, f2=waiter)))
         calls = [client.channel.unary_unary(path).future(request, timeout=30) for path, request in retries]
-        rest = support.Rest(server)
+        rest = Rest(server)
         self.addCleanup(rest.close)
-        rest.connection.request("POST", "/v3/lock/lock", f'{{"name": "{support.b64("q/lock")}"}}')
+        rest.connection.request("POST", "/v3/lock/lock", f'{{"name": "{b64("q/lock")}"}}')
         wait_for(lambda: client.range("q/", "q0").count == 5, "the calls to wait")
         began = time.monotonic()
         server.process.terminate()

@@ -9,9 +9,9 @@ import time
 from tests.cluster import support
 from tests.cluster.autopilot_support import call, put, wipe
 from tests.cluster.history_support import HistoryCase, keys
-from tests.cluster.support import b64
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 
 
 class SplitCluster(HistoryCase):

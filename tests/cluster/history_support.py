@@ -7,9 +7,9 @@ import subprocess
 
 from tests.cluster import support
 from tests.cluster.autopilot_support import AutopilotCase, await_log, call, put, wipe
-from tests.cluster.support import b64
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 
 WAITING = "this member's data is from another history"
 

@@ -10,9 +10,9 @@ import subprocess
 from tests.cluster import support
 from tests.cluster.autopilot_support import await_log, call, put, wipe
 from tests.cluster.history_support import WAITING, HistoryCase, keys, tool
-from tests.cluster.support import b64
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 
 
 class Histories(HistoryCase):

@@ -12,9 +12,9 @@ import grpc
 
 from tests.cluster import support
 from tests.cluster.autopilot_support import AutopilotCase, await_log, call, put
-from tests.cluster.support import b64
 from tests.lib import cluster, etcd_grpc
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 from tests.lib.go_cases import needs_go
 
 PAGE = 4096

@@ -9,8 +9,9 @@ import subprocess
 import sys
 
 from tests.cluster import support
-from tests.cluster.support import Case, Rest, b64, etcdctl
+from tests.cluster.support import Case, etcdctl
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import Rest, b64
 
 
 def slow_log(member):

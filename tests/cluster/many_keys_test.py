@@ -2,7 +2,8 @@
 """Requests about so many keys that members carry them out on another thread say what they always said."""
 
 from tests.cluster import support
-from tests.cluster.support import Case, Rest, b64
+from tests.cluster.support import Case
+from tests.lib.etcd_rest import Rest, b64
 
 KEYS = 10_500  # more than apply::kManyKeys
 IN_ONE = 125

@@ -7,6 +7,7 @@ from tests.cluster import support
 from tests.cluster.support import Case, etcdctl
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import Rest
 
 
 class Membership(Case):
@@ -28,7 +29,7 @@ class Membership(Case):
     def test_changes_in_quick_succession(self):
         members = self.members(3)
         learner = members.add("m3", "--learner")
-        follower, leader = support.Rest(members.followers()[0]), support.Rest(members.leader())
+        follower, leader = Rest(members.followers()[0]), Rest(members.leader())
         urls = [f"http://127.0.0.1:{cluster.free_port()}" for _ in range(2)]
         for turn, rest in enumerate([follower, follower, leader] * 60):
             answer = rest("/v3/cluster/member/update", {"ID": str(int(learner.id, 16)), "peerURLs": [urls[turn % 2]]})

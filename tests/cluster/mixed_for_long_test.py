@@ -10,7 +10,6 @@ seed, which is printed, leads to the same faults again, at about the same time.
 """
 
 import argparse
-import base64
 import collections
 import contextlib
 import itertools
@@ -26,6 +25,7 @@ import time
 from collections.abc import Callable, Iterable
 
 from tests.lib import cluster, member_rows, network
+from tests.lib.etcd_rest import b64
 
 ARRANGEMENTS = (
     (cluster.ETCD_37, cluster.ETCD_37, cluster.OURS),
@@ -40,10 +40,6 @@ COMPARE_EVERY_S = 10.0
 HEAL_TIMEOUT_S = 60.0
 CALL_TIMEOUT_S = 10.0
 ROOT = {"name": "root", "password": "secret"}
-
-
-def b64(text: str) -> str:
-    return base64.b64encode(text.encode()).decode()
 
 
 class Mixed:

@@ -7,6 +7,7 @@ from tests.cluster import support
 from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case, Members
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import Rest
 
 
 class Mixed(Case):
@@ -34,7 +35,7 @@ class Mixed(Case):
             proxy = cluster.Proxy([member.endpoint for member in behind], directory=members.directory)
             self.keep(proxy.start())
             ports.append(proxy.port)
-        ids = {f"{int(each['ID']):x}" for each in support.Rest(members[0])("/v3/cluster/member/list", {})["members"]}
+        ids = {f"{int(each['ID']):x}" for each in Rest(members[0])("/v3/cluster/member/list", {})["members"]}
 
         def shown(port):
             status, body = cluster.http_get(port, "/ui/members")[:2]

@@ -11,9 +11,10 @@ import subprocess
 import time
 
 from tests.cluster import support
-from tests.cluster.support import Case, b64
+from tests.cluster.support import Case
 from tests.lib import certificates, cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import Rest, b64
 
 DEFAULT_TIMEOUTS = ["--heartbeat-interval=100", "--election-timeout=1000"]
 FEW_DESCRIPTORS = ["prlimit", "--nofile=512", "--"]
@@ -48,7 +49,7 @@ class Overload(Case):
         for member in members.all:
             member.argv[:0] = FEW_DESCRIPTORS
         members.start()
-        rest = support.Rest(members[0])
+        rest = Rest(members[0])
         rest("/v3/maintenance/status", {})
         for member in members.all:
             self.flood(member)
@@ -78,7 +79,7 @@ class Overload(Case):
         term = members.status(leader)["raftTerm"]
 
         def size_of_list(_):
-            connection = support.Rest(leader).connection
+            connection = Rest(leader).connection
             connection.timeout = 120
             connection.request("POST", "/v3/kv/range", f'{{"key":"{b64("k")}","range_end":"{b64("l")}"}}')
             answer = connection.getresponse()
@@ -122,7 +123,7 @@ class Overload(Case):
         subprocess.run(["h2load", "-n50000", "-m200", "-d", body, f"{member.client_url}/v3/lease/grant"], check=True,
                        stdout=subprocess.DEVNULL, timeout=120)
         self.assertEqual(self.metric(member, "etcd_debugging_lease_granted_total"), 50_000)
-        rest = support.Rest(member)
+        rest = Rest(member)
         rest("/v3/kv/put", {"key": b64("last"), "lease": rest("/v3/lease/grant", {"TTL": 3})["ID"]})
         wait_for(lambda: "kvs" not in rest("/v3/kv/range", {"key": b64("last")}), "the lease to expire", 15)
 

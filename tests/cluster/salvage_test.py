@@ -9,8 +9,8 @@ from collections.abc import Callable
 from tests.cluster import support
 from tests.cluster.autopilot_support import AutopilotCase, without_checksums
 from tests.cluster.integrity_test import DATA, PAGE, damage, fill, get, overwrite, tool, write
-from tests.cluster.support import b64
 from tests.lib import cluster
+from tests.lib.etcd_rest import b64
 
 DB = "member/snap/db"
 WAL = "member/wal/0000000000000000-0000000000000000.wal"

@@ -9,6 +9,7 @@ writes go on. Without --all some are drawn by a seed, which is printed, until th
 """
 
 import argparse
+import http.client
 import itertools
 import math
 import random
@@ -20,9 +21,10 @@ import time
 import unittest
 
 from tests.cluster import support
-from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case, b64, etcdctl, without_first_start
+from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case, etcdctl, without_first_start
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import Rest, b64
 
 STOPS = ("term", "kill", "term_twice", "kill_twice")
 STARTS = ("same_flags", "no_initial_flags", "other_urls")
@@ -45,10 +47,10 @@ class Writes(threading.Thread):
             number += 1
             try:
                 if rest is None:
-                    rest = support.Rest(random.choice(self.members.running()))
+                    rest = Rest(random.choice(self.members.running()))
                 rest("/v3/kv/put", {"key": b64(f"w{number:06}"), "value": b64(str(number))})
                 self.acknowledged.append(f"w{number:06}")
-            except (OSError, AssertionError, ValueError, IndexError, support.http.client.HTTPException):
+            except (OSError, AssertionError, ValueError, IndexError, http.client.HTTPException):
                 rest = None
 
     def finish(self):
@@ -272,7 +274,7 @@ class Stops(Case):
 
     def lease_expiry(self, stop):
         members = self.begin(3)
-        rest = support.Rest(members[0])
+        rest = Rest(members[0])
         kept = rest("/v3/lease/grant", {"TTL": "600"})["ID"]
         rest("/v3/kv/put", {"key": b64("kept"), "value": b64("1"), "lease": kept})
         for i in range(200):

@@ -3,8 +3,6 @@
 Each test program takes --member PROGRAM and then what unittest takes (-v, a test's name).
 """
 
-import base64
-import http.client
 import json
 import os
 import pathlib
@@ -17,6 +15,7 @@ import unittest
 
 from tests.lib import cluster, go_cases
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import Rest, b64
 
 MEMBER = cluster.OURS
 CALL_TIMEOUT_S = 30.0
@@ -51,28 +50,6 @@ def etcdctl(member, *argv, timeout_s=CALL_TIMEOUT_S):
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=timeout_s,
                           env=environment, text=True)
     return done.returncode, done.stdout.strip(), done.stderr.strip()
-
-
-class Rest:
-    """Calls over REST on one connection: `rest("/v3/kv/put", {...})` is the answer's JSON, b64() makes bytes of text."""
-
-    def __init__(self, member, token=None):
-        self.connection = http.client.HTTPConnection(member.endpoint, timeout=CALL_TIMEOUT_S)
-        self.headers = {"Authorization": token} if token else {}
-
-    def __call__(self, path, body):
-        self.connection.request("POST", path, json.dumps(body), self.headers)
-        answer = self.connection.getresponse()
-        text = answer.read()
-        assert answer.status == 200, (path, answer.status, text)
-        return json.loads(text)
-
-    def close(self):
-        self.connection.close()
-
-
-def b64(text):
-    return base64.b64encode(text.encode()).decode()
 
 
 def put_many(member, count, prefix="k", size=100):

@@ -13,7 +13,7 @@ import sys
 
 from tests.compatibility import accepted, differences, recording, support
 from tests.compatibility.deployment import Deployment, deployed, port_of, scrape
-from tests.lib import cluster
+from tests.lib import cluster, etcd_rest
 
 try:
     import grpc
@@ -92,9 +92,8 @@ def find_requests(programs: support.Programs) -> list[tuple[str, str, str]]:
 
 
 def log_in(servers: Deployment, user: str) -> str:
-    with contextlib.closing(http.client.HTTPConnection(servers.endpoints[0], timeout=TIMEOUT_S)) as connection:
-        connection.request("POST", "/v3/auth/authenticate", json.dumps({"name": user, "password": "secret"}))
-        return json.load(connection.getresponse())["token"]
+    login = {"name": user, "password": "secret"}
+    return etcd_rest.post(servers.endpoints[0], "/v3/auth/authenticate", login, timeout_s=TIMEOUT_S)["token"]
 
 
 def answers(programs: support.Programs, requests: list[tuple[str, str, str]]) -> dict[str, str]:

@@ -1,6 +1,5 @@
 """What a session by curl and WebSocket is made of: requests, streams, and what is compared of their answers."""
 
-import base64
 import json
 import re
 import subprocess
@@ -16,10 +15,6 @@ COMPARED_HEADERS = ("content-type", "grpc-metadata-content-type", "allow", "acce
 # off, and has no answer.
 CURL_HTTP2_STREAM = 92
 EARLY_ANSWER_TRIES = 10
-
-
-def b64(text):
-    return base64.b64encode(text.encode()).decode()
 
 
 class Rest:

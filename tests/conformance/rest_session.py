@@ -9,10 +9,11 @@ import hashlib
 import json
 import re
 
-from tests.conformance.rest_client import Rest, Socket, ask_once, b64
+from tests.conformance.rest_client import Rest, Socket, ask_once
 from tests.conformance.target import flatten_events
 from tests.conformance.transcript import ABSENT, Allowed
 from tests.lib import websocket
+from tests.lib.etcd_rest import b64
 
 
 def results(messages):

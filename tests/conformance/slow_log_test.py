@@ -11,9 +11,8 @@ import json
 import pathlib
 import sys
 import tempfile
-import urllib.request
 
-from tests.lib import cluster
+from tests.lib import cluster, etcd_rest
 
 KEYS = 9000  # deleting so many takes milliseconds
 VALUE = "v" * 700
@@ -32,9 +31,7 @@ def text(value):
 
 
 def post(member, path, body):
-    request = urllib.request.Request(f"http://{member.endpoint}{path}", json.dumps(body).encode(), method="POST")
-    with urllib.request.urlopen(request, timeout=60) as response:
-        return json.loads(response.read())
+    return etcd_rest.post(member, path, body, timeout_s=60)
 
 
 def lines(member, message):

@@ -19,7 +19,7 @@ import tempfile
 from collections.abc import Iterator
 from typing import Any
 
-from tests.lib import cluster
+from tests.lib import cluster, etcd_rest
 from tests.lib.v2_client import Client
 
 TABLES = pathlib.Path(__file__).resolve().parent / "v2_keys"
@@ -210,11 +210,7 @@ def check_paths(client: Client, size: int, ours: bool) -> list[str]:
 
 
 def ask_v3(client: Client, path: str, request: dict[str, Any]) -> dict[str, Any]:
-    connection = http.client.HTTPConnection(client.endpoint, timeout=30)
-    with contextlib.closing(connection):
-        connection.request("POST", f"/v3/{path}?encoding=text", json.dumps(request))
-        answer: dict[str, Any] = json.loads(connection.getresponse().read())
-        return answer
+    return json.loads(etcd_rest.request(client, "POST", f"/v3/{path}?encoding=text", request, timeout_s=30).data)
 
 
 def check_shared_store(client: Client) -> list[str]:

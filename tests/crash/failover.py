@@ -12,7 +12,6 @@ median of the first is more than FACTOR election timeouts. Kinds take turns, so 
 
 import argparse
 import contextlib
-import http.client
 import json
 import os
 import statistics
@@ -20,7 +19,7 @@ import sys
 import threading
 import time
 
-from tests.lib import cluster
+from tests.lib import cluster, etcd_rest
 
 PUT = json.dumps({"key": "ZmFpbG92ZXI=", "value": "eA=="})
 DEADLINE_S = 0.1
@@ -28,15 +27,10 @@ DEADLINE_S = 0.1
 
 def post(member, path, body, timeout_s):
     """The status of a POST, and its body; None when there is no answer in time."""
-    port = int(member.endpoint.rpartition(":")[2])
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout_s)
-    with contextlib.closing(connection):
-        try:
-            connection.request("POST", path, body)
-            answer = connection.getresponse()
-            return answer.status, json.loads(answer.read())
-        except (OSError, http.client.HTTPException, ValueError):
-            return None
+    try:
+        return etcd_rest.try_post(member, path, body, timeout_s)
+    except (*etcd_rest.NO_RESPONSE, ValueError):
+        return None
 
 
 def leader_of(members):

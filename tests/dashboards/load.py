@@ -1,30 +1,20 @@
 """A little of everything that members and proxies count, again and again until it is told to stop."""
 
-import base64
 import http.client
 import json
 import subprocess
 import threading
 
 from tests.dashboards import support
-from tests.lib import cluster, dns_message
+from tests.lib import cluster, dns_message, etcd_rest
+from tests.lib.etcd_rest import b64
 
 PAUSE_S = 0.1  # between turns, which leaves CPU for Prometheus and for other tests
 
 
-def b64(text):
-    return base64.b64encode(text.encode()).decode()
-
-
 def post(port, path, body, timeout_s=10.0):
     """(status, decoded JSON) of a POST to the REST gateway."""
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout_s)
-    try:
-        connection.request("POST", path, json.dumps(body), {"content-type": "application/json"})
-        answer = connection.getresponse()
-        return answer.status, json.loads(answer.read())
-    finally:
-        connection.close()
+    return etcd_rest.try_post(port, path, body, timeout_s)
 
 
 class Load:

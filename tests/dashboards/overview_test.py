@@ -12,9 +12,10 @@ from collections.abc import Iterable
 
 from tests.dashboards import grafana, load, support
 from tests.lib import certificates, cluster
+from tests.lib.etcd_rest import b64
 
 GREEN = "green"
-KEY, VALUE = load.b64("key"), "a value that the test damages"
+KEY, VALUE = b64("key"), "a value that the test damages"
 
 
 def port(member: cluster.Member) -> int:
@@ -180,7 +181,7 @@ class Overview(unittest.TestCase):
         self.expect("Certificates", "TLS reload failed", "etcd-secure")
 
     def test_damaged_database(self) -> None:
-        load.post(port(self.single), "/v3/kv/put", {"key": KEY, "value": load.b64(VALUE)})
+        load.post(port(self.single), "/v3/kv/put", {"key": KEY, "value": b64(VALUE)})
         self.expect("Backup", GREEN, "single")
         self.expect("Cluster health", GREEN, "single")
         with open(self.single.data_dir / "member/snap/db", "r+b") as file:

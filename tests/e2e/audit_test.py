@@ -8,10 +8,10 @@ import signal
 
 from tests.e2e import support
 from tests.e2e.auth_support import PASSWORD, RpcError, basic, fetch
-from tests.e2e.support import b64
 from tests.e2e.usage_support import UsageCase, tool
 from tests.lib import certificates, cluster, websocket
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 
 VALUE = "confidential"
 DROPPED = "gatehouse_audit_dropped_lines_total"

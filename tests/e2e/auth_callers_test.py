@@ -6,9 +6,9 @@ import re
 
 from tests.e2e import support
 from tests.e2e.auth_support import AuthCase, Code, RpcError, basic, etcd_grpc, fetch, grpc
-from tests.e2e.support import b64
 from tests.lib import certificates, cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 from tests.lib.go_cases import needs_go
 
 KEY = {"key": b64("/v2/k")}

@@ -13,9 +13,9 @@ import time
 
 from tests.e2e import support
 from tests.e2e.auth_support import PASSWORD, AuthCase, RpcError, basic, etcd_grpc, fetch
-from tests.e2e.support import b64
 from tests.lib import cluster, dns_message
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 from tests.lib.relay import Relay
 
 CTL = os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl")

@@ -5,9 +5,9 @@ import time
 
 from tests.e2e import support
 from tests.e2e.auth_support import PASSWORD, AuthCase, Code, RpcError, etcd_grpc
-from tests.e2e.support import b64
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 from tests.lib.go_cases import needs_go
 from tests.lib.relay import Relay
 

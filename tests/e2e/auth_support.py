@@ -1,14 +1,12 @@
 """Shared by the tests of access control: a cluster with users, and HTTP requests with any kind of credentials."""
 
-import contextlib
-import http.client
 import json
 import sys
 
 from tests.e2e import support
-from tests.e2e.support import b64
-from tests.lib import cluster
+from tests.lib import cluster, etcd_rest
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 
 try:
     import grpc
@@ -28,14 +26,9 @@ def basic(user, password=PASSWORD):
 
 def fetch(endpoint, path, headers=None, body=None, method=None, certificate=None):
     """(status, text) of one request; over TLS if there is a certificate."""
-    if certificate:
-        connection = http.client.HTTPSConnection(endpoint, context=certificate.client_context(), timeout=20)
-    else:
-        connection = http.client.HTTPConnection(endpoint, timeout=20)
-    with contextlib.closing(connection):
-        connection.request(method or ("GET" if body is None else "POST"), path, None if body is None else json.dumps(body), headers or {})
-        answer = connection.getresponse()
-        return answer.status, answer.read().decode()
+    response = etcd_rest.request(endpoint, method or ("GET" if body is None else "POST"), path,
+                                 None if body is None else json.dumps(body), headers, tls=certificate)
+    return response.status, response.data.decode()
 
 
 class Users:

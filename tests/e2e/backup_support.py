@@ -6,9 +6,9 @@ import pathlib
 import shutil
 
 from tests.e2e import support
-from tests.e2e.support import b64
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, try_post
 
 BUMP = 1_000_000_000
 
@@ -22,7 +22,7 @@ def port(member):
 
 
 def call(member, path, **body):
-    status, answer = support.rest(port(member), "/v3/" + path, body)
+    status, answer = try_post(member, "/v3/" + path, body)
     assert status == 200, answer
     return answer
 

@@ -14,6 +14,7 @@ import unittest
 from tests.e2e import h2, support
 from tests.e2e.support import Case
 from tests.lib import cluster
+from tests.lib.etcd_rest import b64
 
 MIB = 1024 * 1024
 
@@ -62,7 +63,7 @@ class BadInput(Case):
     # -- one byte at a time
 
     def test_http1_one_byte_at_a_time(self):
-        body = json.dumps({"key": support.b64("alive")}).encode()
+        body = json.dumps({"key": b64("alive")}).encode()
         request = (b"POST /v3/kv/range HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: %d\r\n\r\n" % len(body)) + body
         sock = self.connect()
         for byte in request:

@@ -8,9 +8,9 @@ import time
 
 from tests.e2e import support
 from tests.e2e.auth_support import PASSWORD, AuthCase, Code, RpcError, fetch
-from tests.e2e.support import b64
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 from tests.lib.go_cases import needs_go
 
 REVOCATION_S = 1.0

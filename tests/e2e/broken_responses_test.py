@@ -16,10 +16,10 @@ import time
 from tests.e2e import h2, support
 from tests.e2e.auth_support import AuthCase
 from tests.e2e.large_responses_test import LIST, LIST_IN_TXN, MB, PROXIES, REST_LIST, metric, pairs, port_of
-from tests.e2e.support import b64
 from tests.lib import certificates, cluster
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_grpc import DELETE, RANGE, TXN, Answer, message
+from tests.lib.etcd_rest import b64, try_post
 
 DATA = [(b"/k/%02d" % i, random.Random(i).randbytes(MB)) for i in range(12)]
 BROKEN = (http.client.IncompleteRead, ConnectionError)
@@ -151,7 +151,7 @@ class Relayed(BrokenCase):
 
     def test_a_range_continues_with_the_credentials_of_its_client(self):
         users = self.users("--response-stall-timeout=1s")
-        token = support.rest(port_of(users.member), "/v3/auth/authenticate", {"name": "root", "password": "secret"})[1]["token"]
+        token = try_post(port_of(users.member), "/v3/auth/authenticate", {"name": "root", "password": "secret"})[1]["token"]
         client = self.client(users.member.endpoint, {"token": token})
         for key, value in DATA:
             client.put(key, value)

@@ -9,9 +9,10 @@ import json
 import subprocess
 
 from tests.e2e import support
-from tests.e2e.support import Case, b64, etcdctl
+from tests.e2e.support import Case, etcdctl
 from tests.lib import certificates, cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, try_post
 from tests.lib.go_cases import needs_go
 
 FLAGS = ("--bcrypt-cost=4", "--unsafe-no-fsync")
@@ -30,7 +31,7 @@ class CertificateUsers(Case):
 
     def lock(self, member):
         def post(path, **body):
-            status, answer = support.rest(int(member.rpartition(":")[2]), f"/v3/{path}", body)
+            status, answer = try_post(int(member.rpartition(":")[2]), f"/v3/{path}", body)
             self.assertEqual(status, 200, answer)
         for key in ("a", "z"):
             post("kv/put", key=b64(key), value=b64(f"value of {key}"))

@@ -13,10 +13,10 @@ import time
 
 from tests.e2e import support
 from tests.e2e.auth_support import AuthCase, Code, etcd_grpc, fetch, grpc
-from tests.e2e.support import b64
 from tests.lib import certificates, cluster
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_grpc import fields, message, one
+from tests.lib.etcd_rest import b64
 from tests.lib.go_cases import needs_go
 
 LOCK, CAMPAIGN, OBSERVE = "/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign", "/v3electionpb.Election/Observe"

@@ -6,8 +6,8 @@ import shutil
 
 from tests.e2e import backup_support, support
 from tests.e2e.backup_support import call, program, put, put_all, values, wait_for_backup
-from tests.e2e.support import b64
 from tests.lib import cluster, go_cases
+from tests.lib.etcd_rest import b64
 
 
 class Changes(backup_support.Case):

@@ -20,6 +20,7 @@ from tests.e2e import support
 from tests.e2e.support import Case
 from tests.lib import certificates, cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import try_post
 
 INSIDE = "GATEHOUSE_E2E_INSIDE"
 SKIPPED = 77  # the exit code that CMakeLists.txt tells CTest of
@@ -194,7 +195,7 @@ class Members(Case):
         self.assertEqual(support.get(self.ports[2][0], "srv")[0], 200)
 
         def names():
-            status, answer = support.rest(self.ports[1][0], "/v3/cluster/member/list", {})
+            status, answer = try_post(self.ports[1][0], "/v3/cluster/member/list", {})
             return status == 200 and sorted(each.get("name", "") for each in answer["members"]) == ["m0", "m1", "m2"]
         wait_for(names, "the members to have told their names")
 
@@ -263,7 +264,7 @@ class Spellings(Case):
     def check_join(self, added, advertised, *flags):
         first = self.enterContext(cluster.EtcdCluster(1, self.scratch(), flags, kind=cluster.OURS)).members[0]
         port = int(first.endpoint.rpartition(":")[2])
-        self.assertEqual(support.rest(port, "/v3/cluster/member/add", {"peerURLs": [added]})[0], 200)
+        self.assertEqual(try_post(port, "/v3/cluster/member/add", {"peerURLs": [added]})[0], 200)
         self.check_start(advertised,
                          f"--initial-cluster=first={first.peer_url.replace('127.0.0.1', 'localhost')},late={advertised}",
                          "--initial-cluster-state=existing", *flags)

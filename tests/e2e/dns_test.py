@@ -9,10 +9,11 @@ import socket
 import time
 
 from tests.e2e import support
-from tests.e2e.support import Case, b64, rest
+from tests.e2e.support import Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
 from tests.lib.dns_message import ask, question
+from tests.lib.etcd_rest import b64, try_post
 
 QUERY = os.environ.get("GATEHOUSE_DNS_QUERY", cluster.ROOT / "build/release/tests/dns_query")
 NOERROR, SERVFAIL, REFUSED = 0, 2, 5
@@ -34,7 +35,7 @@ class Dns(Case):
     def setUp(self):
         super().setUp()
         self.member = port_of(self.members.endpoints[0])
-        rest(self.member, "/v3/kv/deleterange", {"key": b64("\0"), "range_end": b64("\0")})
+        try_post(self.member, "/v3/kv/deleterange", {"key": b64("\0"), "range_end": b64("\0")})
 
     def serving(self, *flags):
         """A proxy that answers DNS at self.server."""
@@ -46,12 +47,12 @@ class Dns(Case):
     def register(self, name, at=None, lease=0, **service):
         """As a service does, at a member or another port."""
         key = "/skydns/" + "/".join(reversed(name.split(".")))
-        status, answer = rest(at or self.member, "/v3/kv/put",
-                              {"key": b64(key), "value": b64(json.dumps(service)), "lease": str(lease)})
+        status, answer = try_post(at or self.member, "/v3/kv/put",
+                                  {"key": b64(key), "value": b64(json.dumps(service)), "lease": str(lease)})
         self.assertEqual(status, 200, answer)
 
     def grant(self, ttl_s):
-        status, answer = rest(self.member, "/v3/lease/grant", {"TTL": str(ttl_s)})
+        status, answer = try_post(self.member, "/v3/lease/grant", {"TTL": str(ttl_s)})
         self.assertEqual(status, 200, answer)
         return answer["ID"]
 
@@ -132,7 +133,7 @@ class Dns(Case):
             puts = [{"request_put": {"key": b64(f"/skydns/local/cluster/db/x{i:05}"),
                                      "value": b64(f'{{"host":"10.0.{i // 250}.{i % 250}"}}')}}
                     for i in range(first, first + 100)]
-            self.assertEqual(rest(self.member, "/v3/kv/txn", {"success": puts})[0], 200)
+            self.assertEqual(try_post(self.member, "/v3/kv/txn", {"success": puts})[0], 200)
 
     def test_every_instance_of_a_large_service_is_found(self):
         self.serving("--dns-zones=cluster.local,10.in-addr.arpa")

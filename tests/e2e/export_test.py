@@ -9,8 +9,8 @@ import subprocess
 
 from tests.e2e import backup_support, support
 from tests.e2e.backup_support import call, pairs, program, put, put_all, values, wait_for_backup
-from tests.e2e.support import b64
 from tests.lib import cluster, go_cases
+from tests.lib.etcd_rest import b64
 
 CONTROL = "[\x00-\x09\x0b-\x1f\x7f-\x9f]"
 

@@ -6,11 +6,13 @@ import collections
 import http.client
 import json
 import threading
+import unittest
 
 from tests.e2e import support
 from tests.e2e.support import Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, try_post
 
 UNAVAILABLE = 14
 HANG_S = 12.0  # what a client would call a hang; far beyond what an election takes
@@ -18,7 +20,7 @@ HANG_S = 12.0  # what a client would call a hang; far beyond what an election ta
 
 def setUpModule():
     Faults.etcd = cluster.EtcdCluster(3, support.WORK / "etcd").start()
-    support.unittest.addModuleCleanup(Faults.etcd.stop)
+    unittest.addModuleCleanup(Faults.etcd.stop)
 
 
 class Load(threading.Thread):
@@ -84,7 +86,7 @@ class Faults(Case):
         def look():
             states = {}
             for member in self.etcd.members:
-                _, states[member.name] = support.rest(self.port_of(member), "/v3/maintenance/status")
+                _, states[member.name] = try_post(self.port_of(member), "/v3/maintenance/status")
             leaders = [m for m in self.etcd.members if states[m.name]["leader"] == states[m.name]["header"]["member_id"]]
             return leaders
         leader = wait_for(look, "a leader")[0]
@@ -153,7 +155,7 @@ class Faults(Case):
         connection = http.client.HTTPConnection("127.0.0.1", proxy.port, timeout=HANG_S)
         self.addCleanup(connection.close)
         connection.request("POST", "/v3/watch", json.dumps(
-            {"create_request": {"key": support.b64(key), "start_revision": str(revision)}}))
+            {"create_request": {"key": b64(key), "start_revision": str(revision)}}))
         answer, values = connection.getresponse(), []
         while len(values) < count:
             for event in json.loads(answer.readline())["result"].get("events", []):
@@ -177,7 +179,7 @@ class Faults(Case):
             self.assertEqual(support.put(proxy.port, f"watch-{i}", "after", HANG_S)[0], 200)
         for i, watch in enumerate(watches):
             got = watch.read()  # a hang would be a TimeoutError
-            self.assertEqual(got["result"]["events"][0]["kv"]["key"], support.b64(f"watch-{i}"))
+            self.assertEqual(got["result"]["events"][0]["kv"]["key"], b64(f"watch-{i}"))
         with self.subTest("a new watch finds a member that lives"):
             for _ in range(4):
                 again = support.RestWatch(proxy.port, "again", timeout_s=HANG_S)
@@ -269,7 +271,7 @@ class Faults(Case):
         ports = [cluster.free_port() for _ in range(3)]
         url = f"http://127.0.0.1:{ports[1]}"
         peers = ",".join(f"{m.name}={m.peer_url}" for m in self.etcd.members) + f",m3={url}"
-        wait_for(lambda: support.rest(self.port_of(first), "/v3/cluster/member/add", {"peerURLs": [url]})[0] == 200,
+        wait_for(lambda: try_post(self.port_of(first), "/v3/cluster/member/add", {"peerURLs": [url]})[0] == 200,
                  "the member to be added", 15)
         fourth = cluster.Member(self.etcd.binary, "m3", ports, peers, first.directory, ["--initial-cluster-state", "existing"],
                                 None)
@@ -283,9 +285,9 @@ class Faults(Case):
             return support.total(support.metrics(proxy.port), "gatehouse_proxy_upstream_requests_total",
                                  endpoint=fourth.client_url)
         wait_for(used, "a call to the new member", 10)
-        _, listed = support.rest(self.port_of(first), "/v3/cluster/member/list")
+        _, listed = try_post(self.port_of(first), "/v3/cluster/member/list")
         gone = next(m["ID"] for m in listed["members"] if m.get("name") == "m3")
-        wait_for(lambda: support.rest(self.port_of(first), "/v3/cluster/member/remove", {"ID": gone})[0] == 200,
+        wait_for(lambda: try_post(self.port_of(first), "/v3/cluster/member/remove", {"ID": gone})[0] == 200,
                  "the member to be removed", 15)
         wait_for(lambda: fourth.client_url not in known(), "the member to be forgotten", 10)
         for _ in range(10):

@@ -2,15 +2,18 @@
 """Members that freeze or vanish while streams are on them: the proxy's streams go on elsewhere, within the time in which
 its calls do, and tell each event once.    frozen_members_test.py [--proxy PROGRAM] [TEST]"""
 
+import base64
+import http.client
 import itertools
 import sys
 import threading
 import time
 
 from tests.e2e import support
-from tests.e2e.support import Case, b64
+from tests.e2e.support import Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, try_post
 from tests.lib.relay import Relay
 
 try:
@@ -33,7 +36,7 @@ def port_of(endpoint):
 
 
 def leads(member):
-    _, status = support.rest(port_of(member.endpoint), "/v3/maintenance/status", {}, PATIENCE_S)
+    _, status = try_post(port_of(member.endpoint), "/v3/maintenance/status", {}, PATIENCE_S)
     return status.get("leader") == status["header"]["member_id"]
 
 
@@ -46,8 +49,8 @@ def write_once(endpoints, key):
     def write():
         for endpoint in endpoints:
             try:
-                status, answer = support.rest(port_of(endpoint), "/v3/kv/txn", body, 1.0)
-            except (OSError, ValueError, support.http.client.HTTPException):
+                status, answer = try_post(port_of(endpoint), "/v3/kv/txn", body, 1.0)
+            except (OSError, ValueError, http.client.HTTPException):
                 continue
             if status == 200:
                 return answer
@@ -91,7 +94,7 @@ def of_rest(name, endpoint):
         if line is None or "error" in line:
             return None
         events = line["result"].get("events", [])
-        return [support.base64.b64decode(event["kv"]["key"]) for event in events]
+        return [base64.b64decode(event["kv"]["key"]) for event in events]
     return Told(name, read)
 
 
@@ -196,7 +199,7 @@ class Streams:
             def proclaim(member=member, body=body):
                 for endpoint in self.others(member):
                     try:
-                        if support.rest(port_of(endpoint), "/v3/election/proclaim", body, 5.0)[0] == 200:
+                        if try_post(port_of(endpoint), "/v3/election/proclaim", body, 5.0)[0] == 200:
                             return True
                     except OSError:
                         pass

@@ -8,6 +8,7 @@ from tests.e2e import support
 from tests.e2e.support import Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, try_post
 
 PUTS = 1000
 
@@ -32,7 +33,7 @@ class Goaway(Case):
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
             answers = list(pool.map(lambda _: support.put(proxy.port, "key", "value"), range(PUTS)))
         self.assertEqual([answer for status, answer in answers if status != 200], [])
-        _, answer = support.rest(proxy.port, "/v3/kv/range", {"key": support.b64("key")})
+        _, answer = try_post(proxy.port, "/v3/kv/range", {"key": b64("key")})
         self.assertEqual(int(answer["kvs"][0]["version"]), PUTS)
 
 

@@ -7,9 +7,10 @@ import json
 import socket
 
 from tests.e2e import support
-from tests.e2e.support import Case, b64
+from tests.e2e.support import Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, try_post
 
 CLOSE_WAIT = "08"  # of /proc/net/tcp
 
@@ -42,11 +43,11 @@ class GoneClients(Case):
         return {"member": int(endpoints[0].rpartition(":")[2]), "mirror": proxies[0].port, "proxy": proxies[1].port}
 
     def lease(self, port):
-        return support.rest(port, "/v3/lease/grant", {"TTL": 600})[1]["ID"]
+        return try_post(port, "/v3/lease/grant", {"TTL": 600})[1]["ID"]
 
     def queue(self, port, name):
         """The leases of those who hold or wait."""
-        _, answer = support.rest(port, "/v3/kv/range", {"key": b64(name + "/"), "range_end": b64(name + "0")})
+        _, answer = try_post(port, "/v3/kv/range", {"key": b64(name + "/"), "range_end": b64(name + "0")})
         return sorted(pair["lease"] for pair in answer.get("kvs", []))
 
     def test_who_gives_up_a_place_does_not_keep_it(self):
@@ -55,7 +56,7 @@ class GoneClients(Case):
                 with self.subTest(server=server, path=path):
                     name = f"{server}{path}"
                     holder, gone = self.lease(port), self.lease(port)
-                    status, _ = support.rest(port, path, {"name": b64(name), "lease": holder, **fields})
+                    status, _ = try_post(port, path, {"name": b64(name), "lease": holder, **fields})
                     self.assertEqual(status, 200)
                     with contextlib.closing(begin(port, path, {"name": b64(name), "lease": gone, **fields})):
                         wait_for(lambda port=port, name=name: len(self.queue(port, name)) == 2, "the second to wait")

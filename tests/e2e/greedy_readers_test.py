@@ -17,6 +17,7 @@ from tests.e2e.large_responses_test import LIST, LIST_IN_TXN, MB, RANGE_STREAM, 
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_grpc import RANGE, TXN, Answer, Kv, fields, message, one
+from tests.lib.etcd_rest import try_post
 
 SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot"
 WATCH = "/etcdserverpb.Watch/Watch"
@@ -57,7 +58,7 @@ class GreedyReaders(AuthCase):
         return members
 
     def compact(self, member, revision):
-        self.assertEqual(support.rest(port_of(member), "/v3/kv/compaction", {"revision": revision, "physical": True})[0], 200)
+        self.assertEqual(try_post(port_of(member), "/v3/kv/compaction", {"revision": revision, "physical": True})[0], 200)
 
     def assert_pairs(self, records, expected):
         self.assertTrue(pairs(map(Kv, records)) == expected, "the pairs differ")  # too large for a diff
@@ -142,7 +143,7 @@ class GreedyReaders(AuthCase):
     def test_paused_snapshots_hold_no_threads(self):
         member, = self.start_members([MB] * 8)
         calls = [PausedCall(self, member, SNAPSHOT, b"") for _ in range(24)]
-        self.assertEqual(support.rest(port_of(member), "/v3/maintenance/defragment")[0], 200)
+        self.assertEqual(try_post(port_of(member), "/v3/maintenance/defragment")[0], 200)
         *blobs, digest = [one(piece, 3) for piece in messages_of(calls[0])]
         self.assertEqual(hashlib.sha256(b"".join(blobs)).digest(), digest)
 

@@ -14,6 +14,7 @@ from tests.e2e import support
 from tests.e2e.support import Case, curl, etcdctl
 from tests.lib import certificates, cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import try_post
 from tests.lib.go_cases import needs_go
 
 
@@ -92,7 +93,7 @@ class InPlace(Case):
             self.wait_ready(*members)
             self.assertEqual(support.put(members[0].port, "found", "1")[0], 200)
             self.assertEqual(support.get(members[-1].port, "found")[0], 200)
-            _, listed = support.rest(members[0].port, "/v3/cluster/member/list")
+            _, listed = try_post(members[0].port, "/v3/cluster/member/list")
             self.assertEqual(len(listed["members"]), len(kinds))
             late = self.discovers(cluster.OURS, 9, len(kinds), endpoint, "blue")
             self.assertEqual(late.process.wait(30), 1)

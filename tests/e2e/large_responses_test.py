@@ -15,10 +15,10 @@ import grpc
 
 from tests.e2e import h2, support
 from tests.e2e.auth_support import PASSWORD, AuthCase, basic
-from tests.e2e.support import b64
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_grpc import DELETE, RANGE, TXN, Answer, Kv, fields, message, one
+from tests.lib.etcd_rest import b64, try_post
 
 LIST = message(f1="/k/", f2="/k0")
 LIST_IN_TXN = message(f2=message(f1=LIST))
@@ -109,7 +109,7 @@ class LargeResponses(AuthCase):
                 self.assert_same(pairs(page.kvs), sorted(self.data, key=lambda pair: pair[1], reverse=True)[:2_100])
                 self.assertEqual((page.more, page.count), (True, 2_200))
                 self.assert_same(pairs(range_in(client.call(TXN, LIST_IN_TXN)).kvs), self.data)
-                self.assert_rest_list(support.rest(port_of(server), "/v3/kv/range", REST_LIST)[1])
+                self.assert_rest_list(try_post(port_of(server), "/v3/kv/range", REST_LIST)[1])
                 calls = [client.channel.unary_unary(RANGE).future(LIST, 20, compression=grpc.Compression.Gzip) for _ in range(3)]
                 for call in calls:
                     self.assert_same(pairs(Answer(call.result()).kvs), self.data)
@@ -138,8 +138,8 @@ class LargeResponses(AuthCase):
         calls = [PausedCall(self, server) for server in self.servers(member).values()]
         client = self.client(member.endpoint)
         revision = client.delete("/", "0").revision
-        self.assertEqual(support.rest(port_of(member), "/v3/kv/compaction", {"revision": revision, "physical": True})[0], 200)
-        self.assertEqual(support.rest(port_of(member), "/v3/maintenance/defragment")[0], 200)
+        self.assertEqual(try_post(port_of(member), "/v3/kv/compaction", {"revision": revision, "physical": True})[0], 200)
+        self.assertEqual(try_post(port_of(member), "/v3/maintenance/defragment")[0], 200)
         for call in calls:
             self.assert_same(pairs(call.finish().kvs), self.data)
 
@@ -191,7 +191,7 @@ class LargeResponses(AuthCase):
     def test_permissions_apply(self):
         users = self.users()
         member = users.member
-        tokens = {name: {"token": support.rest(port_of(member), "/v3/auth/authenticate", {"name": name, "password": PASSWORD})[1]["token"]}
+        tokens = {name: {"token": try_post(port_of(member), "/v3/auth/authenticate", {"name": name, "password": PASSWORD})[1]["token"]}
                   for name in ("app", "guest")}
         self.fill(self.client(member.endpoint, tokens["app"]), [MB])
         for name, server in self.servers(member, f"--user=root:{PASSWORD}").items():

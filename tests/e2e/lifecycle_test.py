@@ -2,6 +2,7 @@
 """How the proxy starts, is told what to do, drains and ends.    lifecycle_test.py [--proxy PROGRAM] [TEST]"""
 
 import contextlib
+import http.client
 import json
 import os
 import pathlib
@@ -15,6 +16,7 @@ from tests.e2e import h2, support
 from tests.e2e.support import Case, command
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, try_post
 
 
 def setUpModule():
@@ -50,8 +52,8 @@ class Lifecycle(Case):
         return self.etcd.endpoints[0]
 
     def lock(self, port, name, timeout_s=support.CALL_TIMEOUT_S):
-        _, lease = support.rest(port, "/v3/lease/grant", {"TTL": "60"})
-        return support.rest(port, "/v3/lock/lock", {"name": support.b64(name), "lease": lease["ID"]}, timeout_s)
+        _, lease = try_post(port, "/v3/lease/grant", {"TTL": "60"})
+        return try_post(port, "/v3/lock/lock", {"name": b64(name), "lease": lease["ID"]}, timeout_s)
 
     def in_flight(self, port):
         return support.total(support.metrics(port), "gatehouse_proxy_upstream_requests_in_flight")
@@ -179,16 +181,16 @@ class Lifecycle(Case):
             support.put(port, "whose", "the first's")
             self.assertEqual(support.etcdctl(other.endpoints[0], "put", "whose", "the other's")[0], 0)
             value = lambda: support.get(port, "whose")[1]["kvs"][0]["value"]
-            self.assertEqual(value(), support.b64("the first's"))
+            self.assertEqual(value(), b64("the first's"))
             write(other.endpoints[0], "log-level: debug\ndrain-timeout: 3s\n")
             self.assert_logs(proxy, "changed the endpoints")
-            wait_for(lambda: value() == support.b64("the other's"), "an answer of the other cluster")
+            wait_for(lambda: value() == b64("the other's"), "an answer of the other cluster")
             self.assert_logs(proxy, '"log-level":"debug"')
             self.assertIn('"options":["drain-timeout"]', self.assert_logs(proxy, "take effect at the next start"))
             write(self.endpoint(), "log-level: loud\n")
             proxy.process.send_signal(signal.SIGHUP)
             self.assertIn("log-level", self.assert_logs(proxy, "the changed configuration has a mistake"))
-            self.assertEqual(value(), support.b64("the other's"))
+            self.assertEqual(value(), b64("the other's"))
 
     def test_sighup_without_a_file(self):
         proxy = self.proxy(self.etcd.endpoints)
@@ -210,7 +212,7 @@ class Lifecycle(Case):
             status, body = cluster.http_get(port, path)
             self.assertEqual(status, 200, (path, body))
             self.assertIn(shown, body)
-        with contextlib.closing(support.http.client.HTTPConnection("127.0.0.1", port, timeout=10)) as rest:
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=10)) as rest:
             rest.request("POST", "/v3/kv/range", '{"key":"YQ=="}')
             self.assertEqual(rest.getresponse().status, 404)
         self.assertNotEqual(support.etcdctl(f"127.0.0.1:{port}", "--command-timeout=2s", "get", "a")[0], 0)
@@ -222,7 +224,7 @@ class Lifecycle(Case):
         """A put to a paused member gets its answer after SIGTERM."""
         proxy = self.proxy(self.etcd.endpoints, "--drain-timeout=15s")
         direct = self.etcd.members[0]
-        watcher = support.http.client.HTTPConnection("127.0.0.1", proxy.port, timeout=10)
+        watcher = http.client.HTTPConnection("127.0.0.1", proxy.port, timeout=10)
         watcher.connect()  # opened before, used while it drains
         watcher.request("GET", "/readyz")
         self.assertEqual(watcher.getresponse().read(), b"ok\n")
@@ -233,7 +235,7 @@ class Lifecycle(Case):
         before = self.in_flight(proxy.port)
         direct.pause()
         self.addCleanup(direct.resume)
-        waiting = InBackground(lambda: support.rest(proxy.port, "/v3/kv/put", {"key": support.b64("drained")}))
+        waiting = InBackground(lambda: try_post(proxy.port, "/v3/kv/put", {"key": b64("drained")}))
         wait_for(lambda: self.in_flight(proxy.port) > before, "the put to be forwarded")
 
         proxy.process.send_signal(signal.SIGTERM)
@@ -252,8 +254,8 @@ class Lifecycle(Case):
         self.assertIn("stopped gRPC proxy", proxy.log())
 
     def lock_waits(self, port, name):
-        _, answer = support.rest(port, "/v3/kv/range", {"key": support.b64(name + "/"),
-                                                        "range_end": support.b64(name + "0"), "count_only": True})
+        _, answer = try_post(port, "/v3/kv/range", {"key": b64(name + "/"),
+                                                    "range_end": b64(name + "0"), "count_only": True})
         return int(answer.get("count", 0)) >= 2
 
     def refused(self, port):
@@ -267,7 +269,7 @@ class Lifecycle(Case):
         """What never ends by itself holds nobody up: a proxy that is started again serves within a second."""
         proxy = self.proxy(self.etcd.endpoints)
         port = proxy.port
-        _, lease = support.rest(port, "/v3/lease/grant", {"TTL": "60"})
+        try_post(port, "/v3/lease/grant", {"TTL": "60"})
         rest = support.RestWatch(port, "drain-watch")
         self.assertTrue(rest.created["result"]["created"])
         streams = h2.Connection(support.connect(port))

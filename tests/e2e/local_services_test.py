@@ -15,10 +15,11 @@ import unittest
 from collections.abc import Iterator
 
 from tests.e2e import support
-from tests.e2e.support import Case, b64, rest
+from tests.e2e.support import Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
 from tests.lib.dns_message import ask, question
+from tests.lib.etcd_rest import b64, try_post
 from tests.lib.go_cases import needs_go
 
 NAME_ERROR = 3
@@ -85,7 +86,7 @@ class LocalServices(Case):
 
     def setUp(self) -> None:
         super().setUp()
-        rest(self.member, "/v3/kv/deleterange", {"key": b64("\0"), "range_end": b64("\0")})
+        try_post(self.member, "/v3/kv/deleterange", {"key": b64("\0"), "range_end": b64("\0")})
         self.directory = self.scratch()
         self.port = cluster.free_port()
         self.web = Web(self.port)
@@ -111,12 +112,12 @@ class LocalServices(Case):
         root = {"name": "root", "password": "secret"}
         for path, body in (("user/add", root), ("role/add", {"name": "root"}), ("user/grant", {"user": "root", "role": "root"}),
                            ("enable", {})):
-            self.assertEqual(rest(member, f"/v3/auth/{path}", body)[0], 200, path)
+            self.assertEqual(try_post(member, f"/v3/auth/{path}", body)[0], 200, path)
         return members, member
 
     def records(self) -> dict[str, dict]:
         """{key without the host's part: value}"""
-        _, answer = rest(self.member, "/v3/kv/range", {"key": b64("/skydns/"), "range_end": b64("/skydns0")})
+        _, answer = try_post(self.member, "/v3/kv/range", {"key": b64("/skydns/"), "range_end": b64("/skydns0")})
         return {text_of(pair["key"]).rsplit("/", 1)[0]: json.loads(text_of(pair["value"])) for pair in answer.get("kvs", [])}
 
     def has(self, name: str) -> bool:
@@ -130,8 +131,8 @@ class LocalServices(Case):
         def follow() -> None:
             while not over.is_set():
                 with contextlib.suppress(OSError, http.client.HTTPException, json.JSONDecodeError):
-                    status, answer = rest(self.member, "/v3/kv/range", {"key": b64(f"/skydns/local/cluster/{name}/"),
-                                                                       "range_end": b64(f"/skydns/local/cluster/{name}0")})
+                    status, answer = try_post(self.member, "/v3/kv/range", {"key": b64(f"/skydns/local/cluster/{name}/"),
+                                                                           "range_end": b64(f"/skydns/local/cluster/{name}0")})
                     if status == 200:
                         asked.append(time.monotonic())
                         if not answer.get("kvs"):
@@ -192,7 +193,7 @@ class LocalServices(Case):
 
     def test_the_list_is_for_those_who_may_read_it(self) -> None:
         members, member = self.members_with_users()
-        token = rest(member, "/v3/auth/authenticate", {"name": "root", "password": "secret"})[1]["token"]
+        token = try_post(member, "/v3/auth/authenticate", {"name": "root", "password": "secret"})[1]["token"]
         # One that has the keys itself, too.
         for proxy in (self.proxy(members.endpoints), self.proxy(members.endpoints, "--mirror=/skydns/", "--user=root:secret")):
             url = f"http://127.0.0.1:{proxy.port}/services"
@@ -213,7 +214,7 @@ class LocalServices(Case):
         self.assertEqual(dig(dns, "-x", "127.0.0.1"), "a.web.cluster.local.")
         self.assertEqual([dig(dns, f"{name}.cluster.local", "ANY") for name in ("web", "v6")], ["127.0.0.1", "::1"])
         self.assertRegex(dig(dns, "web.cluster.local", "+opcode=status", "+edns", "+noshort", "+comments"), r"(?s)NOTIMP.*EDNS: version: 0")
-        _, found = rest(self.member, "/v3/kv/range", {"key": b64("/skydns/local/cluster/web/a")})
+        _, found = try_post(self.member, "/v3/kv/range", {"key": b64("/skydns/local/cluster/web/a")})
         since = found["kvs"][0]["mod_revision"]
         _, events = cluster.http_get(proxy.port,
                                      f"/v3/watch?key=/skydns/local/cluster/web/&prefix&encoding=text&start_revision={since}")
@@ -386,7 +387,7 @@ class LocalServices(Case):
         self.declare("services.d/web.yaml", f"services: [{{name: web, port: {self.port}}}]\n")
         proxy = self.host_proxy("--services-ttl=5s")
         wait_for(lambda: self.has("web"), "the service")
-        rest(self.member, "/v3/kv/deleterange", {"key": b64("/skydns/"), "range_end": b64("/skydns0")})
+        try_post(self.member, "/v3/kv/deleterange", {"key": b64("/skydns/"), "range_end": b64("/skydns0")})
         self.assert_logs(proxy, "somebody has deleted the record", 30)
         wait_for(lambda: self.has("web"), "the service to be back")
 

@@ -9,6 +9,7 @@ from tests.e2e import support
 from tests.e2e.host_agent import CTL, FAST, AgentCase
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import try_post
 
 HOST = socket.gethostname()
 
@@ -176,7 +177,7 @@ class Drains(HostCase):
         proxy = self.agent(unchecked("web", "db", instance="a"))
         self.service(proxy, "drain", "web")
         self.settle(a_web="drained", a_db="healthy")
-        support.rest(self.member_port, "/v3/maintenance/alarm", {"action": "ACTIVATE", "memberID": 1, "alarm": "NOSPACE"})
+        try_post(self.member_port, "/v3/maintenance/alarm", {"action": "ACTIVATE", "memberID": 1, "alarm": "NOSPACE"})
         code, out, err = self.service(proxy, "resume", "web", "--command-timeout=3s")
         self.assertEqual((code, out), (1, ""))
         self.assertIn("database space exceeded", err)

@@ -13,6 +13,7 @@ from tests.e2e import h2, support
 from tests.e2e.support import Case
 from tests.lib import cluster, websocket
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 
 CONNECTIONS = 900  # below the usual limit of open files
 PADDING = [("padding", "x" * 8000)]
@@ -52,7 +53,7 @@ def event_source(port: int) -> Watch:
 @contextlib.contextmanager
 def websocket_watch(port: int) -> Watch:
     with websocket.WebSocket(port, "/v3/watch") as client:
-        client.send(json.dumps({"create_request": {"key": support.b64("k")}}))
+        client.send(json.dumps({"create_request": {"key": b64("k")}}))
         yield lambda: len(client.receive_text())
 
 

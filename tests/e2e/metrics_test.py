@@ -10,6 +10,7 @@ from tests.e2e import support
 from tests.e2e.support import Case, total
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import try_post
 
 PROMTOOL_DISLIKES = 3  # its exit code for a page that is right, but for names and help texts
 
@@ -62,9 +63,9 @@ class Metrics(Case):
         for i in range(3):
             self.assertEqual(support.put(self.port, "r", str(i))[0], 200)
         self.assertEqual(support.get(self.port, "r")[0], 200)
-        self.assertEqual(support.rest(self.port, "/v3/lease/revoke", {"ID": "123"})[0], 404)
-        self.assertEqual(support.rest(self.port, "/v3/kv/put", {"key": "%%%"})[0], 400)
-        self.assertEqual(support.rest(self.port, "/v3/no/such/path")[0], 404)
+        self.assertEqual(try_post(self.port, "/v3/lease/revoke", {"ID": "123"})[0], 404)
+        self.assertEqual(try_post(self.port, "/v3/kv/put", {"key": "%%%"})[0], 400)
+        self.assertEqual(try_post(self.port, "/v3/no/such/path")[0], 404)
         counted = "gatehouse_proxy_rest_requests_total"
         for path, code, count in (("/kv/put", "200", 3), ("/kv/range", "200", 1), ("/lease/revoke", "404", 1),
                                   ("/kv/put", "400", 1), ("unknown", "404", 1)):

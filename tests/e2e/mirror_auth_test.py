@@ -3,16 +3,15 @@
 what is taken back is gone when it should be. On etcd 3.4 and 3.7, and on ours.
 """
 
-import contextlib
-import http.client
-import json
 import sys
 import time
+import unittest
 
 from tests.e2e import support
 from tests.e2e.support import Case
-from tests.lib import cluster
+from tests.lib import cluster, etcd_rest
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, try_post
 from tests.lib.go_cases import needs_go
 
 try:
@@ -46,7 +45,7 @@ class MirrorAuth:
         try:
             cluster.server_binary(cls.KIND)
         except cluster.NotHere as missing:
-            raise support.unittest.SkipTest(str(missing))
+            raise unittest.SkipTest(str(missing))
 
     def start_cluster(self, *flags):
         self.cluster = cluster.EtcdCluster(1, self.scratch(), ["--bcrypt-cost=4", *flags], kind=self.KIND)
@@ -115,10 +114,10 @@ class MirrorAuth:
         answer = proxy.range("/a/3", metadata=alice)
         self.assertEqual((answer.kvs[0].value, answer.revision), (b"new", revision))
         self.assertEqual(self.from_mirror(), before + 3)
-        status, _ = support.rest(self.proxy_.port, "/v3/kv/range", {"key": support.b64("/a/1")})
+        status, _ = try_post(self.proxy_.port, "/v3/kv/range", {"key": b64("/a/1")})
         self.assertEqual(status, 400)
         headers = ["-H", f"Authorization: {alice[0][1]}"]
-        _, status, body, _ = support.curl(*headers, "-d", f'{{"key":"{support.b64("/a/1")}"}}', self.proxy_.url + "/v3/kv/range")
+        _, status, body, _ = support.curl(*headers, "-d", f'{{"key":"{b64("/a/1")}"}}', self.proxy_.url + "/v3/kv/range")
         self.assertEqual(status, "1.1 200", body)
         self.assertEqual(self.from_mirror(), before + 4)
 
@@ -297,12 +296,8 @@ class WithOurs(MirrorAuth, Case):
 
     def fetch(self, user, path, body=None):
         """The response on a new connection, which may reach any of the proxy's threads."""
-        with contextlib.closing(http.client.HTTPConnection(self.proxy_.endpoint, timeout=30)) as connection:
-            connection.request("POST" if body else "GET", path, body and json.dumps(body),
-                               {"authorization": "Basic " + support.b64(user), "content-type": "application/json"})
-            response = connection.getresponse()
-            response.read()
-            return response
+        headers = {"authorization": "Basic " + b64(user), **etcd_rest.JSON_TYPE}
+        return etcd_rest.request(self.proxy_, "POST" if body else "GET", path, body, headers, timeout_s=30)
 
     def test_stale_permissions_hold_during_an_outage(self):
         self.start_cluster()
@@ -325,7 +320,7 @@ class WithOurs(MirrorAuth, Case):
             response = self.fetch(root, "/services")
             self.assertEqual((response.status, response.headers["x-gatehouse-source"]), (200, "mirror"))
         for name in ("/a/2", "/a/large"):
-            headers = self.fetch(alice, "/v3/kv/range", {"key": support.b64(name), "serializable": True}).headers
+            headers = self.fetch(alice, "/v3/kv/range", {"key": b64(name), "serializable": True}).headers
             for prefix in ("", "grpc-metadata-"):
                 self.assertEqual(headers[prefix + "x-gatehouse-source"], "mirror")
                 self.assertGreater(int(headers[prefix + "x-gatehouse-age"].removesuffix("ms")), 3000)

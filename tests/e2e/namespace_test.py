@@ -6,10 +6,13 @@ where etcd's own proxy lets it.
 """
 
 
+import base64
+
 from tests.e2e import support
-from tests.e2e.support import Case, b64, rest
+from tests.e2e.support import Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, try_post
 
 NAMESPACE = "/team/"
 
@@ -52,7 +55,7 @@ class Namespace(Case):
             self.assertEqual(self.keys(proxy.endpoint), ["a", "\xff"])
             self.assertEqual(self.ctl(self.member, "get", "a", "--print-value-only").strip(), "of others")
             self.assertEqual(self.ctl(self.member, "get", "/team/a", "--print-value-only").strip(), "own")
-            status, told = rest(proxy.port, "/v3/kv/range", {"key": b64("\0"), "range_end": b64("\0"), "count_only": True})
+            status, told = try_post(proxy.port, "/v3/kv/range", {"key": b64("\0"), "range_end": b64("\0"), "count_only": True})
             self.assertEqual((status, told["count"]), (200, "2"))
             self.assertEqual(self.ctl(proxy.endpoint, "del", "a", "--from-key").strip(), "2")
             self.assertEqual(self.keys(self.member), ["/team", "/team0", "/zebra", "a"])
@@ -61,7 +64,7 @@ class Namespace(Case):
         for proxy in self.both():
             self.ctl(self.member, "put", "/team/", "the prefix itself")
             for path, body in (("/v3/kv/range", {}), ("/v3/kv/put", {"value": b64("x")}), ("/v3/kv/deleterange", {})):
-                status, told = rest(proxy.port, path, body)
+                status, told = try_post(proxy.port, path, body)
                 self.assertEqual((status, told["message"]), (400, "etcdserver: key is not provided"), path)
 
     def test_watches_hear_of_nothing_else(self):
@@ -85,20 +88,20 @@ class Namespace(Case):
 
     def test_locks_and_elections_are_below(self):
         for proxy in self.both():
-            _, granted = rest(proxy.port, "/v3/lease/grant", {"TTL": 60})
-            _, locked = rest(proxy.port, "/v3/lock/lock", {"name": b64("l"), "lease": granted["ID"]})
-            key = support.base64.b64decode(locked["key"]).decode()
+            _, granted = try_post(proxy.port, "/v3/lease/grant", {"TTL": 60})
+            _, locked = try_post(proxy.port, "/v3/lock/lock", {"name": b64("l"), "lease": granted["ID"]})
+            key = base64.b64decode(locked["key"]).decode()
             self.assertRegex(key, "^l/[0-9a-f]+$")
             self.assertIn(NAMESPACE + key, self.keys(self.member))
             self.assertNotIn(key, self.keys(self.member))
-            self.assertEqual(rest(proxy.port, "/v3/lock/unlock", {"key": locked["key"]})[0], 200)
+            self.assertEqual(try_post(proxy.port, "/v3/lock/unlock", {"key": locked["key"]})[0], 200)
             self.assertNotIn(NAMESPACE + key, self.keys(self.member))
-            _, won = rest(proxy.port, "/v3/election/campaign", {"name": b64("e"), "lease": granted["ID"], "value": b64("me")})
+            _, won = try_post(proxy.port, "/v3/election/campaign", {"name": b64("e"), "lease": granted["ID"], "value": b64("me")})
             self.assertEqual(won["leader"]["name"], b64("e"))
-            _, leads = rest(proxy.port, "/v3/election/leader", {"name": b64("e")})
+            _, leads = try_post(proxy.port, "/v3/election/leader", {"name": b64("e")})
             self.assertEqual(leads["kv"]["key"], won["leader"]["key"])
-            self.assertIn(NAMESPACE + support.base64.b64decode(won["leader"]["key"]).decode(), self.keys(self.member))
-            self.assertEqual(rest(proxy.port, "/v3/election/resign", {"leader": won["leader"]})[0], 200)
+            self.assertIn(NAMESPACE + base64.b64decode(won["leader"]["key"]).decode(), self.keys(self.member))
+            self.assertEqual(try_post(proxy.port, "/v3/election/resign", {"leader": won["leader"]})[0], 200)
 
     def test_a_snapshot_is_refused(self):
         for proxy in self.both():
@@ -119,9 +122,9 @@ class Namespace(Case):
         self.assertIn(b"of others", file.read_bytes())
         # It has no REST; ours before it has.
         through = self.proxy([endpoint])
-        _, granted = rest(through.port, "/v3/lease/grant", {"TTL": 60})
-        _, locked = rest(through.port, "/v3/lock/lock", {"name": b64("l"), "lease": granted["ID"]})
-        key = support.base64.b64decode(locked["key"]).decode()
+        _, granted = try_post(through.port, "/v3/lease/grant", {"TTL": 60})
+        _, locked = try_post(through.port, "/v3/lock/lock", {"name": b64("l"), "lease": granted["ID"]})
+        key = base64.b64decode(locked["key"]).decode()
         self.assertRegex(key, "^l/")
         self.assertIn(key, self.keys(self.member), "the lock is outside of the namespace")
 

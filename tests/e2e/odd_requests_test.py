@@ -20,6 +20,7 @@ from typing import Any
 from tests.e2e import support
 from tests.e2e.support import Case
 from tests.lib import cluster, dns_message
+from tests.lib.etcd_rest import b64, try_post
 
 try:
     from tests.e2e.odd_requests import OddRequests
@@ -68,7 +69,7 @@ class Odd(Case):
     def ask(self, port: int, path: str, body: dict[str, str]) -> Any:
         """The answer to a good request, which an election or a loaded machine may put off."""
         def answer() -> Any:
-            status, said = support.rest(port, path, body)
+            status, said = try_post(port, path, body)
             return said if status == 200 else None
 
         return support.wait_for(answer, f"an answer to {path}")
@@ -103,13 +104,13 @@ class Odd(Case):
         dns_port = cluster.free_port()
         self.proxy(members.endpoints, *V2, "--mirror=/m/", f"--dns-addr=127.0.0.1:{dns_port}", "--dns-zones=local")
         self.proxy(members.endpoints, "--namespace=/m/", "--mirror=*")
-        self.pester(("/v3/kv/put", {"key": support.b64("/m/a")}), dns_port=dns_port)
+        self.pester(("/v3/kv/put", {"key": b64("/m/a")}), dns_port=dns_port)
 
     def test_three_members_with_traces(self) -> None:
         traces = ("--enable-distributed-tracing", f"--distributed-tracing-address=127.0.0.1:{cluster.free_port()}")
         members = self.start_members(3, *V2, *traces)
         self.proxy(members.endpoints, *traces, "--experimental-serializable-ordering", "--experimental-enable-grpc-logging")
-        self.pester(("/v3/kv/put", {"key": support.b64("/m/a")}))
+        self.pester(("/v3/kv/put", {"key": b64("/m/a")}))
 
     def test_with_users(self) -> None:
         members = self.start_members(1)

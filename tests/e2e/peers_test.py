@@ -8,7 +8,6 @@ times at most; the member goes on, and so does the cluster. Wrong flags end a me
 """
 
 import contextlib
-import http.client
 import os
 import pathlib
 import random
@@ -20,8 +19,9 @@ import unittest
 
 from tests.e2e import support
 from tests.e2e.support import Case
-from tests.lib import cluster
+from tests.lib import cluster, etcd_rest
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import try_post
 
 OTHER_CLUSTER = "1234567812345678"
 MOST_LINES = 30  # that one kind of refusal may log in a test: it comes a hundred times and more
@@ -64,7 +64,7 @@ class PeersCase(Case):
         self.ids = {member["name"]: int(member["ID"]) for member in status["members"]}
 
     def rest(self, member, path, body=None):
-        status, answer = support.rest(int(member.endpoint.rpartition(":")[2]), path, body)
+        status, answer = try_post(int(member.endpoint.rpartition(":")[2]), path, body)
         self.assertEqual(status, 200, answer)
         return answer
 
@@ -83,11 +83,8 @@ class PeersCase(Case):
 
     def ask(self, method, path, headers, body=None):
         """(status, text) of the peer port's answer."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.peer_port(self.target), timeout=10)
-        with contextlib.closing(connection):
-            connection.request(method, path, body, headers)
-            answer = connection.getresponse()
-            return answer.status, answer.read().decode("utf-8", "replace")
+        response = etcd_rest.request(self.peer_port(self.target), method, path, body, headers, timeout_s=10)
+        return response.status, response.data.decode("utf-8", "replace")
 
     def assert_logged_little(self, text):
         lines = sum(text in line for line in self.target.log().splitlines())
@@ -131,7 +128,7 @@ class BadPeers(PeersCase):
         port = int(self.target.endpoint.rpartition(":")[2])
 
         def accepted():
-            status, answer = support.rest(port, "/v3/cluster/member/remove", {"ID": str(self.ids["m2"])})
+            status, answer = try_post(port, "/v3/cluster/member/remove", {"ID": str(self.ids["m2"])})
             if status == 503 and "unhealthy cluster" in answer["error"]:
                 return False
             self.assertEqual(status, 200, answer)

@@ -8,6 +8,7 @@ from tests.e2e import support
 from tests.e2e.beside_etcd import SOON_S, BesideEtcd
 from tests.lib import cluster, etcd_grpc
 from tests.lib.etcd_grpc import grpc, message
+from tests.lib.etcd_rest import try_post
 
 
 class Faults(BesideEtcd):
@@ -119,7 +120,7 @@ class Faults(BesideEtcd):
 
     @staticmethod
     def id_of(member):
-        status, answer = support.rest(int(member.endpoint.rpartition(":")[2]), "/v3/maintenance/status")
+        status, answer = try_post(int(member.endpoint.rpartition(":")[2]), "/v3/maintenance/status")
         assert status == 200, answer
         return f"{int(answer['header']['member_id']):x}"
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env tests/python
 """--resolver-prefix: proxies that are found in the cluster.    registration_test.py [--proxy PROGRAM] [TEST]"""
 
+import base64
 import json
 import signal
 import time
@@ -35,9 +36,9 @@ class Registration(Case):
     def records(self):
         """{key: value}, with the lease of each in self.leases."""
         answer = json.loads(self.ctl("get", PREFIX, "--prefix", "-w", "json"))
-        found = {support.base64.b64decode(pair["key"]).decode(): pair for pair in answer.get("kvs", [])}
+        found = {base64.b64decode(pair["key"]).decode(): pair for pair in answer.get("kvs", [])}
         self.leases = {key: pair.get("lease", 0) for key, pair in found.items()}
-        return {key: support.base64.b64decode(pair["value"]).decode() for key, pair in found.items()}
+        return {key: base64.b64decode(pair["value"]).decode() for key, pair in found.items()}
 
     def registered(self, program=None, ttl_s=TTL_S):
         """A proxy, ours or another, that is registered."""

@@ -8,10 +8,10 @@ import time
 
 from tests.e2e import support
 from tests.e2e.auth_support import PASSWORD, basic
-from tests.e2e.rest_support import RestCase, request
-from tests.e2e.support import b64
+from tests.e2e.rest_support import RestCase
 from tests.lib import cluster, websocket
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, request
 
 KEY = "/v3/key?key=/k"
 READS = (("GET", KEY), ("POST", "/v3/kv/range?key=/k"), ("POST", "/v3/lease/leases"), ("GET", "/ui/members"),

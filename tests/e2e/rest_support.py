@@ -1,19 +1,9 @@
 """Shared by the tests of the REST API for web tools."""
 
-import contextlib
-import http.client
 import json
 
 from tests.e2e.auth_support import AuthCase
-
-
-def request(server, method, path, body=None, headers=None):
-    """The response, with its body in `data`. A dict is sent as JSON."""
-    with contextlib.closing(http.client.HTTPConnection(server.endpoint, timeout=20)) as connection:
-        connection.request(method, path, json.dumps(body) if isinstance(body, dict) else body, headers or {})
-        response = connection.getresponse()
-        response.data = response.read()
-        return response
+from tests.lib.etcd_rest import request
 
 
 class RestCase(AuthCase):

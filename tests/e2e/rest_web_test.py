@@ -10,10 +10,10 @@ import subprocess
 import urllib.request
 
 from tests.e2e import support
-from tests.e2e.rest_support import RestCase, request
-from tests.e2e.support import b64
+from tests.e2e.rest_support import RestCase
 from tests.lib import cluster, websocket
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, request
 
 KEY = "/v3/key?key=/k"
 GZIP = {"Accept-Encoding": "gzip"}

@@ -10,9 +10,9 @@ import re
 from collections.abc import Callable, Iterator
 
 from tests.e2e import support
-from tests.e2e.rest_support import RestCase, request
-from tests.e2e.support import b64
+from tests.e2e.rest_support import RestCase
 from tests.lib import cluster
+from tests.lib.etcd_rest import b64, request
 
 FIELDS = {"key": "k2", "value": "new", "range_end": "z", "lease": "8", "ID": "8", "TTL": "700", "ttl": "700", "prev_kv": True,
           "ignore_value": True, "ignore_lease": True, "prefix": True, "from_key": True, "limit": "1", "revision": "999999",

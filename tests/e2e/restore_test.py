@@ -12,6 +12,7 @@ from tests.e2e import support
 from tests.e2e.support import Case
 from tests.lib import cluster, dns_message
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import try_post
 from tests.lib.go_cases import needs_go
 from tests.lib.relay import Relay
 
@@ -170,7 +171,7 @@ class Restores:
             return sorted(json.loads(pair.value)["port"] for pair in self.direct.range("/skydns/", "/skydns0").kvs)
 
         def add(name, port):
-            self.assertEqual(support.rest(proxy.port, "/local/services", {"name": name, "port": port, "check": "none"})[0], 200)
+            self.assertEqual(try_post(proxy.port, "/local/services", {"name": name, "port": port, "check": "none"})[0], 200)
         proxy = self.proxy([self.relay.endpoint], "--services-ttl=60s")
         add("db", 1)
         add("web", 2)

@@ -12,6 +12,7 @@ import types
 
 from tests.e2e import backup_support, support
 from tests.e2e.backup_support import call, pairs, port, program, put, put_all, values, wait_for_backup
+from tests.lib.etcd_rest import b64, try_post
 
 
 class Rollback(backup_support.Case):
@@ -156,7 +157,7 @@ class Rollback(backup_support.Case):
     def test_value_at_the_size_limit(self):
         member = self.member("--max-request-bytes=1000", backup=False)
         value = "x" * 1000
-        while support.rest(port(member), "/v3/kv/put", {"key": support.b64("app/k"), "value": support.b64(value)})[0] != 200:
+        while try_post(port(member), "/v3/kv/put", {"key": b64("app/k"), "value": b64(value)})[0] != 200:
             value = value[:-1]
         old = put(member, "app/k", "bad") - 1
         self.assertIn("Changed 1 key.", self.rollback(member, old, "--yes"))

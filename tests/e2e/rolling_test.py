@@ -11,6 +11,7 @@ from tests.e2e import support
 from tests.e2e.support import Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import try_post
 
 READERS = 4
 
@@ -107,7 +108,7 @@ class Rolling(Case):
         def leader():
             for member in self.cluster.members:
                 if member.alive():
-                    status = support.rest(port(member), "/v3/maintenance/status")[1]
+                    status = try_post(port(member), "/v3/maintenance/status")[1]
                     if status["leader"] == status["header"]["member_id"]:
                         return member
             return None

@@ -9,10 +9,10 @@ import re
 from tests.e2e import support
 from tests.e2e.audit_test import lines_of, logged, login, matching
 from tests.e2e.auth_support import PASSWORD, RpcError, basic
-from tests.e2e.rest_support import RestCase, request
-from tests.e2e.support import b64
+from tests.e2e.rest_support import RestCase
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, request
 
 # Paths for the rows that have a wildcard or a constant.
 EXAMPLES = {

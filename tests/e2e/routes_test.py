@@ -15,9 +15,10 @@ import threading
 import unittest
 
 from tests.e2e import support
-from tests.e2e.support import Case, b64, curl
+from tests.e2e.support import Case, curl
 from tests.lib import certificates, cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 
 try:
     import grpc

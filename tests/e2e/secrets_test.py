@@ -9,9 +9,9 @@ from tests.e2e import support
 from tests.e2e.auth_support import AuthCase, basic, fetch
 from tests.e2e.cert_command_test import TOOL
 from tests.e2e.route_tables_test import get_paths
-from tests.e2e.support import b64
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 from tests.lib.s3_server import S3Server
 
 MARK = "MarkedSecret"

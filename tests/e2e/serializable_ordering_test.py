@@ -6,6 +6,7 @@ is cut off from the others and knows nothing new. Etcd's proxy takes the flag, a
 import sys
 
 from tests.lib import cluster, network
+from tests.lib.etcd_rest import try_post
 
 try:
     import grpc
@@ -98,7 +99,7 @@ class Ordering(Case):
 
         with self.subTest("by REST, with a connection for each"):
             body = {"key": "k", "serializable": True}
-            values = [support.rest(ordered.port, "/v3/kv/range?encoding=text", body)[1]["kvs"][0]["value"]
+            values = [try_post(ordered.port, "/v3/kv/range?encoding=text", body)[1]["kvs"][0]["value"]
                       for _ in range(READS)]
             self.assertEqual(values, sorted(values, reverse=True))
 

@@ -15,6 +15,7 @@ from tests.e2e import h2, support
 from tests.e2e.support import Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 
 MIB = 1024 * 1024
 CONNECTIONS = 10_000
@@ -74,7 +75,7 @@ class SlowClients(Case):
             sock.connect(("127.0.0.1", proxy.port))
             self.addCleanup(sock.close)
             if road == "rest":
-                body = json.dumps({"create_request": {"key": support.b64("flood")}}).encode()
+                body = json.dumps({"create_request": {"key": b64("flood")}}).encode()
                 sock.sendall(b"POST /v3/watch HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n" % len(body) + body)
             else:
                 connection = h2.Connection(sock, struct.pack(">HI", 4, 2**31 - 1))  # a window without bound
@@ -99,7 +100,7 @@ class SlowClients(Case):
         proxy = self.proxy(self.etcd.endpoints)
         self.assertEqual(support.put(proxy.port, "large", b"x" * MIB)[0], 200)
         before = cluster.memory(proxy)
-        body = json.dumps({"key": support.b64("large")}).encode()
+        body = json.dumps({"key": b64("large")}).encode()
         request = b"POST /v3/kv/range HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n" % len(body) + body
         for _ in range(4):
             sock = support.connect(proxy.port)

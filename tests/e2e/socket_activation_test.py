@@ -7,10 +7,10 @@ import subprocess
 import sys
 
 from tests.e2e import support
-from tests.e2e.support import b64
 from tests.e2e.upgrade_support import Load, UnixConnection, UpgradeCase, connection_to, request, resolves
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 
 ACTIVATE = "systemd-socket-activate"
 # Unlike systemd-socket-activate, this leaves the sockets open in the test, as systemd does across restarts.

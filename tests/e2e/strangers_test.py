@@ -14,9 +14,10 @@ import struct
 import subprocess
 
 from tests.e2e import h2, support
-from tests.e2e.support import Case, b64, connect, read_all
+from tests.e2e.support import Case, connect, read_all
 from tests.lib import certificates, cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, try_post
 
 MEMBER = os.environ.get("GATEHOUSE_MEMBER", cluster.OURS)
 CTL = os.environ.get("GATEHOUSECTL", str(cluster.ROOT / "build/release/bin/gatehousectl"))
@@ -145,7 +146,7 @@ class Strangers(Case):
         server = Server(self, "member", "--bcrypt-cost=13")
         for path, body in (("user/add", {"name": "root", "password": "p"}), ("role/add", {"name": "root"}),
                            ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
-            self.assertEqual(support.rest(server.port, f"/v3/auth/{path}", body)[0], 200)
+            self.assertEqual(try_post(server.port, f"/v3/auth/{path}", body)[0], 200)
         body = b'{"name":"root","password":"no"}'
         request = b"POST /v3/auth/authenticate HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)
         clients = [connect(server.port) for _ in range(300)]
@@ -252,7 +253,7 @@ class Strangers(Case):
         port = member.port
         for path, body in (("user/add", {"name": "root", "password": "s3cret-root"}), ("role/add", {"name": "root"}),
                            ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
-            self.assertEqual(support.rest(port, f"/v3/auth/{path}", body)[0], 200)
+            self.assertEqual(try_post(port, f"/v3/auth/{path}", body)[0], 200)
         proxy = self.proxy(member.member.endpoints, "--user=root:s3cret-root", "--mirror=*", "--debug", "--experimental-enable-grpc-logging")
         ctl = subprocess.Popen([CTL, f"--endpoints={proxy.endpoint}", "--user", "root:s3cret-root", "watch", "a"], stdout=subprocess.PIPE)
         self.addCleanup(ctl.stdout.close)
@@ -261,10 +262,10 @@ class Strangers(Case):
         wait_for(lambda: "root:xxx" in pathlib.Path(f"/proc/{ctl.pid}/cmdline").read_text(), "the tool to hide its password", 10)
         tokens = []
         for each in (port, proxy.port):
-            status, answer = support.rest(each, "/v3/auth/authenticate", {"name": "root", "password": "s3cret-root"})
+            status, answer = try_post(each, "/v3/auth/authenticate", {"name": "root", "password": "s3cret-root"})
             self.assertEqual(status, 200, answer)
             tokens.append(answer["token"])
-            self.assertEqual(support.rest(each, "/v3/auth/authenticate", {"name": "root", "password": "s3cret-wrong"})[0], 400)
+            self.assertEqual(try_post(each, "/v3/auth/authenticate", {"name": "root", "password": "s3cret-wrong"})[0], 400)
             connection = http.client.HTTPConnection("127.0.0.1", each, timeout=20)
             for path, body in (("kv/range", {"key": "YQ=="}), ("auth/user/add", {"name": f"u{each}", "password": "s3cret-new"}),
                                ("auth/user/changepw", {"name": f"u{each}", "password": "s3cret-other"}),

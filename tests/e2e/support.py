@@ -4,7 +4,6 @@ clients (curl, etcdctl, REST over http.client).
 Each test program takes --proxy PROGRAM and then what unittest takes (-v, a test's name).
 """
 
-import base64
 import contextlib
 import http.client
 import json
@@ -21,6 +20,7 @@ import unittest
 
 from tests.lib import cluster, go_cases
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, try_post
 
 CALL_TIMEOUT_S = 20.0
 PROXY = os.environ.get("GATEHOUSE_PROXY") or str(cluster.ROOT / "build/release/bin/gatehouse-proxy")
@@ -83,25 +83,12 @@ class Case(unittest.TestCase):
         return next(line for line in daemon.log().splitlines() if text in line)
 
 
-def b64(text):
-    return base64.b64encode(text if isinstance(text, bytes) else text.encode()).decode()
-
-
-def rest(port, path, body=None, timeout_s=CALL_TIMEOUT_S):
-    """(status, decoded JSON) of a POST to the gateway. Raises OSError or HTTPException when there is no answer."""
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout_s)
-    with contextlib.closing(connection):
-        connection.request("POST", path, json.dumps(body or {}), {"content-type": "application/json"})
-        answer = connection.getresponse()
-        return answer.status, json.loads(answer.read())
-
-
 def put(port, key, value, timeout_s=CALL_TIMEOUT_S):
-    return rest(port, "/v3/kv/put", {"key": b64(key), "value": b64(value)}, timeout_s)
+    return try_post(port, "/v3/kv/put", {"key": b64(key), "value": b64(value)}, timeout_s)
 
 
 def get(port, key, timeout_s=CALL_TIMEOUT_S):
-    return rest(port, "/v3/kv/range", {"key": b64(key)}, timeout_s)
+    return try_post(port, "/v3/kv/range", {"key": b64(key)}, timeout_s)
 
 
 class RestWatch:

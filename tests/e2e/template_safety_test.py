@@ -7,9 +7,9 @@ import shutil
 import unittest
 
 from tests.e2e import support
-from tests.e2e.support import b64
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, try_post
 
 
 @unittest.skipUnless(os.geteuid() == 0, "templates are taken only from files of root")
@@ -33,7 +33,7 @@ class OnGatehouse(support.Case):
 
     def put(self, value, *names):
         puts = [{"request_put": {"key": b64(f"/{name}/v"), "value": b64(value)}} for name in names]
-        self.assertEqual(support.rest(self.port, "/v3/kv/txn", {"success": puts})[0], 200)
+        self.assertEqual(try_post(self.port, "/v3/kv/txn", {"success": puts})[0], 200)
 
     def text(self, name):
         return (self.files / name).read_text() if (self.files / name).exists() else ""
@@ -61,7 +61,7 @@ class OnGatehouse(support.Case):
         self.front.kill()
         for _ in range(4):
             self.put("x", "other")
-        self.assertEqual(support.rest(self.port, "/v3/kv/compaction", {"revision": 5})[0], 200)
+        self.assertEqual(try_post(self.port, "/v3/kv/compaction", {"revision": 5})[0], 200)
         self.front.start()
         self.expect_kept("a", "<old>")
         self.expect_kept("b", "<old>")
@@ -84,7 +84,7 @@ class OnGatehouse(support.Case):
         wait_for(lambda: f"until /{web}/ has keys" in support.curl(f"{self.front.url}/debug/templates")[2], "the report")
         self.assertEqual(self.text("a"), "<db><web>")
         self.put(record, web)
-        support.rest(self.port, "/v3/kv/deleterange", {"key": b64(f"/{db}/v")})
+        try_post(self.port, "/v3/kv/deleterange", {"key": b64(f"/{db}/v")})
         self.expect("a", "<web>")
 
     def test_a_restarted_proxy_distinguishes_loss_from_deletion(self):
@@ -100,7 +100,7 @@ class OnGatehouse(support.Case):
         self.put("new", "a")
         self.expect("a", "<new>")
         self.front.kill()
-        support.rest(self.port, "/v3/kv/deleterange", {"key": b64("/a/v")})
+        try_post(self.port, "/v3/kv/deleterange", {"key": b64("/a/v")})
         self.front.start()
         self.expect("a", "<>")
 

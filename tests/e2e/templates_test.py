@@ -10,6 +10,7 @@ import unittest
 from tests.e2e import support
 from tests.e2e.host_agent import AgentCase
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import try_post
 
 as_root = unittest.skipUnless(os.geteuid() == 0, "templates are taken only from files of root")
 
@@ -59,7 +60,7 @@ class Templates(AgentCase):
         config = self.template("{{key.pw}}", keys="/c")
         self.assertIn("may not read /c", self.dry_run(config, "--user=host:pw")[2])
         proxy = self.proxy([self.member], config, "--user=host:pw")
-        token = support.rest(proxy.port, "/v3/auth/authenticate", {"name": "root", "password": "pw"})[1]["token"]
+        token = try_post(proxy.port, "/v3/auth/authenticate", {"name": "root", "password": "pw"})[1]["token"]
 
         def reported(field, *options):
             return "".join(item[field] for item in self.fetch(proxy.port, "/debug/templates", *options)[1]["items"])

@@ -14,9 +14,9 @@ import threading
 
 from tests.e2e import support
 from tests.e2e.auth_support import AuthCase
-from tests.e2e.support import b64
 from tests.lib import cluster, dns_message
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 
 
 def running(pid):

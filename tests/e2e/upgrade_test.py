@@ -6,12 +6,13 @@ import os
 import re
 import signal
 import socket
+import subprocess
 
 from tests.e2e import support
-from tests.e2e.support import b64
 from tests.e2e.upgrade_support import UpgradeCase, connection_to, request, resolves, running
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 
 RECORD = "/skydns/local/cluster/web/one"
 
@@ -195,7 +196,7 @@ class Upgrade(UpgradeCase):
         old.process.terminate()
         wait_for(lambda: not cluster.http_get(self.port, "/livez"), "the listener to close")
         self.start()
-        self.assertRaises(support.subprocess.TimeoutExpired, old.process.wait, 1.5)
+        self.assertRaises(subprocess.TimeoutExpired, old.process.wait, 1.5)
         slow.send(body)
         self.assertEqual(slow.getresponse().status, 200)
         self.assertEqual(old.process.wait(10), 0)

@@ -6,10 +6,10 @@ import json
 
 from tests.e2e import support
 from tests.e2e.auth_support import RpcError, basic, fetch
-from tests.e2e.support import b64
 from tests.e2e.usage_support import UsageCase, tool
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 
 
 def by_name(rows):

@@ -13,10 +13,10 @@ from collections.abc import Callable, Sequence
 
 from tests.e2e import support
 from tests.e2e.auth_support import AuthCase
-from tests.e2e.support import b64
 from tests.e2e.upgrade_support import running
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, try_post
 from tests.lib.relay import Relay
 
 PREFIX, PREFIX_END = "/v2/", "/v20"
@@ -55,7 +55,7 @@ class WatchFaults(AuthCase):
         """Repeats an idempotent request until it has been applied."""
         def attempt() -> dict | None:
             with contextlib.suppress(OSError, http.client.HTTPException):
-                status, answer = support.rest(int(self.etcd.endpoints[-1].split(":")[1]), path, body)
+                status, answer = try_post(int(self.etcd.endpoints[-1].split(":")[1]), path, body)
                 if status == 200 or "compacted" in answer["message"]:
                     return answer
             return None

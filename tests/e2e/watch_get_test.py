@@ -10,8 +10,9 @@ import urllib.parse
 
 from tests.e2e import support
 from tests.e2e.support import Case
-from tests.lib import cluster, etcd_grpc
+from tests.lib import cluster, etcd_grpc, etcd_rest
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, try_post
 
 TIMEOUT_S = 10.0
 
@@ -65,13 +66,9 @@ class EventSource:
 
 def poll(port, path, **headers):
     """(status, next revision, JSON)"""
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT_S)
-    connection.request("GET", path, headers=headers)
-    response = connection.getresponse()
-    body = response.read()
+    response = etcd_rest.request(port, "GET", path, headers=headers, timeout_s=TIMEOUT_S)
     following = response.getheader("x-gatehouse-next-revision")
-    connection.close()
-    return response.status, following and int(following), json.loads(body) if body else None
+    return response.status, following and int(following), json.loads(response.data) if response.data else None
 
 
 class WatchGet(Case):
@@ -181,17 +178,17 @@ class WatchGet(Case):
     def test_text_instead_of_base64(self):
         for port in self.ports():
             # Of both kinds, and what looks like the gateway's own names.
-            values = ["ä \"created\":true", {"base64": support.b64(b"\xff")}, "\"canceled\":true}"]
+            values = ["ä \"created\":true", {"base64": b64(b"\xff")}, "\"canceled\":true}"]
             source = self.source(port, query(key=self.prefix + "ß", encoding="text"))
             self.assertTrue(source.read()[2]["result"]["created"])
             for value in values:
-                status, answer = support.rest(port, "/v3/kv/put?encoding=text", {"key": self.prefix + "ß", "value": value})
+                status, answer = try_post(port, "/v3/kv/put?encoding=text", {"key": self.prefix + "ß", "value": value})
                 self.assertEqual(status, 200, answer)
                 kind, identity, data = source.read()
                 kv = data["result"]["events"][0]["kv"]
                 self.assertEqual((kind, str(identity), kv["key"], kv["value"]),
                                  ("message", answer["header"]["revision"], self.prefix + "ß", value))
-            status, answer = support.rest(port, "/v3/kv/range?encoding=text", {"key": self.prefix + "ß"})
+            status, answer = try_post(port, "/v3/kv/range?encoding=text", {"key": self.prefix + "ß"})
             self.assertEqual((status, answer["kvs"][0]["value"]), (200, values[-1]))
             status, _, body = poll(port, query(key=self.prefix + "ß", encoding="text", start_revision=identity))
             self.assertEqual((status, body["result"]["events"][0]["kv"]["key"]), (200, self.prefix + "ß"))

@@ -11,6 +11,7 @@ from tests.e2e import support
 from tests.e2e.support import Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64, try_post
 from tests.lib.go_cases import needs_go
 from tests.lib.relay import Relay
 
@@ -95,8 +96,8 @@ class Ours(Case):
         wait_for(lambda: support.total(support.metrics(self.front.port), "gatehouse_proxy_cache_serving") == 1, "the mirror")
         self.lead_to(self.other)
         self.assert_other_is_refused()
-        _, answer = support.rest(self.front.port, "/v3/kv/range", {"key": support.b64("/mirrored"), "serializable": True})
-        self.assertEqual(answer["kvs"][0]["value"], support.b64("own"))
+        _, answer = try_post(self.front.port, "/v3/kv/range", {"key": b64("/mirrored"), "serializable": True})
+        self.assertEqual(answer["kvs"][0]["value"], b64("own"))
         self.addresses[0].redirect(self.own.endpoint)  # open connections still lead to the other cluster
         wait_for(lambda: self.writes("back"), "the proxy to return")
         self.assertEqual(self.ctl(self.other, "get", "", "--prefix"), "")
@@ -125,7 +126,7 @@ class Ours(Case):
         self.assert_other_is_refused()
         self.addresses[0].redirect(self.own.endpoint)
         login = {"name": "root", "password": "pw"}
-        wait_for(lambda: support.rest(self.front.port, "/v3/auth/authenticate", login)[0] == 200, "the proxy to return")
+        wait_for(lambda: try_post(self.front.port, "/v3/auth/authenticate", login)[0] == 200, "the proxy to return")
 
     def test_a_restore_by_etcd_is_followed_without_one_endpoint(self) -> None:
         self.start_proxy()

@@ -6,7 +6,6 @@ by its process id, and dies with the test that started it. Python's standard lib
 
 import contextlib
 import fcntl
-import http.client
 import json
 import os
 import pathlib
@@ -20,6 +19,8 @@ import sys
 import tempfile
 import time
 import unittest
+
+from tests.lib import etcd_rest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 START_TIMEOUT_S = 60.0  # generous: two cores may be busy compiling
@@ -146,15 +147,11 @@ def kind_of(kind):
 
 def http_get(port, path, timeout_s=5.0):
     """(status, body) of a GET on loopback, or None when nobody answers."""
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout_s)
     try:
-        connection.request("GET", path)
-        response = connection.getresponse()
-        return response.status, response.read()
-    except (OSError, http.client.HTTPException):
+        response = etcd_rest.request(int(port), "GET", path, timeout_s=timeout_s)
+    except etcd_rest.NO_RESPONSE:
         return None
-    finally:
-        connection.close()
+    return response.status, response.data
 
 
 class Daemon:

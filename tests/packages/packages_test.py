@@ -4,7 +4,6 @@ on, the units' command lines start and serve, an upgrade keeps settings and data
 
 import argparse
 import base64
-import json
 import pathlib
 import re
 import shutil
@@ -14,7 +13,8 @@ import tempfile
 import time
 import urllib.request
 
-from tests.lib import cluster
+from tests.lib import cluster, etcd_rest
+from tests.lib.etcd_rest import b64
 from tests.packages import chroot
 from tests.packages.chroot import Unit, run
 
@@ -247,20 +247,15 @@ def check_monitoring(debian):
 
 
 def call(port, path, request):
-    with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", json.dumps(request).encode(), timeout=30) as answer:
-        return json.load(answer)
-
-
-def encode(text):
-    return base64.b64encode(text.encode()).decode()
+    return etcd_rest.post(port, path, request, timeout_s=30)
 
 
 def put(port, key, value):
-    call(port, "/v3/kv/put", {"key": encode(key), "value": encode(value)})
+    call(port, "/v3/kv/put", {"key": b64(key), "value": b64(value)})
 
 
 def get(port, key):
-    return base64.b64decode(call(port, "/v3/kv/range", {"key": encode(key)})["kvs"][0]["value"]).decode()
+    return base64.b64decode(call(port, "/v3/kv/range", {"key": b64(key)})["kvs"][0]["value"]).decode()
 
 
 def expect(value, wanted):

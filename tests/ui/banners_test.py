@@ -9,8 +9,9 @@ import time
 
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 from tests.ui import browser
-from tests.ui.ui_case import UiCase, b64, enable_auth, main, port_of, post, put
+from tests.ui.ui_case import UiCase, enable_auth, main, port_of, post, put
 
 
 class Banners(UiCase):

@@ -7,8 +7,9 @@ import urllib.parse
 from typing import Any
 
 from tests.lib import cluster
+from tests.lib.etcd_rest import b64
 from tests.ui import browser
-from tests.ui.ui_case import HOSTILE, UiCase, b64, enable_auth, main, port_of, post, put
+from tests.ui.ui_case import HOSTILE, UiCase, enable_auth, main, port_of, post, put
 
 DOCUMENT = '{"id":18446744073709551615,"2":1.10,"1":[ ],"2":"a, \\"{b}\\u00e9","pool":{"size":%d}}'
 

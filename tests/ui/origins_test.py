@@ -14,9 +14,9 @@ import threading
 from tests.e2e import support
 from tests.e2e.auth_support import PASSWORD, AuthCase, fetch
 from tests.e2e.route_tables_test import AGENT_WRITES, HTTP_WRITES, REFUSED, get_paths
-from tests.e2e.support import b64
 from tests.lib import certificates, cluster
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import b64
 from tests.ui import browser
 
 PUBLIC = r"/(proxy/)?(health|metrics)|/(livez|readyz).*|/version|/openapi.json|/ui|/debug/vars|/v3/auth/status"

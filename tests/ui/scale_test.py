@@ -6,7 +6,8 @@ import json
 import time
 from collections.abc import Iterable, Iterator
 
-from tests.ui.ui_case import HOSTILE, UiCase, b64, enable_auth, main, port_of, post
+from tests.lib.etcd_rest import b64
+from tests.ui.ui_case import HOSTILE, UiCase, enable_auth, main, port_of, post
 
 BATCH = 5000
 ODD = "<b>%2F#+&\r\n"

@@ -3,8 +3,6 @@
     NAME_test.py [--member PROGRAM] [--proxy PROGRAM] [--screenshots DIRECTORY] [TEST]
 """
 
-import base64
-import http.client
 import json
 import os
 import pathlib
@@ -13,7 +11,8 @@ import tempfile
 import unittest
 from typing import Any
 
-from tests.lib import cluster
+from tests.lib import cluster, etcd_rest
+from tests.lib.etcd_rest import b64
 from tests.ui import browser
 
 PROGRAMS = {"member": str(cluster.ROOT / "build/release/bin/gatehouse-member"),
@@ -21,22 +20,14 @@ PROGRAMS = {"member": str(cluster.ROOT / "build/release/bin/gatehouse-member"),
 HOSTILE = '<img src=x onerror="window.hit=1"><script>window.hit=1</script>'
 
 
-def b64(text: str | bytes) -> str:
-    return base64.b64encode(text if isinstance(text, bytes) else text.encode()).decode()
-
-
 def post(port: int, path: str, body: object, timeout_s: float = 10.0, user: str = "") -> Any:
     """The decoded response of the REST gateway, or None if the request fails. `user` is NAME:PASSWORD."""
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout_s)
-    headers = {"content-type": "application/json"} | ({"authorization": f"Basic {b64(user)}"} if user else {})
+    headers = etcd_rest.JSON_TYPE | ({"authorization": f"Basic {b64(user)}"} if user else {})
     try:
-        connection.request("POST", path, json.dumps(body), headers)
-        answer = connection.getresponse()
-        return json.loads(answer.read()) if answer.status == 200 else None
-    except (OSError, http.client.HTTPException):
+        response = etcd_rest.request(port, "POST", path, json.dumps(body), headers, timeout_s=timeout_s)
+    except etcd_rest.NO_RESPONSE:
         return None
-    finally:
-        connection.close()
+    return json.loads(response.data) if response.status == 200 else None
 
 
 def put(port: int, key: str | bytes, value: str | bytes = "", lease: int = 0) -> str:

@@ -17,7 +17,8 @@ import unittest
 
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
-from tests.ui.ui_case import HOSTILE, PROGRAMS, UiCase, b64, main, port_of, post, put
+from tests.lib.etcd_rest import b64
+from tests.ui.ui_case import HOSTILE, PROGRAMS, UiCase, main, port_of, post, put
 
 WORK = pathlib.Path(tempfile.mkdtemp(prefix="gatehouse-ui-"))
 LEADER_CHANGE_MS = 2000  # what the page promises

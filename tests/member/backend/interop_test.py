@@ -5,15 +5,14 @@ interop_test.py BACKEND_TOOL. Without go, or without its module proxy, the part 
 """
 
 import base64
-import json
 import os
 import shutil
 import subprocess
 import sys
 import tempfile
-import urllib.request
 
-from tests.lib import cluster
+from tests.lib import cluster, etcd_rest
+from tests.lib.etcd_rest import b64
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -66,20 +65,15 @@ def bbolt(tool, work):
 
 
 def call(endpoint, path, body):
-    request = urllib.request.Request(f"http://{endpoint}{path}", json.dumps(body).encode())
-    return json.load(urllib.request.urlopen(request, timeout=10))
-
-
-def text64(text):
-    return base64.b64encode(text.encode()).decode()
+    return etcd_rest.post(endpoint, path, body, timeout_s=10)
 
 
 def stock_etcd(tool):
     with cluster.EtcdCluster() as etcd:
         member = etcd.members[0]
         for i in range(300):
-            call(member.endpoint, "/v3/kv/put", {"key": text64(f"key{i % 100}"), "value": text64(f"value{i}" * (i % 90))})
-        call(member.endpoint, "/v3/kv/deleterange", {"key": text64("key7")})
+            call(member.endpoint, "/v3/kv/put", {"key": b64(f"key{i % 100}"), "value": b64(f"value{i}" * (i % 90))})
+        call(member.endpoint, "/v3/kv/deleterange", {"key": b64("key7")})
         call(member.endpoint, "/v3/lease/grant", {"TTL": 1000, "ID": 77})
         call(member.endpoint, "/v3/kv/compaction", {"revision": 150, "physical": True})
         member.stop()
@@ -102,7 +96,7 @@ def exchange(tool, member, db):
     output(tool, "dump", packed)
     os.replace(packed, db)
     member.start()
-    answer = call(member.endpoint, "/v3/kv/range", {"key": text64("key99")})
+    answer = call(member.endpoint, "/v3/kv/range", {"key": b64("key99")})
     value = base64.b64decode(answer["kvs"][0]["value"]).decode()
     if value != "value299" * (299 % 90) or answer["header"]["revision"] != "302":
         raise SystemExit("FAILED: stock etcd reads something else from our file")

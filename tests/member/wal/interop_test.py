@@ -4,16 +4,14 @@
 interop_test.py WAL_TOOL. Without go, or without its module proxy, the part of etcd's package is skipped with a line.
 """
 
-import base64
-import json
 import os
 import shutil
 import subprocess
 import sys
 import tempfile
-import urllib.request
 
 from tests.lib import cluster
+from tests.lib.etcd_rest import b64, post
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -52,20 +50,11 @@ def etcd_package(tool, work):
         same("and so did we", output(tool, "dump", wal), output(checker, "dump", wal))
 
 
-def call(endpoint, path, body):
-    request = urllib.request.Request(f"http://{endpoint}{path}", json.dumps(body).encode())
-    return json.load(urllib.request.urlopen(request, timeout=20))
-
-
-def text64(text):
-    return base64.b64encode(text.encode()).decode()
-
-
 def stock_etcd(tool):
     with cluster.EtcdCluster(flags=["--snapshot-count", "50"]) as etcd:
         member = etcd.members[0]
         for i in range(200):
-            call(member.endpoint, "/v3/kv/put", {"key": text64(f"key{i}"), "value": text64(f"value{i}")})
+            post(member.endpoint, "/v3/kv/put", {"key": b64(f"key{i}"), "value": b64(f"value{i}")})
         member.stop()
         wal = str(member.directory / f"{member.name}.etcd" / "member" / "wal")
         lines = output(tool, "dump", wal).splitlines()
@@ -77,8 +66,8 @@ def stock_etcd(tool):
         # And back: an entry of ours (empty, as a new leader's) at the end of its log.
         output(tool, "append", wal)
         member.start()
-        answer = call(member.endpoint, "/v3/kv/range", {"key": text64("key199")})
-        if answer["kvs"][0]["value"] != text64("value199") or answer["header"]["revision"] != "201":
+        answer = post(member.endpoint, "/v3/kv/range", {"key": b64("key199")})
+        if answer["kvs"][0]["value"] != b64("value199") or answer["header"]["revision"] != "201":
             raise SystemExit(f"FAILED: stock etcd has something else: {answer}")
         print("ok: continued by us, read by stock etcd")
 
