@@ -74,9 +74,7 @@ def operations(program, member, report):
 
 def exactly_the_keys(program, member):
     """The runs above wrote the keys of the run and no other."""
-    etcdctl = cluster.oracle_bin() / "etcdctl"
-    listed = subprocess.run([etcdctl, "--endpoints", member.endpoint, "get", "", "--from-key", "--keys-only"],
-                            env={"ETCDCTL_API": "3"}, stdout=subprocess.PIPE, text=True, check=True).stdout.split()
+    listed = cluster.ctl(member, "get", "", "--from-key", "--keys-only").split()
     check(len(listed) == KEYS, f"{len(listed)} keys instead of {KEYS}")
     check(listed[0] == f"gatehouse-bench/{0:016}" and listed[-1] == f"gatehouse-bench/{KEYS - 1:016}", f"{listed[:3]}")
 
@@ -143,17 +141,13 @@ def kubernetes(program, report):
                         "--json", report, *flags], check=True, timeout=90)
         return json.loads(report.read_text())["targets"][0]["steps"][0]
 
-    def etcdctl(etcd, *words):
-        return subprocess.run([cluster.oracle_bin() / "etcdctl", "--endpoints", etcd.endpoints[0], "-wjson", *words],
-                              capture_output=True, text=True, check=False)
-
     with cluster.EtcdCluster(3) as etcd:
         counts = step(etcd, "--keys=5100", "--value-size=32", "--rate=20", "--duration=6s")
         check([counts[name] for name in ("writes", "events", "lists", "compactions")] == [120, 360, 6, 1], counts)
-        stored = json.loads(etcdctl(etcd, "get", "--prefix", "gatehouse-bench/").stdout)
+        stored = json.loads(cluster.ctl(etcd.members[0], "-wjson", "get", "--prefix", "gatehouse-bench/"))
         check(stored["header"]["revision"] == 1 + 5100 + 120, stored["header"])
         check(sum("lease" in pair for pair in stored["kvs"]) == 12, "a tenth of the writes are leased events")
-        check("compacted" in etcdctl(etcd, "get", "--rev=2", "key").stderr, "the history is compacted")
+        check("compacted" in cluster.try_ctl(etcd.members[0], "-wjson", "get", "--rev=2", "key").stderr, "the history is compacted")
         counts = step(etcd, "--keys=1", "--rate=10000", "--duration=2ms")
         check(counts["writes"] == 20 and counts["conflicts"] > 0, counts)
         counts = step(etcd, "--keys=1", "--rate=20", "--duration=2s", "--compaction-interval=1500ms")

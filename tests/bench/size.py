@@ -12,7 +12,6 @@ import functools
 import json
 import pathlib
 import resource
-import subprocess
 import tempfile
 import time
 from collections.abc import Sequence
@@ -36,9 +35,8 @@ CLIENTS = {
 }
 
 
-def ctl(member: cluster.Member, *words: str) -> bytes:
-    return subprocess.run([cluster.oracle_go_bin() / "etcdctl", f"--endpoints={member.endpoint}", f"--command-timeout={PATIENCE_S}s",
-                           *words], stdout=subprocess.PIPE, check=True).stdout
+def ctl(member: cluster.Member, *words: str) -> str:
+    return cluster.ctl(member, f"--command-timeout={PATIENCE_S}s", *words, program=cluster.oracle_go_bin() / "etcdctl", timeout_s=None)
 
 
 def start_as(member: cluster.Member, program: str) -> float:

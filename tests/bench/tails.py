@@ -44,9 +44,8 @@ class Subject:
     def load(self, *words: str) -> dict[str, float]:
         return bench.load(self.options, self.member, *words, *self.files)
 
-    def ctl(self, *words: str) -> bytes:
-        return subprocess.run([self.etcdctl, f"--endpoints={self.member.client_url}", "--command-timeout=60s", *self.files, *words],
-                              capture_output=True, check=True).stdout
+    def ctl(self, *words: str) -> str:
+        return cluster.ctl(self.member.client_url, "--command-timeout=60s", *self.files, *words, program=self.etcdctl, timeout_s=None)
 
     def list_all(self) -> None:
         self.load("range", "-c1", "-s1", f"--keys={KEYS}", f"--range-keys={KEYS}", "--no-fill", "--requests=2", "--warm-up=0s")

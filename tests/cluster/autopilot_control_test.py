@@ -3,20 +3,17 @@
 
 import json
 import os
-import pathlib
 import re
-import subprocess
 from typing import Any
 
 from tests.cluster import support
 from tests.cluster.autopilot_support import CANARY, AutopilotCase, await_log, put, wipe
+from tests.lib import cluster
 from tests.lib.cluster import wait_for
 
 
-def autopilot(member: Any, *words: str) -> subprocess.CompletedProcess[str]:
-    tool = pathlib.Path(support.MEMBER_BINARY()).with_name("gatehousectl")
-    return subprocess.run([tool, f"--endpoints={member.endpoint}", "autopilot", *words], capture_output=True, text=True,
-                          check=False, timeout=30)
+def autopilot(member: Any, *words: str) -> cluster.Completed:
+    return cluster.try_ctl(member, "autopilot", *words, program=support.MEMBER_BINARY().with_name("gatehousectl"), timeout_s=30)
 
 
 def damage_canary(member: Any) -> None:

@@ -12,9 +12,8 @@ from tests.lib import cluster
 from tests.lib.cluster import wait_for
 
 
-def run_tool(endpoints: str, *argv: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([support.MEMBER_BINARY().with_name("gatehousectl"), "--endpoints", endpoints, *argv],
-                          capture_output=True, text=True, timeout=60, check=False)
+def run_tool(endpoints: str, *argv: str) -> cluster.Completed:
+    return cluster.try_ctl(endpoints, *argv, program=support.MEMBER_BINARY().with_name("gatehousectl"), timeout_s=60)
 
 
 def problems(endpoints: str) -> list[str]:

@@ -4,11 +4,9 @@ Each test program takes --member PROGRAM and then what unittest takes (-v, a tes
 """
 
 import json
-import os
 import pathlib
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 import unittest
@@ -44,12 +42,8 @@ def main():
 
 def etcdctl(member, *argv, timeout_s=CALL_TIMEOUT_S):
     """(exit code, stdout, stderr) of stock etcdctl 3.4 with one endpoint, or several joined by commas."""
-    endpoint = member if isinstance(member, str) else member.endpoint
-    environment = {k: v for k, v in os.environ.items() if not k.startswith("ETCD")}
-    done = subprocess.run([cluster.oracle_bin() / "etcdctl", "--endpoints", endpoint, "--command-timeout=10s", *map(str, argv)],
-                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=timeout_s,
-                          env=environment, text=True)
-    return done.returncode, done.stdout.strip(), done.stderr.strip()
+    code, out, err = cluster.try_ctl(member, "--command-timeout=10s", *argv, timeout_s=timeout_s)
+    return code, out.strip(), err.strip()
 
 
 def put_many(member, count, prefix="k", size=100):

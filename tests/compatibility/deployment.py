@@ -43,8 +43,8 @@ class Deployment:
             f"--dns-addr=127.0.0.1:{cluster.free_port()}", "--dns-zones=cluster.local"]))
 
     def ctl(self, *words: object, endpoint: str = "") -> str:
-        return run(self.programs.ctl, f"--endpoints={endpoint or self.endpoints[0]}", "--dial-timeout=30s",
-                   "--command-timeout=30s", *words)
+        return cluster.ctl(endpoint or self.endpoints[0], "--dial-timeout=30s", "--command-timeout=30s", *words,
+                           program=self.programs.ctl, timeout_s=120)
 
 
 @contextlib.contextmanager

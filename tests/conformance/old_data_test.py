@@ -6,7 +6,6 @@
 
 import argparse
 import json
-import os
 import pathlib
 import subprocess
 import sys
@@ -24,12 +23,7 @@ class Etcdctl:
         self.endpoint = endpoint
 
     def run(self, *words):
-        environment = {**os.environ, "ETCDCTL_API": "3"}
-        done = subprocess.run([cluster.oracle_bin() / "etcdctl", "--endpoints", self.endpoint, "-w", "json", *words],
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=environment, timeout=30)
-        if done.returncode != 0:
-            raise AssertionError(f"etcdctl {' '.join(words)}: {done.stderr}")
-        return done.stdout
+        return cluster.ctl(self.endpoint, "-w", "json", *words, timeout_s=30)
 
     def json(self, *words):
         return json.loads(self.run(*words))

@@ -1,15 +1,13 @@
 #!/usr/bin/env tests/python
 """What gatehousectl sends to a Unix socket and prints about an endpoint, as etcdctl 3.7.5 does."""
 
-import os
 import re
 import subprocess
 import tempfile
 import unittest
 
 from tests.lib import cluster
-
-TOOL = os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl")
+from tests.lib.cluster import GATEHOUSECTL
 
 
 class Endpoints(unittest.TestCase):
@@ -28,12 +26,12 @@ class Endpoints(unittest.TestCase):
         for endpoint, authority in (("unix://localhost:7", "localhost:7"), (f"unix://{etcd.directory}/etcd.sock", "etcd.sock"),
                                     ("unix:localhost:7", "localhost:7")):
             with self.subTest(endpoint):
-                subprocess.check_output([TOOL, f"--endpoints={endpoint}", "get", "key"], cwd=etcd.directory)
+                subprocess.check_output([GATEHOUSECTL, f"--endpoints={endpoint}", "get", "key"], cwd=etcd.directory)
                 self.assertEqual(re.findall(r':authority\\?" = \\?"([^"\\]*)', etcd.log())[-1], authority)
 
     def test_status_prints_each_field_once(self):
         member = self.on_socket(cluster.OURS)
-        output = subprocess.check_output([TOOL, "--endpoints=unix://localhost:7", "endpoint", "status", "-w", "fields"],
+        output = subprocess.check_output([GATEHOUSECTL, "--endpoints=unix://localhost:7", "endpoint", "status", "-w", "fields"],
                                          cwd=member.directory, text=True)
         self.assertEqual(re.findall(r'^"(\w+)"', output, re.MULTILINE), [
             "ClusterID", "MemberID", "Revision", "RaftTerm", "Version", "StorageVersion", "DBSize", "DBSizeInUse", "DBSizeQuota",

@@ -1,7 +1,6 @@
 #!/usr/bin/env tests/python
 """Long-running commands of gatehousectl survive token expiry, member restarts, reset streams and members that hang."""
 
-import os
 import pathlib
 import subprocess
 import tempfile
@@ -9,15 +8,14 @@ import unittest
 
 from tests.ctl.resetting_relay import ResettingRelay
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import GATEHOUSECTL, wait_for
 
-TOOL = os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl")
 LOGIN = ["--user=root:pw", "--dial-timeout=10s"]
 FAST = ["--heartbeat-interval=50", "--election-timeout=500", "--bcrypt-cost=4"]
 
 
 def ctl(server, *words):
-    return subprocess.check_output([TOOL, f"--endpoints={server.endpoint}", *LOGIN, *words], text=True, timeout=60)
+    return cluster.ctl(server, *LOGIN, *words, program=GATEHOUSECTL, timeout_s=60)
 
 
 def grant(server, ttl):
@@ -41,7 +39,7 @@ class LongRunning(unittest.TestCase):
         return member
 
     def start(self, endpoints, *words, login=LOGIN):
-        command = cluster.Daemon(words[0], [TOOL, f"--endpoints={endpoints}", *login, *words], tempfile.mkdtemp(dir=self.work))
+        command = cluster.Daemon(words[0], [GATEHOUSECTL, f"--endpoints={endpoints}", *login, *words], tempfile.mkdtemp(dir=self.work))
         command.spawn()
         self.addCleanup(command.kill)
         return command
@@ -184,7 +182,7 @@ class LongRunning(unittest.TestCase):
 
         watch = self.start(member.endpoint, "watch", "key")
         wait_for(lambda: watchers(member) == 1, "the watch")
-        subprocess.run([TOOL, f"--endpoints={member.endpoint}", *LOGIN, "user", "passwd", "root", "--interactive=false"],
+        subprocess.run([GATEHOUSECTL, f"--endpoints={member.endpoint}", *LOGIN, "user", "passwd", "root", "--interactive=false"],
                        input=b"changed\n", capture_output=True, check=True)
         member.kill()
         member.start()

@@ -2,10 +2,8 @@
 
 import http.client
 import json
-import subprocess
 import threading
 
-from tests.dashboards import support
 from tests.lib import cluster, dns_message, etcd_rest
 from tests.lib.etcd_rest import b64
 
@@ -84,6 +82,4 @@ class Load:
 
     def _by_grpc(self, turn):
         for words in (("put", f"k{turn % 50}", "x"), ("get", "k", "--prefix"), ("lease", "revoke", "123")):
-            subprocess.run([cluster.oracle_bin() / "etcdctl", "--endpoints", self._proxy, *words],
-                           env={**support.environment_without_etcd(), "ETCDCTL_API": "3"}, stdin=subprocess.DEVNULL,
-                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, timeout=20, check=False)
+            cluster.try_ctl(self._proxy, *words)

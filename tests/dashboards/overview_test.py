@@ -4,7 +4,6 @@
 import os
 import pathlib
 import shutil
-import subprocess
 import sys
 import time
 import unittest
@@ -76,9 +75,7 @@ class Overview(unittest.TestCase):
             self.assertNotIn(GREEN, self.shown(title, job, **when).values(), title)
 
     def ctl(self, *words: str) -> None:
-        program = pathlib.Path(support.PROGRAMS["member"]).with_name("gatehousectl")
-        subprocess.run([program, "--endpoints", self.members[0].endpoint, *words], check=True, stdout=subprocess.DEVNULL,
-                       env=support.environment_without_etcd())
+        cluster.ctl(self.members[0], *words, program=pathlib.Path(support.PROGRAMS["member"]).with_name("gatehousectl"))
 
     def member_id(self, index: int) -> int:
         return int(load.post(port(self.members[index]), "/v3/maintenance/status", {})[1]["header"]["member_id"])

@@ -1,7 +1,6 @@
 """What the tests of the dashboards share: the real Prometheus, and pages of metrics as it reads them."""
 
 import json
-import os
 import pathlib
 import re
 import shutil
@@ -126,7 +125,3 @@ class Page:
             elif line and not line.startswith("#"):
                 names = self.LABEL.findall(self.SAMPLE.match(line)[2] or "")
                 self.labels[family].add(tuple(sorted(set(names) - {"le"})))
-
-
-def environment_without_etcd():
-    return {k: v for k, v in os.environ.items() if not k.startswith(("ETCD", "GATEHOUSE"))}

@@ -14,11 +14,10 @@ import time
 from tests.e2e import support
 from tests.e2e.auth_support import PASSWORD, AuthCase, RpcError, basic, etcd_grpc, fetch
 from tests.lib import cluster, dns_message
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import GATEHOUSECTL, wait_for
 from tests.lib.etcd_rest import b64
 from tests.lib.relay import Relay
 
-CTL = os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl")
 MIRRORED, UNMIRRORED = "/skydns/local/cluster/web/a", "/v2/k"
 # The proxy may take one second to apply a change to these, and to DNS. The rest of the bound is for a busy machine.
 CACHED, CACHE_BOUND_S = ("serializable read", "/services", "/cluster/services"), 5
@@ -52,7 +51,7 @@ class Changes(AuthCase):
         self.check_consumers(renewals=0)
 
     def tool(self, *words):
-        return self.daemon(CTL, f"--endpoints={self.front.endpoint}", f"--user=app:{PASSWORD}", "--dial-timeout=20s", *words, name=words[0])
+        return self.daemon(GATEHOUSECTL, f"--endpoints={self.front.endpoint}", f"--user=app:{PASSWORD}", "--dial-timeout=20s", *words, name=words[0])
 
     def write_secret(self):
         self.secrets += 1

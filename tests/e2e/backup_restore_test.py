@@ -173,10 +173,10 @@ class Restore(backup_support.Case):
                             (["--initial-advertise-peer-urls=http://127.0.0.1:1"], "--initial-advertise-peer-urls")):
             (member,) = self.members(1, *flags, backup=False)
             for check in (["--check-config"], []):
-                status, out, err = support.command(*member.argv, *check)
+                status, out, err = cluster.command(*member.argv, *check)
                 self.assertEqual(status, 1, flags)
                 self.assertIn(text, out + err)
-        self.assertEqual(support.command(*self.members(1)[0].argv, "--check-config")[0], 0)
+        self.assertEqual(cluster.command(*self.members(1)[0].argv, "--check-config")[0], 0)
         self.assertFalse(os.path.exists(self.target))
 
     @unittest.skipUnless(os.geteuid() == 0, "only root can change an owner")

@@ -33,7 +33,7 @@ class Buckets:
     """The cases for every server. setUp() calls connect()."""
 
     def install(self, script):
-        code, path, err = support.command(cluster.ROOT / script, timeout_s=600)
+        code, path, err = cluster.command(cluster.ROOT / script, timeout_s=600)
         if code == cluster.SKIPPED:
             raise cluster.NotHere(err)
         self.assertEqual(code, 0, err)

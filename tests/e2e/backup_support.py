@@ -90,7 +90,7 @@ class Case(support.Case):
     def tool(self, *words, code=0):
         """Returns stdout followed by stderr."""
         variables = [f"{name}={value}" for name, value in self.environment.items()]
-        status, out, err = support.command("env", *variables, program("gatehousectl"), *words, timeout_s=60)
+        status, out, err = cluster.command("env", *variables, program("gatehousectl"), *words, timeout_s=60)
         self.assertEqual(status, code, out + err)
         return out + err
 

@@ -8,6 +8,7 @@ import pathlib
 
 from tests.e2e import backup_support, support
 from tests.e2e.backup_support import BUMP, call, metric, pairs, put, put_all, values, wait_for_backup
+from tests.lib import cluster
 from tests.lib.cluster import wait_for
 from tests.lib.s3_server import S3Server
 
@@ -139,7 +140,7 @@ class Backup(backup_support.Case):
     def test_does_not_log_credentials(self):
         for location in ("s3://key:hid/d@en@bucket", "key:hid/d@en@bucket"):
             (member,) = self.members(1, f"--backup-to={location}", "--backup-s3-endpoint=http://key:hid/den@127.0.0.1:1", backup=False)
-            _, out, err = support.command("env", "ETCD_BACKUP_SECRET=hid/den", f"ETCD_BACKUP_TOO={location}", *member.argv)
+            _, out, err = cluster.command("env", "ETCD_BACKUP_SECRET=hid/den", f"ETCD_BACKUP_TOO={location}", *member.argv)
             self.assertIn("key:***@bucket", out + err)
             self.assertNotIn("hid/", out + err)
 

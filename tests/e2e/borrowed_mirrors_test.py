@@ -9,7 +9,7 @@ import time
 from tests.e2e import support
 from tests.e2e.auth_support import PASSWORD, AuthCase, Code, RpcError, fetch
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import try_ctl, wait_for
 from tests.lib.etcd_rest import b64
 from tests.lib.go_cases import needs_go
 
@@ -69,7 +69,7 @@ class Borrowed(AuthCase):
         self.admin.put("/app/k", "secret value")
 
         def get(user):
-            return support.etcdctl(self.front.endpoint, f"--user={user}:{PASSWORD}", "get", "/app/k", "--consistency=s")
+            return try_ctl(self.front.endpoint, f"--user={user}:{PASSWORD}", "get", "/app/k", "--consistency=s")
 
         wait_for(lambda: self.assertIn("secret value", get("app")[1]) or served(self.front) > 0, "a read from memory")
         self.assertIn("permission denied", get("guest")[2])

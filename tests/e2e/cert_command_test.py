@@ -1,13 +1,12 @@
 """gatehousectl cert, checked with the openssl program. setup_test.py runs a cluster on its certificates."""
 
-import os
 import ssl
 import subprocess
 import time
 
 from tests.e2e import pki, support
+from tests.lib.cluster import GATEHOUSECTL
 
-TOOL = os.environ.get("GATEHOUSECTL", support.cluster.ROOT / "build/release/bin/gatehousectl")
 CA = ("basicConstraints=critical,CA:TRUE", "keyUsage=critical,keyCertSign")
 
 
@@ -17,7 +16,7 @@ class Cert(support.Case):
         self.dir = self.scratch() / "pki"
 
     def cert(self, *words: object, code: int = 0) -> str:
-        done = subprocess.run([TOOL, "cert", "--dir", self.dir, *map(str, words)], capture_output=True, text=True, umask=0, check=False)
+        done = subprocess.run([GATEHOUSECTL, "cert", "--dir", self.dir, *map(str, words)], capture_output=True, text=True, umask=0, check=False)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done.stdout + done.stderr
 

@@ -3,7 +3,6 @@
 
 import concurrent.futures
 import functools
-import os
 import pathlib
 import socket
 import ssl
@@ -11,8 +10,8 @@ import ssl
 from tests.e2e import pki, support
 from tests.e2e.certificate_cases import Row, Table
 from tests.lib import cluster
+from tests.lib.cluster import GATEHOUSECTL
 
-CTL = os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl")
 REJECTED = "rejected connection"
 LOGGED_REFUSALS = 5  # then the log is rate limited
 table = functools.cache(Table)
@@ -78,7 +77,7 @@ class Verdicts(support.Case):
         self.check_dialer("etcd", self.etcd().with_name("etcdctl"), "--dial-timeout=60s", "--command-timeout=60s", "get", "k")
 
     def test_gatehousectl_dials(self) -> None:
-        self.check_dialer("openssl", CTL, "--dial-timeout=60s", "--command-timeout=60s", "get", "k")
+        self.check_dialer("openssl", GATEHOUSECTL, "--dial-timeout=60s", "--command-timeout=60s", "get", "k")
 
     def test_proxies_dial(self) -> None:
         for engine in pki.ENGINES:
@@ -123,14 +122,14 @@ class Verdicts(support.Case):
         own = pki.issue(root, pki.LOOPBACK, key="ed25519")
         member = pki.Member(self, pki.member_program("openssl"), own, root.file, "--tls-min-version=TLS1.3")
         member.start()
-        code, _, error = support.command(CTL, f"--endpoints={member.endpoint}", f"--cacert={root.file}", f"--cert={own.file}",
+        code, _, error = cluster.command(GATEHOUSECTL, f"--endpoints={member.endpoint}", f"--cacert={root.file}", f"--cert={own.file}",
                                          f"--key={own.key}", "put", "k", "v")
         self.assertEqual(code, 0, error)
         context = pki.presenting([own])
         context.maximum_version = ssl.TLSVersion.TLSv1_2
         self.assertIn("protocol version", pki.refusal(member.ports["peer"], context))
 
-        code, out, error = support.command(*pki.Member(self, pki.member_program("mbedtls"), own, root.file).argv, "--check-config")
+        code, out, error = cluster.command(*pki.Member(self, pki.member_program("mbedtls"), own, root.file).argv, "--check-config")
         self.assertNotEqual(code, 0)
         self.assertRegex(out + error, f"{own.file}.*Ed25519.*OpenSSL build")
         self.assertRegex(out + error, f"{root.file}.*nameConstraints.*OpenSSL build")
@@ -140,13 +139,13 @@ class Verdicts(support.Case):
         for name, accepted in (("a.test:1", True), ("b.test:1", False), ("localhost:1", True), ("etcd.sock", True)):
             path = self.scratch() / name
             listener = socket.create_server(str(path), family=socket.AF_UNIX)
-            self.daemon(CTL, f"--endpoints=unixs://{path}", f"--cacert={table().root.file}", "--dial-timeout=60s", "get", "k")
+            self.daemon(GATEHOUSECTL, f"--endpoints=unixs://{path}", f"--cacert={table().root.file}", "--dial-timeout=60s", "get", "k")
             self.assertEqual(completes_handshake(listener, Row(name, accepted, [own])), accepted, name)
 
     def test_version_names_the_engine(self) -> None:
         for engine, name in zip(pki.ENGINES, ("mbed TLS", "OpenSSL"), strict=True):
             for program in (pki.member_program(engine), pki.proxy_program(engine)):
-                self.assertRegex(support.command(program, "--version")[1], rf"\nTLS: {name} \d")
+                self.assertRegex(cluster.command(program, "--version")[1], rf"\nTLS: {name} \d")
 
 
 if __name__ == "__main__":

@@ -9,9 +9,9 @@ import json
 import subprocess
 
 from tests.e2e import support
-from tests.e2e.support import Case, etcdctl
+from tests.e2e.support import Case
 from tests.lib import certificates, cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import try_ctl, wait_for
 from tests.lib.etcd_rest import b64, try_post
 from tests.lib.go_cases import needs_go
 
@@ -47,7 +47,7 @@ class CertificateUsers(Case):
 
     def through(self, proxy, client, *words):
         made = self.clients[client]
-        return etcdctl(f"https://{proxy.endpoint}", "--cacert", made.ca, "--cert", made.cert, "--key", made.key, *words)
+        return try_ctl(f"https://{proxy.endpoint}", "--cacert", made.ca, "--cert", made.cert, "--key", made.key, *words)
 
     def rest(self, proxy, client, headers=None):
         made = self.clients[client]
@@ -79,7 +79,7 @@ class CertificateUsers(Case):
                                                      kind=cluster.OURS, tls=self.server))
         url = etcd.members[0].client_url
         for line in ("user add root:secret", "auth enable"):
-            self.assertEqual(etcdctl(url, "--cacert", made.ca, "--cert", made.cert, "--key", made.key, *line.split())[0], 0)
+            self.assertEqual(try_ctl(url, "--cacert", made.ca, "--cert", made.cert, "--key", made.key, *line.split())[0], 0)
 
         def status(method, path, headers):
             connection = http.client.HTTPSConnection(url.removeprefix("https://"), context=made.client_context(), timeout=20)
@@ -122,7 +122,7 @@ class CertificateUsers(Case):
         code, _, err = self.through(proxy, "other", "--user", "root:secret", "get", "z")
         self.assertEqual(code, 0, f"a token wins: {err}")
         # Tokens are of one revision of users and roles: here is another one.
-        code, _, err = etcdctl(member, "--user", "root:secret", "role", "add", "more")
+        code, _, err = try_ctl(member, "--user", "root:secret", "role", "add", "more")
         self.assertEqual(code, 0, err)
         wait_for(lambda: self.through(proxy, "app", "get", "a")[0] == 0, "the proxy to learn of the change")
 

@@ -20,7 +20,7 @@ class Changes(backup_support.Case):
 
     def undo(self, burst, code=0):
         """Runs the printed command in a shell."""
-        status, out, err = support.command("env", f"PATH={program('gatehousectl').parent}", f"XDG_STATE_HOME={self.scratch()}",
+        status, out, err = cluster.command("env", f"PATH={program('gatehousectl').parent}", f"XDG_STATE_HOME={self.scratch()}",
                                            "/bin/bash", "-c", burst["undo"] + " --yes", timeout_s=60)
         self.assertEqual(status, code, out + err)
         return err

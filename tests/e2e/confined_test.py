@@ -1,7 +1,6 @@
 #!/usr/bin/env tests/python
 """The programs under the restrictions of older container runtimes and of resource limits."""
 
-import os
 import sys
 
 from tests.e2e import support
@@ -25,8 +24,8 @@ class Confined(Case):
         with cluster.sized_for(1 << 30, *launcher):
             members = self.enterContext(cluster.EtcdCluster(1, self.scratch(), ["--quota-backend-bytes=268435456"], kind=cluster.OURS))
             proxy = self.proxy(members.endpoints)
-        tool = os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl")
-        self.assertEqual(support.command(*launcher, tool, f"--endpoints={proxy.endpoint}", "put", "k", "v" * 100_000), (0, "OK\n", ""))
+        tool = cluster.GATEHOUSECTL
+        self.assertEqual(cluster.command(*launcher, tool, f"--endpoints={proxy.endpoint}", "put", "k", "v" * 100_000), (0, "OK\n", ""))
 
     def test_clone3_is_denied(self):
         self.check_writes(*WITHOUT_CLONE3)

@@ -7,9 +7,9 @@ import subprocess
 
 from tests.e2e import support
 from tests.e2e.auth_support import AuthCase, RpcError, basic, fetch
-from tests.e2e.cert_command_test import TOOL
 from tests.e2e.route_tables_test import get_paths
 from tests.lib import certificates, cluster
+from tests.lib.cluster import GATEHOUSECTL
 
 
 class ProxyCertificate(AuthCase):
@@ -48,7 +48,7 @@ class PasswordFiles(AuthCase):
         self.admin = self.users()
 
     def ctl(self, words: str, file: bytes, code: int = 0) -> bytes:
-        done = subprocess.run([TOOL, f"--endpoints={self.admin.member.endpoint}", *words.split(" ")], input=file, capture_output=True, check=False)
+        done = subprocess.run([GATEHOUSECTL, f"--endpoints={self.admin.member.endpoint}", *words.split(" ")], input=file, capture_output=True, check=False)
         self.assertEqual(done.returncode, code, (words, file, done.stderr))
         return done.stderr
 
@@ -78,7 +78,7 @@ class SharedAuthority(AuthCase):
         member = self.daemon(cluster.server_binary(cluster.OURS), f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
                              f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}", "--name=a", *flags, name="member")
         self.assert_logs(member, "serving client traffic", 30)
-        code, out, err = support.command(TOOL, f"--endpoints={url}", f"--cacert={clients.ca}", f"--cert={clients.cert}",
+        code, out, err = cluster.command(GATEHOUSECTL, f"--endpoints={url}", f"--cacert={clients.ca}", f"--cert={clients.cert}",
                                          f"--key={clients.key}", "doctor")
         self.assertRegex(out, "1 of 1 voters", (code, err))
         return out

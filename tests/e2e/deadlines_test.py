@@ -26,7 +26,7 @@ def call(endpoint, method, message, timeout_ms):
     with tempfile.NamedTemporaryFile() as body:
         body.write(b"\0" + len(message).to_bytes(4, "big") + message)
         body.flush()
-        _, done, _ = support.command("nghttp", "-v", "--no-dep", "-H", ":method: POST", "-H", "content-type: application/grpc",
+        _, done, _ = cluster.command("nghttp", "-v", "--no-dep", "-H", ":method: POST", "-H", "content-type: application/grpc",
                                "-H", "te: trailers", "-H", f"grpc-timeout: {timeout_ms}m", "-d", body.name,
                                f"http://{endpoint}/etcdserverpb.{method}")
     plain = re.sub(r"\x1b\[[0-9;]*m", "", done)

@@ -8,7 +8,7 @@ import struct
 from tests.e2e import support
 from tests.e2e.support import Case
 from tests.lib import cluster, dns_message
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import try_ctl, wait_for
 
 SRV, OPT = 33, 41
 
@@ -28,7 +28,7 @@ class Consumers(Case):
         config.write_text(json.dumps({"templates": [
             {"source": str(self.files / "in"), "destination": str(self.files / "out"), "keys": "/c/", **fields}]}))
         config.chmod(0o644)
-        support.etcdctl(self.etcd.endpoints[0], "put", "/c/pw", "secret")
+        try_ctl(self.etcd.endpoints[0], "put", "/c/pw", "secret")
         return self.serving(*wrapper, support.PROXY, f"--config-file={config}", f"--endpoints={self.etcd.endpoints[0]}",
                             f"--listen-addr=127.0.0.1:{cluster.free_port()}")
 
@@ -46,7 +46,7 @@ class Consumers(Case):
         for name in ("db", "web"):
             support.put(proxy.port, f"/skydns/local/cluster/{name}/a", json.dumps({"host": name, "port": 80}))
         for command in ("user add root:pw", "auth enable"):
-            self.assertEqual(support.etcdctl(proxy.endpoint, *command.split())[0], 0)
+            self.assertEqual(try_ctl(proxy.endpoint, *command.split())[0], 0)
         url = f"{proxy.url}/services?service=web&labels=meta"
         self.assertEqual(json.loads(support.curl("-u", "root:pw", url)[2]), [{"targets": ["web:80"], "labels": {
             "__meta_gatehouse_service": "web.cluster.local", "__meta_gatehouse_name": "a.web.cluster.local"}}])
@@ -60,7 +60,7 @@ class Consumers(Case):
         self.assertEqual(out.stat().st_mode & 0o777, 0o600)
 
     def test_the_destination_is_a_bind_mount(self):
-        if support.command("unshare", "--mount", "true")[0] != 0:
+        if cluster.command("unshare", "--mount", "true")[0] != 0:
             self.skipTest("needs a mount namespace")
         real, out = self.files / "real", self.files / "out"
         real.write_text("a longer text")

@@ -141,11 +141,11 @@ class Discovery(Case):
     def test_the_tool_orders_endpoints_by_priority_and_weight(self):
         tool = os.environ.get("GATEHOUSECTL", os.path.join(os.path.dirname(support.PROXY), "gatehousectl"))
         words = (tool, "--discovery-srv=example.test", "--insecure-discovery", "snapshot", "save", self.scratch() / "db")
-        self.assertIn("lookup _etcd-client._tcp.example.test: no such host", support.command(*words)[2])
+        self.assertIn("lookup _etcd-client._tcp.example.test: no such host", cluster.command(*words)[2])
         self.server.services["_etcd-client._tcp.example.test"] = [
             (1, 9, 3, "localhost"), (0, 1, 2, "localhost"), (0, 5, 1, "localhost")]
         # This command refuses several endpoints, and lists them.
-        self.assertIn("[http://localhost:1 http://localhost:2 http://localhost:3]", support.command(*words)[2])
+        self.assertIn("[http://localhost:1 http://localhost:2 http://localhost:3]", cluster.command(*words)[2])
 
     def test_clear_text_needs_insecure_discovery(self):
         self.server.services["_etcd-client._tcp.example.test"] = [(0, 0, self.member_port, "localhost")]
@@ -291,7 +291,7 @@ class Spellings(Case):
     def test_restore(self):
         tool = os.environ.get("GATEHOUSECTL", os.path.join(os.path.dirname(support.PROXY), "gatehousectl"))
         work, source = self.scratch(), Discovery.etcd.endpoints[0]
-        self.assertEqual(support.command(tool, f"--endpoints={source}", "snapshot", "save", work / "db")[0], 0)
+        self.assertEqual(cluster.command(tool, f"--endpoints={source}", "snapshot", "save", work / "db")[0], 0)
         restore = self.daemon(tool, "snapshot", "restore", work / "db", f"--data-dir={work}/data", "--name=late",
                               f"--initial-cluster=late={self.by_name}", f"--initial-advertise-peer-urls={self.by_address}",
                               name="restore")

@@ -58,7 +58,7 @@ class Dns(Case):
 
     def query(self, name, kind="A", *how):
         """c-ares's word for the outcome, and the records."""
-        code, out, err = support.command(QUERY, self.server, name, kind, *how)
+        code, out, err = cluster.command(QUERY, self.server, name, kind, *how)
         self.assertEqual(code, 0, err)
         outcome, *records = out.splitlines()
         return outcome, sorted(records)

@@ -10,6 +10,7 @@ import sys
 
 from tests.e2e import support
 from tests.e2e.host_agent import AgentCase
+from tests.lib import cluster
 from tests.lib.cluster import wait_for
 
 INSIDE = "GATEHOUSE_DNSMASQ_NAMESPACE"
@@ -21,7 +22,7 @@ def addresses(name):
 
 
 def dig(*words):
-    return support.command("dig", "@127.0.0.1", "-p1053", "+short", *words)[1].split()
+    return cluster.command("dig", "@127.0.0.1", "-p1053", "+short", *words)[1].split()
 
 
 class Dnsmasq(AgentCase):
@@ -59,7 +60,7 @@ class Dnsmasq(AgentCase):
 def isolate():
     if INSIDE not in os.environ:
         shutil.rmtree(support.WORK)
-        if not DNSMASQ or support.command("unshare", "--mount", "--net", "true")[0] != 0:
+        if not DNSMASQ or cluster.command("unshare", "--mount", "--net", "true")[0] != 0:
             print("skipped: needs dnsmasq, and root for a private /etc/resolv.conf")
             sys.exit(77)
         os.execvpe("unshare", ["unshare", "--mount", "--net", sys.executable, *sys.argv], {**os.environ, INSIDE: "1"})

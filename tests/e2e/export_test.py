@@ -59,7 +59,7 @@ class Export(backup_support.Case):
             server.argv[0] = str(cluster.server_binary(cluster.ETCD_37))
         backup_support.start(*servers)
         self.round_trip(*servers)
-        _, text, _ = support.command(cluster.oracle_go_bin() / "etcdctl", "--endpoints", servers[0].endpoint,
+        _, text, _ = cluster.command(cluster.oracle_go_bin() / "etcdctl", "--endpoints", servers[0].endpoint,
                                      "get", "", "--prefix", "-wjson")
         self.ctl(servers[1], "del", "", "--prefix")
         self.load(servers[1], text, "--yes")

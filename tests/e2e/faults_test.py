@@ -11,7 +11,7 @@ import unittest
 from tests.e2e import support
 from tests.e2e.support import Case
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import try_ctl, wait_for
 from tests.lib.etcd_rest import b64, try_post
 
 UNAVAILABLE = 14
@@ -242,7 +242,7 @@ class Faults(Case):
         self.assertEqual((status, json.loads(body)["health"]), (503, "false"))
         self.heal()
         wait_for(lambda: support.get(proxy.port, "a", HANG_S)[0] == 200, "the proxy to find the cluster again", 15)
-        self.assertEqual(support.etcdctl(proxy.endpoint, "put", "down", "up")[0], 0)
+        self.assertEqual(try_ctl(proxy.endpoint, "put", "down", "up")[0], 0)
 
     def test_metrics_of_another_member_when_one_dies(self):
         proxy = self.proxied()

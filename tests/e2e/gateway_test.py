@@ -12,7 +12,7 @@ import threading
 from tests.e2e import support
 from tests.e2e.support import Case, connect, read_all
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import try_ctl, wait_for
 
 READY = "ready to proxy client requests"
 MEGABYTES = 64
@@ -88,8 +88,8 @@ class Gateway(Case):
         gateway = self.with_metrics([gone, *self.etcd.endpoints], "--retry-delay=200ms")
         endpoint = f"127.0.0.1:{gateway.port}"
         for i in range(4):
-            self.assertEqual(support.etcdctl(endpoint, "put", "k", str(i))[1].strip(), "OK")
-        self.assertEqual(support.etcdctl(endpoint, "get", "k", "--print-value-only")[1].strip(), "3")
+            self.assertEqual(try_ctl(endpoint, "put", "k", str(i))[1].strip(), "OK")
+        self.assertEqual(try_ctl(endpoint, "get", "k", "--print-value-only")[1].strip(), "3")
         self.assertGreaterEqual(gateway.metrics("dial_failures_total", endpoint=gone), 1)
         self.assertEqual(gateway.metrics("endpoint_active", endpoint=gone), 0)
         self.assertIn("deactivated endpoint", gateway.log())
@@ -99,7 +99,7 @@ class Gateway(Case):
         try:
             # A leader may have gone; a linearizable read waits for the next one.
             for _ in range(6):
-                wait_for(lambda: support.etcdctl(endpoint, "get", "k", "--print-value-only")[1].strip() == "3",
+                wait_for(lambda: try_ctl(endpoint, "get", "k", "--print-value-only")[1].strip() == "3",
                          "an answer without one member")
         finally:
             member.start()

@@ -1,12 +1,11 @@
 """A test case with one member and proxies that declare services and templates."""
 
 import json
-import os
 
 from tests.e2e import support
 from tests.lib import cluster
+from tests.lib.cluster import GATEHOUSECTL
 
-CTL = os.environ.get("GATEHOUSECTL") or cluster.ROOT / "build/release/bin/gatehousectl"
 FAST = {"interval": "200ms", "timeout": "10s", "rise": 1, "fall": 1}
 
 
@@ -28,7 +27,7 @@ class AgentCase(support.Case):
         return self.proxy([self.member], self.config(services=services), *flags)
 
     def ctl(self, *words):
-        code, out, err = support.command(CTL, *words, *self.login)
+        code, out, err = cluster.command(GATEHOUSECTL, *words, *self.login)
         self.assertEqual(code, 0, err)
         return out
 

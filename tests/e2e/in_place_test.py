@@ -11,9 +11,9 @@ import ssl
 import subprocess
 
 from tests.e2e import support
-from tests.e2e.support import Case, curl, etcdctl
+from tests.e2e.support import Case, curl
 from tests.lib import certificates, cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import try_ctl, wait_for
 from tests.lib.etcd_rest import try_post
 from tests.lib.go_cases import needs_go
 
@@ -41,9 +41,9 @@ class InPlace(Case):
         self.wait_ready(self.member(f"--listen-client-urls={both}", f"--advertise-client-urls={both}",
                                     f"--listen-peer-urls=http://127.0.0.1:{cluster.free_port()}",
                                     f"--cert-file={made.cert}", f"--key-file={made.key}"))
-        code, _, err = etcdctl(f"http://127.0.0.1:{port}", "put", "k", "v")
+        code, _, err = try_ctl(f"http://127.0.0.1:{port}", "put", "k", "v")
         self.assertEqual(code, 0, err)
-        code, out, err = etcdctl(f"https://127.0.0.1:{port}", "--cacert", made.ca, "get", "k", "--print-value-only")
+        code, out, err = try_ctl(f"https://127.0.0.1:{port}", "--cacert", made.ca, "get", "k", "--print-value-only")
         self.assertEqual((code, out), (0, "v\n"), err)
         self.assertEqual(curl("--cacert", made.ca, f"https://127.0.0.1:{port}/health")[1], "2 200")
         self.assertEqual(curl(f"http://127.0.0.1:{port}/health")[1], "1.1 200")
@@ -87,7 +87,7 @@ class InPlace(Case):
     def discover(self, kinds):
         with cluster.EtcdCluster(1, self.scratch(), kind=cluster.OURS) as service:
             endpoint = service.endpoints[0]
-            code, _, err = etcdctl(endpoint, "put", "/_etcd/registry/blue/_config/size", str(len(kinds)))
+            code, _, err = try_ctl(endpoint, "put", "/_etcd/registry/blue/_config/size", str(len(kinds)))
             self.assertEqual(code, 0, err)
             members = [self.discovers(kind, number, len(kinds), endpoint, "blue") for number, kind in enumerate(kinds)]
             self.wait_ready(*members)
@@ -110,7 +110,7 @@ class InPlace(Case):
             endpoint = service.endpoints[0]
             for token, commands in (("open", []), ("closed", ["user add root:secret", "auth enable"])):
                 for command in (f"put /_etcd/registry/{token}/_config/size 1", *commands):
-                    code, _, err = etcdctl(endpoint, *command.split())
+                    code, _, err = try_ctl(endpoint, *command.split())
                     self.assertEqual(code, 0, err)
                 self.wait_ready(self.discovers(cluster.OURS, 0, 1, endpoint, token, "--discovery-user=root", "--discovery-password=secret"))
             refused = self.discovers(cluster.OURS, 1, 1, endpoint, "closed", "--discovery-user=root", "--discovery-password=wrong")
@@ -133,7 +133,7 @@ class InPlace(Case):
             self.serving(support.PROXY, "grpc-proxy", f"--endpoints={etcd.endpoints[0]}", "start",
                          f"--listen-addr=127.0.0.1:{port}", "--max-send-bytes=10485760")
             self.assertEqual(support.put(port, "large", b"x" * (3 << 20))[0], 200)
-            code, out, err = etcdctl(f"127.0.0.1:{port}", "member", "list", "-w", "json")
+            code, out, err = try_ctl(f"127.0.0.1:{port}", "member", "list", "-w", "json")
             self.assertEqual(code, 0, err)
             self.assertEqual(json.loads(out)["members"][0]["clientURLs"], [f"127.0.0.1:{port}"])
 

@@ -13,9 +13,9 @@ import threading
 import unittest
 
 from tests.e2e import h2, support
-from tests.e2e.support import Case, command
+from tests.e2e.support import Case
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import command, try_ctl, wait_for
 from tests.lib.etcd_rest import b64, try_post
 
 
@@ -149,7 +149,7 @@ class Lifecycle(Case):
         port = cluster.free_port()
         self.serving(support.PROXY, "grpc-proxy", "start", f"--endpoints={self.endpoint()}",
                      f"--listen-addr=127.0.0.1:{port}", f"--advertise-client-url=127.0.0.1:{port}", "--enable-pprof")
-        code, out, err = support.etcdctl(f"127.0.0.1:{port}", "member", "list", "-w", "json")
+        code, out, err = try_ctl(f"127.0.0.1:{port}", "member", "list", "-w", "json")
         self.assertEqual(code, 0, err)
         self.assertEqual(json.loads(out)["members"][0]["clientURLs"], [f"127.0.0.1:{port}"])
 
@@ -179,7 +179,7 @@ class Lifecycle(Case):
             write(self.endpoint())
             proxy = self.serving(support.PROXY, "--config-file", file)
             support.put(port, "whose", "the first's")
-            self.assertEqual(support.etcdctl(other.endpoints[0], "put", "whose", "the other's")[0], 0)
+            self.assertEqual(try_ctl(other.endpoints[0], "put", "whose", "the other's")[0], 0)
             value = lambda: support.get(port, "whose")[1]["kvs"][0]["value"]
             self.assertEqual(value(), b64("the first's"))
             write(other.endpoints[0], "log-level: debug\ndrain-timeout: 3s\n")
@@ -215,8 +215,8 @@ class Lifecycle(Case):
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=10)) as rest:
             rest.request("POST", "/v3/kv/range", '{"key":"YQ=="}')
             self.assertEqual(rest.getresponse().status, 404)
-        self.assertNotEqual(support.etcdctl(f"127.0.0.1:{port}", "--command-timeout=2s", "get", "a")[0], 0)
-        self.assertEqual(support.etcdctl(proxy.endpoint, "get", "a")[0], 0)
+        self.assertNotEqual(try_ctl(f"127.0.0.1:{port}", "--command-timeout=2s", "get", "a")[0], 0)
+        self.assertEqual(try_ctl(proxy.endpoint, "get", "a")[0], 0)
 
     # -- drain
 

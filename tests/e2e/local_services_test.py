@@ -17,25 +17,24 @@ from collections.abc import Iterator
 from tests.e2e import support
 from tests.e2e.support import Case
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import GATEHOUSECTL, try_ctl, wait_for
 from tests.lib.dns_message import ask, question
 from tests.lib.etcd_rest import b64, try_post
 from tests.lib.go_cases import needs_go
 
 NAME_ERROR = 3
 LINGER_S = 3
-CTL = os.environ.get("GATEHOUSECTL") or cluster.ROOT / "build/release/bin/gatehousectl"
 as_root = unittest.skipUnless(os.geteuid() == 0, "commands are taken only from files of root")
 
 
 def service(proxy: cluster.Proxy, *words: str) -> tuple[int, str]:
     """Exit code and output of `gatehousectl service`."""
-    code, out, err = support.command(CTL, "service", *words, f"--proxy={proxy.endpoint}")
+    code, out, err = cluster.command(GATEHOUSECTL, "service", *words, f"--proxy={proxy.endpoint}")
     return code, (out + err).strip()
 
 
 def dig(port: int, *words: str) -> str:
-    return support.command("dig", "@127.0.0.1", "-p", port, "+short", *words)[1].strip()
+    return cluster.command("dig", "@127.0.0.1", "-p", port, "+short", *words)[1].strip()
 
 
 def text_of(encoded: str) -> str:
@@ -225,10 +224,10 @@ class LocalServices(Case):
         proxy = self.host_proxy()
         service(proxy, "add", "web", "--instance=a", f"--port={self.port}")
         wait_for(lambda: self.has("web"), "the service")
-        code, directory, _ = support.command(cluster.ROOT / "tests/clients/build_go", timeout_s=200)
+        code, directory, _ = cluster.command(cluster.ROOT / "tests/clients/build_go", timeout_s=200)
         if code == cluster.SKIPPED:
             self.skipTest("no Go for etcd's gRPC naming")
-        _, out, err = support.command(f"{directory.strip()}/go-client", proxy.endpoint, "/skydns/local/cluster/web")
+        _, out, err = cluster.command(f"{directory.strip()}/go-client", proxy.endpoint, "/skydns/local/cluster/web")
         self.assertEqual(out, f"127.0.0.1:{self.port}\n", err)
 
     def test_changes_at_run_time_outlive_the_proxy(self) -> None:
@@ -278,7 +277,7 @@ class LocalServices(Case):
         members, _ = self.members_with_users()
         for words in ("user add app:pass", "role add app", "user grant-role app app",
                       "role grant-permission app write /skydns/local/cluster/web/ --prefix"):
-            self.assertEqual(support.etcdctl(members.endpoints[0], "--user=root:secret", *words.split())[0], 0)
+            self.assertEqual(try_ctl(members.endpoints[0], "--user=root:secret", *words.split())[0], 0)
         public, private = cluster.free_port(), cluster.free_port()
         flags = ("--user=root:secret", "--dns-zones=cluster.local")
         self.proxy(members.endpoints, *flags, f"--dns-addr=127.0.0.1:{private}")
@@ -309,7 +308,7 @@ class LocalServices(Case):
         for owner, mode in ((65534, 0o644), (0, 0o664), (0, 0o646)):
             os.chown(file, owner, 0)
             file.chmod(mode)
-            code, out, _ = support.command(support.PROXY, f"--services-dir={file.parent}", "--check-config")
+            code, out, _ = cluster.command(support.PROXY, f"--services-dir={file.parent}", "--check-config")
             self.assertEqual((code, out.count("only from a file that root owns")), (1, 2), out)
         proxy = self.host_proxy()
         wait_for(lambda: self.has("web"), "the service without a command")
@@ -328,7 +327,7 @@ class LocalServices(Case):
                             f"services: [{{name: web, port: {self.port}}}]\n"
                             f"templates:\n- {{source: {source}, destination: {self.directory}/out, services: [web], keys: /web/,\n"
                             f"   check: [grep, -v, bad, '{{}}'], reload: [cp, '{{}}', {loaded}], interval: 100ms}}\n")
-        self.assertEqual(support.command(support.PROXY, f"--services-dir={file.parent}", "--check-config")[:2],
+        self.assertEqual(cluster.command(support.PROXY, f"--services-dir={file.parent}", "--check-config")[:2],
                          (1, f"{file}:3: templates: {source}: {{{{adress}}}} is unknown\n"))
         source.write_text("{{key.mode}}:{{#services.web}} {{address}}{{/services.web}}")
         proxy = self.host_proxy("--namespace=ns")
@@ -363,7 +362,7 @@ class LocalServices(Case):
         self.assertEqual(len(self.records()), 1)
         self.assert_logs(proxy, f"{file}:3: services[1].name: invalid value")
         self.assert_logs(proxy, f"{file}:5: services[2].chekc: unknown key")
-        code, out, err = support.command(support.PROXY, f"--services-dir={file.parent}", "--check-config")
+        code, out, err = cluster.command(support.PROXY, f"--services-dir={file.parent}", "--check-config")
         self.assertEqual(code, 1, err)
         self.assertEqual([line.rsplit(": services", 1)[0] for line in out.splitlines()], [f"{file}:3", f"{file}:5"])
 

@@ -6,9 +6,9 @@ import socket
 import time
 
 from tests.e2e import support
-from tests.e2e.host_agent import CTL, FAST, AgentCase
+from tests.e2e.host_agent import FAST, AgentCase
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import GATEHOUSECTL, wait_for
 from tests.lib.etcd_rest import try_post
 
 HOST = socket.gethostname()
@@ -35,7 +35,7 @@ class HostCase(AgentCase):
         return wait_for(found, f"the states {states}", 40)[0]
 
     def service(self, proxy, *words):
-        return support.command(CTL, "service", *words, f"--proxy={proxy.endpoint}", *self.login)
+        return cluster.command(GATEHOUSECTL, "service", *words, f"--proxy={proxy.endpoint}", *self.login)
 
     def leases(self):
         return int(self.admin("lease list").split()[1])
@@ -110,7 +110,7 @@ class Lost(HostCase):
         self.assert_logs(proxy, "may not be listed as lost")
         self.assertIn("/skydns-hosts/", self.service(proxy, "list")[2])
         self.assertEqual(self.fetch(proxy.port, "/services?state=all", "-u", "reader:pw")[0], 403)
-        self.assertEqual(support.command(CTL, "service", "list", "--cluster", "--state=lost", "--user=reader:pw", f"--endpoints={self.member}")[0], 1)
+        self.assertEqual(cluster.command(GATEHOUSECTL, "service", "list", "--cluster", "--state=lost", "--user=reader:pw", f"--endpoints={self.member}")[0], 1)
         self.admin("role grant-permission host readwrite --prefix /skydns-hosts/")
         self.settle(a_web="healthy")
         self.admin("role revoke-permission host --prefix /skydns-hosts/")
@@ -209,7 +209,7 @@ class Details(HostCase):
         for line, field in (("meta: {a-b: 1}", "meta"), ("meta: text", "meta"), ("meta: {a: [1]}", "meta"), (f"meta: {{a: {'x' * 9000}}}", "meta"),
                             ("check: {address: '127.0.0.1:80'}", "check.address")):
             file.write_text(f"services:\n- name: web\n  port: 80\n  {line}\n")
-            code, out, _ = support.command(support.PROXY, "--check-config", f"--services-dir={file.parent}")
+            code, out, _ = cluster.command(support.PROXY, "--check-config", f"--services-dir={file.parent}")
             self.assertEqual(code, 1)
             self.assertIn(f"{file}:4: services[0].{field}", out)
 

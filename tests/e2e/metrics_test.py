@@ -9,7 +9,7 @@ import unittest
 from tests.e2e import support
 from tests.e2e.support import Case, total
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import try_ctl, wait_for
 from tests.lib.etcd_rest import try_post
 
 PROMTOOL_DISLIKES = 3  # its exit code for a page that is right, but for names and help texts
@@ -41,8 +41,8 @@ class Metrics(Case):
 
     def test_grpc_calls(self):
         for word in (["put", "m", "1"], ["put", "m", "2"], ["get", "m"], ["del", "m"]):
-            self.assertEqual(support.etcdctl(self.target.endpoint, *word)[0], 0)
-        self.assertNotEqual(support.etcdctl(self.target.endpoint, "lease", "revoke", "123")[0], 0)
+            self.assertEqual(try_ctl(self.target.endpoint, *word)[0], 0)
+        self.assertNotEqual(try_ctl(self.target.endpoint, "lease", "revoke", "123")[0], 0)
         kv = {"grpc_service": "etcdserverpb.KV", "grpc_type": "unary"}
         for method, count in (("Put", 2), ("Range", 1), ("DeleteRange", 1)):
             for name in ("started", "handled", "msg_received", "msg_sent"):

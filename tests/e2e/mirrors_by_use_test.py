@@ -197,12 +197,12 @@ class OnDisk(Behind):
             self.client(proxy.endpoint).range("/conf/k", serializable=True, timeout_s=2)
 
     def test_flags(self):
-        code, _, error = support.command(support.PROXY, f"--mirror-dir={self.scratch()}")
+        code, _, error = cluster.command(support.PROXY, f"--mirror-dir={self.scratch()}")
         self.assertEqual(code, 1)
         self.assertIn("--mirror-dir needs --mirror", error)
         copies = self.scratch()
         self.proxy(self.members.endpoints, "--mirror=/conf/", f"--mirror-dir={copies}")
-        code, _, error = support.command(support.PROXY, "--mirror=/conf/", f"--mirror-dir={copies}", "--listen-addr=127.0.0.1:0")
+        code, _, error = cluster.command(support.PROXY, "--mirror=/conf/", f"--mirror-dir={copies}", "--listen-addr=127.0.0.1:0")
         self.assertEqual(code, 1)
         self.assertIn(f"--mirror-dir: lock {copies}/lock", error)
 

@@ -11,7 +11,7 @@ import base64
 from tests.e2e import support
 from tests.e2e.support import Case
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import ctl, try_ctl, wait_for
 from tests.lib.etcd_rest import b64, try_post
 
 NAMESPACE = "/team/"
@@ -28,17 +28,12 @@ class Namespace(Case):
 
     def setUp(self):
         super().setUp()
-        self.ctl(self.member, "del", "", "--prefix")
+        ctl(self.member, "del", "", "--prefix")
         for key in ("a", "/team", "/team0", "/zebra"):
-            self.ctl(self.member, "put", key, "of others")
-
-    def ctl(self, endpoint, *argv):
-        code, out, err = support.etcdctl(endpoint, *argv)
-        self.assertEqual(code, 0, err)
-        return out
+            ctl(self.member, "put", key, "of others")
 
     def keys(self, endpoint):
-        return [line for line in self.ctl(endpoint, "get", "", "--prefix", "--keys-only").split("\n") if line]
+        return [line for line in ctl(endpoint, "get", "", "--prefix", "--keys-only").split("\n") if line]
 
     def both(self):
         """With mirrors and without."""
@@ -50,19 +45,19 @@ class Namespace(Case):
     def test_only_what_is_below_is_there(self):
         for proxy in self.both():
             self.assertEqual(self.keys(proxy.endpoint), [])
-            self.ctl(proxy.endpoint, "put", "a", "own")
-            self.ctl(proxy.endpoint, "put", "\xff", "the last")
+            ctl(proxy.endpoint, "put", "a", "own")
+            ctl(proxy.endpoint, "put", "\xff", "the last")
             self.assertEqual(self.keys(proxy.endpoint), ["a", "\xff"])
-            self.assertEqual(self.ctl(self.member, "get", "a", "--print-value-only").strip(), "of others")
-            self.assertEqual(self.ctl(self.member, "get", "/team/a", "--print-value-only").strip(), "own")
+            self.assertEqual(ctl(self.member, "get", "a", "--print-value-only").strip(), "of others")
+            self.assertEqual(ctl(self.member, "get", "/team/a", "--print-value-only").strip(), "own")
             status, told = try_post(proxy.port, "/v3/kv/range", {"key": b64("\0"), "range_end": b64("\0"), "count_only": True})
             self.assertEqual((status, told["count"]), (200, "2"))
-            self.assertEqual(self.ctl(proxy.endpoint, "del", "a", "--from-key").strip(), "2")
+            self.assertEqual(ctl(proxy.endpoint, "del", "a", "--from-key").strip(), "2")
             self.assertEqual(self.keys(self.member), ["/team", "/team0", "/zebra", "a"])
 
     def test_no_key_is_no_key(self):
         for proxy in self.both():
-            self.ctl(self.member, "put", "/team/", "the prefix itself")
+            ctl(self.member, "put", "/team/", "the prefix itself")
             for path, body in (("/v3/kv/range", {}), ("/v3/kv/put", {"value": b64("x")}), ("/v3/kv/deleterange", {})):
                 status, told = try_post(proxy.port, path, body)
                 self.assertEqual((status, told["message"]), (400, "etcdserver: key is not provided"), path)
@@ -70,21 +65,21 @@ class Namespace(Case):
     def test_watches_hear_of_nothing_else(self):
         for proxy in self.both():
             watch = support.RestWatch(proxy.port, "\0", "\0")
-            self.ctl(self.member, "put", "a", "of others")
-            self.ctl(self.member, "put", "/team0", "of others")
-            self.ctl(self.member, "put", "/team/b", "own")
+            ctl(self.member, "put", "a", "of others")
+            ctl(self.member, "put", "/team0", "of others")
+            ctl(self.member, "put", "/team/b", "own")
             told = watch.read()["result"]["events"]
             self.assertEqual([event["kv"]["key"] for event in told], [b64("b")])
             watch.close()
 
     def test_leases_tell_of_own_keys_only(self):
         for proxy in self.both():
-            lease = self.ctl(proxy.endpoint, "lease", "grant", "60").split()[1]
-            self.ctl(self.member, "put", "a", "of others", "--lease", lease)
-            self.ctl(proxy.endpoint, "put", "b", "own", "--lease", lease)
-            self.assertTrue(self.ctl(proxy.endpoint, "lease", "timetolive", lease, "--keys").strip().endswith("([b])"))
-            self.ctl(self.member, "lease", "revoke", lease)
-            self.ctl(self.member, "put", "a", "of others")
+            lease = ctl(proxy.endpoint, "lease", "grant", "60").split()[1]
+            ctl(self.member, "put", "a", "of others", "--lease", lease)
+            ctl(proxy.endpoint, "put", "b", "own", "--lease", lease)
+            self.assertTrue(ctl(proxy.endpoint, "lease", "timetolive", lease, "--keys").strip().endswith("([b])"))
+            ctl(self.member, "lease", "revoke", lease)
+            ctl(self.member, "put", "a", "of others")
 
     def test_locks_and_elections_are_below(self):
         for proxy in self.both():
@@ -105,7 +100,7 @@ class Namespace(Case):
 
     def test_a_snapshot_is_refused(self):
         for proxy in self.both():
-            code, _, err = support.etcdctl(proxy.endpoint, "snapshot", "save", self.scratch() / "db")
+            code, _, err = try_ctl(proxy.endpoint, "snapshot", "save", self.scratch() / "db")
             self.assertNotEqual(code, 0)
             self.assertIn("this proxy serves one namespace", err)
 
@@ -115,10 +110,10 @@ class Namespace(Case):
         stock = self.daemon(cluster.server_binary(cluster.ETCD_34), "grpc-proxy", "start", f"--endpoints={self.member}",
                             f"--listen-addr=127.0.0.1:{port}", f"--namespace={NAMESPACE}")
         endpoint = f"127.0.0.1:{port}"
-        wait_for(lambda: stock.check_alive() and support.etcdctl(endpoint, "put", "own", "1")[0] == 0, "etcd's proxy")
+        wait_for(lambda: stock.check_alive() and try_ctl(endpoint, "put", "own", "1")[0] == 0, "etcd's proxy")
         self.assertIn("/team/own", self.keys(self.member))
         file = self.scratch() / "db"
-        self.ctl(endpoint, "snapshot", "save", file)
+        ctl(endpoint, "snapshot", "save", file)
         self.assertIn(b"of others", file.read_bytes())
         # It has no REST; ours before it has.
         through = self.proxy([endpoint])

@@ -50,7 +50,7 @@ class OptionLogs(support.Case):
 
     def test_an_invalid_choice_is_named(self) -> None:
         for flag, reason in (("v2-deprecation", 'invalid value "not-yet"'), ("initial-cluster-state", "invalid value")):
-            code, _, errors = support.command(self.binary, f"--{flag}=not-yet")
+            code, _, errors = cluster.command(self.binary, f"--{flag}=not-yet")
             self.assertEqual(code, 2)
             self.assertIn(f'invalid value "not-yet" for flag -{flag}: {reason}\n', errors)
 

@@ -1,7 +1,6 @@
 #!/usr/bin/env tests/python
 """The generated references are current and agree with running programs.    references_test.py [--proxy PROGRAM] [TEST]"""
 
-import os
 import pathlib
 import re
 
@@ -10,7 +9,7 @@ import references
 from tests.e2e import support
 from tests.lib import cluster
 
-CTL = pathlib.Path(os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl"))
+CTL = pathlib.Path(cluster.GATEHOUSECTL)
 
 
 class References(support.Case):

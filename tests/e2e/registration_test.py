@@ -9,7 +9,7 @@ import time
 from tests.e2e import support
 from tests.e2e.support import Case
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import ctl, try_ctl, wait_for
 
 PREFIX = "/proxies"
 TTL_S = 2
@@ -26,16 +26,11 @@ class Registration(Case):
 
     def setUp(self):
         super().setUp()
-        self.ctl("del", PREFIX, "--prefix")
-
-    def ctl(self, *argv):
-        code, out, err = support.etcdctl(self.endpoint, *argv)
-        self.assertEqual(code, 0, err)
-        return out
+        ctl(self.endpoint, "del", PREFIX, "--prefix")
 
     def records(self):
         """{key: value}, with the lease of each in self.leases."""
-        answer = json.loads(self.ctl("get", PREFIX, "--prefix", "-w", "json"))
+        answer = json.loads(ctl(self.endpoint, "get", PREFIX, "--prefix", "-w", "json"))
         found = {base64.b64decode(pair["key"]).decode(): pair for pair in answer.get("kvs", [])}
         self.leases = {key: pair.get("lease", 0) for key, pair in found.items()}
         return {key: base64.b64decode(pair["value"]).decode() for key, pair in found.items()}
@@ -72,7 +67,7 @@ class Registration(Case):
             self.assertIn(proxy.key, self.records())
             time.sleep(0.2)
         self.assertEqual(self.leases[proxy.key], first, "one lease, renewed")
-        self.ctl("lease", "revoke", f"{first:x}")
+        ctl(self.endpoint, "lease", "revoke", f"{first:x}")
         wait_for(lambda: proxy.key in self.records(), "the registration under another lease")
         self.assertNotEqual(self.leases[proxy.key], first)
 
@@ -82,13 +77,13 @@ class Registration(Case):
         member.kill()
         member.start()
         wait_for(lambda: proxy.key in self.records(), "the registration")
-        self.ctl("lease", "revoke", f"{self.leases[proxy.key]:x}")
+        ctl(self.endpoint, "lease", "revoke", f"{self.leases[proxy.key]:x}")
         wait_for(lambda: proxy.key in self.records(), "the registration under another lease")
 
     def test_member_list_tells_of_all(self):
         one, other = self.registered(), self.registered()
         told = lambda proxy: [member.get("clientURLs") for member in json.loads(
-            support.etcdctl(proxy.endpoint, "member", "list", "-w", "json")[1])["members"]]
+            try_ctl(proxy.endpoint, "member", "list", "-w", "json")[1])["members"]]
         both = [sorted([one.endpoint, other.endpoint])]
         for proxy in (one, other):
             wait_for(lambda: told(proxy) == both, "both in the member list")
@@ -121,7 +116,7 @@ class Registration(Case):
                                (["--resolver-ttl=5"], 'invalid resolver-prefix ""'),
                                (["--resolver-prefix=/x", "--resolver-ttl=5", "--advertise-client-url="],
                                 'invalid advertise-client-url ""')):
-            code, _, err = support.command(support.PROXY, "grpc-proxy", "start", *flags)
+            code, _, err = cluster.command(support.PROXY, "grpc-proxy", "start", *flags)
             self.assertEqual(code, 1)
             self.assertIn(message, err)
 

@@ -11,7 +11,7 @@ import sys
 from tests.e2e import support
 from tests.e2e.support import Case
 from tests.lib import cluster, dns_message
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import ctl, wait_for
 from tests.lib.etcd_rest import try_post
 from tests.lib.go_cases import needs_go
 from tests.lib.relay import Relay
@@ -46,10 +46,6 @@ class Restores:
         self.addCleanup(client.close)
         return client
 
-    def ctl(self, *argv):
-        code, _, err = support.etcdctl(self.member.endpoint, *argv)
-        self.assertEqual(code, 0, err)
-
     def mirroring(self, *flags):
         proxy = self.proxy([self.relay.endpoint], "--mirror=*", "--threads=2", *flags)
         wait_for(lambda: self.metric(proxy, "cache_serving") >= 1, "the mirror to serve")
@@ -60,7 +56,7 @@ class Restores:
         return support.total(support.metrics(proxy.port), f"gatehouse_proxy_{name}", **labels)
 
     def save(self, *flags):
-        self.ctl(*flags, "snapshot", "save", self.snapshot)
+        ctl(self.member, *flags, "snapshot", "save", self.snapshot)
 
     def restore(self):
         """With the same cluster and member ids. The proxy is cut off until reconnect()."""
@@ -69,7 +65,7 @@ class Restores:
         shutil.rmtree(self.member.data_dir)
         tool = {cluster.OURS: lambda: os.environ["GATEHOUSECTL"], cluster.ETCD_34: lambda: cluster.oracle_bin() / "etcdctl",
                 cluster.ETCD_37: lambda: cluster.oracle_go_bin() / "etcdutl"}[self.kind]()
-        code, _, err = support.command(
+        code, _, err = cluster.command(
             tool, "snapshot", "restore", self.snapshot, "--data-dir", self.member.data_dir, "--name=m0",
             f"--initial-cluster=m0={self.member.peer_url}", "--initial-cluster-token=gatehouse-test",
             f"--initial-advertise-peer-urls={self.member.peer_url}")
@@ -100,10 +96,10 @@ class Restores:
         wait_for(hit, "the mirror to answer again", PATIENCE_S)
 
     def enable_auth(self):
-        self.ctl("user", "add", "root:pw")
-        self.ctl("role", "add", "root")
-        self.ctl("user", "grant-role", "root", "root")
-        self.ctl("auth", "enable")
+        ctl(self.member, "user", "add", "root:pw")
+        ctl(self.member, "role", "add", "root")
+        ctl(self.member, "user", "grant-role", "root", "root")
+        ctl(self.member, "auth", "enable")
 
     def test_the_revision_goes_back(self):
         port = cluster.free_port()
@@ -144,7 +140,7 @@ class Restores:
         self.assertEqual(self.reconnect(lambda: client.value("/k")), b"anew")
         self.assert_compacted(watch)
         self.assert_mirror_answers(proxy, client, b"anew")
-        wait_for(lambda: support.command("grep", "-rq", "anew", copies)[0] == 0, "the copy on disk to be replaced", PATIENCE_S)
+        wait_for(lambda: cluster.command("grep", "-rq", "anew", copies)[0] == 0, "the copy on disk to be replaced", PATIENCE_S)
 
     def test_with_authentication(self):
         def sign_in():
@@ -160,7 +156,7 @@ class Restores:
         client.put("/k", "lost")
         self.assertEqual(client.value("/k"), b"lost")
         self.restore()
-        self.ctl("--user=root:pw", "put", "/k", "new")
+        ctl(self.member, "--user=root:pw", "put", "/k", "new")
         client.metadata = []
         self.reconnect(sign_in)
         self.assertEqual(client.value("/k"), b"new")

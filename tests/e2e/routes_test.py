@@ -17,7 +17,7 @@ import unittest
 from tests.e2e import support
 from tests.e2e.support import Case, curl
 from tests.lib import certificates, cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import ctl, wait_for
 from tests.lib.etcd_rest import b64
 
 try:
@@ -42,7 +42,7 @@ class Routes(Case):
     def setUp(self):
         super().setUp()
         for member in (self.first, self.second):
-            self.ctl(member, "del", "", "--prefix")
+            ctl(member, "del", "", "--prefix")
         self.port, self.own = cluster.free_port(), cluster.free_port()
         self.file = self.scratch() / "proxy.yaml"
 
@@ -75,13 +75,8 @@ routes:
         """Those of the table above."""
         return (f"127.0.0.1:{self.port}", f"127.0.0.2:{self.port}", f"localhost:{self.port}", f"127.0.0.1:{self.own}")
 
-    def ctl(self, endpoint, *argv):
-        code, out, err = support.etcdctl(endpoint, *argv)
-        self.assertEqual(code, 0, err)
-        return out
-
     def pairs(self, endpoint):
-        lines = self.ctl(endpoint, "get", "", "--prefix").split("\n")[:-1]
+        lines = ctl(endpoint, "get", "", "--prefix").split("\n")[:-1]
         return dict(zip(lines[::2], lines[1::2]))
 
     def client(self, authority=None, port=None):
@@ -101,7 +96,7 @@ routes:
         """What is written on one way is seen on that way only."""
         rest, team, billing, logs = self.endpoints()
         for way in self.endpoints():
-            self.ctl(way, "put", "k", f"by {way}")
+            ctl(way, "put", "k", f"by {way}")
         self.assertEqual(self.pairs(team), {"k": f"by {team}"})
         self.assertEqual(self.pairs(billing), {"k": f"by {billing}"})
         self.assertEqual(self.pairs(rest), {"k": f"by {rest}", "/team/k": f"by {team}"})
@@ -172,7 +167,7 @@ routes:
         self.start()
         for endpoint, url in zip(self.endpoints(), (f"127.0.0.1:{self.port}", f"127.0.0.2:{self.port}", f"localhost:{self.port}",
                                                     f"127.0.0.1:{self.own}")):
-            listed = json.loads(self.ctl(endpoint, "member", "list", "-w", "json"))
+            listed = json.loads(ctl(endpoint, "member", "list", "-w", "json"))
             self.assertEqual([member["clientURLs"] for member in listed["members"]], [[url]])
 
     def test_a_changed_file_moves_one_route(self):
@@ -180,7 +175,7 @@ routes:
         others, moved = self.client(), self.client("billing.test")
         watch = others.watch()
         watch.create("still")
-        self.ctl(self.endpoints()[0], "put", "whose", "the first's")
+        ctl(self.endpoints()[0], "put", "whose", "the first's")
         _, lease = self.rest("127.0.0.2", "/v3/lease/grant", {"TTL": 60})
         _, held = self.rest("127.0.0.2", "/v3/lock/lock", {"name": b64("l"), "lease": lease["ID"]})
         _, another = self.rest("127.0.0.2", "/v3/lease/grant", {"TTL": 60})
@@ -223,14 +218,14 @@ routes:
             self.assertEqual(self.get("127.0.0.1", path)[0], "1.1 200", path)
         check = self.client("other.test").channel.unary_unary("/grpc.health.v1.Health/Check")
         self.assertEqual(check(b"", timeout=support.CALL_TIMEOUT_S), b"\x08\x01")
-        self.ctl(self.endpoints()[2], "put", "a", "b")
+        ctl(self.endpoints()[2], "put", "a", "b")
         self.assertEqual(self.pairs(self.second), {"/billing/a": "b"})
 
     def test_metrics_and_pages_tell_routes_apart(self):
         self.start()
         for endpoint, count in zip(self.endpoints(), (1, 2, 3, 4)):
             for _ in range(count):
-                self.ctl(endpoint, "put", "m", "1")
+                ctl(endpoint, "put", "m", "1")
         samples = support.metrics(self.port)
         name = 'grpc_server_handled_total{grpc_code="OK",grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"%s}'
         for labels, count in (("", 1), (',route="team"', 2), (',route="billing"', 3), (',route="logs"', 4)):
@@ -247,7 +242,7 @@ routes:
         with cluster.EtcdCluster(1, self.scratch(), tls=made) as secure:
             files = f"cacert: {made.ca}\n    cert: {made.cert}\n    key: {made.key}"
             self.start(billing=secure.endpoints[0], more=files)
-            self.ctl(f"localhost:{self.port}", "put", "a", "b")
+            ctl(f"localhost:{self.port}", "put", "a", "b")
             self.assertEqual(self.pairs(f"localhost:{self.port}"), {"a": "b"})
             self.assertEqual(self.pairs(f"127.0.0.1:{self.port}"), {})
 

@@ -7,10 +7,9 @@ import subprocess
 
 from tests.e2e import support
 from tests.e2e.auth_support import AuthCase, basic, fetch
-from tests.e2e.cert_command_test import TOOL
 from tests.e2e.route_tables_test import get_paths
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import GATEHOUSECTL, wait_for
 from tests.lib.etcd_rest import b64
 from tests.lib.s3_server import S3Server
 
@@ -54,7 +53,7 @@ class Secrets(AuthCase):
         for words in (f"user add a:{MARK}", f"user add b --new-user-password={MARK}", f"user add a:{MARK}", "doctor", "user get a -w json",
                       f"user add long:{MARK * 9}", f"snapshot save {member.directory}/snapshot", "service list --cluster --state=all",
                       f"get k --auth-jwt-token={MARK}", f"make-mirror {member.endpoint} --dest-user=app --dest-password={MARK}"):
-            _, out, err = support.command(TOOL, "--debug", f"--endpoints={proxy.endpoint}", f"--user=marked:{MARK}", *words.split())
+            _, out, err = cluster.command(GATEHOUSECTL, "--debug", f"--endpoints={proxy.endpoint}", f"--user=marked:{MARK}", *words.split())
             self.assert_clean(words, out + err)
         admin.as_root("auth/user/changepw", name="b", password=MARK)
         token = admin.login("root")["authorization"]
@@ -69,7 +68,7 @@ class Secrets(AuthCase):
         revision = admin.put("/k", "v")
         wait_for(lambda: support.metrics(port, "/metrics")["gatehouse_backup_revision"] >= revision, "the backup")
         # The backup is compressed, so it is searched after a restore too.
-        restore = self.daemon(TOOL, "backup", "restore", "s3://backups/a", "--data-dir=data", environment=member.environment, name="restore")
+        restore = self.daemon(GATEHOUSECTL, "backup", "restore", "s3://backups/a", "--data-dir=data", environment=member.environment, name="restore")
         self.assertEqual(restore.process.wait(60), 0)
         proxy.stop()
         member.stop()
@@ -86,7 +85,7 @@ class Secrets(AuthCase):
         missing = {"cert-file": "missing", "key-file": "missing"}
         programs = (([MEMBER], "ETCD_", "discovery-", missing | {"listen-client-urls": url, "advertise-client-urls": url}),
                     ([support.PROXY], "GATEHOUSE_PROXY_", "", missing | {"endpoints": url}),
-                    ([TOOL, "get", "k"], "ETCDCTL_", "", {"cacert": "missing", "endpoints": url}))
+                    ([GATEHOUSECTL, "get", "k"], "ETCDCTL_", "", {"cacert": "missing", "endpoints": url}))
 
         def run(argv: list[object], environment: dict[str, str], case: object) -> None:
             done = subprocess.run(list(map(str, argv)), env=environment, cwd=home, input="", capture_output=True, text=True, timeout=20, check=False)
@@ -100,7 +99,7 @@ class Secrets(AuthCase):
                 for flags, environment in (([flag], {}), ([], variable), ([flag], variable), ([f"--{name}", value], {}), ([f"-{flag}"], {}),
                                            ([flag[1:]], {}), (["--help"], variable)):
                     run([*argv, *flags], environment, (flags, environment))
-                for text in (value, f"[{value}]", f'"{value}" x', f"*{value}", f"{value}\n{name}: {value}") if program[0] != TOOL else ():
+                for text in (value, f"[{value}]", f'"{value}" x', f"*{value}", f"{value}\n{name}: {value}") if program[0] != GATEHOUSECTL else ():
                     (home / "config").write_text("".join(f"{key}: {each}\n" for key, each in (fatal | {name: text}).items()))
                     run([*program, "--config-file=config"], {}, (name, text))
 

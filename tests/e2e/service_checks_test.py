@@ -8,9 +8,9 @@ import ssl
 import threading
 
 from tests.e2e import support
-from tests.e2e.host_agent import CTL, FAST, AgentCase
+from tests.e2e.host_agent import FAST, AgentCase
 from tests.lib import certificates, cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import GATEHOUSECTL, wait_for
 
 
 class Health(http.server.BaseHTTPRequestHandler):
@@ -54,7 +54,7 @@ class Checks(AgentCase):
         self.assertIn("certificate", reasons["roots"])
         self.assertIn(str(late), reasons["late"])
         self.assertIn(("/good", f"web.test:{web.server_port}", None), web.requests)
-        code, out, err = support.command(support.PROXY, "--check-config", self.config(services=services))
+        code, out, err = cluster.command(support.PROXY, "--check-config", self.config(services=services))
         self.assertEqual((code, str(late) in out + err), (1, True))
         late.symlink_to(made.ca)
         self.expect(**states, late="healthy")
@@ -102,7 +102,7 @@ class Checks(AgentCase):
         proxy = self.agent([{"name": "web", "port": web.server_port, "check": {**FAST, "http": "/", "fall": 100}}])
 
         def service(*words):
-            return support.command(CTL, "service", *words, "web", f"--proxy={proxy.endpoint}")
+            return cluster.command(GATEHOUSECTL, "service", *words, "web", f"--proxy={proxy.endpoint}")
 
         self.expect(web="healthy")
         self.assertEqual(service("drain")[0], 0)
@@ -166,7 +166,7 @@ class Checks(AgentCase):
                            "--user=host:pw", "--services-ttl=5s")
         self.assert_logs(proxy, "cannot publish failing and drained services")
         self.expect(up="healthy")
-        self.assertIn("/skydns-status/", support.command(CTL, "service", "list", f"--proxy={proxy.endpoint}")[2])
+        self.assertIn("/skydns-status/", cluster.command(GATEHOUSECTL, "service", "list", f"--proxy={proxy.endpoint}")[2])
         self.admin("role grant-permission host readwrite --prefix /skydns-status/")
         self.expect(up="healthy", down="failing")
         for port in (proxy.port, self.member_port):

@@ -11,9 +11,9 @@ import ssl
 import subprocess
 
 from tests.e2e import pki, support
-from tests.e2e.cert_command_test import CA, TOOL
+from tests.e2e.cert_command_test import CA
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import GATEHOUSECTL, wait_for
 
 # The ports are fixed, so concurrent runs differ in their addresses.
 *HOSTS, EXTRA = (str(ipaddress.ip_address("127.64.0.0") + os.getpid() % 2**20 * 8 + index) for index in range(1, 5))
@@ -28,7 +28,7 @@ class SetupCase(support.Case):
         self.output = ""
         (self.home / "bin").mkdir()
         # Records the command lines, to search them for secrets.
-        self.program("gatehousectl", f'echo "$*" >> {self.home}/argv; exec {TOOL} "$@"')
+        self.program("gatehousectl", f'echo "$*" >> {self.home}/argv; exec {GATEHOUSECTL} "$@"')
         self.program("gatehouse-member", f'exec timeout 100 {MEMBER} "$@"')
         self.program("gatehouse-proxy", f'exec {support.PROXY} "$@"')
         self.program("gatehouse-setup", f'exec {cluster.ROOT}/packaging/gatehouse-setup "$@"')

@@ -10,9 +10,8 @@ import socket
 
 from tests.e2e import support
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import GATEHOUSECTL, wait_for
 
-CTL = os.environ.get("GATEHOUSECTL", str(cluster.ROOT / "build/release/bin/gatehousectl"))
 AS_PROCESS_1 = ["unshare", *(["--map-root-user"] if os.geteuid() else []), "--pid", "--kill-child"]
 TERMINATED = 128 + signal.SIGTERM
 
@@ -56,7 +55,7 @@ class Hangup(MemberCase):
 class Process1(MemberCase):
     def setUp(self) -> None:
         super().setUp()
-        if support.command(*AS_PROCESS_1, "true")[0] != 0:
+        if cluster.command(*AS_PROCESS_1, "true")[0] != 0:
             self.skipTest("PID namespaces are not available")
 
     def terminate(self, daemon: cluster.Daemon) -> int:
@@ -113,7 +112,7 @@ class Process1(MemberCase):
             self.assertEqual(self.terminate(proxy), TERMINATED)
         with socket.create_server(("127.0.0.1", 0)) as silent:
             silent.settimeout(cluster.START_TIMEOUT_S)
-            tool = self.daemon(*AS_PROCESS_1, CTL, f"--endpoints=127.0.0.1:{silent.getsockname()[1]}", "--dial-timeout=1m", "watch", "a")
+            tool = self.daemon(*AS_PROCESS_1, GATEHOUSECTL, f"--endpoints=127.0.0.1:{silent.getsockname()[1]}", "--dial-timeout=1m", "watch", "a")
             with silent.accept()[0]:
                 self.assertEqual(self.terminate(tool), TERMINATED)
 
@@ -121,7 +120,7 @@ class Process1(MemberCase):
         member = self.member()
         member.start()
         orphan_is_reaped = 'orphan=$(sleep 0.1 & echo $!); while kill -0 "$orphan"; do sleep 0.1; done; exit 7'
-        code, _, error = support.command(*AS_PROCESS_1, CTL, f"--endpoints={member.endpoint}", "lock", "a", "--",
+        code, _, error = cluster.command(*AS_PROCESS_1, GATEHOUSECTL, f"--endpoints={member.endpoint}", "lock", "a", "--",
                                          "sh", "-c", orphan_is_reaped)
         self.assertEqual(code, 7, error)
 

@@ -12,6 +12,7 @@ import subprocess
 
 from tests.e2e import backup_support, support
 from tests.e2e.backup_support import pairs, program, put
+from tests.lib import cluster
 
 
 class SnapshotFiles(backup_support.Case):
@@ -62,7 +63,7 @@ class SnapshotFiles(backup_support.Case):
     def test_save_never_replaces_a_special_file(self) -> None:
         def shell(script: str) -> tuple[int, str, str]:
             save = f"'{program('gatehousectl')}' --endpoints {self.source.endpoint} snapshot save"
-            return support.command("bash", "-o", "pipefail", "-c", f"cd '{self.work}'; " + script.replace("SAVE", save), timeout_s=30)
+            return cluster.command("bash", "-o", "pipefail", "-c", f"cd '{self.work}'; " + script.replace("SAVE", save), timeout_s=30)
 
         os.mkfifo(self.work / "pipe")
         # The same link as /dev/stdout, which a regression must not be able to replace.

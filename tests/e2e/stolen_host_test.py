@@ -8,10 +8,10 @@ import threading
 from collections.abc import Iterator
 
 from tests.e2e import pki, support
-from tests.e2e.cert_command_test import CA, TOOL
+from tests.e2e.cert_command_test import CA
 from tests.e2e.setup_test import EXTRA, HOSTS, MEMBER, SetupCase
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import GATEHOUSECTL, wait_for
 
 FIRST = HOSTS[0]
 UNITS = "gatehouse-proxy gatehouse-member"
@@ -59,7 +59,7 @@ class Procedures(SetupCase):
     def deploy_application(self) -> None:
         directory = self.scratch()
         self.sh(f"cp cluster/trust.crt cluster/pki/client-app.* {directory}")
-        self.application = f"{TOOL} --cacert {directory}/trust.crt --cert {directory}/client-app.crt --key {directory}/client-app.key --command-timeout 30s"
+        self.application = f"{GATEHOUSECTL} --cacert {directory}/trust.crt --cert {directory}/client-app.crt --key {directory}/client-app.key --command-timeout 30s"
 
     @contextlib.contextmanager
     def checked_load(self, endpoints: list[str]) -> Iterator[None]:

@@ -16,11 +16,10 @@ import subprocess
 from tests.e2e import h2, support
 from tests.e2e.support import Case, connect, read_all
 from tests.lib import certificates, cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import GATEHOUSECTL, wait_for
 from tests.lib.etcd_rest import b64, try_post
 
 MEMBER = os.environ.get("GATEHOUSE_MEMBER", cluster.OURS)
-CTL = os.environ.get("GATEHOUSECTL", str(cluster.ROOT / "build/release/bin/gatehousectl"))
 PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/security.md"
 COUNTS = "gatehouse_limits_reached_total"
 BROWSERS = ("--host-whitelist=127.0.0.1,good.example", "--cors=http://good.example:80")
@@ -255,7 +254,7 @@ class Strangers(Case):
                            ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
             self.assertEqual(try_post(port, f"/v3/auth/{path}", body)[0], 200)
         proxy = self.proxy(member.member.endpoints, "--user=root:s3cret-root", "--mirror=*", "--debug", "--experimental-enable-grpc-logging")
-        ctl = subprocess.Popen([CTL, f"--endpoints={proxy.endpoint}", "--user", "root:s3cret-root", "watch", "a"], stdout=subprocess.PIPE)
+        ctl = subprocess.Popen([GATEHOUSECTL, f"--endpoints={proxy.endpoint}", "--user", "root:s3cret-root", "watch", "a"], stdout=subprocess.PIPE)
         self.addCleanup(ctl.stdout.close)
         self.addCleanup(ctl.wait)
         self.addCleanup(ctl.kill)

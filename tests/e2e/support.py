@@ -1,5 +1,5 @@
-"""What the end-to-end tests share: a test case that ends its processes and shows their logs when it fails, and the
-clients (curl, etcdctl, REST over http.client).
+"""What the end-to-end tests share: a test case that ends its processes and shows their logs when it fails, and
+shortcuts for curl, REST and metrics.
 
 Each test program takes --proxy PROGRAM and then what unittest takes (-v, a test's name).
 """
@@ -12,14 +12,13 @@ import pathlib
 import re
 import shutil
 import socket
-import subprocess
 import sys
 import tempfile
 import time
 import unittest
 
 from tests.lib import cluster, go_cases
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import command, wait_for
 from tests.lib.etcd_rest import b64, try_post
 
 CALL_TIMEOUT_S = 20.0
@@ -115,25 +114,12 @@ class RestWatch:
         self.connection.close()
 
 
-def command(*argv, timeout_s=CALL_TIMEOUT_S):
-    """A program run to its end: (exit code, stdout, stderr)."""
-    environment = {k: v for k, v in os.environ.items()
-                   if not k.startswith(("ETCD", "GATEHOUSE_PROXY")) and not k.lower().endswith("_proxy")}
-    done = subprocess.run([str(word) for word in argv], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.PIPE, timeout=timeout_s, env=environment)
-    return done.returncode, done.stdout.decode("utf-8", "replace"), done.stderr.decode("utf-8", "replace")
-
-
 def curl(*argv, timeout_s=CALL_TIMEOUT_S):
     """(exit code, HTTP version and status as '2 200', body, stderr)"""
     code, out, err = command("curl", "-sS", "--noproxy", "*", "--max-time", timeout_s, "-w", "\n%{http_version} %{http_code}", *argv,
                              timeout_s=timeout_s + 5)
     body, _, status = out.rpartition("\n")
     return code, status, body, err
-
-
-def etcdctl(endpoint, *argv, timeout_s=CALL_TIMEOUT_S):
-    return command(cluster.oracle_bin() / "etcdctl", "--endpoints", endpoint, *argv, timeout_s=timeout_s)
 
 
 def metrics(port, path="/proxy/metrics"):

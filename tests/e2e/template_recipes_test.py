@@ -11,9 +11,9 @@ import subprocess
 import unittest
 
 from tests.e2e import support
-from tests.e2e.host_agent import CTL, AgentCase
+from tests.e2e.host_agent import AgentCase
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import GATEHOUSECTL, wait_for
 
 EXAMPLE = cluster.ROOT / "examples/zero-downtime"
 NGINX = cluster.ROOT / "build/nginx/usr/sbin/nginx"
@@ -46,7 +46,7 @@ class Recipes(AgentCase):
         """The code blocks of a section, with this test's paths and ports."""
         text = (cluster.ROOT / "docs/templates.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
         text = text.replace("/etc/nginx", str(self.home)).replace("[nginx", "[" + ", ".join(self.nginx))
-        text = re.sub(r"listen \d+", f"listen 127.0.0.1:{self.port}", text).replace("gatehousectl", f"{CTL} --endpoints={self.member}")
+        text = re.sub(r"listen \d+", f"listen 127.0.0.1:{self.port}", text).replace("gatehousectl", f"{GATEHOUSECTL} --endpoints={self.member}")
         return re.findall(r"^```[^\n]*\n(.*?)^```", text, re.MULTILINE | re.DOTALL)
 
     def register(self, name, weight=100):
@@ -125,7 +125,7 @@ class Recipes(AgentCase):
             self.register(name, weight)
         source = self.write("in", self.blocks("Template syntax")[1])
         config = self.config(templates=[{"source": str(source), "destination": str(self.home / "out"), "services": ["*"]}])
-        backends = support.command(support.PROXY, f"--endpoints={self.member}", "--dry-run-template=all", config)[1]
+        backends = cluster.command(support.PROXY, f"--endpoints={self.member}", "--dry-run-template=all", config)[1]
         self.check_haproxy_split(f"global\n maxconn 100\nfrontend in\n bind 127.0.0.1:{self.port}\n default_backend web\n{backends}")
 
 

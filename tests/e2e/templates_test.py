@@ -9,6 +9,7 @@ import unittest
 
 from tests.e2e import support
 from tests.e2e.host_agent import AgentCase
+from tests.lib import cluster
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import try_post
 
@@ -23,7 +24,7 @@ class Templates(AgentCase):
         return self.config(templates=[{"source": str(files / "in"), "destination": str(self.out), **fields}])
 
     def dry_run(self, *flags, which="all"):
-        return support.command(support.PROXY, f"--endpoints={self.member}", f"--dry-run-template={which}", *flags)
+        return cluster.command(support.PROXY, f"--endpoints={self.member}", f"--dry-run-template={which}", *flags)
 
     def test_dry_run(self):
         for key, tags in (("web/a", ["eu"]), ("web/b", []), ("db/admin/c", ["eu"]), ("db/d", [])):
@@ -140,7 +141,7 @@ class Templates(AgentCase):
 
     def test_a_missing_directory_and_rejected_declarations_are_reported(self):
         directory = self.scratch() / "services.d"
-        code, out, err = support.command(support.PROXY, "--check-config", f"--services-dir={directory}")
+        code, out, err = cluster.command(support.PROXY, "--check-config", f"--services-dir={directory}")
         self.assertEqual(code, 1)
         self.assertIn(f"--services-dir: {directory} does not exist", out + err)
         proxy = self.proxy([self.member], f"--services-dir={directory}")

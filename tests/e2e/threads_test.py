@@ -24,7 +24,7 @@ def loops(daemon):
 class Threads(AuthCase):
     def test_member_flag(self):
         self.assertEqual(loops(self.users("--threads=5").member), 5)
-        code, out, err = support.command(cluster.server_binary(cluster.OURS), "--threads=100000", "--check-config")
+        code, out, err = cluster.command(cluster.server_binary(cluster.OURS), "--threads=100000", "--check-config")
         self.assertNotEqual(code, 0)
         self.assertIn("--threads must be at most", out + err)
 

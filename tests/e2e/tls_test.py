@@ -9,9 +9,9 @@ import ssl
 import unittest
 
 from tests.e2e import support
-from tests.e2e.support import Case, curl, etcdctl
+from tests.e2e.support import Case, curl
 from tests.lib import certificates, cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import try_ctl, wait_for
 
 
 def setUpModule():
@@ -49,7 +49,7 @@ class Tls(Case):
         self.check_serves(proxy.port, "--cacert", ca)
         url = f"https://127.0.0.1:{proxy.port}"
         for word in (["put", "tls", "1"], ["get", "tls", "--print-value-only"]):
-            code, out, err = etcdctl(url, "--cacert", ca, *word)
+            code, out, err = try_ctl(url, "--cacert", ca, *word)
             self.assertEqual(code, 0, err)
         self.assertEqual(out, "1\n")
         with self.subTest("a client that does not know the authority goes away, and is told of in the log"):
@@ -62,7 +62,7 @@ class Tls(Case):
         credentials = ["--cacert", made.ca, "--cert", made.cert, "--key", made.key]
         self.check_serves(proxy.port, *credentials)
         url = f"https://127.0.0.1:{proxy.port}"
-        code, out, err = etcdctl(url, *credentials, "put", "mutual", "1")
+        code, out, err = try_ctl(url, *credentials, "put", "mutual", "1")
         self.assertEqual((code, out), (0, "OK\n"), err)
 
         with self.subTest("without a certificate"):
@@ -190,7 +190,7 @@ class Tls(Case):
         self.assertEqual(self.handshake(proxy.port).cipher()[0], "ECDHE-ECDSA-AES256-GCM-SHA384")
         self.check_serves(proxy.port, "--cacert", self.certificates.ca)
         with self.subTest("a name that is none"):
-            code, _, err = support.command(support.PROXY, "grpc-proxy", "start", f"--endpoints={self.etcd.endpoints[0]}",
+            code, _, err = cluster.command(support.PROXY, "grpc-proxy", "start", f"--endpoints={self.etcd.endpoints[0]}",
                                            f"--listen-addr=127.0.0.1:{cluster.free_port()}", *self.server_flags(),
                                            "--listen-cipher-suites=TLS_NO_SUCH_SUITE")
             self.assertEqual(code, 1, err)

@@ -196,7 +196,7 @@ class Tracing(Case):
     def test_a_bad_address(self):
         for program in (cluster.server_binary(cluster.OURS), support.PROXY):
             for address, why in (("https://localhost:4318", "without TLS"), ("localhost", "missing port")):
-                code, out, error = support.command(program, *([] if program != support.PROXY else ["grpc-proxy", "start"]),
+                code, out, error = cluster.command(program, *([] if program != support.PROXY else ["grpc-proxy", "start"]),
                                                    "--enable-distributed-tracing", f"--distributed-tracing-address={address}")
                 self.assertNotEqual(code, 0)
                 self.assertIn("--distributed-tracing-address", out + error)

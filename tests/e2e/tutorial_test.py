@@ -12,8 +12,8 @@ import subprocess
 
 from tests.e2e import support
 from tests.lib import cluster
+from tests.lib.cluster import GATEHOUSECTL
 
-CTL = os.environ.get("GATEHOUSECTL", cluster.ROOT / "build/release/bin/gatehousectl")
 DONE = "<command done>"
 TIMEOUT_S = 150
 
@@ -31,7 +31,7 @@ class Pages(support.Case):
         self.assertGreater(len(commands), 2)
         work = self.scratch()
         programs = {"gatehouse-member": cluster.server_binary(cluster.OURS), "gatehouse-proxy": support.PROXY,
-                    "gatehousectl": CTL}
+                    "gatehousectl": GATEHOUSECTL}
         for name, program in programs.items():
             (work / name).symlink_to(os.path.abspath(program))
         script = "".join(f"{command}\n(($? == 0)) || exit 1\necho '{DONE}'\n" for command, _ in commands)

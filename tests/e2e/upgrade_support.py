@@ -134,7 +134,7 @@ class UpgradeCase(AuthCase):
 
     def upgrade(self):
         """Returns the old process's ID."""
-        code, out, err = support.command(support.PROXY, "upgrade", self.pid)
+        code, out, err = cluster.command(support.PROXY, "upgrade", self.pid)
         self.assertEqual(code, 0, err)
         old, self.pid = self.pid, int(out.split()[1])
         return old

@@ -24,7 +24,7 @@ def created(users, key):
 
 class Upgrade(UpgradeCase):
     def assert_upgrade_fails(self, reason):
-        code, _, err = support.command(support.PROXY, "upgrade", self.pid)
+        code, _, err = cluster.command(support.PROXY, "upgrade", self.pid)
         self.assertEqual(code, 1, err)
         self.assertRegex(err, "was not replaced.*" + reason)
         for pid in re.findall(r"as process (\d+)", err):
@@ -110,7 +110,7 @@ class Upgrade(UpgradeCase):
         users.member.pause()
         os.kill(self.pid, signal.SIGUSR2)
         self.assert_logs(self.first, r'mirror \"/skydns/\"')
-        self.assertIn("another upgrade is in progress", support.command(support.PROXY, "upgrade", self.pid)[2])
+        self.assertIn("another upgrade is in progress", cluster.command(support.PROXY, "upgrade", self.pid)[2])
         self.assertTrue(all(resolves(self.dns) for _ in range(50)))
         self.assertNotIn("upgrade complete", self.first.log())
         users.member.resume()
@@ -204,8 +204,8 @@ class Upgrade(UpgradeCase):
 
     def test_command_leaves_other_programs_alone(self):
         other = self.daemon("sleep", "60")
-        self.assertEqual(support.command(support.PROXY, "upgrade", other.process.pid)[0], 3)
-        self.assertEqual(support.command(support.PROXY, "upgrade", "soon")[0], 2)
+        self.assertEqual(cluster.command(support.PROXY, "upgrade", other.process.pid)[0], 3)
+        self.assertEqual(cluster.command(support.PROXY, "upgrade", "soon")[0], 2)
         self.assertTrue(other.alive())
 
 

@@ -1,19 +1,17 @@
 """Shared by the tests of top, du, doctor and the audit log."""
 
 import json
-import os
 
 from tests.e2e import support
 from tests.e2e.auth_support import PASSWORD, AuthCase
 from tests.lib import cluster
-
-TOOL = os.environ.get("GATEHOUSECTL") or str(cluster.ROOT / "build/release/bin/gatehousectl")
+from tests.lib.cluster import GATEHOUSECTL
 
 
 def tool(endpoint, *words, user="root"):
     """(exit code, stdout, stderr)"""
     login = [f"--user={user}:{PASSWORD}"] if user else []
-    return support.command(TOOL, f"--endpoints={endpoint}", *login, *words, timeout_s=60)
+    return cluster.try_ctl(endpoint, *login, *words, program=GATEHOUSECTL, timeout_s=60)
 
 
 class UsageCase(AuthCase):

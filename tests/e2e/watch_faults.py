@@ -115,7 +115,7 @@ class WatchFaults(AuthCase):
     def upgrade_proxies(self) -> None:
         old = [self.successors.get(proxy, proxy.process.pid) for proxy in self.proxies]
         for proxy, pid in zip(self.proxies, old, strict=True):
-            code, out, err = support.command(support.PROXY, "upgrade", pid)
+            code, out, err = cluster.command(support.PROXY, "upgrade", pid)
             self.assertEqual(code, 0, err)
             self.successors[proxy] = int(out.split()[1])
             self.write()

@@ -10,7 +10,7 @@ import time
 from tests.e2e import support
 from tests.e2e.support import Case
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import ctl, wait_for
 from tests.lib.etcd_rest import b64, try_post
 from tests.lib.go_cases import needs_go
 from tests.lib.relay import Relay
@@ -39,22 +39,17 @@ class Ours(Case):
             self.skipTest(str(missing))
         return member
 
-    def ctl(self, member: cluster.Member, *argv: object) -> str:
-        code, out, err = support.etcdctl(member.endpoint, *argv)
-        self.assertEqual(code, 0, err)
-        return str(out)
-
     def restore_other(self, source: cluster.Member, by_etcd: bool) -> None:
         snapshot = self.scratch() / "snapshot.db"
         tool = cluster.oracle_bin() / "etcdctl" if by_etcd else pathlib.Path(os.environ["GATEHOUSECTL"])
-        self.assertEqual(support.command(tool, "--endpoints", source.endpoint, "snapshot", "save", snapshot)[0], 0)
+        self.assertEqual(cluster.command(tool, "--endpoints", source.endpoint, "snapshot", "save", snapshot)[0], 0)
         self.other.kill()
         shutil.rmtree(self.other.data_dir)
         if self.kind == cluster.ETCD_37:
             tool = cluster.oracle_go_bin() / "etcdutl"
         # etcdctl 3.4 leaves the former members in the database, where Gatehouse reads them, so the IDs must not change.
         peer_url = (source if self.kind == cluster.OURS else self.other).peer_url
-        code, _, err = support.command(
+        code, _, err = cluster.command(
             tool, "snapshot", "restore", snapshot, "--data-dir", self.other.data_dir, "--name=m0",
             f"--initial-cluster=m0={peer_url}", f"--initial-advertise-peer-urls={peer_url}",
             "--initial-cluster-token=gatehouse-test")
@@ -91,7 +86,7 @@ class Ours(Case):
 
     def test_a_once_restored_cluster_takes_an_address(self) -> None:
         self.restore_other(self.other, by_etcd=self.kind != cluster.OURS)
-        self.ctl(self.own, "put", "/mirrored", "own")
+        ctl(self.own, "put", "/mirrored", "own")
         self.start_proxy("--mirror=/")
         wait_for(lambda: support.total(support.metrics(self.front.port), "gatehouse_proxy_cache_serving") == 1, "the mirror")
         self.lead_to(self.other)
@@ -100,7 +95,7 @@ class Ours(Case):
         self.assertEqual(answer["kvs"][0]["value"], b64("own"))
         self.addresses[0].redirect(self.own.endpoint)  # open connections still lead to the other cluster
         wait_for(lambda: self.writes("back"), "the proxy to return")
-        self.assertEqual(self.ctl(self.other, "get", "", "--prefix"), "")
+        self.assertEqual(ctl(self.other, "get", "", "--prefix"), "")
 
     def test_auto_sync_does_not_list_the_other_cluster(self) -> None:
         self.own.stop()
@@ -113,14 +108,14 @@ class Ours(Case):
         self.assert_logs(self.front, "cannot refresh the endpoints")
         self.lead_to(self.own)
         wait_for(lambda: self.writes("back"), "the proxy to return")
-        self.assertEqual(self.ctl(self.other, "get", "", "--prefix"), "")
+        self.assertEqual(ctl(self.other, "get", "", "--prefix"), "")
 
     def test_clusters_are_distinguished_without_credentials(self) -> None:
         for member in self.own, self.other:
-            self.ctl(member, "user", "add", "root:pw")
-            self.ctl(member, "role", "add", "root")
-            self.ctl(member, "user", "grant-role", "root", "root")
-            self.ctl(member, "auth", "enable")
+            ctl(member, "user", "add", "root:pw")
+            ctl(member, "role", "add", "root")
+            ctl(member, "user", "grant-role", "root", "root")
+            ctl(member, "auth", "enable")
         self.start_proxy()
         self.lead_to(self.other)
         self.assert_other_is_refused()
@@ -134,7 +129,7 @@ class Ours(Case):
         time.sleep(1)  # a Gatehouse member gives the restored data a history
         self.lead_to(self.other, self.other)
         wait_for(lambda: self.writes("restored"), "the proxy to follow")
-        self.assertIn("restored", self.ctl(self.other, "get", "restored"))
+        self.assertIn("restored", ctl(self.other, "get", "restored"))
 
     def test_a_replaced_cluster_is_followed(self) -> None:
         self.start_proxy()

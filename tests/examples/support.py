@@ -7,7 +7,6 @@ import os
 import pathlib
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 
@@ -73,17 +72,8 @@ def check_shape(services):
 def check(daemons, endpoint):
     members = [daemon for daemon in daemons if "gatehouse-member" in daemon.argv[0]]
 
-    def etcdctl(*words):
-        done = subprocess.run([cluster.oracle_bin() / "etcdctl", "--endpoints", endpoint, *words], text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL, timeout=60,
-                              env={"ETCDCTL_API": "3", "PATH": os.environ["PATH"]}, check=False)
-        return done.returncode, done.stdout
-
     def ask(*words):
-        code, answer = etcdctl(*words)
-        if code:
-            raise AssertionError(f"etcdctl {' '.join(words)} ended with {code}:\n{answer}")
-        return answer
+        return cluster.ctl(endpoint, *words, timeout_s=60)
 
     port = int(endpoint.rpartition(":")[2])
 
@@ -100,7 +90,8 @@ def check(daemons, endpoint):
     # Whoever is killed, the two others carry on, and the proxy finds them.
     victim = members[0]
     victim.kill()
-    wait_for(lambda: etcdctl("put", "example", "without one")[0] == 0, "a write without one of the members")
+    wait_for(lambda: cluster.try_ctl(endpoint, "put", "example", "without one", timeout_s=60).returncode == 0,
+             "a write without one of the members")
     if ask("get", "example", "--print-value-only").strip() != "without one":
         raise AssertionError("the write is not there")
 
@@ -113,7 +104,7 @@ def check(daemons, endpoint):
 
     def all_answer():
         victim.check_alive()
-        code, answer = etcdctl("endpoint", "hashkv", "--cluster")
+        code, answer, _ = cluster.try_ctl(endpoint, "endpoint", "hashkv", "--cluster", timeout_s=60)
         hashes = [line.split(", ")[1] for line in answer.splitlines() if line.count(", ") == 1]
         return code == 0 and len(hashes) == 3 and len(set(hashes)) == 1
     wait_for(all_answer, "all three to answer with one hash")

@@ -18,11 +18,14 @@ import subprocess
 import sys
 import tempfile
 import time
+import typing
 import unittest
 
 from tests.lib import etcd_rest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+GATEHOUSECTL = os.environ.get("GATEHOUSECTL") or str(ROOT / "build/release/bin/gatehousectl")
+COMMAND_TIMEOUT_S = 20.0
 START_TIMEOUT_S = 60.0  # generous: two cores may be busy compiling
 STOP_TIMEOUT_S = 20.0
 POLL_S = 0.02
@@ -152,6 +155,33 @@ def http_get(port, path, timeout_s=5.0):
     except etcd_rest.NO_RESPONSE:
         return None
     return response.status, response.data
+
+
+class Completed(typing.NamedTuple):
+    returncode: int
+    stdout: str
+    stderr: str
+
+
+def command(*argv, timeout_s=COMMAND_TIMEOUT_S):
+    """Runs a program without input, and without the user's settings for etcd and HTTP proxies."""
+    environment = {k: v for k, v in os.environ.items()
+                   if not k.startswith(("ETCD", "GATEHOUSE_PROXY")) and not k.lower().endswith("_proxy")}
+    done = subprocess.run([str(word) for word in argv], stdin=subprocess.DEVNULL, capture_output=True, timeout=timeout_s,
+                          env=environment, check=False)
+    return Completed(done.returncode, done.stdout.decode("utf-8", "replace"), done.stderr.decode("utf-8", "replace"))
+
+
+def try_ctl(server, *words, program=None, timeout_s=COMMAND_TIMEOUT_S):
+    """Runs etcdctl 3.4, or a `program` such as GATEHOUSECTL. `server` is a value of --endpoints, or has one in `endpoint`."""
+    return command(program or oracle_bin() / "etcdctl", f"--endpoints={etcd_rest.endpoint_of(server)}", *words, timeout_s=timeout_s)
+
+
+def ctl(server, *words, program=None, timeout_s=COMMAND_TIMEOUT_S):
+    """Returns the standard output of try_ctl(). Fails unless the command succeeds."""
+    code, out, err = try_ctl(server, *words, program=program, timeout_s=timeout_s)
+    assert code == 0, f"{words} exited with {code}: {out}{err}"
+    return out
 
 
 class Daemon:

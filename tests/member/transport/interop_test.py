@@ -90,18 +90,12 @@ class Ours:
         return code
 
 
-def etcdctl(binary, endpoint, *words, check=True):
-    return subprocess.run([binary.parent / "etcdctl", "--endpoints", endpoint, *words], env={"ETCDCTL_API": "3"},
-                          check=check, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=30)
-
-
 def leaders(ours, etcd_id):
     return {leader for _, leader, *_ in ours.status().values()}
 
 
 def run(args, directory):
     etcd_binary = pathlib.Path(args.etcd) if args.etcd else cluster.oracle_bin() / "etcd"
-    client = pathlib.Path(cluster.oracle_bin()) / "etcd"
     ports = [cluster.free_port() for _ in range(5)]
     urls = [f"http://127.0.0.1:{port}" for port in ports[:3]]
     members = [{"id": member_id(url), "url": url, "ours": i > 0} for i, url in enumerate(urls)]
@@ -142,21 +136,21 @@ def run(args, directory):
         def hand_over(wanted):
             def do(now):
                 if now == etcd_id:
-                    etcdctl(client, endpoint, "move-leader", f"{wanted:x}", check=False)
+                    cluster.try_ctl(endpoint, "move-leader", f"{wanted:x}", timeout_s=30)
                 else:
                     ours.tell("transfer", now, wanted)
             return do
 
         def put_through_etcd(key, value):
-            etcdctl(client, endpoint, "put", key, value)
+            cluster.ctl(endpoint, "put", key, value, timeout_s=30)
             for mine in ours.ids:
                 cluster.wait_for(lambda: any(key.encode() in data and value.encode() in data
                                              for data in ours.applied(mine)), f"{key} at {mine:x}")
 
         def put_through_ours(mine, key, value, number):
             ours.tell("propose", mine, put_entry(key, value, (mine & 0xFFFF) << 48 | number).hex())
-            cluster.wait_for(lambda: etcdctl(client, endpoint, "get", "--print-value-only", key)
-                             .stdout.strip() == value, f"{key} at etcd")
+            cluster.wait_for(lambda: cluster.ctl(endpoint, "get", "--print-value-only", key, timeout_s=30).strip() == value,
+                             f"{key} at etcd")
             for other in ours.ids:
                 cluster.wait_for(lambda: any(key.encode() in d for d in ours.applied(other)), f"{key} at {other:x}")
 
