@@ -11,7 +11,7 @@ import tempfile
 import threading
 
 from tests.cluster import support
-from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case, Members
+from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case
 from tests.lib import certificates, cluster
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import Rest, b64
@@ -77,7 +77,7 @@ class Auth(Case):
 
     def test_a_password_is_not_asked_for_where_there_is_no_lock(self):
         """As the clients of etcd do it: they log in, hear that there is no need, and go on."""
-        member = Members(self, [MEMBER_BINARY()])[0]
+        member = self.members_of([MEMBER_BINARY()])[0]
         self.ctl(member, "put", "a", "1")
         self.assertEqual(self.ctl(member, "--user", "x:y", "get", "a").split(), ["a", "1"])
 
@@ -86,7 +86,7 @@ class Auth(Case):
         with contextlib.suppress(cluster.NotHere):
             kinds.append(cluster.server_binary(cluster.ETCD_37))
         for etcd in kinds:
-            member = Members(self, [etcd])[0]
+            member = self.members_of([etcd])[0]
             self.ctl(member, "put", "a", "1")
             self.lock(member)
             self.other(member, MEMBER_BINARY()).start()
@@ -104,7 +104,7 @@ class Auth(Case):
 
     def test_a_mixed_cluster_stays_equal(self):
         stock = support.stock_37()
-        members = Members(self, [stock, stock, MEMBER_BINARY()], CHEAP)
+        members = self.members_of([stock, stock, MEMBER_BINARY()], CHEAP)
         self.ctl(members[0], "put", "a", "1")
         self.lock(members[0])
         for member in members:
@@ -112,7 +112,7 @@ class Auth(Case):
         for leader in (members[2], members[0]):
             self.make_leader(members, leader)
             self.write_while_rights_change(members)
-            self.assert_all_buckets_same(members.all)
+            self.assert_all_buckets_same(members.members)
 
     def make_leader(self, members, member):
         """Members.make_leader with the lock on."""
@@ -159,7 +159,7 @@ class Auth(Case):
         """From etcd to ours, and from ours to etcd."""
         stock = support.stock_37()
         for kinds in ([stock, stock, MEMBER_BINARY()], [MEMBER_BINARY(), MEMBER_BINARY(), stock]):
-            members = Members(self, kinds, SHORT_LOG + CHEAP)
+            members = self.members_of(kinds, SHORT_LOG + CHEAP)
             members.make_leader(members[0])
             self.ctl(members[0], "put", "a", "1")
             away = members[2]
@@ -173,7 +173,7 @@ class Auth(Case):
             wait_for(lambda a=away: "applied snapshot" in a.log(), "the member to take a snapshot")
             self.assert_locked(away)
             self.write_voters_again(members[0])
-            self.assert_all_buckets_same(members.all)
+            self.assert_all_buckets_same(members.members)
 
     def write_voters_again(self, member):
         """An etcd that is started again before its first snapshot lists the voters (row confState of bucket meta) in the order
@@ -190,7 +190,7 @@ class Auth(Case):
         self.lock(members[0])
         for _ in range(30):
             token = self.log_in(members[0], "u", "pass")
-            for member in members.all[1:]:
+            for member in members[1:]:
                 self.assertEqual(self.ask(member, token, "/v3/kv/range", {"key": b64("a")})["count"], "1")
 
     def test_leases_expire_behind_the_lock(self):
@@ -205,7 +205,7 @@ class Auth(Case):
 
     def test_a_certificate_stands_for_its_user(self):
         own = certificates.make(support.WORK / "certificate", subject="/CN=u")
-        for kind in (support.MEMBER, cluster.ETCD_34):
+        for kind in (cluster.OURS, cluster.ETCD_34):
             with cluster.EtcdCluster(1, support.WORK / f"tls-{pathlib.Path(kind).name}", CHEAP, tls=own, kind=kind) as one:
                 member = one.members[0]
                 url = member.client_url
@@ -254,7 +254,7 @@ class Auth(Case):
     def test_signed_tokens_are_good_on_members_of_both_kinds(self):
         stock = support.stock_37()
         options = self.signed_tokens()
-        members = Members(self, [stock, MEMBER_BINARY(), MEMBER_BINARY()], [*CHEAP, options])
+        members = self.members_of([stock, MEMBER_BINARY(), MEMBER_BINARY()], [*CHEAP, options])
         self.ctl(members[0], "put", "a", "1")
         self.lock(members[0])
         for issuer in members:

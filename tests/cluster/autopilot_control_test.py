@@ -9,7 +9,7 @@ from typing import Any
 from tests.cluster import support
 from tests.cluster.autopilot_support import CANARY, AutopilotCase, await_log, put, wipe
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import EtcdCluster, wait_for
 
 
 def autopilot(member: Any, *words: str) -> cluster.Completed:
@@ -30,16 +30,16 @@ class Control(AutopilotCase):
     def command(self, member: Any, word: str) -> dict[str, Any]:
         return json.loads(wait_for(lambda: autopilot(member, word, "-w", "json").stdout, f"autopilot {word}"))
 
-    def crash_all(self, members: support.Members, wiped: Any) -> None:
-        for member in members.all:
+    def crash_all(self, members: EtcdCluster, wiped: Any) -> None:
+        for member in members:
             member.kill()
         wipe(wiped)
-        for member in members.all:
+        for member in members:
             member.spawn()
 
     def test_a_pause_survives_a_crash_of_all_members(self) -> None:
         members = self.cluster()
-        victim, _, absent = members.all
+        victim, _, absent = members
         former = self.await_member(victim)
         absent.stop()
         self.assertTrue(self.command(victim, "pause")["paused"])
@@ -52,7 +52,7 @@ class Control(AutopilotCase):
         self.await_member(victim, former)
 
     def test_a_damaged_member_keeps_its_vote_during_a_pause(self) -> None:
-        victim, intact, absent = self.cluster().all
+        victim, intact, absent = self.cluster()
         former = self.await_member(victim)
         self.command(victim, "pause")
         victim.stop()  # the value is then read from the file
@@ -67,7 +67,7 @@ class Control(AutopilotCase):
 
     def test_a_wrong_directory_does_not_replace_every_member(self) -> None:
         members = self.cluster()
-        first, second, last = members.all
+        first, second, last = members
         for member in (first, second):
             former = self.await_member(member)
             wipe(member)
@@ -85,7 +85,7 @@ class Control(AutopilotCase):
 
     def test_a_pause_that_a_majority_cannot_store_fails(self) -> None:
         members = self.cluster()
-        for member in members.all[1:]:
+        for member in members[1:]:
             (member.data_dir / "member/.autopilot.tmp").mkdir()
         failed = autopilot(members[0], "pause", "--command-timeout=20s")
         self.assertEqual(failed.returncode, 1)

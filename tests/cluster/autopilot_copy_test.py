@@ -46,7 +46,7 @@ def revert(member: cluster.Member, copy: pathlib.Path) -> None:
 class Copies(AutopilotCase):
     def test_an_older_copy_waits_for_the_member_with_the_last_write(self) -> None:
         members = self.cluster()
-        victim, lagging, holder = members.all
+        victim, lagging, holder = members
         lagging.kill()
         victim.stop()
         copy = shutil.copytree(victim.data_dir, members.directory / "copy")
@@ -60,12 +60,12 @@ class Copies(AutopilotCase):
         await_log(victim, f"{ABSTAINS}, because the last writes may exist only on {holder.name}.")
         self.assertEqual(self.metric(victim, "gatehouse_autopilot_blocked"), 1)
         holder.spawn()
-        for member in members.all:
+        for member in members:
             self.await_member(member)
             self.assertEqual(keys(member), ["canary", "last"])
 
     def test_the_operator_accepts_a_copy(self) -> None:
-        moved, _, lost = self.cluster().all
+        moved, _, lost = self.cluster()
         lost.kill()
         move_to_new_volume(moved)
         moved.spawn()
@@ -77,9 +77,9 @@ class Copies(AutopilotCase):
 
     def test_data_that_arrives_during_the_wait_is_not_set_aside(self) -> None:
         members = self.cluster()
-        late, *others = members.all
+        late, *others = members
         identity = self.await_member(late)
-        for member in members.all:
+        for member in members:
             member.stop()
         volume = late.data_dir.rename(members.directory / "volume")
         late.spawn()
@@ -96,17 +96,17 @@ class Copies(AutopilotCase):
     def test_all_members_move_at_once(self) -> None:
         for count in 1, 3:
             members = self.cluster(count=count)
-            before = [self.await_member(member) for member in members.all]
-            for member in members.all:
+            before = [self.await_member(member) for member in members]
+            for member in members:
                 move_to_new_volume(member)
             members.start()
-            self.assertEqual([self.await_member(member) for member in members.all], before)
+            self.assertEqual([self.await_member(member) for member in members], before)
 
             # Neither the finished move nor a change of ownership makes a bare majority wait.
-            for member in members.all:
+            for member in members:
                 await_log(member, "copy of its data, and has caught up")
                 member.stop()
-            for member in members.all[:2]:
+            for member in members[:2]:
                 os.chown(member.data_dir / "member/provenance", os.getuid(), os.getgid())
                 member.spawn()
             self.await_member(members[0])
@@ -284,7 +284,7 @@ class SoleVoter(AutopilotCase):
 class AssumedCopies(AutopilotCase):
     def test_a_snapshot_without_a_witness_waits_for_the_last_write(self) -> None:
         members = self.cluster(ASSUME)
-        victim, lagging, holder = members.all
+        victim, lagging, holder = members
         victim.stop()
         copy = snapshot_volume(victim)
         victim.start()
@@ -296,12 +296,12 @@ class AssumedCopies(AutopilotCase):
         lagging.spawn()
         await_log(victim, f"{ASSUMES}the last writes may exist only on {holder.name}.")
         holder.spawn()
-        for member in members.all:
+        for member in members:
             self.await_member(member)
             self.assertEqual(keys(member), ["canary", "last"])
 
     def test_removing_the_flag_ends_the_wait(self) -> None:
-        restarted, _, lost = self.cluster(ASSUME).all
+        restarted, _, lost = self.cluster(ASSUME)
         lost.kill()
         restarted.kill()
         restarted.spawn()

@@ -57,7 +57,7 @@ class Join(AutopilotCase):
         self.assertIn("it was removed or never added", learner.log())
 
     def test_two_wiped_members_do_not_outvote_the_third(self):
-        survivor, *wiped = self.cluster().all
+        survivor, *wiped = self.cluster()
         survivor.stop()
         for member in wiped:
             wipe(member)

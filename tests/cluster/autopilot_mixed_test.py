@@ -9,8 +9,8 @@ from tests.lib.cluster import wait_for
 class Mixed(AutopilotCase):
     def mixed(self, etcds):
         binaries = [support.stock_37()] * etcds + [support.MEMBER_BINARY()] * (3 - etcds)
-        members = support.Members(self, binaries, [*support.SHORT_LOG, "--corrupt-check-time=1s"], start=False)
-        for member in members.all[etcds:]:
+        members = self.members_of(binaries, [*support.SHORT_LOG, "--corrupt-check-time=1s"], start=False)
+        for member in members[etcds:]:
             member.argv.append("--autopilot")
         return self.start(members)
 
@@ -28,7 +28,7 @@ class Mixed(AutopilotCase):
 
     def test_the_only_member_with_autopilot_asks_for_an_operator(self):
         members = self.mixed(etcds=2)
-        etcd, _, victim = members.all
+        etcd, _, victim = members
         former = self.await_member(victim)
         wipe(victim)
         victim.spawn()

@@ -14,8 +14,8 @@ class Rejoin(AutopilotCase):
         tls = certificates.make(support.WORK / "tls")
         members = self.prepare(f"--peer-cert-file={tls.cert}", f"--peer-key-file={tls.key}", "--peer-client-cert-auth",
                                f"--peer-trusted-ca-file={tls.ca}", "--bcrypt-cost=4", "--election-timeout=1000")
-        for member in members.all:
-            for peer in members.all:
+        for member in members:
+            for peer in members:
                 member.argv = [word.replace(peer.peer_url, peer.peer_url.replace("http", "https")) for word in member.argv]
         self.start(members)
         victim = members.leader()
@@ -63,8 +63,8 @@ class Rejoin(AutopilotCase):
 
     def test_a_corrupt_leader_is_outvoted_by_its_followers(self):
         members = self.cluster()
-        victim, *others = members.all
-        before = [self.await_member(member) for member in members.all]
+        victim, *others = members
+        before = [self.await_member(member) for member in members]
         corrupt(victim, checksums=False)
         victim.argv.append("--corrupt-check-time=1s")
         victim.start()

@@ -75,7 +75,7 @@ class Space(AutopilotCase):
             self.fill(members[0], lambda i: f"fill/{i}", 200_000)
             await_log(small, "is low on disk space")
             committed = members.status(small)["raftIndex"]
-            for member in members.all * 10:
+            for member in members.members * 10:
                 self.assertIn(NOSPACE, put(member, "refused"))
             self.assertLess(members.status(small)["raftIndex"], committed + 10, "refused writes entered the log")
 

@@ -55,12 +55,12 @@ class AutopilotCase(Case):
     login = None  # the body of an authentication request
 
     def prepare(self, *flags, count=3):
-        return support.Members(self, [support.MEMBER_BINARY()] * count, ["--autopilot", *flags], start=False)
+        return self.members_of([support.MEMBER_BINARY()] * count, ["--autopilot", *flags], start=False)
 
     def start(self, members):
         members.start()
         wait_for(lambda: put(members[0], "canary", CANARY) is None, "a write")
-        for member in members.all:
+        for member in members:
             self.await_member(member)
         return members
 
@@ -69,11 +69,10 @@ class AutopilotCase(Case):
 
     def newcomer(self, members, name, through):
         """A member whose command line has --join instead of the --initial-cluster flags; not started."""
-        member = members._member(support.MEMBER_BINARY(), name, members._ports(), "")
+        member = members.new_member(name, support.MEMBER_BINARY())
         member.argv = [*support.without_first_start(member.argv), f"--initial-advertise-peer-urls={member.peer_url}",
                        f"--join={through.peer_url}"]
         member.argv.remove("--autopilot")
-        members.all.append(member)
         return member
 
     def mount(self, member, directory, size_mib):

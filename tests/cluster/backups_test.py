@@ -8,9 +8,9 @@ import shutil
 import subprocess
 
 from tests.cluster import support
-from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case, Members
+from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case
 from tests.lib import bolt, cluster, member_rows
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import EtcdCluster, wait_for
 
 BUMP = 1000
 
@@ -33,7 +33,7 @@ class Backups(Case):
 
     def source(self, binary: pathlib.Path) -> cluster.Member:
         """A member with keys, a lease, a user, an alarm that was on, and a history."""
-        member = Members(self, [binary])[0]
+        member = self.members_of([binary])[0]
         support.put_many(member, 300)
         self.ctl(member, "lease", "grant", "6000")
         self.ctl(member, "user", "add", "someone:word")
@@ -42,11 +42,11 @@ class Backups(Case):
         self.ctl(member, "compact", "100")
         return member
 
-    def restored(self, saved: pathlib.Path, number: int, flags: list[str]) -> Members:
+    def restored(self, saved: pathlib.Path, number: int, flags: list[str]) -> EtcdCluster:
         """A cluster of three out of one file: each member restored by the next tool, and run by the next program."""
-        members = Members(self, [self.ours, self.stock, self.ours], SHORT_LOG, start=False)
-        peers = ",".join(f"{member.name}={member.peer_url}" for member in members.all)
-        for i, (member, tool) in enumerate(zip(members.all, itertools.islice(itertools.cycle(self.utils), number, None))):
+        members = self.members_of([self.ours, self.stock, self.ours], SHORT_LOG, start=False)
+        peers = ",".join(f"{member.name}={member.peer_url}" for member in members)
+        for i, (member, tool) in enumerate(zip(members, itertools.islice(itertools.cycle(self.utils), number, None))):
             wal = member.directory / f"{member.name}.wal"
             self.run_tool(tool, "snapshot", "restore", saved, f"--data-dir={member.data_dir}", f"--wal-dir={wal}",
                           f"--name={member.name}", f"--initial-cluster={peers}", "--initial-cluster-token=gatehouse-test",
@@ -55,7 +55,7 @@ class Backups(Case):
             member.argv += [f"--wal-dir={wal}"]
         return members
 
-    def check(self, members: Members, revision: int) -> None:
+    def check(self, members: EtcdCluster, revision: int) -> None:
         members.start()
         wait_for(lambda: "\nk3\n" in "\n" + self.ctl(members[1], "get", "k", "--prefix", "--keys-only") + "\n", "the keys")
         self.assertEqual(self.ctl(members[0], "get", "k1"), "")
@@ -64,7 +64,7 @@ class Backups(Case):
         put = json.loads(self.ctl(members[0], "put", "after", "it", "-w", "json"))
         self.assertEqual(put["header"]["revision"], revision + 1)
         members.assert_same()
-        rows = member_rows.wait_until_same(members.all, members.directory)
+        rows = member_rows.wait_until_same(members.members, members.directory)
         self.assertGreater(len(rows), 180)  # as many keys are left
 
     def test_both_ways_with_every_flag(self) -> None:

@@ -82,7 +82,7 @@ class Corruption(Case):
         self.assertIn(f"but {follower.name} is up to date at 1", tool("--endpoints", leader.endpoint, "doctor", code=1))
 
     def test_a_slow_compaction_of_deleted_keys_is_no_mismatch(self):
-        members = support.Members(self, [support.MEMBER_BINARY()] * 3, ["--corrupt-check-time=100ms"], start=False)
+        members = self.members_of([support.MEMBER_BINARY()] * 3, ["--corrupt-check-time=100ms"], start=False)
         members[0].argv += ["--compaction-batch-limit=1", "--compaction-sleep-interval=20ms"]
         members.start()
         leader = members.leader()

@@ -59,10 +59,10 @@ class DeletedFiles(Case):
     def test_members_keep_running_if_all_have_lost_their_files(self):
         members = self.members(3)
         self.ctl(members[0], "put", "k", "the only copy")
-        self.delete(*members.all)
+        self.delete(*members)
         until = time.monotonic() + 4  # longer than a member waits before it may exit
         while time.monotonic() < until:
-            for member in members.all:
+            for member in members:
                 self.refused(member, REASON, "put", "k", "lost")
         self.assert_saves(members[0])
 

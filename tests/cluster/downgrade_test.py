@@ -8,7 +8,7 @@ import unittest
 from collections.abc import Iterable
 
 from tests.cluster import support
-from tests.cluster.support import MEMBER_BINARY, Case, Members
+from tests.cluster.support import MEMBER_BINARY, Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import Rest
@@ -71,13 +71,13 @@ class Downgrade(Case):
         """From a cluster of ours, and from one with etcd 3.7, whoever leads."""
         older = self.older()
         for kinds in ([MEMBER_BINARY()] * 3, [support.stock_37(), MEMBER_BINARY(), support.stock_37()]):
-            members = Members(self, kinds)
+            members = self.members_of(kinds)
             support.put_many(members[0], 100)
-            self.wait_for_version(members.all, "3.7.0")
+            self.wait_for_version(members.members, "3.7.0")
             members.make_leader(members[1])
             self.ask(members[2], "ENABLE", "3.6")
-            self.wait_for_version(members.all, "3.6.0")
-            for member in members.all:
+            self.wait_for_version(members.members, "3.6.0")
+            for member in members:
                 member.stop()
                 member.argv[0] = older
                 member.start()
@@ -86,11 +86,11 @@ class Downgrade(Case):
             # The last of them to lead ends it.
             wait_for(lambda m=members: not self.state(m[0]).get("downgradeInfo", {}).get("enabled"), "the downgrade to be over")
             # And up again.
-            for member in members.all:
+            for member in members:
                 member.stop()
                 member.argv[0] = MEMBER_BINARY()
                 member.start()
-            self.wait_for_version(members.all, "3.7.0")
+            self.wait_for_version(members.members, "3.7.0")
             members.assert_same()
 
 

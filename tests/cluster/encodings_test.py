@@ -96,13 +96,13 @@ class Encodings(Case):
 
     def start(self, *kinds):
         """A cluster, whose first member gets the requests, and a separate etcd 3.7 that gets the same bytes."""
-        self.group = support.Members(self, [cluster.server_binary(kind) for kind in kinds], FLAGS, start=False)
-        if kinds[0] == support.MEMBER:
+        self.group = self.members_of([cluster.server_binary(kind) for kind in kinds], FLAGS, start=False)
+        if kinds[0] == cluster.OURS:
             self.group[0].argv.append("--enable-v2")
         self.group.start()
-        self.direct = [self.connect(member) for member in self.group.all]
+        self.direct = [self.connect(member) for member in self.group]
         self.client = self.connect(self.group[0])
-        self.reference = self.connect(support.Members(self, [support.stock_37()], FLAGS)[0])
+        self.reference = self.connect(self.members_of([support.stock_37()], FLAGS)[0])
 
     def encode(self, method, values, rate=0.3, malformed=False):
         return Encoder(self.draw, rate, malformed).encode(methods()[method].input_type, values)
@@ -121,7 +121,7 @@ class Encodings(Case):
 
     def assert_members_agree(self, method, **values):
         first, *others = [send(client, method, self.encode(method, values, rate=0)) for client in self.direct]
-        for member in self.group.all:
+        for member in self.group:
             member.check_alive()
         self.assertIsInstance(first, dict)
         for other in others:
@@ -250,7 +250,7 @@ class Encodings(Case):
         send(self.client, "Put", etcd_grpc.message(f1="k1") + b"\x7b" * 20_000 + b"\x7c" * 20_000)
 
     def test_through_our_member_of_a_mixed_cluster(self):
-        self.start(support.MEMBER, cluster.ETCD_36, cluster.ETCD_37)
+        self.start(cluster.OURS, cluster.ETCD_36, cluster.ETCD_37)
         for lease in range(100, 100 + ROUNDS):
             revision = self.use_keys_and_locks(lease)
             self.use_auth()
@@ -266,8 +266,8 @@ class Encodings(Case):
         self.group.assert_same()
 
     def through_etcd(self, kind, unknown_fields, max_depth):
-        self.group = support.Members(self, [cluster.server_binary(kind), support.MEMBER_BINARY()], [*FLAGS, "--max-txn-ops=100000"])
-        self.direct = [self.connect(member) for member in self.group.all]
+        self.group = self.members_of([cluster.server_binary(kind), support.MEMBER_BINARY()], [*FLAGS, "--max-txn-ops=100000"])
+        self.direct = [self.connect(member) for member in self.group]
         etcd, message = self.direct[0], etcd_grpc.message
 
         def accepted(method, request):
@@ -345,7 +345,7 @@ class Encodings(Case):
         self.through_proxy(cluster.ETCD_36, "--namespace=n/", "--mirror=k")
 
     def test_through_a_mirror(self):
-        self.through_proxy(support.MEMBER, "--mirror=k")
+        self.through_proxy(cluster.OURS, "--mirror=k")
 
 
 if __name__ == "__main__":

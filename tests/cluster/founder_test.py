@@ -11,14 +11,14 @@ from tests.cluster.autopilot_support import CANARY, await_log, put, wipe
 from tests.cluster.history_support import keys
 from tests.cluster.remedy_support import RemedyCase, await_problem, change_members, force, move
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import EtcdCluster, wait_for
 
 REFUSING = "refusing to found a second cluster"
 
 
 class Founder(RemedyCase):
-    def grown(self, count: int = 3, program: object = None) -> support.Members:
-        members = support.Members(self, [program or support.MEMBER_BINARY()], ["--strict-reconfig-check=false"])
+    def grown(self, count: int = 3, program: object = None) -> EtcdCluster:
+        members = self.members_of([program or support.MEMBER_BINARY()], ["--strict-reconfig-check=false"])
         self.ctl(members[0], "put", "canary", CANARY)
         for i in range(1, count):
             members.add(f"m{i}", binary=program).start()
@@ -39,15 +39,15 @@ class Founder(RemedyCase):
         wait_for(refuses, "the founder to refuse")
         self.assertFalse(founder.data_dir.exists())
 
-    def check_replacement(self, members: support.Members) -> None:
+    def check_replacement(self, members: EtcdCluster) -> None:
         self.start_empty(members[0])
-        self.follow(await_problem(members.endpoints, "does not found a cluster because .* lists it"), members[0], members[1])
+        self.follow(await_problem(members.endpoint, "does not found a cluster because .* lists it"), members[0], members[1])
         self.await_health(members)
 
-    def restored(self) -> support.Members:
+    def restored(self) -> EtcdCluster:
         members = self.grown()
         self.save(members)
-        for member in members.all:
+        for member in members:
             self.restore(members, member, "--initial-cluster-token=restored")
         members.start()
         self.agreed(members)
@@ -94,7 +94,7 @@ class Founder(RemedyCase):
         self.check_replacement(self.grown(2))
 
     def test_founds_once_its_etcd_peer_is_stopped(self) -> None:
-        founder, peer = self.grown(2, cluster.server_binary(cluster.ETCD_34)).all
+        founder, peer = self.grown(2, cluster.server_binary(cluster.ETCD_34))
         founder.argv[0] = str(support.MEMBER_BINARY())
         self.start_empty(founder)
         self.assertIn("stop that cluster's members and restart this member", founder.log())
@@ -124,20 +124,20 @@ class Founder(RemedyCase):
 
     def test_doctor_has_a_remedy_if_it_returns_before_its_restored_cluster(self) -> None:
         members = self.restored()
-        for member in members.all:
+        for member in members:
             member.kill()
         self.detach(members[0])
         members[0].start()
-        for member in members.all[1:]:
+        for member in members[1:]:
             member.spawn()
-        await_problem(members.endpoints, f"foreign_peer: {members[0].peer_url} .* volume is missing")
+        await_problem(members.endpoint, f"foreign_peer: {members[0].peer_url} .* volume is missing")
         self.attach(members[0])
         members[0].start()
         self.await_health(members)
 
-    def reset_while_the_other_is_off(self) -> support.Members:
+    def reset_while_the_other_is_off(self) -> EtcdCluster:
         members = self.grown(2)
-        founder, forgotten = members.all
+        founder, forgotten = members
         forgotten.stop()
         wipe(founder)
         founder.start()
@@ -149,13 +149,13 @@ class Founder(RemedyCase):
 
     def test_a_forgotten_member_joins_the_new_cluster(self) -> None:
         members = self.reset_while_the_other_is_off()
-        self.follow(await_problem(members.endpoints, "other_history: .*member add"), members[1], members[0])
+        self.follow(await_problem(members.endpoint, "other_history: .*member add"), members[1], members[0])
         self.assertIn("new", keys(members[1]))
         self.await_health(members)
 
     def test_a_forgotten_member_keeps_its_data(self) -> None:
         members = self.reset_while_the_other_is_off()
-        await_problem(members.endpoints, "stop them and restart this member once with --force-new-cluster")
+        await_problem(members.endpoint, "stop them and restart this member once with --force-new-cluster")
         members[0].stop()
         force(members[1])
         self.assertEqual(keys(members[1]), ["canary"])

@@ -86,7 +86,7 @@ class GracefulStop(Case):
 
     @needs_go
     def test_a_stopping_leader_fails_no_write_of_etcd_followers(self):
-        members = support.Members(self, [MEMBER_BINARY(), support.stock_37(), support.stock_37()], DEFAULT_TIMING)
+        members = self.members_of([MEMBER_BINARY(), support.stock_37(), support.stock_37()], DEFAULT_TIMING)
         for _ in range(ROUNDS // 2):
             self.stop_leader_under_writes(members, members[0])
         members.assert_same()

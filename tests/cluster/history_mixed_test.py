@@ -9,7 +9,7 @@ from tests.cluster.autopilot_support import await_log, call, put
 from tests.cluster.history_support import WAITING, HistoryCase, keys
 from tests.cluster.remedy_support import RemedyCase, await_problem
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import EtcdCluster, wait_for
 
 
 def switch(member: cluster.Member, program: pathlib.Path) -> None:
@@ -21,8 +21,8 @@ def switch(member: cluster.Member, program: pathlib.Path) -> None:
 class MixedCase(HistoryCase):
     def upgrade_roll_back_and_force(self, other: pathlib.Path) -> None:
         ours = support.MEMBER_BINARY()
-        members = self.start(support.Members(self, [other] * 3, support.SHORT_LOG, start=False))
-        first, second, third = members.all
+        members = self.start(self.members_of([other] * 3, support.SHORT_LOG, start=False))
+        first, second, third = members
         switch(first, ours)
         adopted = self.agreed(members)
 
@@ -36,7 +36,7 @@ class MixedCase(HistoryCase):
         await_log(first, "applied snapshot")
         self.assertEqual(self.agreed(members), adopted)
         members.assert_same()
-        wait_for(lambda: len({call(each, "/v3/maintenance/hash", {})["hash"] for each in members.all}) == 1, "equal databases")
+        wait_for(lambda: len({call(each, "/v3/maintenance/hash", {})["hash"] for each in members}) == 1, "equal databases")
 
         for member, program in (first, other), (first, ours), (third, ours):
             switch(member, program)
@@ -70,11 +70,11 @@ class WithEtcd(MixedCase):
 
     def test_a_restored_snapshot_of_etcd_34_refuses_the_former_data(self) -> None:
         etcd = cluster.server_binary(cluster.ETCD_34)
-        members = self.start(support.Members(self, [etcd] * 3, start=False))
-        restored, former, _ = members.all
+        members = self.start(self.members_of([etcd] * 3, start=False))
+        restored, former, _ = members
         self.save(members)
         self.ctl(former, "put", "later", "v")
-        for member in members.all:
+        for member in members:
             member.stop()
             member.argv[0] = str(support.MEMBER_BINARY())
         former.spawn()
@@ -88,9 +88,9 @@ class WithEtcd(MixedCase):
 
     def test_a_late_member_joins_a_restore_that_began_under_etcd(self) -> None:
         members = self.start(self.plain())
-        late, *early = members.all
+        late, *early = members
         self.save(members)
-        for member in members.all:
+        for member in members:
             self.restore(members, member)
         for member in early:
             member.argv[0] = str(support.stock_37())
@@ -104,9 +104,9 @@ class WithEtcd(MixedCase):
 
 
 class MigratedAgain(RemedyCase):
-    def with_a_copy(self) -> support.Members:
+    def with_a_copy(self) -> EtcdCluster:
         """Three etcd members, led by the second. attach() returns the first to an earlier copy of its directory."""
-        members = self.start(support.Members(self, [support.stock_37()] * 3, ["--election-timeout=2000"], start=False))
+        members = self.start(self.members_of([support.stock_37()] * 3, ["--election-timeout=2000"], start=False))
         members[0].stop()
         shutil.copytree(members[0].data_dir, members[0].data_dir.with_suffix(".volume"))
         members[0].start()
@@ -129,13 +129,13 @@ class MigratedAgain(RemedyCase):
         members.make_leader(members[2])  # which does not know what the host has acknowledged
         switch(host, support.stock_37())
         migrate()
-        self.follow(await_problem(members.endpoints, "m0 does not answer.*member remove"), host, members[1])
+        self.follow(await_problem(members.endpoint, "m0 does not answer.*member remove"), host, members[1])
         self.await_health(members)
 
     def test_after_a_rollback_to_a_copy(self) -> None:
         members = self.with_a_copy()
         host, identity = members[0], members.id_of(members[0])
-        for member in members.all:
+        for member in members:
             switch(member, support.MEMBER_BINARY())
         self.agreed(members)
         members.make_leader(members[1])
@@ -145,7 +145,7 @@ class MigratedAgain(RemedyCase):
         host.stop()
         host.argv[0] = str(support.MEMBER_BINARY())
         host.spawn()
-        remedy = await_problem(members.endpoints, "m0: other_history: .*member add")
+        remedy = await_problem(members.endpoint, "m0: other_history: .*member add")
         self.follow(remedy.replace("ID` for its entry in `member list`", f"{identity}`"), host, members[1])
         self.await_health(members)
 

@@ -19,9 +19,9 @@ class SplitCluster(HistoryCase):
         super().setUp()
         members = self.cluster()
         self.agreed(members)
-        self.forced, *self.majority = members.all
+        self.forced, *self.majority = members
         program = pathlib.Path(support.MEMBER_BINARY()).with_name("gatehouse-proxy")
-        self.proxy = self.enterContext(cluster.Proxy([each.endpoint for each in members.all], program))
+        self.proxy = self.enterContext(cluster.Proxy([each.endpoint for each in members], program))
 
     def force(self) -> None:
         self.forced.stop()

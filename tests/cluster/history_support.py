@@ -8,7 +8,7 @@ import subprocess
 from tests.cluster import support
 from tests.cluster.autopilot_support import AutopilotCase, await_log, call, put, wipe
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import EtcdCluster, wait_for
 from tests.lib.etcd_rest import b64
 
 WAITING = "this member's data is from another history"
@@ -29,14 +29,14 @@ def keys(member: cluster.Member) -> list[str]:
 
 
 class HistoryCase(AutopilotCase):
-    def plain(self, *flags: str) -> support.Members:
+    def plain(self, *flags: str) -> EtcdCluster:
         """Three members without the autopilot; not started."""
-        return support.Members(self, [support.MEMBER_BINARY()] * 3, flags, start=False)
+        return self.members_of([support.MEMBER_BINARY()] * 3, flags, start=False)
 
     def history(self, member: cluster.Member) -> dict[str, str]:
         return dict(wait_for(lambda: call(member, "/ui/members").get("members"), "the page")[0]["history"])
 
-    def agreed(self, members: support.Members) -> str:
+    def agreed(self, members: EtcdCluster) -> str:
         """Waits until the running members of this release know their history, and returns its one ID."""
         def known() -> set[str]:
             ids = {self.history(each)["id"] for each in members.running() if str(each.argv[0]) == str(support.MEMBER_BINARY())}
@@ -55,25 +55,25 @@ class HistoryCase(AutopilotCase):
             shutil.rmtree(member.data_dir)
         member.data_dir.with_suffix(".volume").rename(member.data_dir)
 
-    def found_by_accident(self, members: support.Members) -> None:
-        for member in members.all:
+    def found_by_accident(self, members: EtcdCluster) -> None:
+        for member in members:
             self.detach(member)
         members.start()
         support.put_many(members[0], 30)
 
-    def save(self, members: support.Members) -> None:
+    def save(self, members: EtcdCluster) -> None:
         tool("--endpoints", members[0].endpoint, "snapshot", "save", members.directory / "saved.db")
 
-    def restore(self, members: support.Members, member: cluster.Member, *flags: str, program: pathlib.Path | None = None) -> None:
-        peers = ",".join(f"{each.name}={each.peer_url}" for each in members.all)
+    def restore(self, members: EtcdCluster, member: cluster.Member, *flags: str, program: pathlib.Path | None = None) -> None:
+        peers = ",".join(f"{each.name}={each.peer_url}" for each in members)
         wipe(member)
         tool("snapshot", "restore", members.directory / "saved.db", f"--name={member.name}", f"--data-dir={member.data_dir}",
              f"--initial-cluster={peers}", f"--initial-advertise-peer-urls={member.peer_url}",
              "--initial-cluster-token=gatehouse-test", *flags, program=program)
 
-    def restore_in_turn(self, members: support.Members, program: pathlib.Path | None = None) -> None:
+    def restore_in_turn(self, members: EtcdCluster, program: pathlib.Path | None = None) -> None:
         support.put_many(members[0], 10)
-        for member in members.all:
+        for member in members:
             self.restore(members, member, program=program)
             member.spawn()
             if member is members[0]:
@@ -81,4 +81,4 @@ class HistoryCase(AutopilotCase):
                 wait_for(lambda: put(members[1], "still") is None, "the majority to write")
             else:
                 self.await_member(member)
-        self.assertEqual([keys(member) for member in members.all], [["canary"]] * 3)
+        self.assertEqual([keys(member) for member in members], [["canary"]] * 3)

@@ -11,24 +11,24 @@ from tests.cluster import support
 from tests.cluster.autopilot_support import await_log, call, put, wipe
 from tests.cluster.history_support import WAITING, HistoryCase, keys, tool
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import EtcdCluster, wait_for
 from tests.lib.etcd_rest import b64
 
 
 class Histories(HistoryCase):
-    def correct_directories_in_turn(self, members: support.Members) -> None:
+    def correct_directories_in_turn(self, members: EtcdCluster) -> None:
         real = self.agreed(self.start(members))
         members[0].stop()  # without a leader, it will apply only what it has recorded as committed
         self.found_by_accident(members)
         accident = self.agreed(members)
-        first, second, third = members.all
+        first, second, third = members
         self.attach(first)
         first.spawn()
         await_log(first, WAITING)
         self.assertRegex(first.log(), rf"{real}, founded \d+ seconds? ago \(revision 2, 1 keys\).*{accident}.*revision 31, 30 keys")
         wait_for(lambda: put(second, "still") is None, "the majority to write")
         self.assertEqual(keys(first), ["canary"])
-        self.assertRegex(tool("--endpoints", members.endpoints, "doctor", code=1), rf"history +differs.*{real}")
+        self.assertRegex(tool("--endpoints", members.endpoint, "doctor", code=1), rf"history +differs.*{real}")
         self.attach(second)
         second.spawn()
         self.await_member(first)
@@ -37,7 +37,7 @@ class Histories(HistoryCase):
         third.spawn()
         self.await_member(third)
         self.assertEqual(self.agreed(members), real)
-        self.assertEqual([keys(member) for member in members.all], [["canary"]] * 3)
+        self.assertEqual([keys(member) for member in members], [["canary"]] * 3)
         self.assertEqual(list(members.directory.glob("*/set-aside-*")), [])
 
     def test_directories_corrected_in_turn(self) -> None:
@@ -53,7 +53,7 @@ class Histories(HistoryCase):
         for _ in range(2):
             self.restore_in_turn(members)
             seen.append(self.agreed(members))
-            self.assertRegex(tool("--endpoints", members.endpoints, "doctor"), rf"{seen[-1]}, restored .* from {seen[0]} at revision 2")
+            self.assertRegex(tool("--endpoints", members.endpoint, "doctor"), rf"{seen[-1]}, restored .* from {seen[0]} at revision 2")
         self.assertEqual(len(set(seen)), 3)
 
     def test_a_restore_from_a_backup_records_its_parent(self) -> None:
@@ -69,10 +69,10 @@ class Histories(HistoryCase):
         self.assertNotEqual(self.agreed(members), parent)
         self.assertRegex(self.history(member)["description"], rf"restored .* from {parent} at revision 2$")
 
-    def lose_a_write(self, members: support.Members, reuse_term: bool) -> None:
-        holder, *reverted = self.start(members).all
+    def lose_a_write(self, members: EtcdCluster, reuse_term: bool) -> None:
+        holder, *reverted = self.start(members)
         if reuse_term:
-            for member in members.all:
+            for member in members:
                 member.kill()
         for member in reverted:
             member.stop()
@@ -117,7 +117,7 @@ class Histories(HistoryCase):
         wait_for(lambda: list(saved.glob("*.mirror")), "the copy")
         proxy.stop()
         self.restore_in_turn(members)
-        for member in members.all[1:]:
+        for member in members[1:]:
             member.kill()
         proxy.spawn()
         await_log(proxy, "mirror on disk: it belongs to another history")
@@ -138,9 +138,9 @@ class Histories(HistoryCase):
         shutil.move(other.directory / "saved.db", members.directory)
         self.check_restores_differ(members)
 
-    def check_restores_differ(self, members: support.Members) -> None:
+    def check_restores_differ(self, members: EtcdCluster) -> None:
         """Restores one member from the saved snapshot, and the others from a new one."""
-        early, *others = members.all
+        early, *others = members
         saved = members.directory / "saved.db"
         former = saved.rename(saved.with_name("former.db"))
         self.save(members)
@@ -148,7 +148,7 @@ class Histories(HistoryCase):
             self.restore(members, member)
         former.replace(saved)
         self.restore(members, early)
-        for member in members.all:
+        for member in members:
             member.spawn()
         self.await_member(others[0])
         await_log(early, WAITING)
@@ -172,12 +172,12 @@ class Histories(HistoryCase):
         added[1].spawn()
         await_log(founder, WAITING)
         self.assertFalse(founder.healthy())
-        self.assertEqual([keys(member) for member in members.all], [["accident"], ["canary"], ["canary"]])
+        self.assertEqual([keys(member) for member in members], [["accident"], ["canary"], ["canary"]])
 
-    def stop_all_and_force(self, members: support.Members) -> tuple[cluster.Member, list[cluster.Member]]:
+    def stop_all_and_force(self, members: EtcdCluster) -> tuple[cluster.Member, list[cluster.Member]]:
         self.agreed(members)
-        forced, *lost = members.all
-        for member in members.all:
+        forced, *lost = members
+        for member in members:
             member.stop()
         forced.argv.append("--force-new-cluster")
         forced.start()
@@ -234,7 +234,7 @@ class Histories(HistoryCase):
     def test_a_majority_that_outlived_a_force_remembers_it(self) -> None:
         members = self.cluster()
         self.agreed(members)
-        forced, *majority = members.all
+        forced, *majority = members
         forced.stop()
         forced.argv.append("--force-new-cluster")
         forced.start()
@@ -296,7 +296,7 @@ class Histories(HistoryCase):
         get = [support.MEMBER_BINARY().with_name("gatehousectl"), f"--endpoints={stranger.endpoint}", "--command-timeout=500ms", "get", "k"]
         wait_for(lambda: b"another token" in subprocess.run(get, capture_output=True, check=False).stderr, "the tool to give the reason")
         for _ in range(5):
-            self.ctl(members.endpoints, "put", "clients", "choose another member")
+            self.ctl(members.endpoint, "put", "clients", "choose another member")
         stranger.stop()
         stranger.argv = alone
         stranger.start()

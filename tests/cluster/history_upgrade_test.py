@@ -29,11 +29,11 @@ class WithEarlierRelease(MixedCase):
         self.restore_with_each(cluster.oracle_go_bin() / "etcdutl", previous_member().with_name("gatehousectl"))
 
     def test_a_restore_admits_only_the_same_restore_by_any_tool(self) -> None:
-        members = self.start(support.Members(self, [previous_member()] * 3, start=False))
-        first, second, third = members.all
+        members = self.start(self.members_of([previous_member()] * 3, start=False))
+        first, second, third = members
         self.save(members)
         self.ctl(third, "put", "later", "v")
-        for member in members.all:
+        for member in members:
             member.stop()
             member.argv[0] = str(support.MEMBER_BINARY())
         bump = "--bump-revision=1000", "--mark-compacted"
@@ -44,7 +44,7 @@ class WithEarlierRelease(MixedCase):
         await_log(third, WAITING)  # before the restore's first election
         second.start()
         self.await_member(first)
-        self.assertEqual([keys(each) for each in members.all], [["canary"], ["canary"], ["canary", "later"]])
+        self.assertEqual([keys(each) for each in members], [["canary"], ["canary"], ["canary", "later"]])
         findings = tool("--endpoints", first.endpoint, "doctor", code=1)
         self.assertRegex(findings, "problem +history")
         self.assertNotIn("entries behind", findings)
@@ -57,8 +57,8 @@ class WithEarlierRelease(MixedCase):
         self.agreed(members)
 
     def test_upgrade_with_the_wrong_directory(self) -> None:
-        members = self.start(support.Members(self, [previous_member()] * 3, ["--autopilot"], start=False))
-        for member in members.all:
+        members = self.start(self.members_of([previous_member()] * 3, ["--autopilot"], start=False))
+        for member in members:
             member.argv[0] = str(support.MEMBER_BINARY())
         self.found_by_accident(members)
         accident = self.agreed(members)
@@ -66,17 +66,17 @@ class WithEarlierRelease(MixedCase):
         members[0].spawn()
         await_log(members[0], WAITING)
         wait_for(lambda: put(members[1], "still") is None, "the majority to write")
-        for member in members.all[1:]:
+        for member in members[1:]:
             self.attach(member)
             member.start()
         self.assertNotEqual(self.agreed(members), accident)
-        self.assertEqual([keys(member) for member in members.all], [["canary"]] * 3)
+        self.assertEqual([keys(member) for member in members], [["canary"]] * 3)
 
     def test_a_majority_is_upgraded_with_empty_directories(self) -> None:
-        members = self.start(support.Members(self, [previous_member()] * 3, support.SHORT_LOG, start=False))
-        *mistaken, intact = members.all
+        members = self.start(self.members_of([previous_member()] * 3, support.SHORT_LOG, start=False))
+        *mistaken, intact = members
         intact.stop()
-        for member in members.all:
+        for member in members:
             member.argv[0] = str(support.MEMBER_BINARY())
         for member in mistaken:
             self.detach(member)
@@ -90,12 +90,12 @@ class WithEarlierRelease(MixedCase):
         for member in mistaken:
             self.attach(member)
             member.start()
-        self.assertEqual([keys(member) for member in members.all], [["canary"]] * 3)
+        self.assertEqual([keys(member) for member in members], [["canary"]] * 3)
 
     def test_one_member_is_upgraded_with_the_directory_of_a_former_cluster(self) -> None:
-        members = self.start(support.Members(self, [previous_member()] * 3, ["--autopilot", *support.SHORT_LOG], start=False))
-        mistaken, *others = members.all
-        for member in members.all * 2:  # later terms and a longer log win any election
+        members = self.start(self.members_of([previous_member()] * 3, ["--autopilot", *support.SHORT_LOG], start=False))
+        mistaken, *others = members
+        for member in members.members * 2:  # later terms and a longer log win any election
             members.make_leader(member)
         support.put_many(mistaken, 250)
         mistaken.stop()
@@ -115,8 +115,8 @@ class WithEarlierRelease(MixedCase):
 
     def test_a_coordinator_of_the_previous_release_obeys_a_pause(self) -> None:
         programs = [previous_member(), support.MEMBER_BINARY(), support.MEMBER_BINARY()]
-        members = self.start(support.Members(self, programs, ["--autopilot", "--election-timeout=2000"], start=False))
-        coordinator, current, _ = members.all
+        members = self.start(self.members_of(programs, ["--autopilot", "--election-timeout=2000"], start=False))
+        coordinator, current, _ = members
         members.make_leader(coordinator)
         tool("--endpoints", current.endpoint, "autopilot", "pause")
         newcomer = self.newcomer(members, "new", coordinator)

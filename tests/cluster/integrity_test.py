@@ -13,7 +13,7 @@ import grpc
 from tests.cluster import support
 from tests.cluster.autopilot_support import AutopilotCase, await_log, call, put
 from tests.lib import cluster, etcd_grpc
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import EtcdCluster, wait_for
 from tests.lib.etcd_rest import b64
 from tests.lib.go_cases import needs_go
 
@@ -57,13 +57,13 @@ def write(member: cluster.Member, key: str, value: str = "v") -> None:
     wait_for(lambda: put(member, key, value) is None, f"a write at {member.name}")
 
 
-def fill(members: support.Members) -> support.Members:
+def fill(members: EtcdCluster) -> EtcdCluster:
     for key, value in DATA.items():
         write(members[0], key, value)
     # Reads use the file once a write follows a finished commit.
     for mark in ("first mark", "second mark", "third mark"):
         write(members[0], "mark", mark)
-        wait_for(lambda mark=mark: all(mark.encode() in database(each) for each in members.all), "a commit")
+        wait_for(lambda mark=mark: all(mark.encode() in database(each) for each in members), "a commit")
     return members
 
 
@@ -176,7 +176,7 @@ class Integrity(AutopilotCase):
 
     def test_the_scrub_finds_two_damaged_members_which_rejoin_in_turn(self) -> None:
         members = fill(self.cluster())
-        before = [self.await_member(member) for member in members.all]
+        before = [self.await_member(member) for member in members]
         damage(members[0], "k010")
         damage(members[1], "k050")
         self.await_member(members[0], before[0])
@@ -197,11 +197,11 @@ class Integrity(AutopilotCase):
     def test_when_all_are_damaged_every_key_is_still_served(self) -> None:
         members = fill(self.members(3))
         keys = ("k010", "k050", "k090")
-        for member, key in zip(members.all, keys):
+        for member, key in zip(members, keys):
             damage(member, key)
             self.assertEqual(get(member, key), 14)
             self.await_report(member)
-        for member, lost in zip(members.all, keys):
+        for member, lost in zip(members, keys):
             expected = [14 if key == lost else b64(DATA[key]) for key in keys]
             wait_for(lambda member=member, expected=expected: [get(member, key) for key in keys] == expected, "intact keys")
         write(members[0], "after")
@@ -211,7 +211,7 @@ class Integrity(AutopilotCase):
         members[2].stop()
         for n in range(100):
             write(members[0], f"missed{n}")
-        for member in members.all[:2]:
+        for member in members[:2]:
             damage(member, "k050")
             self.assertEqual(get(member, "k050"), 14)
             self.await_report(member)
@@ -234,7 +234,7 @@ class Integrity(AutopilotCase):
 
     def outcome(self, program: object, seed: int) -> str:
         choices = random.Random(seed)
-        members = fill(support.Members(self, [program] * 3, ["--unsafe-no-fsync"]))
+        members = fill(self.members_of([program] * 3, ["--unsafe-no-fsync"]))
         victim = members.leader() if seed % 2 else members.followers()[0]
         if stopped := seed % 4 >= 2:
             victim.kill()
@@ -253,7 +253,7 @@ class Integrity(AutopilotCase):
         except cluster.StartError:
             return "did not start"
         finally:
-            for member in members.all:
+            for member in members:
                 member.kill()
 
     def test_sample(self) -> None:

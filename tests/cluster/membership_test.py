@@ -86,7 +86,7 @@ class Membership(Case):
 
     def test_who_fails_at_the_peer_port_is_logged(self):
         port = cluster.free_port()
-        [member] = self.members(1, "--peer-auto-tls", f"--listen-peer-urls=https://127.0.0.1:{port}").all
+        [member] = self.members(1, "--peer-auto-tls", f"--listen-peer-urls=https://127.0.0.1:{port}")
         with socket.create_connection(("127.0.0.1", port)) as stranger:
             stranger.sendall(b"GET /members HTTP/1.1\r\n\r\n")
             wait_for(lambda: "rejected connection on peer endpoint" in member.log(), "the line in the log")
@@ -161,7 +161,7 @@ class Membership(Case):
         self.ctl(last, "put", "alone", "1")
         # The others' data is from the former history: they wait, and may be replaced.
         members[1].spawn()
-        support.wait_for(lambda: "data is from another history" in members[1].log(), "the conflict to be reported")
+        wait_for(lambda: "data is from another history" in members[1].log(), "the conflict to be reported")
         members[1].kill()
         self.refused(last, "member not found", "member", "remove", others[0])
         members.add("m3", through=last).start()

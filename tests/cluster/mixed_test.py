@@ -4,7 +4,7 @@
 import json
 
 from tests.cluster import support
-from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case, Members
+from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import Rest
@@ -13,7 +13,7 @@ from tests.lib.etcd_rest import Rest
 class Mixed(Case):
     def test_with_etcd_37(self):
         ours, stock = MEMBER_BINARY(), support.stock_37()
-        members = Members(self, [ours, stock, ours], SHORT_LOG)
+        members = self.members_of([ours, stock, ours], SHORT_LOG)
         for i, leader in enumerate(members):
             members.make_leader(leader)
             lagging = members[(i + 1) % 3]
@@ -29,9 +29,9 @@ class Mixed(Case):
     def test_one_page_shows_all(self):
         """A member's /ui/members has the state of all, etcd's among them; a proxy's, too, whatever is behind it."""
         ours, stock = MEMBER_BINARY(), support.stock_37()
-        members = Members(self, [ours, stock, ours])
+        members = self.members_of([ours, stock, ours])
         ports = [int(member.endpoint.rsplit(":", 1)[1]) for member in members]
-        for behind in (members.all, [members[1]]):
+        for behind in (members.members, [members[1]]):
             proxy = cluster.Proxy([member.endpoint for member in behind], directory=members.directory)
             self.keep(proxy.start())
             ports.append(proxy.port)
@@ -56,7 +56,7 @@ class Mixed(Case):
     def test_joining_either_kind(self):
         ours, stock = MEMBER_BINARY(), support.stock_37()
         for first, second in ((stock, ours), (ours, stock)):
-            members = Members(self, [first], SHORT_LOG)
+            members = self.members_of([first], SHORT_LOG)
             support.put_many(members[0], 300)
             joined = members.add("m1", "--learner", binary=second)
             joined.start()
@@ -69,10 +69,10 @@ class Mixed(Case):
     def test_an_exchange_before_the_version_is_settled(self):
         """A cluster is of 3.0 until all its members have answered once; the storage has no version as long."""
         ours, stock = MEMBER_BINARY(), support.stock_37()
-        members = Members(self, [ours, ours, stock], start=False)
-        for member in members.all[:2]:
+        members = self.members_of([ours, ours, stock], start=False)
+        for member in members[:2]:
             member.spawn()
-        for member in members.all[:2]:
+        for member in members[:2]:
             wait_for(member.healthy, f"{member.name} to be healthy")
         port = int(members[0].endpoint.rsplit(":", 1)[1])
 

@@ -35,7 +35,7 @@ def niceness(member, thread):
 
 class Overload(Case):
     def unstarted(self, *flags):
-        return support.Members(self, [support.MEMBER_BINARY()] * 3, [*DEFAULT_TIMEOUTS, *flags], start=False)
+        return self.members_of([support.MEMBER_BINARY()] * 3, [*DEFAULT_TIMEOUTS, *flags], start=False)
 
     def flood(self, server):
         for _ in range(600):
@@ -46,18 +46,18 @@ class Overload(Case):
 
     def test_idle_connections_leave_descriptors_for_files_peers_and_probes(self):
         members = self.unstarted()
-        for member in members.all:
+        for member in members:
             member.argv[:0] = FEW_DESCRIPTORS
         members.start()
         rest = Rest(members[0])
         rest("/v3/maintenance/status", {})
-        for member in members.all:
+        for member in members:
             self.flood(member)
         for _ in range(70):
             rest("/v3/kv/put", {"key": b64("k"), "value": "A" * 1_400_000})
         members[2].kill()
         members[2].start()
-        for member in members.all:
+        for member in members:
             wait_for(member.healthy, f"{member.name} to be healthy")
             self.assertEqual(cluster.http_get(port_of(member), "/livez"), (200, b"ok\n"))
 
@@ -91,8 +91,8 @@ class Overload(Case):
     def test_peer_handshakes_run_at_normal_priority(self):
         members = self.unstarted()
         made = certificates.make(members.directory)
-        for member in members.all:
-            for peer in members.all:
+        for member in members:
+            for peer in members:
                 member.argv = [word.replace(peer.peer_url, peer.peer_url.replace("http", "https")) for word in member.argv]
             member.argv += [f"--peer-cert-file={made.cert}", f"--peer-key-file={made.key}", f"--peer-trusted-ca-file={made.ca}",
                             "--peer-client-cert-auth"]
@@ -104,9 +104,9 @@ class Overload(Case):
 
     def test_logs_that_nobody_reads(self):
         members = self.unstarted()
-        for member in members.all:
+        for member in members:
             member.process = subprocess.Popen([*cluster.DIE_WITH_PARENT, *member.argv], stderr=subprocess.PIPE)
-        for member in members.all:
+        for member in members:
             wait_for(member.healthy, f"{member.name} to be healthy")
             for _ in range(400):  # each logs the unknown name
                 self.assertEqual(cluster.http_get(member.health_port, "/livez?exclude=" + "x" * 4000), (200, b"ok\n"))

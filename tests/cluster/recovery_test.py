@@ -19,7 +19,7 @@ from tests.lib.etcd_rest import b64
 class Recovery(HistoryCase):
     def findings(self, members):
         program = support.MEMBER_BINARY().with_name("gatehousectl")
-        done = subprocess.run([program, "--endpoints", members.endpoints, "--command-timeout=1s", "doctor", "-w", "json"],
+        done = subprocess.run([program, "--endpoints", members.endpoint, "--command-timeout=1s", "doctor", "-w", "json"],
                               capture_output=True, text=True, timeout=60, check=False)
         return done.stdout
 
@@ -62,14 +62,14 @@ class Recovery(HistoryCase):
 
     def restore_all_from(self, members, source):
         tool("--endpoints", source.endpoint, "snapshot", "save", members.directory / "saved.db")
-        for member in members.all:
+        for member in members:
             member.data_dir.mkdir(exist_ok=True)
             self.restore(members, member, "--bump-revision=1000000000", "--mark-compacted")
         members.start()
 
     def grown(self):
         """As kubeadm builds a cluster: the founder's flags name only itself."""
-        members = support.Members(self, [support.MEMBER_BINARY()], start=False)
+        members = self.members_of([support.MEMBER_BINARY()], start=False)
         self.start(members)
         for name in "m1", "m2":
             members.add(name).start()
@@ -78,7 +78,7 @@ class Recovery(HistoryCase):
 
     def proxy(self, members):
         program = pathlib.Path(support.MEMBER_BINARY()).with_name("gatehouse-proxy")
-        proxy = self.enterContext(cluster.Proxy([each.endpoint for each in members.all], program))
+        proxy = self.enterContext(cluster.Proxy([each.endpoint for each in members], program))
         wait_for(lambda: put(proxy, "canary2") is None, "a write through the proxy")
         return proxy
 
@@ -88,8 +88,8 @@ class Recovery(HistoryCase):
         self.replace(members[0], members[1])
 
     def test_replace_one_of_two_members(self):
-        members = self.start(support.Members(self, [support.MEMBER_BINARY()] * 2, start=False))
-        lost, other = members.all
+        members = self.start(self.members_of([support.MEMBER_BINARY()] * 2, start=False))
+        lost, other = members
         wipe(lost)
         lost.spawn()
         wait_for(lambda: not lost.alive(), "the empty member to exit")
@@ -99,16 +99,16 @@ class Recovery(HistoryCase):
 
     def test_continue_from_a_survivor(self):
         members = self.start(self.plain())
-        survivor, *lost = members.all
+        survivor, *lost = members
         for member in lost:
             wipe(member)
         self.restore_all_from(members, survivor)
-        self.assertEqual([keys(member) for member in members.all], [["canary"]] * 3)
+        self.assertEqual([keys(member) for member in members], [["canary"]] * 3)
         self.assertGreater(int(call(survivor, "/v3/kv/range", {"key": b64("canary")})["header"]["revision"]), 10**9)
 
     def test_a_forced_survivor_reports_the_leftover_flag_once_it_has_grown(self):
         members = self.start(self.plain())
-        survivor, *lost = members.all
+        survivor, *lost = members
         for member in lost:
             wipe(member)
         self.force(survivor)
@@ -121,7 +121,7 @@ class Recovery(HistoryCase):
     def test_a_proxy_does_not_follow_a_founder_that_returns_first_and_empty(self):
         members = self.grown()
         proxy, founder = self.proxy(members), members[0]
-        for member in members.all:
+        for member in members:
             member.kill()
         self.detach(founder)
         founder.start()
@@ -131,7 +131,7 @@ class Recovery(HistoryCase):
             self.assertIsNotNone(put(proxy, "lost"))
             time.sleep(0.2)
         self.assertEqual(keys(founder), [])
-        for member in members.all[1:]:
+        for member in members[1:]:
             member.spawn()
         self.assertRegex(self.await_cause(members, founder, "second_founding"), r"m0 \(revision 1, 0 keys, no leader\)")
         wait_for(lambda: put(proxy, "kept") is None, "a write through the proxy")
@@ -140,7 +140,7 @@ class Recovery(HistoryCase):
     def test_a_majority_outlives_a_repeated_force_and_its_own_rolling_restart(self):
         members = self.start(self.plain())
         self.agreed(members)
-        forced, *majority = members.all
+        forced, *majority = members
         self.force(forced)
         self.force(forced)
         for member in majority:
@@ -152,7 +152,7 @@ class Recovery(HistoryCase):
         wait_for(lambda: "forced_peer" not in self.findings(members), "the warning to end")
 
     def test_a_sole_voter_outlives_its_forced_learner(self):
-        members = self.start(support.Members(self, [support.MEMBER_BINARY()], start=False))
+        members = self.start(self.members_of([support.MEMBER_BINARY()], start=False))
         voter, learner = members[0], members.add("m1", "--learner")
         learner.spawn()
         wait_for(lambda: call(learner, "/v3/kv/range", {"key": b64("canary"), "serializable": True}).get("kvs"), "the learner's data")
@@ -166,7 +166,7 @@ class Recovery(HistoryCase):
     def test_members_that_have_yielded_name_their_writes_and_can_be_recalled(self):
         members = self.start(self.plain())
         self.agreed(members)
-        forced, *others = members.all
+        forced, *others = members
         forced.stop()
         wait_for(lambda: put(others[0], "later") is None, "a write")
         for member in others:
@@ -185,7 +185,7 @@ class Recovery(HistoryCase):
 
     def test_a_moved_directory_waits_while_another_member_is_down(self):
         members = self.cluster()
-        moved, down, _ = members.all
+        moved, down, _ = members
         down.stop()
         moved.stop()
         original = moved.data_dir.rename(moved.data_dir.with_suffix(".original"))
@@ -199,7 +199,7 @@ class Recovery(HistoryCase):
 
     def test_members_on_each_others_volumes_serve(self):
         members = self.cluster()
-        first, second, _ = members.all
+        first, second, _ = members
         for member in first, second:
             member.stop()
         spare = first.data_dir.rename(first.data_dir.with_suffix(".spare"))
@@ -207,12 +207,12 @@ class Recovery(HistoryCase):
         spare.rename(second.data_dir)
         for member in first, second:
             member.spawn()
-        for member in members.all:
+        for member in members:
             wait_for(lambda member=member: put(member, "swapped") is None, "a write")
 
     def test_writes_that_only_one_member_has_are_restored_from_it(self):
         members = self.start(self.plain())
-        holder, *reverted = members.all
+        holder, *reverted = members
         for member in reverted:
             member.stop()
             shutil.copytree(member.data_dir, member.data_dir.with_suffix(".volume"))
@@ -231,18 +231,18 @@ class Recovery(HistoryCase):
         self.await_cause(members, holder, "lost_writes")
         self.assertNotIn("disk stalled", put(holder, "refused"))
         self.restore_all_from(members, holder)
-        self.assertEqual([keys(member) for member in members.all], [["canary", "lost"]] * 3)
+        self.assertEqual([keys(member) for member in members], [["canary", "lost"]] * 3)
 
     def test_renamed_directories_are_moved_back(self):
         members = self.start(self.plain())
-        for member in members.all:
+        for member in members:
             (member.data_dir / "member").rename(member.data_dir / "renamed")
-        for member in members.all:
+        for member in members:
             await_log(member, "data files were deleted")
         self.await_cause(members, members[0], "files_deleted")
-        for member in members.all:
+        for member in members:
             (member.data_dir / "renamed").rename(member.data_dir / "member")
-        for member in members.all:
+        for member in members:
             wait_for(lambda member=member: put(member, "again") is None, "a write")
 
 

@@ -9,7 +9,7 @@ from tests.cluster.autopilot_support import put, wipe
 from tests.cluster.history_support import keys
 from tests.cluster.remedy_support import RemedyCase, await_problem, change_members, force, move
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import EtcdCluster, wait_for
 
 
 class Remedies(RemedyCase):
@@ -20,12 +20,12 @@ class Remedies(RemedyCase):
 
     def test_all_hosts_are_reverted_and_one_boots_early(self) -> None:
         members = self.start(self.plain("--election-timeout=2000"))
-        for member in members.all:
+        for member in members:
             member.kill()
             shutil.copytree(member.data_dir, member.data_dir.with_suffix(".volume"))
         members.start()
         early = members.followers()[0]
-        others = [each for each in members.all if each is not early]
+        others = [each for each in members if each is not early]
         support.put_many(early, 20)
         self.attach(early)
         self.assert_refuses_to_start(early)
@@ -35,7 +35,7 @@ class Remedies(RemedyCase):
             member.spawn()
         self.assert_refuses_to_start(early)
         self.await_member(others[0])
-        self.follow(await_problem(members.endpoints, f"{early.name} does not answer.*member remove"), early, others[0])
+        self.follow(await_problem(members.endpoint, f"{early.name} does not answer.*member remove"), early, others[0])
         self.await_health(members)
 
     def test_a_wiped_member_starts_with_the_state_existing(self) -> None:
@@ -48,28 +48,28 @@ class Remedies(RemedyCase):
         self.follow(remedy.replace("NAME", wiped.name).replace("URL", wiped.peer_url), wiped, members[1])
         self.await_health(members)
 
-    def force_after_an_outage(self, members: support.Members) -> None:
+    def force_after_an_outage(self, members: EtcdCluster) -> None:
         self.agreed(self.start(members))
-        for member in members.all:
+        for member in members:
             member.stop()
         force(members[0])
         self.assertIsNone(put(members[0], "later"))
-        for member in members.all[1:]:
+        for member in members[1:]:
             member.spawn()
 
     def test_the_first_remedy_after_an_intended_force_keeps_every_write(self) -> None:
         members = self.plain()
         self.force_after_an_outage(members)
-        remedies = {each: await_problem(each.endpoint, f"{each.name}: abandoned: .*has every revision") for each in members.all[1:]}
+        remedies = {each: await_problem(each.endpoint, f"{each.name}: abandoned: .*has every revision") for each in members[1:]}
         for member, remedy in remedies.items():
             self.follow(remedy.partition("(2)")[0], member, members[0])
             self.assertIn("later", keys(member))
         self.await_health(members)
 
     def test_the_abandoned_member_of_two_keeps_its_data(self) -> None:
-        members = support.Members(self, [support.MEMBER_BINARY()] * 2, start=False)
+        members = self.members_of([support.MEMBER_BINARY()] * 2, start=False)
         self.force_after_an_outage(members)
-        await_problem(members.endpoints, "abandoned: .*then restart this member once with --force-new-cluster")
+        await_problem(members.endpoint, "abandoned: .*then restart this member once with --force-new-cluster")
         self.detach(members[0])
         force(members[1])
         self.assertEqual(keys(members[1]), ["canary"])
@@ -81,7 +81,7 @@ class Remedies(RemedyCase):
         wait_for(lambda: put(members[1], "later") is None, "a write")
         move(moved)
         moved.start()
-        remedy = await_problem(members.endpoints, f"cannot reach m0 at its registered peer URL {dead}")
+        remedy = await_problem(members.endpoint, f"cannot reach m0 at its registered peer URL {dead}")
         change_members(members[1], *re.findall("`gatehousectl (.*?)`", remedy)[0].replace("NEW-URL", moved.peer_url).split())
         self.await_health(members)
 

@@ -9,7 +9,7 @@ from tests.cluster import support
 from tests.cluster.autopilot_support import put
 from tests.cluster.history_support import HistoryCase, tool
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import EtcdCluster, wait_for
 
 
 def run_tool(endpoints: str, *argv: str) -> cluster.Completed:
@@ -83,5 +83,5 @@ class RemedyCase(HistoryCase):
         member.spawn()
         self.await_member(member)
 
-    def await_health(self, members: support.Members) -> None:
-        wait_for(lambda: not problems(members.endpoints), "doctor to find no problem")
+    def await_health(self, members: EtcdCluster) -> None:
+        wait_for(lambda: not problems(members.endpoint), "doctor to find no problem")

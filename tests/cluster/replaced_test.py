@@ -19,7 +19,7 @@ def set_flag(member, flag, value):
 
 class Replaced(Case):
     def readded_on_its_old_directory(self, binaries):
-        members = support.Members(self, binaries)
+        members = self.members_of(binaries)
         members.make_leader(members[0])
         old, old_id = members[2], members.id_of(members[2])
         old.kill()
@@ -30,7 +30,7 @@ class Replaced(Case):
             old.process.wait(30)
             self.assertIn("permanently removed", old.log())
         self.ctl(members[1], "put", "k", "v")
-        self.assertEqual(members.running(), members.all[:2])
+        self.assertEqual(members.running(), members[:2])
 
     def test_only_the_removed_member_stops(self):
         self.readded_on_its_old_directory([support.MEMBER_BINARY()] * 3)
@@ -119,9 +119,9 @@ class Replaced(Case):
         wait_for(lambda: learner.check_alive() and "ready to serve client requests" in learner.log(), "the learner")
 
     def test_peers_on_unix_sockets(self):
-        members = support.Members(self, [support.MEMBER_BINARY()] * 2, start=False)
-        for member in members.all:
-            for number, peer in enumerate(members.all, 1):
+        members = self.members_of([support.MEMBER_BINARY()] * 2, start=False)
+        for member in members:
+            for number, peer in enumerate(members, 1):
                 member.argv = [word.replace(peer.peer_url, f"unix://localhost:{number}") for word in member.argv]
         members.start()
         self.ctl(members[0], "put", "k", "v")

@@ -47,15 +47,15 @@ class Restart(Case):
 
     def test_peers_with_tls_need_no_flags_of_a_first_start(self):
         """Which of the peers speak TLS is in the data directory."""
-        members = support.Members(self, [MEMBER_BINARY()] * 3, start=False)
-        for member in members.all:
+        members = self.members_of([MEMBER_BINARY()] * 3, start=False)
+        for member in members:
             member.argv = [word.replace("http:", "https:") if "peer" in flag or flag == "--initial-cluster" else word
                            for flag, word in zip(["", *member.argv], member.argv)] + ["--peer-auto-tls"]
         members.start()
         self.ctl(members[0], "put", "a", "b")
-        for member in members.all:
+        for member in members:
             member.kill()
-        for member in members.all:
+        for member in members:
             member.argv = without_first_start(member.argv)
             member.spawn()
         wait_for(lambda: etcdctl(members[1], "put", "a", "c")[0] == 0, "a leader")

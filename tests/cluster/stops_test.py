@@ -120,20 +120,20 @@ class Stops(Case):
 
     def begin(self, count, *flags):
         self.cluster = self.members(count, *flags)
-        for member in self.cluster.all:
+        for member in self.cluster:
             member.id = self.cluster.id_of(member)
         self.writes = Writes(self.cluster)
         self.addCleanup(self.writes.stopping.set)
         return self.cluster
 
     def any_member(self):
-        return self.random.choice(self.cluster.all)
+        return self.random.choice(self.cluster.members)
 
     def as_if_nothing_had_been(self):
-        for member in self.cluster.all:
+        for member in self.cluster:
             wait_for(member.healthy, f"{member.name} to be healthy")
         acknowledged = self.writes.finish()
-        for member in self.cluster.all:
+        for member in self.cluster:
             wait_for(lambda member=member: etcdctl(member, "put", "after", member.name)[0] == 0, f"{member.name} to take a write")
         there = set(self.ctl(self.cluster[0], "get", "w", "--prefix", "--keys-only").split())
         self.assertEqual(sorted(set(acknowledged) - there), [], "acknowledged, and lost")
@@ -202,13 +202,13 @@ class Stops(Case):
         members = self.begin(4)  # without the victim and the new one there are enough to agree
         victim = self.any_member()
         joined = members.add("m4", through=victim)
-        members.all.remove(joined)
+        members.members.remove(joined)
         before = victim.peer_url
         stop(victim)
         joined.argv = [word.replace(before, victim.peer_url) for word in joined.argv]  # --initial-cluster
-        members.all.append(joined)
+        members.members.append(joined)
         wait_for(victim.healthy, "the victim to be healthy")
-        for member in members.all[:4]:
+        for member in members[:4]:
             self.assertIn(joined.id, self.ctl(member, "member", "list"))
         joined.spawn()
         self.as_if_nothing_had_been()
@@ -229,8 +229,8 @@ class Stops(Case):
 
     def first_start(self, stop):
         """All of a new cluster are stopped before it has a leader."""
-        self.cluster = members = support.Members(self, [MEMBER_BINARY()] * 3, start=False)
-        for member in members.all:
+        self.cluster = members = self.members_of([MEMBER_BINARY()] * 3, start=False)
+        for member in members:
             member.spawn()
             wait_for((member.data_dir / "member/wal").exists, "the log to be there")
             if self.start_way == "other_urls":
@@ -249,7 +249,7 @@ class Stops(Case):
         self.ctl(members[0], "snapshot", "save", saved)
         revision = members.status(members[0])["header"]["revision"]
         members[0].kill()
-        self.cluster = members = support.Members(self, [MEMBER_BINARY()], start=False)
+        self.cluster = members = self.members_of([MEMBER_BINARY()], start=False)
         member = members[0]
         command = [MEMBER_BINARY().with_name("gatehousectl"), "snapshot", "restore", saved, f"--data-dir={member.data_dir}",
                    "--name=m0", f"--initial-cluster=m0={member.peer_url}", f"--initial-advertise-peer-urls={member.peer_url}"]
@@ -312,7 +312,7 @@ class Stops(Case):
         """Streams are open, and the stop comes while an earlier SIGTERM is obeyed."""
         members = self.begin(3)
         victim = self.any_member()
-        streams = [subprocess.Popen([cluster.oracle_bin() / "etcdctl", "--endpoints", members.endpoints, *words],
+        streams = [subprocess.Popen([cluster.oracle_bin() / "etcdctl", "--endpoints", members.endpoint, *words],
                                     stdout=subprocess.PIPE, text=True)
                    for words in (["watch", "drained"], ["lock", "drained"])]
         for stream in streams:

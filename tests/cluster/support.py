@@ -1,21 +1,18 @@
-"""What the cluster tests share: members of any kinds that are grown, shrunk and stopped, and stock etcdctl.
+"""What the cluster tests share: a test case that makes clusters with fast elections, and shortcuts for etcdctl.
 
 Each test program takes --member PROGRAM and then what unittest takes (-v, a test's name).
 """
 
-import json
+import os
 import pathlib
-import re
 import shutil
 import sys
 import tempfile
 import unittest
 
 from tests.lib import cluster, go_cases
-from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import Rest, b64
 
-MEMBER = cluster.OURS
 CALL_TIMEOUT_S = 30.0
 WORK = pathlib.Path(tempfile.mkdtemp(prefix="gatehouse-cluster-"))
 
@@ -26,10 +23,9 @@ SHORT_LOG = ["--snapshot-count=100", "--snapshot-catchup-entries=10"]
 
 
 def main():
-    global MEMBER
     arguments = sys.argv[1:]
     if arguments[:1] == ["--member"]:
-        MEMBER = str(pathlib.Path(arguments[1]).resolve())
+        os.environ["GATEHOUSE_MEMBER"] = str(pathlib.Path(arguments[1]).resolve())
         del arguments[:2]
     try:
         unittest.main(module="__main__", argv=[sys.argv[0], "-v", *arguments], warnings="ignore", testLoader=go_cases.Loader())
@@ -60,116 +56,8 @@ def without_first_start(argv):
     return [word for i, word in enumerate(argv) if i not in at and i - 1 not in at]
 
 
-class Members:
-    """Members named m0, m1, ... of given programs, in one cluster that begins with all of them."""
-
-    def __init__(self, case, binaries, flags=(), start=True):
-        self.case = case
-        self.flags = list(flags)
-        self.directory = pathlib.Path(tempfile.mkdtemp(dir=WORK))
-        case.directories.append(self.directory)
-        ports = [self._ports() for _ in binaries]
-        peers = ",".join(f"m{i}=http://127.0.0.1:{peer}" for i, (_, peer, _) in enumerate(ports))
-        self.all = [self._member(binary, f"m{i}", ports[i], peers) for i, binary in enumerate(binaries)]
-        if start:
-            self.start()
-
-    def start(self):
-        for member in self.all:
-            member.spawn()
-        for member in self.all:
-            wait_for(member.healthy, f"{member.name} to be healthy")
-
-    @staticmethod
-    def _ports():
-        return cluster.free_port(), cluster.free_port(), cluster.free_port()
-
-    def _member(self, binary, name, ports, peers):
-        member = cluster.Member(binary, name, ports, peers, self.directory, [*FAST, *self._flags_for(binary)], None)
-        self.case.keep(member)
-        return member
-
-    def _flags_for(self, binary):
-        # 3.4 keeps 5000 entries whatever it is told.
-        old = pathlib.Path(binary).parent == cluster.oracle_bin()
-        return [flag for flag in self.flags if not (old and "catchup" in flag)]
-
-    def __getitem__(self, i):
-        return self.all[i]
-
-    @property
-    def endpoints(self):
-        return ",".join(member.endpoint for member in self.all)
-
-    def status(self, member):
-        code, out, _ = etcdctl(member, "endpoint", "status", "-w", "json")
-        return json.loads(out)[0]["Status"] if code == 0 else None
-
-    def id_of(self, member):
-        return f"{self.status(member)['header']['member_id']:x}"
-
-    def leader(self):
-        """The member that the members which run agree on."""
-        def agreed():
-            told = [status for status in map(self.status, self.running()) if status]
-            leaders = {status.get("leader", 0) for status in told}
-            if len(leaders) != 1 or 0 in leaders:
-                return None
-            return next((member for member, status in zip(self.running(), told)
-                         if status["header"]["member_id"] in leaders), None)
-        return wait_for(agreed, "one leader")
-
-    def running(self):
-        return [member for member in self.all if member.alive()]
-
-    def followers(self):
-        leader = self.leader()
-        return [member for member in self.running() if member is not leader]
-
-    def make_leader(self, member):
-        leader = self.leader()
-        if leader is not member:
-            code, _, err = etcdctl(leader, "move-leader", self.id_of(member))
-            self.case.assertEqual(code, 0, err)
-
-    def add(self, name, *flags, through=None, binary=None):
-        """`member add` until the members have been connected for long enough; the member, not started."""
-        ports = self._ports()
-        through = through or self.running()[0]
-
-        def added():
-            code, out, err = etcdctl(through, "member", "add", name, f"--peer-urls=http://127.0.0.1:{ports[1]}", *flags)
-            if code != 0 and "unhealthy cluster" in err:
-                return None
-            self.case.assertEqual(code, 0, err)
-            return out
-        out = wait_for(added, "the cluster to take a new member")
-        peers = re.search('ETCD_INITIAL_CLUSTER="(.*)"', out).group(1)
-        member = self._member(binary or MEMBER_BINARY(), name, ports, peers)
-        member.argv[member.argv.index("--initial-cluster-state") + 1] = "existing"
-        member.id = re.search("Member *([0-9a-f]+) added", out).group(1)
-        self.all.append(member)
-        return member
-
-    def hashes(self):
-        """Waits until all members that run are at one revision and one compaction; their HashKV there."""
-        def same():
-            code, out, _ = etcdctl(",".join(m.endpoint for m in self.running()), "endpoint", "hashkv", "-w", "json")
-            if code != 0:
-                return None
-            told = [each["HashKV"] for each in json.loads(out)]
-            if len({(each["header"]["revision"], each.get("compact_revision", 0)) for each in told}) != 1:
-                return None
-            return [(each["hash"], each.get("compact_revision", 0)) for each in told]
-        return wait_for(same, "the members to be at one revision")
-
-    def assert_same(self):
-        hashes = self.hashes()
-        self.case.assertEqual(len(set(hashes)), 1, hashes)
-
-
 def MEMBER_BINARY():
-    return cluster.server_binary(MEMBER)
+    return cluster.server_binary(cluster.OURS)
 
 
 def stock_37():
@@ -200,8 +88,15 @@ class Case(unittest.TestCase):
         self.daemons.append(daemon)
         self.addCleanup(daemon.kill)
 
+    def members_of(self, binaries, flags=(), start=True):
+        """A cluster with one member for each program."""
+        directory = tempfile.mkdtemp(dir=WORK)
+        self.directories.append(directory)
+        members = cluster.EtcdCluster(len(binaries), directory, [*FAST, *flags], kind=list(binaries), on_member=self.keep).create()
+        return members.start() if start else members
+
     def members(self, count, *flags):
-        return Members(self, [MEMBER_BINARY()] * count, flags)
+        return self.members_of([MEMBER_BINARY()] * count, flags)
 
     def ctl(self, member, *argv):
         """etcdctl that must succeed; what it printed."""

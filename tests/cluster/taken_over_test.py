@@ -6,7 +6,7 @@ import json
 import subprocess
 
 from tests.cluster import support
-from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case, Members
+from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
 
@@ -45,10 +45,8 @@ class TakenOver(Case):
                              f"--initial-advertise-peer-urls={member.peer_url}", *flags, code=code)
 
     def not_started(self):
-        members = Members(self, [])
-        ports = members._ports()
-        members.all.append(members._member(MEMBER_BINARY(), "m0", ports, f"m0=http://127.0.0.1:{ports[1]}"))
-        members.flags = SHORT_LOG
+        members = self.members_of([MEMBER_BINARY()], start=False)
+        members.flags += SHORT_LOG  # for the members that are added later
         return members
 
     def test_a_bumped_revision(self):

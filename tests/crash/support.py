@@ -49,9 +49,7 @@ def scratch():
 
 def member(kind, directory, flags=(), environment=None):
     """One member, not started; its data is below `directory`."""
-    ports = cluster.free_port(), cluster.free_port(), cluster.free_port()
-    made = cluster.Member(cluster.server_binary(kind), "m0", ports, f"m0=http://127.0.0.1:{ports[1]}",
-                          pathlib.Path(directory), [*FAST, *flags], None)
+    made = cluster.EtcdCluster(1, directory, [*FAST, *flags], kind=kind).create()[0]
     made.environment.update(environment or {})
     return made
 

@@ -90,8 +90,7 @@ def taken_over(tool, work, stopped, kind):
     """The directory, once it is migrated, is one that a member starts from."""
     directory = work / "new"
     directory.mkdir()
-    ports = [cluster.free_port() for _ in range(3)]
-    member = cluster.Member(cluster.server_binary(kind), "m0", ports, f"m0=http://127.0.0.1:{ports[1]}", directory, [], None)
+    member = cluster.EtcdCluster(1, directory, kind=kind).create()[0]
     shutil.copytree(stopped, member.data_dir)
     done = ["written by etcd 3.4", "m0", "is that of 3.6 now", "v2 API has keys of its own"]
     before = content(member.data_dir)

@@ -6,9 +6,9 @@ import shutil
 import time
 
 from tests.e2e import backup_support, support
-from tests.e2e.backup_support import call, put, start, wait_for_backup
+from tests.e2e.backup_support import call, put, wait_for_backup
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import start_together, wait_for
 
 PRECISION_S = 1
 
@@ -29,8 +29,8 @@ class Doubt(backup_support.Case):
         """A member without a backup, and the follower that writes it."""
         first, second, writer = self.members(3, backup=False)
         writer.argv += [f"--backup-to={self.target}", *flags]
-        start(first, second)
-        start(writer)
+        start_together(first, second)
+        start_together(writer)
         wait_for_backup(writer, put(first, "k"))
         return first, writer
 

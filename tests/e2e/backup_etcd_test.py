@@ -2,8 +2,9 @@
 """Continuous backup of a cluster whose leader is etcd 3.7, restored and rolled back with etcd."""
 
 from tests.e2e import backup_support, support
-from tests.e2e.backup_support import BUMP, call, pairs, put, start, values, wait_for_backup
+from tests.e2e.backup_support import BUMP, call, pairs, put, values, wait_for_backup
 from tests.lib import cluster
+from tests.lib.cluster import start_together
 
 
 class Mixed(backup_support.Case):
@@ -12,7 +13,7 @@ class Mixed(backup_support.Case):
         etcd, other, ours = self.members(3, backup=False)
         etcd.argv[0] = other.argv[0] = str(binary)
         ours.argv += [f"--backup-to={self.target}", "--election-timeout=20000", "--initial-election-tick-advance=false"]
-        start(etcd, other, ours)
+        start_together(etcd, other, ours)
         wait_for_backup(ours, 1)
         call(etcd, "lease/grant", ID=7, TTL=600)
         put(etcd, "leased", lease=7)

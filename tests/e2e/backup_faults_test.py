@@ -8,8 +8,8 @@ import signal
 import time
 
 from tests.e2e import backup_support, support
-from tests.e2e.backup_support import call, metric, pairs, port, put, start, values, wait_for_backup
-from tests.lib.cluster import wait_for
+from tests.e2e.backup_support import call, metric, pairs, port, put, values, wait_for_backup
+from tests.lib.cluster import start_together, wait_for
 from tests.lib.s3_server import S3Server
 
 
@@ -21,9 +21,9 @@ def leads(member):
 class Members(backup_support.Case):
     def test_losing_every_member_loses_at_most_two_seconds(self):
         members = self.members(3)
-        start(members[0], members[1])
+        start_together(members[0], members[1])
         wait_for_backup(members[0], 1)
-        start(members[2])
+        start_together(members[2])
         acknowledged = {}
 
         def write(seconds):
@@ -51,7 +51,7 @@ class Members(backup_support.Case):
         self.assertIn("intact", self.tool("backup", "verify", self.target))
         for member in members:
             self.restore(member)
-        start(*members)
+        start_together(*members)
         expected = {key for key, at in acknowledged.items() if at < destroyed - 2}
         self.assertGreater(len(expected), 10)
         for member in members:
@@ -62,7 +62,7 @@ class Members(backup_support.Case):
     def test_each_host_fills_its_own_directory_also_after_a_raft_snapshot(self):
         self.target = "backup"  # relative to each member's working directory
         members = self.members(3, "--snapshot-count=10", "--snapshot-catchup-entries=2")
-        start(*members)
+        start_together(*members)
         wait_for_backup(members[2], 1)
         members[2].stop()
         wait_for(members[0].healthy, "a leader")

@@ -59,7 +59,7 @@ class Restore(backup_support.Case):
         name = self.generations()[0]["generation"]
         (drill,) = self.members(1)
         self.restore(drill)
-        backup_support.start(drill)
+        cluster.start_together(drill)
         wait_for_backup(drill, put(drill, "k", "drill"))
         drill.stop()
         wait_for_backup(production, put(production, "k", "later"))

@@ -55,13 +55,6 @@ def wait_for_backup(member, revision):
     wait_for(lambda: member.check_alive() and metric(member, "revision") >= revision, f"a backup of revision {revision}", 40)
 
 
-def start(*members):
-    for member in members:
-        member.spawn()
-    for member in members:
-        wait_for(member.healthy, f"{member.name} to be healthy")
-
-
 class Case(support.Case):
     def setUp(self):
         super().setUp()

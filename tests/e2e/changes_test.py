@@ -28,7 +28,7 @@ class Changes(backup_support.Case):
     def etcd(self, kind):
         (server,) = self.members(1, backup=False)
         server.argv[0] = str(cluster.server_binary(kind))
-        backup_support.start(server)
+        cluster.start_together(server)
         return server
 
     def find_and_undo(self, server):
@@ -88,7 +88,7 @@ class Changes(backup_support.Case):
         shutil.rmtree(member.data_dir)
         self.tool("snapshot", "restore", snapshot, f"--data-dir={member.data_dir}", f"--name={member.name}",
                   f"--initial-cluster={member.name}={member.peer_url}", f"--initial-advertise-peer-urls={member.peer_url}")
-        backup_support.start(member)
+        cluster.start_together(member)
         self.assertEqual(put(member, "app/a", "wanted"), burst["last_revision"])
         self.assertIn("never had the backup's revision", self.undo(burst, code=1))
         self.assertEqual(values(member), {"app/a": "wanted"})

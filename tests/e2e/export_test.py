@@ -57,7 +57,7 @@ class Export(backup_support.Case):
         servers = [self.members(1, backup=False)[0] for _ in range(2)]
         for server in servers:
             server.argv[0] = str(cluster.server_binary(cluster.ETCD_37))
-        backup_support.start(*servers)
+        cluster.start_together(*servers)
         self.round_trip(*servers)
         _, text, _ = cluster.command(cluster.oracle_go_bin() / "etcdctl", "--endpoints", servers[0].endpoint,
                                      "get", "", "--prefix", "-wjson")

@@ -76,7 +76,7 @@ class Sources(backup_support.Case):
         self.target = self.scratch() / "staging"
         (copy,) = self.members(1)
         shutil.copytree(member.data_dir, copy.data_dir)
-        backup_support.start(member, copy)
+        cluster.start_together(member, copy)
         old = put(member, "k", "ours")
         wait_for_backup(copy, put(copy, "k", "theirs"))
         self.assertIn(copy.endpoint, self.generations()[0]["writer"])

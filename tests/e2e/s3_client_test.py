@@ -6,8 +6,8 @@ import json
 import signal
 
 from tests.e2e import backup_support, support
-from tests.e2e.backup_support import metric, pairs, put, start, wait_for_backup
-from tests.lib.cluster import wait_for
+from tests.e2e.backup_support import metric, pairs, put, wait_for_backup
+from tests.lib.cluster import start_together, wait_for
 from tests.lib.s3_server import S3Server, error
 
 
@@ -32,7 +32,7 @@ class S3Client(backup_support.Case):
 
     def test_late_credentials_and_reused_connections(self) -> None:
         (member,) = self.members(1)
-        start(member)
+        start_together(member)
         self.assertIn(f"{self.files}/credentials", self.assert_logs(member, "no S3 credentials"))
         self.write("credentials", '[etcd]\r\naws_access_key_id = "test-key" # new\r\naws_secret_access_key = test-secret', "utf-16")
         while len(self.server.requests) < 20:
@@ -82,7 +82,7 @@ class S3Client(backup_support.Case):
     def test_a_hanging_process_delays_neither_clients_nor_shutdown(self) -> None:
         self.write("config", f"[profile etcd]\ncredential_process = sh -c 'touch {self.files}/started; sleep 60'")
         (member,) = self.members(1)
-        start(member)
+        start_together(member)
         wait_for((self.files / "started").exists, "the process")
         put(member, "k")
         self.assertEqual(member.stop(timeout_s=10), -signal.SIGTERM)

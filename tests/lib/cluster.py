@@ -10,6 +10,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import shlex
 import shutil
 import signal
@@ -290,11 +291,25 @@ class Member(Daemon):
         wait_for(self.healthy, f"{self.name} to be healthy")
 
 
-class EtcdCluster:
-    """`size` members of one kind (server_binary), stock etcd by default, or of a list of kinds. A context manager; start()
-    and stop() otherwise."""
+def start_together(*members):
+    """Starts all of them before waiting for any, because a member is not healthy without a quorum."""
+    for member in members:
+        member.spawn()
+    for member in members:
+        wait_for(member.healthy, f"{member.name} to be healthy")
 
-    def __init__(self, size=1, directory=None, flags=(), tls=None, kind=ETCD_34):
+
+def _member_ports():
+    return free_port(), free_port(), free_port()
+
+
+class EtcdCluster:
+    """Members named m0, m1, ... on loopback, which can be indexed and iterated. As a context manager, it starts and stops them.
+
+    `kind` is an argument of server_binary(), or a list with one for each member. `on_member` is called with each new member.
+    """
+
+    def __init__(self, size=1, directory=None, flags=(), tls=None, kind=ETCD_34, on_member=lambda member: None):
         self.size = size
         self.tls = tls  # certificates.Certificates, for the client ports
         self.flags = list(flags)
@@ -302,18 +317,52 @@ class EtcdCluster:
         self.kind = kind_of(kinds[0])
         self.binaries = [server_binary(each) for each in kinds]
         self.binary = self.binaries[0]
+        self._on_member = on_member
         self._own_directory = directory is None
         self.directory = pathlib.Path(directory or tempfile.mkdtemp(prefix="gatehouse-etcd-"))
         self.members = []
+
+    def __getitem__(self, index):
+        return self.members[index]
+
+    def __iter__(self):
+        return iter(self.members)
 
     @property
     def endpoints(self):
         return [member.endpoint for member in self.members]
 
+    @property
+    def endpoint(self):
+        """All endpoints, as a value of --endpoints."""
+        return ",".join(self.endpoints)
+
+    def create(self, directory=None):
+        """Creates the initial members without starting them, so that a test can change their commands or files first."""
+        ports = [_member_ports() for _ in range(self.size)]
+        peers = ",".join(f"m{i}=http://127.0.0.1:{peer}" for i, (_, peer, _) in enumerate(ports))
+        self.members = []
+        for i in range(self.size):
+            self.new_member(f"m{i}", self.binaries[i], ports[i], peers, directory)
+        return self
+
+    def new_member(self, name, binary, ports=None, peers="", directory=None):
+        """Appends a member that is neither started nor announced to the others."""
+        # etcd 3.4 has no --snapshot-catchup-entries, and always keeps 5000.
+        flags = [flag for flag in self.flags if not ("catchup" in str(flag) and binary.samefile(server_binary(ETCD_34)))]
+        member = Member(binary, name, ports or _member_ports(), peers, directory or self.directory, flags, self.tls)
+        self.members.append(member)
+        self._on_member(member)
+        return member
+
     def start(self):
+        """Starts the members and waits until they are healthy. Creates them first if there are none."""
+        if self.members:
+            start_together(*self.members)
+            return self
         for attempt in range(5):
             try:
-                self._start_once(attempt)
+                start_together(*self.create(self.directory / f"etcd-{attempt}"))
                 return self
             except AddressInUse:
                 self._stop_members()
@@ -321,17 +370,6 @@ class EtcdCluster:
                 self._stop_members()
                 raise
         raise StartError("no free ports found for etcd in five attempts")
-
-    def _start_once(self, attempt):
-        ports = [(free_port(), free_port(), free_port()) for _ in range(self.size)]
-        peers = ",".join(f"m{i}=http://127.0.0.1:{peer}" for i, (_, peer, _) in enumerate(ports))
-        directory = self.directory / f"etcd-{attempt}"
-        self.members = [Member(self.binaries[i], f"m{i}", ports[i], peers, directory, self.flags, self.tls)
-                        for i in range(self.size)]
-        for member in self.members:
-            member.spawn()
-        for member in self.members:
-            wait_for(member.healthy, f"{member.name} to be healthy")
 
     def _stop_members(self):
         for member in self.members:
@@ -352,6 +390,76 @@ class EtcdCluster:
         if kind is not None:
             print(self.logs(), file=sys.stderr)
         self.stop()
+
+    def running(self):
+        return [member for member in self.members if member.alive()]
+
+    # The remaining methods call the members without a certificate or a user.
+
+    @staticmethod
+    def _ctl(server, *words):
+        return try_ctl(server, "--command-timeout=10s", *words, timeout_s=30)
+
+    def status(self, member):
+        code, out, _ = self._ctl(member, "endpoint", "status", "-w", "json")
+        return json.loads(out)[0]["Status"] if code == 0 else None
+
+    def id_of(self, member):
+        return f"{self.status(member)['header']['member_id']:x}"
+
+    def leader(self):
+        """Waits until the running members agree on a leader, and returns it."""
+        def agreed():
+            statuses = [status for status in map(self.status, self.running()) if status]
+            leaders = {status.get("leader", 0) for status in statuses}
+            if len(leaders) != 1 or 0 in leaders:
+                return None
+            return next((member for member, status in zip(self.running(), statuses)
+                         if status["header"]["member_id"] in leaders), None)
+        return wait_for(agreed, "one leader")
+
+    def followers(self):
+        leader = self.leader()
+        return [member for member in self.running() if member is not leader]
+
+    def make_leader(self, member):
+        leader = self.leader()
+        if leader is not member:
+            code, _, err = self._ctl(leader, "move-leader", self.id_of(member))
+            assert code == 0, err
+
+    def add(self, name, *flags, through=None, binary=None):
+        """Repeats `member add` until the cluster accepts it. Returns the new member, by default Gatehouse's, without starting it."""
+        ports = _member_ports()
+        through = through or self.running()[0]
+
+        def added():
+            code, out, err = self._ctl(through, "member", "add", name, f"--peer-urls=http://127.0.0.1:{ports[1]}", *flags)
+            if code != 0 and "unhealthy cluster" in err:
+                return None
+            assert code == 0, err
+            return out
+        out = wait_for(added, "the cluster to take a new member")
+        member = self.new_member(name, server_binary(binary or OURS), ports, re.search('ETCD_INITIAL_CLUSTER="(.*)"', out)[1])
+        member.argv[member.argv.index("--initial-cluster-state") + 1] = "existing"
+        member.id = re.search("Member *([0-9a-f]+) added", out)[1]
+        return member
+
+    def hashes(self):
+        """Waits until the running members have the same revision and compaction. Returns (hash, compaction) for each."""
+        def same():
+            code, out, _ = self._ctl(",".join(member.endpoint for member in self.running()), "endpoint", "hashkv", "-w", "json")
+            if code != 0:
+                return None
+            responses = [each["HashKV"] for each in json.loads(out)]
+            if len({(each["header"]["revision"], each.get("compact_revision", 0)) for each in responses}) != 1:
+                return None
+            return [(each["hash"], each.get("compact_revision", 0)) for each in responses]
+        return wait_for(same, "the members to be at one revision")
+
+    def assert_same(self):
+        hashes = self.hashes()
+        assert len(set(hashes)) == 1, hashes
 
 
 class Proxy(Daemon):
