@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator, Sequence
 from tests.bench import paired, pipelined_reads
 from tests.bench import side_by_side as bench
 from tests.bench.proxy_setups import Plain, Production, Server
-from tests.lib import cluster, etcd_grpc
+from tests.lib import cluster, etcd_grpc, seeds
 from tests.lib.etcd_grpc import message
 
 TITLE = "Caching without configuration"
@@ -31,7 +31,7 @@ PREFIXES, CONNECTIONS, WATCHERS = 10, 20, 1000
 PUTS_PER_TXN = 100
 MIB = 1 << 20
 FROM_MEMORY = r'gatehouse_proxy_cache_requests_total\{result="(?:hit|stale_wait)"\}'
-SEED = int(os.environ.get("GATEHOUSE_SEED", "1"))
+SEED = seeds.choose(default=1)
 
 
 @dataclasses.dataclass

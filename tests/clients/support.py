@@ -4,12 +4,11 @@ import argparse
 import contextlib
 import os
 import pathlib
-import random
 import resource
 import sys
 import tempfile
 
-from tests.lib import cluster
+from tests.lib import cluster, seeds
 
 LANGUAGES = ("go", "python", "node", "java")
 
@@ -27,7 +26,7 @@ def argument_parser(description):
     parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--member", default=cluster.OURS, help="a kind (tests/lib/cluster.py) or a program")
     parser.add_argument("--proxy", type=os.path.abspath, help="the proxy program")
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    parser.add_argument("--seed", type=int, default=seeds.choose())
     add_selection(parser, "--clients", LANGUAGES)
     return parser
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env tests/python
 """Unusual encodings get etcd 3.7's answers, and neither stop nor split a cluster that is shared with etcd 3.6 and 3.7.
 
-    [SEED=N] [ROUNDS=N] encodings_test.py [--member PROGRAM] [TEST]
+    [GATEHOUSE_SEED=N] [ROUNDS=N] encodings_test.py [--member PROGRAM] [TEST]
 """
 
 import functools
@@ -14,7 +14,7 @@ import urllib.request
 
 from tests.cluster import support
 from tests.cluster.support import Case
-from tests.lib import cluster
+from tests.lib import cluster, seeds
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import Rest, b64
 
@@ -28,7 +28,7 @@ except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)
 
-SEED = int(os.environ.get("SEED", random.randrange(1 << 32)))
+SEED = seeds.choose()
 ROUNDS = int(os.environ.get("ROUNDS", "8"))
 FLAGS = ["--unsafe-no-fsync", "--bcrypt-cost=4", "--strict-reconfig-check=false", "--election-timeout=1000"]
 KEYS = [b"k%d" % i for i in range(8)]
@@ -109,7 +109,7 @@ class Encodings(Case):
 
     def compare(self, method, request):
         answer = send(self.client, method, request)
-        self.assertEqual(answer, send(self.reference, method, request), f"SEED={SEED}: {method} {request.hex()}")
+        self.assertEqual(answer, send(self.reference, method, request), f"GATEHOUSE_SEED={SEED}: {method} {request.hex()}")
         return answer
 
     def both(self, method, **values):
@@ -125,7 +125,7 @@ class Encodings(Case):
             member.check_alive()
         self.assertIsInstance(first, dict)
         for other in others:
-            self.assertEqual(other, first, f"SEED={SEED}: {method}")
+            self.assertEqual(other, first, f"GATEHOUSE_SEED={SEED}: {method}")
 
     def some(self, **values):
         return {name: value for name, value in values.items() if self.draw.random() < 0.3}
@@ -349,5 +349,5 @@ class Encodings(Case):
 
 
 if __name__ == "__main__":
-    print(f"SEED={SEED}", flush=True)
+    print(f"GATEHOUSE_SEED={SEED}", flush=True)
     support.main()

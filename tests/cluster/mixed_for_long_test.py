@@ -24,7 +24,7 @@ import tempfile
 import time
 from collections.abc import Callable, Iterable
 
-from tests.lib import cluster, member_rows, network
+from tests.lib import cluster, member_rows, network, seeds
 from tests.lib.etcd_rest import b64
 
 ARRANGEMENTS = (
@@ -306,7 +306,7 @@ def main() -> int:
     parser.add_argument("--member", default=cluster.OURS, help="what takes the place of ours")
     parser.add_argument("--traffic", required=True, type=pathlib.Path, help="conformance-odd-traffic")
     parser.add_argument("--seconds", type=float, default=60)
-    parser.add_argument("--seed", type=int, default=int(os.environ.get("GATEHOUSE_SEED") or random.randrange(1 << 32)))
+    parser.add_argument("--seed", type=int, default=seeds.choose())
     parser.add_argument("--tail", type=int, default=25, help="lines of each log to show when something is wrong")
     parser.add_argument("--work", type=pathlib.Path, help="where the directories of a round that failed are kept")
     options = parser.parse_args()

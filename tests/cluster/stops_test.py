@@ -22,7 +22,7 @@ import unittest
 
 from tests.cluster import support
 from tests.cluster.support import MEMBER_BINARY, SHORT_LOG, Case, etcdctl, without_first_start
-from tests.lib import cluster
+from tests.lib import cluster, seeds
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import Rest, b64
 
@@ -354,7 +354,7 @@ def load_tests(_loader, _tests, _pattern):
 def options():
     """Ours, taken out of sys.argv; the rest is unittest's."""
     parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
-    parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1_000_000))
+    parser.add_argument("--seed", type=int, default=seeds.choose())
     parser.add_argument("--all", action="store_true")
     parser.add_argument("--only", default="")
     parser.add_argument("--budget", type=float, default=60)

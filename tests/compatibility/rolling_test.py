@@ -17,7 +17,7 @@ import time
 
 from tests.compatibility import support
 from tests.compatibility.deployment import Deployment, deployed, run, scrape
-from tests.lib import cluster
+from tests.lib import cluster, seeds
 
 SNAPSHOT_COUNT = 100
 SERVICE_TTL_S = 5
@@ -125,8 +125,7 @@ def check_backup(servers: Deployment, releases: tuple[support.Programs, ...]) ->
 def main() -> None:
     previous, current = support.previous_and_current(__doc__)
     client = support.prerequisite("tests/crash/build_go") / "history-client"
-    seed = os.environ.get("GATEHOUSE_SEED") or str(random.randrange(1_000_000))
-    print(f"GATEHOUSE_SEED={seed}", flush=True)
+    seed = str(seeds.announce(random.randrange(1_000_000)))
     with (deployed(previous, 3, f"--snapshot-count={SNAPSHOT_COUNT}", "--snapshot-catchup-entries=50") as servers,
           UpgradedProxy(servers, "agent", "--experimental-serializable-ordering") as agent):
         lease = servers.ctl("lease", "grant", 3600).split()[1]

@@ -18,7 +18,7 @@ import sys
 import tempfile
 import time
 
-from tests.lib import cluster
+from tests.lib import cluster, seeds
 
 try:
     import grpc
@@ -337,7 +337,7 @@ def main():
     parser.add_argument("--member", default=cluster.OURS)
     parser.add_argument("--proxy")
     parser.add_argument("--show", action="store_true")
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    parser.add_argument("--seed", type=int, default=seeds.choose())
     options = parser.parse_args()
     failures = 0
     with tempfile.TemporaryDirectory(prefix="gatehouse-auth-matrix-") as directory:

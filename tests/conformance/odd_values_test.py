@@ -9,12 +9,11 @@ The seed is printed; with it and without a time limit that is shorter the same r
 
 import argparse
 import pathlib
-import random
 import subprocess
 import sys
 import tempfile
 
-from tests.lib import cluster
+from tests.lib import cluster, seeds
 
 FLAGS = ["--unsafe-no-fsync"]  # the machine does not fail here
 
@@ -46,7 +45,7 @@ def main():
     parser.add_argument("--client", required=True, type=pathlib.Path)
     parser.add_argument("--member", default=cluster.OURS)
     parser.add_argument("--seconds", type=int, default=8, help="for each of the two")
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    parser.add_argument("--seed", type=int, default=seeds.choose())
     options = parser.parse_args()
     print(f"--seed={options.seed}", flush=True)
     with tempfile.TemporaryDirectory(prefix="gatehouse-odd-values-") as directory:

@@ -3,14 +3,13 @@
 GATEHOUSE_SEED sets the seed, which is printed; else every run has its own.
 """
 
-import os
-import random
 
 from tests.conformance import grpc_session
+from tests.lib import seeds
 
 CLIENT = None  # the program; run.py sets it from --client
 OPERATIONS = 1500
-SEED = os.environ.get("GATEHOUSE_SEED") or str(random.randrange(1 << 32))
+SEED = seeds.choose()
 
 
 def run(target):

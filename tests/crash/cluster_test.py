@@ -21,7 +21,7 @@ import sys
 import tempfile
 import time
 
-from tests.lib import cluster, network
+from tests.lib import cluster, network, seeds
 
 HERE = pathlib.Path(__file__).resolve().parent
 FLAGS = ["--heartbeat-interval=50", "--election-timeout=400", "--snapshot-count=10000000"]
@@ -234,7 +234,7 @@ def main():
     parser.add_argument("--seconds", type=float, default=20)
     parser.add_argument("--tail", type=int, default=40, help="lines of each log to show when something is wrong")
     parser.add_argument("--pictures", default=tempfile.gettempdir(), help="where a history that is wrong is drawn")
-    parser.add_argument("--seed", type=int, default=int(os.environ.get("GATEHOUSE_SEED") or random.randrange(1 << 32)))
+    parser.add_argument("--seed", type=int, default=seeds.choose())
     options = parser.parse_args()
     # The same after network.enter() has started this program again.
     os.environ["GATEHOUSE_SEED"] = str(options.seed)

@@ -18,7 +18,7 @@ import time
 
 from tests.crash import support
 from tests.crash.cluster_test import HERE, PROXY_FLAGS, Faults, Wrong, wait_healthy
-from tests.lib import cluster, network
+from tests.lib import cluster, network, seeds
 
 TIMEOUT_S = 120
 SNAPSHOT_ENTRIES = 50
@@ -150,7 +150,7 @@ def main() -> int:
     parser.add_argument("--member", required=True, type=os.path.abspath, metavar="PROGRAM")
     parser.add_argument("--proxy", required=True, type=os.path.abspath, metavar="PROGRAM")
     parser.add_argument("--rounds", type=int, default=1, help="each round has eight faults and takes about 30 s")
-    parser.add_argument("--seed", type=int, default=int(os.environ.get("GATEHOUSE_SEED") or random.randrange(1 << 32)))
+    parser.add_argument("--seed", type=int, default=seeds.choose())
     options = parser.parse_args()
     # Before network.enter(), because the first build downloads modules.
     built = subprocess.run([HERE / "build_go"], stdout=subprocess.PIPE, text=True, check=False)

@@ -5,14 +5,13 @@ import contextlib
 import hashlib
 import os
 import pathlib
-import random
 import shutil
 import struct
 import subprocess
 import sys
 import tempfile
 
-from tests.lib import cluster
+from tests.lib import cluster, seeds
 
 # Elections within milliseconds: a member alone must wait for one whenever it starts. A segment's worth of snapshots, too.
 FAST = ["--heartbeat-interval=10", "--election-timeout=100", "--snapshot-count=2000"]
@@ -24,7 +23,7 @@ def parse(description, extra=lambda parser: None):
     parser.add_argument("--member", default=cluster.OURS, help="a kind (tests/lib/cluster.py) or a program")
     parser.add_argument("--client", required=True, type=lambda given: pathlib.Path(given).resolve(), help="crash-client")
     parser.add_argument("--failing-fsync", help="the library failing-fsync")
-    parser.add_argument("--seed", type=int, default=int(os.environ.get("GATEHOUSE_SEED") or random.randrange(1 << 32)))
+    parser.add_argument("--seed", type=int, default=seeds.choose())
     parser.add_argument("--writers", type=int, default=16)
     extra(parser)
     options = parser.parse_args()

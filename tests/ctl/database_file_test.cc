@@ -17,6 +17,7 @@
 #include "member/backend/read_file.h"
 #include "member/mvcc/file_rows.h"
 #include "member/mvcc/store.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -89,7 +90,7 @@ class DatabaseFile : public ::testing::Test {
 };
 
 TEST_F(DatabaseFile, RowsHashAsTheStoreDoes) {
-  make_backup(std::random_device{}());
+  make_backup(test_seed());
   const std::string before = content(path("backup"));
   {
     const auto file = backend::read_file(files_, path("backup"));

@@ -5,7 +5,6 @@
 """
 
 import json
-import os
 import random
 import socket
 import struct
@@ -13,7 +12,7 @@ import unittest
 
 from tests.e2e import h2, support
 from tests.e2e.support import Case
-from tests.lib import cluster
+from tests.lib import cluster, seeds
 from tests.lib.etcd_rest import b64
 
 MIB = 1024 * 1024
@@ -231,9 +230,7 @@ class BadInput(Case):
                 connection.read_to_end()
 
     def test_garbage(self):
-        seed = int(os.environ.get("SEED", random.randrange(1 << 32)))
-        print(f"SEED={seed}")
-        source = random.Random(seed)
+        source = random.Random(seeds.announce())
         for _ in range(200):
             kind = source.randrange(4)
             junk = source.randbytes(source.randrange(1, 5000))

@@ -2,13 +2,12 @@
 """Automatic mirrors in a cluster with authentication, behind a proxy whose own user may not read the keys."""
 
 import json
-import os
 import random
 import time
 
 from tests.e2e import support
 from tests.e2e.auth_support import PASSWORD, AuthCase, Code, RpcError, fetch
-from tests.lib import cluster
+from tests.lib import cluster, seeds
 from tests.lib.cluster import try_ctl, wait_for
 from tests.lib.etcd_rest import b64
 from tests.lib.go_cases import needs_go
@@ -125,9 +124,7 @@ class Borrowed(AuthCase):
         self.read_until_cached(anonymous, "/app/k")
 
     def test_no_key_is_served_to_the_wrong_client(self):
-        seed = int(os.environ.get("GATEHOUSE_SEED", random.randrange(1 << 32)))
-        print(f"GATEHOUSE_SEED={seed}", flush=True)
-        chance = random.Random(seed)
+        chance = random.Random(seeds.announce())
         self.start(flags=chance.choice([[], [f"--user=guest:{PASSWORD}"]]))
         keys = [f"/{directory}/{i}" for directory in "abc" for i in range(4)]
         for key in keys:

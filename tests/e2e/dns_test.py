@@ -10,7 +10,7 @@ import time
 
 from tests.e2e import support
 from tests.e2e.support import Case
-from tests.lib import cluster
+from tests.lib import cluster, seeds
 from tests.lib.cluster import wait_for
 from tests.lib.dns_message import ask, question
 from tests.lib.etcd_rest import b64, try_post
@@ -178,9 +178,7 @@ class Dns(Case):
     def test_garbage_harms_nobody(self):
         proxy = self.serving()
         self.register("x1.db.cluster.local", host="10.0.0.1")
-        seed = random.randrange(1 << 32)
-        print(f"seed {seed}")
-        dice = random.Random(seed)
+        dice = random.Random(seeds.announce())
         good = question("db.cluster.local")
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
             client.connect(("127.0.0.1", port_of(self.server)))

@@ -3,13 +3,12 @@
 
 import gzip
 import json
-import os
 import random
 import subprocess
 
 from tests.e2e import backup_support, support
 from tests.e2e.backup_support import call, pairs, program, put, put_all, values, wait_for_backup
-from tests.lib import cluster, go_cases
+from tests.lib import cluster, go_cases, seeds
 from tests.lib.etcd_rest import b64
 
 CONTROL = "[\x00-\x09\x0b-\x1f\x7f-\x9f]"
@@ -30,9 +29,7 @@ class Export(backup_support.Case):
         return self.ctl(server, "import", self.file, *flags, code=code)
 
     def round_trip(self, source, destination):
-        seed = int(os.environ.get("GATEHOUSE_SEED", random.randrange(1 << 32)))
-        print("seed", seed)
-        rng = random.Random(seed)
+        rng = random.Random(seeds.announce())
 
         def data():
             text = "".join(rng.choices('ab/"\\\r\n\t é😀\u2028\ufeff\ufffd\x1b\x9b\0', k=rng.randrange(9)))

@@ -11,7 +11,6 @@ The seed is printed; GATEHOUSE_SEED sets it.
 """
 
 import collections
-import os
 import queue
 import random
 import sys
@@ -20,7 +19,7 @@ import time
 
 from tests.e2e import support
 from tests.e2e.support import Case
-from tests.lib import cluster, relay
+from tests.lib import cluster, relay, seeds
 from tests.lib.cluster import wait_for
 
 try:
@@ -31,7 +30,7 @@ except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)
 
-SEED = int(os.environ.get("GATEHOUSE_SEED", random.randrange(1 << 30)))
+SEED = seeds.choose()
 KEYS = [f"c/{i}" for i in range(6)]
 RUN_S = 8.0
 

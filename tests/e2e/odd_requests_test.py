@@ -2,7 +2,7 @@
 """Whole programs among clients that ask odd things, beside each other, and leave at any moment. Each program goes on serving,
 logs JSON only and ends in good order. The fuzz targets have the parts; this has what lies between them.
 
-    [SEED=N] [REQUESTS=N] odd_requests_test.py [--proxy PROGRAM] [TEST]
+    [GATEHOUSE_SEED=N] [REQUESTS=N] odd_requests_test.py [--proxy PROGRAM] [TEST]
 
 It finds more with a member (GATEHOUSE_MEMBER) and a proxy of the asan-ubsan build.
 """
@@ -19,7 +19,7 @@ from typing import Any
 
 from tests.e2e import support
 from tests.e2e.support import Case
-from tests.lib import cluster, dns_message
+from tests.lib import cluster, dns_message, seeds
 from tests.lib.etcd_rest import b64, try_post
 
 try:
@@ -28,7 +28,7 @@ except ImportError as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)
 
-SEED = int(os.environ.get("SEED", random.randrange(1 << 32)))
+SEED = seeds.choose()
 REQUESTS = int(os.environ.get("REQUESTS", "3000"))
 AT_ONCE = 40
 V2 = ("--enable-v2", "--v2-key-prefix=/v2")
@@ -124,5 +124,5 @@ class Odd(Case):
 
 
 if __name__ == "__main__":
-    print(f"SEED={SEED}", flush=True)
+    print(f"GATEHOUSE_SEED={SEED}", flush=True)
     support.main()

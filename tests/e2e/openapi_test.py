@@ -1,15 +1,14 @@
 #!/usr/bin/env tests/python
-"""/openapi.json, checked by a validator, a generated client and schemathesis. SEED selects other requests."""
+"""/openapi.json, checked by a validator, a generated client and schemathesis. GATEHOUSE_SEED selects other requests."""
 
 import json
-import os
 import re
 import subprocess
 import sys
 
 from tests.e2e import support
 from tests.e2e.rest_support import RestCase
-from tests.lib import cluster
+from tests.lib import cluster, seeds
 
 TOOLS = ("openapi-spec-validator==0.9.0", "openapi-python-client==0.29.1", "schemathesis==4.32.5")
 # These never end, wait for other clients, or would reconfigure the cluster and make it dial generated URLs.
@@ -65,8 +64,7 @@ class OpenApi(RestCase):
             self.assertEqual(self.python("-c", CLIENT_PROGRAM, f"http://{server.endpoint}").split(), ["True", "dHdv", "two", "9"])
 
     def test_responses_to_generated_requests_match_the_document(self):
-        seed = os.environ.get("SEED", "1")
-        print(f"seed {seed}")
+        seed = seeds.announce(default=1)
         # etcd answers invalid lock and election requests with 500, which the document states.
         (self.directory / "schemathesis.toml").write_text(
             '[[operations]]\ninclude-path-regex = "^/v3/(lock|election)/"\nchecks.not_a_server_error.expected-statuses = ["2xx", "4xx", 500]\n')

@@ -19,7 +19,7 @@ import unittest
 
 from tests.e2e import support
 from tests.e2e.support import Case
-from tests.lib import cluster, etcd_rest
+from tests.lib import cluster, etcd_rest, seeds
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import try_post
 
@@ -147,9 +147,7 @@ class BadPeers(PeersCase):
         self.put_works(self.members[:2])
 
     def test_bodies_that_make_no_sense(self):
-        seed = int(os.environ.get("GATEHOUSE_SEED") or random.randrange(1 << 32))
-        print(f"GATEHOUSE_SEED={seed}")
-        random_ = random.Random(seed)
+        random_ = random.Random(seeds.announce())
         for path in ("/raft", "/raft/snapshot"):
             for _ in range(60):
                 body = random_.randbytes(random_.choice([0, 1, 7, 100, 5000]))
@@ -182,9 +180,7 @@ class BadPeers(PeersCase):
         """Well-formed messages of a peer with fields at random. They may do what a traitor can do, depose a leader or
         spoil a log; they may not end the member. (Only a committed request of a kind that it does not know does: see
         test_replica. So what entries say is a put.)"""
-        seed = int(os.environ.get("GATEHOUSE_SEED") or random.randrange(1 << 32))
-        print(f"GATEHOUSE_SEED={seed}")
-        random_ = random.Random(seed)
+        random_ = random.Random(seeds.announce())
         wait_for(lambda: all("ready to serve" in member.log() for member in self.members), "the members to have caught up")
         numbers = [0, 1, 2, 5, 9, 1000, 1 << 32, (1 << 63) - 1, (1 << 64) - 1]
         for _ in range(400):

@@ -20,11 +20,11 @@ from tests.e2e import support
 from tests.e2e.auth_support import PASSWORD, AuthCase, fetch
 from tests.e2e.watch_contract import RESUME_RULES, Event, Response, Transcript
 from tests.e2e.watch_contract_client import StreamClient, prefix_end
-from tests.lib import cluster, etcd_grpc
+from tests.lib import cluster, etcd_grpc, seeds
 from tests.lib.etcd_grpc import message
 from tests.lib.relay import Relay
 
-SEED = int(os.environ.get("GATEHOUSE_SEED", random.randrange(1 << 32)))
+SEED = seeds.choose()
 MIN_ROUNDS = int(os.environ.get("GATEHOUSE_ROUNDS", "1"))
 MEMBER_KIND = os.environ.get("GATEHOUSE_MEMBER_KIND", cluster.OURS)
 EXTRA_ROUNDS = 20

@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from tests.e2e import support
 from tests.e2e.auth_support import AuthCase
 from tests.e2e.upgrade_support import running
-from tests.lib import cluster
+from tests.lib import cluster, seeds
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import b64, try_post
 from tests.lib.relay import Relay
@@ -35,9 +35,7 @@ class Seen:
 class WatchFaults(AuthCase):
     def deploy(self, size: int) -> None:
         """`relays` lead to a member, a forwarding proxy and a mirroring proxy."""
-        seed = int(os.environ.get("GATEHOUSE_SEED") or random.randrange(2**32))
-        print(f"GATEHOUSE_SEED={seed}", flush=True)
-        self.random = random.Random(seed)
+        self.random = random.Random(seeds.announce())
         self.etcd = self.users("--enable-v2", "--watch-progress-notify-interval=100ms", size=size, enabled=False).etcd
         self.proxies = [self.proxy(self.etcd.endpoints, "--enable-v2", "--drain-timeout=200ms", flag)
                         for flag in ("--mirror-by-use=false", f"--mirror={PREFIX[:-1]}")]

@@ -31,14 +31,14 @@ class Watcher:
         self.seen, self.endpoint, self.next = seen, endpoint, 0
 
     def run(self, transport: Callable[["Watcher"], None], endpoints: list[str], seed: float, over: threading.Event) -> None:
-        choices = random.Random(seed)
+        self.random = random.Random(seed)
         while not over.is_set():
             before = self.next
             with contextlib.suppress(OSError, http.client.HTTPException, websocket.Refused):
                 transport(self)
             if self.next == before:
                 over.wait(0.05)
-            self.endpoint = choices.choice(endpoints)
+            self.endpoint = self.random.choice(endpoints)
 
     def advance(self, revision: int) -> None:
         self.next, self.seen.started = max(self.next, revision), True
@@ -90,7 +90,7 @@ class Watcher:
                     pass
 
     def long_poll(self) -> None:
-        timeout = random.choice(("1ms", "300ms"))  # the short one ends while history is being read
+        timeout = self.random.choice(("1ms", "300ms"))  # the short one ends while history is being read
         with self.request("GET", f"{WATCH}&start_revision={self.next}&timeout={timeout}") as response:
             result = json.loads(response.read() or "{}").get("result", {})
             self.seen.items += events_of(result)

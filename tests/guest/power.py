@@ -6,12 +6,11 @@ import contextlib
 import http.client
 import itertools
 import json
-import os
 import random
 
 from tests.guest.installation import CTL, INSTALL, purge, start_local_cluster
 from tests.guest.machine import TIMEOUT_S, Guest
-from tests.lib import cluster
+from tests.lib import cluster, seeds
 
 ROUNDS, WRITERS = 3, 6
 PORTS = (2379, 12379, 22379)
@@ -51,9 +50,7 @@ def cut_under_load(guest: Guest, prefix: str, writes: int, acknowledged: dict[st
 
 
 def power_cuts(guest: Guest) -> None:
-    seed = int(os.environ.get("GATEHOUSE_SEED", random.randrange(1 << 32)))
-    print(f"  GATEHOUSE_SEED={seed}", flush=True)
-    generator = random.Random(seed)
+    generator = random.Random(seeds.announce())
     guest.run(INSTALL)
     start_local_cluster(guest)
     guest.run("sync")

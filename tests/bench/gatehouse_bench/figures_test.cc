@@ -20,6 +20,7 @@
 #include "tests/bench/gatehouse_bench/statistics.h"
 #include "tests/bench/gatehouse_bench/tally.h"
 #include "tests/bench/gatehouse_bench/wire.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::bench {
 namespace {
@@ -55,7 +56,7 @@ TEST(HistogramTest, SmallValuesAreExact) {
 }
 
 TEST(HistogramTest, FollowsASortedListWithinItsPrecision) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
   for (const double scale : {10.0, 1000.0, 1e6, 1e8}) {

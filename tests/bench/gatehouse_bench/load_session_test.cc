@@ -1,5 +1,7 @@
 // The load's HTTP/2 client against common/http's server, and against a server that says what it
 // should not.
+#include "tests/bench/gatehouse_bench/load_session.h"
+
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -8,10 +10,10 @@
 #include <vector>
 
 #include "common/http/http2.h"
-#include "tests/bench/gatehouse_bench/load_session.h"
 #include "tests/common/http/frames.h"
 #include "tests/common/http/recorder.h"
 #include "tests/common/http/wire.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::bench {
 namespace {
@@ -74,7 +76,7 @@ TEST(LoadSession, HeadsArriveAsGivenAndCostAByteAFieldFromThenOn) {
 }
 
 TEST(LoadSession, BodiesLargerThanAllWindowsInAnyChunking) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   SCOPED_TRACE(seed);
   Connected pair({.stream_window_bytes = 70'000, .connection_window_bytes = 100'000});
   const std::string body(3'000'000, 'x');

@@ -6,11 +6,13 @@
 #include <random>
 #include <string>
 
+#include "tests/common/seed.h"
+
 namespace gatehouse::codec {
 
 class RandomBytes {
  public:
-  RandomBytes() : seed_(std::random_device{}()), engine_(seed_) {}
+  RandomBytes() : seed_(test_seed()), engine_(seed_) {}
 
   std::string note() const { return "seed " + std::to_string(seed_); }
   uint64_t number() { return engine_(); }

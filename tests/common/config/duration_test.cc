@@ -7,6 +7,8 @@
 #include <limits>
 #include <random>
 
+#include "tests/common/seed.h"
+
 namespace gatehouse {
 namespace {
 
@@ -84,7 +86,7 @@ TEST(Duration, WritesGosForm) {
 }
 
 TEST(Duration, ReadsWhatItWrites) {
-  const uint32_t seed = std::random_device()();
+  const uint32_t seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
   for (int i = 0; i < 20'000; ++i) {

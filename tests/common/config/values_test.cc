@@ -5,6 +5,8 @@
 
 #include <random>
 
+#include "tests/common/seed.h"
+
 namespace gatehouse::config {
 namespace {
 
@@ -76,7 +78,7 @@ TEST(Bytes, AreWrittenShortAndExactly) {
   EXPECT_EQ(format_bytes(524'288), "512KiB");
   EXPECT_EQ(format_bytes(INT32_MAX), "2147483647B");
   EXPECT_EQ(format_bytes(uint64_t{3} << 40), "3TiB");
-  const uint32_t seed = std::random_device()();
+  const uint32_t seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
   for (int i = 0; i < 5000; ++i) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "common/sim/executor.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::env {
 namespace {
@@ -118,7 +119,7 @@ TEST(Timer, HugeDelaysDoNotWrap) {
 
 // Arm, re-arm, cancel and fire in random order, beside a model that is a plain sorted list.
 TEST(Timer, HeapAgreesWithAModel) {
-  const uint32_t seed = std::random_device{}();
+  const uint32_t seed = test_seed();
   std::cout << "seed " << seed << "\n";
   std::mt19937 random(seed);
   SimExecutor sim;

@@ -6,11 +6,13 @@
 #include <random>
 #include <utility>
 
+#include "tests/common/seed.h"
+
 namespace gatehouse::http {
 namespace {
 
 TEST(BodyQueue, BehavesLikeAString) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
   std::string noise(200'000, '\0');

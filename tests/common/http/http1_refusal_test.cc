@@ -8,6 +8,7 @@
 #include "common/http/http1.h"
 #include "tests/common/http/recorder.h"
 #include "tests/common/http/wire.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::http::testing {
 namespace {
@@ -216,7 +217,7 @@ TEST(Http1Refusal, BrokenBodyBehindACompleteResponseKeepsIt) {
 
 // Whatever comes, the session neither crashes nor answers a request that is not there.
 TEST(Http1Refusal, RandomDamage) {
-  const uint64_t seed = std::random_device()();
+  const uint64_t seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
   const std::string good =

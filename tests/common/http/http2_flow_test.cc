@@ -11,6 +11,7 @@
 #include "tests/common/http/frames.h"
 #include "tests/common/http/recorder.h"
 #include "tests/common/http/wire.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::http::testing {
 namespace {
@@ -221,7 +222,7 @@ TEST(Http2Flow, OutputKeepsToTheBudget) {
 // Both sides at random: whatever order reads, writes, ends and resets come in, each byte arrives
 // once and in order, and nothing is left over.
 TEST(Http2Flow, RandomTraffic) {
-  const uint64_t seed = std::random_device()();
+  const uint64_t seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
   struct Caller {

@@ -7,6 +7,7 @@
 
 #include "common/log/capture.h"
 #include "common/log/log.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::log {
 namespace {
@@ -144,7 +145,7 @@ size_t json_character(std::string_view text) {
 }
 
 TEST(Line, StaysOneWellFormedLineForAnyBytes) {
-  const uint32_t seed = std::random_device()();
+  const uint32_t seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937 random(seed);
   for (int round = 0; round < 2000; ++round) {

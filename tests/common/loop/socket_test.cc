@@ -15,6 +15,7 @@
 #include "common/loop/acceptor.h"
 #include "common/loop/connect.h"
 #include "tests/common/loop/support.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::loop {
 namespace {
@@ -100,7 +101,7 @@ TEST_P(SocketPair, HalfClosesEitherWay) {
 
 // More than any kernel buffer: the rest is queued, gathered, sent in order, and told.
 TEST_P(SocketPair, QueuesWhatTheKernelDoesNotTake) {
-  const uint32_t seed = std::random_device{}();
+  const uint32_t seed = test_seed();
   std::cout << "seed " << seed << "\n";
   std::mt19937 random(seed);
   std::string all;

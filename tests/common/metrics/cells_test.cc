@@ -11,6 +11,7 @@
 
 #include "common/metrics/cell_pool.h"
 #include "common/metrics/metrics.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::metrics {
 namespace {
@@ -111,7 +112,7 @@ TEST(Cells, ASumSeesWhatWasAddedBefore) {
 }
 
 TEST(CellPool, GivesRunsThatDoNotOverlapAndAreZero) {
-  const uint32_t seed = std::random_device()();
+  const uint32_t seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937 random(seed);
   CellPool pool;

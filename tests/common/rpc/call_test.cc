@@ -10,6 +10,7 @@
 
 #include "common/rpc/framing.h"
 #include "tests/common/rpc/rig.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::rpc {
 namespace {
@@ -307,7 +308,7 @@ INSTANTIATE_TEST_SUITE_P(
 // Connections break at random bytes; whatever happens, each call ends once, with an answer that is
 // right or a failure that says what is known, and nothing is left over.
 TEST(Loss, EveryCallEndsOnceAndNoneHangs) {
-  const uint64_t first_seed = std::random_device{}();
+  const uint64_t first_seed = test_seed();
   for (uint64_t seed = first_seed; seed < first_seed + 40; ++seed) {
     SCOPED_TRACE(seed);
     Rig rig(seed);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "common/rpc/inbound.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::rpc {
 namespace {
@@ -54,7 +55,7 @@ TEST(Framing, AnyChunkingGivesTheSameMessages) {
 }
 
 TEST(Framing, RandomMessagesInRandomPieces) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   SCOPED_TRACE(seed);
   std::mt19937_64 random(seed);
   for (int round = 0; round < 200; ++round) {
@@ -172,7 +173,7 @@ TEST(Inbound, HandsOutWhatIsWantedAndCreditsOnlyThat) {
 }
 
 TEST(Inbound, EveryByteIsCreditedOnceInTheEnd) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   SCOPED_TRACE(seed);
   std::mt19937_64 random(seed);
   for (int round = 0; round < 300; ++round) {

@@ -5,11 +5,13 @@
 #include <random>
 #include <string>
 
+#include "tests/common/seed.h"
+
 namespace gatehouse::rpc {
 namespace {
 
 TEST(Gzip, RoundTrip) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   SCOPED_TRACE(seed);
   std::mt19937_64 random(seed);
   for (size_t size : {0, 1, 2, 100, 16384, 16385, 300'000}) {

@@ -11,6 +11,7 @@
 
 #include "common/rpc/lasting_calls.h"
 #include "tests/common/rpc/rig.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::rpc {
 namespace {
@@ -315,7 +316,7 @@ TEST_P(RoadTest, TheClientLeavesWithinItsCallbacks) {
 
 // Calls of every kind in any order, some given up: no end is told twice, none is forgotten.
 TEST_P(RoadTest, ManyAtOnce) {
-  const unsigned seed = std::random_device()();
+  const unsigned seed = test_seed();
   std::mt19937 random(seed);
   SCOPED_TRACE("seed " + std::to_string(seed));
   const std::vector<std::string> paths{"/test.Echo/Unary", "/test.Echo/Collect", "/test.Echo/List",

@@ -9,6 +9,7 @@
 #include "common/loop/loop_threads.h"
 #include "common/sim/executor.h"
 #include "tests/common/loop/support.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::net {
 namespace {
@@ -57,7 +58,7 @@ TEST(MemoryPair, DelayIsKept) {
 }
 
 TEST(MemoryPair, JitterNeverReorders) {
-  const uint32_t seed = std::random_device{}();
+  const uint32_t seed = test_seed();
   std::cout << "seed " << seed << "\n";
   Ends ends({.delay_ms = 5, .jitter_ms = 50}, seed);
   std::string all;

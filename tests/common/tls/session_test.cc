@@ -7,6 +7,7 @@
 #include <random>
 #include <thread>
 
+#include "tests/common/seed.h"
 #include "tests/common/tls/session_pair.h"
 
 namespace gatehouse::tls {
@@ -106,7 +107,7 @@ TEST_F(SessionTest, OneByteAtATime) {
 }
 
 TEST_F(SessionTest, TenMegabytesEachWayInPiecesOfAnySize) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   RecordProperty("seed", std::to_string(seed));
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
@@ -292,7 +293,7 @@ TEST_F(SessionTest, GarbageIsRefusedAtOnce) {
 }
 
 TEST_F(SessionTest, GarbageOfEveryKindNeverHangsOrCrashes) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
   const auto context = must(Context::server(server_options(*server_files_)));

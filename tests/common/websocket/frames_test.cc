@@ -5,6 +5,7 @@
 #include <random>
 #include <string>
 
+#include "tests/common/seed.h"
 #include "tests/common/websocket/client_frame.h"
 
 namespace gatehouse::websocket {
@@ -96,7 +97,7 @@ TEST(FrameReader, TooBigIsSaidBeforeItComes) {
 }
 
 TEST(FrameReader, RandomBytesInAnyPieces) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
   for (int i = 0; i < 2000; ++i) {

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/common/seed.h"
 #include "tests/member/backend/backend_for_test.h"
 
 namespace gatehouse::backend {
@@ -104,7 +105,7 @@ class CrashTest : public ::testing::Test {
 TEST_F(CrashTest, EveryWreckHoldsACommittedState) {
   size_t wrecks = 0;
   for (int round = 0; round < 12; ++round) {
-    const uint64_t seed = std::random_device{}();
+    const uint64_t seed = test_seed();
     SCOPED_TRACE("seed " + std::to_string(seed));
     run(seed, 5);
     if (HasFailure()) return;

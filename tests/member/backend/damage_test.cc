@@ -6,6 +6,7 @@
 
 #include "member/backend/history_mark.h"
 #include "member/backend/page.h"
+#include "tests/common/seed.h"
 #include "tests/member/backend/backend_for_test.h"
 
 namespace gatehouse::backend {
@@ -128,7 +129,7 @@ TEST_F(DamageTest, APageReachedTwiceOrACycleIsFound) {
 }
 
 TEST_F(DamageTest, AnyFlippedBitIsFoundOrHarmless) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
   size_t refused = 0;

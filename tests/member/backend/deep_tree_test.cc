@@ -8,6 +8,7 @@
 #include <thread>
 #include <vector>
 
+#include "tests/common/seed.h"
 #include "tests/member/backend/backend_for_test.h"
 
 namespace gatehouse::backend {
@@ -45,7 +46,7 @@ class DeepTree : public ::testing::Test {
     EXPECT_EQ(check_text(*wreck), "");
   }
 
-  const uint64_t seed_ = std::random_device{}();
+  const uint64_t seed_ = test_seed();
   const ::testing::ScopedTrace trace_{__FILE__, __LINE__, "seed " + std::to_string(seed_)};
   std::mt19937_64 random_{seed_};
   env::SimFileSystem disk_;

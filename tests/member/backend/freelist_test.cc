@@ -7,6 +7,8 @@
 #include <set>
 #include <vector>
 
+#include "tests/common/seed.h"
+
 namespace gatehouse::backend {
 namespace {
 
@@ -49,7 +51,7 @@ TEST(Freelist, PendingPagesWaitForTheStatesThatUseThem) {
 }
 
 TEST(Freelist, AgreesWithASetOfPages) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
   Freelist list;

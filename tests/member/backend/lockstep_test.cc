@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "tests/common/seed.h"
 #include "tests/member/backend/backend_for_test.h"
 
 namespace gatehouse::backend {
@@ -163,7 +164,7 @@ class Lockstep {
 
 TEST(BackendLockstep, RandomChangesReadersAndReopening) {
   for (int round = 0; round < 8; ++round) {
-    const uint64_t seed = std::random_device{}();
+    const uint64_t seed = test_seed();
     SCOPED_TRACE("seed " + std::to_string(seed));
     Lockstep(seed, manual_options()).run(1500);
     if (HasFailure()) return;
@@ -175,7 +176,7 @@ TEST(BackendLockstep, CommitsOnItsOwnThreadAllTheWhile) {
   options.batch_interval = std::chrono::milliseconds(1);
   options.batch_limit = 20;
   for (int round = 0; round < 4; ++round) {
-    const uint64_t seed = std::random_device{}();
+    const uint64_t seed = test_seed();
     SCOPED_TRACE("seed " + std::to_string(seed));
     Lockstep(seed, options).run(1500);
     if (HasFailure()) return;

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "member/apply/request.h"
+#include "tests/common/seed.h"
 #include "tests/member/backup/support.h"
 
 namespace gatehouse::backup {
@@ -113,7 +114,7 @@ TEST_F(LogShipperTest, ADamagedWriterYieldsButStillShipsIfNoOtherDoes) {
 }
 
 TEST_F(LogShipperTest, SlowAndFailingWritesOverlapButLeaveNoGap) {
-  const unsigned seed = std::random_device()();
+  const unsigned seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937 random(seed);
   add_members(3);

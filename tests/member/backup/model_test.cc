@@ -1,12 +1,13 @@
 // Clusters, their clones and their restores share one failing target while their clocks jump. No
 // point that a cluster reported as backed up may disappear within its retention, by the true time.
-// Set BACKUP_MODEL_SEED to replay a run.
+// Set GATEHOUSE_SEED to replay a run.
 #include <cstdlib>
 #include <list>
 #include <random>
 
 #include "member/backup/clock.h"
 #include "member/backup/writer/retention.h"
+#include "tests/common/seed.h"
 #include "tests/member/backup/model_cluster.h"
 
 namespace gatehouse::backup {
@@ -178,11 +179,10 @@ class RetentionModel {
 };
 
 TEST(BackupModel, NoPromisedPointIsLost) {
-  const char* const given = std::getenv("BACKUP_MODEL_SEED");
-  const uint64_t first = given != nullptr ? std::stoull(given) : std::random_device()();
+  const uint64_t first = test_seed();
   size_t removed = 0;
   for (uint64_t seed = first; seed < first + 5 && !HasFailure(); ++seed) {
-    SCOPED_TRACE("BACKUP_MODEL_SEED=" + std::to_string(seed));
+    SCOPED_TRACE("GATEHOUSE_SEED=" + std::to_string(seed));
     removed += RetentionModel(seed).run(200);
   }
   EXPECT_GT(removed, 100U);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "etcd/key_value.h"
+#include "tests/common/seed.h"
 #include "tests/member/mvcc/model.h"
 #include "tests/member/mvcc/store_for_test.h"
 
@@ -173,21 +174,21 @@ void run(uint64_t seed, size_t keys, int steps) {
 }
 
 TEST(StoreLockstep, FewKeys) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   std::printf("seed %llu\n", static_cast<unsigned long long>(seed));
   for (uint64_t i = 0; i < 10 && !testing::Test::HasFatalFailure(); ++i) run(seed + i, 30, 150);
 }
 
 // So many that the tree has two levels and more, of which compactions take most away again.
 TEST(StoreLockstep, ManyKeys) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   std::printf("seed %llu\n", static_cast<unsigned long long>(seed));
   for (uint64_t i = 0; i < 2 && !testing::Test::HasFatalFailure(); ++i) run(seed + i, 3000, 700);
 }
 
 // Power is lost at some step of a compaction: the rest is done after the next opening.
 TEST(StoreLockstep, CompactionGoesOnAfterACrash) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   std::printf("seed %llu\n", static_cast<unsigned long long>(seed));
   for (uint64_t i = 0; i < 15 && !testing::Test::HasFatalFailure(); ++i) {
     SCOPED_TRACE("seed " + std::to_string(seed + i));

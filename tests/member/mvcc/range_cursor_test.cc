@@ -5,13 +5,14 @@
 #include <random>
 #include <string>
 
+#include "tests/common/seed.h"
 #include "tests/member/mvcc/store_for_test.h"
 
 namespace gatehouse::mvcc {
 namespace {
 
 TEST(RangeCursor, ReadsOneRevisionWhileTheStoreChanges) {
-  const uint32_t seed = std::random_device()();
+  const uint32_t seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937 random(seed);
   env::SimFileSystem files;

@@ -11,6 +11,7 @@
 
 #include "etcd/errors.h"
 #include "proto/rpc.pb.h"
+#include "tests/common/seed.h"
 #include "tests/member/mvcc/store_for_test.h"
 
 namespace gatehouse::mvcc {
@@ -118,7 +119,7 @@ RangeResponse expected(const ReadTxn& txn, const RangeRequest& request,
 }
 
 TEST(Range, AgreesWithAPlainEvaluation) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   std::printf("seed %llu\n", static_cast<unsigned long long>(seed));
   std::mt19937_64 random(seed);
   env::SimFileSystem disk;
@@ -176,7 +177,7 @@ TEST(Range, AgreesWithAPlainEvaluation) {
 // In an index of three levels, of keys that differ early, late or only in their length; of rows in
 // the file and in the buffer.
 TEST(Range, ManyKeysAtOnceAreWhatEachIsAlone) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   std::cout << "seed " << seed << "\n";
   std::mt19937_64 random(seed);
   const auto any_key = [&] {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "member/mvcc/index.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::mvcc {
 namespace {
@@ -24,7 +25,7 @@ std::vector<std::string> related_keys(std::mt19937& random, size_t shared_bytes)
 }
 
 TEST(SortByKey, OrdersByKeyAndThenByRevision) {
-  const unsigned seed = std::random_device{}();
+  const unsigned seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937 random(seed);
   for (size_t shared_bytes = 0; shared_bytes <= 40; ++shared_bytes) {

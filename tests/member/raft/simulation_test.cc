@@ -1,5 +1,5 @@
-// Thousands of short random lives of a cluster. RAFT_SEED=n replays one and RAFT_SEEDS=n chooses
-// how many; a failure prints its seed.
+// Thousands of short random lives of a cluster. GATEHOUSE_SEED=n replays one and RAFT_SEEDS=n
+// chooses how many; a failure prints its seed.
 #include "tests/member/raft/simulation.h"
 
 #include <gtest/gtest.h>
@@ -24,7 +24,7 @@ uint64_t number_from_environment(const char* name, uint64_t otherwise) {
 }
 
 TEST(SimulationTest, TheRulesOfFigure3HoldAtEveryStep) {
-  const uint64_t only = number_from_environment("RAFT_SEED", 0);
+  const uint64_t only = number_from_environment("GATEHOUSE_SEED", 0);
   const uint64_t seeds = number_from_environment("RAFT_SEEDS", kSeeds);
   const bool chosen = std::getenv("RAFT_SEEDS") != nullptr;
   const auto begin = std::chrono::steady_clock::now();
@@ -33,7 +33,7 @@ TEST(SimulationTest, TheRulesOfFigure3HoldAtEveryStep) {
   for (uint64_t seed = only == 0 ? 1 : only; only == 0 ? seed <= seeds : seed == only; ++seed) {
     Simulation simulation(seed);
     const std::optional<std::string> broken = simulation.run(kSteps);
-    ASSERT_EQ(broken, std::nullopt) << *broken << "; replay with RAFT_SEED=" << seed;
+    ASSERT_EQ(broken, std::nullopt) << *broken << "; replay with GATEHOUSE_SEED=" << seed;
     const Simulation::Counts& counts = simulation.counts();
     total.leaders += counts.leaders;
     total.crashes += counts.crashes;

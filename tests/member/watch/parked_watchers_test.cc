@@ -6,11 +6,13 @@
 #include <string>
 #include <vector>
 
+#include "tests/common/seed.h"
+
 namespace gatehouse::watch {
 namespace {
 
 TEST(ParkedWatchers, KeepsTheOrderWhoeverLeaves) {
-  const uint64_t seed = std::random_device{}();
+  const uint64_t seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
   std::vector<Watcher> watchers(5);
