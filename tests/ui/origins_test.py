@@ -95,7 +95,8 @@ class Origins(AuthCase):
         read = page.evaluate(CALL, [origin, lines, BODY])
         self.assertIn("/version", dict(read), "the other site reaches the server")
         # A stream reports a refusal in its body; Observe just ends.
-        self.assertFalse({path: text[:200] for path, text in read if text and not re.fullmatch(PUBLIC, path) and not re.search(REFUSED, text)})
+        answered = [(path, text) for path, text in read if not re.search(REFUSED, text) and (path, text) != ("/v3/election/observe", "")]
+        self.assertFalse({path: text[:200] for path, text in answered if not re.fullmatch(PUBLIC, path)})
         self.assertEqual(self.state(), before)
 
     def test_member(self) -> None:
