@@ -5,6 +5,8 @@
 #include <random>
 #include <string>
 
+#include "tests/common/seed.h"
+
 namespace gatehouse::transcode {
 namespace {
 
@@ -39,7 +41,7 @@ TEST(IntegerText, Bounds) {
 
 // Writes a number in a random way that has the same value.
 TEST(IntegerText, RandomSpellings) {
-  const unsigned seed = std::random_device{}();
+  const unsigned seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
   for (int round = 0; round < 5000; ++round) {

@@ -5,6 +5,8 @@
 #include <random>
 #include <vector>
 
+#include "tests/common/seed.h"
+
 namespace gatehouse::transcode {
 namespace {
 
@@ -97,7 +99,7 @@ TEST(JsonSplitter, DepthIsBounded) {
 }
 
 TEST(JsonSplitter, RandomValuesInRandomChunks) {
-  const unsigned seed = std::random_device{}();
+  const unsigned seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937 random(seed);
   const std::string pieces[] = {R"({"a":1})", "{}", R"({"k":"{[\"\\"})", R"({"x":[[{}],{"y":{}}]})",

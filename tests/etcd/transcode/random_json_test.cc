@@ -5,6 +5,7 @@
 #include <random>
 
 #include "etcd/transcode/json_splitter.h"
+#include "tests/common/seed.h"
 #include "tests/etcd/transcode/transcode_testing.h"
 
 namespace gatehouse::transcode {
@@ -15,7 +16,7 @@ using google::protobuf::Message;
 
 class Random {
  public:
-  Random() : seed_(std::random_device{}()), engine_(seed_) {}
+  Random() : seed_(test_seed()), engine_(seed_) {}
   std::string note() const { return "seed " + std::to_string(seed_); }
   uint64_t below(uint64_t bound) { return engine_() % bound; }
   uint64_t number() { return engine_() >> below(64); }

@@ -7,6 +7,8 @@
 #include <string>
 #include <utility>
 
+#include "tests/common/seed.h"
+
 namespace gatehouse::key_space {
 namespace {
 
@@ -49,7 +51,7 @@ TEST(KeySpace, WhatIsOutsideIsNotTold) {
 
 // Beside a map that holds the namespace's keys alone.
 TEST(KeySpace, AnIntervalHoldsTheSameKeysAsWithoutOthers) {
-  const auto seed = std::random_device()();
+  const auto seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937 random(seed);
   const auto bytes = [&](size_t most) {

@@ -11,6 +11,7 @@
 #include "proto/rpc.pb.h"
 #include "proxy/key_space/prefix_stripper.h"
 #include "proxy/key_space/rewrite.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::key_space {
 namespace {
@@ -60,7 +61,7 @@ class Streamed : public ::testing::Test {
     return out;
   }
 
-  const uint32_t seed_ = std::random_device()();
+  const uint32_t seed_ = test_seed();
   const ::testing::ScopedTrace trace_{__FILE__, __LINE__, "seed " + std::to_string(seed_)};
   std::mt19937_64 random_{seed_};
 };

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "proto/rpc.pb.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::mirror {
 namespace {
@@ -38,7 +39,7 @@ RangeResponse response_of(const std::string& bytes) {
 }
 
 TEST(RangePieces, AreTheWhole) {
-  const uint32_t seed = std::random_device()();
+  const uint32_t seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937 random(seed);
   for (int i = 0; i < 400; ++i) {

@@ -10,6 +10,7 @@
 
 #include "proto/kv.pb.h"
 #include "tests/common/base/heap.h"
+#include "tests/common/seed.h"
 
 namespace gatehouse::mirror {
 namespace {
@@ -48,7 +49,7 @@ void expect_same(const Tree& tree, const MapModel& model, const std::string& key
 }
 
 TEST(Tree, DiffReportsExactlyTheChanges) {
-  const unsigned seed = std::random_device()();
+  const unsigned seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937 random(seed);
   Tree tree;

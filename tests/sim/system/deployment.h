@@ -32,7 +32,7 @@ class Deployment {
     bool grown = false;  // from m1, whose --initial-cluster names only itself
     bool assume_copy = false;
     bool wrong_clocks = false;
-    bool watch_streams = false;  // the clients of watch_streams.h
+    bool watch_streams = false;           // the clients of watch_streams.h
     const char* sole_endpoint = nullptr;  // the only host name that proxies know
   };
 
