@@ -21,7 +21,12 @@ bool fits_dns(std::string_view host) {
   return host.size() <= 253;
 }
 
-Status read_record_field(std::string_view name, const JsonValue& value, LiveRecord& record) {
+bool is_label(const JsonValue& value, Numbers numbers) {
+  return value.is_string() || (numbers == Numbers::kAsText && value.is_number());
+}
+
+Status read_record_field(std::string_view name, const JsonValue& value, LiveRecord& record,
+                         Numbers numbers) {
   const auto text = [&](std::string& to) {
     to = value.text();
     return value.is_string() ? Status() : invalid_argument(std::string(name) + " is no text");
@@ -50,28 +55,32 @@ Status read_record_field(std::string_view name, const JsonValue& value, LiveReco
     }
   }
   // SkyDNS ignores these, so other types are no error.
-  if (name == "tags") record.tags = value.texts();
-  if (name == "meta") record.meta = read_meta(value);
+  if (name == "tags") {
+    for (const JsonValue& tag : value.elements()) {
+      if (is_label(tag, numbers)) record.tags.push_back(tag.text());
+    }
+  }
+  if (name == "meta") record.meta = read_meta(value, numbers);
   if (name == "owner") record.owner = value.text();
   return Status();
 }
 
 }  // namespace
 
-std::map<std::string, std::string> read_meta(const JsonValue& object) {
+std::map<std::string, std::string> read_meta(const JsonValue& object, Numbers numbers) {
   std::map<std::string, std::string> meta;
   object.visit_members([&](std::string_view name, const JsonValue& value) {
-    if (value.is_string() || value.is_number()) meta[std::string(name)] = value.text();
+    if (is_label(value, numbers)) meta[std::string(name)] = value.text();
   });
   return meta;
 }
 
-Status read_live_record(std::string_view value, LiveRecord& record) {
+Status read_live_record(std::string_view value, LiveRecord& record, Numbers numbers) {
   Status invalid;
   Status parsed = JsonValue::visit_object(
       utf8_of_saved_text(value), [&](std::string_view name, const JsonValue& field) {
         if (field.is_null()) return;
-        const Status status = read_record_field(ascii::lower(name), field, record);
+        const Status status = read_record_field(ascii::lower(name), field, record, numbers);
         if (invalid.ok() && !status.ok()) invalid = status;
       });
   if (!parsed.ok()) {

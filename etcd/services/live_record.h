@@ -34,11 +34,15 @@ struct LiveRecord {
   std::string owner;  // see records.h
 };
 
+// Listings show numbers among tags and metadata. DNS and templates use only strings.
+enum class Numbers : uint8_t { kSkip, kAsText };
+
 // `value` may be as an editor saves a file (saved_text.h). If a field is invalid, the error names
 // it and `record` has the other fields. If the value is not a JSON object, `record` has none.
-Status read_live_record(std::string_view value, LiveRecord& record);
+Status read_live_record(std::string_view value, LiveRecord& record,
+                        Numbers numbers = Numbers::kSkip);
 
-// The members of a "meta" object that are strings or numbers.
-std::map<std::string, std::string> read_meta(const transcode::JsonValue& object);
+// The members of a "meta" object.
+std::map<std::string, std::string> read_meta(const transcode::JsonValue& object, Numbers numbers);
 
 }  // namespace gatehouse::etcd

@@ -29,7 +29,7 @@ ServiceInstance read_instance(const JsonValue& object) {
                            .state = object["state"].text(),
                            .reason = object["reason"].text(),
                            .tags = object["tags"].texts(),
-                           .meta = read_meta(object["meta"])};
+                           .meta = read_meta(object["meta"], Numbers::kAsText)};
   for (const JsonValue& check : object["checks"].elements()) {
     instance.checks.push_back(
         {check["name"].text(), check["state"].text(), check["reason"].text()});
@@ -101,7 +101,7 @@ InstanceId InstanceId::of_path(std::string_view path) {
 
 std::optional<ServiceInstance> parse_live_record(std::string_view value) {
   LiveRecord record;
-  const Status status = read_live_record(value, record);
+  const Status status = read_live_record(value, record, Numbers::kAsText);
   if (record.host.empty()) return std::nullopt;
   return ServiceInstance{
       .address = join_host_port(record.host, record.port),
