@@ -178,7 +178,7 @@ def main() -> int:
 
     for name in failed_stages:
         subprocess.run([sys.executable, "tests/lib/failures.py", f"build/stages/{name}"], check=False)
-    print("", *runner.times, f"Total: {time.monotonic() - began:.0f} s", sep="\n")
+    print("", *runner.times, f"Total: {time.monotonic() - began:.0f} s, {sum(os.times()[:4]):.0f} s of CPU", sep="\n")
     if others := [name for name in STAGES if name not in names]:
         print(f"Stages not run: {', '.join(others)}. Run one with tests/run --full STAGE.")
     print(report.text(options.ci))

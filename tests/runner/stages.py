@@ -36,13 +36,19 @@ RELEASE_5D0C108 = "tests/compatibility/previous_release programs 5d0c108"  # the
 RELEASE_A8ED771E = "tests/compatibility/previous_release programs a8ed771e"  # 0.2.0
 
 STAGES = {
-    "default": Stage("unit tests, simulator seeds, released data and the main tests of whole programs",
+    "default": Stage("most unit tests, released data and the main tests of whole programs",
                      needs=(NGINX_HAPROXY_PROMETHEUS,), jobs_per_core=2),
     "lint": Stage("formatters, linters and the type checker on the lines since the latest release", (r"lint/(?!includes$).*",),
                   packages=("lint", "node"), jobs_per_core=1),
-    "heavy": Stage("the benchmark tool, and the tests of whole programs that take the most CPU",
-                   (r"bench_.*", r"bench/(paired|side_by_side)", r"hardening", r"e2e/(client_memory|setup)", r"cluster/overload"),
-                   jobs_per_core=2),
+    "heavy": Stage("simulator seeds, the benchmark tool, and the other tests that take the most CPU", (
+        r"sim/(raft-)?(seeds|replay)", r"sim_linearizability_test", r"test_port_corpus",
+        r"test_member_(mvcc|watch|lease|raft_simulation)", r"test_proxy_mirror", r"test_common_tls_openssl", r"rpc_stock_test",
+        r"bench_.*", r"bench/(paired|side_by_side)", r"hardening", r"runner/tools", r"crash/files",
+        r"conformance/(rest-1|(member|mirror)-grpc-etcd-3\.4)",
+        r"e2e/(client_memory|heavy_requests|greedy_readers|large_delete|large_responses|broken_responses|proxy_large_events)",
+        r"e2e/(setup|certificate_waits|mirror_auth|auth_changes|auth_callers|impaired_members)",
+        r"cluster/(overload|snapshot|history|recovery|membership|graceful_stop|integrity|autopilot_(copy|rejoin))",
+    ), needs=(NGINX_HAPROXY_PROMETHEUS,), jobs_per_core=2),
     "etcd": Stage("comparisons with etcd 3.7", (
         r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)", r"e2e/(backup|doctor)_etcd",
         r"conformance/(auth-matrix|odd-values|member-metrics|slow-log|old-data)",
@@ -108,7 +114,7 @@ LONG = (r"lint/tidy|asan/cluster|tsan/cluster|conformance/(cluster-.*grpc|cluste
         r"e2e/(mirror_auth|broken_responses|auth_changes|impaired_members)|examples/(takeover|zero-downtime|three-hosts)|"
         r"e2e/proxy_faults|dashboards/overview(-mbedtls)?")
 
-# Scripts of the default stage with cases that are marked @needs_go (lib/go_cases.py). Those run as NAME-go in the etcd stage.
+# Scripts with cases that are marked @needs_go (lib/go_cases.py). Those run as NAME-go in the etcd stage.
 WITH_GO_CASES = (r"e2e/(auth_callers|auth_streams|certificate_(users|waits)|impaired_members|in_place|local_services|mirror_auth|"
                  r"borrowed_mirrors|option_logs|restore|changes|export|wrong_cluster)|cluster/(graceful_stop|integrity|replaced)")
 # Other scripts may start any of the programs without naming it on their command line.
