@@ -18,6 +18,7 @@ Registration::Registration(upstream::Upstream& upstream, Options options, log::L
 
 void Registration::grant() {
   lease_ = 0;
+  written_ = false;
   caller_.call(client::kLeaseGrant, client::grant_request(options_.ttl_s),
                [this](const Status& status, const auto& granted) {
                  if (!status.ok()) return fail("no lease was granted", status);
@@ -34,6 +35,7 @@ void Registration::put() {
   caller_.call(
       client::kPut, request, [this, key = request.key()](const Status& status, const auto&) {
         if (!status.ok()) return fail("the record was not written", status);
+        written_ = true;
         LOG_INFO(logger_, "registered this proxy", {"key", key}, {"ttl-seconds", options_.ttl_s});
         next_ = &Registration::renew;
         timer_.arm(static_cast<uint64_t>(options_.ttl_s) * 1000 / 3);
@@ -44,8 +46,9 @@ void Registration::renew() {
   caller_.call(client::kLeaseKeepAlive, client::keep_alive_request(lease_),
                [this](const Status& status, const auto& renewed) {
                  next_ = &Registration::renew;
-                 // The lease may well live on: it is not given up before a member says that it has ended.
+                 // Only a member can tell that the lease has expired.
                  if (!status.ok()) return timer_.arm(kRetryMs);
+                 if (renewed.ttl() > 0 && !written_) return put();
                  if (renewed.ttl() > 0)
                    return timer_.arm(static_cast<uint64_t>(renewed.ttl()) * 1000 / 3);
                  LOG_WARN(logger_,
@@ -58,7 +61,7 @@ void Registration::renew() {
 void Registration::fail(std::string_view what, const Status& why) {
   LOG_WARN_LIMITED(logger_, "failed to register this proxy; will try again", {"reason", what},
                    {"error", why.message()});
-  next_ = &Registration::grant;
+  next_ = lease_ == 0 ? &Registration::grant : &Registration::renew;
   timer_.arm(kRetryMs);
 }
 

@@ -2,10 +2,6 @@
 // (--resolver-prefix, --resolver-ttl). A lease that is lost is replaced, at most once a second.
 // etcd's proxy leaves its record behind until the lease ends; withdraw() takes it away.
 //
-//   kGranting ── lease ──> kPutting ── written ──> kKept ── a third of the TTL ──> renewed, …
-//       ^                     │                      │
-//       └──── kRetryMs ───────┴──── an error ────────┴─ the lease has ended
-//
 // Thread: the upstream's loop.
 #pragma once
 
@@ -49,6 +45,7 @@ class Registration {
   const Options options_;
   const log::Logger logger_;
   int64_t lease_ = 0;  // 0: none
+  bool written_ = false;  // on that lease
   bool withdrawn_ = false;
   // Each call may be sent twice: a surplus lease expires.
   upstream::Target members_{upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = true}};
