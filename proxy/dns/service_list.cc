@@ -23,18 +23,23 @@ namespace gatehouse::dns {
 namespace {
 
 constexpr uint64_t kListTimeoutMs = 5000;
+constexpr size_t kMaxIgnoredBytes = 200;
 
 Result<ListOptions> list_options(const http::RequestHead& head, const std::string& domain) {
   ListOptions options{.filter = {.domain = domain}};
   for (const auto& [name, value] : web::query_pairs(web::query_of(head))) {
+    // Ignoring "tags" or "services" would return more than the caller meant.
     const bool is_filter =
         name.starts_with("service") || name.starts_with("tag") || name == "state";
     if (name == "labels") {
       if (!value.empty() && value != "meta") return invalid_argument("labels must be meta");
       options.meta_labels = !value.empty();
-    } else if (is_filter || value.find_first_not_of("0123456789.") != std::string::npos) {
-      // Clients defeat caches with a parameter of any name and a time or a random number.
+    } else if (is_filter) {
       GATEHOUSE_RETURN_IF_ERROR(options.filter.add(name, value));
+    } else if (!name.empty() && options.ignored.size() < kMaxIgnoredBytes) {
+      if (!options.ignored.empty()) options.ignored += ", ";
+      for (const char c : name.substr(0, kMaxIgnoredBytes))
+        options.ignored += c > ' ' && c <= '~' ? c : '?';
     }
   }
   return options;
@@ -65,8 +70,9 @@ std::string item_of(const std::string& service, const std::string& name,
   return json.end_object().end_object().take();
 }
 
-web::Answer answer_of(const std::vector<std::string>& items) {
+web::Answer answer_of(const std::vector<std::string>& items, const ListOptions& options) {
   web::Answer answer{.body = "["};
+  if (!options.ignored.empty()) answer.headers.add("x-gatehouse-ignored", options.ignored);
   for (const std::string& item : items) {
     if (!item.empty()) answer.body.append(answer.body.size() == 1 ? "" : ",\n").append(item);
   }
@@ -74,17 +80,27 @@ web::Answer answer_of(const std::vector<std::string>& items) {
   return answer;
 }
 
-web::Answer targets_by_state(const etcd::ServiceListing& listing, bool meta_labels) {
+web::Answer targets_by_state(const etcd::ServiceListing& listing, const ListOptions& options) {
   // After an error Prometheus keeps its targets. A partial list would end their series.
   if (!listing.incomplete().ok()) return gateway::error_answer(listing.incomplete());
   std::vector<std::string> items;
-  for (const auto& [id, instance] : listing.instances()) {
+  const auto instances = listing.instances();
+  // Another host may have taken a lost one's address, and must be scraped only once.
+  std::map<std::string, std::string> host_at;
+  for (const auto& [id, instance] : instances) {
+    if (instance.state != "lost") host_at[instance.address] = instance.host_name;
+  }
+  for (const auto& [id, instance] : instances) {
+    const std::string& host =
+        host_at.try_emplace(instance.address, instance.host_name).first->second;
+    if (instance.state == "lost" && host != instance.host_name) continue;
     const bool has_port = instance.address.starts_with('[') ||
                           std::count(instance.address.begin(), instance.address.end(), ':') == 1;
     if (!has_port) continue;
-    items.push_back(item_of(id.service, id.instance + '.' + id.service, instance, meta_labels));
+    items.push_back(
+        item_of(id.service, id.instance + '.' + id.service, instance, options.meta_labels));
   }
-  return answer_of(items);
+  return answer_of(items, options);
 }
 
 // The instances that DNS answers with.
@@ -122,7 +138,7 @@ class ServiceList final : public http::StreamHandler {
       items.push_back(
           target_item(std::string_view(pair.key()).substr(prefix_.size()), pair.value(), options_));
     }
-    web::Answer list = answer_of(items);
+    web::Answer list = answer_of(items, options_);
     caller_.add_source_headers(list.headers);
     web::send(stream_, list, web::Cors::none());
   }
@@ -159,8 +175,8 @@ std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stre
   if (states == std::vector<std::string>{"healthy"}) states.clear();
   if (states.empty()) return std::make_unique<ServiceList>(stream, target, prefix, *options);
   return etcd::start_listing(stream, target, {prefix, options->filter},
-                             [meta = options->meta_labels](const etcd::ServiceListing& listing) {
-                               return targets_by_state(listing, meta);
+                             [asked = *options](const etcd::ServiceListing& listing) {
+                               return targets_by_state(listing, asked);
                              });
 }
 
