@@ -26,7 +26,7 @@ void add_lacking(const Shared& route, upstream::Upstream& members, std::set<std:
     if (mirror->by_use() || mirror->serving(/*named=*/true)) continue;
     const std::string name = "mirror \"" + mirror->prefix() + '"' + suffix;
     lacking.insert(name);
-    if (route.mirror_copies && mirror->state() != mirror::State::kFromDisk) {
+    if (route.mirror_copies && !mirror->from_disk()) {
       lacking.insert("the disk copy of " + name);
     }
   }

@@ -105,6 +105,7 @@ mirror::MirrorsOptions mirrors_options(const Destination& destination) {
 // DNS has its own mirror even within a wider one, which other keys can push over the limit.
 void add_dns_mirror(const Options& options, mirror::MirrorsOptions& mirrors) {
   mirrors.dns_prefix = dns_zones(options).prefix + '/';
+  mirrors.dns_public = options.dns.is_public;
   if (std::ranges::count(mirrors.prefixes, mirrors.dns_prefix) == 0) {
     mirrors.prefixes.push_back(mirrors.dns_prefix);
   }

@@ -111,7 +111,8 @@ bool Responder::follow_external_alias(const Query& query, Response& response,
 }
 
 bool Responder::is_readable(const mirror::Mirror& mirror) const {
-  return mirror.serving(zones_.is_public) || mirror.state() == mirror::State::kFromDisk;
+  return mirror.serving(zones_.is_public) || mirror.state() == mirror::State::kFromDisk ||
+         (zones_.is_public && mirror.from_disk());
 }
 
 const mirror::Mirror& Responder::update_index() {

@@ -118,9 +118,9 @@ bool Feed::on_page(std::string_view header, size_t bytes, size_t to_come) {
   learn(etcd::parse_header(header));
   listed_sources_.add_member(mirror_.member_id());
   // The cluster has authentication: the copy must not be served if this listing fails.
-  if (signed_in(upstream_)) copy_.reset();
+  if (signed_in(upstream_) && copy_ && !copy_->dns_only) copy_.reset();
   // There is a member to ask.
-  if (mirror_.state() == State::kFromDisk) mirror_.set_state(State::kLoading);
+  if (mirror_.from_disk()) mirror_.set_state(State::kLoading);
   // Nobody has asked for a mirror that is made by use: it is not read to its end to find that it is
   // too large.
   return !too_large(mirror_.by_use() ? bytes + to_come : bytes);
@@ -181,12 +181,12 @@ void Feed::restore(Copy copy, uint64_t age_ms) {
 }
 
 void Feed::answer_from_disk() {
-  if (!copy_ || mirror_.state() == State::kFromDisk) return;
+  if (!copy_ || mirror_.from_disk()) return;
   mirror_.set_identity(copy_->cluster_id, copy_->member_id, copy_->raft_term);
   mirror_.set_version(copy_->version);
   mirror_.store.reset(copy_->tree, copy_->revision);
   mirror_.set_fresh(copy_fresh_ms_);
-  mirror_.set_state(State::kFromDisk);
+  mirror_.set_state(copy_->dns_only ? State::kDnsOnly : State::kFromDisk);
   const auto age = static_cast<int64_t>(executor_.now_ms()) - copy_fresh_ms_;
   LOG_WARN(upstream_.logger(), "no member is reachable; serving serializable reads from disk",
            {"prefix", mirror_.prefix()}, {"revision", copy_->revision},
@@ -200,7 +200,7 @@ void Feed::drop_copy_unless_of(uint64_t cluster_id) {
 
 void Feed::drop_copy(std::string_view why) {
   LOG_WARN(upstream_.logger(), why, {"prefix", mirror_.prefix()});
-  if (mirror_.state() == State::kFromDisk) mirror_.set_state(State::kLoading);
+  if (mirror_.from_disk()) mirror_.set_state(State::kLoading);
   copy_.reset();
 }
 

@@ -62,8 +62,10 @@ Keeper::Keeper(Mirrors& mirrors, upstream::Upstream& upstream, const Metrics& me
   for (const auto& mirror : *configured) {
     Kept& kept = keep(mirror);
     if (copies == nullptr) continue;
-    kept.copy = std::make_unique<DiskCopy>(*mirror, *kept.feed, *copies, executor_,
-                                           upstream_.logger(), metrics_);
+    const MirrorsOptions& options = mirrors_.options();
+    kept.copy = std::make_unique<DiskCopy>(
+        *mirror, *kept.feed, *copies, executor_, upstream_.logger(), metrics_,
+        options.dns_public && mirror->prefix() == options.dns_prefix);
   }
   timer_.arm(kLookMs);
 }

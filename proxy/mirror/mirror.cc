@@ -15,6 +15,8 @@ std::string_view state_name(State state) {
       return "loading";
     case State::kFromDisk:
       return "from disk";
+    case State::kDnsOnly:
+      return "DNS only";
     case State::kServing:
       return "serving";
     case State::kGuarded:

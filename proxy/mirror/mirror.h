@@ -8,6 +8,7 @@
 //   kLoading   hands it on to a member: nothing here yet, or no whole list any more
 //   kFromDisk  answers it if it is serializable: no member does, and this is what a proxy before
 //              this one has left (disk_copy.h). Else hands it on
+//   kDnsOnly   hands it on: like kFromDisk, but the cluster has authentication (--dns-public)
 //   kServing   answers it; also while the members are away, as long as max_stale lets it
 //   kGuarded   the cluster has authentication: answers those with a token once a member has said
 //              that they may read (services/authorizer.h), hands on all others
@@ -41,8 +42,16 @@
 
 namespace gatehouse::mirror {
 
-enum class State : uint8_t { kLoading, kFromDisk, kServing, kGuarded, kDenied, kTooLarge };
-// "loading", "from disk", "serving", "guarded", "denied", "too large"
+enum class State : uint8_t {
+  kLoading,
+  kFromDisk,
+  kDnsOnly,
+  kServing,
+  kGuarded,
+  kDenied,
+  kTooLarge
+};
+// "loading", "from disk", "DNS only", "serving", "guarded", "denied", "too large"
 std::string_view state_name(State state);
 
 // 3'004'023 for "3.4.23"; 0 for what is no version.
@@ -76,6 +85,7 @@ class Mirror {
   Store store;
 
   State state() const { return state_.load(std::memory_order_acquire); }
+  bool from_disk() const { return state() == State::kFromDisk || state() == State::kDnsOnly; }
   // Whether reads may be answered from here: those of clients who say who they are, and are
   // authorised, or of all.
   bool serving(bool named = false) const {
@@ -280,6 +290,7 @@ struct MirrorsOptions {
   uint64_t idle_ms = 300'000;  // how long such a one is kept when nobody uses it
   // One of `prefixes`, or "". DNS cannot fall back on members, so other mirrors yield to this one.
   std::string dns_prefix;
+  bool dns_public = false;
 };
 
 class Mirrors {

@@ -417,8 +417,10 @@ class Translator {
       options_.mirror_max_bytes = std::min(uint64_t{1} << 30, env::available_memory_bytes() / 2);
     }
     options_.mirror_dir = settings_.string("mirror-dir");
-    if (options_.mirror_prefixes.empty()) options_.mirror_dir.clear();
-    if (settings_.is_set("mirror-dir") && options_.mirror_prefixes.empty()) {
+    const bool serves_dns = program_ == nullptr && !settings_.string("dns-addr").empty();
+    const bool saves = serves_dns || !options_.mirror_prefixes.empty();
+    if (!saves) options_.mirror_dir.clear();
+    if (settings_.is_set("mirror-dir") && !saves) {
       wrong("mirror-dir", called("mirror-dir") + " needs " + called("mirror") +
                               ": automatic mirrors are not saved");
     }

@@ -332,8 +332,8 @@ OptionList mirrors() {
                "its permission within this period; 0 disables this",
        .validate = not_negative},
       {"mirror-dir", Type::kString, "", group,
-       "save the --mirror prefixes in this directory so that a proxy restarted during an outage "
-       "can serve them"},
+       "save the --mirror prefixes and the DNS records in this directory so that a proxy "
+       "restarted during an outage can serve them"},
       {"experimental-leasing-prefix", Type::kString, "", group,
        "accepted for compatibility with etcd; mirrors serve linearizable reads without leasing "
        "keys"},
