@@ -63,6 +63,7 @@ void LeasedRecords::erase_inherited(const std::string& key, std::string value) {
 std::string LeasedRecords::problem(const std::string& key) const {
   if (!records_.wanted.contains(key)) return "";
   if (!refusal_.empty()) return "the members deny the proxy's calls, check --user: " + refusal_;
+  if (!records_.wanted.at(key).denial.empty()) return records_.wanted.at(key).denial;
   if (!written(key) || !records_.known.at(key).overwritten) return confirmed(key) ? "" : failure_;
   return "another host or client has overwritten " + key + "; set a unique instance name";
 }
@@ -122,13 +123,9 @@ void LeasedRecords::renew() {
 }
 
 void LeasedRecords::send(Write write) {
-  std::string alive_key;
-  bool was_alive = false;
+  std::vector<std::string> new_keys;
   for (const auto& [key, value] : write.records) {
-    if (records_.is_presence(key)) {
-      alive_key = key;
-      was_alive = written(key);
-    }
+    if (!written(key)) new_keys.push_back(key);
     // A write whose response is lost may have happened.
     if (write.kind != Write::Kind::kDeleteLeftover) records_.known[key].value.reset();
     if (write.kind == Write::Kind::kClaim) records_.wanted.at(key).replaceable = 0;
@@ -140,13 +137,46 @@ void LeasedRecords::send(Write write) {
     }
     if (status.ok()) return on_put(write, response);
     if (status.code() == StatusCode::kNotFound) return on_lease_lost();
-    if (alive_key.empty() || !is_rejection(status)) {
-      return on_failure("the records were not written", status);
+    if (!is_rejection(status)) return on_failure("the records were not written", status);
+    // A full cluster may apply a write and still report an error.
+    for (const std::string& key : new_keys) {
+      if (status.code() == StatusCode::kPermissionDenied || records_.is_presence(key)) {
+        records_.known.erase(key);
+      }
     }
-    if (!was_alive) records_.known.erase(alive_key);
-    presence_->suspend(status, executor_.now_ms());
-    step();
+    on_rejected(write, status);
   });
+}
+
+// A role may allow only some of the keys, and those must still be written.
+void LeasedRecords::on_rejected(const Write& write, const Status& why) {
+  const bool denied = why.code() == StatusCode::kPermissionDenied;
+  if (denied && write.records.size() > 1) {
+    for (const auto& [key, value] : write.records) {
+      if (records_.wanted.contains(key)) records_.wanted.at(key).alone = true;
+    }
+    return step();
+  }
+  if (std::ranges::any_of(write.records,
+                          [this](const auto& each) { return records_.is_presence(each.first); })) {
+    presence_->suspend(why, executor_.now_ms());
+    return step();
+  }
+  const std::string& key = write.records.front().first;
+  const bool has_others = std::ranges::any_of(records_.wanted, [&](const auto& each) {
+    return each.first != key && !records_.is_presence(each.first) && each.second.denial.empty();
+  });
+  if (!denied || !has_others || !records_.wanted.contains(key)) {
+    return on_failure("the records were not written", why);
+  }
+  records_.wanted.at(key).denial = "the proxy's --user may not write " + key + ": " + why.message();
+  LOG_WARN_LIMITED(logger_, "failed to register this host's services; will try again",
+                   {"error", problem(key)});
+  check_presence_permission();
+}
+
+void LeasedRecords::retry_denied() {
+  for (auto& [key, wanted] : records_.wanted) wanted.denial.clear();
 }
 
 void LeasedRecords::on_put(const Write& write, const etcdserverpb::TxnResponse& response) {
@@ -158,7 +188,7 @@ void LeasedRecords::on_put(const Write& write, const etcdserverpb::TxnResponse& 
       presence_->on_written();
       continue;
     }
-    refusal_.clear();
+    if (!std::exchange(refusal_, {}).empty()) retry_denied();
     failure_.clear();
     denied_writes_ = 0;
     if (options_.optional) continue;
@@ -201,7 +231,11 @@ void LeasedRecords::on_deleted(const Write& write, const Status& status) {
 
 // Members check the permission for every key of a lease. If that for the "alive" key has been
 // revoked, the other records must move to a new lease before this one expires.
-void LeasedRecords::check_presence_permission(const std::string& alive_key) {
+void LeasedRecords::check_presence_permission() {
+  const auto alive = std::ranges::find_if(
+      records_.known, [this](const auto& each) { return records_.is_presence(each.first); });
+  if (alive == records_.known.end()) return step();
+  const std::string& alive_key = alive->first;
   etcdserverpb::TxnRequest request;
   client::then_get(request, alive_key);
   request.add_failure()->mutable_request_delete_range()->set_key(alive_key);  // checked, never run
@@ -209,6 +243,7 @@ void LeasedRecords::check_presence_permission(const std::string& alive_key) {
     if (status.code() == StatusCode::kPermissionDenied) {
       presence_->suspend(status, executor_.now_ms());
       forget_lease();
+      retry_denied();
       retry_at_ms_ = 0;
     }
     step();
@@ -224,6 +259,7 @@ void LeasedRecords::offer(const std::string& key, const std::string& their_value
 bool LeasedRecords::audit() {
   if (audited_key_) return read_back();
   if (executor_.now_ms() < audit_at_ms_) return false;
+  retry_denied();
   audit_at_ms_ = executor_.now_ms() + 2 * ttl_ms();
   caller_.call(client::kLeaseTimeToLive, client::lease_keys_request(records_.lease),
                [this](const Status& status, const etcdserverpb::LeaseTimeToLiveResponse& lease) {
@@ -326,12 +362,7 @@ void LeasedRecords::on_failure(std::string_view what, const Status& why) {
     refusal_ = why.message();
     count();
   }
-  for (const auto& [key, known] : records_.known) {
-    if (why.code() == StatusCode::kPermissionDenied && records_.is_presence(key)) {
-      return check_presence_permission(key);
-    }
-  }
-  step();
+  why.code() == StatusCode::kPermissionDenied ? check_presence_permission() : step();
 }
 
 void LeasedRecords::count() {

@@ -106,6 +106,8 @@ class LeasedRecords {
   void renew();
   void send(Write write);
   void on_put(const Write& write, const etcdserverpb::TxnResponse& response);
+  void on_rejected(const Write& write, const Status& why);
+  void retry_denied();
   void on_deleted(const Write& write, const Status& status);
   void offer(const std::string& key, const std::string& their_value);
   bool audit();
@@ -114,7 +116,7 @@ class LeasedRecords {
   void on_lease_lost();
   void forget_lease();
   void on_failure(std::string_view what, const Status& why);
-  void check_presence_permission(const std::string& alive_key);
+  void check_presence_permission();
   void count();
   // Then revokes the lease, unless there was an `error`: the keys then stay until it expires.
   void send_last(std::vector<etcdserverpb::TxnRequest> writes, const Status& error = {});

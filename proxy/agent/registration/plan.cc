@@ -25,6 +25,8 @@ std::optional<Write> next_put(const Records& records) {
   for (const auto& [key, wanted] : records.wanted) {
     const auto known = records.known.find(key);
     if (known != records.known.end() && known->second.value == wanted.value) continue;
+    if (!wanted.denial.empty()) continue;
+    if ((wanted.claimed || wanted.alone) && !write.records.empty()) break;
     if (wanted.claimed) return claim_of(key, wanted, records.lease);
     if (records.is_presence(key)) {
       if (records.presence->suspended()) continue;
@@ -33,7 +35,7 @@ std::optional<Write> next_put(const Records& records) {
     client::then_put(write.request, key, wanted.value, records.lease)
         .set_prev_kv(records.is_presence(key));
     write.records.emplace_back(key, wanted.value);
-    if (is_full(write.request)) break;
+    if (wanted.alone || is_full(write.request)) break;
   }
   if (write.records.empty()) return std::nullopt;
   return write;

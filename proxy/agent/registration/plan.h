@@ -3,6 +3,7 @@
 //   wanted          known             write
 //   a value         none, or another  put it, in a batch
 //   a claimed one   the same          put it by itself, if the key is still as it was last seen
+//   a denied one    any               nothing, so that it does not hold up the others
 //   none            any, not adopted  delete it, if it is still on our lease
 //   none            a leftover        delete it, if it still has that value
 #pragma once
@@ -26,6 +27,8 @@ struct WantedRecord {
   std::string value;
   bool claimed = false;     // another host may hold the key
   int64_t replaceable = 0;  // the revision that a claim may overwrite; 0: the key must not exist
+  bool alone = false;       // a batch with it was denied
+  std::string denial;       // why the members have denied it by itself
 };
 
 // A key that is on our lease, or may be.

@@ -52,6 +52,8 @@ TEST_F(Plan, HasTheNextWrite) {
       {{7, {{"a", {"1"}}}, {{"a", {.value = "1", .overwritten = true}}}}, ""},
       {{7, {{"a", {"1", true}}}}, "if a#0 put a=1@7; else get a;"},
       {{7, {{"a", {"1", true, 5}}}}, "if a#5 put a=1@7; else get a;"},
+      {{7, {{"a", {.value = "1", .alone = true}}, {"b", {"2"}}}}, "put a=1@7;"},
+      {{7, {{"a", {.denial = "denied"}}, {"b", {"2"}}}}, "put b=2@7;"},
       {{7, {}, {{"a", {"1"}}}}, "if a@7 del a;"},
       {{7, {}, {{"a", {.adopted = true}}}}, ""},
       {{7, {}, {{"a", {.drained = true}}}}, "if a@7 del a; else (if a@0 del a;)"},
