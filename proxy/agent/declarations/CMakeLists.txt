@@ -3,4 +3,4 @@ gatehouse_library(proxy_declarations COLD
   SOURCES catalog.cc check_options.cc declaration.cc declared_files.cc fields.cc heartbeats.cc record.cc
           template_declaration.cc
   DEPS common_base common_config common_env common_log
-  PRIVATE_DEPS common_codec common_http common_net common_tls etcd_services proxy_dns_message)
+  PRIVATE_DEPS common_codec common_http common_net common_tls proxy_dns_message)

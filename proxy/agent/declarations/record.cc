@@ -4,7 +4,6 @@
 
 #include "common/codec/json_writer.h"
 #include "common/net/address.h"
-#include "etcd/services/records.h"
 
 namespace gatehouse::agent {
 
@@ -57,11 +56,6 @@ std::string record_value(const Declaration& service, const std::string& address)
   }
   if (!service.owner.empty()) json.field("owner", service.owner);
   return json.end_object().take();
-}
-
-bool has_other_owner(const std::string& value, const std::string& owner) {
-  const std::optional<etcd::ServiceInstance> record = etcd::parse_live_record(value);
-  return record && !record->owner.empty() && record->owner != owner;
 }
 
 }  // namespace gatehouse::agent

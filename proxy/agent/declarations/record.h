@@ -18,7 +18,5 @@ std::string service_key(const std::string& prefix, const std::string& domain,
 std::string record_key(const std::string& prefix, const std::string& domain,
                        const Declaration& service);
 std::string record_value(const Declaration& service, const std::string& address);
-// Whether `value` was made by record_value() on a host with another full name than `owner`.
-bool has_other_owner(const std::string& value, const std::string& owner);
 
 }  // namespace gatehouse::agent

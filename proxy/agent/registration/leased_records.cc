@@ -198,10 +198,7 @@ void LeasedRecords::on_put(const Write& write, const etcdserverpb::TxnResponse& 
     const int64_t replaced = result.response_put().prev_kv().lease();  // of the "alive" key
     if (replaced != 0 && replaced != records_.lease) previous_lease_ = replaced;
     for (const mvccpb::KeyValue& holder : result.response_range().kvs()) {  // a claim has failed
-      const std::string& key = write.records.front().first;
-      if (records_.wanted.contains(key))
-        records_.wanted.at(key).replaceable = holder.mod_revision();
-      if (holder.lease() != 0) offer(key, holder.value());
+      on_held(write.records.front().first, holder);
     }
     // The host was listed as lost. If this call fails, the empty lease of that record expires.
     for (const mvccpb::KeyValue& lost : result.response_delete_range().prev_kvs()) {
@@ -250,10 +247,30 @@ void LeasedRecords::check_presence_permission() {
   });
 }
 
-void LeasedRecords::offer(const std::string& key, const std::string& their_value) {
+// The next claim overwrites the holder's record, unless the key is given up first.
+void LeasedRecords::on_held(const std::string& key, const mvccpb::KeyValue& holder) {
+  if (!records_.wanted.contains(key)) return;
+  WantedRecord& wanted = records_.wanted.at(key);
+  if (holder.lease() == 0 || is_own_lease(holder.lease()) || holder.value() == wanted.value) {
+    wanted.replaceable = holder.mod_revision();
+    return;
+  }
+  const auto done = [this, key, holder](const Status& status, const auto& lease) {
+    if (!status.ok()) return on_failure("the records were not read", status);
+    if (records_.wanted.contains(key)) records_.wanted.at(key).replaceable = holder.mod_revision();
+    offer(key, holder.value(),
+          lease.grantedttl() == options_.linger_s && options_.linger_s != options_.ttl_s);
+    step();
+  };
+  etcdserverpb::LeaseTimeToLiveRequest request;
+  request.set_id(holder.lease());
+  caller_.call(client::kLeaseTimeToLive, request, done);
+}
+
+void LeasedRecords::offer(const std::string& key, const std::string& their_value, bool lingering) {
   if (!on_taken_.contains(key)) return;
   const OnTaken on_taken = on_taken_.at(key);  // it may erase the key
-  on_taken(their_value);
+  on_taken(their_value, lingering);
 }
 
 bool LeasedRecords::audit() {
@@ -313,7 +330,7 @@ void LeasedRecords::on_read_back(const std::string& key, const std::string& valu
     known.overwritten = false;
     return;
   }
-  if (lease != 0) offer(key, value);
+  if (lease != 0) offer(key, value, /*lingering=*/false);
   if (!records_.wanted.contains(key) || std::exchange(known.overwritten, true)) return;
   LOG_WARN(logger_, "another host or client has overwritten the record of a service of this host",
            {"key", key}, {"value", value}, {"advice", "give each host a unique instance name"});

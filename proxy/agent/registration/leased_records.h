@@ -55,8 +55,8 @@ class LeasedRecords {
                 metrics::Gauge written, log::Logger logger, HostPresence* presence = nullptr);
 
   // Is given the value that another lease holds at the key, before it would be overwritten and in
-  // audits. It may erase() the key to leave it to its holder.
-  using OnTaken = std::function<void(const std::string& value)>;
+  // audits. It may erase() the key to leave it to its holder. `lingering`: that process has stopped.
+  using OnTaken = std::function<void(const std::string& value, bool lingering)>;
 
   void set(const std::string& key, std::string value, OnTaken on_taken = nullptr);
   void erase(const std::string& key);
@@ -109,7 +109,8 @@ class LeasedRecords {
   void on_rejected(const Write& write, const Status& why);
   void retry_denied();
   void on_deleted(const Write& write, const Status& status);
-  void offer(const std::string& key, const std::string& their_value);
+  void offer(const std::string& key, const std::string& their_value, bool lingering);
+  void on_held(const std::string& key, const mvccpb::KeyValue& holder);
   bool audit();
   bool read_back();
   void on_read_back(const std::string& key, const std::string& value, int64_t lease);

@@ -87,6 +87,10 @@ void LocalServices::update() {
       instance = std::make_unique<Instance>(context_, service, host, inherited_,
                                             [this, key = key] { publish(key); });
     }
+    // After an upgrade, the adopted lease shows which name the previous process used.
+    if (!judged_.contains(key) && records_.written(clone_key(key))) {
+      moved_.try_emplace(key, clone_key(key));
+    }
     const bool drained = drain_of(service) != nullptr;
     if (drained && !instance->drained()) erase_inherited(key);
     instance->set_drained(drained);
@@ -186,8 +190,10 @@ void LocalServices::publish(const std::string& key) {
   } else if (instance.state() == Health::State::kHealthy) {
     judged_.insert(key);
     LeasedRecords::OnTaken taken;
-    if (!instance.service().owner.empty() && !moved_.contains(key)) {
-      taken = [this, key](const std::string& value) { on_taken(key, value); };
+    const bool named_after_host = !instance.service().owner.empty() ||
+                                  instance.service().instance == host_label(options_.host_name);
+    if (named_after_host && !moved_.contains(key)) {
+      taken = std::bind_front(&LocalServices::on_taken, this, key);
     }
     records_.set(key_in_use(key), record_value(instance.service(), instance.host()),
                  std::move(taken));
@@ -203,15 +209,57 @@ std::string LocalServices::path(const std::string& key) const {
   return keys_.path(key_in_use(key), instances_.at(key)->service().owner);
 }
 
-void LocalServices::on_taken(const std::string& key, const std::string& value) {
-  const Declaration& service = instances_.at(key)->service();
-  if (service.owner.empty() || !has_other_owner(value, service.owner)) return;
-  moved_[key] = qualified_key(service);
-  LOG_WARN(context_.logger, "another host has the same short name; registering under the full name",
-           {"taken", key}, {"key", moved_[key]});
+void LocalServices::on_taken(const std::string& key, const std::string& value, bool lingering) {
+  const Instance& instance = *instances_.at(key);
+  const std::string& owner = instance.service().owner;
+  etcd::LiveRecord holder;
+  if (!etcd::read_live_record(value, holder).ok()) return;
+  if (!owner.empty() && !holder.owner.empty() && holder.owner != owner) {
+    moved_[key] = qualified_key(instance.service());
+    LOG_WARN(context_.logger,
+             "another host has the same short name; registering under the full name",
+             {"taken", key}, {"key", moved_[key]});
+  } else if (holder.host != instance.host() && !lingering) {
+    moved_[key] = clone_key(key);
+    LOG_WARN(context_.logger,
+             "another host has the same name; adding the address to the instance name",
+             {"taken", key}, {"key", moved_[key]});
+    reclaimable_.insert(key);
+    reclaim_timer_.arm(options_.lease.lifetime_ms());
+  } else {
+    return;
+  }
   records_.erase(key);
   publish(key);
   publish_host();
+}
+
+void LocalServices::reclaim_names() {
+  if (reclaimable_.empty()) return;
+  etcdserverpb::RangeRequest request;
+  request.set_key(reclaimable_.extract(reclaimable_.begin()).value());
+  const auto done = [this, key = request.key()](const Status& status, const auto& holder) {
+    if (status.ok() && holder.kvs().empty() && !withdrawn_ && moved_.contains(key) &&
+        records_.confirmed(moved_.at(key)) &&
+        instances_.at(key)->state() == Health::State::kHealthy && !instances_.at(key)->drained()) {
+      const std::string former = moved_.extract(key).mapped();
+      publish(key);
+      records_.erase(former);
+      publish_host();
+    }
+    reclaim_names();
+  };
+  reclaim_caller_.call(client::kRange, request, done);
+}
+
+// "debian-10-0-0-2". If the label is too long, the name is cut rather than the address.
+std::string LocalServices::clone_key(const std::string& key) const {
+  constexpr size_t kLabelBytes = 63;
+  const Instance& instance = *instances_.at(key);
+  std::string suffix = '-' + instance.host().substr(0, kLabelBytes - 2);
+  std::ranges::replace(suffix, '.', '-');
+  return directory_of(key) +
+         host_label(instance.service().instance.substr(0, kLabelBytes - suffix.size()) + suffix);
 }
 
 std::string LocalServices::qualified_key(const Declaration& service) const {

@@ -87,7 +87,9 @@ class LocalServices {
   const std::string* drain_of(const Declaration& service) const;
   std::string path(const std::string& key) const;
   std::string status_key(const std::string& key) const;
-  void on_taken(const std::string& key, const std::string& value);
+  void on_taken(const std::string& key, const std::string& value, bool lingering);
+  void reclaim_names();
+  std::string clone_key(const std::string& key) const;
   std::string qualified_key(const Declaration& service) const;
   const std::string& key_in_use(const std::string& key) const;
 
@@ -99,7 +101,7 @@ class LocalServices {
   std::string host_address_;                                    // "": not known yet
   Drains drained_;
   Verdicts inherited_;
-  // Keys held by another host with the same short name, and the keys used in their place.
+  // Keys held by another host with the same name, and the keys used in their place.
   std::map<std::string, std::string> moved_;
   bool withdrawn_ = false;
   std::set<std::string> judged_;  // keys that this process has published as healthy or not
@@ -109,6 +111,10 @@ class LocalServices {
   uint64_t host_due_ms_ = 0;
   env::Timer host_timer_{context_.executor, [this] { publish_host(); }};
   std::unique_ptr<LostHosts> lost_hosts_;
+  // The holder of a key may be this host's crashed process, under an earlier address.
+  std::set<std::string> reclaimable_;
+  env::Timer reclaim_timer_{context_.executor, [this] { reclaim_names(); }};
+  client::SerialCaller reclaim_caller_{context_.executor, members_, /*timeout_ms=*/5000};
   LeasedRecords records_;
   LeasedRecords statuses_;
   Leftovers leftovers_{context_.executor, members_, options_.lease.lifetime_ms(),
