@@ -98,6 +98,7 @@ void Lifecycle::resume_duties(const std::string& state) {
 void Lifecycle::declare() {
   if (!on_duty_ || !declared_) return;
   if (parts_.agent == nullptr) {
+    if (declared_ == agent::Declared()) return;
     LOG_ERROR(parts_.process.logger,
               "services of this host are not registered: that needs --endpoints",
               {"services", declared_->services.size()}, {"templates", declared_->templates.size()});

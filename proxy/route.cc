@@ -255,6 +255,10 @@ std::unique_ptr<http::StreamHandler> Route::start_cluster_services(http::ServerS
   return etcd::start_cluster_services(stream, local(), options_.host_services->prefix,
                                       options_.host_services->domain);
 }
+std::unique_ptr<http::StreamHandler> Route::start_cluster_hosts(http::ServerStream& stream) {
+  if (!options_.host_services) return etcd::start_cluster_hosts(stream, local());
+  return etcd::start_cluster_hosts(stream, local(), options_.host_services->prefix);
+}
 std::unique_ptr<http::StreamHandler> Route::start_service_list(http::ServerStream& stream) {
   if (!options_.host_services) return nullptr;
   return dns::start_service_list(stream, local(), options_.host_services->prefix,

@@ -112,6 +112,7 @@ class Route {
   std::unique_ptr<http::StreamHandler> start_call(http::ServerStream& stream);
   // Handlers for the table in router.cc. The last two return null if the route has no services.
   std::unique_ptr<http::StreamHandler> start_cluster_services(http::ServerStream& stream);
+  std::unique_ptr<http::StreamHandler> start_cluster_hosts(http::ServerStream& stream);
   std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream);
   std::unique_ptr<http::StreamHandler> start_local_services(http::ServerStream& stream);
 

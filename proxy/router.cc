@@ -105,6 +105,8 @@ Router::Table Router::make_table() {
        [](auto& stream, Route* route) { return usage::start_page(stream, route->local()); }},
       {{{"/cluster/services"}, kGet, kAsCaller, {.no_cors = true}},
        [](auto& stream, Route* route) { return route->start_cluster_services(stream); }},
+      {{{"/cluster/hosts"}, kGet, kAsCaller, {.no_cors = true}},
+       [](auto& stream, Route* route) { return route->start_cluster_hosts(stream); }},
       {{{"/services"}, kGetOr404, kAsCaller},
        [](auto& stream, Route* route) { return route->start_service_list(stream); }},
       {{{"/local/services", "/local/services/*", "/local/host/drain"},

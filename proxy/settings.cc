@@ -162,6 +162,15 @@ registration::Registration::Options registration_options(const Options& options)
   return {options.resolver_prefix, options.advertise_client_url, host_name, options.resolver_ttl_s};
 }
 
+std::optional<net::Address> metrics_address_of(const Options& options) {
+  using Security = net::Address::Security;
+  std::optional<net::Address> address = options.metrics_address;
+  if (!address || address->kind != net::Address::Kind::kTcp) return std::nullopt;
+  if (options.client_tls && address->security != Security::kClear)
+    address->security = Security::kTls;
+  return address;
+}
+
 }  // namespace
 
 agent::AgentOptions agent_options(const Options& options) {
@@ -174,7 +183,9 @@ agent::AgentOptions agent_options(const Options& options) {
                        .host_name = service_sources(options).host_name,
                        .installation = std::filesystem::weakly_canonical(
                            std::filesystem::absolute(options.data_dir, ignored), ignored),
-                       .always_observe = !options.services_dir.empty() || options.dns_address},
+                       .always_observe = !options.services_dir.empty() || options.dns_address,
+                       .group = options.services_group,
+                       .metrics_address = metrics_address_of(options)},
           .host_address = options.services_address,
           .key_namespace = options.key_namespace,
           .resolver = options.resolver_prefix.empty()

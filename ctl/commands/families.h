@@ -85,6 +85,7 @@ Exit run_service_resume(Invocation& in);
 
 // service_cluster.cc
 Exit run_service_forget(Invocation& in);
+Exit run_service_hosts(Invocation& in);
 Exit run_service_list_cluster(Invocation& in);
 
 // check.cc, check_disk.cc, mirror.cc, import_v2.cc, utility.cc

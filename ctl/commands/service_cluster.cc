@@ -1,4 +1,4 @@
-// service list --cluster and service forget: the instances of all hosts.
+// service list --cluster, service hosts and service forget: the instances of all hosts.
 
 #include <set>
 
@@ -71,7 +71,7 @@ Exit store_remainder(Client& client, const etcd::ServiceKeys& keys, const mvccpb
       client.call(rpc::kTxn, etcd::replace_lost_record(keys, stored, host, stored.lease()), &txn)
           .with_context("cannot write below " + keys.hosts()));
   if (!txn.succeeded()) return {kExitError, "the host's record has just changed; try again"};
-  if (host.instances.empty() && stored.lease() != 0) {
+  if (host.empty() && stored.lease() != 0) {
     etcdserverpb::LeaseRevokeRequest revoke;
     revoke.set_id(stored.lease());
     etcdserverpb::LeaseRevokeResponse revoked;
@@ -81,7 +81,41 @@ Exit store_remainder(Client& client, const etcd::ServiceKeys& keys, const mvccpb
   return {};
 }
 
-Exit forget_host(Invocation& in, Client& client) {
+// Adds the number of instances to `forgotten`. Changed records are cleared in `hosts`.
+Exit forget_host(Client& client, const etcd::ServiceKeys& keys, const etcd::ServiceFilter& filter,
+                 etcdserverpb::RangeResponse& hosts, const std::string& name, size_t& forgotten) {
+  std::set<std::string> alive;
+  std::string why_none = "no host of that name is recorded below " + keys.hosts() +
+                         "; see service list --cluster --state lost, and check --dns-prefix";
+  bool changed = false;
+  for (mvccpb::KeyValue& stored : *hosts.mutable_kvs()) {
+    const std::string id = etcd::host_id_of(stored.key());
+    if (stored.key().starts_with(keys.alive())) alive.insert(id);  // these keys sort first
+    std::optional<etcd::HostRecord> host = etcd::parse_host_record(stored.value());
+    if (!host || name.empty() ||
+        (ascii::lower(host->host_name) != ascii::lower(name) && host->address != name)) {
+      continue;
+    }
+    if (alive.contains(id)) {
+      why_none = "the host is not lost; drain or remove its services there";
+      continue;
+    }
+    why_none = "none of its lost instances matches --service";
+    const size_t erased = host->remove_instances([&](const auto& each) {
+      return filter.matches(etcd::InstanceId::of_path(each.first).service, each.second);
+    });
+    if (filter.services.empty()) *host = {};
+    if (erased == 0 && !host->empty()) continue;
+    CTL_RETURN_IF_FAILED(store_remainder(client, keys, stored, *host));
+    stored.clear_value();
+    forgotten += erased;
+    changed = true;
+  }
+  return changed ? Exit{} : Exit{kExitError, go_quote(name) + ": " + why_none};
+}
+
+// One host that cannot be forgotten does not stop the others.
+Exit forget_hosts(Invocation& in, Client& client) {
   etcd::ServiceFilter filter;
   CTL_RETURN_IF_FAILED(service_filter_of(in, {"service"}, filter));
   if (in.flags.given("service") && filter.services.empty())
@@ -90,35 +124,26 @@ Exit forget_host(Invocation& in, Client& client) {
   etcdserverpb::RangeResponse hosts;
   CTL_RETURN_IF_ERROR(read_service_keys(client, keys.hosts(), /*serializable=*/false, hosts)
                           .with_context("cannot read " + keys.hosts()));
-  const std::string& name = in.words.front();
-  std::set<std::string> alive;
-  std::string why_none = "no host of that name is recorded below " + keys.hosts() +
-                         "; see service list --cluster --state lost, and check --dns-prefix";
-  size_t forgotten = 0;
-  for (const mvccpb::KeyValue& stored : hosts.kvs()) {
-    const std::string id = etcd::host_id_of(stored.key());
-    if (stored.key().starts_with(keys.alive())) alive.insert(id);  // these keys sort first
-    std::optional<etcd::HostRecord> host = etcd::parse_host_record(stored.value());
-    if (!host || ascii::lower(host->host_name) != ascii::lower(name)) continue;
-    if (alive.contains(id)) {
-      why_none = "the host is not lost; drain or remove its services there";
-      continue;
+  std::string report;
+  size_t total = 0;
+  Exit failure;
+  for (const std::string& name : in.words) {
+    size_t count = 0;
+    const Exit result = forget_host(client, keys, filter, hosts, name, count);
+    total += count;
+    if (result.ok()) {
+      report += "Forgot " + std::to_string(count) + " lost instance" + (count == 1 ? "" : "s") +
+                " of " + escape_cell(name) + '\n';
+    } else {
+      failure = {result.code, (failure.ok() ? "" : failure.message + '\n') + result.message};
     }
-    why_none = "none of its lost instances matches --service";
-    const size_t erased = std::erase_if(host->instances, [&](const auto& each) {
-      return filter.matches(etcd::InstanceId::of_path(each.first).service, each.second);
-    });
-    if (erased > 0) CTL_RETURN_IF_FAILED(store_remainder(client, keys, stored, *host));
-    forgotten += erased;
   }
-  if (forgotten == 0) return {kExitError, go_quote(name) + ": " + why_none};
+  if (report.empty()) return failure;
   const JsonValue answer =
-      *JsonValue::parse_object(R"({"forgotten":)" + std::to_string(forgotten) + "}");
-  const auto say = [&](Output& out) {
-    out.line("Forgot " + std::to_string(forgotten) + " lost instance" +
-             (forgotten == 1 ? "" : "s") + " of " + escape_cell(name));
-  };
-  return emit_services(in, answer, {.simple = say, .table = say});
+      *JsonValue::parse_object(R"({"forgotten":)" + std::to_string(total) + "}");
+  const auto say = [&](Output& out) { out.write(report); };
+  CTL_RETURN_IF_FAILED(emit_services(in, answer, {.simple = say, .table = say}));
+  return failure;
 }
 
 }  // namespace
@@ -164,16 +189,47 @@ Exit run_service_list_cluster(Invocation& in) {
                            rows);
 }
 
+Exit run_service_hosts(Invocation& in) {
+  const etcd::ServiceFilter all{.states = {"all"}};
+  LocalProxy proxy;
+  JsonValue page;
+  CTL_RETURN_IF_FAILED(uses_endpoints(in) ? in.connect() : proxy.connect(in));
+  CTL_RETURN_IF_FAILED(uses_endpoints(in) ? list_from_endpoints(in, all, page)
+                                          : list_from_proxy(in, proxy, all, page));
+  const JsonValue hosts = page["hosts"];
+  const std::string warning = page["warning"].text();
+  if (hosts.is_null()) {
+    return {kExitError,
+            warning.empty() ? "the proxy is too old; upgrade it, or pass --endpoints" : warning};
+  }
+  warn_escaped(warning);
+  std::vector<std::vector<std::string>> rows;
+  for (const JsonValue& host : hosts.elements()) {
+    std::vector<std::string>& row = rows.emplace_back();
+    for (const char* name : {"name", "address", "group", "release", "state"}) {
+      row.push_back(escape_cell(host[name].text()));
+    }
+    std::string& services = row.emplace_back();
+    for (const JsonValue& each : host["services"].elements()) {
+      services.append(services.empty() ? "" : " ").append(escape_cell(each["service"].text()));
+    }
+  }
+  return emit_service_rows(
+      in, *JsonValue::parse_object(R"({"hosts":)" + std::string(hosts.raw()) + "}"),
+      {"host", "address", "group", "release", "state", "services"}, rows);
+}
+
 Exit run_service_forget(Invocation& in) {
+  if (in.words.empty()) return {kExitError, "name at least one host", true};
   if (uses_endpoints(in)) {
     CTL_RETURN_IF_FAILED(in.connect());
-    return forget_host(in, in.client());
+    return forget_hosts(in, in.client());
   }
   LocalProxy proxy;
   CTL_RETURN_IF_FAILED(proxy.connect(in));
   const Result<std::unique_ptr<Client>> client = Client::connect(proxy.options());
   if (!client.ok()) return failed(client.status(), kExitBadConnection);
-  return forget_host(in, **client);
+  return forget_hosts(in, **client);
 }
 
 }  // namespace gatehouse::ctl

@@ -4,11 +4,15 @@
 
 #include <algorithm>
 #include <ctime>
+#include <map>
 #include <memory>
 
 #include "common/net/address.h"
 #include "common/tls/credentials.h"
 #include "ctl/client/openssl.h"
+#include "ctl/commands/service_support.h"
+#include "etcd/client/requests.h"
+#include "etcd/services/listing.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -34,6 +38,33 @@ std::vector<Expiry> expiries_in(const MetricsPage& metrics, const std::string& o
   std::vector<Expiry> found;
   for (const auto& sample : metrics.samples("gatehouse_tls_expiry_timestamp_seconds")) {
     found.push_back({sample.label("file") + " on " + owner, sample.value});
+  }
+  return found;
+}
+
+std::vector<Expiry> host_expiries(Client& client) {
+  constexpr size_t kNamesShown = 3;
+  etcdserverpb::RangeRequest request = rpc::prefix_request(etcd::ServiceKeys("/skydns").hosts());
+  request.set_serializable(true);
+  etcdserverpb::RangeResponse records;
+  if (!client.call(rpc::kRange, request, &records).ok()) return {};
+  etcd::ServiceListing listing("/skydns", {});
+  for (const auto& pair : records.kvs()) listing.add(pair.key(), pair.value());
+  std::map<std::pair<std::string, int64_t>, std::vector<std::string>> groups;
+  for (const auto& [host, state] : listing.hosts()) {
+    if (state == "lost" || host.certificate_expiry_s == 0) continue;
+    groups[{host.group, host.certificate_expiry_s}].push_back(host.host_name + " (" + host.address +
+                                                              ')');
+  }
+  std::vector<Expiry> found;
+  for (const auto& [key, hosts] : groups) {
+    std::string what =
+        "the certificate of " + (key.first.empty() ? "the proxy" : "group " + key.first) + " on ";
+    for (size_t i = 0; i < std::min(hosts.size(), kNamesShown); ++i)
+      what += (i > 0 ? ", " : "") + hosts[i];
+    if (hosts.size() > kNamesShown)
+      what += " and " + std::to_string(hosts.size() - kNamesShown) + " more";
+    found.push_back({escape_cell(what), static_cast<double>(key.second)});
   }
   return found;
 }

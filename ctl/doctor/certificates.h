@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "ctl/client/tls.h"
+#include "ctl/client/rpc.h"
 #include "ctl/doctor/metrics_page.h"
 
 namespace gatehouse::ctl {
@@ -18,6 +18,9 @@ struct Expiry {
 // The files that a Gatehouse member or proxy has loaded.
 std::vector<Expiry> expiries_in(const MetricsPage& metrics, const std::string& owner);
 
+// What the running proxies have reported in their host records: one entry for each group and time.
+// Empty if the records cannot be read.
+std::vector<Expiry> host_expiries(Client& client);
 // The files of --cert and --cacert.
 std::vector<Expiry> own_expiries(const Credentials& tls);
 

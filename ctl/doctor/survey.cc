@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <ctime>
 #include <functional>
+#include <iterator>
 #include <map>
 #include <set>
 #include <thread>
@@ -475,6 +476,9 @@ class Surveyor {
   // etcd has no metric for its certificates, so they are read from its ports.
   void collect_expiries() {
     survey_.expiries = own_expiries(options_.tls);
+    if (survey_.entry) {
+      std::ranges::move(host_expiries(*survey_.entry), std::back_inserter(survey_.expiries));
+    }
     std::set<std::string> ports;
     std::set<uint64_t> reporting;
     for (const EndpointProbe& probe : probes_) {

@@ -131,6 +131,7 @@ groups:
           sum by (job, service) (
             (gatehouse_proxy_service_healthy and gatehouse_proxy_service_drained == 0) or 0 * gatehouse_proxy_service_lost_instances
           ) == 0
+          unless max by (job, service) (gatehouse_proxy_service_cluster_instances) > 0
         for: 2m
         labels: {severity: critical}
         annotations:

@@ -7,4 +7,4 @@ gatehouse_library(etcd_services COLD
 gatehouse_library(etcd_services_http COLD
   SOURCES handler.cc
   DEPS common_env common_http common_rpc common_web etcd_access etcd_services
-  PRIVATE_DEPS etcd_client etcd_gateway proto_etcd)
+  PRIVATE_DEPS common_codec etcd_client etcd_gateway proto_etcd)

@@ -1,7 +1,10 @@
 #include "etcd/services/handler.h"
 
+#include <set>
 #include <utility>
 
+#include "common/codec/json_writer.h"
+#include "common/http/fields.h"
 #include "common/rpc/typed.h"
 #include "etcd/client/methods.h"
 #include "etcd/client/requests.h"
@@ -57,7 +60,35 @@ class ClusterServices final : public http::StreamHandler {
   HttpCaller caller_;
 };
 
+web::Answer host_targets(const ServiceListing& listing) {
+  codec::JsonWriter json;
+  json.begin_array();
+  std::set<std::string> targets;
+  for (const auto& [host, state] : listing.hosts()) {
+    const std::string target(http::authority_of(host.metrics_url));
+    if (state == "lost" || host.group.empty() || target.empty() || !targets.insert(target).second) {
+      continue;
+    }
+    json.begin_object().key("targets").begin_array().value(target).end_array();
+    json.key("labels").begin_object().field("__metrics_path__", "/proxy/metrics");
+    json.field("__scheme__", host.metrics_url.starts_with("https:") ? "https" : "http");
+    json.field("host", host.host_name).field("group", host.group).end_object().end_object();
+  }
+  return {.body = json.end_array().take() + '\n'};
+}
+
 }  // namespace
+
+std::unique_ptr<http::StreamHandler> start_cluster_hosts(http::ServerStream& stream,
+                                                         PasswordTarget& target,
+                                                         std::string prefix) {
+  for (const auto& [name, value] : web::query_pairs(web::query_of(stream.request()))) {
+    if (name == "prefix") prefix = value;
+  }
+  ServiceListing listing(std::move(prefix), {.states = {"all"}});
+  listing.skip_instances();
+  return start_listing(stream, target, std::move(listing), host_targets);
+}
 
 std::unique_ptr<http::StreamHandler> start_listing(http::ServerStream& stream,
                                                    PasswordTarget& target, ServiceListing listing,

@@ -21,6 +21,12 @@ std::unique_ptr<http::StreamHandler> start_cluster_services(http::ServerStream& 
                                                             std::string prefix = "/skydns",
                                                             std::string domain = "cluster.local");
 
+// GET /cluster/hosts[?prefix=]: the metrics addresses of the running application hosts, as targets
+// for Prometheus's HTTP service discovery.
+std::unique_ptr<http::StreamHandler> start_cluster_hosts(http::ServerStream& stream,
+                                                         PasswordTarget& target,
+                                                         std::string prefix = "/skydns");
+
 // The same for any listing and format.
 using ListingFormat = std::function<web::Answer(const ServiceListing&)>;
 std::unique_ptr<http::StreamHandler> start_listing(http::ServerStream& stream,

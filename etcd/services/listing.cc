@@ -1,6 +1,7 @@
 #include "etcd/services/listing.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "common/base/ascii.h"
@@ -21,6 +22,22 @@ std::string loss_reason(const HostRecord& host) {
   return "host " + host.host_name + " stopped renewing its lease; " +
          (host.lost_at.empty() ? "no proxy has recorded the time yet"
                                : "noticed at " + host.lost_at);
+}
+
+void write_host(codec::JsonWriter& json, const ListedHost& host) {
+  const HostRecord& record = host.record;
+  json.begin_object().field("name", record.host_name).field("address", record.address);
+  json.field("group", record.group).field("release", record.release).field("state", host.state);
+  if (!record.lost_at.empty()) json.field("lost_at", record.lost_at);
+  if (record.certificate_expiry_s != 0)
+    json.field("certificate_expiry", record.certificate_expiry_s);
+  json.key("services").begin_array();
+  for (const auto& [path, instance] : record.instances) {
+    const InstanceId id = InstanceId::of_path(path);
+    json.begin_object().field("service", id.service).field("instance", id.instance);
+    json.field("address", instance.address).field("state", instance.state).end_object();
+  }
+  json.end_array().end_object();
 }
 
 }  // namespace
@@ -107,6 +124,15 @@ Status ServiceListing::finish_prefix(const Status& read) {
     return read;
   }
   const bool hosts = step_ == Step::kHosts;
+  if (hosts) {
+    for (auto& [id, host] : hosts_) {
+      if (!alive_.contains(id)) host.drop_drained();
+    }
+  }
+  if (hosts_only_) {
+    step_ = Step::kDone;
+    return read;
+  }
   if (!read.ok()) {
     const std::string earlier = incomplete_.ok() ? "" : incomplete_.message() + "; ";
     incomplete_ =
@@ -127,7 +153,11 @@ Status ServiceListing::finish_prefix(const Status& read) {
 void ServiceListing::merge(const HostRecord& host, bool alive,
                            std::map<InstanceId, ServiceInstance>& all) const {
   for (const auto& [path, declared] : host.instances) {
-    const InstanceId id = InstanceId::of_path(path);
+    InstanceId id = InstanceId::of_path(path);
+    // A clone gets a name of its own only when it is first healthy.
+    if (alive && all.contains(id) && all.at(id).address != declared.address) {
+      id.owner += ' ' + declared.address;
+    }
     const auto [place, missing] = all.try_emplace(id, declared);
     ServiceInstance& instance = place->second;
     if (!missing && (!alive || instance.address != declared.address)) continue;
@@ -162,6 +192,36 @@ std::map<InstanceId, ServiceInstance> ServiceListing::instances() const {
   return all;
 }
 
+std::string ServiceListing::state_of(const std::string& path,
+                                     const ServiceInstance& declared) const {
+  const auto found = published_.find(InstanceId::of_path(path));
+  if (found != published_.end() && found->second.address == declared.address) {
+    return found->second.state;
+  }
+  return declared.state == "drained" ? "drained" : "unregistered";
+}
+
+std::vector<ListedHost> ServiceListing::hosts() const {
+  std::vector<ListedHost> all;
+  for (const auto& [id, record] : hosts_) {
+    if (record.empty()) continue;
+    ListedHost& host = all.emplace_back(ListedHost{record, "lost"});
+    std::set<std::string> states;
+    for (auto& [path, instance] : host.record.instances) {
+      instance.state = alive_.contains(id) ? state_of(path, instance) : "lost";
+      states.insert(instance.state);
+    }
+    if (!alive_.contains(id)) continue;
+    host.state =
+        states.contains("failing") || states.contains("unregistered") ? "failing" : "healthy";
+    if (record.drained || states == std::set<std::string>{"drained"}) host.state = "drained";
+  }
+  std::ranges::sort(all, {}, [](const ListedHost& each) {
+    return std::tie(each.record.host_name, each.record.address);
+  });
+  return all;
+}
+
 std::string ServiceListing::json() const {
   codec::JsonWriter json;
   json.begin_object().key("instances").begin_array();
@@ -171,6 +231,11 @@ std::string ServiceListing::json() const {
     json.end_object();
   }
   json.end_array();
+  if (contains(filter_.states, "all") && !unlisted_.contains("lost")) {
+    json.key("hosts").begin_array();
+    for (const ListedHost& host : hosts()) write_host(json, host);
+    json.end_array();
+  }
   if (!incomplete_.ok()) {
     json.field("warning", incomplete_.message()).key("unlisted").begin_array();
     for (const std::string& state : unlisted_) json.value(state);

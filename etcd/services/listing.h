@@ -36,6 +36,11 @@ struct ServiceFilter {
   bool names(std::string_view state) const;
 };
 
+struct ListedHost {
+  HostRecord record;  // its instances have their current states
+  std::string state;  // "healthy", "failing", "drained" or "lost"
+};
+
 class ServiceListing {
  public:
   // `prefix` is that of the DNS records.
@@ -52,7 +57,12 @@ class ServiceListing {
   // The instances that match the filter. A live record wins over a status record, which a previous
   // process may have left, and both win over a host record.
   std::map<InstanceId, ServiceInstance> instances() const;
+  // By name and address. Empty unless the filter asks for lost instances.
+  std::vector<ListedHost> hosts() const;
+  // Before the first read: only the hosts' records are wanted.
+  void skip_instances() { hosts_only_ = true; }
   // {"instances":[{"service","instance","address","state","reason","tags",…},…],
+  //  "hosts":[{"name","address","group","release","state","services",…},…] with the state "all",
   //  "warning":"…","unlisted":[the states that could not be read]}
   std::string json() const;
 
@@ -61,11 +71,13 @@ class ServiceListing {
 
   // Released clients expect neither the states that host records add nor their permission.
   bool reads_hosts() const { return filter_.names("lost") || filter_.names("unregistered"); }
+  std::string state_of(const std::string& path, const ServiceInstance& declared) const;
   void merge(const HostRecord& host, bool alive, std::map<InstanceId, ServiceInstance>& all) const;
 
   ServiceKeys keys_;
   ServiceFilter filter_;
   Step step_;
+  bool hosts_only_ = false;
   std::map<InstanceId, ServiceInstance> published_;
   std::map<std::string, HostRecord> hosts_;  // by ID
   std::set<std::string> alive_;              // IDs

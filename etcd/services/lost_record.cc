@@ -12,8 +12,8 @@ etcdserverpb::TxnRequest replace_lost_record(const ServiceKeys& keys,
   client::if_modified_at(txn, keys.alive() + id, 0);
   client::if_modified_at(txn, stored.key(), stored.mod_revision());
   const std::string key = (lease != 0 ? keys.lost() : keys.known()) + id;
-  if (host.instances.empty() || key != stored.key()) client::then_delete(txn, stored.key());
-  if (!host.instances.empty()) client::then_put(txn, key, host_record_value(host), lease);
+  if (host.empty() || key != stored.key()) client::then_delete(txn, stored.key());
+  if (!host.empty()) client::then_put(txn, key, host_record_value(host), lease);
   return txn;
 }
 

@@ -8,8 +8,8 @@
 
 namespace gatehouse::etcd {
 
-// Replaces `stored`, a "known" or "lost" record, with `host`, or deletes it if `host` has no
-// instances. With a `lease` the result is a "lost" record, and otherwise a "known" one. The
+// Replaces `stored`, a "known" or "lost" record, with `host`, or deletes it if `host` is
+// empty. With a `lease` the result is a "lost" record, and otherwise a "known" one. The
 // transaction does not succeed if the host has returned or its record has changed since it was
 // read.
 etcdserverpb::TxnRequest replace_lost_record(const ServiceKeys& keys,

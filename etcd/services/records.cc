@@ -71,6 +71,11 @@ void write_collections(codec::JsonWriter& json, const ServiceInstance& instance)
 
 }  // namespace
 
+void HostRecord::drop_drained() {
+  remove_instances([](const auto& each) { return each.second.state == "drained"; });
+  if (drained) group.clear();
+}
+
 ServiceKeys::ServiceKeys(std::string dns_prefix) : prefix_(std::move(dns_prefix)) {
   while (prefix_.ends_with('/')) prefix_.pop_back();
 }
@@ -122,7 +127,13 @@ std::optional<HostRecord> parse_host_record(std::string_view value) {
   const JsonValue object = record_object(value);
   HostRecord host{.host_name = object["host_name"].text(),
                   .retention_s = object["retention"].integer(),
-                  .lost_at = object["lost_at"].text()};
+                  .lost_at = object["lost_at"].text(),
+                  .group = object["group"].text(),
+                  .address = object["address"].text(),
+                  .release = object["release"].text(),
+                  .metrics_url = object["metrics_url"].text(),
+                  .certificate_expiry_s = object["certificate_expiry"].integer(),
+                  .drained = object["drained"].is_true()};
   if (host.retention_s <= 0 || host.retention_s > INT32_MAX) return std::nullopt;
   object["instances"].visit_members([&](std::string_view path, const JsonValue& instance) {
     host.instances[std::string(path)] = read_instance(instance);
@@ -140,9 +151,16 @@ std::string host_record_value(const HostRecord& host) {
   codec::JsonWriter json;
   json.begin_object().field("host_name", host.host_name).field("retention", host.retention_s);
   write_if_set(json, "lost_at", host.lost_at);
+  write_if_set(json, "group", host.group);
+  write_if_set(json, "address", host.address);
+  write_if_set(json, "release", host.release);
+  write_if_set(json, "metrics_url", host.metrics_url);
+  if (host.certificate_expiry_s != 0) json.field("certificate_expiry", host.certificate_expiry_s);
+  if (host.drained) json.field("drained", true);
   json.key("instances").begin_object();
   for (const auto& [path, instance] : host.instances) {
     write_collections(json.key(path).begin_object().field("address", instance.address), instance);
+    write_if_set(json, "state", instance.state);
     json.end_object();
   }
   return json.end_object().end_object().take();

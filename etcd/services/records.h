@@ -7,7 +7,8 @@
 //   /skydns-hosts/lost/ID               the same with "lost_at", on a lease for the retention
 //
 // A host is lost if it has no "alive" key. The first proxy that notices moves its record from
-// "known" to "lost". ID is the host's name, "@" and a suffix that is unique to one proxy.
+// "known" to "lost". ID is the host's name, "@" and a suffix that is unique to one proxy. On a host
+// with --services-group it begins with the group and ":", so that a role can cover one group.
 //
 // Only the first kind is below the DNS prefix or has "host" or "Addr", so no DNS server, gRPC
 // resolver or older proxy takes the others for live instances.
@@ -58,7 +59,25 @@ struct HostRecord {
   std::string host_name;
   int64_t retention_s = kDefaultRetentionS;
   std::string lost_at;  // RFC 3339: when a proxy noticed the loss; empty until then
-  std::map<std::string, ServiceInstance> instances;  // by path, without states
+  std::map<std::string, ServiceInstance> instances;  // by path; the only state is "drained"
+  std::string group;  // if set, the record exists even without instances
+  std::string address;
+  std::string release;
+  std::string metrics_url;
+  int64_t certificate_expiry_s = 0;  // Unix time, of the files for TLS to the members; 0: none
+  bool drained = false;              // the whole host
+
+  // Removes the drained instances, which nobody misses when the host is switched off.
+  void drop_drained();
+  // A lost host's record is deleted once it is empty.
+  bool empty() const { return instances.empty() && group.empty(); }
+  // Removing the last instance also leaves the record empty. Returns how many were removed.
+  template <typename Predicate>
+  size_t remove_instances(const Predicate& matches) {
+    const size_t removed = std::erase_if(instances, matches);
+    if (removed > 0 && instances.empty()) group.clear();
+    return removed;
+  }
 };
 
 class ServiceKeys {

@@ -56,6 +56,8 @@ Router::Table Router::make_table() {
        [this](auto& stream, auto&) { return usage::start_page(stream, local_); }},
       {{{"/cluster/services"}, kGet, kAsCaller, {.disabled = no_rest, .no_cors = true}},
        [this](auto& stream, auto&) { return etcd::start_cluster_services(stream, local_); }},
+      {{{"/cluster/hosts"}, kGet, kAsCaller, {.disabled = no_rest, .no_cors = true}},
+       [this](auto& stream, auto&) { return etcd::start_cluster_hosts(stream, local_); }},
       // Scripts of other origins may not read the page, whatever --cors allows.
       {{ui::page_paths(), kGet, kPublic},
        [](auto& stream, auto&) {

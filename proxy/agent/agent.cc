@@ -1,5 +1,7 @@
 #include "proxy/agent/agent.h"
 
+#include <algorithm>
+#include <cmath>
 #include <functional>
 #include <utility>
 
@@ -10,10 +12,17 @@ namespace {
 // Longer than any check's own.
 constexpr uint64_t kDialTimeoutMs = uint64_t{2} * 3600 * 1000;
 
-constexpr uint64_t kConnectionCheckMs = 1000;
+constexpr uint64_t kTickMs = 1000;
 
 bool is_loopback(const std::string& address) {
   return address.starts_with("127.") || address == "::1";
+}
+
+// 0 if nothing expires.
+int64_t first_expiry(const tls::ReloadingContext& context) {
+  double first_s = INFINITY;
+  for (const auto& file : context.file_statuses()) first_s = std::min(first_s, file.expiry_s);
+  return std::isfinite(first_s) ? static_cast<int64_t>(first_s) : 0;
 }
 
 }  // namespace
@@ -48,12 +57,13 @@ void Agent::begin(const std::string& inherited) {
 void Agent::declare(const Declared& declared) {
   rejected_ = declared.rejected;
   metrics_.rejected.set(static_cast<double>(rejected_.size()));
-  if (address_.empty() && !host_address_ && !declared.services.empty()) {
+  registers_ = !declared.services.empty() || !options_.services.group.empty();
+  if (address_.empty() && !host_address_ && registers_) {
     host_address_.emplace(
         loop_, [this] { return upstream_.endpoints(); },
         [this](const std::string& address) { on_address(address); });
   }
-  if (!connection_timer_.armed()) check_connections();
+  if (registers_ && !tick_timer_.armed()) tick();
   services_->declare(declared.services, declared.drained);
   if (!templates_ && !declared.templates.empty()) {
     templates_ = std::make_unique<templates::Templates>(
@@ -93,9 +103,12 @@ void Agent::describe_rejected(debug::Part& part) const {
   }
 }
 
-// A new connection may lead to a restored cluster.
-void Agent::check_connections() {
-  connection_timer_.arm(kConnectionCheckMs);
+void Agent::tick() {
+  tick_timer_.arm(kTickMs);
+  if (options_.member_tls != nullptr) {
+    services_->set_certificate_expiry(first_expiry(*options_.member_tls));
+  }
+  // A new connection may lead to a restored cluster.
   const uint64_t last = upstream_.last_connection();
   if (std::exchange(seen_connection_, last) != last) services_->reconcile();
 }

@@ -19,6 +19,7 @@
 #include "common/loop/event_loop.h"
 #include "common/metrics/metrics.h"
 #include "common/net/tcp_dialer.h"
+#include "common/tls/reloading_context.h"
 #include "proxy/agent/checks/tls_dialers.h"
 #include "proxy/agent/registration/host_address.h"
 #include "proxy/agent/registration/local_services.h"
@@ -34,6 +35,7 @@ struct AgentOptions {
   std::string host_address;  // "": the one from which the members are reached
   std::string key_namespace;
   std::optional<registration::Registration::Options> resolver;  // --resolver-prefix
+  const tls::ReloadingContext* member_tls = nullptr;            // outlives the agent
 };
 
 class Agent {
@@ -58,7 +60,7 @@ class Agent {
 
  private:
   void on_address(const std::string& address);
-  void check_connections();
+  void tick();
 
   loop::EventLoop& loop_;
   upstream::Upstream& upstream_;
@@ -78,10 +80,11 @@ class Agent {
   std::unique_ptr<registration::Registration> own_record_;
   std::unique_ptr<templates::PrefixSet> proxy_records_;
   std::vector<std::string> rejected_;
+  bool registers_ = false;  // it has a service or a group
   uint64_t seen_connection_ = 0;
-  env::Timer connection_timer_{loop_, [this] { check_connections(); }};
+  env::Timer tick_timer_{loop_, [this] { tick(); }};
   std::string address_ = options_.host_address;
-  std::optional<HostAddress> host_address_;  // from the first service on, unless it is configured
+  std::optional<HostAddress> host_address_;  // once it is needed, unless it is configured
 };
 
 }  // namespace gatehouse::agent

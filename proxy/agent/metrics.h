@@ -27,7 +27,11 @@ struct Metrics {
                                            {"lost_host"})),
         lost_by_service(registry.gauge_family("gatehouse_proxy_service_lost_instances",
                                               "Instances of each service that are on lost hosts.",
-                                              {"service"})) {}
+                                              {"service"})),
+        cluster_instances(registry.gauge_family("gatehouse_proxy_service_cluster_instances",
+                                                "Registered instances, on all hosts, of each "
+                                                "service that fails here or has lost instances.",
+                                                {"service"})) {}
 
   metrics::Family<metrics::Gauge> healthy;
   metrics::Family<metrics::Gauge> changed;
@@ -37,6 +41,7 @@ struct Metrics {
   metrics::Gauge rejected;
   metrics::Family<metrics::Gauge> lost_by_host;
   metrics::Family<metrics::Gauge> lost_by_service;
+  metrics::Family<metrics::Gauge> cluster_instances;
 };
 
 }  // namespace gatehouse::agent

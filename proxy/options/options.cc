@@ -488,6 +488,11 @@ class Translator {
         std::chrono::duration_cast<std::chrono::seconds>(settings_.duration("services-linger"));
     options_.services_retention =
         std::chrono::duration_cast<std::chrono::seconds>(settings_.duration("services-retention"));
+    options_.services_group = settings_.string("services-group");
+    if (!options_.services_group.empty()) {
+      wrong("services-group",
+            agent::check_label(options_.services_group).with_context("--services-group"));
+    }
     options_.services_address = settings_.string("services-address");
     if (!options_.services_address.empty()) {
       wrong("services-address",

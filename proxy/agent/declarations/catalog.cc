@@ -33,7 +33,7 @@ void Catalog::open(DeclaredFiles::OnChange on_change) {
               {"error", status.message()});
   }
   on_change_ = std::move(on_change);
-  if (Declared declared = all(); declared != Declared()) on_change_(std::move(declared));
+  on_change_(all());
 }
 
 void Catalog::reload() {

@@ -38,7 +38,7 @@ class Catalog {
   uint64_t started_ms() const { return started_ms_; }
   const Heartbeats& heartbeats() const { return heartbeats_; }
 
-  // Once, before any change. `on_change` comes from inside it if anything is declared, from inside
+  // Once, before any change. `on_change` comes from inside it, from inside
   // the functions below, and when a file has changed.
   void open(DeclaredFiles::OnChange on_change);
   // After open(): reads the directory again, which another process may have changed.

@@ -11,7 +11,8 @@ namespace gatehouse::agent {
 std::string HostPresence::set(etcd::HostRecord host) {
   record_ = etcd::host_record_value(host);
   if (record_.size() > kMaxDetailedBytes) {
-    for (auto& [path, instance] : host.instances) instance = {.address = instance.address};
+    for (auto& [path, instance] : host.instances)
+      instance = {.address = instance.address, .state = instance.state};
     record_ = etcd::host_record_value(host);
   }
   return std::to_string(codec::crc32c(record_));

@@ -5,6 +5,7 @@
 #include <sstream>
 #include <utility>
 
+#include "common/base/version.h"
 #include "common/codec/crc32c.h"
 #include "etcd/services/live_record.h"
 #include "proxy/agent/declarations/record.h"
@@ -17,6 +18,8 @@ namespace {
 // In the state that is handed over. An older release takes them for checks that it does not have.
 constexpr char kRecordsEntry[] = "lease of records";
 constexpr char kStatusesEntry[] = "lease of statuses";
+
+std::string id_prefix(const std::string& group) { return group.empty() ? "" : group + ':'; }
 
 std::string directory_of(const std::string& key) { return key.substr(0, key.rfind('/') + 1); }
 
@@ -44,12 +47,15 @@ void LocalServices::observe_hosts() {
   const auto ttl_ms = static_cast<uint64_t>(options_.lease.ttl_s) * 1000;
   // A denied write costs a Raft entry, so it is repeated only while reads are allowed.
   lost_hosts_ = std::make_unique<LostHosts>(
-      context_.executor, members_, LostHosts::Options{keys_, options_.domain, ttl_ms},
+      context_.executor, members_,
+      LostHosts::Options{keys_, options_.domain, ttl_ms, id_prefix(options_.group),
+                         [this] { return failing_services(); }},
       context_.metrics, context_.logger, [this] { presence_->retry(context_.executor.now_ms()); });
 }
 
 void LocalServices::declare(std::vector<Declaration> services, Drains drained) {
   drained_ = std::move(drained);
+  has_declarations_ = true;
   declared_.clear();
   for (Declaration& service : services) {
     std::string key = record_key(options_.prefix, options_.domain, service);
@@ -146,6 +152,40 @@ void LocalServices::erase_inherited(const std::string& key) {
   records_.erase_inherited(qualified_key(instance.service()), value);
 }
 
+void LocalServices::set_certificate_expiry(int64_t unix_s) {
+  if (std::exchange(certificate_expiry_s_, unix_s) != unix_s) publish_host();
+}
+
+std::set<std::string> LocalServices::failing_services() const {
+  std::set<std::string> names;
+  for (const auto& [key, instance] : instances_) {
+    if (instance->state() == Health::State::kUnhealthy) names.insert(instance->service().name);
+  }
+  return names;
+}
+
+etcd::HostRecord LocalServices::host_record() const {
+  etcd::HostRecord host{.host_name = options_.host_name,
+                        .retention_s = options_.retention_s,
+                        .group = options_.group,
+                        .address = host_address_,
+                        .release = std::string(kVersion),
+                        .certificate_expiry_s = certificate_expiry_s_,
+                        .drained = drained_.contains(kWholeHost)};
+  if (std::optional<net::Address> metrics = options_.metrics_address) {
+    if (metrics->host.empty() || metrics->host == "0.0.0.0" || metrics->host == "::") {
+      metrics->host = host_address_;
+    }
+    host.metrics_url = (metrics->tls() ? "https://" : "http://") + metrics->to_string();
+  }
+  for (const auto& [key, instance] : instances_) {
+    etcd::ServiceInstance& listed = host.instances[path(key)] =
+        instance->summary(/*verdicts=*/false);
+    if (instance->drained()) listed.state = "drained";
+  }
+  return host;
+}
+
 void LocalServices::publish_host() {
   // Each change rewrites the whole record. This bounds what a script that adds 1,000 services
   // costs.
@@ -154,16 +194,12 @@ void LocalServices::publish_host() {
   const uint64_t now = context_.executor.now_ms();
   if (now < host_due_ms_) return host_timer_.arm(host_due_ms_ - now);
   std::string key;
-  if (!instances_.empty()) {
-    etcd::HostRecord host{.host_name = options_.host_name, .retention_s = options_.retention_s};
-    for (const auto& [record, instance] : instances_) {
-      host.instances[path(record)] = instance->summary(/*verdicts=*/false);
-    }
+  if (!instances_.empty() || (has_declarations_ && !options_.group.empty())) {
     // Cloned hosts can have the same name, and must not overwrite each other's records.
-    key = keys_.alive() + host_label(options_.host_name) + '@' +
+    key = keys_.alive() + id_prefix(options_.group) + host_label(options_.host_name) + '@' +
           std::to_string(codec::crc32c(options_.host_name + ' ' + host_address_ + ' ' +
                                        options_.installation));
-    records_.set(key, presence_->set(std::move(host)));
+    records_.set(key, presence_->set(host_record()));
     host_due_ms_ = now + presence_->bytes() / kHostBytesPerMs;
     observe_hosts();
   }

@@ -16,6 +16,7 @@
 #include <cstddef>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -24,6 +25,7 @@
 #include "common/debug/part.h"
 #include "common/env/executor.h"
 #include "common/log/log.h"
+#include "common/net/address.h"
 #include "common/net/dialer.h"
 #include "common/rpc/client.h"
 #include "proxy/agent/checks/instance.h"
@@ -47,6 +49,8 @@ class LocalServices {
     std::string host_name;
     std::string installation;     // distinguishes the proxies of one host, and survives restarts
     bool always_observe = false;  // look for lost hosts even while no service is declared
+    std::string group;
+    std::optional<net::Address> metrics_address;  // as it is bound
   };
 
   // `members` as LeasedRecords has them, `dialer` and `commands` as begin_check(). All outlive it.
@@ -62,6 +66,8 @@ class LocalServices {
   // there.
   void set_host_address(const std::string& address);
 
+  // For the host's record.
+  void set_certificate_expiry(int64_t unix_s);
   void reconcile();
   // As LeasedRecords::withdraw().
   void withdraw(UniqueFunction<void()> done);
@@ -79,6 +85,8 @@ class LocalServices {
   void update();
   void publish(const std::string& key);
   void publish_host();
+  etcd::HostRecord host_record() const;
+  std::set<std::string> failing_services() const;
   void observe_hosts();
   void erase_inherited(const std::string& key);
   void search_leftovers();
@@ -108,6 +116,8 @@ class LocalServices {
   rpc::CallTarget& members_;
   const std::unique_ptr<HostPresence> presence_;
   std::string alive_key_;  // "": none is wanted
+  int64_t certificate_expiry_s_ = 0;
+  bool has_declarations_ = false;  // declare() has been called
   uint64_t host_due_ms_ = 0;
   env::Timer host_timer_{context_.executor, [this] { publish_host(); }};
   std::unique_ptr<LostHosts> lost_hosts_;

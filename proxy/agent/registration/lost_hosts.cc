@@ -10,6 +10,7 @@
 #include "common/base/utf8.h"
 #include "etcd/client/requests.h"
 #include "etcd/services/lost_record.h"
+#include "proxy/agent/declarations/record.h"
 #include "proxy/agent/registration/plan.h"
 
 namespace gatehouse::agent {
@@ -29,6 +30,15 @@ const etcdserverpb::RangeResponse& range_at(const TxnResponse& txn, int index) {
                                       : etcdserverpb::RangeResponse::default_instance();
 }
 
+void replace_series(const metrics::Family<metrics::Gauge>& family,
+                    std::map<std::string, double>& exported, std::map<std::string, double> counts) {
+  for (const auto& [label, count] : exported) {
+    if (!counts.contains(label)) family.remove({label});
+  }
+  for (const auto& [label, count] : counts) family.with({label}).set(count);
+  exported = std::move(counts);
+}
+
 std::string utc_now() {
   const std::time_t now = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
   std::tm fields{};
@@ -40,7 +50,8 @@ std::string utc_now() {
 
 LostHosts::LostHosts(env::Executor& executor, rpc::CallTarget& members, Options options,
                      const Metrics& metrics, log::Logger logger, std::function<void()> on_readable)
-    : caller_(executor, members, kLostHostsTimeoutMs),
+    : executor_(executor),
+      caller_(executor, members, kLostHostsTimeoutMs),
       options_(std::move(options)),
       metrics_(metrics),
       logger_(std::move(logger)),
@@ -53,6 +64,7 @@ LostHosts::LostHosts(env::Executor& executor, rpc::CallTarget& members, Options 
 LostHosts::~LostHosts() {
   hosts_.clear();
   export_metrics();
+  replace_series(metrics_.cluster_instances, remaining_, {});
 }
 
 void LostHosts::poll(bool list) {
@@ -68,6 +80,7 @@ void LostHosts::poll(bool list) {
   caller_.call(client::kTxn, request, [this, list](const Status& status, const TxnResponse& txn) {
     const uint64_t longest_ms = kLongestPollInTtls * options_.ttl_ms;
     if (!status.ok()) {
+      replace_series(metrics_.cluster_instances, remaining_, {});
       const bool outage = status.code() == StatusCode::kUnavailable ||
                           status.code() == StatusCode::kDeadlineExceeded;
       return timer_.arm(outage ? interval_ms_ : longest_ms);
@@ -92,12 +105,16 @@ void LostHosts::on_keys(const TxnResponse& keys) {
       if (alive.erase(options_.keys.alive() + id) > 0) continue;
       hosts_.insert(previous.extract(id));
       const bool same = hosts_[id].stored.mod_revision() == pair.mod_revision();
-      (same && range == kLostRange ? unchanged : due_).push_back(pair.key());
+      (same && range == kLostRange && !expired(hosts_[id]) ? unchanged : due_)
+          .push_back(pair.key());
     }
   }
   // Its instances may have been registered elsewhere since. One per round bounds the load.
   if (!unchanged.empty()) due_.push_back(unchanged[rounds_++ % unchanged.size()]);
   may_write_ = true;
+  std::erase_if(alive, [&](const std::string& key) {
+    return !key.starts_with(options_.keys.alive() + options_.id_prefix);
+  });
   if (alive.empty()) return read_next();
   // Somebody has deleted a host's record. Without this key too, that host's audit writes both
   // again.
@@ -119,7 +136,9 @@ void LostHosts::read_next() {
     if (!record) return read_next();
     current_ = {pairs[0], *record};
     current_.stored.clear_value();
-    pruned_ = false;
+    current_.record.drop_drained();
+    pruned_ =
+        current_.record.empty() || current_.record.instances.size() != record->instances.size();
     check_instances("");
   });
 }
@@ -142,7 +161,7 @@ void LostHosts::check_instances(const std::string& after) {
       for (const mvccpb::KeyValue& pair : range_at(txn, static_cast<int>(i)).kvs()) {
         const auto live = etcd::parse_live_record(pair.value());
         if (!live || live->owner != etcd::InstanceId::of_path(paths[i]).owner) continue;
-        current_.record.instances.erase(paths[i]);
+        current_.record.remove_instances([&](const auto& each) { return each.first == paths[i]; });
         pruned_ = true;
       }
     }
@@ -150,17 +169,32 @@ void LostHosts::check_instances(const std::string& after) {
   });
 }
 
+// Every election restarts the lease of the retention, so that alone may never end.
+bool LostHosts::expired(const Host& host) const {
+  return host.noticed_ms != 0 && executor_.now_ms() - host.noticed_ms >=
+                                     static_cast<uint64_t>(host.record.retention_s) * 1000;
+}
+
 void LostHosts::grant_and_write() {
-  Host& host = hosts_[etcd::host_id_of(current_.stored.key())];
+  const std::string id = etcd::host_id_of(current_.stored.key());
+  Host& host = hosts_[id];
   if (current_.record.lost_at.empty()) {
     // The first sighting counts, even if the members refused the write then.
     const bool seen = host.stored.mod_revision() == current_.stored.mod_revision();
     current_.record.lost_at = seen ? host.record.lost_at : utc_now();
   }
+  const bool same_loss = host.noticed_ms != 0 && host.record.lost_at == current_.record.lost_at;
+  current_.noticed_ms = same_loss ? host.noticed_ms : executor_.now_ms();
+  if (expired(current_)) {
+    current_.record.instances.clear();
+    current_.record.group.clear();
+    pruned_ = true;
+  }
   host = current_;
+  if (!id.starts_with(options_.id_prefix)) return read_next();
   const int64_t lease = current_.stored.lease();
   if (!may_write_ || (lease != 0 && !pruned_)) return read_next();
-  if (lease != 0 || current_.record.instances.empty()) return write(lease);
+  if (lease != 0 || current_.record.empty()) return write(lease);
   caller_.call(client::kLeaseGrant, client::grant_request(current_.record.retention_s),
                [this](const Status& status, const auto& granted) {
                  may_write_ = status.ok();
@@ -182,7 +216,7 @@ void LostHosts::write(int64_t lease) {
     }
     const bool refused =
         !written && (status.ok() || status.code() == StatusCode::kPermissionDenied);
-    if (lease != 0 && (granted ? refused : written && current_.record.instances.empty())) {
+    if (lease != 0 && (granted ? refused : written && current_.record.empty())) {
       return release(lease);
     }
     read_next();
@@ -202,7 +236,39 @@ void LostHosts::release(int64_t lease) {
 void LostHosts::finish_round() {
   due_.clear();
   export_metrics();
-  timer_.arm(interval_ms_);
+  std::set<std::string> services = options_.failing_services();
+  for (const auto& [service, count] : by_service_) services.insert(service);
+  count_instances(std::move(services), {});
+}
+
+void LostHosts::count_instances(std::set<std::string> services, Counts counts) {
+  TxnRequest request;
+  std::vector<std::string> names;
+  const std::string records = options_.keys.records();
+  while (!services.empty() && names.size() < kMaxOperations) {
+    names.push_back(services.extract(services.begin()).value());
+    etcdserverpb::RangeRequest& range = *request.add_success()->mutable_request_range();
+    range = client::prefix_request(
+        service_key(records.substr(0, records.size() - 1), options_.domain, names.back()));
+    range.set_serializable(true);
+    range.set_keys_only(true);
+  }
+  if (names.empty()) {
+    replace_series(metrics_.cluster_instances, remaining_, std::move(counts));
+    return timer_.arm(interval_ms_);
+  }
+  caller_.call(client::kTxn, request, [=, this](const Status&, const TxnResponse& txn) {
+    Counts all = counts;
+    for (int i = 0; i < std::min(txn.responses_size(), request.success_size()); ++i) {
+      const size_t prefix_bytes = request.success(i).request_range().key().size();
+      // An instance of admin.web is none of web.
+      all[names[i]] =
+          static_cast<double>(std::ranges::count_if(range_at(txn, i).kvs(), [&](const auto& pair) {
+            return pair.key().find('/', prefix_bytes) == std::string::npos;
+          }));
+    }
+    count_instances(services, std::move(all));
+  });
 }
 
 void LostHosts::export_metrics() {
@@ -219,15 +285,8 @@ void LostHosts::export_metrics() {
       ++by_host[host.record.host_name];
     }
   }
-  const auto replace = [](const auto& family, Counts& exported, Counts counts) {
-    for (const auto& [label, count] : exported) {
-      if (!counts.contains(label)) family.remove({label});
-    }
-    for (const auto& [label, count] : counts) family.with({label}).set(count);
-    exported = std::move(counts);
-  };
-  replace(metrics_.lost_by_host, by_host_, std::move(by_host));
-  replace(metrics_.lost_by_service, by_service_, std::move(by_service));
+  replace_series(metrics_.lost_by_host, by_host_, std::move(by_host));
+  replace_series(metrics_.lost_by_service, by_service_, std::move(by_service));
 }
 
 }  // namespace gatehouse::agent

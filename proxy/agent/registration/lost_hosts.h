@@ -2,7 +2,8 @@
 //
 // Listings derive that a host is lost from its keys alone (etcd/services/records.h). This class
 // adds what needs an observer: the time, the lease that ends the retention, and the metrics. It
-// also drops the instances that another proxy has registered since.
+// also drops the instances that were drained, or that another proxy has registered since. Each
+// round ends with a count of the remaining instances of the services in trouble, for the alerts.
 //
 //   count the keys ──> list them, if a host is missing ──> for each changed record:
 //                                                          read ──> check its instances ──> write
@@ -17,6 +18,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -36,6 +38,8 @@ class LostHosts {
     etcd::ServiceKeys keys;
     std::string domain;   // removed from service names in the metrics
     uint64_t ttl_ms = 0;  // of the hosts' leases; polls are a third to four times that apart
+    std::string id_prefix;  // of the hosts whose records this proxy writes
+    std::function<std::set<std::string>()> failing_services;  // on this host
   };
 
   // All references outlive it. `on_readable` is called after each successful poll.
@@ -47,6 +51,7 @@ class LostHosts {
   struct Host {
     mvccpb::KeyValue stored;  // without its value
     etcd::HostRecord record;
+    uint64_t noticed_ms = 0;  // by this process; 0: it has not been read yet
   };
   using Counts = std::map<std::string, double>;
 
@@ -58,8 +63,11 @@ class LostHosts {
   void write(int64_t lease);
   void release(int64_t lease);
   void finish_round();
+  void count_instances(std::set<std::string> services, Counts counts);
+  bool expired(const Host& host) const;
   void export_metrics();
 
+  env::Executor& executor_;
   client::SerialCaller caller_;
   const Options options_;
   const Metrics& metrics_;
@@ -74,6 +82,7 @@ class LostHosts {
   uint64_t interval_ms_;
   Counts by_host_;  // as exported
   Counts by_service_;
+  Counts remaining_;
   env::Timer timer_;
 };
 
