@@ -1,5 +1,7 @@
 #include "proxy/entrances.h"
 
+#include <sys/stat.h>
+
 #include <utility>
 
 #include "proxy/debug_pages.h"
@@ -60,7 +62,7 @@ Entrances::Entrances(loop::EventLoop& loop, const std::vector<loop::EventLoop*>&
     listening.page = kConnectionsPage;
     listening.listener.first_worker = doors_.size();
     // Who watches over the proxy gets in by --metrics-addr, whatever its neighbours do.
-    if (process.client_limits && !entrance.admin) {
+    if (process.client_limits && !entrance.admin && !entrance.trusted) {
       listening.connection.admission = &*process.client_limits;
     }
     auto server = std::make_unique<httpio::HttpServer>(
@@ -69,7 +71,7 @@ Entrances::Entrances(loop::EventLoop& loop, const std::vector<loop::EventLoop*>&
           return std::make_unique<Usher>(router_on(executor), entrance);
         },
         listening, &connection_log_);
-    if (!entrance.admin) {
+    if (!entrance.admin && !entrance.trusted) {
       add_traffic_metrics(entrance.route ? routes[*entrance.route]->registry : process.registry,
                           *server);
     }
@@ -81,6 +83,9 @@ Entrances::Entrances(loop::EventLoop& loop, const std::vector<loop::EventLoop*>&
     if (!own.empty()) add({.route = i}, own);
   }
   if (options.metrics_address) add({.admin = true}, {*options.metrics_address});
+  if (!options.services_socket.empty()) {
+    add({.trusted = true}, {{.kind = net::Address::Kind::kUnix, .path = options.services_socket}});
+  }
 }
 
 Status Entrances::open(tls::ReloadingContext* tls) {
@@ -108,9 +113,16 @@ Status Entrances::listen(const Door& door, const std::vector<net::Address>& addr
     // etcd serves --metrics-addr=http://… without TLS whatever clients get.
     const bool clear_too =
         door.entrance.admin && address.security == net::Address::Security::kClear;
-    const Result<net::Address> bound = door.server->listen(address, tls, clear_too);
+    const Result<net::Address> bound =
+        door.server->listen(address, door.entrance.trusted ? nullptr : tls, clear_too);
     if (!bound.ok()) return bound.status();
-    if (door.entrance.admin) {
+    if (door.entrance.trusted) {
+      // This also refuses an abstract socket, which anyone could reach.
+      if (::chmod(address.path.c_str(), 0660) != 0) {
+        return invalid_argument("--services-socket: cannot set the mode of " + address.path);
+      }
+      LOG_INFO(logger_, "listening for service commands", {"address", bound->to_string()});
+    } else if (door.entrance.admin) {
       LOG_INFO(logger_, "listening for metrics requests", {"address", bound->to_string()});
     } else if (door.entrance.route) {
       LOG_INFO(logger_, "listening for clients of a route", {"address", bound->to_string()},

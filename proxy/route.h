@@ -115,6 +115,8 @@ class Route {
   std::unique_ptr<http::StreamHandler> start_cluster_hosts(http::ServerStream& stream);
   std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream);
   std::unique_ptr<http::StreamHandler> start_local_services(http::ServerStream& stream);
+  // Changes and lists services with the proxy's own permissions. Null for any other request.
+  std::unique_ptr<http::StreamHandler> start_trusted(http::ServerStream& stream);
 
   // The proxy is stopping: after a moment, ends watches and waiting Lock and Campaign calls.
   void end_waiting_calls();
@@ -180,6 +182,7 @@ class Route {
   // Of the loop that ends v2's nodes, which the proxy does for itself.
   upstream::Target own_calls_;
   upstream::Target own_watches_;
+  etcd::PasswordTarget as_proxy_{loop_, own_calls_, tokens_};
   std::optional<v2keys::Expiry> v2_expiry_;
   const admin::Context admin_;
   std::unique_ptr<upstream::MemberSync> member_sync_;

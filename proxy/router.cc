@@ -198,6 +198,9 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
   };
   if (row == nullptr || row->permission == etcd::HttpPermission::kPublic) return serve(stream);
   if (auto refusal = row->refuse(stream)) return refusal;
+  if (entrance.trusted && route != nullptr) {
+    if (auto handler = route->start_trusted(stream)) return handler;
+  }
   return as_caller(stream, route, serve);
 }
 

@@ -41,6 +41,7 @@ using Routes = std::vector<std::unique_ptr<Shared>>;
 struct Entrance {
   std::optional<size_t> route;  // that has the listener for itself, as its index
   bool admin = false;           // --metrics-addr: the plain HTTP paths only
+  bool trusted = false;         // --services-socket: the file's mode admits the callers
 };
 
 class Router {

@@ -163,7 +163,8 @@ Exit wait_for_cluster(const Invocation& in, LocalProxy& proxy, const std::string
       listed = true;
       if (service["registered"].is_true() != drained) continue;
       if (drained) {
-        left.error = name + " is drained, but the cluster still has it: see the proxy's log";
+        left.error =
+            name + " is drained, but the cluster still has it; the proxy keeps trying: see its log";
       } else {
         left.add_unregistered(service, must_pass);
       }
@@ -203,9 +204,12 @@ Exit set_drained(Invocation& in, bool drained) {
     return {kExitError, "name one service, or pass only --host for all services of this host",
             true};
   }
+  const bool until_restart = drained && in.flags.boolean("until-restart");
+  if (until_restart && !whole_host) return bad_arguments("--until-restart requires --host");
   LocalProxy proxy;
   JsonValue changed;
-  CTL_RETURN_IF_FAILED(send_change(in, proxy, drained ? "PUT" : "DELETE", "/drain",
+  CTL_RETURN_IF_FAILED(send_change(in, proxy, drained ? "PUT" : "DELETE",
+                                   until_restart ? "/drain?until=restart" : "/drain",
                                    drained ? in.flags.text("reason") : "", changed));
   CTL_RETURN_IF_FAILED(wait_for_cluster(in, proxy, whole_host ? "" : service_id(changed), drained));
   if (drained) CTL_RETURN_IF_FAILED(wait_for_leftovers(proxy, changed));

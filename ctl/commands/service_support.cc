@@ -1,5 +1,7 @@
 #include "ctl/commands/service_support.h"
 
+#include <unistd.h>
+
 #include <cctype>
 #include <chrono>
 #include <thread>
@@ -12,6 +14,12 @@ Exit LocalProxy::connect(Invocation& in) {
   CTL_RETURN_IF_FAILED(in.client_options(options_));
   // Not --endpoints, which the environment of a host may point at the members.
   options_.endpoints = {in.flags.text("proxy")};
+  const std::string socket = "/run/gatehouse-proxy/services.sock";
+  const bool has_credentials =
+      !options_.user.empty() || !options_.token.empty() || options_.tls.use;
+  if (!in.flags.given("proxy") && !has_credentials && ::access(socket.c_str(), W_OK) == 0) {
+    options_.endpoints = {"unix://" + socket};
+  }
   if (in.flags.given("endpoints") && std::getenv("ETCDCTL_ENDPOINTS") == nullptr) {
     return bad_arguments("services are those of this host's proxy: name it by --proxy");
   }
@@ -63,7 +71,11 @@ Exit LocalProxy::ask(const httpio::OneRequest::Content& request, JsonValue& answ
                  " old");
   }
   if (response->status == 200) return {};
-  return {kExitError, answer["message"].text()};
+  std::string message = answer["message"].text();
+  if (message.ends_with(etcd::errors::kUserEmpty.text)) {
+    message += "; pass --user or, with the packaged proxy, run this as root";
+  }
+  return {kExitError, message};
 }
 
 void add_parameter(std::string& path, std::string_view name, std::string_view value) {

@@ -57,7 +57,9 @@ Command service_commands() {
   return {
       .name = "service",
       .summary = "Manages this host's services through the local proxy",
-      .shared_flags = {{"proxy", kString, "127.0.0.1:23790", "address of the local proxy"}},
+      .shared_flags = {{"proxy", kString, "127.0.0.1:23790",
+                        "address of the local proxy; without credentials, the packaged proxy's "
+                        "socket is preferred"}},
       .commands = {
           {.name = "add",
            .arguments = "<name>",
@@ -91,7 +93,11 @@ Command service_commands() {
           {.name = "drain",
            .arguments = "<name> | --host",
            .summary = "Deregisters a service, or the whole host, until it is resumed",
-           .flags = {instance, reason, host},
+           .flags = {instance,
+                     reason,
+                     host,
+                     {"until-restart", kBool, "",
+                      "with --host, end the drain when the proxy next starts"}},
            .run = run_service_drain},
           {.name = "fail",
            .arguments = "<name>",

@@ -36,6 +36,7 @@ struct Change {
   Declaration service;  // its name and instance at least; no name for the whole host
   std::string text;     // the entry to add, or the reason
   Heartbeat heartbeat;
+  bool until_restart = false;
 
   bool whole_host() const { return service.name.empty(); }
   bool is_heartbeat() const { return action == Action::kPass || action == Action::kFail; }
@@ -44,6 +45,7 @@ struct Change {
     if (action == Action::kAdd) return catalog.add(service, text);
     if (action == Action::kRemove) return catalog.remove(service.id());
     if (is_heartbeat()) return catalog.report(service.id(), heartbeat);
+    if (until_restart) return catalog.drain_until_restart(text);
     return catalog.set_drained(whole_host() ? kWholeHost : service.id(), action == Action::kDrain,
                                text);
   }
@@ -108,6 +110,9 @@ Result<Change> change_in_path(const ApiRoute& route, std::string_view name,
     }
     if (parameter == "instance" && !change.whole_host()) {
       change.service.instance = dns::fold(value);
+    } else if (parameter == "until" && value == "restart" && change.whole_host() &&
+               route.action == Change::Action::kDrain) {
+      change.until_restart = true;
     } else if (parameter == "reason" && route.takes_reason) {
       change.text = value.substr(0, kMaxReasonBytes);  // a long reason must not prevent the change
     } else {
@@ -181,6 +186,13 @@ class ApiRequest final : public http::StreamHandler {
         change_of(stream().request(), body_, context_.catalog.host_name());
     if (!change.ok()) return refuse(change.status());
     change_ = *change;
+    change_.heartbeat = {.passing = change_.action == Change::Action::kPass,
+                         .reason = change_.text,
+                         .received_ms = static_cast<int64_t>(context_.executor.now_ms())};
+    if (context_.trust == Trust::kAlways && change_.action != Change::Action::kAdd) {
+      change_.heartbeat.sender = "\n";  // no header can have this value
+      return apply();
+    }
     change_.is_heartbeat() ? authorize_heartbeat() : authorize();
   }
 
@@ -214,7 +226,10 @@ class ApiRequest final : public http::StreamHandler {
                      change_.heartbeat.authorized_ms = context_.executor.now_ms();
                    if (accepts(result.status)) return apply();
                    grace_.cancel();
-                   refuse(result.status.with_context("the members have not allowed the change"));
+                   refuse(
+                       result.status.with_context(context_.trust == Trust::kAlways
+                                                      ? "the proxy's --user may not write " + key()
+                                                      : "the members have not allowed the change"));
                  });
   }
 
@@ -223,10 +238,7 @@ class ApiRequest final : public http::StreamHandler {
   void authorize_heartbeat() {
     const uint64_t now = context_.executor.now_ms();
     const etcd::Credentials credentials = etcd::credentials_of(stream());
-    change_.heartbeat = {.passing = change_.action == Change::Action::kPass,
-                         .reason = change_.text,
-                         .received_ms = static_cast<int64_t>(now),
-                         .sender = std::string(credentials.in_header() ? credentials.value : "")};
+    change_.heartbeat.sender = credentials.in_header() ? credentials.value : "";
     const std::optional<Heartbeat> last = context_.catalog.heartbeats().find(change_.service.id());
     if (!last || last->sender != change_.heartbeat.sender) return authorize();
     change_.heartbeat.authorized_ms = last->authorized_ms;
@@ -245,7 +257,9 @@ class ApiRequest final : public http::StreamHandler {
   }
 
   bool accepts(const Status& status) const {
-    return status.ok() || (grace_.armed() && status.code() == StatusCode::kUnavailable);
+    const bool outage =
+        status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded;
+    return status.ok() || (outage && (grace_.armed() || context_.trust != Trust::kNone));
   }
 
   void apply() {

@@ -9,7 +9,8 @@
 //   PUT    /local/host/drain[?reason=R]           deregisters all services, also future ones
 //   DELETE /local/host/drain                      resumes those that are not drained themselves
 //
-// ?instance=I selects an instance other than the host's default.
+// ?instance=I selects an instance other than the host's default. A drain of the host with
+// ?until=restart is not stored.
 //
 // The answer is {"service":…,"instance":…}, or an error as the gateway's. Other hosts and pages in
 // browsers get 403. The members decide whether the client may write the service's key or, for
@@ -35,12 +36,20 @@ struct ApiOptions {
   uint64_t record_lifetime_ms = 0;  // how long records can outlive their process
 };
 
+// When a change needs no approval from the members.
+enum class Trust : uint8_t {
+  kNone,
+  kInOutage,  // the proxy has no user, so it can do nothing that any caller could not
+  kAlways,    // --services-socket. A new service is still checked against the proxy's own role
+};
+
 // All that it refers to outlives the stream.
 struct ApiContext {
   env::Executor& executor;        // the stream's
   etcd::PasswordTarget& members;  // for calls with the client's credentials
   Catalog& catalog;
-  const ApiOptions& options;
+  ApiOptions options;
+  Trust trust;
 };
 
 // For the paths above.

@@ -488,6 +488,7 @@ class Translator {
         std::chrono::duration_cast<std::chrono::seconds>(settings_.duration("services-linger"));
     options_.services_retention =
         std::chrono::duration_cast<std::chrono::seconds>(settings_.duration("services-retention"));
+    options_.services_socket = settings_.string("services-socket");
     options_.services_group = settings_.string("services-group");
     if (!options_.services_group.empty()) {
       wrong("services-group",

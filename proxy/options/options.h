@@ -136,6 +136,7 @@ struct Options : Destination {
   std::string services_domain = "cluster.local";  // of their names
   std::string services_address;                   // "": that by which the members are reached
   std::string services_group;
+  std::string services_socket;
   std::chrono::seconds services_ttl{15};
   std::chrono::seconds services_linger{10};
   std::chrono::seconds services_retention{0};

@@ -394,6 +394,9 @@ OptionList services() {
        .help = "how long services stay registered after SIGTERM, so that a proxy restart does not "
                "deregister them",
        .validate = whole_seconds<0, 3600>},
+      {"services-socket", Type::kString, "", group,
+       "path of a Unix socket through which the proxy's user, its group and root manage this "
+       "host's services without credentials"},
       {"services-group", Type::kString, "", group,
        "name of this host's group of application hosts; the host is then listed even without "
        "services, and Prometheus can discover it"},

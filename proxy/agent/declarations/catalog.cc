@@ -108,13 +108,21 @@ Status Catalog::remove(const std::string& id) {
 Status Catalog::set_drained(const std::string& id, bool drained, const std::string& reason) {
   if (id != kWholeHost) {
     GATEHOUSE_RETURN_IF_ERROR(check_known(id));
-    if (!drained && drained_.contains(kWholeHost)) {
+    if (!drained && (leaving_ || drained_.contains(kWholeHost))) {
       return Status(StatusCode::kFailedPrecondition,
                     "the whole host is drained; first run gatehousectl service resume --host");
     }
   }
   GATEHOUSE_RETURN_IF_ERROR(drained ? store_drain(id, reason) : erase_drain(id));
+  if (id == kWholeHost) leaving_.reset();
   LOG_INFO(logger_, drained ? "drained a local service" : "resumed a local service", {"id", id});
+  on_change_(all());
+  return Status();
+}
+
+Status Catalog::drain_until_restart(const std::string& reason) {
+  leaving_ = reason;
+  LOG_INFO(logger_, "drained this host until the proxy restarts");
   on_change_(all());
   return Status();
 }
@@ -209,6 +217,7 @@ Declared Catalog::all() {
     if (declared.places.emplace(id, added.path).second) declared.services.push_back(added.service);
   }
   declared.drained = drained_;
+  if (leaving_) declared.drained.emplace(kWholeHost, *leaving_);
   declared.rejected.insert(declared.rejected.end(), unreadable_.begin(), unreadable_.end());
   return declared;
 }

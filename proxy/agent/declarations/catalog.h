@@ -51,6 +51,8 @@ class Catalog {
   Status remove(const std::string& id);
   // Also takes kWholeHost. While that is drained, resuming a service is a FailedPrecondition.
   Status set_drained(const std::string& id, bool drained, const std::string& reason = "");
+  // Drains the whole host without storing that, as before a reboot. A resume also ends it.
+  Status drain_until_restart(const std::string& reason);
   // FailedPrecondition unless the service has a TTL check. Does not call `on_change`.
   Status report(const std::string& id, const Heartbeat& heartbeat);
 
@@ -79,6 +81,7 @@ class Catalog {
   Declared from_files_;
   std::map<std::string, Added> added_;  // by id
   Drains drained_;
+  std::optional<std::string> leaving_;   // the reason of drain_until_restart()
   std::vector<std::string> unreadable_;  // errors of load()
   Heartbeats heartbeats_{directory_};
   std::optional<DeclaredFiles> files_;
