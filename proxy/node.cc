@@ -147,9 +147,9 @@ void Node::create_agent() {
   loop::EventLoop& first = (*threads_)[0];
   agent::AgentOptions options = agent_options(options_);
   options.member_tls = routes_.back()->member_tls.get();
-  agent_ = std::make_unique<agent::Agent>(
-      first, routers_->first().members(routes_.size() - 1), std::move(options), process_.registry,
-      process_.catalog->heartbeats(), routes_.back()->registered);
+  agent_ = std::make_unique<agent::Agent>(first, routers_->first().members(routes_.size() - 1),
+                                          std::move(options), process_.registry, *process_.catalog,
+                                          routes_.back()->registered);
   const auto add_page = [&](std::string_view name, auto describe) {
     agent_pages_.push_back(
         process_.pages.add(name, "loop 0", first, std::bind_front(describe, agent_.get())));

@@ -29,7 +29,8 @@ Exit service_entry(const Invocation& in, std::string& json) {
     }
   };
   entry.begin_object().field("name", in.words.front());
-  copy("", {"port", "instance", "address", "priority", "weight", "ttl", "text", "tags"});
+  copy("", {"port", "instance", "address", "priority", "weight", "ttl", "text", "tags",
+            "remove-after"});
   if (in.flags.given("meta")) {
     entry.key("meta").begin_object();
     for (const std::string& pair : in.flags.texts("meta")) {

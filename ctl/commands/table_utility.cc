@@ -82,6 +82,8 @@ Command service_commands() {
                 {"timeout", kString, "", "health check timeout (default 2s)"},
                 {"rise", kString, "", "consecutive passed checks to become healthy (default 2)"},
                 {"fall", kString, "", "consecutive failed checks to become unhealthy (default 3)"},
+                {"remove-after", kString, "",
+                 "remove the service once it has been failing this long"},
                 {"priority", kString, "", "SRV record priority (default 10)"},
                 {"weight", kString, "", "SRV record weight (default 100)"},
                 {"ttl", kString, "", "DNS record TTL, in seconds or as a duration (default 5)"},

@@ -28,13 +28,12 @@ int64_t first_expiry(const tls::ReloadingContext& context) {
 }  // namespace
 
 Agent::Agent(loop::EventLoop& loop, upstream::Upstream& upstream, AgentOptions options,
-             metrics::Registry& registry, const Heartbeats& heartbeats,
-             registration::Roster& roster)
+             metrics::Registry& registry, Catalog& catalog, registration::Roster& roster)
     : loop_(loop),
       upstream_(upstream),
       options_(std::move(options)),
       registry_(registry),
-      heartbeats_(heartbeats),
+      catalog_(catalog),
       roster_(roster),
       dialer_(loop, {.timeout_ms = kDialTimeoutMs}),
       tls_dialers_(loop, kDialTimeoutMs, logger_) {}
@@ -43,7 +42,7 @@ void Agent::begin(const std::string& inherited) {
   services_.reset();  // first, because it removes its metrics
   services_ = std::make_unique<LocalServices>(
       loop_, members_, dialer_, commands_, options_.services, metrics_, logger_,
-      CheckSupport{std::bind_front(&TlsDialers::make, &tls_dialers_), &heartbeats_});
+      CheckSupport{std::bind_front(&TlsDialers::make, &tls_dialers_), &catalog_.heartbeats()});
   services_->set_host_address(address_);
   services_->take_over(inherited);
   if (!options_.resolver) return;
@@ -107,6 +106,9 @@ void Agent::tick() {
   tick_timer_.arm(kTickMs);
   if (options_.member_tls != nullptr) {
     services_->set_certificate_expiry(first_expiry(*options_.member_tls));
+  }
+  for (const Declaration& service : services_->expired()) {
+    catalog_.executor().post([&catalog = catalog_, service] { catalog.remove_expired(service); });
   }
   // A new connection may lead to a restored cluster.
   const uint64_t last = upstream_.last_connection();

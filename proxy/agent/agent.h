@@ -21,6 +21,7 @@
 #include "common/net/tcp_dialer.h"
 #include "common/tls/reloading_context.h"
 #include "proxy/agent/checks/tls_dialers.h"
+#include "proxy/agent/declarations/catalog.h"
 #include "proxy/agent/registration/host_address.h"
 #include "proxy/agent/registration/local_services.h"
 #include "proxy/agent/templates/templates.h"
@@ -42,7 +43,7 @@ class Agent {
  public:
   // All references outlive it. It keeps `roster` current if it has `options.resolver`.
   Agent(loop::EventLoop& loop, upstream::Upstream& upstream, AgentOptions options,
-        metrics::Registry& registry, const Heartbeats& heartbeats, registration::Roster& roster);
+        metrics::Registry& registry, Catalog& catalog, registration::Roster& roster);
 
   // `inherited` is empty, or the result of hand_over() in this or the previous process.
   void begin(const std::string& inherited);
@@ -66,7 +67,7 @@ class Agent {
   upstream::Upstream& upstream_;
   const AgentOptions options_;
   metrics::Registry& registry_;
-  const Heartbeats& heartbeats_;
+  Catalog& catalog_;
   registration::Roster& roster_;
   const log::Logger logger_ = upstream_.logger();
   const Metrics metrics_{registry_};

@@ -58,6 +58,12 @@ class Instance {
   void set_drained(bool drained);
   bool drained() const { return drained_; }
 
+  // It has been failing for its `remove_after_ms`. A drain suspends that.
+  bool expired() const {
+    return service_.remove_after_ms != 0 && state_ == Health::State::kUnhealthy && !drained_ &&
+           context_.executor.now_ms() - changed_ms_ >= service_.remove_after_ms;
+  }
+
   // Begins an item.
   void describe(debug::Part& part) const;
 

@@ -105,6 +105,14 @@ Status Catalog::remove(const std::string& id) {
   return status;
 }
 
+void Catalog::remove_expired(const Declaration& service) {
+  const std::string id = service.id();
+  if (!added_.contains(id) || added_.at(id).service != service || drained_.contains(id)) return;
+  const Status status = remove(id);
+  LOG_WARN_LIMITED(logger_, "a service has been failing for longer than its remove-after",
+                   {"id", id}, {"result", status.ok() ? "removed" : status.message()});
+}
+
 Status Catalog::set_drained(const std::string& id, bool drained, const std::string& reason) {
   if (id != kWholeHost) {
     GATEHOUSE_RETURN_IF_ERROR(check_known(id));

@@ -49,6 +49,8 @@ class Catalog {
   Status add(const Declaration& service, const std::string& text);
   // By Declaration::id(). NotFound names the instances that there are.
   Status remove(const std::string& id);
+  // Removes it, unless it has been declared differently or drained since. Logs errors.
+  void remove_expired(const Declaration& service);
   // Also takes kWholeHost. While that is drained, resuming a service is a FailedPrecondition.
   Status set_drained(const std::string& id, bool drained, const std::string& reason = "");
   // Drains the whole host without storing that, as before a reboot. A resume also ends it.

@@ -63,6 +63,11 @@ Status check_meta(const Value& value) {
   return parse_meta(std::get<std::vector<std::string>>(value)).status();
 }
 
+Status check_removal_time(const Value& value) {
+  if (std::get<std::chrono::nanoseconds>(value) >= std::chrono::seconds(1)) return Status();
+  return invalid_argument("must be at least 1s, with a unit");
+}
+
 std::vector<config::Option> service_fields() {
   std::vector<config::Option> fields = {
       {.name = "name", .type = Type::kString, .validate = service_name},
@@ -81,6 +86,7 @@ std::vector<config::Option> service_fields() {
       {.name = "text", .type = Type::kString, .validate = check_short_text},
       {.name = "tags", .type = Type::kList},
       {.name = "meta", .type = Type::kList, .validate = check_meta, .verbatim = true},
+      {.name = "remove-after", .type = Type::kDuration, .validate = check_removal_time},
       {.name = "check",
        .type = Type::kEnum,
        .default_text = "tcp",
@@ -107,6 +113,7 @@ Result<Declaration> declaration_of(const Settings& entry, const std::string& hos
   service.weight = entry.uint32("weight");
   service.ttl_s = ttl_seconds(entry.string("ttl"));
   service.text = entry.string("text");
+  service.remove_after_ms = whole_ms(entry.duration("remove-after"));
   service.tags = entry.list("tags");
   service.meta = *parse_meta(entry.list("meta"));
   Result<std::vector<CheckOptions>> checks = checks_of(entry, of_root);
@@ -170,7 +177,10 @@ Result<DeclaredFile> read_declarations(const std::string& path, const std::strin
   if (!templates.ok()) return templates.status();
 
   const bool trusted = read->only_root_writes || dry_run;
-  const auto service = [&](const Settings& entry) {
+  const auto service = [&](const Settings& entry) -> Result<Declaration> {
+    if (entry.is_set("remove-after")) {
+      return invalid_argument("remove-after applies only to services that are added at run time");
+    }
     return declaration_of(entry, host_name, trusted);
   };
   const auto rendered = [&](const Settings& entry) {

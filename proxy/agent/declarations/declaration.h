@@ -31,6 +31,7 @@ struct Declaration {
   std::vector<CheckOptions> checks = {CheckOptions()};  // never empty; all must pass
   std::string owner;  // the host's full name, if `instance` is a shortened form of it
   std::map<std::string, std::string> meta;
+  uint64_t remove_after_ms = 0;  // of failing; 0: never. Only for services added at run time
 
   // Unique on a host: "web1.db".
   std::string id() const { return instance + '.' + name; }

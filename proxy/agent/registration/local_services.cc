@@ -359,6 +359,14 @@ void LocalServices::take_over(const std::string& state) {
   }
 }
 
+std::vector<Declaration> LocalServices::expired() const {
+  std::vector<Declaration> services;
+  for (const auto& [key, instance] : instances_) {
+    if (!withdrawn_ && instance->expired()) services.push_back(instance->service());
+  }
+  return services;
+}
+
 void LocalServices::describe(debug::Part& part) const {
   part.lift_limit();
   for (const auto& [key, instance] : instances_) {

@@ -78,6 +78,8 @@ class LocalServices {
   // In the new process, before declare(): its records do not wait for the first checks.
   void take_over(const std::string& state);
 
+  // The services that have failed for longer than they allow.
+  std::vector<Declaration> expired() const;
   // An item for each service.
   void describe(debug::Part& part) const;
 
