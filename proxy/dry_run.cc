@@ -54,13 +54,19 @@ Result<templates::Inputs> read_template_inputs(Options options, const TemplateLi
   rpc::LastingCalls lasting;
   Route route(loop, *routes->front(), routes->front()->options, nullptr, lasting);
 
-  const templates::InputFeed::Options where{options.key_namespace, dns_zones(options).prefix,
-                                            options.services_domain};
+  const templates::InputFeed::Options where{
+      options.key_namespace, dns_zones(options).prefix, options.services_domain,
+      service_sources(options).host_name, options.services_address};
   templates::Inputs inputs;
   templates::InputFeed feed(route.members(), where, selected, {}, [&](templates::Inputs all) {
     inputs.merge(all);
     loop.stop();
   });
+  const agent::HostAddress host(
+      loop, [&] { return route.members().endpoints(); },
+      [&](const std::string& address) {
+        if (options.services_address.empty()) feed.set_host_address(address);
+      });
   env::Timer deadline(loop, [&] { loop.stop(); });
   deadline.arm(kDryRunTimeoutS * 1000);
   loop.run();

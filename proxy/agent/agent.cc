@@ -57,7 +57,7 @@ void Agent::declare(const Declared& declared) {
   rejected_ = declared.rejected;
   metrics_.rejected.set(static_cast<double>(rejected_.size()));
   registers_ = !declared.services.empty() || !options_.services.group.empty();
-  if (address_.empty() && !host_address_ && registers_) {
+  if (address_.empty() && !host_address_ && (registers_ || !declared.templates.empty())) {
     host_address_.emplace(
         loop_, [this] { return upstream_.endpoints(); },
         [this](const std::string& address) { on_address(address); });
@@ -68,7 +68,8 @@ void Agent::declare(const Declared& declared) {
     templates_ = std::make_unique<templates::Templates>(
         upstream_,
         templates::Templates::Options{options_.key_namespace, options_.services.prefix,
-                                      options_.services.domain},
+                                      options_.services.domain, options_.services.host_name,
+                                      address_},
         registry_);
   }
   if (templates_) templates_->declare(declared.templates);
@@ -117,13 +118,14 @@ void Agent::tick() {
 
 void Agent::on_address(const std::string& address) {
   if (std::exchange(address_, address) == address) return;
-  if (is_loopback(address)) {
+  if (registers_ && is_loopback(address)) {
     LOG_WARN(logger_,
              "local services will be registered with a loopback address that other hosts cannot "
              "reach; set --services-address",
              {"address", address});
   }
   services_->set_host_address(address);
+  if (templates_) templates_->set_host_address(address);
 }
 
 }  // namespace gatehouse::agent

@@ -29,6 +29,8 @@ struct Input {
   bool is_sample = false;                  // for validation: no selection of services is empty
   std::map<std::string, std::string> exclusions;  // a warning for each prefix that excludes keys
   Status error;  // why these are not being updated; only a refusal, not an outage
+  std::string host_name;
+  std::string host_address;  // empty while it is unknown
   Sightings sightings;
   int64_t modified = 0;  // the revision of the last known change
 };

@@ -48,7 +48,9 @@ PrefixSet::Copies InputFeed::wanted_copies(const Sightings& saved) const {
 
 Input InputFeed::input_of(const TemplateDeclaration& declared,
                           const PrefixSet::Copies& copies) const {
-  Input input{.tags = declared.tags};
+  Input input{.tags = declared.tags,
+              .host_name = options_.host_name,
+              .host_address = options_.host_address};
   for (const std::string& prefix : prefixes_of(declared)) {
     const PrefixSet::Copy& copy = copies.at(prefix);
     if (!copy.refusal.ok()) return {.error = copy.refusal};

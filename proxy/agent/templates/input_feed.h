@@ -18,6 +18,8 @@ class InputFeed {
     std::string key_namespace;   // before the keys that templates name
     std::string service_prefix;  // as agent::service_key() takes them
     std::string service_domain;
+    std::string host_name;
+    std::string host_address;
   };
 
   // `on_inputs` is called from later turns: first with the inputs of all templates, and then with
@@ -26,6 +28,12 @@ class InputFeed {
             std::vector<TemplateDeclaration> declared, const Sightings& saved,
             std::function<void(Inputs inputs)> on_inputs);
 
+  // Sends all inputs again.
+  void set_host_address(const std::string& address) {
+    options_.host_address = address;
+    prefixes_.reload();
+  }
+
  private:
   std::string prefix_of_service(const std::string& name) const;
   std::vector<std::string> prefixes_of(const TemplateDeclaration& declared) const;
@@ -33,7 +41,7 @@ class InputFeed {
   Input input_of(const TemplateDeclaration& declared, const PrefixSet::Copies& copies) const;
   void send(const PrefixSet::Copies& copies) const;
 
-  const Options options_;
+  Options options_;
   const std::vector<TemplateDeclaration> declared_;
   const std::function<void(Inputs)> on_inputs_;
   PrefixSet prefixes_;

@@ -46,6 +46,12 @@ class PrefixSet final : private rpc::ClientHandler {
   PrefixSet(upstream::Upstream& upstream, Copies wanted,
             std::function<void(const Copies&)> on_change);
 
+  // Lists the prefixes again, and reports them all as changed.
+  void reload() {
+    for (auto& [prefix, copy] : copies_) copy.changed = true;
+    list();
+  }
+
  private:
   struct Event {
     int64_t revision = 0;

@@ -141,11 +141,16 @@ class Names final : public mustache::context<std::string> {
       }
     }
     whole_.set("keys", key_list(input.keys));
+    whole_.set("host.name", as_one_word(input.host_name));
+    whole_.set("host.address", as_one_word(input.host_address));
     push(&whole_);
   }
 
   const mustache::data* get(const std::string& name) const override {
     latest_ = name;
+    if (name == "host.address" && input_.host_address.empty() && !input_.is_sample) {
+      refuse("is not known; set --services-address");
+    }
     if (constexpr std::string_view kMeta = "meta."; name.starts_with(kMeta)) {
       // Instances differ in their metadata, so a missing entry is not an error.
       if (const mustache::data* meta = context::get("meta")) {

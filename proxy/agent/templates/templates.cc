@@ -36,6 +36,13 @@ void Templates::declare(const std::vector<TemplateDeclaration>& declared) {
   }
 }
 
+void Templates::set_host_address(const std::string& address) {
+  options_.host_address = address;
+  for (auto& [name, group] : groups_) {
+    if (group.feed) group.feed->set_host_address(address);
+  }
+}
+
 void Templates::add_group(const std::vector<TemplateDeclaration>& declared) {
   const std::string& name = declared.front().destination;
   Group& group = groups_[name];

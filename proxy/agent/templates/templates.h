@@ -37,6 +37,7 @@ class Templates {
   // All that is declared, in place of what was before. The file of a template that goes stays.
   void declare(const std::vector<TemplateDeclaration>& declared);
 
+  void set_host_address(const std::string& address);
   // An item for each template.
   void describe(debug::Part& part) const;
 
@@ -50,7 +51,7 @@ class Templates {
   void add_group(const std::vector<TemplateDeclaration>& declared);
 
   upstream::Upstream& upstream_;
-  const Options options_;
+  Options options_;
   const Metrics metrics_;
   mutable Mutex mutex_;
   std::map<std::string, Status> results_ GUARDED_BY(mutex_);  // of the last pass, by destination
