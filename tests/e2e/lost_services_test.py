@@ -2,43 +2,13 @@
 """Lost hosts, drained hosts and the details of instances.    lost_services_test.py [--proxy PROGRAM] [TEST]"""
 
 import datetime
-import socket
 import time
 
 from tests.e2e import support
-from tests.e2e.host_agent import FAST, AgentCase
+from tests.e2e.host_agent import FAST, HOST, HostCase, unchecked
 from tests.lib import cluster
 from tests.lib.cluster import GATEHOUSECTL, wait_for
 from tests.lib.etcd_rest import try_post
-
-HOST = socket.gethostname()
-
-
-def unchecked(*names, instance):
-    return [{"name": name, "instance": instance, "port": 80, "check": "none"} for name in names]
-
-
-class HostCase(AgentCase):
-    def host(self, services, *flags):
-        return self.agent(services, "--services-ttl=3s", "--threads=1", *flags)
-
-    def listed(self, query="?state=all"):
-        page = self.fetch(self.member_port, f"/cluster/services{query}", "-u", "root:pw")[1]
-        return {f"{each['instance']}_{each['service'].split('.')[0]}": each for each in page["instances"]}
-
-    def settle(self, **states):
-        """Waits for these states, each with its host's name and, if it is lost, the time."""
-        def found():
-            items = self.listed()
-            complete = all("host_name" in each and ("lost_at" in each) == (each["state"] == "lost") for each in items.values())
-            return complete and {name: each["state"] for name, each in items.items()} == states and [items]
-        return wait_for(found, f"the states {states}", 40)[0]
-
-    def service(self, proxy, *words):
-        return cluster.command(GATEHOUSECTL, "service", *words, f"--proxy={proxy.endpoint}", *self.login)
-
-    def leases(self):
-        return int(self.admin("lease list").split()[1])
 
 
 class Lost(HostCase):

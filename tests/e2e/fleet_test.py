@@ -1,0 +1,197 @@
+#!/usr/bin/env tests/python
+"""Application hosts: groups, clones, the services socket and outages.    fleet_test.py [--proxy PROGRAM] [TEST]"""
+
+import json
+import os
+import socket
+import time
+
+from tests.e2e import support
+from tests.e2e.host_agent import FAST, HOST, HostCase, unchecked
+from tests.lib import certificates, cluster, dns_message
+from tests.lib.cluster import GATEHOUSECTL, wait_for
+from tests.lib.etcd_rest import b64, request, try_post
+
+WEB = [{"name": "web", "port": 80, "check": "none"}]
+
+
+class FleetCase(HostCase):
+    def hosts(self):
+        page = json.loads(self.admin("service hosts -w json"))
+        return {each["address"]: each["state"] for each in page["hosts"]}
+
+    def records(self):
+        """The addresses in DNS, by instance name."""
+        lines = self.admin("get --prefix /skydns/").splitlines()
+        return {key.rpartition("/")[2]: json.loads(value)["host"] for key, value in zip(lines[::2], lines[1::2], strict=True)}
+
+
+class Names(FleetCase):
+    def test_clones_all_serve(self):
+        addresses = [f"127.0.0.{n}" for n in (1, 2, 3)]
+        clones = [self.agent(WEB, f"--services-address={each}") for each in addresses]
+        wait_for(lambda: sorted(self.records().values()) == addresses, "three records")
+        for clone, address in zip(clones, addresses, strict=True):
+            self.assertEqual(self.service(clone, "drain", "web")[0], 0)
+            self.assertEqual(set(self.records().values()), set(addresses) - {address})
+            self.assertEqual(self.service(clone, "resume", "web", "--wait")[0], 0)
+        self.assertEqual(self.hosts(), dict.fromkeys(addresses, "healthy"))
+
+    def test_a_host_with_a_new_address_keeps_its_name(self):
+        before = self.host(WEB, "--services-address=127.0.0.1", "--services-linger=60s")
+        (name,) = wait_for(self.records, "the record")
+        before.stop()
+        stopped = self.host(WEB, "--services-address=127.0.0.2", "--services-linger=60s")
+        wait_for(lambda: self.records() == {name: "127.0.0.2"}, "the lingering record to be replaced")
+        stopped.kill()
+        self.host(WEB, "--services-address=127.0.0.3", "--services-linger=5s")
+        wait_for(lambda: self.records() == {name: "127.0.0.3"}, "the name to be free after a crash")
+
+    def test_a_drain_removes_the_previous_process_records(self):
+        flags = (f"--data-dir={self.scratch()}", "--services-linger=10m", "--services-address=127.0.0.1")
+        before = self.agent(unchecked("web", instance="old"), *flags)
+        self.settle(old_web="healthy")
+        before.stop()
+        self.assertEqual(self.service(self.agent(unchecked("web", instance="new"), *flags), "drain", "web")[0], 0)
+        self.assertEqual(self.records(), {})
+
+    def test_a_template_has_the_host(self):
+        if os.geteuid() != 0:
+            self.skipTest("templates need root")
+        source = self.scratch() / "source"
+        source.write_text("{{host.name}} {{host.address}}")
+        file = source.with_name("file")
+        config = self.config(templates=[{"source": str(source), "destination": str(file), "keys": "/k/"}])
+        self.assertEqual(cluster.command(support.PROXY, config, f"--endpoints={self.member}", "--dry-run-template=all")[1], f"{HOST} 127.0.0.1")
+        self.proxy([self.member], config)
+        wait_for(lambda: file.exists() and file.read_text() == f"{HOST} 127.0.0.1", "the file")
+
+
+class Fleet(FleetCase):
+    def test_hosts_are_listed_discovered_and_forgotten(self):
+        port = cluster.free_port()
+        one, *others = (self.host(services, "--services-group=g", f"--services-address=127.0.0.{n}", f"--metrics-addr=http://127.0.0.{n}:{port}")
+                        for n, services in enumerate(([], [], unchecked("web", instance="a"), unchecked("web", instance="b"), []), 1))
+        wait_for(lambda: list(self.hosts().values()) == ["healthy"] * 5, "five hosts")
+        self.assertRegex(self.service(one, "hosts")[1], rf"{HOST}, 127.0.0.3, g, \d+\.\d+\.\d+, healthy, web.cluster.local\n")
+        self.assertEqual(self.service(others[2], "drain", "web")[0], 0)
+        self.assertEqual(request(others[3], "PUT", "/local/host/drain").status, 200)
+        wait_for(lambda: self.admin("get --prefix /skydns-hosts/").count('"drained"') == 2, "the drains to be recorded")
+        for each in others:
+            each.kill()
+        wait_for(lambda: self.admin("get --prefix /skydns-hosts/known/").count("host_name") == 1, "the losses to be recorded", 60)
+        self.assertEqual(self.hosts(), {"127.0.0.1": "healthy", "127.0.0.2": "lost", "127.0.0.3": "lost"})
+        for server in (one.port, self.member_port):
+            (target,) = self.fetch(server, "/cluster/hosts")[1]
+            self.assertEqual((target["targets"], target["labels"]["group"]), ([f"127.0.0.1:{port}"], "g"))
+        code, out, err = self.service(one, "forget", "127.0.0.2", "nobody", "127.0.0.3")
+        self.assertEqual((code, out.count("Forgot"), self.hosts()), (1, 2, {"127.0.0.1": "healthy"}))
+        self.assertIn('"nobody"', err)
+
+    def test_the_retention_ends_although_its_lease_does_not(self):
+        lease = self.admin("lease grant 3600").split()[1]
+        record = {"host_name": "gone", "retention": 1, "lost_at": "2026-01-01T00:00:00Z", "instances": {"local/cluster/web/gone": {}}}
+        self.admin(f"put --lease={lease} /skydns-hosts/lost/gone@1 {json.dumps(record, separators=(',', ':'))}")
+        self.assertEqual(list(self.listed()), ["gone_web"])
+        self.host([], f"--services-dir={self.scratch()}")
+        wait_for(lambda: self.listed() == {} and self.leases() == 0, "the record and its lease to go")
+
+    def test_targets_and_counts_for_prometheus(self):
+        record = {"host_name": "gone", "retention": 3600, "instances": {"local/cluster/db/gone": {"address": "127.0.0.1:80"}}}
+        self.admin(f"put /skydns-hosts/known/gone@1 {json.dumps(record, separators=(',', ':'))}")
+        self.host(unchecked("web", "admin.web", instance="a"))
+        failing = self.host([{"name": "web", "instance": "b", "port": cluster.free_port(), "check": FAST}])
+        wait_for(lambda: support.total(support.metrics(failing.port), "gatehouse_proxy_service_cluster_instances", service="web") == 1, "the count")
+        response = request(failing, "GET", "/services?state=all&job=node")
+        self.assertEqual(response.getheader("x-gatehouse-ignored"), "job")
+        self.assertEqual([each["labels"]["__meta_gatehouse_state"] for each in json.loads(response.data)], ["healthy", "healthy", "failing"])
+
+    def test_doctor_reports_the_certificate_of_a_group(self):
+        tls = certificates.make(self.scratch())
+        self.proxy([f"http://{self.member}"], "--services-group=web", f"--cacert={tls.ca}")
+        wait_for(self.hosts, "the host")
+        self.assertIn(f"the certificate of group web on {HOST} (127.0.0.1) expires in", cluster.try_ctl(self.member, "doctor", program=GATEHOUSECTL)[1])
+
+    def test_a_failing_service_is_removed_unless_it_is_drained(self):
+        proxy = self.host([], "--services-address=127.0.0.1")
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            for name, *flags in (("dead", "--remove-after=1s"), ("drained", "--remove-after=1s"), ("kept",)):
+                self.service(proxy, "add", name, f"--port={server.getsockname()[1]}", "--interval=200ms", "--fall=1", *flags)
+            self.service(proxy, "drain", "drained")
+            self.expect(dead="healthy", drained="drained", kept="healthy")
+        self.expect(drained="drained", kept="failing")
+        time.sleep(1.5)
+        self.assertEqual(len(list(proxy.directory.glob("default.proxy/services/*.yaml"))), 2)
+
+
+class Access(FleetCase):
+    def test_the_socket_acts_within_the_role_of_the_proxy(self):
+        self.enable_auth()
+        for prefix in ("/skydns/local/cluster/web/", "/skydns-status/", "/skydns-hosts/"):
+            self.admin(f"role grant-permission reader readwrite --prefix {prefix}")
+        path = self.scratch() / "s"
+        proxy = self.agent(unchecked("db", "web", instance="a"), "--user=reader:pw", f"--services-socket={path}")
+
+        def local(*words):
+            return cluster.command(GATEHOUSECTL, "service", *words, f"--proxy=unix://{path}")
+        self.settle(a_db="unregistered", a_web="healthy")
+        self.assertEqual(path.stat().st_mode & 0o777, 0o660)
+        self.assertIn("may not write /skydns/local/cluster/db/a", local("list")[2])
+        self.assertIn("may not write", local("add", "other", "--check=none")[2])
+        self.assertIn("web.cluster.local", local("hosts")[1])
+        self.assertIn("user name is empty", cluster.try_ctl(f"unix://{path}", "get", "/skydns/x", program=GATEHOUSECTL)[2])
+        self.assertEqual(request(proxy, "PUT", "/local/host/drain").status, 400)
+
+        self.assertEqual(local("drain", "--host", "--until-restart")[0], 0)
+        self.assertEqual(self.records(), {})
+        proxy.stop()
+        proxy.start()
+        self.expect(web="healthy")
+
+        self.etcd[0].stop()
+        self.assertGreaterEqual(request(proxy, "PUT", "/local/host/drain").status, 500)
+        self.assertIn("keeps trying", local("drain", "web", "--command-timeout=1s")[2])
+        self.etcd[0].start()
+        self.expect(web="drained")
+
+    def test_without_users_changes_are_remembered_in_an_outage(self):
+        proxy = self.agent(WEB)
+        self.expect(web="healthy")
+        self.etcd[0].stop()
+        self.assertEqual(self.service(proxy, "drain", "web", "--command-timeout=1s")[0], 1)
+        self.assertEqual(self.service(proxy, "add", "db", "--check=none")[0], 0)
+        self.etcd[0].start()
+        self.expect(web="drained", db="healthy")
+
+    def test_public_records_on_disk_serve_only_dns(self):
+        key, port = "/skydns/local/cluster/db/a", cluster.free_port()
+        self.admin(f'put {key} {{"host":"10.1.2.3"}}')
+        self.enable_auth()
+        proxy = self.agent([], "--user=host:pw", f"--dns-addr=127.0.0.1:{port}", "--dns-zones=cluster.local",
+                           f"--mirror-dir={self.scratch()}", "--dns-public")
+
+        def resolves():
+            return bytes([10, 1, 2, 3]) in dns_message.ask(port, dns_message.question("db.cluster.local"))
+        wait_for(resolves, "the record")
+        proxy.stop()
+        self.etcd[0].stop()
+        proxy.start()
+        wait_for(resolves, "the record from disk")
+        self.assertEqual(try_post(proxy, "/v3/kv/range", {"key": b64(key), "serializable": True})[0], 503)
+        proxy.stop()
+        proxy.flags.remove("--dns-public")
+        proxy.start()
+        wait_for(lambda: b"DNS only" in request(proxy, "GET", "/debug/mirrors").data, "the copy to be loaded")
+        self.assertFalse(resolves())
+
+    def test_a_denied_registration_keeps_one_lease(self):
+        self.enable_auth()
+        proxy = self.agent([], "--user=host:pw", "--resolver-prefix=proxies", "--resolver-ttl=60", "--advertise-client-url=127.0.0.1:1")
+        self.assert_logs(proxy, "failed to register this proxy")
+        self.admin("role grant-permission host readwrite --prefix proxies/")
+        wait_for(lambda: self.admin("get --prefix proxies/"), "the record")
+        self.assertEqual(self.leases(), 1)
+
+
+if __name__ == "__main__":
+    support.main()
