@@ -9,6 +9,8 @@ from model import Level, State, Status
 OK, INFO, UNKNOWN, WARNING, CRITICAL = Level
 M = '{job=~"$job"}'
 P = '{job=~"$proxy_job"}'
+# The targets of /cluster/hosts leave when their group scales in. The remaining proxies report those that are lost.
+APPLICATION_HOSTS = '{job=~"$proxy_job",host!="",group!=""}'
 TARGET = "on (job, instance)"
 # When samples stop without a staleness marker, as after a restart of Prometheus, queries return the last one for five minutes.
 MAX_SAMPLE_AGE_S = 90
@@ -157,7 +159,7 @@ CLUSTER = per_cluster(
 
 PROXY = Status(
     "job, instance",
-    State("Not scraped", UNKNOWN, f"{seen(P)} unless {TARGET} {recent(P)}"),
+    State("Not scraped", UNKNOWN, f"{seen(P)} unless {seen(APPLICATION_HOSTS)} unless {TARGET} {recent(P)}"),
     State("Down", CRITICAL, f"up{P} == 0"),
     State("No healthy member", CRITICAL, f"max by (job, instance, route) (gatehouse_proxy_upstream_healthy{P}) == 0"),
     State("Services not registered", CRITICAL,

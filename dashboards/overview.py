@@ -28,8 +28,8 @@ OVERVIEW = Dashboard("gatehouse-overview", "Gatehouse / Overview", MEMBER_JOBS, 
     ("Proxies and alerts", (
         tiles("Proxy health", health.PROXIES, "The most serious condition among the proxies of each job.", "gatehouse-proxy"),
         tiles("Proxies with problems", health.PROXY,
-              "A proxy that is no longer scraped is listed until it leaves the selected time range.", "gatehouse-proxy", 18,
-              "{{instance}}", "None reported"),
+              "A proxy that is no longer scraped is listed until it leaves the selected time range, unless it was "
+              "discovered through /cluster/hosts.", "gatehouse-proxy", 18, "{{instance}}", "None reported"),
         tiles("Firing alerts", health.ALERTS, "Requires the rule files. The manual's alerts.md has the remedies.", None, 24,
               "{{job}} {{alertname}}", "None reported"),
     )),

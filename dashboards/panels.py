@@ -302,7 +302,9 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", PROXY_JOBS, (
     ("Services and templates", (
         Panel("Available instances", LINES, "short",
               (("sum by (service) (gatehouse_proxy_service_healthy{@} * (1 - gatehouse_proxy_service_drained{@}))",
-                "{{service}}"),), "Healthy and not drained."),
+                "{{service}}"),
+               ("max by (service) (gatehouse_proxy_service_cluster_instances{@})", "{{service}}, all hosts")),
+              "Healthy and not drained, on the selected proxies. A service with failing or lost instances is also counted on all hosts."),
         Panel("Lost instances", LINES, "short",
               (("max by (lost_host) (gatehouse_proxy_host_lost_instances{@})", "host {{lost_host}}"),
                ("max by (service) (gatehouse_proxy_service_lost_instances{@})", "service {{service}}")),

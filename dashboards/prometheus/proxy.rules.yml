@@ -125,7 +125,7 @@ groups:
           description: "{{ $value }} instances on {{ $labels.lost_host }} are lost."
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#services-and-templates'
           action: "Restart the host or its proxy. If it is gone for good, run `gatehousectl service forget HOST`."
-      # A service whose instances are all drained is out of rotation on purpose.
+      # A service whose instances are all drained is out of rotation on purpose. The last line covers hosts that are not scraped.
       - alert: GatehouseServiceDown
         expr: >-
           sum by (job, service) (

@@ -27,6 +27,7 @@ INFORMATIONAL = {
     "backup_snapshot_consecutive_failures",  # for doctor; the alert uses the counter of failures
     "proxy_cluster_alarm",  # repeats etcd_debugging_server_alarms
     "proxy_service_lost_instances",  # repeats proxy_host_lost_instances
+    "proxy_service_cluster_instances",  # only suppresses GatehouseServiceDown
 }
 
 

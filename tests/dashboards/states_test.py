@@ -61,6 +61,9 @@ CASES: tuple[tuple[str, float | str | None, str, str, str], ...] = (
     ("gatehouse_autopilot_blocked", 1, "Autopilot", "Blocked", "Degraded"),
     ("gatehouse_autopilot_replacements_stopped", 1, "Autopilot", "Replacements stopped", "Degraded"),
     ("gatehouse_autopilot_enabled", 0, "Autopilot", "Off", "Healthy"),
+    ('up instance="gone",host="h",group="g"', "1 1 0 stale", "Proxy health", "Healthy", "Healthy"),
+    ('up instance="gone",group="g"', "1 1 0 stale", PROXY, "Not scraped", "Incomplete data"),
+    ('up instance="down",host="h",group="g"', 0, PROXY, "Down", "Failing"),
     ("up", "1 1 1 stale", PROXY, "Not scraped", "Incomplete data"),
     ('gatehouse_proxy_upstream_healthy endpoint="a"', None, PROXY, "Incomplete data", "Incomplete data"),
     ('gatehouse_proxy_upstream_healthy endpoint="b"', 0, PROXY, "Member excluded", "Degraded"),
@@ -82,7 +85,8 @@ CASES: tuple[tuple[str, float | str | None, str, str, str], ...] = (
 
 def series(job: str, key: str, value: float | str) -> grafana.Json:
     metric, _, labels = key.partition(" ")
-    return {"series": f'{metric}{{job="{job}",instance="i",{labels}}}',
+    instance = "" if labels.startswith("instance=") else 'instance="i",'
+    return {"series": f'{metric}{{job="{job}",{instance}{labels}}}',
             "values": value if isinstance(value, str) else f"{value}+0x3"}
 
 
@@ -100,7 +104,7 @@ class States(unittest.TestCase):
             job = f"{index} {text}"
             inputs += [series(job, key, value) for key, value in {**HEALTHY, changed: to}.items() if value is not None]
             expected += [expectation(job, title, text),
-                         expectation(job, "Proxy health" if title == PROXY else "Cluster health", overall)]
+                         expectation(job, "Proxy health" if title in (PROXY, "Proxy health") else "Cluster health", overall)]
         file = support.WORK / "states.yml"
         file.write_text(json.dumps({"tests": [{"interval": "1m", "input_series": inputs, "promql_expr_test": expected}]}))
         done = subprocess.run([support.prometheus_bin() / "promtool", "test", "rules", file], capture_output=True, text=True,
