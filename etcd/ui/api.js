@@ -3,7 +3,7 @@
 import {parseMetrics} from "./metrics.js";
 
 const TIMEOUT_MS = 3000;
-export const session = {user: "", token: "", leaderless: false};  // kept only in memory
+export const session = {user: "", token: "", leaderless: false, authEnabled: false};  // kept only in memory
 // What a reverse proxy puts before /ui. Two leading slashes would name another host.
 export const basePath = location.pathname.replace(/\/+/g, "/").replace(/\/ui(\/[a-z]*)?$/, "").replace(/\/$/, "");
 
@@ -11,10 +11,12 @@ export class ApiError extends Error {
   constructor(status, code, message) { super(message); this.status = status; this.code = code; }
 }
 
-// The token is missing, expired or outdated, as opposed to a user who lacks a permission.
+// The token is missing, expired or outdated, as opposed to a user who lacks a permission. A proxy also denies some
+// requests while authentication is disabled.
 export function needsSignIn(error) {
-  return error instanceof ApiError &&
-    (error.code === 16 || (error.code === 7 && !session.token) || /user name is empty|revision (of auth store|in header) is old/.test(error.message));
+  if (!(error instanceof ApiError)) return false;
+  if (error.code === 7) return !session.token && (session.authEnabled || error.message.includes("etcdserver: permission denied"));
+  return error.code === 16 || /user name is empty|revision (of auth store|in header) is old/.test(error.message);
 }
 
 // The request was not refused, so a write may have been applied.

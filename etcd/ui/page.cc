@@ -3,6 +3,7 @@
 #include <string>
 
 #include "common/base/check.h"
+#include "common/base/version.h"
 #include "common/codec/base64.h"
 #include "common/codec/sha256.h"
 #include "page_source.h"
@@ -33,14 +34,18 @@ std::string policy() {
          "require-trusted-types-for 'script'; trusted-types 'none'";
 }
 
+void fill_placeholder(std::string& text, std::string_view placeholder, std::string_view value) {
+  const size_t place = text.find(placeholder);
+  CHECK(place != std::string::npos);
+  text.replace(place, placeholder.size(), value);
+}
+
 web::Answer make_page(std::string_view role) {
-  constexpr std::string_view kPlace = "@ROLE@";
   web::Answer answer;
   answer.content_type = "text/html; charset=utf-8";
   answer.body = kPageSource;
-  const size_t place = answer.body.find(kPlace);
-  CHECK(place != std::string::npos);
-  answer.body.replace(place, kPlace.size(), role);
+  fill_placeholder(answer.body, "@ROLE@", role);
+  fill_placeholder(answer.body, "@RELEASE@", kVersion);
   answer.headers.add("content-security-policy", policy());
   answer.headers.add("x-frame-options", "DENY");  // in case a reverse proxy replaces the policy
   answer.headers.add("x-content-type-options", "nosniff");

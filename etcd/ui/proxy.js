@@ -6,7 +6,7 @@ import {$, formatBytes, formatCount, formatPercent, formatRate, formatTime, late
 import {observe} from "./health.js";
 import {MetricHistory, labelsOf} from "./metrics.js";
 import {refreshing} from "./session.js";
-import {METRICS_MS, callRates} from "./traffic.js";
+import {METRICS_MS, callRates, showRelease} from "./traffic.js";
 import {isProxy, poll} from "./views.js";
 
 const proxy = new MetricHistory();
@@ -133,6 +133,7 @@ async function showRejected() {
 async function askProxyGauges() {
   const gauges = new MetricHistory();
   gauges.add(performance.now(), await metricsOf("/proxy/metrics"));
+  showRelease(gauges);
   return gauges;
 }
 

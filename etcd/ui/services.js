@@ -3,29 +3,30 @@
 import {get, isUnavailable} from "./api.js";
 import {$, escapedText, formatCount, numberCell, setRows, show, stateCell, wrappedCell} from "./format.js";
 import {observe} from "./health.js";
+import {collectHosts, withoutPort} from "./hosts.js";
 import {refreshing} from "./session.js";
 import {onEnter, parameter, poll, viewUrl} from "./views.js";
 
 const SERVICES_MS = 3000, SERVICES_TIMEOUT_MS = 15000;
 const ROWS_AT_ONCE = 100, NAMES_SHOWN = 4;
 const STATE_CLASSES = {healthy: "good", failing: "bad", drained: "warn", lost: "bad"};  // in the order of the columns
-const rowLimits = {groups: ROWS_AT_ONCE, instances: ROWS_AT_ONCE};
+const rowLimits = {groups: ROWS_AT_ONCE, hosts: ROWS_AT_ONCE, instances: ROWS_AT_ONCE};
 let instances = null;  // null while unknown
+let hosts = [];
 let unlisted = [];     // the states that the user may not read
 
 const visibleName = (name) => escapedText(new TextEncoder().encode(name)) || "(none)";
 const openedBy = () => ["service", "host"].find((kind) => parameter(kind) !== null);
 const groupedBy = () => openedBy() ?? (parameter("by") === "host" ? "host" : "service");
-const groupLink = (kind, name) => ({...wrappedCell(visibleName(name)), href: viewUrl("services", {[kind]: name})});
+const serviceLink = (service) => ({...wrappedCell(visibleName(service)), href: viewUrl("services", {service})});
+const hostLink = ({name, address}) => ({...wrappedCell(visibleName(name)), href: viewUrl("services", {host: name, address})});
 
 function prepareInstance(each) {
   const {service, instance, address, state, tags} = each;
-  // An IPv6 address has brackets only if it has a port.
-  const ip = /^\[(.*)\]:\d+$/.exec(address)?.[1] ?? /^([^:]*):\d+$/.exec(address)?.[1] ?? address;
   const dnsName = service ? `${instance}.${service}` : instance;
-  const host = each.host_name ?? ip, labels = [...tags, ...Object.entries(each.meta ?? {}).map((pair) => pair.join("="))];
-  return {...each, ip, host, labels, dnsName, countsAs: Object.hasOwn(STATE_CLASSES, state) ? state : "failing",
-          searchText: [dnsName, host, address, state, labels].join(" ").toLowerCase()};
+  const labels = [...tags, ...Object.entries(each.meta ?? {}).map((pair) => pair.join("="))];
+  return {...each, ip: withoutPort(address), labels, dnsName, countsAs: Object.hasOwn(STATE_CLASSES, state) ? state : "failing",
+          searchText: [dnsName, each.host_name, address, state, labels].join(" ").toLowerCase()};
 }
 
 async function askServices() {
@@ -33,11 +34,13 @@ async function askServices() {
     const answer = await get("/cluster/services?state=all", SERVICES_TIMEOUT_MS);
     const rank = ({countsAs}) => ["lost", "failing", "drained", "healthy"].indexOf(countsAs);
     instances = answer.instances.map(prepareInstance).sort((a, b) => rank(a) - rank(b));
+    hosts = collectHosts(answer.hosts ?? [], instances);
+    for (const each of instances) each.searchText += ["", each.host.group, each.host.release].join(" ").toLowerCase();
     unlisted = answer.unlisted ?? [];
     show("services-warning", answer.warning ?? "");
     return instances.length ? "" : "To register a service, run on its host: gatehousectl service add NAME --port PORT";
   } catch (error) {
-    if (!isUnavailable(error)) instances = null;
+    if (!isUnavailable(error)) [instances, hosts] = [null, []];
     throw error;
   } finally {
     showServices();
@@ -62,7 +65,7 @@ function groupState({healthy, failing, lost}) {
 }
 
 function someNames(names) {
-  const distinct = [...new Set(names)].sort(), others = distinct.length - NAMES_SHOWN;
+  const distinct = [...new Set(names)], others = distinct.length - NAMES_SHOWN;
   return wrappedCell(distinct.slice(0, NAMES_SHOWN).map(visibleName).join(", ") + (others > 0 ? ` and ${formatCount(others)} more` : "") || "–", "soft");
 }
 
@@ -73,28 +76,49 @@ function showLimitedRows(id, items, rowOf) {
 }
 
 // The filter selects rows. Their counts still cover all instances, so that a filter cannot make a service look healthy.
-function showGroups(kind, all, found) {
-  const lists = new Map(found.map((each) => [each[kind], []]));
-  for (const each of all) lists.get(each[kind])?.push(each);
+function showGroups(all, found) {
+  const lists = new Map(found.map((each) => [each.service, []]));
+  for (const each of all) lists.get(each.service)?.push(each);
   const groups = [...lists].map(([name, list]) => ({name, list, counts: summarize(list)}));
   const collator = new Intl.Collator("en", {numeric: true});
   groups.sort((a, b) => groupState(a.counts).rank - groupState(b.counts).rank || collator.compare(a.name, b.name));
-  show("group-head", kind === "host" ? "Host" : "Service");
-  show("group-detail-head", kind === "host" ? "Instance names" : "Tags");
-  showLimitedRows("groups", groups, ({name, list, counts}) => ({key: `${kind} ${name}`, cells: [
-    groupLink(kind, name), groupState(counts),
+  showLimitedRows("groups", groups, ({name, list, counts}) => ({key: name, cells: [
+    serviceLink(name), groupState(counts),
     ...Object.keys(STATE_CLASSES).map((state) => numberCell(...countOf(counts, state))),
-    someNames(list.flatMap((each) => (kind === "host" ? each.instance : each.tags ?? [])))]}));
+    someNames(list.flatMap((each) => each.tags).sort())]}));
+}
+
+function hostRow(host) {
+  const {key, address, group, release, state, services, recorded} = host;
+  const optional = (text, className) => wrappedCell(text ? visibleName(text) : "–", className);
+  const healthy = services.filter((each) => each.state === "healthy").length;
+  const partial = !recorded && unlisted.length > 0;  // it may have instances that the user cannot see
+  return {key, cells: [
+    hostLink(host), partial && state === "healthy" ? stateCell("available") : stateCell(state, STATE_CLASSES[state]),
+    optional(address, "mono"), optional(group), optional(release),
+    numberCell(services.length ? formatCount(healthy) + (partial ? "" : ` of ${formatCount(services.length)}`) : "–"),
+    someNames(services.map((each) => (each.state === "healthy" ? each.service : `${each.service} (${each.state})`)))]};
+}
+
+// ?address= selects one of the clones that share a name.
+function isOpenedHost({name, address, services}, wantedName, wantedAddress) {
+  if (wantedAddress !== null) return name === wantedName && address === wantedAddress;
+  return name === wantedName || address === wantedName || services.some((each) => withoutPort(each.address) === wantedName);
 }
 
 // A URL may name a host by its address, and a service without its domain: "web" is web.cluster.local, not web.eu.cluster.local.
-function openedInstances(kind, name) {
+function openedItems(kind, name) {
   const all = instances ?? [];
-  if (kind !== "service") return all.filter(({host, ip}) => !kind || host === name || ip === name);
+  if (!kind) return {all, allHosts: hosts};
+  if (kind === "host") {
+    const address = parameter("address"), named = new Set(hosts.filter((host) => isOpenedHost(host, name, address)));
+    return {all: all.filter(({host}) => named.has(host)), allHosts: [...named]};
+  }
   const start = `${name.toLowerCase().replace(/\.$/, "")}.`, depth = ({service}) => service.split(".").length;
   const found = all.filter(({service}) => `${service.toLowerCase()}.`.startsWith(start));
   const least = found.reduce((lowest, each) => Math.min(lowest, depth(each)), Infinity);
-  return found.filter((each) => depth(each) === least);
+  const nearest = found.filter((each) => depth(each) === least);
+  return {all: nearest, allHosts: [...new Set(nearest.map(({host}) => host))]};
 }
 
 const checksCell = ({checks = []}) => ({text: checks.map(({name, state}) => `${visibleName(name)}: ${state ?? "unknown"}`).join("\n") || "–", className: "lines"});
@@ -104,24 +128,30 @@ const reasonOf = ({state, reason, checks = []}) => [reason, ...(state === "faili
 
 function showServices() {
   const opened = openedBy(), name = parameter(opened);
-  const all = openedInstances(opened, name), counts = summarize(all);
+  const {all, allHosts} = openedItems(opened, name), counts = summarize(all);
   const words = $("filter").value.toLowerCase().match(/\S+/g) ?? [];
-  const found = all.filter(({searchText}) => words.every((word) => searchText.includes(word)));
+  const hasWords = ({searchText}) => words.every((word) => searchText.includes(word));
+  const found = all.filter(hasWords), withMatches = new Set(found.map(({host}) => host));
+  const byHost = groupedBy() === "host", foundHosts = byHost ? allHosts.filter((host) => withMatches.has(host) || hasWords(host)) : [];
   show("services-title", opened ? `${opened === "host" ? "Host" : "Service"} ${visibleName(name)}` : "Services in the cluster");
+  show("service-count", instances ? formatCount(new Set(all.map(({service}) => service)).size) : "–");
+  show("host-count", instances ? formatCount(allHosts.length) : "–");
   for (const kind of ["service", "host"]) {
-    show(`${kind}-count`, instances ? formatCount(new Set(all.map((each) => each[kind])).size) : "–");
     $(`by-${kind}`).setAttribute("aria-current", !opened && kind === groupedBy());
     $(`by-${kind}`).href = viewUrl("services", {by: kind, ...(words.length && {filter: $("filter").value})});
   }
   for (const state of Object.keys(STATE_CLASSES)) show(`${state}-count`, ...(instances ? countOf(counts, state) : ["–", ""]));
-  show("filter-note", words.length && instances ? `${formatCount(found.length)} of ${formatCount(all.length)} instances match` : "");
-  $("group-table").hidden = !instances || Boolean(opened);
+  const [matching, total, noun] = byHost && !opened ? [foundHosts, allHosts, "hosts"] : [found, all, "instances"];
+  show("filter-note", words.length && instances ? `${formatCount(matching.length)} of ${formatCount(total.length)} ${noun} match` : "");
+  $("group-table").hidden = !instances || Boolean(opened) || byHost;
+  $("host-table").hidden = !instances || !byHost;
   $("instance-table").hidden = !instances || !(opened || (words.length && found.length));
-  showGroups(groupedBy(), all, opened ? [] : found);
+  showGroups(all, $("group-table").hidden ? [] : found);
+  showLimitedRows("hosts", foundHosts, hostRow);
   showLimitedRows("instances", $("instance-table").hidden ? [] : found, (each) => ({key: `${each.dnsName} ${each.address}`, cells: [
     visibleName(each.instance), stateCell(each.state, STATE_CLASSES[each.countsAs]),
-    {...groupLink("service", each.service), text: visibleName(each.dnsName)},
-    {...groupLink("host", each.host), className: ""}, {text: visibleName(each.address), className: "mono"},
+    {...serviceLink(each.service), text: visibleName(each.dnsName)},
+    {...hostLink(each.host), className: ""}, {text: visibleName(each.address), className: "mono"},
     {text: each.labels.map(visibleName).join("\n") || "–", className: "lines"}, checksCell(each), wrappedCell(reasonOf(each) || "–", "mono")]}));
 }
 
@@ -129,7 +159,7 @@ export function startServices() {
   onEnter("services", () => {
     const fromTable = document.activeElement.closest("#services table");
     $("filter").value = parameter("filter") ?? "";
-    rowLimits.groups = rowLimits.instances = ROWS_AT_ONCE;
+    rowLimits.groups = rowLimits.hosts = rowLimits.instances = ROWS_AT_ONCE;
     showServices();
     if (fromTable) $("services-title").focus();
   });

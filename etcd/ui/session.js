@@ -4,6 +4,10 @@ import {call, describeError, needsSignIn, session} from "./api.js";
 import {$, formatAge, show} from "./format.js";
 import {showView} from "./views.js";
 
+// A refusal outweighs the answer to an earlier request, or that of a member that lags.
+const REFUSAL_COUNTS_MS = 5000;
+let refusedAt = -Infinity, probing = false;
+
 function showSignIn(visible) {
   $("sign-in").hidden = !visible;
   $("who").setAttribute("aria-expanded", visible);
@@ -15,7 +19,35 @@ function setUser(user, token) {
   if (token) $("sign-out").hidden = false;  // also after an expiry, because it clears the page
 }
 
+function setAuthEnabled(enabled) {
+  session.authEnabled = enabled;
+  $("who").hidden = !enabled;
+  if (!enabled) showSignIn(false);
+}
+
+// etcd has no gauge for this. AuthStatus needs a quorum and a Raft entry, and etcd 3.4 lacks it, so try a serializable read.
+// The revision -1 is the newest, like 0, but does not make a proxy start a mirror. Returns null if the read proves nothing.
+async function probeAuth() {
+  try {
+    await call("/v3/kv/range", {key: "AA==", serializable: true, count_only: true, revision: -1});
+    return false;
+  } catch (error) {
+    return needsSignIn(error) ? true : null;
+  }
+}
+
+// Shows or hides the offer to sign in. `metrics` is a member's MetricHistory, or undefined if that could not be read.
+export async function detectAuth(metrics) {
+  if (session.token || probing) return;
+  probing = true;
+  const enabled = metrics?.latest.has("gatehouse_auth_enabled") ? metrics.value("gatehouse_auth_enabled") > 0 : await probeAuth();
+  probing = false;
+  if (enabled !== null && !session.token && performance.now() - refusedAt > REFUSAL_COUNTS_MS) setAuthEnabled(enabled);
+}
+
 export function askToSignIn() {
+  refusedAt = performance.now();
+  setAuthEnabled(true);
   if (session.token) show("auth-status", "Your session has expired.", "note");
   setUser("", "");
   showSignIn(true);

@@ -5,8 +5,8 @@ import {nameOf} from "./cluster.js";
 import {$, formatCount, formatDuration, formatRate, latencyCells, setRows, setText, show} from "./format.js";
 import {BACKUP_BAR_S, observe} from "./health.js";
 import {MetricHistory, labelOf, labelsOf} from "./metrics.js";
-import {refreshing} from "./session.js";
-import {poll} from "./views.js";
+import {detectAuth, refreshing} from "./session.js";
+import {isProxy, poll} from "./views.js";
 
 export const METRICS_MS = 2000;
 const DISK_BAR_S = 0.010;
@@ -29,8 +29,21 @@ function drawLine(id, values, value) {
   line.setAttribute("points", points);
 }
 
+// The page comes with its server's release, but may stay open across an upgrade.
+export function showRelease(metrics) {
+  const release = labelOf(metrics.latest, "gatehouse_build_info", "version");
+  if (release) show("release", release);
+}
+
 async function askMetrics() {
-  cluster.add(performance.now(), await metricsOf("/metrics"));
+  let families;
+  try {
+    families = await metricsOf("/metrics");
+    cluster.add(performance.now(), families);
+  } finally {
+    detectAuth(families && cluster);
+  }
+  if (!isProxy) showRelease(cluster);
   const id = labelOf(cluster.latest, "etcd_server_id", "server_id");
   for (const each of document.querySelectorAll(".source")) setText(each, id ? `on member ${nameOf(BigInt("0x" + id).toString())}` : "");
   const {all, failed} = callRates(cluster);

@@ -79,6 +79,12 @@ class Page:
         self.page.press("#password", "Enter")
         self.wait_for_text("#who", f"Signed in as {user}")
 
+    def overflowing_on_a_phone(self) -> list[str]:
+        """Narrows the window, and returns the tags of the elements that then scroll sideways."""
+        self.page.set_viewport_size({"width": 390, "height": 844})
+        return self.page.evaluate("[...document.querySelectorAll('html, nav, section, .scroll')]"
+                                  ".filter(node => node.scrollWidth > node.clientWidth).map(node => node.tagName)")
+
     def focused(self):
         """The id of what has the focus, else its text."""
         return self.page.evaluate("document.activeElement.id || document.activeElement.textContent")

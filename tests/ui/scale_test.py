@@ -57,9 +57,9 @@ class Scale(UiCase):
                          ["host200", "failing", f"host200.{odd}", "10.0.0.200", "10.0.0.200:80", "–", "–", f"HTTP 503\r\n{HOSTILE}"])
         self.keep_screenshot(page, "one-service")
         page.page.click("#by-host")
-        self.assertEqual(page.texts("#groups td")[:5], ["10.0.0.0", "degraded", "39", "1", "0"])
+        self.assertEqual(page.texts("#hosts td")[:6], ["10.0.0.0", "failing", "10.0.0.0", "–", "–", "39 of 40"])
         self.keep_screenshot(page, "hosts")
-        page.page.click("#groups a")
+        page.page.click("#hosts a")
         self.assertEqual((len(page.texts("#instances tr")), page.errors), (40, []))
 
         enable_auth(port, {"/skydns/": "READ"})
@@ -67,6 +67,28 @@ class Scale(UiCase):
         page.go("services")
         page.wait_for_text("#failing-count", "unknown")
         self.assertEqual(set(page.texts("#groups .pill")), {"available"})
+
+    def test_five_thousand_clones(self) -> None:
+        def records() -> Iterator[tuple[str, str]]:
+            for n in range(5000):
+                address, path = f"10.0.{n // 250}.{n % 250}", f"local/cluster/web/debian-{n}"
+                yield f"/skydns-hosts/known/web:debian@{n}", json.dumps(
+                    {"host_name": "debian", "retention": 60, "group": "web", "address": address, "instances": {path: {"address": f"{address}:80"}}})
+                if n != 4999:
+                    yield f"/skydns-hosts/alive/web:debian@{n}", ""
+                    yield f"/skydns/{path}", json.dumps({"host": address, "port": 80})
+
+        port = self.filled_member(records())
+        began = time.monotonic()
+        page = self.open(port, "/ui/services?by=host")
+        page.wait_for_text("#lost-count", "1")
+        print(f"5,000 hosts were shown in {time.monotonic() - began:.1f} s")
+        self.assertEqual(page.text("#host-count").split(), ["5", "000"])
+        page.page.click("#more-hosts")
+        self.assertEqual(page.texts("#hosts .mono"), ["10.0.19.249", *(f"10.0.0.{n}" for n in range(199))])
+        page.page.fill("#filter", "10.0.17.123")
+        page.page.click("#hosts a")
+        self.assertEqual((page.texts("#instances td:first-child"), page.errors), (["debian-4373"], []))
 
     def test_a_million_keys(self) -> None:
         keys = itertools.chain((f"/flat/{n:06}" for n in range(400_000)), (f"/tree/{n // 4000:03}/{n}" for n in range(600_000)))

@@ -66,7 +66,7 @@ class Ui(UiCase):
                           " && [...row.cells].every(cell => cell.textContent !== '–'))")
                 heads = page.page.locator("#members").locator("xpath=..").locator("th").all_text_contents()
                 self.assertEqual(heads, ["Member", "ID", "Role", "Term", "Raft index", "Applied index", "Database size",
-                                         "Size in use", "Version", "Last response", "Client URL"])
+                                         "Size in use", "etcd version", "Last response", "Client URL"])
                 roles = page.page.locator("#members td:nth-child(3)").all_text_contents()
                 self.assertEqual(sorted(roles), ["follower", "follower", "leader"])
                 self.assertCountEqual(page.page.locator("#members a").all_text_contents(), [each.client_url for each in self.etcd.members])
@@ -373,14 +373,12 @@ class Ui(UiCase):
         put(self.proxy.port, "long/" + "k" * 200, "v" * 2000)
         page = self.open(self.proxy.port, "/ui/keys?prefix=long/&key=long/" + "k" * 200)
         page.page.set_viewport_size({"width": 390, "height": 844})
-        page.page.click("#who")
         for view, filled in ((None, "#versions li"), ("cluster", "#latencies tr"), ("proxy", "#upstreams tr"), ("services", "#filter"),
                              ("usage", "#top tr")):
             if view:
                 page.go(view)
             page.page.locator(filled).first.wait_for()
-            self.assertEqual(page.page.evaluate("[...document.querySelectorAll('html, nav, section, .scroll')]"
-                                                ".filter(node => node.scrollWidth > node.clientWidth).map(node => node.tagName)"), [], view)
+            self.assertEqual(page.overflowing_on_a_phone(), [], view)
 
     def test_without_a_gateway_it_says_so(self):
         with cluster.EtcdCluster(1, WORK / "plain", kind=PROGRAMS["member"], flags=["--enable-grpc-gateway=false"]) as plain:
