@@ -7,7 +7,9 @@
 
 #include "common/base/version.h"
 #include "common/codec/json_writer.h"
+#include "etcd/gateway/openapi_operation.h"
 #include "etcd/gateway/openapi_schemas.h"
+#include "etcd/gateway/openapi_services.h"
 #include "etcd/rpcs.h"
 #include "etcd/transcode/route_table.h"
 #include "proto/rpc.pb.h"
@@ -15,41 +17,10 @@
 namespace gatehouse::gateway {
 namespace {
 
-using Content = std::map<std::string, std::string>;  // media type to schema
-
-struct ApiParameter {
-  std::string_view name;
-  std::string_view type;
-  std::string_view description;
-  std::string_view location = "query";
-  bool required = false;
-};
-
-struct ApiResponse {
-  std::string_view status;
-  std::string_view description;
-  Content content;
-  std::vector<std::string_view> headers;
-};
-
-struct ApiOperation {
-  std::string id;
-  std::string tag;
-  std::string description;
-  std::vector<ApiParameter> parameters;
-  Content body;
-  std::vector<ApiResponse> responses;
-  bool deprecated = false;
-};
-
-using ApiPaths = std::map<std::string, std::map<std::string, ApiOperation>>;  // by path and method
-
 constexpr ApiParameter kKeyParameter{"key", "string", "The key, not base64-encoded.", "query",
                                      true};
 constexpr ApiParameter kPrefixParameter{"prefix", "boolean",
                                         "Select all keys that start with the key."};
-
-Content json_content(std::string schema) { return {{"application/json", std::move(schema)}}; }
 
 std::string describe_permission(etcd::Permission permission) {
   switch (permission) {
@@ -110,7 +81,7 @@ void add_key_operations(ApiPaths& paths, OpenApiSchemas& schemas) {
       .id = "GetKey",
       .tag = "Key",
       .description = "Returns the raw value of a key. The ETag is its mod_revision in quotes.",
-      .parameters = {{"revision", "integer", "Read the key as it was at this revision."},
+      .parameters = {{"revision", "int64", "Read the key as it was at this revision."},
                      {"serializable", "boolean", "Allow a stale value, which needs no quorum."}},
       .responses = {{"200", "The value.", value, headers},
                     {"304", "The key matches If-None-Match."},
@@ -120,7 +91,7 @@ void add_key_operations(ApiPaths& paths, OpenApiSchemas& schemas) {
       .tag = "Key",
       .description = "Stores the body as the value of a key.",
       .parameters = {{"ttl", "integer", "Delete the key after this many seconds."},
-                     {"lease", "integer", "Attach the key to this lease. Excludes ttl."}},
+                     {"lease", "int64", "Attach the key to this lease. Excludes ttl."}},
       .body = value,
       .responses = {{"204", "The value is stored.", {}, headers},
                     {"413", "The value is too large.", error}}};
@@ -150,7 +121,7 @@ void add_watch_operation(ApiPaths& paths, OpenApiSchemas& schemas) {
       .parameters = {kKeyParameter,
                      kPrefixParameter,
                      {"range_end", "string", "The exclusive end of the range. Excludes prefix."},
-                     {"start_revision", "integer", "The first revision to report."},
+                     {"start_revision", "int64", "The first revision to report."},
                      {"prev_kv", "boolean", "Include the previous value in each event."},
                      {"progress_notify", "boolean", "Report the revision periodically."},
                      {"timeout", "string", "How long to wait, such as 30s."}},
@@ -188,12 +159,6 @@ void add_report_operations(ApiPaths& paths, OpenApiSchemas& schemas) {
                       {"default", "An error.", json_content(schemas.error())}}};
   };
   constexpr ApiParameter kLimit{"limit", "integer", "The maximum number of rows."};
-  add("/cluster/services", "ListServices", "Lists the service instances of the cluster.",
-      {{"service", "string", "Only instances of this service."},
-       {"tag", "string", "Only instances with this tag."},
-       {"state", "string",
-        "One of healthy, failing, drained, lost, unregistered and all. Default: the first "
-        "three."}});
   add("/usage/top", "Top", "Lists the busiest clients, users and prefixes. Requires the root role.",
       {kLimit,
        {"window", "integer", "The period to report, in seconds."},
@@ -230,6 +195,11 @@ void write_response(codec::JsonWriter& json, const ApiResponse& response) {
   json.end_object();
 }
 
+std::string parameter_schema(std::string_view type) {
+  if (type == "int64") return OpenApiSchemas::quoted_int64();
+  return OpenApiSchemas::scalar(type, type == "integer" ? "int64" : "");
+}
+
 void write_operation(codec::JsonWriter& json, const ApiOperation& operation) {
   json.begin_object().field("operationId", operation.id).field("summary", operation.id);
   json.field("description", operation.description);
@@ -239,8 +209,7 @@ void write_operation(codec::JsonWriter& json, const ApiOperation& operation) {
   for (const ApiParameter& parameter : operation.parameters) {
     json.begin_object().field("name", parameter.name).field("in", parameter.location);
     json.field("description", parameter.description).field("required", parameter.required);
-    const char* format = parameter.type == "integer" ? "int64" : "";
-    json.key("schema").raw(OpenApiSchemas::scalar(parameter.type, format)).end_object();
+    json.key("schema").raw(parameter_schema(parameter.type)).end_object();
   }
   json.end_array();
   if (!operation.body.empty()) {
@@ -262,6 +231,7 @@ std::string openapi_document() {
   add_watch_operation(paths, schemas);
   add_monitoring_operations(paths);
   add_report_operations(paths, schemas);
+  add_service_operations(paths, schemas);
 
   codec::JsonWriter json;
   json.begin_object().field("openapi", "3.0.3");

@@ -1,6 +1,6 @@
 // The OpenAPI 3.0 description of the REST API. The RPCs are generated from the route table and the
-// protobuf descriptors; the other operations are declared in openapi.cc. Members and proxies serve
-// the same document.
+// protobuf descriptors; the other operations are declared in openapi.cc and openapi_services.cc.
+// Members and proxies serve the same document.
 //
 // Thread: any.
 #pragma once

@@ -26,10 +26,27 @@ std::string quoted_integer(std::string_view format, std::string_view pattern) {
 
 }  // namespace
 
-std::string OpenApiSchemas::scalar(std::string_view type, std::string_view format) {
+std::string OpenApiSchemas::scalar(std::string_view type, std::string_view format,
+                                   std::string_view description) {
   codec::JsonWriter json;
   json.begin_object().field("type", type);
   if (!format.empty()) json.field("format", format);
+  if (!description.empty()) json.field("description", description);
+  return json.end_object().take();
+}
+
+std::string OpenApiSchemas::quoted_int64() {
+  return quoted_integer("int64", "^(0|-?[1-9][0-9]{0,18})$");
+}
+
+std::string OpenApiSchemas::array(std::string_view items) {
+  codec::JsonWriter json;
+  return json.begin_object().field("type", "array").key("items").raw(items).end_object().take();
+}
+
+std::string OpenApiSchemas::map(std::string_view values) {
+  codec::JsonWriter json;
+  json.begin_object().field("type", "object").key("additionalProperties").raw(values);
   return json.end_object().take();
 }
 
@@ -41,11 +58,7 @@ std::string OpenApiSchemas::message(const google::protobuf::Descriptor& type) {
   Properties properties;
   for (int i = 0; i < type.field_count(); ++i) {
     std::string schema = field(*type.field(i));
-    if (type.field(i)->is_repeated()) {
-      codec::JsonWriter json;
-      schema =
-          json.begin_object().field("type", "array").key("items").raw(schema).end_object().take();
-    }
+    if (type.field(i)->is_repeated()) schema = array(schema);
     properties[std::string(type.field(i)->name())] = schema;
   }
   return object(name, properties);
@@ -67,7 +80,7 @@ std::string OpenApiSchemas::field(const google::protobuf::FieldDescriptor& descr
     case Field::CPPTYPE_UINT32:
       return scalar("integer", "int64");
     case Field::CPPTYPE_INT64:
-      return quoted_integer("int64", "^(0|-?[1-9][0-9]{0,18})$");
+      return quoted_int64();
     case Field::CPPTYPE_UINT64:
       return quoted_integer("uint64", "^(0|[1-9][0-9]{0,19})$");
     case Field::CPPTYPE_FLOAT:
@@ -81,7 +94,11 @@ std::string OpenApiSchemas::enumeration(const google::protobuf::EnumDescriptor& 
   codec::JsonWriter json;
   json.begin_object().field("type", "string").key("enum").begin_array();
   for (int i = 0; i < type.value_count(); ++i) json.value(type.value(i)->name());
-  components_[component_name(type)] = json.end_array().end_object().take();
+  json.end_array().end_object();
+  // In Go, the values of all named enumerations share one scope. Those for sorting would collide
+  // with the values of comparisons and alarms.
+  if (component_name(type).starts_with("RangeRequestSort")) return json.take();
+  components_[component_name(type)] = json.take();
   return reference_to(component_name(type));
 }
 
@@ -111,11 +128,19 @@ std::string OpenApiSchemas::stream_error() {
   return json.end_array().end_object().take();
 }
 
-std::string OpenApiSchemas::object(const std::string& name, const Properties& properties) {
+std::string OpenApiSchemas::object(const std::string& name, const Properties& properties,
+                                   const std::vector<std::string_view>& required) {
   codec::JsonWriter json;
   json.begin_object().field("type", "object").key("properties").begin_object();
   for (const auto& [property, schema] : properties) json.key(property).raw(schema);
   json.end_object();
+  if (!required.empty()) {
+    json.key("required").begin_array();
+    for (const std::string_view property : required) json.value(property);
+    json.end_array();
+  }
+  // oapi-codegen declares a type NAMEResponse of its own for each operation NAME.
+  if (name.ends_with("Response")) json.field("x-go-name", name + "Body");
   // As a constraint, a oneof would become a union type in generated clients.
   const auto type = messages_.find(name);
   std::string description;

@@ -5,6 +5,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "common/codec/json_writer.h"
 
@@ -13,8 +14,18 @@ namespace gatehouse::gateway {
 // Functions that return a string return a schema in JSON, usually a reference to a component.
 class OpenApiSchemas {
  public:
-  static std::string scalar(std::string_view type, std::string_view format = {});
+  using Properties = std::map<std::string, std::string>;  // name to schema
 
+  static std::string scalar(std::string_view type, std::string_view format = {},
+                            std::string_view description = {});
+  static std::string quoted_int64();
+  static std::string array(std::string_view items);
+  // An object with arbitrary keys.
+  static std::string map(std::string_view values);
+
+  // Adds a component with this name.
+  std::string object(const std::string& name, const Properties& properties,
+                     const std::vector<std::string_view>& required = {});
   // Adds the message and all types that it uses.
   std::string message(const google::protobuf::Descriptor& type);
   // One line of a stream of such messages.
@@ -28,12 +39,9 @@ class OpenApiSchemas {
   void write(codec::JsonWriter& json) const;
 
  private:
-  using Properties = std::map<std::string, std::string>;
-
   std::string field(const google::protobuf::FieldDescriptor& descriptor);
   std::string enumeration(const google::protobuf::EnumDescriptor& type);
   std::string stream_status();
-  std::string object(const std::string& name, const Properties& properties);
 
   std::map<std::string, const google::protobuf::Descriptor*> messages_;
   std::map<std::string, std::string> components_;
