@@ -1,7 +1,8 @@
-# promtool test rules: application hosts, with the labels of /cluster/hosts. Each query lists every alert that has fired so far.
+# promtool test rules: application hosts, with the labels of /cluster/hosts. count_over_time finds every alert that has fired so far.
 rule_files:
   - ../../dashboards/prometheus/*.rules.yml
 evaluation_interval: 1m
+group_eval_order: [gatehouse-recording, gatehouse-proxy]
 tests:
   - name: the only scraped instance fails, and later the four others do
     interval: 1m
@@ -85,7 +86,7 @@ tests:
         eval_time: 20m
         exp_samples: []
 
-  - name: a host reboots, and its first requests fail
+  - name: a host reboots, and requests fail for a few seconds
     interval: 1m
     input_series:
       - {series: 'up{job="gatehouse-proxy",instance="a",host="debian",group="web"}', values: 1 1 0 0 stale 1+0x15}
@@ -97,11 +98,22 @@ tests:
       - {series: 'gatehouse_proxy_services_registered{job="gatehouse-proxy",instance="a",host="debian",group="web"}', values: 1 0 stale _ _ 0 1+0x14}
       - {series: 'gatehouse_proxy_cache_reloads_total{job="gatehouse-proxy",instance="a",host="debian",group="web"}', values: 40 40 stale _ _ 0 2+0x14}
       - {series: 'grpc_server_handled_total{job="gatehouse-proxy",instance="a",host="debian",group="web",grpc_service="etcdserverpb.KV",grpc_method="Range",grpc_code="OK"}', values: 900 960 stale _ _ 0+60x15}
-      - {series: 'grpc_server_handled_total{job="gatehouse-proxy",instance="a",host="debian",group="web",grpc_service="etcdserverpb.KV",grpc_method="Range",grpc_code="Unavailable"}', values: 0 0 stale _ _ 5 30+0x14}
+      - {series: 'grpc_server_handled_total{job="gatehouse-proxy",instance="a",host="debian",group="web",grpc_service="etcdserverpb.KV",grpc_method="Range",grpc_code="Unavailable"}', values: 0 0 stale _ _ 30+0x15}
     promql_expr_test:
       - expr: count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[1h]))
         eval_time: 20m
         exp_samples: []
+
+  - name: requests that keep failing for a minute after a reboot are reported, and the alert ends
+    interval: 1m
+    input_series:
+      - {series: 'grpc_server_handled_total{job="gatehouse-proxy",instance="a",host="debian",group="web",grpc_service="etcdserverpb.KV",grpc_method="Range",grpc_code="OK"}', values: 900 960 stale _ _ 0+60x15}
+      - {series: 'grpc_server_handled_total{job="gatehouse-proxy",instance="a",host="debian",group="web",grpc_service="etcdserverpb.KV",grpc_method="Range",grpc_code="Unavailable"}', values: 0 0 stale _ _ 5 30+0x14}
+    promql_expr_test:
+      - expr: count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 11m
+        exp_samples: [{labels: '{alertname="GatehouseProxyFailedRequests"}', value: 1}]
+      - {expr: ALERTS, eval_time: 12m, exp_samples: []}
 
   - name: a host is drained and switched off, and another takes its address
     interval: 1m
