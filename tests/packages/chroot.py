@@ -169,6 +169,8 @@ class Unit:
         """Starts it as its user, with a supervisor that wants to hear from it every `watchdog_ms`."""
         if self.one("Type") != "notify" or not self.one("WatchdogSec"):
             raise AssertionError(f"{self.name} is not watched")
+        for name in self.settings.get("RuntimeDirectory", []):
+            self.chroot.run("install", "-d", "-o", self.one("User"), "-g", self.one("Group"), f"/run/{name}")
         state = self.chroot.root / "var/lib" / self.one("StateDirectory")
         if not state.exists():  # as systemd does
             state.mkdir(mode=int(self.one("StateDirectoryMode"), 8))
@@ -215,6 +217,8 @@ class Unit:
         self.socket.shutdown(socket.SHUT_RD)
         self.receiver.join()
         self.socket.close()
+        for name in self.settings.get("RuntimeDirectory", []):
+            shutil.rmtree(self.chroot.root / "run" / name)
 
     def kill(self):
         if self.process is not None and self.process.poll() is None:
