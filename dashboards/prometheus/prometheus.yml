@@ -12,3 +12,5 @@ scrape_configs:
     metrics_path: /proxy/metrics  # /metrics on a proxy is a member's page, passed on
     static_configs:
       - targets: ["127.0.0.1:23790"]
+    # The proxies with --services-group. With authentication, add basic_auth for a user who may read /skydns-hosts/.
+    # http_sd_configs: [{url: "http://127.0.0.1:23790/cluster/hosts"}]

@@ -37,6 +37,7 @@ purge_certificates() {
   [ -e /etc/gatehouse/bundle-id ] || [ -e /etc/gatehouse/bundle-id.pending ] || return 0
   for name in "$@"; do rm -f "/etc/gatehouse/tls/$name.crt" "/etc/gatehouse/tls/$name.key" "/etc/gatehouse/tls/$name".*.old; done
   for name in "$@"; do rm -f "/etc/gatehouse/tls/$name.token.key" "/etc/gatehouse/tls/$name.crl" "/etc/gatehouse/tls/$name.account.pending"; done
+  for name in "$@"; do rm -f "/etc/gatehouse/tls/$name.password" "/etc/gatehouse/tls/$name".*.new; done
   if ! ls /etc/gatehouse/tls/*.key >/dev/null 2>&1; then
     rm -f /etc/gatehouse/tls/ca.crt /etc/gatehouse/tls/peer-ca.crt /etc/gatehouse/tls/ca.crt.old /etc/gatehouse/tls/peer-ca.crt.old
     rm -f /etc/gatehouse/tls/withdrawals /etc/gatehouse/tls/ca.crl /etc/gatehouse/tls/peer-ca.crl /etc/gatehouse/tls/ca.crl.old /etc/gatehouse/tls/peer-ca.crl.old

@@ -4,7 +4,6 @@
 # These files have their own checksums, so that the --install of 0.2.0 can ignore them.
 unpack_optional() {
   echo 0 >"$work/withdrawals"
-  tar -tf "$work/bundle.tar" >"$work/names" 2>/dev/null || fail "$damaged"
   grep -qx SHA256SUMS.optional "$work/names" || return 0
   for name in SHA256SUMS.optional ca.crl peer-ca.crl token.key withdrawals; do
     if grep -qxF "$name" "$work/names"; then tar -xOf "$work/bundle.tar" "$name" >"$work/$name" || fail "$damaged"; fi
@@ -112,6 +111,10 @@ update_proxy_account() {
       put_lines "$proxy" GATEHOUSE_PROXY_USER= "$(bundled USER)" GATEHOUSE_PROXY_PASSWORD= "$(bundled PASSWORD)"
     fi
   fi
+  apply_pending_account
+}
+
+apply_pending_account() {
   [ -e "$marker" ] || return 0
   apply_proxy_account || fail "the proxy did not take its new user; read its log, and install this bundle again"
   [ -z "$start" ] || rm "$marker"

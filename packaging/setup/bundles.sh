@@ -45,10 +45,6 @@ check_addresses() {
   fi
 }
 
-contains() { # WORDS WORD
-  case " $1 " in *" $2 "*) ;; *) false ;; esac
-}
-
 name_of() { # ADDRESS
   echo "member-$(echo "$numbered" | tr ' ' '\n' | grep -nxF "$1" | cut -d : -f 1)"
 }
@@ -210,7 +206,7 @@ optional_checksums() { (cd "$work/optional" && find . -type f -exec sha256sum {}
 
 # Sets $serial, which orders the bundles. It advances only with what --install updates, so an old copy of DIR keeps writing old bundles.
 choose_serial() {
-  content=$({ echo "$cluster $cluster_state" && optional_checksums && for host in $addresses; do cat "$work/$host"/*.crt; done; } | LC_ALL=C sort | sha256sum)
+  content=$({ echo "$cluster $cluster_state" && optional_checksums && for host in $addresses $staged_groups; do cat "$work/$host"/*.crt; done; } | LC_ALL=C sort | sha256sum)
   serial=$(recall serial)
   [ "$content" != "$(recall content)" ] || return 0
   serial=$((${serial:-0} + 1))
@@ -225,6 +221,7 @@ write_bundle() {
   (cd "$stage" && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .)
   cp -R "$work/optional/." "$stage"
   [ -z "$(optional_checksums)" ] || optional_checksums >"$stage/SHA256SUMS.optional"
+  [ ! -e "$dir/state/host-discovery" ] || touch "$stage/host-discovery" # in no checksum, so that earlier releases ignore it
   (cd "$stage" && tar -cf ../bundle.tar -- *)
   write "$dir/$address.tar" <"$work/bundle.tar"
 }
@@ -266,7 +263,7 @@ run_bundles() { # DIR ADDRESS...
   gatehousectl cert create-ca --dir "$dir/pki" ${ca_cert:+"--ca-cert=$ca_cert"} ${ca_key:+"--ca-key=$ca_key"}
   token=$(secret token)
   proxy_password=$(secret proxy-password)
-  [ -n "$known" ] || touch "$dir/pki/.has-all-serials"
+  [ -n "$known" ] || touch "$dir/pki/.has-all-serials" "$dir/state/host-discovery"
   for address in $retire; do
     for each in $(generations); do revoke_host "$dir/$each" "$address"; done
   done
@@ -280,12 +277,14 @@ run_bundles() { # DIR ADDRESS...
     endpoints=$(add "$endpoints" "https://$address:2379")
   done
   for address in $addresses; do stage_bundle; done
+  stage_group_bundles
   choose_serial
   remember numbered "$numbered"
   remember backup-to "$backup_to"
   remember settings "$extra"
   remember addresses "$addresses" # last: it marks the state as complete
   for address in $addresses; do write_bundle; done
+  write_group_bundles
   write_ctl
   for address in $retire; do
     rm -f "$dir/$address.tar"
@@ -297,5 +296,6 @@ run_bundles() { # DIR ADDRESS...
 $dir holds the CA keys and the root user's key. Keep it private, and keep a copy.
 For each host:             ssh ADDRESS sudo gatehouse-setup --install - < $dir/ADDRESS.tar
 END
+  [ -z "$staged_groups" ] || echo "For application hosts:     ssh ADDRESS sudo gatehouse-setup --install - < $dir/group-NAME.tar"
   [ "$cluster_state" = existing ] || echo "Then, for a new cluster:   gatehouse-setup --init $dir"
 }

@@ -3,7 +3,7 @@
 
 ctl() { sh "$dir/ctl" "$@" >"$work/output" 2>&1; }
 
-ensure() {
+admin() {
   ctl --command-timeout=30s "$@" || grep -q 'already exists' "$work/output" ||
     fail "$* failed; run --init again. $(cat "$work/output")"
 }
@@ -25,18 +25,19 @@ has_backup() {
 
 create_users() {
   # Without a password, nobody can log in as root through a proxy.
-  ensure user add root --no-password
+  admin user add root --no-password
   if grep -q 'already exists' "$work/output"; then
     warn "the user root already existed and was kept. If it has a password, that password gives root access, also through the proxies"
   fi
-  ensure role add proxy
-  ensure role grant-permission proxy readwrite --prefix /skydns/
-  ensure role grant-permission proxy readwrite --prefix /skydns-status/
-  ensure role grant-permission proxy readwrite --prefix /skydns-hosts/
-  ensure user add "$user" --interactive=false <"$dir/state/proxy-password"
-  if grep -q 'already exists' "$work/output"; then ensure user passwd "$user" --interactive=false <"$dir/state/proxy-password"; fi
-  ensure user grant-role "$user" proxy
-  ensure auth enable
+  admin role add proxy
+  admin role grant-permission proxy readwrite --prefix /skydns/
+  admin role grant-permission proxy readwrite --prefix /skydns-status/
+  admin role grant-permission proxy readwrite --prefix /skydns-hosts/
+  admin user add "$user" --interactive=false <"$dir/state/proxy-password"
+  if grep -q 'already exists' "$work/output"; then admin user passwd "$user" --interactive=false <"$dir/state/proxy-password"; fi
+  admin user grant-role "$user" proxy
+  [ ! -e "$dir/state/host-discovery" ] || create_discovery_user "$dir/state/proxy-password"
+  admin auth enable
 }
 
 run_init() { # DIR

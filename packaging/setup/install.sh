@@ -5,20 +5,28 @@
 # GATEHOUSE_SETUP_SYSTEMCTL then names a program that stands in for systemctl.
 # shellcheck disable=SC2154  # gatehouse-setup sets the options
 
-# Only known names are extracted, and only their content.
-unpack() { # BUNDLE
+read_bundle() { # BUNDLE
   [ "$1" != - ] || [ ! -t 0 ] || fail "--install - reads the bundle from standard input, which is a terminal"
   cat -- "$1" >"$work/bundle.tar"
-  damaged="the bundle is damaged or incomplete; copy ADDRESS.tar from the directory of --bundles again"
-  for name in SHA256SUMS bundle-id addresses gatehouse-member gatehouse-proxy ca.crt peer-ca.crt \
-    member.crt member.key peer.crt peer.key proxy.crt proxy.key prometheus.crt prometheus.key; do
+  damaged="the bundle is damaged or incomplete; copy it from the directory of --bundles again"
+  tar -tf "$work/bundle.tar" >"$work/names" 2>/dev/null || fail "$damaged"
+}
+
+# Only known names are extracted, and only their content.
+extract() { # NAME...
+  for name in SHA256SUMS bundle-id "$@"; do
     tar -xOf "$work/bundle.tar" "$name" >"$work/$name" 2>/dev/null || fail "$damaged"
   done
   (cd "$work" && sha256sum --check --strict --status SHA256SUMS) || fail "$damaged"
-  unpack_optional
   gatehousectl cert inspect --dir "$work" >"$work/report" || fail "the bundle's certificates are not valid; check this host's clock, or renew them:
 $(grep ^problem "$work/report")"
   read -r address token serial <"$work/bundle-id"
+}
+
+unpack() {
+  extract addresses gatehouse-member gatehouse-proxy ca.crt peer-ca.crt \
+    member.crt member.key peer.crt peer.key proxy.crt proxy.key prometheus.crt prometheus.key
+  unpack_optional
   read -r addresses <"$work/addresses"
 }
 
@@ -47,12 +55,25 @@ If only an old copy remains, run gatehousectl cert renew and --init on it, then 
   [ "$(setting ETCD_INITIAL_CLUSTER_STATE "$current") $(setting ETCD_INITIAL_CLUSTER_STATE)" != "existing new" ] || fail "$older"
 }
 
-check_unclaimed() {
+check_unclaimed() { # [SETTINGS-FILE...]
   advice="Check that this is the right bundle. If so, stop the services and move it aside"
   [ ! -e "$tls/member.key" ] || fail "$tls has the keys of another cluster or member. $advice"
-  for file in "$current" "$proxy"; do
+  ! grep -qs '^group-' "$id_file" "$id_file.pending" ||
+    fail "this host belongs to another group or cluster. Check that this is the right bundle. If so, purge gatehouse-proxy first"
+  for file in "$current" "$proxy" "$@"; do
     ! has_settings "$file" || fail "$file has settings already. $advice"
   done
+}
+
+# The bundle must be the host's first, or follow the installed one.
+# shellcheck disable=SC2120  # group_install.sh passes a file
+check_successor() { # [SETTINGS-FILE...]
+  if is_same_member "$id_file" || is_same_member "$id_file.pending"; then
+    check_not_older
+    check_no_withdrawal_is_lost
+  else
+    check_unclaimed "$@"
+  fi
 }
 
 check_no_data() {
@@ -210,12 +231,37 @@ install_member_settings() {
   write "$current" <"$work/gatehouse-member"
 }
 
+# Prints the line with which Prometheus asks this host's proxy for the application hosts, if the cluster has the user for that.
+discovery_line() {
+  grep -qx host-discovery "$work/names" || return 0
+  echo "    http_sd_configs: [{url: '$(bundled ADVERTISE_CLIENT_URL)/cluster/hosts', refresh_interval: 15s," \
+    "basic_auth: {username: host-discovery, password_file: $tls/prometheus.password}," \
+    "tls_config: {ca_file: $tls/ca.crt, cert_file: $tls/prometheus.crt, key_file: $tls/prometheus.key}}]"
+}
+
+# A configuration from an earlier release gets the line once, with the password.
+install_discovery() {
+  line=$(discovery_line) file=$etc/gatehouse/prometheus.yml
+  [ -n "$line" ] || return 0
+  if [ ! -e "$tls/prometheus.password" ] && [ -e "$file" ] && ! grep -q /cluster/hosts "$file"; then
+    if grep -qx '  - job_name: gatehouse-proxy' "$file" && ! grep -q http_sd_configs "$file"; then
+      sed -i --follow-symlinks "s|^  - job_name: gatehouse-proxy\$|&\\n$line|" "$file"
+      echo "Added the application hosts to $file. Reload Prometheus if it runs here."
+    else
+      warn "$file has your own jobs, which were kept. To scrape the application hosts, add this to the proxies' job:
+$line"
+    fi
+  fi
+  bundled PASSWORD | derive host-discovery | for_group prometheus write "$tls/prometheus.password" >/dev/null
+}
+
 install_settings() {
   if ! has_settings "$current" || [ ! -e "$etc/gatehouse/prometheus.yml" ]; then
     write_prometheus "$(host_list "$addresses" '' 2379)" "$(host_list "$addresses" '' 23791)" "
     scheme: https
-    tls_config: {ca_file: $tls/ca.crt, cert_file: $tls/prometheus.crt, key_file: $tls/prometheus.key}"
+    tls_config: {ca_file: $tls/ca.crt, cert_file: $tls/prometheus.crt, key_file: $tls/prometheus.key}" "$(discovery_line)"
   fi
+  install_discovery
   has_settings "$current" || install_member_settings
   has_settings "$proxy" || install_proxy_settings
   add_access_settings
@@ -257,6 +303,7 @@ refresh() {
     echo "The certificates are unchanged. To renew them, run gatehousectl cert renew and --bundles first."
   fi
   add_access_settings
+  install_discovery
   update_hosts
   report_kept_settings
   write "$id_file" <"$work/bundle-id" >/dev/null
@@ -289,15 +336,15 @@ run_install() { # BUNDLE
   state=/var/lib/gatehouse systemctl=systemctl timer=''
   on_real_host || state=$etc$state systemctl=${GATEHOUSE_SETUP_SYSTEMCTL-}
   [ -n "$systemctl" ] || start=
-  unpack "$1"
+  read_bundle "$1"
+  if grep -qx group "$work/names"; then
+    install_group
+    return
+  fi
+  unpack
   sed -i "s|=/etc/gatehouse/tls/|=$tls/|" "$work/gatehouse-member" "$work/gatehouse-proxy"
   if [ "$address" = "${addresses%% *}" ]; then timer=gatehouse-backup-verify.timer; fi
   check_host
-  if is_same_member "$id_file" || is_same_member "$id_file.pending"; then
-    check_not_older
-    check_no_withdrawal_is_lost
-  else
-    check_unclaimed
-  fi
+  check_successor
   if [ ! -e "$id_file.pending" ] && has_settings "$current" && has_settings "$proxy"; then refresh; else install_missing; fi
 }

@@ -22,6 +22,8 @@ administer() { # PKI WORD...
     fail "$* failed; repeat this step. $(cat "$work/output")"
 }
 
+admin() { if [ -d "$dir/pki.next" ]; then administer "$dir/pki.next" "$@"; else administer "$dir/pki" "$@"; fi; }
+
 # --install replaces the member's files last, so a member that has loaded them stands for its whole host.
 require_installed() { # STEP PKI CA-FILE
   echo "checking that all hosts have the bundles of the step $1"
@@ -89,12 +91,28 @@ create_proxy_user() {
   echo "created the user $user for the proxies, with the roles: ${roles:-proxy}"
 }
 
+create_group_users() {
+  for group in $(group_names); do
+    has_group_key "$dir/pki.next" "$group" || continue
+    roles=
+    if has_group_key "$dir/pki" "$group"; then
+      admin user get "$(group_user "$dir/pki" "$group")"
+      roles=$(sed -n 's/^Roles: *//p' "$work/output")
+    fi
+    create_group_user "$dir/pki.next" "$group"
+    for role in $roles; do admin user grant-role "$(group_user "$dir/pki.next" "$group")" "$role"; done
+  done
+}
+
 rotate_switch() {
   if [ ! -d "$dir/pki.old" ]; then
     [ -d "$dir/pki.next" ] || fail "no rotation is in progress; begin with --step trust"
     require_installed trust "$dir/pki.next" "$dir/pki/ca.crt"
     reissue_all
     create_proxy_user
+    create_group_users
+    # Prometheus keeps its targets until it has the new password.
+    [ ! -e "$dir/state/host-discovery" ] || create_discovery_user "$dir/pki.next/proxy-password"
     mv "$dir/pki" "$dir/pki.old"
   fi
   [ -d "$dir/pki.next" ] || return 0
@@ -108,6 +126,10 @@ rotate_finish() {
   if [ -d "$dir/pki.old" ]; then
     require_installed switch "$dir/pki" "$dir/pki/ca.crt"
     administer "$dir/pki" user delete "$(proxy_user "$dir/pki.old")"
+    for group in $(group_names); do
+      find_former_users "$group"
+      for user in $users; do admin user delete "$user"; done
+    done
     rm -rf "$dir/.pki.deleted"
     mv "$dir/pki.old" "$dir/.pki.deleted"
   else
@@ -143,6 +165,9 @@ run_rotate() { # DIR
   cat <<END
 Wrote the bundles of the step $rotation_step. Next:
   1. for host in $hosts; do ssh \$host sudo gatehouse-setup --install - < $dir/\$host.tar; done
-  2. $next
 END
+  for group in $(group_names); do
+    echo "     Install $dir/group-$group.tar on every host of that group, and in its image. No step checks that you did."
+  done
+  echo "  2. $next"
 }
