@@ -30,9 +30,10 @@ class Recipes(AgentCase):
         super().setUp()
         self.home, self.port = self.scratch(), cluster.free_port()
         self.backends = {name: cluster.free_port() for name in "abc"}
-        (self.home / "conf.d").mkdir()
+        (self.home / "rendered").mkdir()
         servers = "".join(f"server {{ listen 127.0.0.1:{port}; return 200 {name}; }}" for name, port in self.backends.items())
-        self.write("nginx.conf", f"daemon off; pid pid; events {{}} http {{ include {EXAMPLE}/common.conf; {servers} include conf.d/*; }}")
+        paths = "".join(f"{kind}_temp_path tmp; " for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+        self.write("nginx.conf", f"daemon off; pid pid; events {{}} http {{ access_log off; {paths}{servers} include rendered/*.conf; }}")
         self.nginx = [str(NGINX), "-p", str(self.home), "-c", "nginx.conf", "-e", "stderr"]
         self.addCleanup(self.daemon(*self.nginx, name="nginx").stop)
         wait_for(lambda: cluster.http_get(self.backends["a"], "/"), "nginx")
@@ -43,8 +44,9 @@ class Recipes(AgentCase):
         return self.home / name
 
     def blocks(self, heading):
-        """The code blocks of a section, with this test's paths and ports."""
+        """The code blocks of a section, with this test's paths and ports, and the commands for a proxy that runs as root."""
         text = (cluster.ROOT / "docs/templates.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+        text = text.replace("[systemctl, start, nginx-check]", "[nginx, -t]").replace("[systemctl, reload, nginx]", "[nginx, -s, reload]")
         text = text.replace("/etc/nginx", str(self.home)).replace("[nginx", "[" + ", ".join(self.nginx))
         text = re.sub(r"listen \d+", f"listen 127.0.0.1:{self.port}", text).replace("gatehousectl", f"{GATEHOUSECTL} --endpoints={self.member}")
         return re.findall(r"^```[^\n]*\n(.*?)^```", text, re.MULTILINE | re.DOTALL)
@@ -58,12 +60,12 @@ class Recipes(AgentCase):
         return response and os.fsdecode(response[1])
 
     def test_an_nginx_fragment(self):
-        declaration, source = self.blocks("An nginx fragment")
+        source, declaration = self.blocks("An nginx fragment")
         self.write("web.mustache", source)
         self.register("a")
         proxy = self.proxy([self.member], f"--config-file={self.write('proxy.yaml', declaration)}")
         wait_for(lambda: self.answer() == "a", "the first server")
-        fragment = self.home / "conf.d/web.conf"
+        fragment = self.home / "rendered/web.conf"
         good = fragment.read_text()
         self.admin("put /config/web/max-body nonsense")
         self.assertIn("client_max_body_size", self.assert_logs(proxy, "exit code 1", 30))
@@ -88,7 +90,7 @@ class Recipes(AgentCase):
                 return ssl.get_server_certificate(("127.0.0.1", self.port), timeout=10)
 
         declaration, commands, server = self.blocks("A certificate and its key")
-        self.write("conf.d/site.conf", server)
+        self.write("rendered/site.conf", server)
         first = issue()
         shell(commands)
         proxy = self.proxy([self.member], f"--config-file={self.write('proxy.yaml', declaration)}")
@@ -97,11 +99,11 @@ class Recipes(AgentCase):
         put_certificate, put_key = commands.splitlines()[-2:]
         shell(put_certificate)
         self.assert_logs(proxy, "key values mismatch", 30)
-        wait_for(lambda: (self.home / "site.crt").read_text() == first + "\n", "the old file")
+        wait_for(lambda: (self.home / "rendered/site.crt").read_text() == first + "\n", "the old file")
         self.assertEqual(served(), first)
         shell(put_key)
         wait_for(lambda: served() == second, "the second certificate")
-        self.assertEqual((self.home / "site.key").stat().st_mode & 0o777, 0o600)
+        self.assertEqual((self.home / "rendered/site.key").stat().st_mode & 0o777, 0o600)
 
     def check_haproxy_split(self, config):
         libraries = ":".join(map(str, HAPROXY.parents[1].glob("lib/*-linux-*")))
@@ -117,7 +119,7 @@ class Recipes(AgentCase):
             self.register(name, int(weight))
         dns = f"127.0.0.1:{cluster.free_port()}"
         self.proxy([self.member], f"--dns-addr={dns}", "--dns-zones=cluster.local")
-        config = (EXAMPLE / "haproxy.cfg").read_text().replace("127.0.0.1:53", dns).replace("bind :80", f"bind 127.0.0.1:{self.port}")
+        config = (EXAMPLE / "haproxy.cfg").read_text().replace("127.0.0.1:1053", dns).replace("bind :8000", f"bind 127.0.0.1:{self.port}")
         self.check_haproxy_split(config.replace("init-addr none", "init-addr none resolve-opts allow-dup-ip"))
 
     def test_haproxy_weights_through_a_template(self):
