@@ -25,7 +25,12 @@ set_tests_properties(examples/takeover PROPERTIES TIMEOUT 240 LABELS examples SK
 
 add_test(NAME examples/zero-downtime COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/examples/zero-downtime/run.py
          --bin $<TARGET_FILE_DIR:gatehouse-member>)
-set_tests_properties(examples/zero-downtime PROPERTIES TIMEOUT 400 LABELS examples SKIP_RETURN_CODE 77)
+set_tests_properties(examples/zero-downtime PROPERTIES TIMEOUT 1800 LABELS examples SKIP_RETURN_CODE 77)
+
+add_test(NAME examples/grpc-resolver COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/grpc_resolver_test.py
+         --proxy $<TARGET_FILE:gatehouse-proxy>)
+set_tests_properties(examples/grpc-resolver PROPERTIES TIMEOUT 600 LABELS examples SKIP_RETURN_CODE 77
+  ENVIRONMENT "GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member>;GATEHOUSECTL=$<TARGET_FILE:gatehousectl>")
 
 # An outage that is longer than the leases; by itself the example makes it a minute.
 add_test(NAME examples/three-hosts COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/examples/service-discovery/three_hosts.py

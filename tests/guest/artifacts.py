@@ -13,12 +13,17 @@ PROGRAMS = {"member": "gatehouse-member", "proxy": "gatehouse-proxy", "tools": "
 RELEASES = {"0.1.0": "5d0c108", "0.2.0": "a8ed771e"}
 
 
-def build(tree: pathlib.Path, static_programs: pathlib.Path, output: pathlib.Path) -> None:
-    """Fills `output` with the files of root's home directory in a guest."""
+def pack_releases(output: pathlib.Path) -> None:
     for version, commit in RELEASES.items():
-        pack_previous(previous_release("source", commit), previous_release("programs", commit), output / version)
+        assemble(previous_release("source", commit), previous_release("programs", commit), output / version)
+
+
+def pack(tree: pathlib.Path, output: pathlib.Path) -> None:
     run("cpack", "-G", "DEB", "-B", output, cwd=tree)
     shutil.rmtree(output / "_CPack_Packages")
+
+
+def pack_image(static_programs: pathlib.Path, output: pathlib.Path) -> None:
     run(cluster.ROOT / "packaging/archive", "--programs", static_programs, "--output", output / "build/dist")
     run(cluster.ROOT / "packaging/image", *output.glob("build/dist/*.tar.gz"))
 
@@ -36,12 +41,12 @@ def previous_release(what: str, commit: str) -> pathlib.Path:
     return pathlib.Path(done.stdout.strip())
 
 
-def pack_previous(source: pathlib.Path, programs: pathlib.Path, output: pathlib.Path) -> None:
-    """Packs the release's own units, settings and maintainer scripts with its programs. Its cpack would compile them again."""
+def assemble(source: pathlib.Path, programs: pathlib.Path, output: pathlib.Path) -> None:
+    """Packs a source tree's units, settings and maintainer scripts with these programs. Its cpack would compile them again."""
     output.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory() as name:
         work = pathlib.Path(name)
-        source = shutil.copytree(source, work / "source", ignore=shutil.ignore_patterns("build"))
+        source = shutil.copytree(source, work / "source", ignore=shutil.ignore_patterns("build", ".git"))
         (source / "build").mkdir()
         (source / "build/deps").symlink_to(cluster.ROOT / "build/deps")
         run("cmake", "-S", source, "-B", work / "build", "-G", "Ninja", "-DGATEHOUSE_TESTS=OFF")
@@ -56,8 +61,8 @@ def pack_previous(source: pathlib.Path, programs: pathlib.Path, output: pathlib.
             scripts = [tree / "packaging/debian" / component for tree in (work / "build", source)]
             shutil.copytree(next(path for path in scripts if path.is_dir()), root / "DEBIAN")
             run("chmod", "-R", "755", root / "DEBIAN")
-            depends = re.findall(r"shlibs:Depends=(.*)", run("dpkg-shlibdeps", "-O", programs / program, cwd=work))[0]
+            depends = ["adduser", *re.findall(r"shlibs:Depends=(.*)", run("dpkg-shlibdeps", "-O", programs / program, cwd=work))]
             (root / "DEBIAN/control").write_text(
-                f"Package: gatehouse-{component}\nVersion: {version}\nArchitecture: amd64\nDepends: adduser, {depends}\n"
-                "Maintainer: none\nDescription: the previous release\n", encoding="utf-8")
+                f"Package: gatehouse-{component}\nVersion: {version}\nArchitecture: amd64\nDepends: {', '.join(depends)}\n"
+                "Maintainer: none\nDescription: assembled for a test\n", encoding="utf-8")
             run("dpkg-deb", "-Znone", "--build", root, output)

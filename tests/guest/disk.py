@@ -11,8 +11,8 @@ from tests.packages.chroot import run
 
 CACHE: pathlib.Path = cluster.ROOT / "build/guest"
 INSTALLED = ("linux-image-cloud-amd64", "initramfs-tools", "systemd-sysv", "dbus", "openssh-server", "sudo", "iproute2", "procps",
-             "curl", "ca-certificates", "apparmor", "docker.io", "docker-compose", "busybox-static")
-AVAILABLE = ("etcd-server", "etcd-client", "prometheus")  # in a repository on the disk, for `apt install`
+             "curl", "ca-certificates", "apparmor", "docker.io", "docker-compose", "busybox-static", "nginx", "haproxy", "polkitd")
+AVAILABLE = ("etcd-server", "etcd-client", "prometheus", "systemd-resolved")  # in a repository on the disk, for `apt install`
 FILES = {
     "etc/initramfs-tools/conf.d/guest": "MODULES=list\nBUSYBOX=n\nRESUME=none\n",
     "usr/share/initramfs-tools/modules.d/guest": "virtio_pci\nvirtio_blk\nvirtio_net\next4\n",
@@ -29,7 +29,7 @@ FILES = {
 
 
 def prepare(libraries: set[str]) -> pathlib.Path:
-    """Returns a directory with root.img, vmlinuz, initrd.img and root's SSH key.
+    """Returns a directory with root.img, the same files in root/, vmlinuz, initrd.img and root's SSH key.
 
     The packages in `libraries` are installed beforehand, because dpkg is slow under emulation.
     """
@@ -66,7 +66,7 @@ def build(directory: pathlib.Path, libraries: set[str]) -> set[str]:
         mv /var/cache/apt/archives/*.deb /srv/apt
         echo 'deb [trusted=yes] file:/srv/apt ./' >/etc/apt/sources.list
         systemctl enable systemd-networkd
-        systemctl disable docker.service containerd.service apt-daily.timer apt-daily-upgrade.timer e2scrub_reap.service
+        systemctl disable docker.service containerd.service nginx haproxy apt-daily.timer apt-daily-upgrade.timer e2scrub_reap.service
         ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
         cp /root/.ssh/id_ed25519.pub /root/.ssh/authorized_keys
         rm -f /usr/sbin/policy-rc.d /etc/dpkg/dpkg.cfg.d/guest /etc/hostname /etc/resolv.conf /var/lib/dbus/machine-id
@@ -79,5 +79,4 @@ def build(directory: pathlib.Path, libraries: set[str]) -> set[str]:
         shutil.copy(next(root.glob(f"boot/{name}-*")), directory / name)
     shutil.copy(root / "root/.ssh/id_ed25519", directory / "key")
     run("mke2fs", "-q", "-t", "ext4", "-E", "lazy_itable_init=0", "-d", root, directory / "root.img", "16G")
-    shutil.rmtree(root)
     return installed

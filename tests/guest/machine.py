@@ -4,6 +4,7 @@ Guest N is hostN at 10.0.0.N. Guest 1 contains the hub of that network, so it ha
 A guest cannot open connections to this machine or beyond, except through a port that share_port() forwards.
 """
 
+import contextlib
 import pathlib
 import shlex
 import subprocess
@@ -19,9 +20,9 @@ class Guest:
     def __init__(self, disk: pathlib.Path, work: pathlib.Path, number: int = 1) -> None:
         self.disk, self.work, self.number = disk, work, number
         self.name, self.address = f"host{number}", f"10.0.0.{number}"
-        self.port = cluster.free_port()
+        self.ssh_host, self.port = "127.0.0.1", cluster.free_port()
         self.console = work / f"{self.name}.log"
-        self.qemu: subprocess.Popen[bytes] | None = None
+        self.process: subprocess.Popen[bytes] | None = None
 
     def power_on(self) -> None:
         overlay = self.work / f"{self.name}.qcow2"
@@ -32,7 +33,7 @@ class Guest:
             networks += [f"stream,id=link{link},server={'on' if self.number == 1 else 'off'},addr.type=unix,addr.path=link{link}",
                          f"hubport,id=port{link},hubid=0,netdev=link{link}"]
         with open(self.console, "ab") as console:
-            self.qemu = subprocess.Popen([
+            self.process = subprocess.Popen([
                 *cluster.DIE_WITH_PARENT, "qemu-system-x86_64", "-accel", "tcg", "-smp", "1", "-m", "1536", "-nodefaults",
                 "-display", "none", "-serial", "stdio", "-kernel", self.disk / "vmlinuz", "-initrd", self.disk / "initrd.img",
                 "-append", ("root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 mitigations=off no_timer_check cryptomgr.notests "
@@ -55,14 +56,23 @@ class Guest:
 
     def cut_power(self) -> None:
         """Loses everything that the guest's kernel has not yet written to the disk."""
-        if self.qemu:
-            self.qemu.kill()
-            self.qemu.wait()
+        if self.process:
+            self.process.kill()
+            self.process.wait()
             self.disconnect()
 
-    def reboot(self) -> None:
+    def discard(self) -> None:
+        """The next guest with this number gets a fresh disk."""
+        self.cut_power()
+        (self.work / f"{self.name}.qcow2").unlink(missing_ok=True)
+
+    def print_log(self) -> None:
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            print(f"==== {self.name}", self.attempt("systemctl --failed; journalctl -n 60")[1], sep="\n", flush=True)
+
+    def reboot(self, command: str = "systemctl reboot") -> None:
         boot = self.run("cat /proc/sys/kernel/random/boot_id")
-        self.attempt("systemctl reboot")
+        self.attempt(command)
         self.disconnect()
         self.wait_for(f"! grep {boot} /proc/sys/kernel/random/boot_id")
 
@@ -71,14 +81,17 @@ class Guest:
                    f"UserKnownHostsFile={self.work}/known_hosts", "ConnectTimeout=10", "ServerAliveInterval=10",
                    "ControlMaster=auto", f"ControlPath={self.work}/{self.name}.ssh", "ControlPersist=yes")
         return ["ssh", "-F", "none", "-i", str(self.disk / "key"), "-p", str(self.port), *(f"-o{option}" for option in options),
-                "root@127.0.0.1", *arguments]
+                f"root@{self.ssh_host}", *arguments]
+
+    def shell(self, script: str) -> list[str]:
+        return self.ssh(script)
 
     def disconnect(self) -> None:
         subprocess.run(self.ssh("-O", "exit"), capture_output=True, check=False)
 
     def attempt(self, script: str, data: bytes = b"") -> tuple[int, str]:
         """Runs a Bash script as root until its first failure, without a terminal. Returns the exit status and all output."""
-        done = subprocess.run(self.ssh(f"set -e; export DEBIAN_FRONTEND=noninteractive\n{script}"), input=data, stdout=subprocess.PIPE,
+        done = subprocess.run(self.shell(f"set -e; export DEBIAN_FRONTEND=noninteractive\n{script}"), input=data, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, timeout=TIMEOUT_S, check=False)
         return done.returncode, done.stdout.decode(errors="replace").strip()
 
@@ -98,7 +111,7 @@ class Guest:
     def wait_for(self, script: str) -> None:
         deadline = time.monotonic() + TIMEOUT_S
         while (result := self.attempt(script))[0] != 0:
-            assert not self.qemu or self.qemu.poll() is None, f"qemu exited:\n{self.console.read_text(errors='replace')}"
+            assert not self.process or self.process.poll() is None, f"{self.name} is off:\n{self.console.read_text(errors='replace')}"
             assert time.monotonic() < deadline, f"{self.name}: timed out waiting for\n{script}\n{result[1]}"
             time.sleep(1)
 

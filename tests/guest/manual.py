@@ -2,6 +2,7 @@
 
 import re
 
+from tests.guest.machine import Guest
 from tests.lib import cluster
 
 
@@ -14,6 +15,19 @@ def section(page: str, heading: str) -> str:
 
 def blocks(page: str, heading: str) -> list[str]:
     return re.findall(r"^```sh[^\n]*\n(.*?)^```", section(page, heading), re.MULTILINE | re.DOTALL)
+
+
+def follow(host: Guest, page: str, heading: str) -> str:
+    """Writes each block that follows a line "`/PATH`:" to that file, and runs each shell block. Returns the last output."""
+    found = re.findall(r"^(?:`(/\S+)`:\n\n)?```(\w*)[^\n]*\n(.*?)^```", section(page, heading), re.MULTILINE | re.DOTALL)
+    assert found and all(path or language == "sh" for path, language, _ in found), f"cannot follow {heading!r} of docs/{page}"
+    output = ""
+    for path, _, text in found:
+        if path:
+            host.write(path, text)
+        else:
+            output = host.run(text)
+    return output
 
 
 def command(page: str, heading: str, start: str) -> str:

@@ -18,7 +18,7 @@ def production(guest: Guest) -> None:
         bucket = S3Server()
         stack.callback(bucket.stop)
         for host in hosts[1:]:
-            stack.callback(host.cut_power)
+            stack.callback(host.discard)
             host.power_on()
         for host in hosts[1:]:
             host.provision("gatehouse-*.deb")
@@ -30,6 +30,7 @@ def production(guest: Guest) -> None:
             print(f"  {step.__name__}", flush=True)
             step(hosts)
     purge(guest)
+    guest.run("rm -r cluster")
 
 
 def follow(workstation: Guest, heading: str, page: str = PAGE) -> str:

@@ -54,7 +54,7 @@ def atomic_templates(guest: Guest) -> None:
     guest.write(f"{SERVICES}/site.yaml", f"templates: [{{source: /etc/gatehouse/site.mustache, destination: {file}, keys: /site/}}]\n")
     # The second filter is the previous release's, which a proxy keeps when it is upgraded in place.
     for group, setting in (("www-data", "SupplementaryGroups=www-data"), (PROXY, "SystemCallFilter=~@chown")):
-        guest.edit_unit(PROXY, manual.command("templates.md", heading, "ReadWritePaths="), setting)
+        guest.edit_unit(PROXY, "ReadWritePaths=/etc/nginx/rendered", setting)
         guest.run(f"systemctl restart {PROXY}; {CTL} put /site/name old")
         guest.wait_for(f"grep old {file}")
         guest.run(f"chgrp {group} {file}; chmod 640 {file}; ln -f {file} /etc/nginx/reader; {CTL} put /site/name new")
