@@ -1,142 +1,107 @@
-"""The stage for run.py: hosts in network namespaces, and clients that count their failures."""
+"""The hosts of run.py: Debian containers with their own systemd, on a bridge that has no outside connection."""
 
-import collections
 import contextlib
-import http.client
 import os
 import pathlib
-import signal
-import string
 import subprocess
-import sys
-import threading
+import tempfile
 from collections.abc import Iterator
-from typing import Self
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parents[1]))
+from tests.guest import artifacts, disk
+from tests.guest.machine import Guest
+from tests.lib import cluster
+from tests.packages import chroot
+from tests.packages.chroot import run
 
-from tests.lib import cluster, network
-
-HAPROXY = cluster.ROOT / "build/haproxy/usr/sbin/haproxy"
-NGINX = cluster.ROOT / "build/nginx/usr/sbin/nginx"
-PROMETHEUS = cluster.ROOT / "build/prometheus/usr/bin/prometheus"
-DEFAULT_PROGRAMS = cluster.ROOT / "build/release/bin"
-wait_for = cluster.wait_for
+GATEWAY = "10.0.0.254"  # this process's address on the bridge
+REBOOT_STATUS = 133  # of systemd-nspawn
 
 
-class Host:
-    """A network namespace with a working directory."""
+class Image(Guest):
+    """A layer of files over Debian or another image. Commands run in a chroot, without systemd."""
 
-    def __init__(self, net: network.Network, node: int, work: pathlib.Path) -> None:
-        self.name = f"host{node}"
-        self.address = net.peer_address(node)  # for the other hosts
-        self.public_address = net.client_address(node)  # for the clients
-        self.directory = work / self.name
-        self.daemons: dict[str, cluster.Daemon] = {}
-        self._enter = net.at(node)
-        (self.directory / "services.d").mkdir(parents=True)
+    def __init__(self, debian: pathlib.Path, work: pathlib.Path, number: int, base: "Image | None" = None) -> None:
+        super().__init__(debian, work, number)
+        self.root, self.layer, scratch = (work / self.name / part for part in ("root", "layer", "scratch"))
+        run("install", "-d", self.root, self.layer, scratch)
+        lower = f"{base.layer}:{debian}/root" if base else f"{debian}/root"
+        run("mount", "-t", "overlay", "overlay", "-o", f"lowerdir={lower},upperdir={self.layer},workdir={scratch}", self.root)
+        if not base:
+            run("cp", *work.glob("files/*.deb"), self.root / "root")
 
-    def install(self, file: str, into: str = ".", version: int = 1) -> None:
-        """Copies a file of this example to the host, and fills in its $variables."""
-        text = string.Template((HERE / file).read_text()).substitute(
-            name=self.name, directory=self.directory, examples=HERE.parent, nginx=NGINX, version=version)
-        path = self.directory / into / file
-        path.write_text(text)
-        path.chmod(0o644)
-
-    def start(self, name: str, *argv: object) -> None:
-        # In its own process group, which nginx's workers and an upgraded proxy inherit.
-        self.daemons[name] = cluster.Daemon(name, ["setsid", *self._enter, *argv], self.directory)
-        self.daemons[name].spawn()
-
-    def start_nginx(self, name: str) -> None:
-        self.start(name, NGINX, "-e", "stderr", "-p", self.directory, "-c", f"{name}.conf")
-
-    def kill(self, name: str) -> None:
-        process = self.daemons.pop(name).process
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(process.pid, signal.SIGKILL)
-        process.wait()
-
-    def run(self, command: str) -> str:
-        print(f"  {self.name}# {command}", flush=True)
-        return self.output(command)
-
-    def output(self, command: str) -> str:
-        done = subprocess.run([*self._enter, *command.split()], cwd=self.directory, capture_output=True, text=True, check=False)
-        if done.returncode != 0:
-            raise RuntimeError(f"{command}: {done.stderr}")
-        return done.stdout
-
-    def get(self, port: int, path: str = "/", headers: dict[str, str] | None = None) -> str:
-        """The body of a successful response, otherwise "". There is no retry."""
-        connection = http.client.HTTPConnection(self.public_address, port, timeout=10)
-        with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
-            connection.request("GET", path, headers=headers or {})
-            response = connection.getresponse()
-            return response.read().decode() if response.status == 200 else ""
-        return ""
+    def shell(self, script: str) -> list[str]:
+        return ["env", "-i", f"PATH={chroot.ENVIRONMENT['PATH']}", "unshare", "--mount-proc", "--pid", "--fork", f"--root={self.root}",
+                "--wd=/root", "bash", "-c", script]
 
 
-class Client(threading.Thread):
-    """Repeats one request, up to 50 times a second, while it is used as a context manager."""
+class Host(Image):
+    """An image that runs at 10.0.0.NUMBER. Commands run over SSH."""
 
-    def __init__(self, name: str, host: Host, port: int, path: str = "/", headers: dict[str, str] | None = None) -> None:
-        super().__init__(name=name)
-        self.sent = self.failed = 0
-        self._request = lambda: host.get(port, path, headers)
-        self._recent: collections.deque[str] = collections.deque(maxlen=12)
-        self._over = threading.Event()
+    def shell(self, script: str) -> list[str]:
+        return self.ssh(script)
 
-    def run(self) -> None:
-        while not self._over.wait(0.02):
-            answer = self._request()
-            self.sent += 1
-            self.failed += not answer
-            self._recent.append(answer)
+    @contextlib.contextmanager
+    def running(self, host_name: str) -> Iterator[None]:
+        self.ssh_host, self.port = self.address, 22
+        (self.root / "etc/systemd/network/10-lan.network").write_text(
+            f"[Match]\nName=host0\n[Network]\nAddress={self.address}/24\nLinkLocalAddressing=no\n")
+        (self.root / "etc/hostname").write_text(host_name)
+        (self.root / "etc/hosts").write_text(f"127.0.0.1 localhost {host_name}\n")
+        groups = [parent / f"{self.work.name}-{self.name}" for parent in own_control_groups()]
+        run("mkdir", *groups)
+        # With a PID namespace around systemd-nspawn, killing one process ends the whole host.
+        machine = cluster.Daemon(self.name, ["unshare", "--pid", "--mount-proc", "--kill-child", "sh", "-c", f"""
+            mount -t tmpfs run /run
+            while :; do
+              sh -ec 'for group; do echo 0 >"$group/cgroup.procs"; done
+                exec systemd-nspawn --boot --directory={self.root} --machine={self.name} --network-bridge=lan --register=no --keep-unit \\
+                  --resolv-conf=off --link-journal=no' sh "$@"
+              [ $? = {REBOOT_STATUS} ] || exit
+            done""", "sh", *groups], self.work)
+        machine.spawn()
+        self.process = machine.process
+        try:
+            yield
+        except Exception:
+            if machine.alive():
+                self.print_log()
+            raise
+        finally:
+            self.cut_power()
+            cluster.wait_for(lambda: cluster.command("find", *filter(os.path.exists, groups), "-type", "d", "-delete")[0] == 0,
+                             f"the processes of {self.name} to exit")
 
-    def recent_answers(self) -> set[str]:
-        return set(self._recent.copy())
 
-    def __enter__(self) -> Self:
-        self.start()
-        return self
-
-    def __exit__(self, *unused: object) -> None:
-        self._over.set()
-        self.join()
-
-
-def prepare(programs: pathlib.Path) -> None:
-    """Fetches the third-party programs, and moves this process to a private network."""
-    try:
-        if os.geteuid() != 0:
-            raise cluster.NotHere("run this as root; only root can declare a template")
-        if not (programs / "gatehouse-proxy").exists():
-            raise cluster.NotHere(f"{programs} has no gatehouse-proxy; build the programs or pass --bin")
-        if network.INSIDE not in os.environ:
-            subprocess.run([HERE / "unpack"], check=True)
-        network.enter()
-    except cluster.NotHere as missing:
-        print(f"skipped: {missing}")
-        sys.exit(cluster.SKIPPED)
-    os.environ["PATH"] = f"{programs.resolve()}:{os.environ['PATH']}"
-    os.environ["LD_LIBRARY_PATH"] = ":".join(map(str, HAPROXY.parents[1].glob("lib/*-linux-*")))
+def own_control_groups() -> list[pathlib.Path]:
+    """This process's directories in the hierarchies in which systemd tracks processes."""
+    top = pathlib.Path("/sys/fs/cgroup")
+    mounts = {"": top} if (top / "cgroup.procs").exists() else {"": top / "unified", "name=systemd": top / "systemd"}
+    lines = (line.split(":", 2) for line in pathlib.Path("/proc/self/cgroup").read_text().splitlines())
+    return [mounts[name] / path[1:] for _, name, path in lines if name in mounts and mounts[name].exists()]
 
 
 @contextlib.contextmanager
-def three_hosts(work: pathlib.Path) -> Iterator[list[Host]]:
-    with network.Network(3) as net:
-        hosts = [Host(net, node, work) for node in net.nodes]
+def prepared(programs: pathlib.Path) -> Iterator[tuple[pathlib.Path, pathlib.Path]]:
+    """Builds Debian and the packages, and moves this process to the private network. Yields the first two arguments of Image."""
+    groups = own_control_groups()
+    if os.geteuid() != 0 or not groups or not all(os.access(group, os.W_OK) for group in groups):
+        raise cluster.NotHere("the containers need root and writable control groups")
+    if not (programs / "gatehouse-proxy").exists():
+        raise cluster.NotHere(f"{programs} has no gatehouse-proxy; build the programs or pass --bin")
+    os.umask(0o022)
+    subprocess.run(["bash", "-ec", """source tests/lib/dependencies.sh
+        chroot_packages+=(systemd-container openssh-client e2fsprogs iproute2)
+        install_dependencies chroot"""], cwd=cluster.ROOT, check=True)
+    chroot.own_mounts()
+    with tempfile.TemporaryDirectory(prefix="gatehouse-") as name:
+        work = pathlib.Path(name)
+        run("mount", "-t", "tmpfs", "-o", "mode=700", "hosts", work)
         try:
-            yield hosts
-        except Exception:
-            for host in hosts:
-                for name, daemon in host.daemons.items():
-                    print(f"==== {name} on {host.name}\n{cluster.tail(daemon.log(), 15)}", file=sys.stderr)
-            raise
+            artifacts.assemble(cluster.ROOT, programs.resolve(), work / "files")
+            debian = disk.prepare(artifacts.dependencies(work / "files"))
+            chroot.own_network()
+            run("ip", "link", "add", "lan", "address", "02:00:00:00:00:01", "up", "type", "bridge")
+            run("ip", "address", "add", f"{GATEWAY}/24", "dev", "lan")
+            yield debian, work
         finally:
-            for host in hosts:
-                for name in list(host.daemons):
-                    host.kill(name)
+            run("umount", "--lazy", work)

@@ -1,154 +1,224 @@
 #!/usr/bin/env python3
-"""Runs HAProxy, nginx and Prometheus on three hosts through a deployment, a proxy upgrade and a restore.
+"""Takes a group of application hosts through its whole life with the manual's commands, behind nginx and HAProxy.
 
-Exits with 1 if a request fails. Run it as root; all traffic stays in private network namespaces. See README.md.
+Exits with 1 if a request fails or an alert remains. Run it as root; all traffic stays in a private network. See README.md.
 """
 
 import argparse
-import base64
+import contextlib
 import json
 import pathlib
+import shutil
 import sys
-import tempfile
+import textwrap
 import time
 import urllib.parse
 
 sys.dont_write_bytecode = True
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2]))
 
-from hosts import DEFAULT_PROGRAMS, HAPROXY, PROMETHEUS, Client, Host, prepare, three_hosts, wait_for
+from clients import Client, get
+from hosts import GATEWAY, Host, Image, prepared
 
-SERVICES_TTL_S = 15  # the default of --services-ttl
-CTL = "gatehousectl --user root:root-password"
-READER = {"Authorization": "Basic " + base64.b64encode(b"reader:reader-password").decode()}
+from tests.guest import application, manual
+from tests.lib import cluster
+from tests.lib.cluster import wait_for
+from tests.lib.s3_server import S3Server
+
+PAGE = "hosts.md"
+WARM_UP = "12s"
+OUTAGE_S = 60
+LEASE_S = 15 + 5  # --services-ttl, and time for a lease to expire
+
+
+def show(host: Image, script: str) -> str:
+    print(textwrap.indent(script.strip(), f"  {host.name}# "), flush=True)
+    return script
+
+
+def run(host: Image, script: str) -> None:
+    host.run(show(host, script))
+
+
+def follow(host: Image, page: str, heading: str) -> None:
+    print(f'  {host.name}: docs/{page}, "{heading}"', flush=True)
+    manual.follow(host, page, heading)
 
 
 class Site:
-    def __init__(self, hosts: list[Host]) -> None:
-        self.hosts = hosts
-        self.one, self.two, self.three = hosts
-        self.versions = dict.fromkeys(hosts, 1)  # of the hosts that should receive traffic
-        self.haproxy = Client("HAProxy", self.one, 80)
-        self.nginx = Client("nginx", self.two, 80)
-        self.api = Client("proxy API", self.three, 23790, "/services", READER)
+    def __init__(self, debian: pathlib.Path, work: pathlib.Path, stack: contextlib.ExitStack) -> None:
+        self.debian, self.work, self.stack = debian, work, stack
+        self.members = [self.boot(number) for number in (1, 2, 3)]
+        self.workstation, self.monitor, self.edge = self.members[0], self.members[1], self.boot(4)
+        self.clones: list[Host] = []
+        self.clients = [Client("nginx", self.edge.address, 80), Client("HAProxy", self.edge.address, 8000)]
 
-    def member_flags(self, host: Host, data: str) -> str:
-        peers = ",".join(f"{each.name}=http://{each.address}:2380" for each in self.hosts)
-        return f"--name {host.name} --data-dir {data} --initial-cluster {peers} --initial-advertise-peer-urls http://{host.address}:2380"
+    def boot(self, number: int, image: Image | None = None) -> Host:
+        host = Host(self.debian, self.work, number, image)
+        self.stack.enter_context(host.running("debian" if image else host.name))
+        host.wait_for("systemctl is-system-running --wait")
+        return host
 
-    def start_members(self, data: str) -> None:
-        for host in self.hosts:
-            host.start("member", "gatehouse-member", *self.member_flags(host, data).split(),
-                       f"--listen-peer-urls=http://{host.address}:2380", "--listen-client-urls=http://0.0.0.0:2379",
-                       f"--advertise-client-urls=http://{host.address}:2379")
-        wait_for(lambda: all(host.get(2379, "/health") for host in self.hosts), "the members")
+    def settle(self, hosts: list[Host], version: int) -> None:
+        """Waits until both load balancers use exactly these hosts."""
+        answers = {f"{host.address} {version}" for host in hosts}
+        wait_for(lambda: all(client.recent_answers() == answers for client in self.clients), f"the answers {sorted(answers)}")
 
-    def enable_authentication(self) -> None:
-        for user, permission in (("root", None), ("proxy", "readwrite"), ("reader", "read")):
-            self.one.run(f"gatehousectl user add {user}:{user}-password")
-            self.one.run(f"gatehousectl role add {user}")
-            self.one.run(f"gatehousectl user grant-role {user} {user}")
-            for prefix in ("/skydns/", "/skydns-status/", "/skydns-hosts/") if permission else ():
-                self.one.run(f"gatehousectl role grant-permission {user} --prefix {permission} {prefix}")
-        self.one.run("gatehousectl auth enable")
+    def query(self, expression: str) -> list[dict[str, str]]:
+        page = wait_for(lambda: get(self.monitor.address, 9090, "/api/v1/query?query=" + urllib.parse.quote(expression)), "Prometheus")
+        return [series["metric"] for series in json.loads(page)["data"]["result"]]
 
-    def start(self) -> None:
-        print("Start a cluster with authentication, the proxies and their consumers")
-        self.start_members("data")
-        self.enable_authentication()
-        self.one.install("haproxy.cfg")
-        self.two.install("templates.yaml", into="services.d")
-        self.three.install("prometheus.yml")
-        for host in self.hosts:
-            for file in ("proxy.yaml", "common.conf", "web.conf"):
-                host.install(file)
-            host.start_nginx("web")
-            host.start("proxy", "gatehouse-proxy", "--config-file=proxy.yaml")
-        wait_for((self.two.directory / "balancer.conf").exists, "the rendered configuration")
-        self.one.start("haproxy", HAPROXY, "-db", "-f", "haproxy.cfg")
-        self.two.start_nginx("balancer")
-        self.three.start("prometheus", PROMETHEUS, "--config.file=prometheus.yml", "--storage.tsdb.path=metrics")
-        wait_for(lambda: self.one.get(80) and self.two.get(80) and self.three.get(9090, "/-/ready"), "the consumers")
-        if self.three.get(23790, "/services"):
-            raise RuntimeError("the services can be listed without credentials")
+    def expect_fleet(self) -> None:
+        """Waits until the tool lists, and Prometheus scrapes, exactly the running application hosts."""
+        addresses = sorted(host.address for host in (self.edge, *self.clones))
+        wait_for(lambda: sorted(each["instance"].split(":")[0] for each in self.query('up{group!=""} == 1')) == addresses
+                 and not self.query("up == 0"), "Prometheus's targets", 120)
+        listed = json.loads(self.edge.run("gatehousectl service hosts -w json"))["hosts"]
+        assert sorted((each["address"], each["state"]) for each in listed) == [(each, "healthy") for each in addresses], listed
 
-    def settle(self) -> None:
-        """Waits until both load balancers and Prometheus use exactly the expected hosts."""
-        answers = {f"{host.name} {version}" for host, version in self.versions.items()}
-        for client in (self.haproxy, self.nginx):
-            wait_for(lambda client=client: client.recent_answers() == answers, f"{client.name} to use {sorted(answers)}")
-        wait_for(lambda: self.targets() == {f"{host.address}:8080" for host in self.versions}, "Prometheus's targets")
+    def set_up(self) -> None:
+        """Set up the cluster and Prometheus"""
+        bucket = S3Server(address=(GATEWAY, 0))
+        self.stack.callback(bucket.stop)
+        self.workstation.write("s3.env", "".join(f"{name}={value}\n" for name, value in bucket.environment.items() if value))
+        install, commands = manual.blocks("production.md", "Set up")
+        for host in self.members:
+            run(host, install)
+        run(self.workstation, commands)
+        follow(self.monitor, "production.md", "Alerts")
 
-    def targets(self) -> set[str]:
-        active = json.loads(self.three.get(9090, "/api/v1/targets"))["data"]["activeTargets"]
-        return {target["labels"]["instance"] for target in active if target["scrapePool"] == "web"}
+    def balance(self) -> None:
+        """Set up the load balancers, in a group without services"""
+        run(self.workstation, f"gatehouse-setup --bundles cluster --group edge\nscp cluster/group-edge.tar {self.edge.address}:")
+        run(self.workstation, manual.command("templates.md", "An nginx fragment", "cluster/ctl"))
+        run(self.edge, manual.blocks(PAGE, "Install")[0].replace("group-web", "group-edge"))
+        self.edge.write("/etc/nginx/conf.d/no-retries.conf", "proxy_next_upstream off;\n")
+        self.edge.write("/etc/haproxy/haproxy.cfg", pathlib.Path(__file__).with_name("haproxy.cfg").read_text())
+        run(self.edge, "systemctl start nginx haproxy")
+        for heading in ("With the packaged systemd unit", "An nginx fragment"):
+            follow(self.edge, "templates.md", heading)
 
-    def query(self, expression: str) -> int:
-        result = json.loads(self.three.get(9090, "/api/v1/query?query=" + urllib.parse.quote(expression)))["data"]["result"]
-        return int(result[0]["value"][1]) if result else 0
+    def join(self) -> None:
+        """Build an image, and boot three clones. The requests begin once the first one serves"""
+        run(self.workstation, *manual.blocks(PAGE, "Create a group"))
+        image = Image(self.debian, self.work, 0)
+        image.name = "image"
+        shutil.copy(self.workstation.root / "root/cluster/group-web.tar", image.root / "root")
+        run(image, *manual.blocks(PAGE, "Install"))
+        follow(image, PAGE, "Declare a service")
+        application.install(image, WARM_UP)
+        self.clones.append(self.boot(11, image))
+        wait_for(lambda: all(client.request() == "10.0.0.11 1" for client in self.clients), "the first clone")
+        for client in self.clients:
+            self.stack.enter_context(client)
+        self.clones += [self.boot(number, image) for number in (12, 13)]
+        self.settle(self.clones, 1)
+        self.expect_fleet()
+
+    def copy_release(self, version: int, warm_up: str = WARM_UP) -> None:
+        for host in self.clones:
+            application.copy_release(host, version, warm_up)
 
     def deploy(self) -> None:
-        print("Deploy version 2 of the application, one host at a time")
-        for host in self.hosts:
-            host.run("gatehousectl --user proxy:proxy-password service drain web")
-            del self.versions[host]
-            self.settle()
-            host.kill("web")
-            host.install("web.conf", version=2)
-            host.start_nginx("web")
-            host.run("gatehousectl --user proxy:proxy-password service resume web --wait")
-            self.versions[host] = 2
-            self.settle()
+        """Roll out release 2"""
+        self.copy_release(2)
+        run(self.workstation, *manual.blocks(PAGE, "Deploy"))
+        self.settle(self.clones, 2)
+
+    def deploy_broken(self) -> None:
+        """Roll out a release that never becomes healthy, and repair the one host that it reaches"""
+        self.copy_release(3, "infinity")
+        self.workstation.expect_failure(show(self.workstation, *manual.blocks(PAGE, "Deploy")), "is not healthy")
+        self.settle(self.clones[1:], 2)
+        self.copy_release(2)
+        run(self.clones[0], *manual.blocks("services.md", "Draining"))
+        self.settle(self.clones, 2)
+
+    def reboot(self) -> None:
+        """Reboot a host"""
+        host = self.clones[1]
+        host.reboot(show(host, manual.command(PAGE, "Reboot and scale in", "systemctl reboot")))
+        self.settle(self.clones, 2)
 
     def upgrade(self) -> None:
-        print("Upgrade the proxies")
-        for host in self.hosts:
-            print("  " + host.run("gatehouse-proxy upgrade"), end="")
-            wait_for(lambda host=host: not host.daemons["proxy"].alive(), "the old process to exit")
+        """Upgrade the proxies"""
+        for host in (self.edge, *self.clones):
+            old = host.unit("gatehouse-proxy", "MainPID")
+            run(host, manual.command(PAGE, "Install", "apt install") + " --reinstall")
+            host.wait_for(f"test ! -e /proc/{old}")
+            host.expect(f"stat -c %U /proc/{host.unit('gatehouse-proxy', 'MainPID')}", "gatehouse-proxy")
+        self.settle(self.clones, 2)
+
+    def stop_members(self) -> None:
+        # Graceful stops would pass the leadership on, often enough for an alert that lasts 15 minutes.
+        for host in self.members:
+            run(host, "systemctl kill --signal=KILL gatehouse-member; systemctl stop gatehouse-member")
+
+    def start_members(self) -> None:
+        for host in self.members:
+            run(host, "systemctl start --no-block gatehouse-member")
+        self.workstation.wait_for("cluster/ctl endpoint health")
+        time.sleep(LEASE_S)
+        self.settle(self.clones, 2)
+        self.expect_fleet()
+
+    def outage(self) -> None:
+        """Stop the cluster for a minute"""
+        self.stop_members()
+        time.sleep(OUTAGE_S)
+        self.start_members()
+
+    def scale_in(self) -> None:
+        """Switch off a host for good"""
+        host = self.clones.pop()
+        host.attempt(show(host, manual.command(PAGE, "Reboot and scale in", "systemctl poweroff")))
+        wait_for(lambda: host.process and host.process.poll() is not None, "the host to be off")
+        time.sleep(LEASE_S)
+        self.settle(self.clones, 2)
+        self.expect_fleet()
+
+    def check_alerts(self) -> None:
+        """Wait until no alert is firing or pending"""
+        assert "GatehouseHostLost" in get(self.monitor.address, 9090, "/api/v1/rules")
+        deadline = time.monotonic() + 360  # the rates of errors cover five minutes
+        while alerts := self.query("ALERTS"):
+            assert time.monotonic() < deadline, alerts
+            time.sleep(1)
+        assert not self.query('count_over_time(ALERTS{alertname=~"GatehouseHostLost|GatehouseServiceDown", alertstate="firing"}[1h])')
 
     def restore(self) -> None:
-        print("Lose all members, and restore the snapshot from before the deployment")
-        for host in self.hosts:
-            host.kill("member")
-        for host in self.hosts:
-            host.run(f"gatehousectl snapshot restore ../backup.db {self.member_flags(host, 'restored')}")
-        self.start_members("restored")
+        """Lose all members' data, and restore the backup"""
+        self.stop_members()
+        for host in self.members:
+            run(host, """set -a; . /etc/default/gatehouse-member; cd /var/lib/gatehouse; rm -r default
+runuser -u gatehouse -- gatehousectl backup restore $ETCD_BACKUP_TO --data-dir default --name $ETCD_NAME \\
+  --initial-cluster $ETCD_INITIAL_CLUSTER --initial-cluster-token $ETCD_INITIAL_CLUSTER_TOKEN \\
+  --initial-advertise-peer-urls $ETCD_INITIAL_ADVERTISE_PEER_URLS""")
+        self.start_members()
 
     def play(self) -> None:
-        with self.haproxy, self.nginx:
-            self.settle()
-            self.one.run(f"{CTL} snapshot save ../backup.db")
-            with self.api:  # only members can authorize these requests, so they stop before the restore
-                self.deploy()
-                self.upgrade()
-            self.restore()
-            print("Wait until the restored leases would have expired: the services must stay registered")
-            time.sleep(SERVICES_TTL_S + 5)
-            if len(json.loads(self.three.get(23790, "/services", READER))) != len(self.hosts):
-                raise RuntimeError("a service was lost in the restore")
-            self.settle()
-            wait_for(lambda: self.query("count(web_version == 2)") == len(self.hosts), "Prometheus to see version 2")
-
-    def report(self) -> None:
-        rows = [(client.name, client.sent, client.failed) for client in (self.haproxy, self.nginx, self.api)]
-        rows.append(("Prometheus scrapes", self.query("sum(count_over_time(up[1h]))"),
-                     self.query("sum(count_over_time(up[1h]) - sum_over_time(up[1h]))")))
-        print(f"\n{'':20}{'requests':>10}{'failed':>8}")
-        for name, sent, failed in rows:
-            print(f"{name:20}{sent:10}{failed:8}")
-        if any(failed or not sent for _, sent, failed in rows):
+        for step in (self.set_up, self.balance, self.join, self.deploy, self.deploy_broken, self.reboot, self.upgrade, self.outage,
+                     self.scale_in, self.check_alerts, self.restore):
+            print(f"{time.strftime('%X')} {step.__doc__}", flush=True)
+            step()
+        print(f"\n{'':10}{'requests':>10}{'failed':>8}")
+        for client in self.clients:
+            print(f"{client.name:10}{client.sent:10}{client.failed:8}")
+        if any(client.failed for client in self.clients):
             raise RuntimeError("requests failed")
 
 
-def main() -> None:
+def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--bin", type=pathlib.Path, default=DEFAULT_PROGRAMS, help="the directory of Gatehouse's programs")
-    prepare(parser.parse_args().bin)
-    with tempfile.TemporaryDirectory() as work, three_hosts(pathlib.Path(work)) as hosts:
-        site = Site(hosts)
-        site.start()
-        site.play()
-        site.report()
+    parser.add_argument("--bin", type=pathlib.Path, default=cluster.ROOT / "build/release/bin", help="the directory of Gatehouse's programs")
+    try:
+        with prepared(parser.parse_args().bin) as (debian, work), contextlib.ExitStack() as stack:
+            Site(debian, work, stack).play()
+    except cluster.NotHere as missing:
+        print(f"skipped: {missing}")
+        return cluster.SKIPPED
+    return 0
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())
