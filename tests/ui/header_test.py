@@ -28,7 +28,7 @@ class Header(UiCase):
         port = port_of(members.members[0])
 
         def proposals() -> str:
-            return cluster.http_get(port, "/metrics")[1].split("\netcd_server_proposals_committed_total ")[1].split()[0]
+            return cluster.http_get(port, "/metrics")[1].decode().split("\netcd_server_proposals_committed_total ")[1].split()[0]
 
         page = self.open(page_port)
         page.wait_for_text("#leader", "m0")
@@ -62,7 +62,7 @@ class Header(UiCase):
                     if enabled:
                         enable_auth(port, {})
                     next(each for each in members.members if each is not leader).kill()
-                    cluster.wait_for(lambda port=port: "\netcd_server_has_leader 0" in cluster.http_get(port, "/metrics")[1], "no leader")
+                    cluster.wait_for(lambda port=port: "\netcd_server_has_leader 0" in cluster.http_get(port, "/metrics")[1].decode(), "no leader")
                     page = self.open(proxy.port)
                     self.assertEqual(offers_sign_in(page), enabled)
                     page.close()
