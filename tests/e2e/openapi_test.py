@@ -114,7 +114,7 @@ class OpenApi(RestCase):
     def test_a_typescript_client(self):
         self.generate("typescript-fetch")
         self.run_tool("npm", "install", "--prefix=.", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", TYPESCRIPT)
-        self.run_tool("node", "node_modules/.bin/tsc", "--strict", "--skipLibCheck", "--target=es2022", "--module=commonjs", "main.ts")
+        self.run_tool("node", "node_modules/.bin/tsc", "--strict", "--skipLibCheck", "--target", "es2022", "--module", "commonjs", "main.ts")
         self.assertEqual(self.run_tool("node", "main.js", *self.client_arguments()).split(),
                          [LEASE, "value", LEASE, "a.web.cluster.local", "shop", "deployment", "reboot"])
 
