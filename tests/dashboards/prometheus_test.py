@@ -69,6 +69,8 @@ def setUpModule():
     for port, path in Live.members:  # some families appear only after the first request or probe of a peer
         wait_for(lambda port=port, path=path: all(map(support.Page(port, path).labels.get, community.METRICS)),
                  "the metrics of community.py")
+    wait_for(lambda: "gatehouse_proxy_service_cluster_instances" in support.Page(proxy.port, "/proxy/metrics").families,
+             "the proxy to notice the lost host")
     Live.deadline = time.monotonic() + DATA_TIMEOUT_S
 
 
