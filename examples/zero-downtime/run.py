@@ -51,6 +51,7 @@ class Site:
         self.members = [self.boot(number) for number in (1, 2, 3)]
         self.workstation, self.monitor, self.edge = self.members[0], self.members[1], self.boot(4)
         self.clones: list[Host] = []
+        self.load = contextlib.ExitStack()  # ends before the hosts do
         self.clients = [Client("nginx", self.edge.address, 80), Client("HAProxy", self.edge.address, 8000)]
 
     def boot(self, number: int, image: Image | None = None) -> Host:
@@ -110,7 +111,7 @@ class Site:
         self.clones.append(self.boot(11, image))
         wait_for(lambda: all(client.request() == "10.0.0.11 1" for client in self.clients), "the first clone")
         for client in self.clients:
-            self.stack.enter_context(client)
+            self.load.enter_context(client)
         self.clones += [self.boot(number, image) for number in (12, 13)]
         self.settle(self.clones, 1)
         self.expect_fleet()
@@ -197,10 +198,11 @@ runuser -u gatehouse -- gatehousectl backup restore $ETCD_BACKUP_TO --data-dir d
         self.start_members()
 
     def play(self) -> None:
-        for step in (self.set_up, self.balance, self.join, self.deploy, self.deploy_broken, self.reboot, self.upgrade, self.outage,
-                     self.scale_in, self.check_alerts, self.restore):
-            print(f"{time.strftime('%X')} {step.__doc__}", flush=True)
-            step()
+        with self.load:
+            for step in (self.set_up, self.balance, self.join, self.deploy, self.deploy_broken, self.reboot, self.upgrade, self.outage,
+                         self.scale_in, self.check_alerts, self.restore):
+                print(f"{time.strftime('%X')} {step.__doc__}", flush=True)
+                step()
         print(f"\n{'':10}{'requests':>10}{'failed':>8}")
         for client in self.clients:
             print(f"{client.name:10}{client.sent:10}{client.failed:8}")
