@@ -10,6 +10,7 @@ ROUTES: list[Accepted] = []
 METRICS: list[Accepted] = []
 END_TO_END: list[Accepted] = [
     Accepted("bad_input/test_http2_headers", r"431", "The test expects 30 kB of headers to be refused. The limit is now 64 KiB."),
+    Accepted("openapi/test_the_document_is_valid_and_has_every_rpc", r"/local/services", "The document now describes registration too."),
     Accepted("references/test_pages_are_current", r"`--mirror-by-use`|`--wait`",
              "The old manual has the old help texts. compatibility/flags compares names and defaults."),
     Accepted("references/test_scraped_metrics_have_the_documented_types_and_labels", r"None != \('counter', \{'reason'\}\)",

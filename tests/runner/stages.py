@@ -46,7 +46,7 @@ STAGES = {
         r"bench_.*", r"bench/(paired|side_by_side)", r"hardening", r"runner/tools", r"crash/files",
         r"conformance/(rest-1|(member|mirror)-grpc-etcd-3\.4)",
         r"e2e/(client_memory|heavy_requests|greedy_readers|large_delete|large_responses|broken_responses|proxy_large_events)",
-        r"e2e/(setup|certificate_waits|mirror_auth|auth_changes|auth_callers|impaired_members)",
+        r"e2e/(setup|setup_groups|fleet|certificate_waits|mirror_auth|auth_changes|auth_callers|impaired_members)",
         r"cluster/(overload|snapshot|history|recovery|membership|graceful_stop|integrity|autopilot_(copy|rejoin))",
     ), needs=(NGINX_HAPROXY_PROMETHEUS,), jobs_per_core=2),
     "etcd": Stage("comparisons with etcd 3.7", (
@@ -73,8 +73,8 @@ STAGES = {
         r"e2e/(lifecycle|slow_clients|discovery|registration|proxy_weaknesses)",
         r"e2e/(client_limits|range_stream|serializable_ordering|tracing|compaction|gone_clients)",
         r"e2e/(frozen_members|odd_requests|memory|deadlines|rolling|faults)",
-        r"examples/.*", r"dashboards/(?!.*soak).*", r"bench/operations", r"e2e/(openapi|backup_faults)",
-    ), packages=("node",), targets=("all",), needs=(
+        r"examples/(?!zero-downtime).*", r"dashboards/(?!.*soak).*", r"bench/operations", r"e2e/(openapi|backup_faults)",
+    ), packages=("clients", "node"), targets=("all",), needs=(
         ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER, DASHBOARD_VALIDATOR, NGINX_HAPROXY_PROMETHEUS)),
     "clients": Stage("Go, Python, Node.js and Java clients during faults and beside demanding readers",
                      (r"clients/(scenarios|endurance)",), packages=("clients", "node"), needs=DRIVERS),
@@ -104,7 +104,7 @@ STAGES = {
     "arm64": Stage("the arm64 archive, cross-compiled and run under qemu-user", (r"packages/arm64",), packages=("arm64",)),
     "packages": Stage("the archive, the image, packages, source installs and Kubernetes", (r"packages/(?!manuals$).*",),
                       packages=("chroot", "image")),
-    "guest": Stage("the packages, the image and the manual's procedures in Debian guests under qemu", (r"guest/.*",),
+    "guest": Stage("the packages, the image and the manual's procedures in Debian guests under qemu", (r"guest/.*|examples/zero-downtime",),
                    packages=("chroot", "guest"), needs=(RELEASE_5D0C108, RELEASE_A8ED771E)),
 }
 CI_STAGES = ("default", "lint", "heavy", "etcd", "proxy", "releases", "asan")
