@@ -30,7 +30,9 @@ groups:
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#proxy-availability'
           action: If other proxies can use the member, check the network path. Otherwise check the member.
       - alert: GatehouseProxyFailedRequests
-        expr: 100 * instance_method:grpc_server_handled_faults:ratio_rate5m{job=~".*gatehouse-proxy.*"} > 5
+        expr: >-
+          100 * instance_method:grpc_server_handled_faults:ratio_rate5m{job=~".*gatehouse-proxy.*"} > 5
+          and on (job, instance, grpc_service, grpc_method) rate(grpc_server_handled_total{grpc_code!="OK"}[3m]) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -40,7 +42,9 @@ groups:
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#failed-requests'
           action: Check the proxy dashboard to see which members and proxies are affected.
       - alert: GatehouseProxyFailedRestRequests
-        expr: 100 * instance:gatehouse_proxy_rest_requests_failed:ratio_rate5m > 5
+        expr: >-
+          100 * instance:gatehouse_proxy_rest_requests_failed:ratio_rate5m > 5
+          and on (job, instance) rate(gatehouse_proxy_rest_requests_total{code=~"5.."}[3m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -50,7 +54,7 @@ groups:
           action: The proxy's log records each failed request.
       - alert: GatehouseProxyRetryBudgetSpent
         expr: increase(gatehouse_proxy_upstream_retries_refused_total[5m]) > 0
-        for: 5m
+        for: 10m
         labels: {severity: warning}
         annotations:
           summary: A proxy has exhausted its retry budget.

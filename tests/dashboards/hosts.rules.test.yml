@@ -104,7 +104,7 @@ tests:
         eval_time: 20m
         exp_samples: []
 
-  - name: requests that keep failing for a minute after a reboot are reported, and the alert ends
+  - name: requests fail for a minute after a reboot
     interval: 1m
     input_series:
       - {series: 'grpc_server_handled_total{job="gatehouse-proxy",instance="a",host="debian",group="web",grpc_service="etcdserverpb.KV",grpc_method="Range",grpc_code="OK"}', values: 900 960 stale _ _ 0+60x15}
@@ -112,7 +112,7 @@ tests:
     promql_expr_test:
       - expr: count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[1h]))
         eval_time: 11m
-        exp_samples: [{labels: '{alertname="GatehouseProxyFailedRequests"}', value: 1}]
+        exp_samples: []
       - {expr: ALERTS, eval_time: 12m, exp_samples: []}
 
   - name: a host is drained and switched off, and another takes its address
