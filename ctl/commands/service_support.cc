@@ -17,7 +17,9 @@ Exit LocalProxy::connect(Invocation& in) {
   const std::string socket = "/run/gatehouse-proxy/services.sock";
   const bool has_credentials =
       !options_.user.empty() || !options_.token.empty() || options_.tls.use;
-  if (!in.flags.given("proxy") && !has_credentials && ::access(socket.c_str(), W_OK) == 0) {
+  // A downgraded or crashed proxy leaves the file behind.
+  if (!in.flags.given("proxy") && !has_credentials && ::access(socket.c_str(), W_OK) == 0 &&
+      http_get("unix://" + socket, {}, "/livez").ok()) {
     options_.endpoints = {"unix://" + socket};
   }
   if (in.flags.given("endpoints") && std::getenv("ETCDCTL_ENDPOINTS") == nullptr) {

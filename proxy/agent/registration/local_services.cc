@@ -159,7 +159,7 @@ void LocalServices::set_certificate_expiry(int64_t unix_s) {
 std::set<std::string> LocalServices::failing_services() const {
   std::set<std::string> names;
   for (const auto& [key, instance] : instances_) {
-    if (instance->state() == Health::State::kUnhealthy) names.insert(instance->service().name);
+    if (instance->state() != Health::State::kHealthy) names.insert(instance->service().name);
   }
   return names;
 }
