@@ -162,7 +162,9 @@ Exit wait_for_cluster(const Invocation& in, LocalProxy& proxy, const std::string
       const std::string name = service_id(service);
       if (!id.empty() && name != id) continue;
       listed = true;
-      if (service["registered"].is_true() != drained) continue;
+      // The record of a changed declaration stays registered until its new checks have a result.
+      const bool unchecked = must_pass && service["state"].text() != "healthy";
+      if (service["registered"].is_true() != drained && !unchecked) continue;
       if (drained) {
         left.error =
             name + " is drained, but the cluster still has it; the proxy keeps trying: see its log";

@@ -264,7 +264,7 @@ class ApiRequest final : public http::StreamHandler {
 
   void apply() {
     grace_.cancel();
-    context_.catalog.executor().post([change = change_, context = context_, waiting = stream_] {
+    const auto run = [change = change_, context = context_, waiting = stream_] {
       const Status status = change.apply(context.catalog);
       codec::JsonWriter json;
       json.begin_object();
@@ -281,6 +281,12 @@ class ApiRequest final : public http::StreamHandler {
       context.executor.post([waiting, answer = std::move(answer)] {
         if (*waiting != nullptr) web::send(**waiting, answer, web::Cors::none());
       });
+    };
+    // A script may have saved the service's declaration just before this request.
+    const bool needs_files =
+        change_.action == Change::Action::kDrain || change_.action == Change::Action::kResume;
+    context_.catalog.executor().post([run, needs_files, &catalog = context_.catalog] {
+      needs_files ? catalog.when_current(run) : run();
     });
   }
 

@@ -4,6 +4,7 @@
 import http.server
 import json
 import os
+import pathlib
 import ssl
 import threading
 
@@ -117,6 +118,21 @@ class Checks(AgentCase):
         threading.Timer(0.5, setattr, (web, "status", 200)).start()
         self.assertEqual(service("resume", "--wait")[0], 0)
         self.assertIn("/web/", self.admin("get --prefix /skydns/"))
+
+    def test_resume_uses_the_declaration_that_was_just_saved(self):
+        directory, healthy, broken = pathlib.Path(self.scratch()), self.web(), self.web()
+        broken.status = 503
+        proxy = self.agent([], f"--services-dir={directory}")
+
+        def deploy(web, *flags):
+            declaration = {"name": "web", "port": 80, "check": {**FAST, "http": "/", "port": web.server_port, "fall": 100}}
+            (directory / "web.json").write_text(json.dumps({"services": [declaration]}))
+            return cluster.command(GATEHOUSECTL, "service", "resume", "web", "--wait", f"--proxy={proxy.endpoint}", *flags)
+
+        self.assertEqual(deploy(healthy)[0], 0)
+        code, _, err = deploy(broken, "--command-timeout=4s")
+        self.assertEqual(code, 1)
+        self.assertIn("HTTP 503", err)
 
     def test_ttl_check(self):
         proxy = self.agent([], "--services-linger=0s")

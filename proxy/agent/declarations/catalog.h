@@ -43,6 +43,10 @@ class Catalog {
   void open(DeclaredFiles::OnChange on_change);
   // After open(): reads the directory again, which another process may have changed.
   void reload();
+  // See DeclaredFiles::when_current().
+  void when_current(std::function<void()> next) {
+    files_ ? files_->when_current(std::move(next)) : next();
+  }
 
   // `service` is what parse_declaration() makes of `text`. Replaces one that was added before.
   // FailedPrecondition where a file declares it; that goes for remove(), too.

@@ -135,6 +135,20 @@ DeclaredFiles::DeclaredFiles(env::Executor& executor, Sources sources, log::Logg
   if (sources_.any()) timer_.arm(kLookMs);
 }
 
+void DeclaredFiles::when_current(std::function<void()> next) {
+  if (after_next_scan_.empty() && after_two_scans_.empty() && is_current()) return next();
+  after_two_scans_.push_back(std::move(next));
+}
+
+bool DeclaredFiles::is_current() const {
+  const std::vector<std::string> listed = paths_of(sources_);
+  const std::set<std::string> paths(listed.begin(), listed.end());
+  return paths.size() == files_.size() && std::ranges::all_of(files_, [&](const auto& file) {
+           const FileState now = file_state(file.first);
+           return paths.contains(file.first) && (now == file.second.read || !now.exists());
+         });
+}
+
 void DeclaredFiles::look() {
   timer_.arm(kLookMs);
   const std::vector<std::string> paths = paths_of(sources_);
@@ -151,6 +165,13 @@ void DeclaredFiles::look() {
     changed = true;
   }
   if (changed) report();
+  const auto advance = [this] {
+    for (const auto& next : std::exchange(after_next_scan_, std::exchange(after_two_scans_, {}))) {
+      next();
+    }
+  };
+  advance();
+  if (!after_next_scan_.empty() && is_current()) advance();
 }
 
 void DeclaredFiles::read(const std::string& path, File& file) {

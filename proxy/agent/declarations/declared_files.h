@@ -65,6 +65,11 @@ class DeclaredFiles {
   // `on_change` comes from inside the constructor if there are any, then whenever there are others.
   DeclaredFiles(env::Executor& executor, Sources sources, log::Logger logger, OnChange on_change);
 
+  // Calls `next` once the files that were saved before this call have been reported: immediately if
+  // none has changed, and otherwise within 2 * kLookMs, even if a file keeps changing. Callbacks
+  // run in the order of the calls.
+  void when_current(std::function<void()> next);
+
  private:
   struct File {
     FileState seen;
@@ -72,6 +77,7 @@ class DeclaredFiles {
     DeclaredFile content;
   };
 
+  bool is_current() const;
   void look();
   void read(const std::string& path, File& file);
   void report();
@@ -81,6 +87,9 @@ class DeclaredFiles {
   const OnChange on_change_;
   std::map<std::string, File> files_;  // by path
   Declared reported_;
+  // A change takes one scan to be noticed and another to be read.
+  std::vector<std::function<void()>> after_next_scan_;
+  std::vector<std::function<void()>> after_two_scans_;
   env::Timer timer_;
 };
 
