@@ -121,7 +121,7 @@ groups:
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#services-and-templates'
           action: "Run `gatehousectl service list` on that host for the last check result."
       - alert: GatehouseHostLost
-        expr: max by (job, lost_host) (gatehouse_proxy_host_lost_instances) > 0
+        expr: max by (job, lost_host) (gatehouse_proxy_host_lost_instances) >= 0  # 0: a host without services
         for: 2m
         labels: {severity: warning}
         annotations:

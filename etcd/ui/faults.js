@@ -73,7 +73,8 @@ export function* lostHostFaults(listing, metrics) {
   };
   const hosts = names("host_name", "gatehouse_proxy_host_lost_instances", "lost_host");
   const services = names("service", "gatehouse_proxy_service_lost_instances", "service");
-  if (hosts) yield banner("bad", "Lost hosts", `${hosts}, with instances of ${services}. Restart each host's proxy, or run gatehousectl service forget HOST.`);
+  const instances = services && `, with instances of ${services}`;
+  if (hosts) yield banner("bad", "Lost hosts", `${hosts}${instances}. Restart each host's proxy, or run gatehousectl service forget HOST.`);
 }
 
 export function* proxyFaults(metrics) {

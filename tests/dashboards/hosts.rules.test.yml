@@ -29,6 +29,15 @@ tests:
         eval_time: 20m
         exp_samples: [{labels: '{alertname="GatehouseHostLost"}', value: 1}]
 
+  - name: a host without services is lost
+    interval: 1m
+    input_series:
+      - {series: 'gatehouse_proxy_host_lost_instances{job="gatehouse-proxy",instance="p",lost_host="h"}', values: 0+0x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples: [{labels: '{alertname="GatehouseHostLost"}', value: 1}]
+
   - name: instances of another service or cluster do not count
     interval: 1m
     input_series:

@@ -96,6 +96,12 @@ class Fleet(FleetCase):
         self.host([], f"--services-dir={self.scratch()}")
         wait_for(lambda: self.listed() == {} and self.leases() == 0, "the record and its lease to go")
 
+    def test_a_lost_host_without_services_has_a_series(self):
+        record = {"host_name": "gone", "retention": 3600, "group": "g", "instances": {}}
+        self.admin(f"put /skydns-hosts/known/g:gone@1 {json.dumps(record, separators=(',', ':'))}")
+        proxy = self.host([], "--services-group=g")
+        wait_for(lambda: b'gatehouse_proxy_host_lost_instances{lost_host="gone"} 0' in request(proxy, "GET", "/proxy/metrics").data, "the series")
+
     def test_targets_and_counts_for_prometheus(self):
         record = {"host_name": "gone", "retention": 3600, "instances": {"local/cluster/db/gone": {"address": "127.0.0.1:80"}}}
         self.admin(f"put /skydns-hosts/known/gone@1 {json.dumps(record, separators=(',', ':'))}")

@@ -276,6 +276,8 @@ void LostHosts::export_metrics() {
   Counts by_host;
   Counts by_service;
   for (const auto& [id, host] : hosts_) {
+    const std::string& name = host.record.host_name;
+    if (!host.record.empty() && is_utf8(name)) by_host.try_emplace(name, 0);
     for (const auto& [path, instance] : host.record.instances) {
       std::string service = etcd::InstanceId::of_path(path).service;
       if (service.ends_with(suffix)) service.resize(service.size() - suffix.size());
