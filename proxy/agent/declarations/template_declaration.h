@@ -1,4 +1,4 @@
-// TemplateDeclaration: a file of this host that the proxy renders (proxy/agent/templates), as it stands
+// TemplateDeclaration: a local file that the proxy renders (proxy/agent/templates). It is declared
 // beside the services:
 //
 //   templates:

@@ -55,7 +55,7 @@ class LeasedRecords {
                 metrics::Gauge written, log::Logger logger, HostPresence* presence = nullptr);
 
   // Is given the value that another lease holds at the key, before it would be overwritten and in
-  // audits. It may erase() the key to leave it to its holder. `lingering`: that process has stopped.
+  // audits. It may erase() the key to leave it to its holder. `lingering`: the holder has stopped.
   using OnTaken = std::function<void(const std::string& value, bool lingering)>;
 
   void set(const std::string& key, std::string value, OnTaken on_taken = nullptr);

@@ -1,6 +1,6 @@
 // Leftovers: finds the records that still lead to a drained service after the proxy has restarted
-// with other declarations or under another host name. They expire by themselves, so it stops looking
-// once their lifetime has passed.
+// with other declarations or under another host name. They expire by themselves, so it stops
+// looking once their lifetime has passed.
 //
 // Thread: the executor's.
 #pragma once

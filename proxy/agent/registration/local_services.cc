@@ -118,8 +118,8 @@ void LocalServices::search_leftovers() {
   leftovers_.search(prefixes);
 }
 
-// Only its lease proves that a record is ours to delete. Another one that leads to a drained address
-// may belong to a running proxy, so the drain only waits for it.
+// Only its lease proves that a record is ours to delete. Another one that leads to a drained
+// address may belong to a running proxy, so the drain only waits for it.
 bool LocalServices::inspect_leftover(const mvccpb::KeyValue& record) {
   const auto declared = instances_.find(record.key());
   if (withdrawn_ || (declared != instances_.end() && !declared->second->drained())) return false;
