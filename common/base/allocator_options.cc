@@ -4,10 +4,21 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <cstdlib>
+#include <cstring>
 
-// Without a thread of its own jemalloc returns free pages only in the course of later allocations:
-// an event loop would pay for that, and one that has become idle would keep them for good.
-const char* malloc_conf = "background_thread:true,max_background_threads:1";
+const char* malloc_conf = "max_background_threads:1";
+
+// Without its background thread, jemalloc returns free pages only during later allocations, which
+// delays a busy event loop and never happens in an idle one. malloc_conf would start the thread too
+// early for a static program: glibc would still ask for an executable stack, which systemd's
+// MemoryDenyWriteExecute refuses.
+[[gnu::constructor]] static void start_allocator_thread() {
+  const char* const options = std::getenv("MALLOC_CONF");
+  if (options != nullptr && std::strstr(options, "background_thread:") != nullptr) return;
+  bool enabled = true;
+  mallctl("background_thread", nullptr, nullptr, &enabled, sizeof enabled);
+}
 
 // jemalloc does not replace this function. glibc's would describe an unused heap, and in a static
 // program it would bring a second malloc() with it.

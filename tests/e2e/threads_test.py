@@ -2,9 +2,11 @@
 """How many event loops the servers start, and what they cost the members.    threads_test.py [--proxy PROGRAM] [TEST]"""
 
 import contextlib
+import ctypes
 import os
 import pathlib
 import re
+import subprocess
 import time
 
 from tests.e2e import support
@@ -34,6 +36,16 @@ class Threads(AuthCase):
         os.sched_setaffinity(0, [min(allowed)])
         member = self.users().member
         self.assertEqual([loops(member), loops(self.proxy([member.endpoint]))], [1, 1])
+
+    def test_the_allocator_thread_needs_no_executable_stack(self):
+        def deny_write_execute():  # as the units do; kernels before 6.3 ignore it
+            pr_set_mdwe = 65
+            ctypes.CDLL(None).prctl(pr_set_mdwe, 1, 0, 0, 0)
+
+        done = subprocess.run([cluster.server_binary(cluster.OURS), "--version"], preexec_fn=deny_write_execute, check=True,
+                              capture_output=True, text=True, env={**os.environ, "MALLOC_CONF": "stats_print:true"})
+        self.assertNotIn("creation failed", done.stderr)
+        self.assertIn("(background_thread: true)", done.stderr)
 
     def test_loops_share_their_probes(self):
         member = self.users().member
