@@ -160,6 +160,23 @@ class Access(FleetCase):
         self.etcd[0].start()
         self.expect(web="drained")
 
+    def test_a_withdrawn_service_does_not_hold_up_a_drain(self):
+        self.enable_auth()
+        api = "/skydns/local/cluster/api/"
+        for prefix in (api, "/skydns/local/cluster/web/", "/skydns-status/", "/skydns-hosts/"):
+            self.admin(f"role grant-permission reader readwrite --prefix {prefix}")
+        path = self.scratch() / "s"
+        self.agent(unchecked("api", "web", instance="a"), "--user=reader:pw", f"--services-socket={path}")
+
+        def local(*words):
+            return cluster.command(GATEHOUSECTL, "service", *words, f"--proxy=unix://{path}", "--command-timeout=30s")[0]
+        self.settle(a_api="healthy", a_web="healthy")
+        self.admin(f"role revoke-permission reader --prefix {api}")
+        self.admin(f"del --prefix {api}")
+        self.assertEqual((local("drain", "--host"), self.records()), (0, {}))
+        self.assertEqual([local("drain", "api"), local("resume", "--host", "--wait")], [0, 0])
+        self.assertIn("/web/a", self.admin("get --prefix /skydns/"))
+
     def test_without_users_changes_are_remembered_in_an_outage(self):
         proxy = self.agent(WEB)
         self.expect(web="healthy")

@@ -216,7 +216,8 @@ void LeasedRecords::on_deleted(const Write& write, const Status& status) {
   const bool leftover = write.kind == Write::Kind::kDeleteLeftover;
   // The earlier process had the same user, and cannot have written a key that is denied.
   if (!status.ok() && !(leftover && status.code() == StatusCode::kPermissionDenied)) {
-    return on_failure("a record was not deleted", status);
+    if (status.code() == StatusCode::kPermissionDenied) records_.known[key].denied = true;
+    return on_failure("a record was not deleted: " + key, status);
   }
   leftover ? records_.leftovers.erase(key) : records_.known.erase(key);
   if (!leftover && !options_.optional && !records_.is_presence(key)) {
@@ -278,16 +279,20 @@ bool LeasedRecords::audit() {
   if (executor_.now_ms() < audit_at_ms_) return false;
   retry_denied();
   audit_at_ms_ = executor_.now_ms() + 2 * ttl_ms();
-  caller_.call(client::kLeaseTimeToLive, client::lease_keys_request(records_.lease),
-               [this](const Status& status, const etcdserverpb::LeaseTimeToLiveResponse& lease) {
-                 if (!status.ok())
-                   return on_failure("the keys of the lease were not listed", status);
-                 if (lease.ttl() < 0) renew_at_ms_ = 0;  // the renewal decides whether it has ended
-                 // Those that are not wanted are deleted next.
-                 for (const std::string& key : lease.keys()) records_.known.try_emplace(key);
-                 audited_key_.emplace();
-                 step();
-               });
+  const auto done = [this](const Status& status, const auto& lease) {
+    if (!status.ok()) {
+      for (auto& [key, known] : records_.known) known.denied = false;
+      return on_failure("the keys of the lease were not listed", status);
+    }
+    if (lease.ttl() < 0) renew_at_ms_ = 0;  // the renewal decides whether it has ended
+    // Whoever revoked the permission may have deleted the key. Otherwise the lease still lists it.
+    std::erase_if(records_.known, [](const auto& each) { return each.second.denied; });
+    // Those that are not wanted are deleted next.
+    for (const std::string& key : lease.keys()) records_.known.try_emplace(key);
+    audited_key_.emplace();
+    step();
+  };
+  caller_.call(client::kLeaseTimeToLive, client::lease_keys_request(records_.lease), done);
   return true;
 }
 

@@ -52,7 +52,7 @@ TxnRequest deletion_of(const Records& records, const std::string& key, int64_t l
 
 std::optional<Write> next_delete(const Records& records) {
   for (const auto& [key, known] : records.known) {
-    if (records.wanted.contains(key) || known.adopted) continue;
+    if (records.wanted.contains(key) || known.adopted || known.denied) continue;
     Write write{Write::Kind::kDelete, {{key, ""}}, deletion_of(records, key, records.lease)};
     if (known.drained) {
       *write.request.add_failure()->mutable_request_txn() = deletion_of(records, key, /*lease=*/0);

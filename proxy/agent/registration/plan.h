@@ -37,6 +37,7 @@ struct KnownRecord {
   bool adopted = false;              // from the previous process, and may yet be wanted
   bool overwritten = false;          // by another client
   bool drained = false;              // delete it also if an edit by hand has removed its lease
+  bool denied = false;               // its deletion; skipped so that it holds up no other
 };
 
 struct Records {

@@ -56,6 +56,7 @@ TEST_F(Plan, HasTheNextWrite) {
       {{7, {{"a", {.denial = "denied"}}, {"b", {"2"}}}}, "put b=2@7;"},
       {{7, {}, {{"a", {"1"}}}}, "if a@7 del a;"},
       {{7, {}, {{"a", {.adopted = true}}}}, ""},
+      {{7, {}, {{"a", {.denied = true}}, {"b", {"1"}}}}, "if b@7 del b;"},
       {{7, {}, {{"a", {.drained = true}}}}, "if a@7 del a; else (if a@0 del a;)"},
       {{7, {{"b", {"1"}}}, {{"a", {"1"}}}}, "put b=1@7;"},
       {{7, {{"b", {"1"}}}, {{"a", {"1"}}}}, "if a@7 del a;", true},
