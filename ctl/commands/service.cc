@@ -163,7 +163,8 @@ Exit wait_for_cluster(const Invocation& in, LocalProxy& proxy, const std::string
       if (!id.empty() && name != id) continue;
       listed = true;
       // The record of a changed declaration stays registered until its new checks have a result.
-      const bool unchecked = must_pass && service["state"].text() != "healthy";
+      const bool unchecked =
+          must_pass && (service["state"].text() != "healthy" || service["verifying"].is_true());
       if (service["registered"].is_true() != drained && !unchecked) continue;
       if (drained) {
         left.error =

@@ -64,6 +64,7 @@ void Agent::declare(const Declared& declared) {
   }
   if (registers_ && !tick_timer_.armed()) tick();
   services_->declare(declared.services, declared.drained);
+  if (std::exchange(seen_resumes_, declared.resumes) != declared.resumes) services_->verify();
   if (!templates_ && !declared.templates.empty()) {
     templates_ = std::make_unique<templates::Templates>(
         upstream_,

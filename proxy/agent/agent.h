@@ -83,6 +83,7 @@ class Agent {
   std::vector<std::string> rejected_;
   bool registers_ = false;  // it has a service or a group
   uint64_t seen_connection_ = 0;
+  uint64_t seen_resumes_ = 0;
   env::Timer tick_timer_{loop_, [this] { tick(); }};
   std::string address_ = options_.host_address;
   std::optional<HostAddress> host_address_;  // once it is needed, unless it is configured

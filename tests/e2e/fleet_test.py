@@ -37,6 +37,12 @@ class Names(FleetCase):
             self.assertEqual(self.service(clone, "resume", "web", "--wait")[0], 0)
         self.assertEqual(self.hosts(), dict.fromkeys(addresses, "healthy"))
 
+    def test_resume_verifies_the_record_of_a_service_that_was_not_drained(self):
+        proxy = self.agent(WEB, "--services-ttl=10m")
+        records = wait_for(self.records, "the record")
+        self.admin("del --prefix /skydns/")
+        self.assertEqual((self.service(proxy, "resume", "web", "--wait")[0], self.records()), (0, records))
+
     def test_a_host_with_a_new_address_keeps_its_name(self):
         before = self.host(WEB, "--services-address=127.0.0.1", "--services-linger=60s")
         (name,) = wait_for(self.records, "the record")

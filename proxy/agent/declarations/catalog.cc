@@ -123,6 +123,7 @@ Status Catalog::set_drained(const std::string& id, bool drained, const std::stri
   }
   GATEHOUSE_RETURN_IF_ERROR(drained ? store_drain(id, reason) : erase_drain(id));
   if (id == kWholeHost) leaving_.reset();
+  if (!drained) ++resumes_;
   LOG_INFO(logger_, drained ? "drained a local service" : "resumed a local service", {"id", id});
   on_change_(all());
   return Status();
@@ -225,6 +226,7 @@ Declared Catalog::all() {
     if (declared.places.emplace(id, added.path).second) declared.services.push_back(added.service);
   }
   declared.drained = drained_;
+  declared.resumes = resumes_;
   if (leaving_) declared.drained.emplace(kWholeHost, *leaving_);
   declared.rejected.insert(declared.rejected.end(), unreadable_.begin(), unreadable_.end());
   return declared;

@@ -88,6 +88,7 @@ class Catalog {
   std::map<std::string, Added> added_;  // by id
   Drains drained_;
   std::optional<std::string> leaving_;   // the reason of drain_until_restart()
+  uint64_t resumes_ = 0;
   std::vector<std::string> unreadable_;  // errors of load()
   Heartbeats heartbeats_{directory_};
   std::optional<DeclaredFiles> files_;

@@ -42,6 +42,7 @@ struct Declared {
   // "<file>:<line>", by the id of a service or the destination of a template.
   std::map<std::string, std::string> places;
   Drains drained;
+  uint64_t resumes = 0;               // requests so far; each has the records verified
   std::vector<std::string> rejected;  // errors, each with its file and line
 
   friend bool operator==(const Declared&, const Declared&) = default;

@@ -73,6 +73,16 @@ void LeasedRecords::reconcile() {
   step();
 }
 
+void LeasedRecords::verify() {
+  verifying_ = true;
+  reconcile();
+}
+
+bool LeasedRecords::verifying(const std::string& key) const {
+  return confirmed(key) && records_.wanted.contains(key) &&
+         (verifying_ || records_.known.at(key).value != records_.wanted.at(key).value);
+}
+
 void LeasedRecords::step() {
   if (caller_.busy() || withdrawn_) return;
   const uint64_t now = executor_.now_ms();
@@ -84,7 +94,9 @@ void LeasedRecords::step() {
   }
   if (auto write = next_write(records_, deletes_first_)) return send(*std::move(write));
   if (records_.lease != 0) {
-    if (!audit()) timer_.arm(renew_at_ms_ - now);
+    if (audit()) return;
+    verifying_ = false;
+    timer_.arm(renew_at_ms_ - now);
   } else if (!records_.wanted.empty()) {
     must_probe_ ? probe_permission() : grant();
   }

@@ -84,6 +84,10 @@ class LeasedRecords {
 
   // Audits now: the cluster may have been restored.
   void reconcile();
+  // As reconcile(). Keys are verifying() until that audit and its writes have succeeded, and also
+  // while a new value waits to be written.
+  void verify();
+  bool verifying(const std::string& key) const;
 
   // Once, and nothing after it. `done` comes from a later turn, when all is in order or kWithdrawMs
   // have passed: then the keys stay until their lease ends.
@@ -138,6 +142,7 @@ class LeasedRecords {
   int denied_writes_ = 0;                // consecutive
   int64_t previous_lease_ = 0;
   bool deletes_first_ = false;
+  bool verifying_ = false;
   uint64_t adopted_until_ms_ = UINT64_MAX;
   uint64_t renew_at_ms_ = 0;
   uint64_t retry_at_ms_ = 0;

@@ -378,6 +378,7 @@ void LocalServices::describe(debug::Part& part) const {
                                 ? records_.written(record) || records_.inherited(record)
                                 : records_.confirmed(record);
     part.add("registered", registered && problem.empty());
+    if (records_.verifying(record)) part.add("verifying", true);
     if (records_.overdue()) {
       part.add("host_error",
                "the proxy cannot renew its lease; unless the whole cluster is down, these services "

@@ -69,6 +69,8 @@ class LocalServices {
   // For the host's record.
   void set_certificate_expiry(int64_t unix_s);
   void reconcile();
+  // Reads the records back. Until that has succeeded, describe() says "verifying".
+  void verify() { records_.verify(); }
   // As LeasedRecords::withdraw().
   void withdraw(UniqueFunction<void()> done);
 
