@@ -43,6 +43,13 @@ class Names(FleetCase):
         self.admin("del --prefix /skydns/")
         self.assertEqual((self.service(proxy, "resume", "web", "--wait")[0], self.records()), (0, records))
 
+    def test_a_clone_stays_lost_when_another_takes_its_name(self):
+        self.admin('put /skydns/local/cluster/web/debian {"host":"127.0.0.2","port":80}')
+        record = {"host_name": "debian", "retention": 3600, "group": "g", "instances": {"local/cluster/web/debian": {"address": "127.0.0.3:80"}}}
+        self.admin(f"put /skydns-hosts/known/g:debian@1 {json.dumps(record, separators=(',', ':'))}")
+        self.host([], "--services-group=g")
+        wait_for(lambda: "127.0.0.3:80" in self.admin("get --prefix /skydns-hosts/lost/"), "the loss to be recorded")
+
     def test_a_host_with_a_new_address_keeps_its_name(self):
         before = self.host(WEB, "--services-address=127.0.0.1", "--services-linger=60s")
         (name,) = wait_for(self.records, "the record")

@@ -161,6 +161,9 @@ void LostHosts::check_instances(const std::string& after) {
       for (const mvccpb::KeyValue& pair : range_at(txn, static_cast<int>(i)).kvs()) {
         const auto live = etcd::parse_live_record(pair.value());
         if (!live || live->owner != etcd::InstanceId::of_path(paths[i]).owner) continue;
+        // In a group, a surviving clone can take the name without replacing the lost host.
+        const bool elsewhere = live->address != current_.record.instances.at(paths[i]).address;
+        if (elsewhere && !current_.record.group.empty()) continue;
         current_.record.remove_instances([&](const auto& each) { return each.first == paths[i]; });
         pruned_ = true;
       }
