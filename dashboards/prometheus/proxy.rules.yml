@@ -32,7 +32,8 @@ groups:
       - alert: GatehouseProxyFailedRequests
         expr: >-
           100 * instance_method:grpc_server_handled_faults:ratio_rate5m{job=~".*gatehouse-proxy.*"} > 5
-          and on (job, instance, grpc_service, grpc_method) rate(grpc_server_handled_total{grpc_code!="OK"}[3m]) > 0
+          and on (job, instance, grpc_service, grpc_method)
+          (rate(grpc_server_handled_total{grpc_code!="OK"}[3m]) or 0 * rate(grpc_server_handled_total[3m])) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -44,7 +45,8 @@ groups:
       - alert: GatehouseProxyFailedRestRequests
         expr: >-
           100 * instance:gatehouse_proxy_rest_requests_failed:ratio_rate5m > 5
-          and on (job, instance) rate(gatehouse_proxy_rest_requests_total{code=~"5.."}[3m]) > 0
+          and on (job, instance)
+          (rate(gatehouse_proxy_rest_requests_total{code=~"5.."}[3m]) or 0 * rate(gatehouse_proxy_rest_requests_total[3m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
