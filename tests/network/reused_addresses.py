@@ -139,6 +139,7 @@ def etcd_takes_the_address_of_the_leader(site):
     stranger = site.launch(
         "stranger", spare, cluster.oracle_go_bin() / "etcd", "--unsafe-no-fsync", "--listen-peer-urls=http://0.0.0.0:2390",
         f"--initial-advertise-peer-urls=http://{spare.address}:2390", f"--initial-cluster=default=http://{spare.address}:2390",
+        f"--data-dir={spare.directory}/stranger",
         "--listen-client-urls=http://0.0.0.0:2379", f"--advertise-client-urls=http://{spare.name}:2379")
     cluster.wait_for(stranger.writes, "the other cluster")
     leader, follower = site.leader(), site.followers()[0]
@@ -200,7 +201,7 @@ def stranger_takes_one_address_of_a_shared_name(site):
     proxy.pause()
     first = site.members[0]
     first.kill()
-    stranger = site.launch("stranger", first.host, site.product.member, "--unsafe-no-fsync",
+    stranger = site.launch("stranger", first.host, site.product.member, "--unsafe-no-fsync", f"--data-dir={first.host.directory}/stranger",
                            "--listen-client-urls=http://0.0.0.0:2379", f"--advertise-client-urls=http://{first.endpoint}")
     cluster.wait_for(stranger.writes, "the other cluster")
     proxy.resume()
