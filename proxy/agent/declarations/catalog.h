@@ -87,7 +87,7 @@ class Catalog {
   Declared from_files_;
   std::map<std::string, Added> added_;  // by id
   Drains drained_;
-  std::optional<std::string> leaving_;   // the reason of drain_until_restart()
+  std::optional<std::string> leaving_;  // the reason of drain_until_restart()
   uint64_t resumes_ = 0;
   std::vector<std::string> unreadable_;  // errors of load()
   Heartbeats heartbeats_{directory_};
