@@ -304,7 +304,10 @@ Result<FileContent> parse_config_text(const Schema& schema, const std::string& n
         exception.mark.is_null() ? "" : ":" + std::to_string(exception.mark.line + 1);
     // Tabs are expanded, which works unless they are meant to line up with spaces or with "- ".
     if (hint.empty()) hint = indentation_hint(utf8_of_saved_text(text), "\t", "tabs");
-    return invalid_argument(name + line + ": " + exception.msg + hint);
+    // yaml-cpp 0.8 appends the anchor's name, which may be an unquoted password after a '*'.
+    constexpr char kNoAnchor[] = "the referenced anchor is not defined";
+    const std::string why = exception.msg.starts_with(kNoAnchor) ? kNoAnchor : exception.msg;
+    return invalid_argument(name + line + ": " + why + hint);
   }
 }
 
