@@ -6,6 +6,7 @@
 // block the whole simulation.
 #include <pthread.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <ctime>
@@ -72,15 +73,31 @@ WRAP("_ZNSt18condition_variable4waitERSt11unique_lockISt5mutexE",
   lock.lock();
 }
 
+namespace {
+
+int wait_until(void* condition, pthread_mutex_t* mutex, uint64_t deadline_ms) {
+  pthread_mutex_unlock(mutex);
+  scheduler()->wait(condition, deadline_ms);
+  wrap_lock(mutex);
+  return scheduler()->now_ms() < deadline_ms ? 0 : ETIMEDOUT;
+}
+
+}  // namespace
+
 WRAP("pthread_cond_clockwait",
      int, timed_wait, void* self, pthread_mutex_t* mutex, clockid_t clock, const timespec* until) {
   if (scheduler() == nullptr) return real_timed_wait(self, mutex, clock, until);
   CHECK(clock == CLOCK_MONOTONIC);
-  const uint64_t deadline_ms = ceil_ms(until->tv_sec, until->tv_nsec);
-  pthread_mutex_unlock(mutex);
-  scheduler()->wait(self, deadline_ms);
-  wrap_lock(mutex);
-  return scheduler()->now_ms() < deadline_ms ? 0 : ETIMEDOUT;
+  return wait_until(self, mutex, ceil_ms(until->tv_sec, until->tv_nsec));
+}
+
+// A libstdc++ that was built for glibc before 2.30 converts the deadline to the wall clock.
+WRAP("pthread_cond_timedwait",
+     int, wall_clock_wait, void* self, pthread_mutex_t* mutex, const timespec* until) {
+  if (scheduler() == nullptr) return real_wall_clock_wait(self, mutex, until);
+  const uint64_t unix_ms = Kernel::current()->unix_ms();
+  const uint64_t left_ms = std::max(ceil_ms(until->tv_sec, until->tv_nsec), unix_ms) - unix_ms;
+  return wait_until(self, mutex, scheduler()->now_ms() + left_ms);
 }
 
 WRAP("_ZNSt18condition_variable10notify_oneEv", void, notify_one, void* self) {
