@@ -56,8 +56,6 @@ class Operations final : public api::Operator {
   }
 
  private:
-  static constexpr size_t kPasswordThreads = 2;
-
   // --strict-reconfig-check: no change that would lose a quorum of members that run.
   Status check_strictly(const membership::ParsedChange& change) const;
   // Voters, this one included, that it has been connected to for some time.
@@ -87,7 +85,7 @@ class Operations final : public api::Operator {
   std::atomic<bool> raising_{false};
   std::atomic<const alarm::AlarmStore*> guarding_{nullptr};
   std::atomic<bool> disk_low_{false};
-  auth::PasswordPool passwords_{kPasswordThreads};
+  auth::PasswordPool passwords_;
 };
 
 }  // namespace gatehouse::member

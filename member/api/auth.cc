@@ -1,4 +1,5 @@
 // Auth: users, roles and logins. All of it goes through the log, questions too, as etcd has it.
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -49,11 +50,29 @@ class RoleAdd final : public Unary {
   }
 };
 
-// A request with a new password, which the log gets as a hash.
-template <typename Message, apply::Kind kKind>
-class WithPassword : public Unary {
+class PasswordCall : public Unary {
  public:
   using Unary::Unary;
+
+ protected:
+  // Runs `work` in the password pool and `then` on this loop, each only if the call still exists.
+  // Fails the call if the pool's queue is full.
+  void run_in_pool(std::function<void()> work, std::function<void()> then) {
+    const bool queued = context().operations.hash(
+        context().lane,
+        [owner = lifetime().observe(), work = std::move(work)] {
+          if (!owner.expired()) work();
+        },
+        lifetime().guard(std::move(then)));
+    if (!queued) fail(etcd::errors::kTooManyRequests.status());
+  }
+};
+
+// A request with a new password, which the log gets as a hash.
+template <typename Message, apply::Kind kKind>
+class WithPassword : public PasswordCall {
+ public:
+  using PasswordCall::PasswordCall;
   ~WithPassword() override { auth::wipe(*message_.mutable_password()); }
 
  protected:
@@ -68,6 +87,7 @@ class WithPassword : public Unary {
     struct Work {
       std::string password;
       Result<std::string> hash = std::string();
+      ~Work() { auth::wipe(password); }
     };
     const auto work = std::make_shared<Work>();
     work->password.swap(*message_.mutable_password());
@@ -76,21 +96,18 @@ class WithPassword : public Unary {
     // The entry's applying asks again; before that nobody else makes this member work.
     const Status allowed = context().callers.check(call(), Access::kAdmin);
     if (!allowed.ok()) return fail(allowed);
-    const bool begun = context().operations.hash(
-        context().lane,
+    run_in_pool(
         [work, cost = context().limits.bcrypt_cost] {
           env::SystemEntropy entropy;
           std::string salt(16, '\0');
           entropy.fill(std::as_writable_bytes(std::span(salt)));
           work->hash = auth::hash_password(work->password, cost, salt);
-          auth::wipe(work->password);
         },
-        lifetime().guard([this, work] {
+        [this, work] {
           if (!work->hash.ok()) return fail(work->hash.status());
           message_.set_hashedpassword(codec::base64_encode(*work->hash));
           propose(kKind, message_.SerializeAsString());
-        }));
-    if (!begun) fail(etcd::errors::kTooManyRequests.status());
+        });
   }
 
   Message message_;
@@ -129,9 +146,9 @@ class UserChangePassword final : public WithPassword<etcdserverpb::AuthUserChang
 
 //   read index --> compare --> entry --> answer
 //                     ^----------'  users or roles have changed meanwhile
-class Authenticate final : public Unary {
+class Authenticate final : public PasswordCall {
  public:
-  using Unary::Unary;
+  using PasswordCall::PasswordCall;
 
  private:
   void run() override {
@@ -154,15 +171,15 @@ class Authenticate final : public Unary {
     // A name that is not there takes as long as one that is, so that nobody learns names that way.
     attempt_->hash =
         login->hash.empty() ? auth::hash_of_nothing(context().limits.bcrypt_cost) : login->hash;
-    const bool begun = context().operations.hash(
-        context().lane,
-        [attempt = attempt_] {
+    run_in_pool(
+        [attempt = attempt_, tokens = context().callers.web_tokens(), revision = revision_] {
           attempt->matches = auth::password_matches(attempt->password, attempt->hash);
+          // Signing now spares a verified caller a second wait in the queue.
+          if (attempt->matches && tokens != nullptr) {
+            attempt->web_token = tokens->issue({attempt->name, revision});
+          }
         },
-        lifetime().guard([this] {
-          attempt_->matches ? log_in() : refuse(etcd::errors::kLoginFailed.status());
-        }));
-    if (!begun) fail(etcd::errors::kTooManyRequests.status());
+        [this] { attempt_->matches ? log_in() : refuse(etcd::errors::kLoginFailed.status()); });
   }
 
   void log_in() {
@@ -175,25 +192,11 @@ class Authenticate final : public Unary {
   void on_outcome(apply::Outcome outcome) override {
     if (!outcome.status.ok()) return fail(outcome.status);
     if (revision_ != context().callers.users().revision()) return compare();
-    if (context().callers.web_tokens() != nullptr) return sign(outcome.revision);
-    answer(outcome.revision, outcome.fields);
-  }
-
-  void sign(int64_t revision) {
-    const auto token = std::make_shared<Result<std::string>>(std::string());
-    const bool begun = context().operations.hash(
-        context().lane,
-        [token, tokens = context().callers.web_tokens(),
-         login = auth::WebTokens::Login{attempt_->name, revision_}] {
-          *token = tokens->issue(login);
-        },
-        lifetime().guard([this, token, revision] {
-          if (!token->ok()) return fail(token->status());
-          std::string fields;
-          codec::append_bytes_field(fields, 2, **token);
-          answer(revision, fields);
-        }));
-    if (!begun) fail(etcd::errors::kTooManyRequests.status());
+    if (context().callers.web_tokens() == nullptr) return answer(outcome.revision, outcome.fields);
+    if (!attempt_->web_token.ok()) return fail(attempt_->web_token.status());
+    std::string fields;
+    codec::append_bytes_field(fields, 2, *attempt_->web_token);
+    answer(outcome.revision, fields);
   }
 
   void refuse(const Status& why) {
@@ -220,6 +223,7 @@ class Authenticate final : public Unary {
     std::string password;
     std::string hash;
     bool matches = false;
+    Result<std::string> web_token = std::string();
     ~Attempt() { auth::wipe(password); }
   };
   const std::shared_ptr<Attempt> attempt_ = std::make_shared<Attempt>();

@@ -7,13 +7,8 @@
 namespace gatehouse::auth {
 
 PasswordPool::~PasswordPool() {
-  {
-    const MutexLock lock(mutex_);
-    ending_ = true;
-    waiting_.clear();
-  }
-  changed_.notify_all();
-  for (std::thread& thread : threads_) thread.join();
+  const MutexLock lock(mutex_);
+  waiting_.clear();
 }
 
 bool PasswordPool::run(env::Executor& executor, std::function<void()> work,
@@ -25,25 +20,24 @@ bool PasswordPool::run(env::Executor& executor, std::function<void()> work,
       return false;
     }
     waiting_.push_back({&executor, std::move(work), std::move(then)});
-    if (threads_.size() < size_) threads_.emplace_back([this] { serve(); });
+    if (workers_ == max_workers_) return true;
+    ++workers_;
   }
-  changed_.notify_one();
+  threads_.run(executor, std::bind_front(&PasswordPool::drain, this), [] {});
   return true;
 }
 
-void PasswordPool::serve() {
+void PasswordPool::drain() {
   MutexLock lock(mutex_);
-  for (;;) {
-    changed_.wait(lock, [this]() REQUIRES(mutex_) { return ending_ || !waiting_.empty(); });
-    if (ending_) return;
-    Task task = std::move(waiting_.front());
-    waiting_.pop_front();
+  for (bool oldest = true; !waiting_.empty(); oldest = !oldest) {
+    Task task = std::move(oldest ? waiting_.front() : waiting_.back());
+    oldest ? waiting_.pop_front() : waiting_.pop_back();
     lock.unlock();
-    task.work();
-    task.work = nullptr;
+    std::exchange(task.work, nullptr)();
     task.executor->post(std::move(task.then));
     lock.lock();
   }
+  --workers_;
 }
 
 }  // namespace gatehouse::auth

@@ -1,33 +1,36 @@
-// PasswordPool: where passwords are hashed. bcrypt is made to take long, and strangers can ask for
-// it: it gets few threads, and a bounded queue before them.
+// PasswordPool: the threads that hash passwords. bcrypt is slow by design and unauthenticated
+// clients can request it, so it has its own threads and a bounded queue.
+//
+// The threads take the oldest and the newest task alternately. Under overload, the oldest caller
+// is always about to time out, so a first-in, first-out queue would finish nothing in time. A stack
+// would starve patient callers.
 #pragma once
 
-#include <condition_variable>
 #include <cstddef>
 #include <deque>
 #include <functional>
-#include <thread>
-#include <vector>
 
 #include "common/base/mutex.h"
+#include "common/env/background_pool.h"
 #include "common/env/executor.h"
+#include "common/env/resource_limits.h"
 
 namespace gatehouse::auth {
 
 class PasswordPool {
  public:
-  // Logins that wait. At the usual cost two threads do some 30 a second: more would time out.
+  // At the default cost, a thread hashes about 15 passwords a second.
   static constexpr size_t kMaxWaiting = 256;
 
-  // Threads begin with the first work.
-  explicit PasswordPool(size_t threads) : size_(threads) {}
-  // Waits for what is under way; what waits is dropped.
+  // Uses up to three quarters of `cpus`, rounded up. An idle pool has no threads.
+  explicit PasswordPool(size_t cpus = env::available_cpus()) : max_workers_(cpus - cpus / 4) {}
+  // Waits for the running tasks and drops the others.
   ~PasswordPool();
   PasswordPool(const PasswordPool&) = delete;
   PasswordPool& operator=(const PasswordPool&) = delete;
 
-  // Any thread. `then` runs on the executor, which outlives this. False, and nothing happens, when
-  // kMaxWaiting wait.
+  // Any thread. `work` should return at once if its caller has left. `then` runs on the executor,
+  // which outlives the pool. Returns false and calls neither if the queue is full.
   bool run(env::Executor& executor, std::function<void()> work, std::function<void()> then);
 
  private:
@@ -36,14 +39,15 @@ class PasswordPool {
     std::function<void()> work;
     std::function<void()> then;
   };
-  void serve();
+  void drain();
 
-  const size_t size_;
+  const size_t max_workers_;
   Mutex mutex_;
-  std::condition_variable changed_;
   std::deque<Task> waiting_ GUARDED_BY(mutex_);
-  bool ending_ GUARDED_BY(mutex_) = false;
-  std::vector<std::thread> threads_;
+  size_t workers_ GUARDED_BY(mutex_) = 0;
+  // Last, because its destructor waits for drain().
+  env::BackgroundThreads threads_{"passwords", max_workers_,
+                                  env::BackgroundThreads::Priority::kNormal};
 };
 
 }  // namespace gatehouse::auth

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/env/resource_limits.h"
 #include "common/env/service.h"
 #include "common/loop/internals.h"
 #include "common/net/listener.h"
@@ -122,6 +123,10 @@ const Address& Listener::address() const {
 }
 
 }  // namespace net
+
+// --- CPUs. A seed must replay alike on every machine.
+
+size_t env::available_cpus() { return 2; }
 
 // --- Random numbers
 
