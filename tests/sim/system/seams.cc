@@ -6,12 +6,17 @@
 // the compiler may have inlined the original. `gatehouse-sim --twice` detects a missing seam.
 #include <chrono>
 #include <ctime>
+#include <memory>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "common/base/check.h"
+#include "common/env/lifetime.h"
 #include "common/env/resource_limits.h"
 #include "common/env/service.h"
 #include "common/loop/internals.h"
+#include "common/loop/resolver.h"
 #include "common/net/listener.h"
 #include "common/net/tcp_dialer.h"
 #include "member/auth/password.h"
@@ -84,6 +89,22 @@ void EventLoop::stop() {
 void EventLoop::post(UniqueFunction<void()> task) { running_.push_back(std::move(task)); }
 uint64_t EventLoop::now_ms() const { return kernel().now_ms(); }
 uint64_t EventLoop::now_us() const { return kernel().now_ms() * 1000; }
+
+// Members resolve only peer URLs, which are IP addresses here.
+std::unique_ptr<Attempt> resolve(EventLoop& loop, const std::string& host, uint16_t port,
+                                 UniqueFunction<void(Result<std::vector<SocketAddress>>)> done) {
+  struct Lookup final : Attempt {
+    env::Lifetime lifetime;
+  };
+  const Result<SocketAddress> address = SocketAddress::ip(host, port);
+  CHECK_MSG(address.ok(), "a peer URL with a host name");
+  auto lookup = std::make_unique<Lookup>();
+  loop.post(
+      [owner = lookup->lifetime.observe(), found = *address, done = std::move(done)]() mutable {
+        if (!owner.expired()) done(std::vector{found});
+      });
+  return lookup;
+}
 
 }  // namespace loop
 
