@@ -42,12 +42,26 @@ ClientSide::ClientSide(NodeState& node, RaftSide& raft, loop::EventLoop& main_lo
     });
   };
   cors_.emplace(options.access.origins);
-  shared_.emplace(Shared{node_.logger, node_.registry, node_.pages, node_.metrics,
-                         node_.replica_metrics, node_.admin_metrics, node_.gateway_metrics,
-                         node_.watch_metrics, *transcoder_, *cors_, health_, raft.replica(),
-                         state.parts(), raft.operations(), node_.background,
-                         state.storage.identity.cluster_id, state.storage.identity.node_id,
-                         std::string(kEtcdVersion), [&raft](PeerStatuses::Done done) {
+  shared_.emplace(Shared{node_.logger,
+                         node_.registry,
+                         node_.pages,
+                         node_.metrics,
+                         node_.replica_metrics,
+                         node_.admin_metrics,
+                         node_.gateway_metrics,
+                         node_.watch_metrics,
+                         *transcoder_,
+                         *cors_,
+                         health_,
+                         raft.replica(),
+                         state.parts(),
+                         raft.operations(),
+                         node_.background,
+                         disk_reads_,
+                         state.storage.identity.cluster_id,
+                         state.storage.identity.node_id,
+                         std::string(kEtcdVersion),
+                         [&raft](PeerStatuses::Done done) {
                            raft.loop().post([&raft, done = std::move(done)]() mutable {
                              raft.peers().ask_statuses(std::move(done));
                            });
@@ -118,6 +132,7 @@ void ClientSide::stop_workers() {
 void ClientSide::destroy_workers() {
   CHECK(servers_.empty());
   for (size_t i = 0; i < workers_.size(); ++i) loops_.run_on(i, [&] { workers_[i].reset(); });
+  disk_reads_.wait();  // its jobs read the database and post to the loops
 }
 
 }  // namespace gatehouse::member

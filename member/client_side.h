@@ -36,11 +36,15 @@ class ClientSide {
   void join() { loops_.join(); }
 
  private:
+  // Each has up to 16 reads in flight.
+  static constexpr size_t kDiskReadThreads = 32;
+
   NodeState& node_;
   const Options& options_ = node_.options;
   loop::EventLoop& loop_;
   rpc::MemoryBudget sort_budget_{client_memory::budget_bytes()};
   loop::LoopThreads loops_;
+  env::BackgroundThreads disk_reads_{"disk-read", kDiskReadThreads};
   std::optional<transcode::Transcoder> transcoder_;
   std::optional<web::Cors> cors_;
   rpc::HealthService health_;

@@ -21,6 +21,7 @@ watch::WatchGroupOptions watch_options(const Shared& shared, const WorkerOptions
   watch.fragment_bytes = options.server.max_receive_bytes;
   watch.progress_interval_ms = options.progress_notify_interval_ms;
   watch.entropy = &entropy;
+  watch.disk_reads = &shared.disk_reads;
   watch.metrics = &shared.watch_metrics;
   watch.limit_pin = [&context] {
     return [limit = api::PinLimit::of_view(context)]() mutable { return limit.measure(); };
@@ -55,7 +56,7 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
       options_(options),
       lane_(shared.replica.make_lane(loop, index)),
       views_(loop, shared.state.store, lane_->progress()),
-      points_(loop, views_),
+      points_(loop, views_, shared.disk_reads),
       lists_(loop),
       request_log_(shared.logger, options.limits.warn_request),
       read_times_(shared.registry, shared.replica_metrics, options.warn_apply, shared.logger),
@@ -69,6 +70,7 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
                callers_,
                shared.operations,
                shared.background,
+               shared.disk_reads,
                api::HeaderWriter(shared.cluster_id, shared.member_id, lane_->progress().term),
                views_,
                points_,

@@ -61,6 +61,7 @@ struct Shared {
   replica::Replica::State state;
   api::Operator& operations;
   env::BackgroundPool& background;
+  env::BackgroundPool& disk_reads;
   uint64_t cluster_id = 0;
   uint64_t member_id = 0;
   std::string version;

@@ -46,6 +46,10 @@ void ResponseWriter::write() {
     part.reserve(kPartBytes);
     response_.source->read(kPartBytes - kSlackBytes, part);
     if (const Status status = response_.source->status(); !status.ok()) return end(status);
+    if (response_.source->waiting()) {
+      response_.head = std::move(part);
+      return;
+    }
     if (part.empty() || part.size() > remaining_) {
       return end(internal_error("gatehouse: the response changed while it was being sent"));
     }

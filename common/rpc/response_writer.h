@@ -29,6 +29,8 @@ class ResponseSource {
   virtual void read(size_t fill, std::string& out) = 0;
   // After an error, the bytes of the last read() must not be sent.
   virtual Status status() const { return {}; }
+  // The last read() stopped early. The owner calls ResponseWriter::write() once there is more.
+  virtual bool waiting() const { return false; }
 };
 
 // Takes over a response for BufferSource. A very large one returns its pages to the system as soon

@@ -80,6 +80,7 @@ struct Context {
   const Callers& callers;
   Operator& operations;
   env::BackgroundPool& background;
+  env::BackgroundPool& disk_reads;  // for reads that have missed the page cache
   HeaderWriter header;
   ViewCache& views;
   PointReads& points;

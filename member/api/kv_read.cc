@@ -17,6 +17,7 @@
 #include "member/api/unary.h"
 #include "member/api/validate.h"
 #include "member/apply/describe.h"
+#include "member/backend/cache_only.h"
 #include "member/mvcc/range.h"
 #include "member/mvcc/range_cursor.h"
 
@@ -117,34 +118,33 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
       context().store.count_ranges(1);
       return context().points.add(*this, query_.key);
     }
-    const uint64_t now_us = context().lane.executor().now_us();
     const std::shared_ptr<const mvcc::View>& view = context().views.get();
     reach_ = mvcc::reach(*view, query_);
     if (wait_for_memory(sort_cost(query_, reach_), [this] { look(); })) return;
     context().store.count_ranges(1);
-    if (!takes_long(context(), *view, reach_)) {
-      if (reach_ > kFewKeys && !context().lists.begin(*this)) return;
-      return tell(find(view, query_, reach_, context().header), now_us);
-    }
-    struct Work {
-      std::string request;
-      std::shared_ptr<const mvcc::View> view;
-      Found found;
-    };
-    const auto work = std::make_shared<Work>(Work{request(), view, {}});
-    run_in_background(
-        [work, keys = reach_, header = context().header] {
-          etcd::RangeQuery query;
-          CHECK(etcd::parse_range_request(work->request, query));
-          work->found = find(work->view, query, keys, header);
-          work->view.reset();
-        },
-        [this, work, now_us] { tell(std::move(work->found), now_us); });
+    if (takes_long(context(), *view, reach_)) return find_off_loop(view, /*missed=*/false);
+    if (reach_ <= kFewKeys || context().lists.begin(*this)) on_turn();
   }
 
   void on_turn() override {
     const uint64_t now_us = context().lane.executor().now_us();
-    tell(find(context().views.get(), query_, reach_, context().header), now_us);
+    const std::shared_ptr<const mvcc::View>& view = context().views.get();
+    std::optional<Found> found =
+        backend::if_cached([&] { return find(view, query_, reach_, context().header); });
+    found ? tell(*std::move(found), now_us) : find_off_loop(view, /*missed=*/true);
+  }
+
+  void find_off_loop(const std::shared_ptr<const mvcc::View>& view, bool missed) {
+    const auto found = std::make_shared<Found>();
+    const auto read = [found, view, bytes = request(), keys = reach_, header = context().header] {
+      etcd::RangeQuery query;
+      CHECK(etcd::parse_range_request(bytes, query));
+      *found = find(view, query, keys, header);
+    };
+    const auto then = [this, found, now_us = context().lane.executor().now_us()] {
+      tell(std::move(*found), now_us);
+    };
+    missed ? read_from_disk(read, then) : read_in_background(read, then);
   }
 
   void on_read(const PointReads::Outcome& outcome) override {
@@ -230,7 +230,7 @@ class RangeStream final : public rpc::ServerHandler {
   }
 
   void on_can_send() override {
-    if (cursor_) pump();
+    if (cursor_ && !loading_) pump();
   }
   void on_cancel(const Status&) override { abandon(); }
 
@@ -296,14 +296,29 @@ class RangeStream final : public rpc::ServerHandler {
     if (takes_long(context_, *view, keys)) {
       return context_.background.run(context_.lane.executor(), work, then);
     }
-    work();
-    then();
+    backend::runs_from_cache(work) ? then() : read_from_disk(work, then);
+  }
+
+  void read_from_disk(std::function<void()> read, std::function<void()> then) {
+    loading_ = true;
+    context_.disk_reads.run(
+        context_.lane.executor(),
+        [read = std::move(read), call = lifetime_.observe()] {
+          if (!call.expired()) read();
+        },
+        lifetime_.guard([this, then = std::move(then)] {
+          loading_ = false;
+          then();
+        }));
   }
 
   void pump() {
-    while (call_.can_send()) {
+    while (!loading_ && call_.can_send()) {
       std::string rows;
-      cursor_->read_rows(piece_, kPieceBytes, rows);
+      if (!backend::runs_from_cache([&] { cursor_->read_rows(piece_, kPieceBytes, rows); })) {
+        read_from_disk(cursor_->take_loader(), [this] { pump(); });
+        if (rows.empty()) break;
+      }
       if (!cursor_->status().ok()) return finish(client_error(context_, cursor_->status()));
       if (!query_.count_only) context_.store.count_ranges(1);
       if (cursor_->done()) {
@@ -318,7 +333,7 @@ class RangeStream final : public rpc::ServerHandler {
   }
 
   void check_pin() {
-    if (!pin_ && cursor_->refresh(context_.views.get()))
+    if (cursor_->refresh(context_.views.get()) && !pin_)
       return pin_timer_.arm(PinLimit::kRefreshMs);
     if (!pin_) pin_ = PinLimit::of_view(context_);
     const Status status = pin_->check();
@@ -353,6 +368,7 @@ class RangeStream final : public rpc::ServerHandler {
   uint64_t caller_revision_ = 0;
   std::shared_ptr<rpc::MemoryBudget::Reservation> memory_;  // for sorting
   std::optional<mvcc::RangeCursor> cursor_;
+  bool loading_ = false;
   env::Lifetime lifetime_;
   int64_t header_revision_ = 0;
   size_t piece_ = kFirstPiece;

@@ -7,6 +7,7 @@
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
 #include "member/api/response_cost.h"
+#include "member/backend/cache_only.h"
 
 namespace gatehouse::api {
 
@@ -58,6 +59,7 @@ class KvResponse::Planner {
         mvcc::RangeCursor::after(pending_.view, read.query(), read.last));
     cursor->write_as(read.field);
     response_.size_ += cursor->measure();
+    if (backend::CacheOnly::has_missed()) return backend::CacheOnly::error();
     GATEHOUSE_RETURN_IF_ERROR(cursor->status());
     response_.rows_.push_back(cursor->rows());
     response_.orders_.set(response_.orders_.bytes() + cursor->held_bytes());
@@ -90,6 +92,12 @@ Result<std::unique_ptr<KvResponse>> KvResponse::plan(std::string_view fields, bo
 }
 
 void KvResponse::read(size_t fill, std::string& out) {
+  backend::CacheOnly scope;
+  append(fill, out);
+  waiting_ = scope.missed();
+}
+
+void KvResponse::append(size_t fill, std::string& out) {
   const size_t before = out.size();
   while (out.size() < fill && !segments_.empty()) {
     const Segment& segment = segments_.front();
@@ -118,15 +126,15 @@ bool KvResponse::refresh(const std::shared_ptr<const mvcc::View>& newest) {
 }
 
 bool KvResponse::try_copy_rest() {
-  CHECK(copy_ == nullptr);
+  if (copy_ != nullptr) return false;  // an earlier attempt needed the disk
   copy_ = client_memory::try_hold(size_ - read_bytes_);
   if (copy_ == nullptr) return false;
   std::string rest;
   rest.reserve(size_ - read_bytes_);
   read(SIZE_MAX, rest);
   read_bytes_ -= rest.size();
-  segments_.push_back({std::move(rest), nullptr});
-  return true;
+  if (status_.ok()) segments_.push_front({std::move(rest), nullptr});
+  return !std::exchange(waiting_, false);
 }
 
 }  // namespace gatehouse::api

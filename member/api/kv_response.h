@@ -8,6 +8,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <functional>
 #include <list>
 #include <memory>
 #include <string>
@@ -33,14 +34,21 @@ class KvResponse final : public rpc::ResponseSource {
                                                   const std::atomic<bool>& canceled);
 
   size_t size() const override { return size_; }
+  // Never waits for the disk.
   void read(size_t fill, std::string& out) override;
   Status status() const override { return status_; }
+  bool waiting() const override { return waiting_; }
+  // Requires waiting(). See RangeCursor::take_loader().
+  std::function<void()> take_loader() { return segments_.front().cursor->take_loader(); }
+  // For a small response that was just measured, so that its pages are in memory.
+  void read_all(std::string& out) { append(SIZE_MAX, out); }
 
   // The number of keys that each pending read returns.
   const std::vector<size_t>& rows() const { return rows_; }
   // Moves to the newest view. False if compaction forces it to keep an old one.
   bool refresh(const std::shared_ptr<const mvcc::View>& newest);
-  // Copies what is unread and releases all views, if the budget has room for that.
+  // Copies what is unread and releases all views, if the budget has room for that and the disk is
+  // not needed.
   bool try_copy_rest();
 
  private:
@@ -51,12 +59,14 @@ class KvResponse final : public rpc::ResponseSource {
   };
 
   KvResponse() = default;
+  void append(size_t fill, std::string& out);
 
   std::list<Segment> segments_;
   std::vector<size_t> rows_;
   size_t offset_ = 0;  // in the first segment's bytes
   size_t size_ = 0;
   Status status_;
+  bool waiting_ = false;
   size_t read_bytes_ = 0;
   client_memory::Hold orders_;  // of sorted rows
   client_memory::OptionalHold copy_;

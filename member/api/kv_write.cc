@@ -21,6 +21,7 @@
 #include "member/apply/put.h"
 #include "member/apply/reach.h"
 #include "member/apply/txn.h"
+#include "member/backend/cache_only.h"
 
 namespace gatehouse::api {
 
@@ -48,10 +49,18 @@ class Put final : public Unary {
     if (!apply::parse_put(request(), put)) return fail(etcd::errors::kUndecodable.status());
     Status status = check_quota(context(), apply::put_cost(put));
     if (status.ok()) status = validate(put);
-    if (status.ok()) status = precheck_damage(context(), put);
     if (!status.ok()) return fail(status);
-    propose_write(apply::Kind::kPut,
-                  put.ignore_value ? apply::record_size(*context().views.get(), put.key) : 0);
+    if (!put.ignore_value && !put.ignore_lease) return propose_write(apply::Kind::kPut, 0);
+    // Applying needs the record. If it waited for the disk then, so would all later writes.
+    const auto load = [view = context().views.get(), key = std::string(put.key)] {
+      apply::record_size(*view, key);
+    };
+    const auto submit = [this, put] {
+      if (const Status damage = precheck_damage(context(), put); !damage.ok()) return fail(damage);
+      propose_write(apply::Kind::kPut,
+                    put.ignore_value ? apply::record_size(*context().views.get(), put.key) : 0);
+    };
+    backend::runs_from_cache(load) ? submit() : read_from_disk(load, submit);
   }
   void on_outcome(apply::Outcome outcome) override {
     if (!outcome.status.ok()) return fail(outcome.status);
@@ -109,17 +118,49 @@ class Txn final : public Unary {
     if (!parse_or_fail(txn_)) return;
     Status status = check_quota(context(), apply::txn_cost(txn_));
     if (status.ok()) status = validate(txn_, context().limits.max_txn_ops);
-    if (status.ok()) status = admit();
-    if (!status.ok()) {
-      // Many can be refused before their handlers are destroyed at the end of the turn.
-      fail(status);
-      return etcdserverpb::TxnRequest().Swap(&txn_);
-    }
-    if (!apply::is_read_only(txn_) && precheck_txn(context(), call(), txn_).ok()) {
+    status.ok() ? begin() : refuse(status);
+  }
+
+  void refuse(const Status& status) {
+    fail(status);
+    // Many can be refused before their handlers are destroyed at the end of the turn.
+    etcdserverpb::TxnRequest().Swap(&txn_);
+  }
+
+  // Runs a check of a write that may read records. False if load_records() has to come first.
+  template <typename Check>
+  bool try_check(Status& status, const Check& check) {
+    backend::CacheOnly scope(!loaded_);
+    status = check();
+    return !scope.missed();
+  }
+
+  void load_records(std::function<void()> then) {
+    loaded_ = true;
+    read_from_disk(
+        [view = context().views.get(), bytes = request()] {
+          etcdserverpb::TxnRequest txn;
+          CHECK(rpc::parse_message(bytes, txn).ok());
+          if (check_weight(weight_of(*view, txn)).ok())
+            static_cast<void>(check_records(*view, txn));
+        },
+        std::move(then));
+  }
+
+  void begin() {
+    Status status;
+    const bool weighed = try_check(status, [this] { return admit(); });
+    if (!status.ok()) return refuse(status);
+    if (!weighed) return load_records([this] { begin(); });
+    if (!apply::is_read_only(txn_) && try_precheck(status) && status.ok()) {
       return propose_within_budget();
     }
     began_us_ = context().lane.executor().now_us();
     apply::is_serializable(txn_) ? on_readable() : read_index();
+  }
+
+  bool try_precheck(Status& status) {
+    return try_check(status, [this] { return precheck_txn(context(), call(), txn_); });
   }
 
   Status admit() {
@@ -127,6 +168,7 @@ class Txn final : public Unary {
     if (!apply::is_read_only(txn_)) GATEHOUSE_RETURN_IF_ERROR(check_weight(weight_));
     const size_t decoded_bytes = weight_.operation_bytes + request().size();
     if (decoded_bytes <= client_memory::kSmallBytes) return Status();
+    operations_.set(0);  // it is admitted again after load_records()
     GATEHOUSE_RETURN_IF_ERROR(check_room(weight_.operation_bytes, request().size()));
     operations_.set(decoded_bytes);
     return Status();
@@ -141,9 +183,14 @@ class Txn final : public Unary {
   // Memory for sorting is reserved first, so a refused write has no effect. A caller without
   // permission takes no place in the queue; applying refuses the request.
   void propose_within_budget() {
-    if (const Status damage = precheck_damage(context(), txn_); !damage.ok() && authorize().ok()) {
-      return fail(damage);
+    Status damage;
+    const auto check = [this] { return precheck_damage(context(), txn_, weight_.compared_keys); };
+    // Loading has verified the records, which may be more than the page cache holds.
+    const bool verified = loaded_ && context().backend.damage().ok();
+    if (!verified && !try_check(damage, check)) {
+      return load_records([this] { propose_within_budget(); });
     }
+    if (!damage.ok() && authorize().ok()) return fail(damage);
     const auto submit = [this] {
       // Applying takes about as long for a compared key as for this many written bytes.
       constexpr size_t kBytesPerComparedKey = 16;
@@ -189,7 +236,8 @@ class Txn final : public Unary {
 
   void on_readable() override {
     if (!apply::is_read_only(txn_)) {
-      const Status status = precheck_txn(context(), call(), txn_);
+      Status status;
+      if (!try_precheck(status)) return load_records([this] { on_readable(); });
       return status.ok() ? propose_within_budget() : fail(status);
     }
     const Status allowed = authorize();
@@ -199,21 +247,16 @@ class Txn final : public Unary {
     if (wait_for_memory(*cost, [this] { on_readable(); })) return;
     const uint64_t start_us = context().lane.executor().now_us();
     const std::shared_ptr<const mvcc::View>& view = context().views.get();
-    if (!takes_long(context(), *view, apply::txn_reach(*view, request()))) {
-      return tell(find(view, txn_), start_us);
+    const bool quick = !takes_long(context(), *view, apply::txn_reach(*view, request()));
+    if (quick) {
+      std::optional<Found> cached = backend::if_cached([&] { return find(view, txn_); });
+      if (cached) return tell(*std::move(cached), start_us);
     }
-    struct Work {
-      etcdserverpb::TxnRequest txn;
-      std::shared_ptr<const mvcc::View> view;
-      Found found;
-    };
-    const auto work = std::make_shared<Work>(Work{txn_, view, {}});
-    run_in_background(
-        [work] {
-          work->found = find(work->view, work->txn);
-          work->view.reset();
-        },
-        [this, work, start_us] { tell(std::move(work->found), start_us); });
+    const auto found = std::make_shared<Found>();
+    std::function<void()> read = [found, view, txn = txn_] { *found = find(view, txn); };
+    const auto then = [this, found, start_us] { tell(std::move(*found), start_us); };
+    if (quick) return read_from_disk(std::move(read), then);
+    read_in_background(std::move(read), then);
   }
 
   void tell(Found&& found, uint64_t start_us) {
@@ -254,6 +297,7 @@ class Txn final : public Unary {
 
   etcdserverpb::TxnRequest txn_;  // empty once submitted
   bool submitted_ = false;
+  bool loaded_ = false;
   TxnWeight weight_;
   client_memory::Hold operations_;
   uint64_t began_us_ = 0;

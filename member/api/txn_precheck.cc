@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "member/api/long_read.h"
 #include "member/apply/permissions.h"
 #include "member/apply/put.h"
 #include "member/apply/txn.h"
@@ -49,12 +50,19 @@ Status precheck_damage(Context& context, const apply::PutView& put) {
   return only_damage(apply::check_put(*context.views.get(), put, any_lease_exists));
 }
 
-Status precheck_damage(Context& context, const etcdserverpb::TxnRequest& txn) {
-  if (!may_read_records(txn) || !may_be_last_copy(context)) return {};
-  const mvcc::View& view = *context.views.get();
+Status check_records(const mvcc::View& view, const etcdserverpb::TxnRequest& txn) {
   apply::TxnRun run(txn);
   run.decide(view);
   return only_damage(run.check(view, any_lease_exists));
+}
+
+Status precheck_damage(Context& context, const etcdserverpb::TxnRequest& txn,
+                       int64_t compared_keys) {
+  if (!may_read_records(txn)) return {};
+  if (may_be_last_copy(context)) return check_records(*context.views.get(), txn);
+  // A miss here delays one client. While the entry is applied, it would delay all later writes.
+  if (compared_keys <= kFewKeys) static_cast<void>(check_records(*context.views.get(), txn));
+  return {};
 }
 
 Status precheck_txn(Context& context, const rpc::ServerCall& call,

@@ -23,6 +23,9 @@ Status precheck_txn(Context& context, const rpc::ServerCall& call,
 // Fails if the effect of a write depends on a damaged record. Such an entry stops this member from
 // applying the log, so it is kept out of the log when no intact member may be left to apply it.
 Status precheck_damage(Context& context, const apply::PutView& put);
-Status precheck_damage(Context& context, const etcdserverpb::TxnRequest& txn);
+Status precheck_damage(Context& context, const etcdserverpb::TxnRequest& txn,
+                       int64_t compared_keys);
+// Reads the records that applying the transaction to `view` would need. Fails only for damage.
+Status check_records(const mvcc::View& view, const etcdserverpb::TxnRequest& txn);
 
 }  // namespace gatehouse::api

@@ -6,6 +6,7 @@
 #include "common/base/request_memory.h"
 #include "member/api/long_read.h"
 #include "member/api/response_cost.h"
+#include "member/backend/cache_only.h"
 
 namespace gatehouse::api {
 
@@ -68,6 +69,26 @@ Status Unary::for_client(const Status& status) const {
                                      ", but its response cannot be read"};
 }
 
+void Unary::read_from_disk(std::function<void()> read, std::function<void()> then) {
+  context_.disk_reads.run(
+      context_.lane.executor(),
+      [read = std::move(read), call = lifetime_.observe()] {
+        if (!call.expired()) read();
+      },
+      lifetime_.guard([then = std::move(then), memory = memory_] { then(); }));
+}
+
+void Unary::read_in_background(std::function<void()> read, std::function<void()> then) {
+  const auto unfinished = std::make_shared<std::function<void()>>(std::move(read));
+  run_in_background(
+      [unfinished] {
+        if (backend::runs_from_cache(*unfinished)) *unfinished = nullptr;
+      },
+      [this, unfinished, then = std::move(then)] {
+        *unfinished ? read_from_disk(std::move(*unfinished), then) : then();
+      });
+}
+
 void Unary::answer_kv(apply::Outcome outcome, bool is_txn) {
   if (outcome.pending == nullptr) return answer(outcome.revision, outcome.fields);
   if (proposed_) applied_revision_ = outcome.revision;
@@ -92,13 +113,10 @@ void Unary::answer_kv(apply::Outcome outcome, bool is_txn) {
     on_planned(plan->outcome.fields, ***plan->response);
     stream(plan->outcome.revision, std::move(**plan->response));
   };
-  if (quick) {
-    work();
-    return then();
-  }
+  if (quick && backend::runs_from_cache(work)) return then();
   // The client is not to blame for this wait, so it gets more than the budget.
   reading_->pin = PinLimit::of_view(context_, max_request_memory_bytes());
-  run_in_background(work, then);
+  quick ? read_from_disk(work, then) : read_in_background(work, then);
 }
 
 void Unary::check_pin() {
@@ -122,7 +140,7 @@ void Unary::stream(int64_t revision, std::unique_ptr<KvResponse> fields) {
     std::string whole;
     whole.reserve(HeaderWriter::kMaxBytes + fields->size());
     context_.header.append(whole, revision);
-    fields->read(SIZE_MAX, whole);
+    fields->read_all(whole);
     return fields->status().ok() ? respond(whole) : fail(fields->status());
   }
   memory_.reset();
@@ -133,7 +151,18 @@ void Unary::stream(int64_t revision, std::unique_ptr<KvResponse> fields) {
   response_bytes_ = response.head.size() + response.source->size();
   writer_ = std::make_unique<rpc::ResponseWriter>(
       call_, std::move(response), [this](const Status& status) { finish(for_client(status)); });
+  write();
+}
+
+void Unary::write() {
+  if (writer_ == nullptr || reading_ == nullptr || reading_->loading || !call_.can_send()) return;
   writer_->write();
+  if (reading_ == nullptr || !reading_->response->waiting()) return;
+  reading_->loading = true;
+  read_from_disk(reading_->response->take_loader(), [this] {
+    reading_->loading = false;
+    write();
+  });
 }
 
 }  // namespace gatehouse::api

@@ -36,9 +36,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   Status too_late() const final {
     return proposal_ != 0 ? etcd::errors::kTimedOut.status() : rpc::ServerHandler::too_late();
   }
-  void on_can_send() final {
-    if (writer_ != nullptr) writer_->write();
-  }
+  void on_can_send() final { write(); }
   void on_cancel(const Status&) final { abandon(); }
   ~Unary() override { abandon(); }
 
@@ -151,6 +149,11 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
         // The work uses the memory even if the call is canceled.
         lifetime_.guard([then = std::move(then), memory = memory_] { then(); }));
   }
+  // The same for a read that has missed the page cache. It is skipped if the call ends first.
+  void read_from_disk(std::function<void()> read, std::function<void()> then);
+  // The same for a long read. It is repeated by read_from_disk() if it misses, so that the
+  // background pool stays free for other clients.
+  void read_in_background(std::function<void()> read, std::function<void()> then);
 
  private:
   // A response that is being planned in the background.
@@ -172,6 +175,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
     std::shared_ptr<Plan> plan;
     KvResponse* response = nullptr;  // once planned; owned by writer_
     std::optional<PinLimit> pin;     // once the view cannot be refreshed
+    bool loading = false;            // the response waits for the disk
   };
 
   struct WriteTurn {
@@ -183,6 +187,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   void propose_in_turn(const apply::Request& request);
   Status for_client(const Status& status) const;
   void check_pin();
+  void write();
   const std::string& remote() const final { return call_.peer().address; }
   void finish(const Status& status) {
     reading_.reset();
@@ -191,6 +196,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
     context_.request_log.end_finish();
   }
   void abandon() {
+    lifetime_.cancel();
     reading_.reset();
     writer_.reset();
     memory_.reset();

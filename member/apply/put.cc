@@ -6,6 +6,7 @@
 #include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "member/apply/record.h"
+#include "member/backend/cache_only.h"
 
 namespace gatehouse::apply {
 
@@ -39,6 +40,7 @@ void execute_put(mvcc::WriteTxn& txn, const PutView& put, Results& results, std:
     results.append_previous(txn, put.key, {}, etcd::fields::PutResponse::kPrevKv, fields);
   }
   if (put.ignore_value || put.ignore_lease) {
+    const backend::CacheOnly may_wait(false);  // check_put() has just read it
     const Result<std::string_view> record = find_record(txn, put.key);
     // Damaged since check_put(). A transaction cannot be undone, but nothing of it is committed.
     CHECK_MSG(record.ok(), record.status().message());

@@ -2,6 +2,7 @@
 
 #include "common/base/check.h"
 #include "common/codec/proto_fields.h"
+#include "member/backend/cache_only.h"
 #include "member/mvcc/range.h"
 
 namespace gatehouse::apply {
@@ -37,7 +38,9 @@ bool Results::append_if_small(const mvcc::ReadTxn& state, const etcd::RangeQuery
   if (inline_keys_ > kMaxInlineKeys) return false;
   if (keys > 1 && query.sort_target == static_cast<int32_t>(etcd::SortTarget::kValue)) return false;
   mvcc::RangeOutcome outcome;
+  backend::CacheOnly scope;
   const Status status = mvcc::range(state, query, outcome);
+  if (scope.missed()) return false;
   // The request takes effect as on every other member; only its response fails, later.
   if (backend::is_damage(status)) return false;
   CHECK_MSG(status.ok(), status.message());

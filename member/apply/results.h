@@ -1,7 +1,7 @@
 // Results: writes the keys and values that a request returns, in bounded memory.
 //
-// The first few kilobytes go straight into the response. Every other read leaves a placeholder
-// there and is carried out later, from a view, as the client receives it
+// The first few kilobytes go straight into the response, if they are in memory. Every other read
+// leaves a placeholder there and is carried out later, from a view, as the client receives it
 // (member/api/kv_response.h). A member that has no client for the request reads nothing.
 //
 // Thread: one at a time.

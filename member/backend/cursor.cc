@@ -1,13 +1,22 @@
 #include "member/backend/cursor.h"
 
 #include "common/base/check.h"
+#include "member/backend/residency.h"
 
 namespace gatehouse::backend {
 
 Cursor::Cursor(const TreeState& state, const BucketRoot& bucket) : state_(state), bucket_(bucket) {}
 
 bool Cursor::descend(PageId id, std::string_view key) {
+  const Image& image = state_.image();
+  const PageAccess access(image.residency.get());
   for (;;) {
+    // The first page has the length of the run.
+    if (!access.admit(image.pages(id, 1), /*exact=*/false) ||
+        !access.admit(image.run(id, state_.meta().high_water), /*exact=*/false)) {
+      status_ = CacheOnly::error();
+      return false;
+    }
     copies_[depth_].clear();
     status_ = state_.append_run(id, copies_[depth_]);
     if (!status_.ok()) return false;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "common/base/check.h"
 
@@ -36,21 +37,53 @@ uint32_t Finder::Subtree::likely_index(std::string_view key) const {
   return static_cast<uint32_t>((wanted - first) * page.count() / (end - first));
 }
 
-Finder::Finder(const TreeState& state, Bucket bucket) {
+Finder::Finder(const TreeState& state, Bucket bucket, const PageAccess& access)
+    : first_access_(access), access_(access) {
   const BucketRoot& tree = state.bucket(bucket);
   if (!tree.exists) return;
   state_ = &state;
+  inline_ = tree.root == 0;
   const std::string_view value = state.bucket_values()[static_cast<size_t>(bucket)];
-  root_ =
-      tree.root != 0 ? state.untrusted_page(tree.root) : UntrustedPage(value.substr(kBucketBytes));
+  root_ = tree.root != 0 ? open(tree.root) : UntrustedPage(value.substr(kBucketBytes));
   for (leaf_.page = root_; !leaf_.page.is_leaf() && height_ < kMaxHeight; ++height_) {
     parent_ = leaf_;
     descend(leaf_, {});
   }
 }
 
+bool Finder::resume(const PageAccess& access) {
+  access_ = access;
+  return !missed_ && access.continues(first_access_);
+}
+
+UntrustedPage Finder::open(PageId id) {
+  // The kernel's read-around speeds up a sequential read, but multiplies the cost of a random one.
+  constexpr PageId kNearby = 16;
+  constexpr size_t kSequentialPages = 4;
+  const PageId last = std::exchange(last_opened_, id);
+  nearby_pages_ = std::max(id, last) - std::min(id, last) <= kNearby ? nearby_pages_ + 1 : 0;
+  const UntrustedPage page = state_->untrusted_page(id);
+  const bool exact = nearby_pages_ < kSequentialPages;
+  return access_.admit({page.base(), state_->image().page_bytes}, exact) ? page : miss();
+}
+
+UntrustedPage Finder::open_overflow(UntrustedPage page) {
+  if (!is_mapped_run(page)) return page;
+  return access_.admit(page.run(state_->image().page_bytes), /*exact=*/true) ? page : miss();
+}
+
+UntrustedPage Finder::miss() {
+  static const auto kEmptyLeaf = [] {
+    std::array<char, kHeaderBytes> header{};
+    write_header(header.data(), 0, kLeafPage, 0, 0);
+    return header;
+  }();
+  missed_ = true;
+  return UntrustedPage({kEmptyLeaf.data(), kEmptyLeaf.size()});
+}
+
 // One level, without touching the child.
-void Finder::descend(Subtree& subtree, std::string_view key) const {
+void Finder::descend(Subtree& subtree, std::string_view key) {
   const UntrustedPage branch = subtree.page;
   const uint32_t last = std::max(branch.count(), 1U) - 1;
   uint32_t index = subtree.likely_index(key);
@@ -60,7 +93,7 @@ void Finder::descend(Subtree& subtree, std::string_view key) const {
   }
   if (index > 0) subtree.low = branch.separator(index);
   if (index < last) subtree.high = branch.separator(index + 1);
-  subtree.page = state_->untrusted_page(branch.child(index));
+  subtree.page = open(branch.child(index));
 }
 
 const Finder::Subtree& Finder::locate(std::string_view key) {
@@ -78,12 +111,13 @@ const Finder::Subtree& Finder::locate(std::string_view key) {
 
 // Tries the pair at `index` first, and leaves in it where the key belongs.
 bool Finder::search(UntrustedPage page, uint32_t& index, std::string_view key,
-                    std::string_view& value) const {
+                    std::string_view& value) {
   // The format does not promise that all leaves are equally deep.
   for (size_t depth = 0; !page.is_leaf(); ++depth) {
     if (depth == kMaxHeight) return false;
-    page = state_->untrusted_page(page.child(page.child_index(key)));
+    page = open_overflow(open(page.child(page.child_index(key))));
   }
+  if (is_mapped_run(page)) access_.await(page.run(state_->image().page_bytes));
   const auto is_there = [&] {
     return index < page.count() && compare_keys(page.key(index), key) == 0;
   };
@@ -100,7 +134,7 @@ bool Finder::find(std::string_view key, std::string_view& value) {
   const Subtree& leaf = locate(key);
   prefetch(leaf.page.base());
   uint32_t index = leaf.likely_index(key);
-  return search(leaf.page, index, key, value);
+  return search(open_overflow(leaf.page), index, key, value);
 }
 
 void Finder::find_all(std::span<Lookup* const> lookups) {
@@ -117,7 +151,7 @@ void Finder::find_all(std::span<Lookup* const> lookups) {
     if (!follows(i)) prefetch(leaves[i].page.base());
   }
   for (size_t i = 0; i < lookups.size(); ++i) {
-    const UntrustedPage page = leaves[i].page;
+    const UntrustedPage page = leaves[i].page = open_overflow(leaves[i].page);
     indexes[i] = follows(i) ? indexes[i - 1] + 1 : leaves[i].likely_index(lookups[i]->key);
     if (page.is_leaf() && indexes[i] < page.count()) prefetch(page.key(indexes[i]).data());
   }

@@ -19,11 +19,14 @@
 
 namespace gatehouse::backend {
 
+class Residency;
+
 // The bytes of the file. Shared by the states read through it; closes the file with the last.
 struct Image {
   std::shared_ptr<env::File> file;
   std::shared_ptr<env::Mapping> mapping;
   size_t page_bytes = kDefaultPageBytes;
+  std::shared_ptr<Residency> residency = nullptr;  // of `mapping`, if event loops read it
 
   PageView page(PageId id) const {
     return PageView(reinterpret_cast<const char*>(mapping->data()) + id * page_bytes);

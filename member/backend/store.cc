@@ -8,6 +8,7 @@
 #include "common/base/check.h"
 #include "common/env/replace_file.h"
 #include "member/backend/cursor.h"
+#include "member/backend/residency.h"
 #include "member/backend/validate.h"
 
 namespace gatehouse::backend {
@@ -90,6 +91,7 @@ Result<std::unique_ptr<Store>> Store::open(std::unique_ptr<env::File> file,
   Result<std::shared_ptr<env::Mapping>> mapping = map_file(*file, *size, options.initial_map_bytes);
   GATEHOUSE_RETURN_IF_ERROR(mapping.status());
   image.mapping = std::move(*mapping);
+  image.residency = std::make_shared<Residency>(*image.mapping);
   image.file = std::move(file);
 
   std::vector<bool> reached;
@@ -186,6 +188,7 @@ Status Store::apply(const Batch& batch, bool last) {
         map_file(*image_.file, std::max(file_bytes_, 2 * image_.mapping->size()), 0);
     GATEHOUSE_RETURN_IF_ERROR(mapping.status());
     image_.mapping = std::move(*mapping);
+    image_.residency = std::make_shared<Residency>(*image_.mapping);
   }
   staged_ =
       std::make_shared<TreeState>(image_, meta, std::move(checksums), std::move(buckets), live_);

@@ -19,6 +19,11 @@ class UntrustedPage {
 
   const char* base() const { return bytes_.data(); }
   bool is_leaf() const { return PageView(base()).is_leaf(); }
+  bool has_overflow() const { return PageView(base()).overflow() != 0; }
+  // With its overflow pages.
+  std::string_view run(size_t page_bytes) const {
+    return bytes_.substr(0, (size_t{PageView(base()).overflow()} + 1) * page_bytes);
+  }
   uint32_t count() const {
     const size_t room = (bytes_.size() - kHeaderBytes) / kElementBytes;
     return static_cast<uint32_t>(std::min<size_t>(PageView(base()).count(), room));

@@ -95,8 +95,9 @@ thread_local LastRead t_last_read;
 
 Finder& finder_of(const TreeState& tree, Bucket bucket) {
   LastRead& last = t_last_read;
-  if (last.serial != tree.serial() || last.bucket != bucket) {
-    last = {tree.serial(), bucket, Finder(tree, bucket)};
+  const PageAccess access(tree.image().residency.get());
+  if (last.serial != tree.serial() || last.bucket != bucket || !last.finder.resume(access)) {
+    last = {tree.serial(), bucket, Finder(tree, bucket, access)};
   }
   return last.finder;
 }
@@ -142,7 +143,7 @@ void ViewReader::get_all(Bucket bucket, std::span<Lookup> lookups) const {
     lookup.found = known == Known::kValue;
     if (known == Known::kNothing) in_tree.at(count++) = &lookup;
   }
-  finder_of(*view_->tree, bucket).find_all({in_tree.data(), count});
+  if (count > 0) finder_of(*view_->tree, bucket).find_all({in_tree.data(), count});
 }
 
 bool ViewReader::scan(Bucket bucket, std::string_view begin, std::string_view end,

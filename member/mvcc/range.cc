@@ -8,6 +8,7 @@
 #include "common/codec/varint.h"
 #include "etcd/fields.h"
 #include "etcd/key_value.h"
+#include "member/backend/cache_only.h"
 
 namespace gatehouse::mvcc {
 namespace {
@@ -164,6 +165,7 @@ Status verify_range(const View& view, const RangeOutcome& outcome) {
 }
 
 Status report_mismatch(const View& view, const Item& item) {
+  const backend::CacheOnly may_wait(false);  // a miss would hide the damage
   GATEHOUSE_RETURN_IF_ERROR(view.record(item).status());
   return backend::damage_error("a value changed while it was being read");
 }

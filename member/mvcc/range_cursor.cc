@@ -8,6 +8,7 @@
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
 #include "etcd/key_value.h"
+#include "member/backend/cache_only.h"
 
 namespace gatehouse::mvcc {
 namespace {
@@ -31,6 +32,10 @@ class ViewAfter final : public ReadTxn {
     view_.items_after(key, end, last_, limit, out);
   }
   Result<std::string_view> record(const Item& put) const override { return view_.record(put); }
+  Status records(const std::vector<Item>& items,
+                 std::vector<std::string_view>& out) const override {
+    return view_.records(items, out);
+  }
 
  private:
   const View& view_;
@@ -99,23 +104,40 @@ size_t RangeCursor::measure() {
 }
 
 bool RangeCursor::load() {
-  constexpr size_t kBatchRows = 256;
   if (!status_.ok()) return false;
   if (at_ < batch_.items.size()) return true;
   if (done()) return false;
-  const size_t rows = std::min(kBatchRows, rows_ - rows_read_);
+  const size_t rows = std::min(batch_rows_, rows_ - rows_read_);
   at_ = 0;
   batch_.items.clear();
   batch_.records.clear();
   if (!order_.empty()) {
     load_in_order(rows);
-    return status_.ok();
+  } else {
+    view_->items_after(next_key_, range_end_, last_, static_cast<int64_t>(rows), batch_.items);
+    CHECK_MSG(batch_.items.size() == rows,
+              "keys are missing from a revision that is not compacted");
+    if (with_records_) status_ = view_->unverified_records(batch_.items, batch_.records);
   }
-  view_->items_after(next_key_, range_end_, last_, static_cast<int64_t>(rows), batch_.items);
-  CHECK_MSG(batch_.items.size() == rows, "keys are missing from a revision that is not compacted");
-  next_key_.assign(batch_.items.back().key).push_back('\0');
-  if (with_records_) status_ = view_->unverified_records(batch_.items, batch_.records);
+  if (backend::CacheOnly::has_missed()) {
+    status_ = Status();
+    missed_ = std::exchange(batch_.items, {});
+    // A batch of large values may not fit into the page cache.
+    if (std::exchange(retrying_, true)) batch_rows_ = std::max<size_t>(rows / 4, 1);
+    missed_.resize(std::min(rows, batch_rows_));
+    return false;
+  }
+  retrying_ = false;
+  batch_rows_ = std::min(batch_rows_ + 1, kBatchRows);
+  if (order_.empty()) next_key_.assign(batch_.items.back().key).push_back('\0');
   return status_.ok();
+}
+
+std::function<void()> RangeCursor::take_loader() {
+  return [view = view_, items = std::exchange(missed_, {})] {
+    std::vector<std::string_view> records;
+    static_cast<void>(view->unverified_records(items, records));  // the next read reports damage
+  };
 }
 
 void RangeCursor::load_in_order(size_t rows) {
@@ -151,7 +173,7 @@ bool RangeCursor::verify(uint32_t copied) {
 void RangeCursor::read(size_t fill, std::string& out) {
   const uint32_t field = field_ != 0 ? field_ : uint32_t{etcd::fields::RangeResponse::kKvs};
   if (batch_.keys_only) read_rows(SIZE_MAX, fill, out);
-  while (out.size() < fill && load()) {
+  while (!batch_.keys_only && out.size() < fill && load()) {
     const std::vector<std::string_view>& records = batch_.records;
     prefetch_record_after(batch_, at_);
     // After a refresh, a damaged record can be shorter than what was already read.
@@ -181,12 +203,12 @@ void RangeCursor::append_totals(std::string& out) const {
 }
 
 bool RangeCursor::refresh(std::shared_ptr<const View> newest) {
+  if (at_ < batch_.items.size()) next_key_.assign(batch_.items[at_].key);
+  batch_.items.clear();
   if (newest == view_) return true;
   // The middle of a transaction shows versions that the rest of it replaces.
   const int64_t oldest_needed = last_ == end_of(last_.main) ? last_.main : last_.main - 1;
   if (newest->revision() < last_.main || newest->compacted() > oldest_needed) return false;
-  if (at_ < batch_.items.size()) next_key_.assign(batch_.items[at_].key);
-  batch_.items.clear();
   view_ = std::move(newest);
   return true;
 }

@@ -6,12 +6,14 @@
 //
 // Records are verified as they are copied out, however long ago they were looked up. After damage,
 // status() is an error, nothing more is read, and the output of the last call must be discarded.
+// A miss (backend/cache_only.h) is no error: reading stops early, and can continue later.
 //
 // Thread: one at a time.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -64,10 +66,17 @@ class RangeCursor {
   // The fields after kvs.
   void append_totals(std::string& out) const;
 
+  // After a miss: loads the next rows into the page cache. The result runs on any thread, and may
+  // outlive the cursor.
+  std::function<void()> take_loader();
+
   // False if the cursor has to keep its view, because `newest` has compacted the revision.
+  // Either way it looks up its next rows again, since their pages may have left the cache.
   bool refresh(std::shared_ptr<const View> newest);
 
  private:
+  static constexpr size_t kBatchRows = 256;
+
   struct Row {
     int64_t main;
     uint32_t sub;
@@ -96,6 +105,9 @@ class RangeCursor {
   bool with_records_;
 
   RangeOutcome batch_;
+  size_t batch_rows_ = kBatchRows;
+  std::vector<Item> missed_;  // for take_loader()
+  bool retrying_ = false;     // the last batch missed
   size_t at_ = 0;
   size_t record_offset_ = 0;  // bytes of the current row's record that have been read
   uint32_t record_crc_ = 0;   // of those bytes

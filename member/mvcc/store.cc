@@ -7,6 +7,7 @@
 
 #include "common/codec/crc32c.h"
 #include "etcd/errors.h"
+#include "member/backend/cache_only.h"
 #include "member/mvcc/metrics.h"
 #include "member/mvcc/store_impl.h"
 #include "member/schema/meta.h"
@@ -38,6 +39,7 @@ static_assert(View::kKeysAtOnce <= Tree::kKeysAtOnce);
 
 // Without the key: the text also reaches callers who may not read it.
 Status report_damaged(const backend::Reader& rows, Revision put) {
+  if (backend::CacheOnly::has_missed()) return backend::CacheOnly::error();
   Status error = backend::damage_error("the value written at revision " + std::to_string(put.main) +
                                        " does not match its checksum");
   rows.report_damage(error);

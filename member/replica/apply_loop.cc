@@ -5,9 +5,11 @@
 
 #include "common/base/check.h"
 #include "member/apply/decode.h"
+#include "member/apply/preload.h"
 #include "member/apply/reach.h"
 #include "member/apply/results.h"
 #include "member/apply/supported.h"
+#include "member/backend/cache_only.h"
 #include "member/membership/v2.h"
 #include "member/raft/conf_change.h"
 #include "member/schema/meta.h"
@@ -19,6 +21,17 @@ namespace {
 constexpr int64_t kMaxKeysOnLoop = 256;
 // A batch that reads or deletes keys for longer continues in the next turn.
 constexpr uint64_t kApplySliceUs = 20'000;
+
+// Only puts and transactions depend on stored values. They read them before their first change, so
+// a miss has no effect.
+std::optional<apply::Outcome> apply_if_cached(apply::Applier& applier,
+                                              const apply::Request& request) {
+  backend::CacheOnly scope(request.kind == apply::Kind::kPut || request.kind == apply::Kind::kTxn);
+  apply::Outcome outcome = applier.apply(request);
+  if (!scope.missed()) return outcome;
+  CHECK(!outcome.status.ok());
+  return std::nullopt;
+}
 
 }  // namespace
 
@@ -113,14 +126,19 @@ bool ApplyLoop::apply(const raft::Entry& entry) {
     const Status supported = apply::check_supported(*request);
     if (!supported.ok()) return give_up(entry, supported);
     const int64_t keys = apply::reach(parts_.store.read(), parts_.lessor, *request);
-    if (keys > kMaxKeysOnLoop) {
-      apply_in_background(entry, *request);
+    std::optional<apply::Outcome> outcome;
+    if (request->kind == apply::Kind::kCompaction) {
+      outcome = apply_compaction(*request);
+    } else if (keys <= kMaxKeysOnLoop) {
+      outcome = apply_if_cached(*applier_, *request);
+    }
+    if (!outcome) {
+      apply_in_background(entry, *request,
+                          keys <= kMaxKeysOnLoop ? next_requests() : std::vector<apply::Request>());
       return false;
     }
-    apply::Outcome outcome = request->kind == apply::Kind::kCompaction ? apply_compaction(*request)
-                                                                       : applier_->apply(*request);
-    if (backend::is_damage(outcome.status)) return halt(*request, outcome.status);
-    settle(*request, std::move(outcome));
+    if (backend::is_damage(outcome->status)) return halt(*request, outcome->status);
+    settle(*request, *std::move(outcome));
     if (keys > 0) end_slice_if_due();
   } else if (!apply_v2(entry)) {
     return give_up(entry, apply::unknown_request());
@@ -169,7 +187,22 @@ void ApplyLoop::reached(const raft::Entry& entry) {
   dirty_ = true;
 }
 
-void ApplyLoop::apply_in_background(const raft::Entry& entry, const apply::Request& request) {
+std::vector<apply::Request> ApplyLoop::next_requests() const {
+  constexpr size_t kMaxRequests = 64;
+  std::vector<apply::Request> requests;
+  for (const Batch& batch : batches_) {
+    for (const raft::Entry& entry : std::span(batch.entries).subspan(batch.next)) {
+      if (entry.type != raft::EntryType::kNormal) continue;
+      if (const auto request = apply::parse_request(entry.data.view()))
+        requests.push_back(*request);
+      if (requests.size() == kMaxRequests) return requests;
+    }
+  }
+  return requests;
+}
+
+void ApplyLoop::apply_in_background(const raft::Entry& entry, const apply::Request& request,
+                                    std::vector<apply::Request> preloaded) {
   finish_batch();  // what was applied before it need not wait
   times_.begin();
   const raft::LogPosition before{index_, term_};
@@ -183,7 +216,8 @@ void ApplyLoop::apply_in_background(const raft::Entry& entry, const apply::Reque
   // The entry stays where it is meanwhile, and the request's bytes with it.
   background_.run(
       executor_,
-      [this, request, work] {
+      [this, request, work, preloaded = std::move(preloaded)] {
+        apply::preload(*parts_.store.view(), preloaded);
         work->outcome = applier_->apply(request);
         if (!backend::is_damage(work->outcome.status)) work->changes = publish();
       },

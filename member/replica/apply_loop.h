@@ -6,7 +6,8 @@
 //
 // Thread: that of its executor, the backend's writer. It may be the pump's; then everything happens
 // within the call, but for what would keep heartbeats waiting: batches rest while the backend's
-// disk is behind, and a request about very many keys is carried out in the background.
+// disk is behind, and a request that has very many keys or needs the disk is carried out in the
+// background.
 #pragma once
 
 #include <chrono>
@@ -118,7 +119,11 @@ class ApplyLoop final : public CommitSink {
   bool give_up(const raft::Entry& entry, const Status& why);
   // The same, for a request whose effect depends on a damaged record. It has changed nothing.
   bool halt(const apply::Request& request, const Status& damage);
-  void apply_in_background(const raft::Entry& entry, const apply::Request& request);
+  // First loads the records for `preloaded`.
+  void apply_in_background(const raft::Entry& entry, const apply::Request& request,
+                           std::vector<apply::Request> preloaded);
+  // A few, starting with the current one. They have views into their entries.
+  std::vector<apply::Request> next_requests() const;
   void settle(const apply::Request& request, apply::Outcome outcome);
   void reached(const raft::Entry& entry);
   bool apply_v2(const raft::Entry& entry);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "member/backend/cache_only.h"
 #include "member/watch/group.h"
 #include "member/watch/stream.h"
 
@@ -16,16 +17,20 @@ void WatchGroup::step() {
   resume_streams();
   // With one step per turn, watchers would fall further behind whenever turns bring more than that.
   const size_t live_passes = 2 * std::exchange(live_bytes_, 0) / kPassBytes;
-  for (size_t steps = std::min(1 + live_passes, kMaxStepsPerTurn); steps > 0 && !cohorts_.empty();
-       --steps) {
-    auto next = cohorts_.lower_bound(turn_);
-    if (next == cohorts_.end()) next = cohorts_.begin();
+  const auto first_ready = [this](int64_t from) {
+    return std::find_if(cohorts_.lower_bound(from), cohorts_.end(),
+                        [this](const auto& cohort) { return !loading_.contains(cohort.first); });
+  };
+  for (size_t steps = std::min(1 + live_passes, kMaxStepsPerTurn); steps > 0; --steps) {
+    auto next = first_ready(turn_);
+    if (next == cohorts_.end()) next = first_ready(0);
+    if (next == cohorts_.end()) break;
     const int64_t from = next->first;
     Index cohort = std::move(next->second);
     cohorts_.erase(next);
     catch_up(from, std::move(cohort));
   }
-  if (!cohorts_.empty() || !resuming_.empty()) want_step();
+  if (first_ready(0) != cohorts_.end() || !resuming_.empty()) want_step();
 }
 
 void WatchGroup::resume_streams() {
@@ -59,7 +64,7 @@ void WatchGroup::catch_up(int64_t from, Index cohort) {
   int64_t revision = 0;
   size_t scanned = 0;
   if (from <= to) {
-    const bool intact = view->history(from, to, [&](const mvcc::View::Row& row) {
+    const auto add = [&](const mvcc::View::Row& row) {
       if (row.revision.main != revision) {
         if (pass_.bytes() >= kPassBytes || scanned >= kScanBytes) {
           done = row.revision.main - 1;
@@ -70,8 +75,15 @@ void WatchGroup::catch_up(int64_t from, Index cohort) {
       scanned += row.record.size();
       pass_.add(*cohort, row);
       return true;
-    });
-    if (!intact) {
+    };
+    const std::optional<bool> intact =
+        backend::if_cached([&] { return view->history(from, to, add); });
+    if (!intact.has_value()) {
+      pass_.discard();
+      load_history(view, from, to);
+      return settle(from, std::move(cohort));
+    }
+    if (!*intact) {
       // Watchers that start later may not need the damaged page, and get their own attempt.
       pass_.discard();
       for (Watcher* watcher : cohort->all<Watcher>()) {
@@ -87,6 +99,24 @@ void WatchGroup::catch_up(int64_t from, Index cohort) {
   const int64_t next = std::max(from, done + 1);
   turn_ = next + 1;
   if (!cohort->empty()) settle(next, std::move(cohort));
+}
+
+void WatchGroup::load_history(std::shared_ptr<const mvcc::View> view, int64_t from, int64_t to) {
+  if (!loading_.insert(from).second) return;
+  const auto load = [view = std::move(view), from, to, group = lifetime_.observe()] {
+    int64_t revision = 0;
+    size_t scanned = 0;
+    view->history(from, to, [&](const mvcc::View::Row& row) {
+      if (row.revision.main != revision && scanned >= kScanBytes) return false;
+      revision = row.revision.main;
+      scanned += row.record.size();
+      return !group.expired();
+    });
+  };
+  options_.disk_reads->run(executor_, load, lifetime_.guard([this, from] {
+    loading_.erase(from);
+    want_step();
+  }));
 }
 
 void WatchGroup::take_up_cohorts(int64_t from, int64_t to, etcd::WatchIndex& cohort) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "member/backend/cache_only.h"
 #include "member/watch/stream.h"
 
 namespace gatehouse::watch {
@@ -154,12 +155,14 @@ void WatchGroup::deliver_live(const WatchFeed::Batch& batch) {
     if (change.whole_revision()) {
       flush_live();
       revision = change.revision.main;
-      const bool intact = batch.view->history(revision, revision, [&](const mvcc::View::Row& row) {
-        pass_.add(*synced_, row);
-        return true;
+      const std::optional<bool> intact = backend::if_cached([&] {
+        return batch.view->history(revision, revision, [&](const mvcc::View::Row& row) {
+          pass_.add(*synced_, row);
+          return true;
+        });
       });
-      if (!intact) {
-        // Catching up meets the same damage, and cancels the watchers that it affects.
+      if (!intact.value_or(false)) {
+        // Catching up loads the missing pages, or cancels the watchers that the damage affects.
         pass_.discard();
         known_ = revision - 1;
         return all_fall_behind(batch.last);

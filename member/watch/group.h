@@ -27,10 +27,13 @@
 #include <list>
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
+#include "common/env/background_pool.h"
 #include "common/env/entropy.h"
 #include "common/env/executor.h"
+#include "common/env/lifetime.h"
 #include "member/mvcc/store.h"
 #include "member/watch/compacted_history.h"
 #include "member/watch/feed.h"
@@ -56,6 +59,8 @@ struct WatchGroupOptions {
   // Called when a view of a compacted revision is first kept. The function that it returns is
   // polled, and its error releases the view. Null: no limit.
   std::function<std::function<Status()>()> limit_pin;
+  // Loads database pages, and outlives the group. Required if the store can miss the page cache.
+  env::BackgroundPool* disk_reads = nullptr;
 };
 
 class WatchGroup final : private env::TurnEndHook {
@@ -133,6 +138,7 @@ class WatchGroup final : private env::TurnEndHook {
   void step();
   void resume_streams();
   void catch_up(int64_t from, Index cohort);
+  void load_history(std::shared_ptr<const mvcc::View> view, int64_t from, int64_t to);
   void take_up_cohorts(int64_t from, int64_t to, etcd::WatchIndex& cohort);
   // Cancels the watchers that need a revision below `oldest`, or began at a compacted one.
   void cancel_compacted(etcd::WatchIndex& cohort, int64_t from, int64_t oldest, int64_t compacted);
@@ -154,6 +160,7 @@ class WatchGroup final : private env::TurnEndHook {
   Index synced_;
   std::map<int64_t, Index> cohorts_;  // by the revision they read next, <= known_
   int64_t turn_ = 0;                  // the cohort from here on has its step next
+  std::set<int64_t> loading_;         // cohorts at these revisions wait for the disk
 
   std::map<int64_t, size_t> parked_at_;  // the number of parked watchers, by their next revision
   CompactedHistory compacted_;
@@ -164,6 +171,7 @@ class WatchGroup final : private env::TurnEndHook {
   std::vector<Waiting> waiting_;
   std::list<WatchStream*> resuming_;
   env::Timer step_timer_;
+  env::Lifetime lifetime_;
 };
 
 }  // namespace gatehouse::watch

@@ -9,6 +9,7 @@
 #include "etcd/fields.h"
 #include "etcd/key_value.h"
 #include "etcd/watch_frames.h"
+#include "member/backend/cache_only.h"
 #include "member/watch/event.h"
 
 namespace gatehouse::watch {
@@ -44,7 +45,8 @@ bool LargeRevision::refresh(const std::shared_ptr<const mvcc::View>& view) {
 }
 
 template <typename Visit>
-Status LargeRevision::scan(int64_t& sub, const Visit& visit) const {
+Status LargeRevision::scan(int64_t& sub, const Visit& visit, bool may_wait) {
+  backend::CacheOnly scope(!may_wait);
   Status status;
   size_t rows = 0;
   size_t bytes = 0;
@@ -72,14 +74,25 @@ Status LargeRevision::scan(int64_t& sub, const Visit& visit) const {
     }
     return visit(event);
   };
-  const mvcc::Revision first{revision_, std::exchange(sub, last_sub_ + 1)};
-  const bool intact = view_->history_from(first, revision_, [&](const mvcc::View::Row& row) {
-    if (row.revision.sub > last_sub_) return false;
-    if (take(row)) return true;
-    sub = row.revision.sub;
-    return false;
-  });
+  bool stopped = false;
+  const bool intact =
+      view_->history_from({revision_, sub}, revision_, [&](const mvcc::View::Row& row) {
+        if (row.revision.sub > last_sub_) return false;
+        stopped = !take(row);
+        sub = row.revision.sub + (stopped ? 0 : 1);
+        return !stopped;
+      });
+  missed_ = scope.missed();
+  if (missed_) return {};
+  if (!stopped) sub = last_sub_ + 1;
   return intact ? status : backend::damage_error("the next events of this watch cannot be read");
+}
+
+std::function<void()> LargeRevision::loader() const {
+  return [copy = *this, sub = remaining_ > 0 ? sent_sub_ : measured_sub_]() mutable {
+    const auto skip = [](const etcd::EventView&) { return true; };
+    static_cast<void>(copy.scan(sub, skip, /*may_wait=*/true));  // the next step reports damage
+  };
 }
 
 Status LargeRevision::step(WatchSink& sink) {

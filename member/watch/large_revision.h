@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -32,13 +33,17 @@ class LargeRevision {
   bool done() const { return remaining_ == 0 && measured_sub_ > last_sub_; }
   // Does about a millisecond of work, and sends at most one part. An error is final.
   Status step(WatchSink& sink);
+  // The last step stopped at a page that is not in memory.
+  bool missed() const { return missed_; }
+  // Loads the pages for the next step. The result runs on any thread, and may outlive this object.
+  std::function<void()> loader() const;
   // Moves to a newer view. False if that could change the events, because of a compaction.
   bool refresh(const std::shared_ptr<const mvcc::View>& view);
 
  private:
   // Visits a bounded number of events from `sub` on, and advances it past each that is accepted.
   template <typename Visit>
-  Status scan(int64_t& sub, const Visit& visit) const;
+  Status scan(int64_t& sub, const Visit& visit, bool may_wait = false);
   Status measure();
   Status send_part(WatchSink& sink);
 
@@ -54,6 +59,7 @@ class LargeRevision {
   int64_t measured_sub_;       // the first change that is not measured
   size_t measured_bytes_ = 0;  // of the events of a response that has not begun
   int64_t sent_sub_;           // the first change that is not sent completely
+  bool missed_ = false;
   etcd::EventSlicer slicer_;
   size_t remaining_ = 0;       // event bytes of the response; 0 while it is being measured
 };

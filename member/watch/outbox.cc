@@ -41,7 +41,23 @@ void Outbox::resume() {
   if (!step_timer_.armed()) step_timer_.arm(0);
 }
 
+void Outbox::load() {
+  // The following revisions probably need the disk too, so their reads overlap.
+  constexpr size_t kMaxLoads = 8;
+  for (const Entry& entry : entries_) {
+    if (entry.revision == nullptr) continue;
+    const auto work = [load = entry.revision->loader(), outbox = lifetime_.observe()] {
+      if (!outbox.expired()) load();
+    };
+    group_.options().disk_reads->run(group_.executor(), work, lifetime_.guard([this] {
+      if (--loads_ == 0) resume();
+    }));
+    if (++loads_ == kMaxLoads) return;
+  }
+}
+
 void Outbox::step() {
+  if (loads_ > 0) return;
   for (bool worked = false; !empty(); entries_.pop_front()) {
     if (!sink_.can_send()) return;
     const Entry& entry = entries_.front();
@@ -51,7 +67,7 @@ void Outbox::step() {
       // One step per turn, so that the loop's other clients do not wait.
       if (std::exchange(worked, true)) return resume();
       if (const Status status = entry.revision->step(sink_); !status.ok()) return fail(status);
-      if (!entry.revision->done()) return resume();
+      if (!entry.revision->done()) return entry.revision->missed() ? load() : resume();
     }
     memory_.set(memory_.bytes() - entry.bytes());
   }
@@ -78,6 +94,8 @@ void Outbox::refresh_views() {
 }
 
 void Outbox::fail(const Status& why) {
+  lifetime_.cancel();
+  loads_ = 0;
   entries_.clear();
   memory_.set(0);
   sink_.abort(why);

@@ -19,6 +19,7 @@
 
 #include "common/base/client_memory.h"
 #include "common/env/executor.h"
+#include "common/env/lifetime.h"
 #include "member/watch/group.h"
 #include "member/watch/large_revision.h"
 #include "member/watch/sink.h"
@@ -51,6 +52,7 @@ class Outbox {
 
   void add(Entry entry);
   void step();
+  void load();
   void refresh_views();
   void fail(const Status& why);
 
@@ -62,6 +64,8 @@ class Outbox {
   std::function<Status()> check_pin_;  // while a view cannot be refreshed
   env::Timer step_timer_;
   env::Timer refresh_timer_;
+  size_t loads_ = 0;  // in flight
+  env::Lifetime lifetime_;
 };
 
 }  // namespace gatehouse::watch

@@ -5,6 +5,7 @@
 
 #include "common/base/client_memory.h"
 #include "common/base/prefetch.h"
+#include "member/backend/cache_only.h"
 #include "member/watch/group.h"
 #include "member/watch/stream.h"
 
@@ -182,10 +183,10 @@ WatchPass::Slice WatchPass::revision_from(const etcd::Interest& interest,
     if (event.revision != slice.last_revision) break;
     if (event.placeholder) slice.large = true;
     if (slice.large || shape.drops(event.deleted)) continue;
-    if (shape.prev_kv && !event.previous_known && !look_up_previous(event)) slice.damaged = true;
+    if (shape.prev_kv && !event.previous_known) look_up_previous(event, slice);
     slice.bytes +=
         kFramingBytes + event.record.size() + (shape.prev_kv ? event.previous.size() : 0);
-    slice.large = exceeds(slice.bytes, kMaxBuiltBytes);
+    slice.large |= exceeds(slice.bytes, kMaxBuiltBytes);
   }
   if (slice.large) slice.bytes = sizeof(LargeRevision);
   return slice;
@@ -228,14 +229,19 @@ const std::shared_ptr<const mvcc::View>& WatchPass::view() {
   return view_;
 }
 
-bool WatchPass::look_up_previous(WatchEvent& event) {
-  event.previous_known = true;
-  if (event.creation) return true;
-  const Result<std::string_view> record =
-      previous_record(*view(), event.key, event.revision, items_);
-  if (record.ok()) event.previous = *record;
+void WatchPass::look_up_previous(WatchEvent& event, Slice& slice) {
+  if (event.creation) return;
+  const mvcc::View& state = *view();
+  backend::CacheOnly scope;
+  const Result<std::string_view> record = previous_record(state, event.key, event.revision, items_);
   event.previous_known = record.ok();
-  return record.ok();
+  if (record.ok()) {
+    event.previous = *record;
+  } else if (scope.missed()) {
+    slice.large = true;
+  } else {
+    slice.damaged = true;
+  }
 }
 
 void WatchPass::send(Watcher& watcher) {

@@ -4,7 +4,8 @@
 // An event is encoded once for each (range, shape) that wants it. A watcher whose client takes
 // nothing now is left out of the index with its place noted, and handed to its stream.
 // A pass holds a bounded number of bytes: of a larger revision it only notes where each range's
-// events are, and the watchers get a LargeRevision.
+// events are, and the watchers get a LargeRevision. So do those that need a previous value from the
+// disk, for which only their own stream then waits.
 //
 // Thread: the group's.
 #pragma once
@@ -68,7 +69,8 @@ class WatchPass {
   // Returns false once no watcher wants more of this pass.
   bool send_slice(const etcd::Interest& interest, const etcd::Interest::Shaped& shaped,
                   const Slice& slice, const etcd::ResponseHeader& header);
-  bool look_up_previous(WatchEvent& event);  // false if it is damaged
+  // Marks the slice as damaged, or as large if the value is not in memory.
+  void look_up_previous(WatchEvent& event, Slice& slice);
   void send(Watcher& watcher);
   void send_large(Watcher& watcher, const Slice& slice, etcd::ResponseHeader header);
   const std::shared_ptr<const mvcc::View>& view();

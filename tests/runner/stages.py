@@ -72,7 +72,7 @@ STAGES = {
         r"cluster/autopilot_(join|space)", r"crash/(kill-oracle|cluster-.*|failover|stall|disk)",
         r"e2e/(lifecycle|slow_clients|discovery|registration|proxy_weaknesses)",
         r"e2e/(client_limits|range_stream|serializable_ordering|tracing|compaction|gone_clients)",
-        r"e2e/(frozen_members|odd_requests|memory|deadlines|rolling|faults)",
+        r"e2e/(frozen_members|odd_requests|memory|deadlines|rolling|faults|slow_disk)",
         r"examples/(?!zero-downtime).*", r"dashboards/(?!.*soak).*", r"bench/operations", r"e2e/(openapi|backup_faults)",
     ), packages=("clients", "node"), targets=("all",), needs=(
         ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER, DASHBOARD_VALIDATOR, NGINX_HAPROXY_PROMETHEUS)),

@@ -12,6 +12,7 @@
 
 #include "common/sim/executor.h"
 #include "etcd/key_value.h"
+#include "tests/member/backend/cold_cache.h"
 #include "tests/member/mvcc/store_for_test.h"
 
 namespace gatehouse::api {
@@ -45,7 +46,8 @@ struct PointReadsTest : ::testing::Test {
   env::SimExecutor executor;
   replica::Progress progress;
   ViewCache views{executor, *store, progress};
-  PointReads reads{executor, views};
+  backend::ColdCache cache;
+  PointReads reads{executor, views, cache};
 };
 
 TEST_F(PointReadsTest, EachHearsOfItsKeyAtTheEndOfTheTurn) {
@@ -88,6 +90,26 @@ TEST_F(PointReadsTest, OneThatComesWhileOthersAreToldSeesWhatWasAppliedBeforeIt)
   executor.run_until_idle();
   EXPECT_EQ(second.told, "old@2");
   EXPECT_EQ(third->told, "new@3");
+}
+
+TEST_F(PointReadsTest, OnlyThoseThatNeedTheDiskWait) {
+  const std::string value(5000, 'v');
+  for (int i = 0; i < 20; ++i) put(std::to_string(i), value + std::to_string(i));
+  ASSERT_TRUE(store.backend().commit().ok());
+  put("buffered", "v");
+  cache.evict();
+  auto gone = std::make_unique<Get>(reads, "0");
+  Get buffered(reads, "buffered");
+  std::deque<Get> cold;
+  for (int i = 0; i < 20; ++i) cold.emplace_back(reads, std::to_string(i));
+  executor.run_until_idle();
+  EXPECT_EQ(buffered.told, "v@22");
+  EXPECT_EQ(cold.front().told, std::nullopt);
+  gone.reset();
+  put("1", "later");
+  EXPECT_EQ(cache.finish_jobs(), 2U);
+  for (const Get& get : cold) EXPECT_EQ(get.told, value + get.key + "@22");
+  EXPECT_TRUE(store.backend().damage().ok());
 }
 
 }  // namespace

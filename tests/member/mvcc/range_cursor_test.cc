@@ -6,6 +6,7 @@
 #include <string>
 
 #include "tests/common/seed.h"
+#include "tests/member/backend/cold_cache.h"
 #include "tests/member/mvcc/store_for_test.h"
 
 namespace gatehouse::mvcc {
@@ -43,6 +44,45 @@ TEST(RangeCursor, ReadsOneRevisionWhileTheStoreChanges) {
       change();
       ASSERT_TRUE(cursor.refresh(store->view()));
     }
+    ASSERT_TRUE(actual == expected) << "query " << i;
+  }
+}
+
+TEST(RangeCursor, ContinuesAfterItsPagesWereEvicted) {
+  const uint32_t seed = test_seed();
+  SCOPED_TRACE("seed " + std::to_string(seed));
+  std::mt19937 random(seed);
+  env::SimFileSystem files;
+  StoreForTest store(files);
+  for (int i = 0; i < 600; ++i)
+    store.put(std::to_string(random()), std::string(random() % 6000, 'v'));
+  ASSERT_TRUE(store.backend().commit().ok());
+  store->publish();
+  const std::shared_ptr<const View> view = store->view();
+  for (int i = 0; i < 10; ++i) {
+    const etcd::RangeQuery query{
+        .key = "0", .range_end = kFromKey, .sort_target = i % 5, .keys_only = i > 5};
+    RangeOutcome outcome;
+    ASSERT_TRUE(range(*view, query, outcome).ok());
+    std::string expected;
+    append_range_fields(outcome, expected);
+    RangeCursor cursor = RangeCursor::after(view, query, end_of(view->revision()));
+    backend::ColdCache cache;
+    cache.evict();
+    std::string actual;
+    int misses = 0;
+    while (!cursor.done()) {
+      const size_t fill = actual.size() + 1 + random() % 10'000;
+      if (!backend::runs_from_cache([&] { cursor.read(fill, actual); })) {
+        ++misses;
+        cache.load(cursor.take_loader());
+      }
+      ASSERT_TRUE(cursor.status().ok());
+      if (random() % 4 != 0) continue;
+      cache.evict();
+      ASSERT_TRUE(cursor.refresh(view));
+    }
+    EXPECT_GT(misses, 0);
     ASSERT_TRUE(actual == expected) << "query " << i;
   }
 }

@@ -16,6 +16,7 @@
 #include "member/replica/snapshot_transfer.h"
 #include "member/schema/meta.h"
 #include "proto/rpc.pb.h"
+#include "tests/member/backend/cold_cache.h"
 #include "tests/member/replica/state_for_test.h"
 
 namespace gatehouse::replica {
@@ -129,6 +130,55 @@ TEST_F(ApplyLoopTest, NonCanonicalEntriesKeepTheirMeaning) {
     if (!items.empty()) present += key;
   }
   EXPECT_EQ(present, "mn");
+}
+
+class ColdApplyTest : public ApplyLoopTest {
+ protected:
+  ColdApplyTest() {
+    start();
+    for (int i = 0; i < 20; ++i) loop_->on_committed(nullptr, {put(std::to_string(i), value_)});
+    EXPECT_TRUE(state_.backend->commit().ok());
+    answers_.clear();
+    cache_.evict();
+  }
+
+  raft::Entry logged(apply::Kind kind, const google::protobuf::Message& message) {
+    const std::string body = message.SerializeAsString();
+    return entry(apply::make_payload({.kind = kind, .id = ids_.next(0), .body = body}));
+  }
+
+  const std::string value_ = std::string(3000, 'v');
+  backend::ColdCache cache_;
+};
+
+TEST_F(ColdApplyTest, PreviousValuesAreLeftToTheClientsLoop) {
+  etcdserverpb::DeleteRangeRequest del;
+  del.set_key("1");
+  del.set_prev_kv(true);
+  loop_->on_committed(nullptr, {logged(apply::Kind::kDeleteRange, del), put("later", "v")});
+  ASSERT_EQ(answers_.size(), 2U);
+  EXPECT_NE(answers_[0].outcome.pending, nullptr);
+}
+
+TEST_F(ColdApplyTest, ComparedAndKeptValuesAreLoadedTogetherInTheBackground) {
+  etcdserverpb::TxnRequest txn;
+  etcdserverpb::Compare& compare = *txn.add_compare();
+  compare.set_key("1");
+  compare.set_target(etcdserverpb::Compare::VALUE);
+  compare.set_value(value_);
+  txn.add_success()->mutable_request_put()->set_key("equal");
+  txn.add_failure()->mutable_request_put()->set_key("different");
+  etcdserverpb::PutRequest keep;
+  keep.set_key("15");
+  keep.set_ignore_value(true);
+  loop_->on_committed(nullptr, {logged(apply::Kind::kTxn, txn), logged(apply::Kind::kPut, keep)});
+  EXPECT_TRUE(answers_.empty());
+  cache_.load(background_work_);
+  then_();
+  ASSERT_EQ(answers_.size(), 2U);
+  EXPECT_EQ(answers_[1].outcome.revision, 23);
+  EXPECT_EQ(state_.store->view()->count("equal", {}, 0), 1);
+  EXPECT_TRUE(state_.backend->damage().ok());
 }
 
 class DamagedApplyTest : public ApplyLoopTest {

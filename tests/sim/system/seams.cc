@@ -20,6 +20,7 @@
 #include "common/net/listener.h"
 #include "common/net/tcp_dialer.h"
 #include "member/auth/password.h"
+#include "member/backend/residency.h"
 #include "member/replica/storage.h"
 #include "proxy/agent/declarations/catalog.h"
 #include "proxy/agent/templates/templates.h"
@@ -190,12 +191,25 @@ bool auth::password_matches(std::string_view password, std::string_view hash) {
 
 // --- Storage. replica::open_storage is wrapped (ld --wrap) to set options that have no flag.
 
+namespace {
+
+// The host's page cache must not affect a seed. In some turns, reads find no page in memory.
+bool page_is_cached(std::string_view /*bytes*/, bool load) {
+  Kernel* const current = Kernel::current();
+  if (load || current == nullptr || current->trace_hash() % 7 != 0) return true;
+  current->count("page cache misses");
+  return false;
+}
+
+}  // namespace
+
 // clang-format off
 WRAP("_ZN9gatehouse7replica12open_storageERNS_3env10FileSystemERKNS0_14StorageOptionsERKNS_3log6LoggerE",
      Result<replica::Storage>, open_storage,
      env::FileSystem& files, const replica::StorageOptions& options, const log::Logger& logger) {
   replica::StorageOptions adjusted = options;
   if (Kernel::current() != nullptr) system_sim::adjust_for_simulation(adjusted);
+  backend::simulate_page_cache(page_is_cached);
   return real_open_storage(files, adjusted, logger);
 }
 
