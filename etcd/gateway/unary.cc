@@ -7,6 +7,7 @@
 #include "common/base/client_memory.h"
 #include "common/base/limit.h"
 #include "common/web/answer.h"
+#include "etcd/client/methods.h"
 #include "etcd/gateway/exchange.h"
 #include "etcd/transcode/envelope.h"
 #include "etcd/transcode/headers.h"
@@ -60,7 +61,13 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
 
   size_t incomplete_request_bytes() const override { return body_.size(); }
   bool response_is_finite() const override { return true; }
-  bool waits_for_others() const override { return context_.info.waits_for_others; }
+  bool waits_for_others() const override {
+    // A client that only half-closes does so right after its request. Later, it has given up.
+    constexpr uint64_t kHalfCloseUs = 500'000;
+    return context_.info.waits_for_others ||
+           (context_.info.route.grpc_path == client::kAuthenticate.path &&
+            context_.executor.now_us() - started_us_ > kHalfCloseUs);
+  }
 
   // The client went: so does its call.
   void on_abort(const http::Abort&) override {

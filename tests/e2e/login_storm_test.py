@@ -3,9 +3,12 @@
 
 import os
 import pathlib
+import socket
+import time
 
 from tests.e2e import support
 from tests.e2e.auth_support import PASSWORD, AuthCase, etcd_grpc
+from tests.e2e.gone_clients_test import begin
 from tests.lib.cluster import wait_for
 
 LOGINS = 60
@@ -53,6 +56,20 @@ class LoginStorm(AuthCase):
         alone = cpu_ticks(self.member) - before
         for server in (self.member, self.proxy([self.member.endpoint])):
             self.assertLess(ticks_for_four_logins(server, 2 * LOGINS), 5 * alone, server.name)
+
+    def test_rest_clients_that_give_up_cancel_their_logins(self):
+        port = int(self.member.endpoint.rpartition(":")[2])
+        login = ("/v3/auth/authenticate", {"name": "app", "password": PASSWORD})
+        with begin(port, *login) as patient:
+            patient.shutdown(socket.SHUT_WR)
+            self.assertIn(b"200 OK", support.read_all(patient))
+        clients = [begin(port, *login) for _ in range(3 * LOGINS)]
+        self.start_logins(self.member, 1)[0].result()
+        time.sleep(1)  # their timeout
+        for client in clients:
+            client.close()
+        wait_for(lambda: support.total(support.metrics(self.member.health_port, "/metrics"), "grpc_server_handled_total",
+                                       grpc_method="Authenticate", grpc_code="Canceled") > LOGINS, "the cancellations", 10)
 
     def test_neither_new_nor_old_logins_wait_for_the_whole_queue(self):
         old = self.start_logins(self.member, 4)
