@@ -11,7 +11,7 @@ from tests.e2e import support
 from tests.e2e.host_agent import AgentCase
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
-from tests.lib.etcd_rest import try_post
+from tests.lib.etcd_rest import b64, post, try_post
 
 as_root = unittest.skipUnless(os.geteuid() == 0, "templates are taken only from files of root")
 
@@ -41,6 +41,20 @@ class Templates(AgentCase):
             code, out, err = self.dry_run(self.template("{{key.y}}{{key.z}}", keys="/ns/site,1", strict=strict))
             self.assertEqual((code, out), expected)
             self.assertIn("{{key.z}} names no key", err)
+
+    @as_root
+    def test_a_large_prefix_is_not_copied_for_every_name(self):
+        count, size = 35_000, 500
+        for first in range(0, count, 125):
+            puts = [{"request_put": {"key": b64(f"/many/{i}"), "value": b64("v" * size)}} for i in range(first, first + 125)]
+            post(self.member, "/v3/kv/txn", {"success": puts})
+        proxy = self.proxy([self.member], "--threads=1", self.template("{{#keys}}\n{{name}}\n{{/keys}}\n", keys="/many/"))
+        wait_for(self.out.exists, "the file")
+        self.assertEqual(len(self.out.read_text().split()), count)
+        post(self.member, "/v3/kv/deleterange", {"key": b64("/many/1"), "range_end": b64("/many0")})
+        wait_for(lambda: self.out.read_text().split() == ["0"], "the deletion")
+        print(peak := cluster.memory(proxy, "VmHWM"), "bytes at the peak")
+        self.assertLess(peak, 9 * count * size)
 
     def test_excluded_keys_are_reported_and_can_be_included(self):
         for key in ("/db/a", "/db_host"):

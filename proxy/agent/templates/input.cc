@@ -12,20 +12,22 @@ bool is_below(const std::string& prefix, const std::string& rest) {
 }
 
 void Input::add_keys(const std::string& prefix, const Values& values, bool layered, bool raw) {
-  Values& selected = prefixes[prefix] = values;
-  if (!raw) std::erase_if(selected, [&](const auto& key) { return !is_below(prefix, key.first); });
+  Values& separate = prefixes[prefix];
   const bool strips_slash = layered && !prefix.ends_with('/');
-  for (const auto& [name, value] : selected) {
+  for (const auto& [name, value] : values) {
+    if (!raw && !is_below(prefix, name)) continue;
+    if (layered) separate[name] = value;
     keys[strips_slash && name.starts_with('/') ? name.substr(1) : name] = value;
   }
 }
 
 void Input::note_exclusions(const std::string& prefix, const Values& values) {
-  if (prefixes.at(prefix).size() == values.size()) return;
+  if (keys_of(prefix).size() == values.size()) return;
   const auto excluded = std::find_if(values.begin(), values.end(), [&](const auto& entry) {
     const std::string key = prefix + entry.first;
     return std::none_of(prefixes.begin(), prefixes.end(), [&](const auto& other) {
-      return key.starts_with(other.first) && other.second.contains(key.substr(other.first.size()));
+      return key.starts_with(other.first) &&
+             keys_of(other.first).contains(key.substr(other.first.size()));
     });
   });
   if (excluded == values.end()) return;

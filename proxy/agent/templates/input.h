@@ -16,13 +16,17 @@ struct Input {
   // Overrides keys of the same name from earlier prefixes. `layered` says that there are several,
   // so that "/a" and "/b/" must produce the same names. Unless `raw`, "/a" excludes "/ab".
   void add_keys(const std::string& prefix, const Values& values, bool layered, bool raw = false);
+  // The keys of one of `prefixes`, regardless of overrides.
+  const Values& keys_of(const std::string& prefix) const {
+    return prefixes.size() == 1 ? keys : prefixes.at(prefix);
+  }
   // After all add_keys(): warns if one of `values` was selected by no prefix.
   void note_exclusions(const std::string& prefix, const Values& values);
   // Takes every record below the services' domain: "db/admin/x" is the instance x of admin.db.
   void add_all_services(const Values& records);
 
   Values keys;                             // of all prefixes, merged
-  std::map<std::string, Values> prefixes;  // the same, separately
+  std::map<std::string, Values> prefixes;  // the same, separately; a sole prefix has no copy
   std::map<std::string, Values> services;  // by name: the records of its instances
   bool all_services = false;               // a name that is not in `services` has no instances
   std::vector<std::string> tags;           // instances without all of them are omitted

@@ -70,7 +70,10 @@ std::optional<mustache::data> instance_of(const std::string& name, const std::st
 // For lists with commas in between.
 mustache::data with_last_marked(mustache::list items) {
   for (mustache::data& item : items) item.set("last", &item == &items.back());
-  return mustache::data(items);
+  // The library's constructors only copy.
+  mustache::data list(mustache::data::type::list);
+  const_cast<mustache::list&>(list.list_value()) = std::move(items);
+  return list;
 }
 
 mustache::data key_list(const Input::Values& values) {
@@ -80,6 +83,27 @@ mustache::data key_list(const Input::Values& values) {
     keys.emplace_back(mustache::object{{"name", name}, {"value", value}});
   }
   return with_last_marked(std::move(keys));
+}
+
+// The value of "keys", "keys.PREFIX", "key.NAME" or "key.PREFIXNAME".
+std::optional<mustache::data> select_keys(const Input& input, const std::string& name) {
+  if (name == "keys") return key_list(input.keys);
+  const std::string rest = name.substr(name.find('.') + 1);
+  if (name.starts_with("keys.") && input.prefixes.contains(rest)) {
+    return key_list(input.keys_of(rest));
+  }
+  if (!name.starts_with("key.")) return std::nullopt;
+  // The prefix may have been declared without its last slash.
+  for (const std::string& key : {rest, '/' + rest}) {
+    if (input.keys.contains(key)) return mustache::data(input.keys.at(key));
+  }
+  for (const auto& entry : input.prefixes) {
+    if (!rest.starts_with(entry.first)) continue;
+    const Input::Values& values = input.keys_of(entry.first);
+    const auto found = values.find(rest.substr(entry.first.size()));
+    if (found != values.end()) return mustache::data(found->second);
+  }
+  return std::nullopt;
 }
 
 mustache::data instance_list(const Input::Values& records, const std::vector<std::string>& tags,
@@ -128,19 +152,6 @@ std::optional<mustache::data> select_services(const Input& input, std::string na
 class Names final : public mustache::context<std::string> {
  public:
   explicit Names(const Input& input) : input_(input) {
-    for (const auto& [prefix, values] : input.prefixes) {
-      whole_.set("keys." + prefix, key_list(values));
-      const std::string stem = "key." + prefix;
-      for (const auto& [name, value] : values) whole_.set(stem + name, value);
-    }
-    for (const auto& [name, value] : input.keys) {
-      whole_.set("key." + name, value);
-      // The prefix was declared without its last slash.
-      if (name.starts_with('/') && !input.keys.contains(name.substr(1))) {
-        whole_.set("key." + name.substr(1), value);
-      }
-    }
-    whole_.set("keys", key_list(input.keys));
     whole_.set("host.name", as_one_word(input.host_name));
     whole_.set("host.address", as_one_word(input.host_address));
     push(&whole_);
@@ -158,7 +169,7 @@ class Names final : public mustache::context<std::string> {
       }
     }
     const mustache::data* found = whole_.get(name);
-    if (found == nullptr && name.starts_with("services")) found = selection(name);
+    if (found == nullptr) found = selection(name);
     if (found == nullptr) found = context::get(name);
     if (found == nullptr && !name.starts_with("key.")) {
       refuse(name.starts_with("services.") ? "is not among the template's services" : "is unknown");
@@ -188,10 +199,14 @@ class Names final : public mustache::context<std::string> {
   }
 
  private:
+  // Built on first use, because the library needs its own copy of every value.
   const mustache::data* selection(const std::string& name) const {
+    const bool of_keys = name.starts_with("key");
+    if (!of_keys && !name.starts_with("services")) return nullptr;
     auto found = selections_.find(name);
     if (found == selections_.end()) {
-      found = selections_.emplace(name, select_services(input_, name)).first;
+      auto value = of_keys ? select_keys(input_, name) : select_services(input_, name);
+      found = selections_.emplace(name, std::move(value)).first;
     }
     const std::optional<mustache::data>& value = found->second;
     return value ? &*value : nullptr;

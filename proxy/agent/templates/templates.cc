@@ -1,6 +1,7 @@
 #include "proxy/agent/templates/templates.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 namespace gatehouse::templates {
@@ -47,9 +48,18 @@ void Templates::add_group(const std::vector<TemplateDeclaration>& declared) {
   const std::string& name = declared.front().destination;
   Group& group = groups_[name];
   group.declared = declared;
-  const auto forward = [this, name](Inputs inputs) {
-    thread_[0].post([this, name, inputs = std::move(inputs)]() mutable {
-      files_.at(name).set_inputs(std::move(inputs));
+  // Each input is a full copy, so a newer one replaces any that the thread has not taken yet.
+  const auto forward = [this, name, pending = std::make_shared<Inputs>()](Inputs inputs) {
+    {
+      const MutexLock lock(mutex_);
+      pending->swap(inputs);
+      pending->merge(inputs);
+    }
+    thread_[0].post([this, name, pending] {
+      MutexLock lock(mutex_);
+      Inputs latest = std::exchange(*pending, {});
+      lock.unlock();
+      files_.at(name).set_inputs(std::move(latest));
     });
   };
   const auto start_feed = group.lifetime.guard_on(
