@@ -1,5 +1,8 @@
 #include "member/node.h"
 
+#include <sys/resource.h>
+
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <utility>
@@ -16,6 +19,20 @@ namespace {
 
 // See Node::await_start().
 constexpr std::chrono::seconds kStartVerdictWait{1};
+
+// Each loop keeps a few megabytes of buffers, and writes pass through one thread in any case.
+constexpr size_t kMaxDefaultLoops = 8;
+
+// An allocation beyond this limit aborts the process, and the budgets have fixed minimums.
+Status check_data_limit(size_t loops) {
+  const uint64_t needed_mib = 224 + 4 * loops;
+  rlimit limit{};
+  if (getrlimit(RLIMIT_DATA, &limit) != 0 || limit.rlim_cur >> 20 >= needed_mib) return Status();
+  return resource_exhausted("RLIMIT_DATA is " + std::to_string(limit.rlim_cur >> 20) +
+                            " MiB, but a member with --threads=" + std::to_string(loops) +
+                            " needs " + std::to_string(needed_mib) +
+                            " MiB; raise ulimit -d or LimitDATA=");
+}
 
 }  // namespace
 
@@ -44,13 +61,15 @@ Status Node::run(autopilot::Setback& setback) {
 }
 
 Status Node::start(const autopilot::Setback& previous) {
+  const size_t loops =
+      options_.threads > 0 ? options_.threads : std::min(env::available_cpus(), kMaxDefaultLoops);
+  GATEHOUSE_RETURN_IF_ERROR(check_data_limit(loops));
   auto audit = usage::AuditLog::open(options_.audit, node_.registry, logger_);
   if (!audit.ok()) return audit.status();
   node_.usage->audit = *std::move(audit);
   GATEHOUSE_RETURN_IF_ERROR(node_.tls.load(options_, logger_));
   GATEHOUSE_RETURN_IF_ERROR(raft_.configure_backup());
   GATEHOUSE_RETURN_IF_ERROR(open_state(previous));
-  const size_t loops = options_.threads > 0 ? options_.threads : env::available_cpus();
   GATEHOUSE_RETURN_IF_ERROR(raft_.open(loops));
   add_metrics();
   GATEHOUSE_RETURN_IF_ERROR(clients_.emplace(node_, raft_, loop_, loops).listen());

@@ -1,6 +1,7 @@
 #include "common/http/body_queue.h"
 
 #include <algorithm>
+#include <atomic>
 #include <unordered_map>
 #include <utility>
 
@@ -10,7 +11,22 @@
 namespace gatehouse::http {
 namespace {
 
-constexpr size_t kMaxSparePieces = 64;
+// An idle loop keeps its spare pieces, so the loops that have any divide one allowance.
+class SpareAllowance {
+ public:
+  SpareAllowance() { ++threads_; }
+  ~SpareAllowance() { --threads_; }
+
+  static size_t of_this_thread() {
+    thread_local const SpareAllowance counted;
+    return std::min(kPerThread, kPerProcess / threads_.load(std::memory_order_relaxed));
+  }
+
+ private:
+  static constexpr size_t kPerThread = 64;
+  static constexpr size_t kPerProcess = 192;
+  static inline std::atomic<size_t> threads_{0};
+};
 
 size_t room_in(const std::string& piece) { return piece.capacity() - piece.size(); }
 
@@ -97,7 +113,8 @@ void BodyQueue::drop_front() {
   taken_ = 0;
   if (!head_.empty()) return head_.clear();
   std::list<Piece>& spare = spare_pieces();
-  if (pieces_.front().own.capacity() == kPieceBytes && spare.size() < kMaxSparePieces) {
+  if (pieces_.front().own.capacity() == kPieceBytes &&
+      spare.size() < SpareAllowance::of_this_thread()) {
     pieces_.front().own.clear();
     pieces_.front().hold.set(0);
     spare.splice(spare.begin(), pieces_, pieces_.begin());

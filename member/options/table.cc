@@ -114,8 +114,7 @@ OptionList of_the_member() {
       {"max-concurrent-streams", Type::kUint32, "4294967295", group,
        "maximum number of concurrent streams per client connection"},
       {"threads", Type::kUint32, "0", group,
-       "number of event loop threads for clients; 0 starts one per available CPU, within the "
-       "cgroup's CPU limit"},
+       "number of event loop threads for clients; 0 starts one per available CPU, up to 8"},
       {"grpc-keepalive-min-time", Type::kDuration, "5s", group,
        "minimum interval between client pings; clients that ping more often are disconnected"},
       {"grpc-keepalive-interval", Type::kDuration, "2h", group,

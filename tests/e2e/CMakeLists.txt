@@ -61,6 +61,12 @@ if(TEST e2e/heavy_requests)
   set_property(TEST e2e/heavy_requests APPEND PROPERTY ENVIRONMENT GATEHOUSE_SLOW_SYNC=$<TARGET_FILE:slow_sync>)
 endif()
 
+if(TEST e2e/machine_sizes)
+  add_library(large_host MODULE large_host.cc)
+  set_target_properties(large_host PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests CXX_VISIBILITY_PRESET default)
+  set_property(TEST e2e/machine_sizes APPEND PROPERTY ENVIRONMENT GATEHOUSE_LARGE_HOST=$<TARGET_FILE:large_host>)
+endif()
+
 if(TEST e2e/stolen_host)
   set_tests_properties(e2e/stolen_host e2e/setup e2e/setup_groups e2e/openapi PROPERTIES TIMEOUT 900)
 endif()
