@@ -66,8 +66,9 @@ void BackgroundThreads::serve(std::list<std::thread>::iterator self) {
                      [this]() REQUIRES(mutex_) { return !queue_.empty() || waiters_ > 0; });
     --idle_;
     if (queue_.empty()) break;
-    Job job = std::move(queue_.front());
-    queue_.pop_front();
+    const auto next = order_ == Order::kOldestFirst ? queue_.begin() : std::prev(queue_.end());
+    Job job = std::move(*next);
+    queue_.erase(next);
     lock.unlock();
     std::exchange(job.work, nullptr)();
     job.executor->post(std::move(job.then));

@@ -26,17 +26,21 @@ class BackgroundPool {
 void lower_thread_priority();
 
 // Threads that start when there is work and end when there has been none for a while. Beyond
-// `max_threads` work waits, in order of arrival. If no thread can be started, the caller does it.
+// `max_threads` work waits. If no thread can be started, the caller does it.
 class BackgroundThreads final : public BackgroundPool {
  public:
   static constexpr size_t kMaxThreads = 16;
 
   // Work that a quorum depends on must be kNormal: a busy host starves the rest.
   enum class Priority : uint8_t { kLow, kNormal };
+  // If callers time out and retry, a long queue that is served oldest first finishes only work that
+  // nobody waits for any longer, and never recovers.
+  enum class Order : uint8_t { kOldestFirst, kNewestFirst };
 
   BackgroundThreads() = default;
-  BackgroundThreads(const char* name, size_t max_threads, Priority priority = Priority::kLow)
-      : name_(name), max_threads_(max_threads), priority_(priority) {}
+  BackgroundThreads(const char* name, size_t max_threads, Priority priority = Priority::kLow,
+                    Order order = Order::kOldestFirst)
+      : name_(name), max_threads_(max_threads), priority_(priority), order_(order) {}
   ~BackgroundThreads() override { wait(); }
   BackgroundThreads(const BackgroundThreads&) = delete;
   BackgroundThreads& operator=(const BackgroundThreads&) = delete;
@@ -58,6 +62,7 @@ class BackgroundThreads final : public BackgroundPool {
   const char* const name_ = "background";
   const size_t max_threads_ = kMaxThreads;
   const Priority priority_ = Priority::kLow;
+  const Order order_ = Order::kOldestFirst;
   Mutex mutex_;
   std::condition_variable queued_;
   std::condition_variable ended_one_;

@@ -45,7 +45,8 @@ HttpServer::HttpServer(loop::EventLoop& loop, const std::vector<loop::EventLoop*
     : loop_(loop),
       handshakes_("tls-handshake", workers.size(),
                   options.listener.essential ? env::BackgroundThreads::Priority::kNormal
-                                             : env::BackgroundThreads::Priority::kLow),
+                                             : env::BackgroundThreads::Priority::kLow,
+                  env::BackgroundThreads::Order::kNewestFirst),
       options_(options),
       observer_(observer),
       drain_timer_(loop, [this] { force_close(); }),

@@ -33,6 +33,22 @@ TEST(BackgroundThreads, WorkBeyondTheThreadsWaitsInOrder) {
   EXPECT_TRUE(std::ranges::is_sorted(done));
 }
 
+TEST(BackgroundThreads, CanTakeTheNewestWorkFirst) {
+  ImmediateExecutor executor;
+  BackgroundThreads pool("test", 1, BackgroundThreads::Priority::kLow,
+                         BackgroundThreads::Order::kNewestFirst);
+  std::vector<int> done;
+  const auto queue_three = [&] {
+    for (const int i : {1, 2, 3}) {
+      pool.run(
+          executor, [&, i] { done.push_back(i); }, [] {});
+    }
+  };
+  pool.run(executor, queue_three, [] {});
+  pool.wait();
+  EXPECT_EQ(done, (std::vector{3, 2, 1}));
+}
+
 TEST(BackgroundThreads, WorkThatBlocksHoldsUpNoOther) {
   ImmediateExecutor executor;
   std::latch all_began(BackgroundThreads::kMaxThreads);
