@@ -12,6 +12,7 @@
 #include "member/api/services.h"
 #include "member/api/unary.h"
 #include "member/auth/password.h"
+#include "member/auth/verified_passwords.h"
 #include "proto/raft_internal.pb.h"
 #include "proto/rpc.pb.h"
 
@@ -144,6 +145,15 @@ class UserChangePassword final : public WithPassword<etcdserverpb::AuthUserChang
   }
 };
 
+bool verify_password(std::string_view password, std::string_view hash) {
+  // Its entries do not depend on any member's state, so one serves the whole process.
+  static auth::VerifiedPasswords verified;
+  if (verified.contains(password, hash)) return true;
+  if (!auth::password_matches(password, hash)) return false;
+  verified.add(password, hash);
+  return true;
+}
+
 //   read index --> compare --> entry --> answer
 //                     ^----------'  users or roles have changed meanwhile
 class Authenticate final : public PasswordCall {
@@ -173,7 +183,7 @@ class Authenticate final : public PasswordCall {
         login->hash.empty() ? auth::hash_of_nothing(context().limits.bcrypt_cost) : login->hash;
     run_in_pool(
         [attempt = attempt_, tokens = context().callers.web_tokens(), revision = revision_] {
-          attempt->matches = auth::password_matches(attempt->password, attempt->hash);
+          attempt->matches = verify_password(attempt->password, attempt->hash);
           // Signing now spares a verified caller a second wait in the queue.
           if (attempt->matches && tokens != nullptr) {
             attempt->web_token = tokens->issue({attempt->name, revision});

@@ -48,7 +48,7 @@ class WebTokens {
 
  private:
   // Tokens whose signatures were right: a client sends the same one with each call.
-  static constexpr size_t kMaxKnown = 4096;
+  static constexpr size_t kMaxKnown = 32'768;  // well above one for each host of a large fleet
 
   struct Claims {
     Login login;

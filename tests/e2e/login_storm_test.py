@@ -10,6 +10,7 @@ from tests.e2e import support
 from tests.e2e.auth_support import PASSWORD, AuthCase, etcd_grpc
 from tests.e2e.gone_clients_test import begin
 from tests.lib.cluster import wait_for
+from tests.lib.etcd_rest import try_post
 
 LOGINS = 60
 
@@ -25,7 +26,8 @@ class LoginStorm(AuthCase):
         allowed = os.sched_getaffinity(0)
         self.addCleanup(os.sched_setaffinity, 0, allowed)
         os.sched_setaffinity(0, [min(allowed)])
-        self.member = self.users("--bcrypt-cost=10").member
+        self.accounts = self.users("--bcrypt-cost=10")
+        self.member = self.accounts.member
 
     def start_logins(self, server, count):
         def received():
@@ -70,6 +72,21 @@ class LoginStorm(AuthCase):
             client.close()
         wait_for(lambda: support.total(support.metrics(self.member.health_port, "/metrics"), "grpc_server_handled_total",
                                        grpc_method="Authenticate", grpc_code="Canceled") > LOGINS, "the cancellations", 10)
+
+    def test_a_long_password_is_hashed_once_and_forgotten_when_it_changes(self):
+        def log_in(password):
+            before = cpu_ticks(self.member)
+            status, _ = try_post(self.member, "/v3/auth/authenticate", {"name": "app", "password": password})
+            return status, cpu_ticks(self.member) - before
+
+        old, new = "o" * 48, "n" * 48
+        self.accounts.as_root("auth/user/changepw", name="app", password=old)
+        statuses, ticks = zip(*(log_in(old) for _ in range(20)), strict=True)
+        self.assertEqual(set(statuses), {200})
+        self.assertLess(sum(ticks), 8 * ticks[0])
+        self.assertEqual([log_in(new)[0], log_in(new)[0]], [400, 400])
+        self.accounts.as_root("auth/user/changepw", name="app", password=new)
+        self.assertEqual([log_in(old)[0], log_in(new)[0]], [400, 200])
 
     def test_neither_new_nor_old_logins_wait_for_the_whole_queue(self):
         old = self.start_logins(self.member, 4)
