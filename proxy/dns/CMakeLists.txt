@@ -3,7 +3,7 @@ gatehouse_library(proxy_dns_message
   SOURCES message.cc name.cc
   DEPS common_base common_codec)
 gatehouse_library(proxy_dns_records
-  SOURCES directory.cc index.cc look_up.cc service.cc vicinity.cc
+  SOURCES answer_cache.cc directory.cc index.cc look_up.cc service.cc vicinity.cc
   DEPS common_base common_log etcd_live_record proxy_dns_message proxy_mirror
   PRIVATE_DEPS common_codec)
 

@@ -180,6 +180,7 @@ void Directory::collect(const Scope& scope, const Lists& lists, size_t limit, En
   std::ranges::sort(sized, [](const auto& a, const auto& b) { return a.first < b.first; });
   const size_t start = limit == 1 ? 0 : seed_ % sized[0].first;
   const bool all_fit = sized[0].first <= limit - out.size();
+  if (!all_fit && limit > 1) sampled_ = true;
   visit_from(*sized[0].second, scope.range(), all_fit ? 0 : start, [&](const mirror::Entry& entry) {
     if (!spend(steps_left_)) return false;
     const std::string_view key = entry.key();
@@ -239,6 +240,7 @@ Services Directory::find_names_of(const std::string& address) {
   const std::string end = prefix_end(prefix);
   const size_t count = index_.addresses().count({prefix, end});
   const size_t start = count > kMaxServices ? seed_ % count : 0;
+  if (count > kMaxServices) sampled_ = true;
   Services services;
   visit_from(index_.addresses(), {prefix, end}, start, [&](const mirror::Entry& item) {
     if (!spend(steps_left_)) return false;

@@ -70,6 +70,8 @@ class Directory {
 
   // A total was reached, so an empty result proves nothing.
   bool exhausted() const { return steps_left_ == 0 || parsed_left_ == 0; }
+  // A result may be a subset that the seed has chosen.
+  bool sampled() const { return sampled_; }
 
  private:
   struct Scope;
@@ -90,6 +92,7 @@ class Directory {
   const uint32_t seed_;
   size_t steps_left_ = kMaxSteps;
   size_t parsed_left_ = kMaxParsed;
+  bool sampled_ = false;
 };
 
 }  // namespace gatehouse::dns

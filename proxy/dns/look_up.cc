@@ -51,22 +51,29 @@ bool is_nested(const Found& found, size_t labels) {
   return static_cast<size_t>(std::count(found.key.begin(), found.key.end(), '/')) > labels + 1;
 }
 
+uint16_t priority_of(const Record& record) {
+  const bool has_one = record.type == Type::kSrv || record.type == Type::kMx;
+  return has_one ? codec::load_big_endian<uint16_t>(record.data.data()) : uint16_t{0};
+}
+
+bool has_several_priorities(const std::vector<Record>& records) {
+  return std::ranges::adjacent_find(records, std::not_equal_to(), priority_of) != records.end();
+}
+
 class LookUp {
  public:
-  LookUp(const Index& index, int64_t revision, const SecondsLeft& seconds_left,
-         const log::Logger& logger, uint32_t seed)
+  LookUp(const Index& index, int64_t revision, const log::Logger& logger, uint32_t seed)
       : zones_(index.zones()),
         vicinity_(index.vicinity()),
         revision_(revision),
-        seconds_left_(seconds_left),
         logger_(logger),
         directory_(index, seed) {}
 
-  Response run(const Query& query) {
+  Answer run(const Query& query) {
     const Question& question = *query.question;
     if (zones_.around(question.name) == nullptr || question.record_class != kInternet) {
       response_.rcode = Rcode::kRefused;
-      return std::move(response_);
+      return {.response = std::move(response_)};
     }
     response_.authoritative = true;
     Name owner = question.name;
@@ -84,31 +91,28 @@ class LookUp {
     const Name* const zone = zones_.around(owner);
     const size_t aliases = response_.answers.size();
     if (zone != nullptr) add_answers(question.type, owner, *zone, std::move(services.all));
-    response_.ttl_s = ttl_s_;
-
+    response_.ttl_s = leases_.size() > kMaxLeasesPerAnswer ? std::min(ttl_s_, kShortTtlS) : ttl_s_;
+    bool reusable = !near && !directory_.sampled();
     std::vector<Record>& answers = response_.answers;
-    if (answers.size() > aliases) {
-      // Many clients take the first: let it be another each time. The id is random.
-      const auto begin = answers.begin() + static_cast<ptrdiff_t>(aliases);
-      const size_t first = near ? 0 : query.id % (answers.size() - aliases);
-      std::rotate(begin, begin + static_cast<ptrdiff_t>(first), answers.end());
-      if (answers.size() > kAlwaysFit &&
-          (question.type == Type::kSrv || question.type == Type::kMx)) {
-        // The data begins with the priority. Truncation must not remove the best.
-        std::ranges::stable_sort(answers, {}, [](const Record& record) {
-          return codec::load_big_endian<uint16_t>(record.data.data());
-        });
-      }
+    if (answers.size() > kAlwaysFit && has_several_priorities(answers)) {
+      // Truncation must not remove the best.
+      const size_t first = near ? 0 : query.id % answers.size();
+      std::ranges::rotate(answers, answers.begin() + static_cast<ptrdiff_t>(first));
+      std::ranges::stable_sort(answers, {}, priority_of);
+      reusable = false;
+    } else if (answers.size() > aliases) {
+      if (!near) response_.unordered = answers.size() - aliases;
     } else if (directory_.exhausted()) {
       LOG_WARN_LIMITED(logger_, "a DNS query examines too many keys; answering SERVFAIL",
                        {"name", question.name.text()});
-      return {.rcode = Rcode::kServFail};
+      return {.response = {.rcode = Rcode::kServFail}};
     } else if (zone != nullptr) {
       response_.authority.push_back(soa(*zone));
       response_.ttl_s = std::min(ttl_s_, kNegativeTtlS);
       if (!services.exists && owner != *zone) response_.rcode = Rcode::kNxDomain;
     }
-    return std::move(response_);
+    if (response_.ttl_s <= kShortTtlS) leases_.clear();
+    return {std::move(response_), std::move(leases_), reusable};
   }
 
  private:
@@ -327,7 +331,10 @@ class LookUp {
 
   void heed_ttl(const Found& found) {
     ttl_s_ = std::min(ttl_s_, found.service.ttl_s);
-    if (found.lease != 0) ttl_s_ = std::min(ttl_s_, seconds_left_(found.lease));
+    if (found.lease != 0 && leases_.size() <= kMaxLeasesPerAnswer &&
+        std::ranges::count(leases_, found.lease) == 0) {
+      leases_.push_back(found.lease);
+    }
   }
 
   Record soa(const Name& zone) const {
@@ -345,32 +352,32 @@ class LookUp {
   const Zones& zones_;
   const Vicinity& vicinity_;
   const int64_t revision_;
-  const SecondsLeft& seconds_left_;
   const log::Logger& logger_;
   Directory directory_;
   bool declared_weights_ = false;
   Response response_;
   uint32_t ttl_s_ = UINT32_MAX;
+  std::vector<int64_t> leases_;
   std::unordered_set<std::string> seen_;  // records
 };
 
 }  // namespace
 
-Response look_up(const Query& query, const Index& index, int64_t revision,
-                 const SecondsLeft& seconds_left, const log::Logger& logger, uint32_t seed) {
+Answer look_up(const Query& query, const Index& index, int64_t revision, const log::Logger& logger,
+               uint32_t seed) {
   const auto run = [&](const Query& asked) {
-    return LookUp(index, revision, seconds_left, logger, seed).run(asked);
+    return LookUp(index, revision, logger, seed).run(asked);
   };
   if (query.question->type != Type::kAny) return run(query);
   // One of the name's record sets answers ANY (RFC 8482 section 4.1).
   Query specific = query;
-  Response response;
+  Answer answer;
   for (const Type type : {Type::kA, Type::kAaaa, Type::kPtr, Type::kSrv, Type::kTxt, Type::kSoa}) {
     specific.question->type = type;
-    response = run(specific);
-    if (!response.answers.empty() || response.rcode != Rcode::kNoError) break;
+    answer = run(specific);
+    if (!answer.response.answers.empty() || answer.response.rcode != Rcode::kNoError) break;
   }
-  return response;
+  return answer;
 }
 
 }  // namespace gatehouse::dns

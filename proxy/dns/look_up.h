@@ -23,7 +23,7 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
+#include <vector>
 
 #include "common/log/log.h"
 #include "proxy/dns/index.h"
@@ -35,12 +35,22 @@ namespace gatehouse::dns {
 // and who asked a moment too early should not wait for long.
 inline constexpr uint32_t kNegativeTtlS = 5;
 
-// For how many seconds a lease surely lives on; 0 where that is not known yet.
-using SecondsLeft = std::function<uint32_t(int64_t lease)>;
+// An answer with a TTL up to this may outlive a lease by that time, as it may outlive a deletion.
+inline constexpr uint32_t kShortTtlS = 5;
+// An answer that depends on more leases gets a short TTL, because each costs the members a call.
+inline constexpr size_t kMaxLeasesPerAnswer = 4;
+
+struct Answer {
+  Response response;
+  // The caller must cap the TTL at the remaining time of these. Empty if the TTL is short.
+  std::vector<int64_t> leases;
+  // It depends only on the question, the index and the revision.
+  bool reusable = false;
+};
 
 // `query` has a question and no fault. One outside of the zones is refused.
 // `seed` chooses the subset of a name that has too many services.
-Response look_up(const Query& query, const Index& index, int64_t revision,
-                 const SecondsLeft& seconds_left, const log::Logger& logger, uint32_t seed);
+Answer look_up(const Query& query, const Index& index, int64_t revision, const log::Logger& logger,
+               uint32_t seed);
 
 }  // namespace gatehouse::dns

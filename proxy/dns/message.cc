@@ -1,10 +1,12 @@
 #include "proxy/dns/message.h"
 
 #include <algorithm>
+#include <array>
 #include <iterator>
 #include <unordered_map>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/codec/fixed.h"
 
 namespace gatehouse::dns {
@@ -75,23 +77,23 @@ Rcode read_edns(Reader& reader, size_t records, std::optional<Edns>& edns) {
   return Rcode::kNoError;
 }
 
-// Writes names with what stood there before (section 4.1.4).
+// Compresses names (section 4.1.4). The names must outlive it.
 class Writer {
  public:
-  Writer() : bytes_(kHeaderBytes, '\0') {}
+  Writer() {
+    bytes_.reserve(kLeastUdpBytes);
+    bytes_.resize(kHeaderBytes);
+  }
 
   void append(const Name& name) {
-    constexpr size_t kReachable = 0x4000;
-    const std::string folded = name.folded();
-    for (size_t at = 0; name.wire()[at] != '\0';) {
-      const size_t here = bytes_.size();
-      const auto [before, is_new] = places_.try_emplace(folded.substr(at), here);
-      if (!is_new && before->second < kReachable) {
-        return append_big_endian(bytes_, static_cast<uint16_t>(0xc000 | before->second));
+    for (std::string_view rest = name.wire(); rest.front() != '\0';) {
+      if (const std::optional<size_t> place = find(rest)) {
+        return append_big_endian(bytes_, static_cast<uint16_t>(0xc000 | *place));
       }
-      const size_t label = size_t{static_cast<uint8_t>(name.wire()[at])} + 1;
-      bytes_.append(name.wire(), at, label);
-      at += label;
+      remember(rest);
+      const size_t label = size_t{static_cast<uint8_t>(rest.front())} + 1;
+      bytes_ += rest.substr(0, label);
+      rest.remove_prefix(label);
     }
     bytes_ += '\0';
   }
@@ -100,11 +102,12 @@ class Writer {
   bool append(const Record& record, uint32_t ttl_s, size_t max_bytes) {
     const size_t before = bytes_.size();
     append(record.owner);
-    append_big_endian(bytes_, static_cast<uint16_t>(record.type));
-    append_big_endian(bytes_, kInternet);
-    append_big_endian(bytes_, ttl_s);
-    append_big_endian(bytes_, static_cast<uint16_t>(record.data.size()));
-    bytes_ += record.data;
+    char fields[10];
+    codec::store_big_endian(fields, static_cast<uint16_t>(record.type));
+    codec::store_big_endian(fields + 2, kInternet);
+    codec::store_big_endian(fields + 4, ttl_s);
+    codec::store_big_endian(fields + 8, static_cast<uint16_t>(record.data.size()));
+    bytes_.append(fields, sizeof(fields)).append(record.data);
     if (bytes_.size() <= max_bytes) return true;
     bytes_.resize(before);
     return false;
@@ -113,8 +116,36 @@ class Writer {
   std::string& bytes() { return bytes_; }
 
  private:
+  struct Place {
+    std::string_view name;
+    size_t offset = 0;
+  };
+
+  std::optional<size_t> find(std::string_view name) const {
+    for (size_t i = 0; i < first_count_; ++i) {
+      const Place& place = first_[i];
+      if (place.name == name || ascii::equals_ignoring_case(place.name, name)) return place.offset;
+    }
+    if (others_.empty()) return std::nullopt;
+    const auto found = others_.find(fold(name));
+    return found == others_.end() ? std::nullopt : std::optional(found->second);
+  }
+
+  void remember(std::string_view name) {
+    constexpr size_t kReachable = 0x4000;
+    if (bytes_.size() >= kReachable) return;
+    if (first_count_ < first_.size()) {
+      first_[first_count_++] = {name, bytes_.size()};
+    } else {
+      others_.emplace(fold(name), bytes_.size());
+    }
+  }
+
   std::string bytes_;
-  std::unordered_map<std::string, size_t> places_;  // of names, in lower case
+  // Most responses have few names, which need no allocation.
+  std::array<Place, 16> first_;
+  size_t first_count_ = 0;
+  std::unordered_map<std::string, size_t> others_;  // in lower case
 };
 
 }  // namespace
@@ -216,13 +247,19 @@ std::string encode_response(const Query& query, const Response& response, size_t
     append_big_endian(bytes, query.question->record_class);
   }
   const size_t room = max_bytes - (query.edns ? kOptBytes : 0);
-  // How many found room.
-  const auto append_all = [&](const std::vector<Record>& records) {
+  // Returns the number of records that fit.
+  const auto append_all = [&](const std::vector<Record>& records, size_t unordered = 0) {
+    const size_t fixed = records.size() - unordered;
+    const size_t shift = unordered == 0 ? 0 : query.id % unordered;
     uint16_t count = 0;
-    while (count < records.size() && writer.append(records[count], response.ttl_s, room)) ++count;
+    for (; count < records.size(); ++count) {
+      size_t next = count < fixed ? count : count + shift;
+      if (next >= records.size()) next -= unordered;
+      if (!writer.append(records[next], response.ttl_s, room)) break;
+    }
     return count;
   };
-  const uint16_t answers = append_all(response.answers);
+  const uint16_t answers = append_all(response.answers, response.unordered);
   bool whole = answers == response.answers.size();
   const uint16_t authority = whole ? append_all(response.authority) : uint16_t{0};
   whole = whole && authority == response.authority.size();

@@ -83,6 +83,9 @@ struct Response {
   std::vector<Record> answers;
   std::vector<Record> authority;
   std::vector<Record> additional;
+  // This many answers at the end have no order. Many clients take the first, so the query's random
+  // ID decides which of them is encoded first.
+  size_t unordered = 0;
 };
 
 // By UDP, whatever the client says it takes: what arrives in one piece anywhere (DNS Flag Day

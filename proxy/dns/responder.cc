@@ -35,7 +35,6 @@ Responder::Responder(env::Executor& executor, Zones zones, const mirror::Mirrors
       metrics_(registry),
       logger_(std::move(logger)),
       leases_(executor, members),
-      seconds_left_([this](int64_t lease) { return leases_.seconds_left(lease); }),
       wake_(std::make_shared<mirror::Wake>(executor, [this] { update_index(); })),
       random_(executor.now_us()) {
   mirrors_.front()->listeners.add(wake_);
@@ -55,8 +54,17 @@ std::string Responder::respond(std::string_view message, Transport transport,
     metrics_.dropped.add();
     return {};
   }
-  Response response = answer(*query);
-  if (!follow_external_alias(*query, response, awaited)) return {};
+  const Answer& found = answer(*query);
+  const std::optional<Name> alias = external_alias(*query, found.response);
+  std::optional<Response> completed;
+  if (alias || !found.leases.empty()) {
+    Response& copy = completed.emplace(found.response);
+    for (const int64_t lease : found.leases) {
+      copy.ttl_s = std::min(copy.ttl_s, leases_.seconds_left(lease));
+    }
+    if (alias && !add_external_addresses(*alias, query->question->type, copy, awaited)) return {};
+  }
+  const Response& response = completed ? *completed : found.response;
   const size_t most = transport == Transport::kLoopbackUdp ? kMaxLoopbackUdpBytes : kMaxUdpBytes;
   std::string bytes = encode_response(
       *query, response, transport == Transport::kTcp ? kMaxTcpBytes : udp_limit(*query, most));
@@ -65,38 +73,44 @@ std::string Responder::respond(std::string_view message, Transport transport,
   return bytes;
 }
 
-Response Responder::answer(const Query& query) {
-  Response response;
-  response.rcode = query.fault;
-  if (query.fault != Rcode::kNoError) return response;
+const Answer& Responder::answer(const Query& query) {
+  if (query.fault != Rcode::kNoError || !query.question) return failure(query.fault);
+  const Question& question = *query.question;
   const mirror::Mirror& source = update_index();
   const int64_t age_ms = static_cast<int64_t>(executor_.now_ms()) - source.fresh_ms();
   const bool stale = max_stale_ms_ != 0 && age_ms > static_cast<int64_t>(max_stale_ms_);
   // What is not ours is refused whatever the mirror has.
-  if ((is_readable(source) && !stale) || zones_.around(query.question->name) == nullptr) {
-    return look_up(query, index_, indexed_->revision, seconds_left_, logger_,
-                   static_cast<uint32_t>(random_()));
+  if ((is_readable(source) && !stale) || zones_.around(question.name) == nullptr) {
+    if (const Answer* const cached = cache_.find(question)) return *cached;
+    const auto seed = static_cast<uint32_t>(random_());
+    return cache_.insert(question, look_up(query, index_, indexed_->revision, logger_, seed));
   }
   LOG_WARN_LIMITED(logger_, "cannot answer DNS queries: the mirror of the DNS keys is unavailable",
                    {"prefix", source.prefix()}, {"state", mirror::state_name(source.state())},
                    {"stale", stale});
-  response.rcode = Rcode::kServFail;
-  return response;
+  return failure(Rcode::kServFail);
 }
 
-bool Responder::follow_external_alias(const Query& query, Response& response,
-                                      std::string* awaited) {
-  if (!external_ || !query.recursion_desired || !query.question || response.answers.empty()) {
-    return true;
-  }
+const Answer& Responder::failure(Rcode rcode) {
+  failure_.response.rcode = rcode;
+  return failure_;
+}
+
+std::optional<Name> Responder::external_alias(const Query& query, const Response& response) const {
+  if (!query.recursion_desired || !query.question || response.answers.empty()) return std::nullopt;
   const Type type = query.question->type;
   const Record& last = response.answers.back();
-  if (last.type != Type::kCname || (type != Type::kA && type != Type::kAaaa)) return true;
+  if (last.type != Type::kCname || (type != Type::kA && type != Type::kAaaa)) return std::nullopt;
   size_t at = 0;
-  const std::optional<Name> target = Name::read(last.data, at);
-  if (!target || zones_.around(*target) != nullptr) return true;
-  const std::string host = fold(target->text());
-  if (host.empty()) return true;
+  std::optional<Name> target = Name::read(last.data, at);
+  if (target && zones_.around(*target) != nullptr) target.reset();
+  return target;
+}
+
+bool Responder::add_external_addresses(const Name& target, Type type, Response& response,
+                                       std::string* awaited) {
+  const std::string host = fold(target.text());
+  if (!external_ || host.empty()) return true;
   if (external_->refresh(host) && awaited != nullptr) {
     *awaited = host;
     return false;
@@ -104,7 +118,7 @@ bool Responder::follow_external_alias(const Query& query, Response& response,
   const loop::HostRecords records = external_->find(host);
   for (const std::string& address : records.addresses) {
     if ((address.size() == 4) != (type == Type::kA)) continue;
-    response.answers.push_back({*target, type, address});
+    response.answers.push_back({target, type, address});
     response.ttl_s = std::min(response.ttl_s, records.ttl_s);
   }
   return true;
@@ -130,6 +144,7 @@ const mirror::Mirror& Responder::update_index() {
   if (auto view = source->store.view(); view != indexed_) {
     index_.update(view->tree);
     indexed_ = std::move(view);
+    cache_.clear();
   }
   return *source;
 }

@@ -18,6 +18,7 @@
 #include "common/env/executor.h"
 #include "common/log/log.h"
 #include "common/rpc/client.h"
+#include "proxy/dns/answer_cache.h"
 #include "proxy/dns/external_hosts.h"
 #include "proxy/dns/lease_times.h"
 #include "proxy/dns/look_up.h"
@@ -54,9 +55,14 @@ class Responder {
   const LeaseTimes& leases() const { return leases_; }
 
  private:
-  Response answer(const Query& query);
+  // Valid until the next call.
+  const Answer& answer(const Query& query);
+  const Answer& failure(Rcode rcode);
+  // The target of a CNAME that leaves the zones, if the response should have its addresses.
+  std::optional<Name> external_alias(const Query& query, const Response& response) const;
   // False if the response has to wait.
-  bool follow_external_alias(const Query& query, Response& response, std::string* awaited);
+  bool add_external_addresses(const Name& target, Type type, Response& response,
+                              std::string* awaited);
   bool is_readable(const mirror::Mirror& mirror) const;
   // Brings the index up to date, and returns the mirror that it follows.
   const mirror::Mirror& update_index();
@@ -69,10 +75,11 @@ class Responder {
   const Metrics metrics_;
   const log::Logger logger_;
   LeaseTimes leases_;
-  const SecondsLeft seconds_left_;
   std::optional<ExternalHosts> external_;
   Index index_{zones_, logger_};
   std::shared_ptr<const mirror::View> indexed_;
+  AnswerCache cache_;  // for indexed_
+  Answer failure_;
   const std::shared_ptr<mirror::Wake> wake_;
   std::minstd_rand random_;
   uint64_t vicinity_until_ms_ = 0;

@@ -45,8 +45,7 @@ void run(std::string_view input) {
   Response response;
   response.rcode = query->fault;
   if (query->fault == Rcode::kNoError) {
-    response = look_up(
-        *query, index, view.revision, [](int64_t) { return 3U; }, log::Logger(), query->id);
+    response = look_up(*query, index, view.revision, log::Logger(), query->id).response;
   }
   for (const size_t limit : {size_t{512}, udp_limit(*query), kMaxTcpBytes}) {
     const std::string bytes = encode_response(*query, response, limit);

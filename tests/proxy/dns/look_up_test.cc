@@ -28,10 +28,8 @@ class LookUp : public ::testing::Test {
     const std::optional<Query> query = parse_query(query_bytes(name, type, id));
     EXPECT_TRUE(query && query->fault == Rcode::kNoError);
     index_.set_vicinity(vicinity_);
-    const Response response = look_up(
-        *query, index_, 42, [this](int64_t lease) { return seconds_left_[lease]; }, log::Logger(),
-        id);
-    const Told told = read_response(encode_response(*query, response, kMaxTcpBytes));
+    last_ = look_up(*query, index_, 42, log::Logger(), id);
+    const Told told = read_response(encode_response(*query, last_.response, kMaxTcpBytes));
     EXPECT_EQ(told.authoritative, told.rcode != kRefused && told.rcode != kServFail);
     return told;
   }
@@ -44,7 +42,7 @@ class LookUp : public ::testing::Test {
   Zones zones_{{*Name::parse("cluster.local"), *Name::parse("10.in-addr.arpa")}, "/skydns"};
   Index index_{zones_, log::Logger()};
   Vicinity vicinity_;
-  std::map<int64_t, uint32_t> seconds_left_;
+  Answer last_;
 };
 
 const std::string kSoa =
@@ -266,16 +264,47 @@ TEST_F(LookUp, AGroupIsAnsweredTogether) {
   EXPECT_THAT(answers("two.cluster.local", Type::kA), SizeIs(2));
 }
 
-TEST_F(LookUp, NoAnswerIsRememberedBeyondItsLease) {
+TEST_F(LookUp, OnlyALongTtlDependsOnLeases) {
   serve({{"/skydns/local/cluster/db/x1", R"({"host":"10.0.0.1","ttl":60})", 7},
-         {"/skydns/local/cluster/db/x2", R"({"host":"10.0.0.2"})", 8}});
-  EXPECT_THAT(answers("x1.db.cluster.local", Type::kA),
-              ElementsAre("x1.db.cluster.local. 0 A 10.0.0.1"));
-  seconds_left_ = {{7, 100}, {8, 12}};
+         {"/skydns/local/cluster/db/x2", R"({"host":"10.0.0.2"})", 8},
+         {"/skydns/local/cluster/db/x3", R"({"host":"10.0.0.3"})", 8},
+         {"/skydns/local/cluster/web/x1", R"({"host":"10.0.0.4","ttl":5})", 9}});
   EXPECT_THAT(answers("x1.db.cluster.local", Type::kA),
               ElementsAre("x1.db.cluster.local. 60 A 10.0.0.1"));
-  EXPECT_THAT(answers("db.cluster.local", Type::kA),
-              ElementsAre("db.cluster.local. 12 A 10.0.0.1", "db.cluster.local. 12 A 10.0.0.2"));
+  EXPECT_THAT(last_.leases, ElementsAre(7));
+  ask("db.cluster.local", Type::kA);
+  EXPECT_THAT(last_.leases, ElementsAre(7, 8));
+  EXPECT_THAT(answers("web.cluster.local", Type::kA),
+              ElementsAre("web.cluster.local. 5 A 10.0.0.4"));
+  EXPECT_THAT(last_.leases, IsEmpty());
+}
+
+TEST_F(LookUp, ManyLeasesShortenTheTtl) {
+  std::vector<Written> pairs;
+  for (int64_t lease = 1; lease <= 5; ++lease) {
+    pairs.push_back(
+        {"/skydns/local/cluster/db/" + std::to_string(lease), R"({"host":"10.0.0.1"})", lease});
+  }
+  serve(pairs);
+  EXPECT_THAT(answers("db.cluster.local", Type::kA), ElementsAre("db.cluster.local. 5 A 10.0.0.1"));
+  EXPECT_THAT(last_.leases, IsEmpty());
+}
+
+TEST_F(LookUp, RandomChoicesAreNotReusable) {
+  std::vector<Written> pairs;
+  for (int i = 0; i <= 1000; ++i) {
+    pairs.push_back({"/skydns/local/cluster/db/" + std::to_string(i), R"({"host":"10.0.0.1"})"});
+  }
+  serve(pairs);
+  const auto reusable = [this](std::string_view name, Type type) {
+    ask(name, type);
+    return last_.reusable;
+  };
+  EXPECT_TRUE(reusable("1.db.cluster.local", Type::kA));
+  EXPECT_TRUE(reusable("db.cluster.local", Type::kAaaa));
+  EXPECT_FALSE(reusable("db.cluster.local", Type::kA));
+  EXPECT_FALSE(reusable("_near.1.db.cluster.local", Type::kA));
+  EXPECT_FALSE(reusable("1.0.0.10.in-addr.arpa", Type::kPtr));
 }
 
 TEST_F(LookUp, ServersMailAndAddressesBackwards) {
