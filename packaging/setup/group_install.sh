@@ -14,6 +14,10 @@ cacert: $tls/ca.crt
 cert: $tls/proxy.crt
 key: $tls/proxy.key
 endpoints-auto-sync-interval: 1m
+# For a large fleet: fewer probes and connections, and as long a wait for a TLS handshake as a busy member allows.
+connect-timeout: 10s
+health-check-interval: 10s
+threads: 1
 END
 }
 

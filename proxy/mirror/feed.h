@@ -15,7 +15,8 @@
 // Once a second, one anonymous request for all feeds reads the cluster's revision (feed_check.cc).
 // The response shows how fresh the mirror is and whether the cluster was compacted, and a refusal
 // shows that authentication is on. The mirror then serves only authorized clients, and the request
-// is sent with credentials: for each configured mirror, and for all automatic ones together.
+// is sent with credentials: for each configured mirror, and for all automatic ones together. A
+// mirror that only public DNS reads needs none of this promptly, and asks every kRestingCheckMs.
 //
 // An automatic mirror that the proxy may not read borrows a client's credentials (loans.h). If it
 // needs a new list or watch while there is no loan, the feed stops for good (kStopped). So it does
@@ -53,6 +54,7 @@ class Feed final : private rpc::ClientHandler,
   static constexpr uint64_t kFirstPauseMs = 50;
   static constexpr uint64_t kLongestPauseMs = 2000;
   static constexpr uint64_t kCheckMs = 1000;
+  static constexpr uint64_t kRestingCheckMs = 10'000;
   static constexpr uint32_t kNamelessEvery = 10;  // checks, whether authentication is off again
   static constexpr uint64_t kTooLargePauseMs = 300'000;
   // As long as readers wait a progress request goes out at once, the next when the one before was
@@ -118,6 +120,7 @@ class Feed final : private rpc::ClientHandler,
   void ask_version();
   void on_status(std::string_view response);
   void check();
+  bool can_skip_check();
   void check_without_credentials();
   // The one that this feed takes part in; null if it asks alone.
   RevisionCheck* shared_check() const;
@@ -193,6 +196,9 @@ class Feed final : private rpc::ClientHandler,
   // Told by the last check; fresh once the mirror has got there.
   int64_t confirmed_revision_ = 0;
   uint64_t confirmed_ms_ = 0;
+  // Whether clients use the mirror, as of the last check.
+  uint64_t seen_reads_ = 0;
+  uint64_t in_use_until_ms_ = 0;
 };
 
 }  // namespace gatehouse::mirror

@@ -31,12 +31,33 @@ void Feed::check() {
     open_or_deny();
   }
   if (must_stop()) return stop();
+  if (can_skip_check()) {
+    mirror_.set_rested(executor_.now_ms());
+    return check_timer_.arm(kCheckMs);
+  }
   RevisionCheck* const shared = shared_check();
   // Anonymous requests are rare while authentication is on, because members count refusals.
   if (shared == nullptr) return ask_revision(++named_checks_ % kNamelessEvery != 0);
   std::optional<Caller> caller = guarded_ ? mirrors_.prober(mirror_, executor_.now_ms()) : Caller();
   if (!caller) return check_without_credentials();
   shared->ask(*std::move(caller));
+}
+
+bool Feed::can_skip_check() {
+  const MirrorsOptions& options = mirrors_.options();
+  if (!mirrors_.serves_dns(mirror_) || !options.dns_public || options.max_stale_ms != 0) {
+    return false;
+  }
+  const uint64_t now = executor_.now_ms();
+  const uint64_t reads = mirror_.reads();
+  if (std::exchange(seen_reads_, reads) != reads || mirror_.watchers() > 0) {
+    in_use_until_ms_ = now + options.idle_ms;
+  }
+  // Without authentication, only the check would show that it has been enabled.
+  const bool steady =
+      mirror_.state() == State::kGuarded && mirror_.verified() && mirror_.cut_off_since_ms() == 0;
+  return steady && now >= in_use_until_ms_ &&
+         static_cast<int64_t>(now) - mirror_.fresh_ms() < static_cast<int64_t>(kRestingCheckMs);
 }
 
 // Keeps the revision current, so that idle watchers do not resume at one that has been compacted.

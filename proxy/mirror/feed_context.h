@@ -21,6 +21,8 @@ struct FeedContext {
   RevisionCheck authenticated_check{upstream};  // for automatic mirrors
   SourceQuery sources{upstream};
   FeedStreams streams{upstream};
+  // Periodic calls count from here: containers of one host share its clock, but not their start.
+  uint64_t started_ms = upstream.executor().now_ms();
 };
 
 }  // namespace gatehouse::mirror

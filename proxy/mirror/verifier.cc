@@ -89,7 +89,8 @@ void Verifier::on_sources(const Status& status, std::string_view response) {
     return schedule_comparison();
   }
   // All verifiers are due at the same moment, and share the call.
-  source_timer_.arm(kSourceCheckMs - upstream_.executor().now_ms() % kSourceCheckMs);
+  const uint64_t running_ms = upstream_.executor().now_ms() - context_.started_ms;
+  source_timer_.arm(kSourceCheckMs - running_ms % kSourceCheckMs);
   std::exchange(continuous_, false) ? succeed() : owner_.on_verified();
 }
 

@@ -307,9 +307,12 @@ class Range : public rpc::ServerHandler,
       if (!older) return forward(Forwarded::kRevision);
     }
     const uint64_t age_ms = reader_.age_ms(*mirror_);
-    // While nobody lends credentials, a compaction goes unnoticed.
-    if (older && query_.serializable && mirror_->borrowed() && age_ms > kOldMs)
+    const uint64_t rested_ms = mirror_->rested_ms();
+    const bool rested = rested_ms != 0 && reader_.executor().now_ms() < rested_ms + kOldMs;
+    // While nobody lends credentials, or the checks are omitted, a compaction goes unnoticed.
+    if (older && query_.serializable && (rested || (mirror_->borrowed() && age_ms > kOldMs))) {
       return forward(Forwarded::kRevision);
+    }
     const uint64_t max_stale_ms = reader_.mirrors().options().max_stale_ms;
     if (max_stale_ms != 0 && age_ms > max_stale_ms) return forward(Forwarded::kStale);
 
@@ -320,7 +323,7 @@ class Range : public rpc::ServerHandler,
     }
     (started_us_ != 0 ? metrics.stale_wait : metrics.hit).add();
     metrics.cache_hits.add();
-    if (bounded_ || age_ms > kOldMs || mirror_->state() == mirror::State::kFromDisk) {
+    if (bounded_ || (age_ms > kOldMs && !rested) || mirror_->state() == mirror::State::kFromDisk) {
       call_.send_initial_metadata({{"x-gatehouse-source", "mirror"},
                                    {"x-gatehouse-age", std::to_string(age_ms) + "ms"}});
     }

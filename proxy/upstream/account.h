@@ -27,6 +27,10 @@ class Account {
     const MutexLock lock(mutex_);
     return token_;
   }
+  bool has_token(std::string_view token) const {
+    const MutexLock lock(mutex_);
+    return token_ == token;
+  }
   void set_token(std::string token) {
     const MutexLock lock(mutex_);
     token_ = std::move(token);

@@ -39,6 +39,7 @@
 #include "proxy/upstream/outlier.h"
 #include "proxy/upstream/read_probe.h"
 #include "proxy/upstream/shared_probes.h"
+#include "proxy/upstream/staggered_dialer.h"
 #include "proxy/upstream/status_probe.h"
 #include "proxy/upstream/token_refresher.h"
 #include "proxy/upstream/upstream.h"
@@ -115,6 +116,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   bool impaired() const { return lagging_ || stalled_; }
   // Its applied index or revision has grown within LagMonitor::kLagMs.
   bool making_progress() const { return executor_.now_ms() < progress_expires_ms_; }
+  // How long the last answered probe took.
+  uint64_t status_took_ms() const { return status_took_us_ / 1000; }
   void set_lagging(bool lagging) { set_impairment(lagging, stalled_); }
   ReadProbe& read_probe() { return read_probe_; }
   void send_read_probe();
@@ -223,6 +226,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   uint64_t member_id_ = 0;    // as last reported; 0: unknown
   std::string wrong_server_;  // found at the remembered address, and not logged yet
   EndpointDialer dialer_;
+  StaggeredDialer staggered_dialer_;
   rpc::Subchannel connection_;
   TokenRefresher tokens_{executor_, connection_};
   uint64_t number_ = kAnyConnection;
@@ -249,6 +253,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   ReportedHistory history_;
   std::optional<AddressSurvey> survey_;  // while a sole endpoint leads to another cluster
   std::optional<MemberStatus> status_;
+  uint64_t status_took_us_ = 0;
   // The highest seen on this connection. The revision is visible even if Status is refused.
   uint64_t applied_index_ = 0;
   uint64_t revision_ = 0;

@@ -6,15 +6,54 @@
 
 namespace gatehouse::upstream {
 
+namespace {
+
+// If even the fastest member is slow to report its status, the cluster is overloaded or far away.
+// Rounds that end before their probes would never stop, and a whole fleet's would sustain an
+// overload. Status needs no quorum, so an election does not lengthen a round.
+uint64_t round_length_ms(const std::vector<std::unique_ptr<Endpoint>>& endpoints) {
+  std::optional<uint64_t> fastest_ms;
+  for (const auto& endpoint : endpoints) {
+    if (!endpoint->connected()) continue;
+    fastest_ms = std::min(fastest_ms.value_or(UINT64_MAX), endpoint->status_took_ms());
+  }
+  return std::clamp(3 * fastest_ms.value_or(0), LagMonitor::kRoundMs, ReadProbe::kTimeoutMs);
+}
+
+}  // namespace
+
 void LagMonitor::on_status(Endpoint& endpoint) {
-  if (endpoints_.size() < 2 || !is_suspect(endpoint)) return;
-  endpoint.send_read_probe();
-  schedule_round();
+  if (endpoints_.size() < 2) return;
+  if (is_suspect(endpoint)) {
+    endpoint.send_read_probe();
+    schedule_round();
+  } else if (endpoint.streams() > 0) {
+    endpoint.read_probe().defer();
+  }
+  send_deferred_probes();
+}
+
+bool LagMonitor::members_agree() const {
+  const std::optional<MemberStatus>& first = endpoints_.front()->status();
+  return std::ranges::all_of(endpoints_, [&](const auto& endpoint) {
+    const std::optional<MemberStatus>& status = endpoint->status();
+    return first && status && status->revision != 0 && status->revision == first->revision &&
+           status->leader == first->leader;
+  });
+}
+
+void LagMonitor::send_deferred_probes() {
+  if (members_agree()) return;
+  for (const auto& endpoint : endpoints_) {
+    if (!endpoint->read_probe().deferred()) continue;
+    endpoint->send_read_probe();
+    schedule_round();
+  }
 }
 
 bool LagMonitor::is_suspect(const Endpoint& endpoint) const {
   const std::optional<MemberStatus>& status = endpoint.status();
-  if (!status || status->leader == 0 || endpoint.impaired() || endpoint.streams() > 0) return true;
+  if (!status || status->leader == 0 || endpoint.impaired()) return true;
   return std::any_of(endpoints_.begin(), endpoints_.end(), [&](const auto& other) {
     if (other->rank() == Endpoint::Rank::kForeign) return false;
     const std::optional<MemberStatus>& theirs = other->status();
@@ -33,6 +72,7 @@ void LagMonitor::run_round() {
   const bool any_hung = std::any_of(endpoints_.begin(), endpoints_.end(), [](const auto& e) {
     return e->lagging() && !e->making_progress();
   });
+  const uint64_t round_ms = round_length_ms(endpoints_);
   bool unresolved = false;
   bool calls_waiting = false;
   for (const auto& endpoint : endpoints_) {
@@ -54,7 +94,7 @@ void LagMonitor::run_round() {
     }
     const Endpoint::Backlog backlog = endpoint->backlog();
     calls_waiting = calls_waiting || backlog.waiting;
-    unresolved = unresolved || backlog.longest_wait_ms >= kRoundMs ||
+    unresolved = unresolved || backlog.longest_wait_ms >= round_ms ||
                  (probe.waiting() && !endpoint->lagging()) ||
                  (endpoint->impaired() && backlog.movable);
   }
@@ -68,7 +108,7 @@ void LagMonitor::run_round() {
     endpoint->probe_soon();
     endpoint->send_read_probe();
   }
-  timer_.arm(++rounds_in_a_row_ > kFastRounds ? kSlowRoundMs : kRoundMs);
+  timer_.arm(++rounds_in_a_row_ > kFastRounds ? std::max(kSlowRoundMs, round_ms) : round_ms);
 }
 
 }  // namespace gatehouse::upstream

@@ -2,8 +2,9 @@
 // partition from their peers) and moves their calls and streams to members that have not.
 //
 // A member is suspected when a call to it is slow, or its Status is missing, has no leader, reports
-// a stalled disk or shows a lower applied index than another's. One that carries streams is always
-// suspected, because a stream that has stopped looks like one with nothing to deliver.
+// a stalled disk or shows a lower applied index than another's. A stream that has stopped looks
+// like one with nothing to deliver, so a member with streams is also suspected, once per Status, as
+// soon as the members do not all report the same revision and leader.
 //
 // A suspect gets a read probe (read_probe.h). If that does not succeed within one round, all
 // members are probed in every round. The suspect is lagging once it has waited kLagMs while others
@@ -43,9 +44,13 @@ class LagMonitor {
   }
   // A Status probe has ended, with or without a response.
   void on_status(Endpoint& endpoint);
+  // An endpoint has another loop's Status response.
+  void on_shared_status() { send_deferred_probes(); }
 
  private:
   bool is_suspect(const Endpoint& endpoint) const;
+  bool members_agree() const;
+  void send_deferred_probes();
   void run_round();
 
   const std::vector<std::unique_ptr<Endpoint>>& endpoints_;

@@ -23,6 +23,7 @@ bool shows_current(const Status& status) {
 }
 
 void ReadProbe::send() {
+  deferred_ = false;
   if (call_) return;
   if (!waiting()) waiting_since_ms_ = executor_.now_ms();
   rpc::CallOptions options;
@@ -42,6 +43,7 @@ void ReadProbe::send() {
 void ReadProbe::reset() {
   call_.reset();
   waiting_since_ms_.reset();
+  deferred_ = false;
   succeeded_ = false;
   rounds_lost_ = 0;
 }

@@ -38,6 +38,9 @@ class ReadProbe {
 
   // Sends a read unless one is in flight.
   void send();
+  // Notes that a read is due but not needed yet, until the next send() or reset().
+  void defer() { deferred_ = true; }
+  bool deferred() const { return deferred_; }
   // Forgets everything: the connection has ended.
   void reset();
 
@@ -63,6 +66,7 @@ class ReadProbe {
   std::unique_ptr<rpc::ClientCall> call_;
   std::optional<uint64_t> waiting_since_ms_;
   uint64_t resumed_us_ = 0;
+  bool deferred_ = false;
   bool succeeded_ = false;
   uint32_t rounds_lost_ = 0;
 };

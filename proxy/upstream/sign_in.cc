@@ -1,8 +1,23 @@
 #include "proxy/upstream/sign_in.h"
 
+#include "etcd/errors.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::upstream {
+
+namespace {
+
+// The member is a learner, has no leader or is busy. That says nothing about the password, and a
+// pause would use up most of the time in which this host's lease must be renewed.
+bool is_temporary(const Status& refusal) {
+  return refusal.code() == StatusCode::kFailedPrecondition ||
+         refusal.code() == StatusCode::kUnavailable ||
+         refusal.code() == StatusCode::kDeadlineExceeded ||
+         refusal.code() == StatusCode::kResourceExhausted ||
+         etcd::errors::kTooManyRequests.matches(refusal);
+}
+
+}  // namespace
 
 bool SignIn::wait(etcd::Login::Waiter& waiter) {
   if (!in_flight()) {
@@ -30,9 +45,7 @@ void SignIn::ask() {
 void SignIn::on_login(Result<std::string>& token, rpc::Executed executed) {
   authentication_off_ = token.ok() && token->empty();
   if (!token.ok()) {
-    // A learner's refusal says nothing about the password, and must not pause logins.
-    if (executed == rpc::Executed::kYes &&
-        token.status().code() != StatusCode::kFailedPrecondition) {
+    if (executed == rpc::Executed::kYes && !is_temporary(token.status())) {
       paused_until_ms_ = upstream_.executor().now_ms() + kPauseMs;
     }
     LOG_WARN_LIMITED(upstream_.logger(), "the members do not let the proxy sign in",

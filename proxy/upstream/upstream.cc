@@ -158,6 +158,8 @@ void Upstream::set_endpoints(const std::vector<std::string>& addresses) {
 void Upstream::refresh_token(const rpc::Metadata& metadata, const Endpoint& used) {
   const std::string_view token = TokenRefresher::simple_token(metadata);
   if (token.empty()) return;
+  // The probes already show the proxy's own token to every member.
+  if (options_.account != nullptr && options_.account->has_token(token)) return;
   for (const auto& endpoint : endpoints_) {
     if (endpoint->rank() == Endpoint::Rank::kForeign) continue;
     if (endpoint->connected() && endpoint.get() != &used) endpoint->tokens().refresh(token);

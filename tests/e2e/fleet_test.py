@@ -143,6 +143,36 @@ class Fleet(FleetCase):
         self.assertEqual(len(list(proxy.directory.glob("default.proxy/services/*.yaml"))), 2)
 
 
+class Quiet(FleetCase):
+    def test_dns_neither_polls_nor_goes_stale(self):
+        self.enable_auth()
+        port = cluster.free_port()
+        proxy = self.agent(WEB, "--user=host:pw", f"--dns-addr=127.0.0.1:{port}", "--dns-zones=cluster.local", "--dns-public",
+                           "--services-ttl=10m")
+
+        def addresses():
+            return dns_message.ask(port, dns_message.question("web.cluster.local"))[7]
+
+        def calls(method):
+            return support.total(support.metrics(self.member_port, "/metrics"), "grpc_server_started_total", grpc_method=method)
+
+        def four_seconds_pass_without_a_poll(expected=1):
+            before = calls("Range"), calls("LeaseTimeToLive")
+            for _ in range(8):
+                time.sleep(0.5)
+                self.assertEqual(addresses(), expected)
+            return (calls("Range"), calls("LeaseTimeToLive")) == before
+
+        wait_for(addresses, "the record")
+        wait_for(four_seconds_pass_without_a_poll, "a quiet period")
+        self.admin('put /skydns/local/cluster/web/other {"host":"10.1.2.3"}')
+        wait_for(lambda: addresses() == 2, "the cached answer to be replaced")
+        code, out, err = self.service(proxy, "list", "--cluster")
+        self.assertEqual((code, "10.1.2.3" in out), (0, True), err)
+        self.assertNotIn("lost contact", err)
+        self.assertFalse(four_seconds_pass_without_a_poll(2), "a client has read the mirror")
+
+
 class Access(FleetCase):
     def test_the_socket_acts_within_the_role_of_the_proxy(self):
         self.enable_auth()

@@ -87,7 +87,10 @@ void LeasedRecords::step() {
   if (caller_.busy() || withdrawn_) return;
   const uint64_t now = executor_.now_ms();
   if (now < retry_at_ms_) return timer_.arm(retry_at_ms_ - now);
-  if (records_.lease != 0 && now >= renew_at_ms_) return renew();
+  if (records_.lease != 0 && now >= renew_at_ms_) {
+    if (!options_.optional || !records_.wanted.empty() || !records_.known.empty()) return renew();
+    forget_lease();  // a healthy host has no status records, and lets their lease expire
+  }
   if (now >= adopted_until_ms_) {
     adopted_until_ms_ = UINT64_MAX;
     for (auto& [key, known] : records_.known) known.adopted = false;

@@ -51,6 +51,20 @@ TEST_F(LeasedRecordsTest, AskNothingWithoutKeys) {
   EXPECT_EQ(cluster_.leases(), 0u);
 }
 
+TEST_F(LeasedRecordsTest, AnEmptyLeaseOfStatusRecordsIsNotRenewed) {
+  LeasedRecords statuses(sim_, cluster_.target, {.optional = true}, registry_.gauge("statuses", ""),
+                         log_.logger());
+  for (int drain = 0; drain < 2; ++drain) {
+    statuses.set("web", "drained");
+    sim_.advance(60'000);
+    EXPECT_TRUE(statuses.confirmed("web"));
+    EXPECT_EQ(cluster_.leases(), 1U);
+    statuses.erase("web");
+    sim_.advance(20'000);
+    EXPECT_EQ(cluster_.leases(), 0U);
+  }
+}
+
 TEST_F(LeasedRecordsTest, AreAdoptedWithTheirLease) {
   start();
   for (const char* key : {"erased", "kept", "undeclared"}) set(key, "1");

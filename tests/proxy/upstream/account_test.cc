@@ -29,6 +29,7 @@ class AccountTest : public ::testing::Test {
           ++sign_ins_;
           if (while_signing_in_) while_signing_in_();
           if (learner_) return etcd::errors::kNotForLearner.status();
+          if (!refusal_.ok()) return refusal_;
           if (!auth_) {
             return Status(StatusCode::kFailedPrecondition,
                           "etcdserver: authentication is not enabled");
@@ -83,6 +84,7 @@ class AccountTest : public ::testing::Test {
 
   bool auth_ = true;
   bool learner_ = false;
+  Status refusal_;
   std::string password_ = "secret";
   std::set<std::string> tokens_;
   int sign_ins_ = 0;
@@ -171,6 +173,17 @@ TEST_F(AccountTest, ALearnersRefusalNeitherAcceptsTheAccountNorPausesLogins) {
   learner_ = false;
   EXPECT_EQ(read(kOwn), "");
   EXPECT_TRUE(member_.upstream->check_account());
+}
+
+TEST_F(AccountTest, ABusyOrLeaderlessMemberDoesNotPauseLogins) {
+  for (const Status& refusal :
+       {etcd::errors::kTooManyRequests.status(), etcd::errors::kNoLeader.status()}) {
+    tokens_.clear();
+    refusal_ = refusal;
+    EXPECT_NE(read(kOwn), "");
+    refusal_ = Status();
+    EXPECT_EQ(read(kOwn), "");
+  }
 }
 
 TEST_F(AccountTest, ALearnersRefusalKeepsTheTokenOfAnotherLoop) {

@@ -61,6 +61,7 @@ struct Cluster {
                         etcdserverpb::StatusResponse& response) {
           response.mutable_header()->set_member_id(static_cast<uint64_t>(address[1] - '0'));
           response.mutable_header()->set_cluster_id(cluster_ids[address]);
+          response.mutable_header()->set_revision(status_revisions[address]);
           response.set_leader(without_leader == address ? 0 : leader);
           response.set_islearner(learners.contains(address));
           response.set_raftterm(term);
@@ -153,6 +154,7 @@ struct Cluster {
   std::map<std::string, std::string> errors;  // in Status
   std::map<std::string, rpc::Metadata> status_metadata;
   std::map<std::string, uint64_t> cluster_ids;
+  std::map<std::string, int64_t> status_revisions;
   bool refuses_status = false;
   etcdserverpb::MemberListResponse member_list;
   std::unique_ptr<Upstream> upstream;

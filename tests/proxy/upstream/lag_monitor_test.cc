@@ -53,6 +53,34 @@ TEST_F(ImpairedMember, LosesItsSilentStreamsAndIsUsedAgainAfterItHasRecovered) {
   EXPECT_EQ(share_of_30_calls("m2:1"), 10);
 }
 
+TEST_F(ImpairedMember, IsNotTestedUntilItsStreamsHaveMissedSomething) {
+  for (const std::string& member : kMembers) cluster.status_revisions[member] = 5;
+  cluster.rig.sim.advance(2500);
+  open_streams();
+  cluster.rig.sim.advance(19'600);  // just after a probe
+  EXPECT_TRUE(cluster.ranges.empty());
+  // The first member answers before the others have shown the new revision.
+  cluster.failing = {"m1:1"};
+  cluster.status_revisions["m2:1"] = cluster.status_revisions["m3:1"] = 6;
+  cluster.rig.sim.advance(3500);
+  EXPECT_EQ(ended(streams), 1);
+}
+
+TEST_F(ImpairedMember, IsNotSoughtForeverWhenEveryResponseIsSlow) {
+  uint64_t delay_ms = 250;
+  for (const std::string& member : kMembers) {
+    cluster.rig.network.set_link({.delay_ms = delay_ms += 40});
+    cluster.rig.network.reset_all(member);
+    cluster.rig.sim.advance(5000);
+  }
+  open_streams();
+  cluster.rig.sim.advance(5000);
+  cluster.ranges.clear();
+  cluster.rig.sim.advance(60'000);
+  EXPECT_LE(cluster.ranges["m1:1"], 60) << "without a pause there would be 100";
+  EXPECT_EQ(ended(streams), 0);
+}
+
 TEST_F(ImpairedMember, IsNotTrustedJustBecauseItHasReconnected) {
   open_streams();
   cluster.failing = {"m2:1"};
