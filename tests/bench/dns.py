@@ -11,6 +11,7 @@ import contextlib
 import ipaddress
 import json
 import pathlib
+import random
 import socket
 import statistics
 import struct
@@ -26,7 +27,6 @@ from tests.lib.etcd_rest import Rest
 SIZES = (1000, 100_000)
 MAX_RATIO = 2
 A, PTR, AAAA, SRV = 1, 12, 28, 33
-EDNS = struct.pack("!BHHIH", 0, 41, 65_000, 0, 0)  # large enough for whole answers
 
 
 class Query(NamedTuple):
@@ -90,8 +90,10 @@ class Site:
 
     def ask(self, query: Query, instance: int) -> None:
         self.sent += 1
-        message = dns_message.question(query.name(instance), query.kind, self.sent % 65_536)
-        self.client.send(message[:11] + b"\1" + message[12:] + EDNS)
+        # A new spelling bypasses the cache of answers, which would hide the cost of the index.
+        name = "".join(random.choice((letter, letter.upper())) for letter in query.name(instance))
+        message = dns_message.question(name, query.kind, self.sent % 65_536)
+        self.client.send(dns_message.with_edns(message, 65_000))  # large enough for whole answers
         _, flags, _, answers = struct.unpack_from("!4H", self.client.recv(65_535))
         expected = min(self.large, 1000) if query.answers is None else query.answers
         if flags & 15 or answers != expected:

@@ -73,13 +73,14 @@ class Production:
             cluster/ctl user grant-role app app
             gatehousectl cert issue client app --dir cluster/pki""")
 
-    def shell(self, script: str, host: str = "workstation") -> None:
+    def shell(self, script: str, host: str = "workstation") -> str:
         environment = {"PATH": f"{self.programs}:{cluster.ROOT}/packaging:{os.environ['PATH']}",
                        "GATEHOUSE_SETUP_ETC": str(self.home / host)}
         done = subprocess.run(["sh", "-ec", script], cwd=self.home, env=environment, stdin=subprocess.DEVNULL,
                               capture_output=True, text=True, check=False)
         if done.returncode != 0:
             raise RuntimeError(f"{script}\n{done.stdout}{done.stderr}")
+        return done.stdout
 
     def settings(self, host: str, unit: str) -> dict[str, str]:
         return dict(re.findall(r"(?m)^(\w+)=(.*)", (self.home / host / f"default/gatehouse-{unit}").read_text()))

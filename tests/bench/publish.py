@@ -23,7 +23,8 @@ FIXED_PUTS, SEQUENTIAL_PUTS, SATURATED_PUTS = "200 puts per second", "One sequen
 SUSTAINED = {"one": "Sustained updates", "three": "Sustained updates, three members", "long": "Sustained updates, long run"}
 # The sections whose tables are published unchanged, by the name in the marker.
 COPIED = {"kubernetes": KUBERNETES, "writes": WRITES, "etcd_tool": ETCD_TOOL, "proxy": FORWARDED, "responses": RESPONSES,
-          "delete": DELETE, "largest": LARGEST, "caching": "Caching without configuration"}
+          "delete": DELETE, "largest": LARGEST, "caching": "Caching without configuration", "fleet": "Fleet",
+          "dns": "DNS under dnsperf"}
 
 # A label, then the section of results.md and the leading cells of the rows to take from it.
 Selection = tuple[str, ...]
