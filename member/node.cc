@@ -24,14 +24,13 @@ constexpr std::chrono::seconds kStartVerdictWait{1};
 constexpr size_t kMaxDefaultLoops = 8;
 
 // An allocation beyond this limit aborts the process, and the budgets have fixed minimums.
-Status check_data_limit(size_t loops) {
+void warn_of_data_limit(size_t loops, const log::Logger& logger) {
   const uint64_t needed_mib = 224 + 4 * loops;
   rlimit limit{};
-  if (getrlimit(RLIMIT_DATA, &limit) != 0 || limit.rlim_cur >> 20 >= needed_mib) return Status();
-  return resource_exhausted("RLIMIT_DATA is " + std::to_string(limit.rlim_cur >> 20) +
-                            " MiB, but a member with --threads=" + std::to_string(loops) +
-                            " needs " + std::to_string(needed_mib) +
-                            " MiB; raise ulimit -d or LimitDATA=");
+  if (getrlimit(RLIMIT_DATA, &limit) != 0 || limit.rlim_cur >> 20 >= needed_mib) return;
+  LOG_WARN(logger, "RLIMIT_DATA is too low, so large requests can abort this member",
+           {"limit-mib", limit.rlim_cur >> 20}, {"needed-mib", needed_mib},
+           {"advice", "raise ulimit -d or LimitDATA="});
 }
 
 }  // namespace
@@ -63,7 +62,7 @@ Status Node::run(autopilot::Setback& setback) {
 Status Node::start(const autopilot::Setback& previous) {
   const size_t loops =
       options_.threads > 0 ? options_.threads : std::min(env::available_cpus(), kMaxDefaultLoops);
-  GATEHOUSE_RETURN_IF_ERROR(check_data_limit(loops));
+  warn_of_data_limit(loops, logger_);
   auto audit = usage::AuditLog::open(options_.audit, node_.registry, logger_);
   if (!audit.ok()) return audit.status();
   node_.usage->audit = *std::move(audit);

@@ -38,8 +38,8 @@ class MachineSizes(AuthCase):
             cluster.wait_for(lambda server=server: cluster.memory(server, "RssAnon") < 35 * MB, "the heap to shrink", 10)
 
     def test_large_writes_fit_the_data_limit_that_a_member_asks_for(self):
-        with cluster.sized_for(128 << 20), self.assertRaisesRegex(cluster.StartError, "RLIMIT_DATA is 128 MiB.* needs 256 MiB"):
-            self.servers()
+        with cluster.sized_for(200 << 20):
+            self.assertIn('"limit-mib":200,"needed-mib":256', self.servers()[0].log())
         with cluster.sized_for(256 << 20):
             clients = [self.client(server.endpoint) for server in self.servers() * 8]
         sizes = random.Random(seeds.announce()).choices(range(300_000, 1_500_000), k=100)
