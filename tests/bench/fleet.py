@@ -21,7 +21,7 @@ from tests.lib import cluster, dns_message, network
 
 QUERY_INTERVAL_S = 5
 TIMEOUT_S = 300
-# By then, a lease that nobody has renewed since an election has expired.
+# By then, a lease of the default TTL that nobody has renewed since an election has expired.
 AFTERMATH_S = 22
 DROPPED = "Live instances that left DNS"
 WRONG = "Incomplete or failed DNS answers"
@@ -184,19 +184,23 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     side_by_side.add_options(parser)
     parser.set_defaults(seconds=30)
-    parser.add_argument("fleets", nargs="*", default=["bundle:100", "bundle:1000", "defaults:100", "consul:100"], metavar="KIND:HOSTS",
-                        help="bundle, defaults (the bundle without its tuning) or consul, and a multiple of ten (default: %(default)s)")
+    parser.add_argument("fleets", nargs="*", default=["bundle:100", "bundle:1000:2m", "defaults:100", "consul:100"],
+                        metavar="KIND:HOSTS[:TTL]", help="bundle, defaults (the bundle without its tuning) or consul; a multiple of "
+                        "ten; --services-ttl (default: %(default)s)")
     parser.add_argument("--at-rest", action="store_true", help="skip the deployment and the failures")
     options = parser.parse_args()
     consul = fleets.ConsulFleet.install() if any(each.startswith("consul") for each in options.fleets) else ""
     network.enter()
     columns: dict[str, Figures] = {}
-    for kind, size in (each.split(":") for each in options.fleets):
+    for kind, size, ttl, *_ in (f"{each}:".split(":") for each in options.fleets):
         title = {"bundle": "Gatehouse", "defaults": "Gatehouse with default flags", "consul": "Consul"}[kind]
-        column = columns[f"{title}, {int(size):,} hosts"] = {}
+        column = columns[f"{title}, {int(size):,} hosts" + (f", TTL {ttl}" if ttl else "")] = {}
         with contextlib.ExitStack() as stack:
             fleet = (fleets.ConsulFleet(stack, int(size), consul) if kind == "consul" else
                      fleets.GatehouseFleet(stack, int(size), options.bin, defaults=kind == "defaults"))
+            if ttl:
+                for host in fleet.hosts:
+                    host.argv.append(f"--services-ttl={ttl}")
             for figures in measure(fleet, options.seconds, events=not options.at_rest):
                 print(kind, size, figures, file=sys.stderr, flush=True)
                 column |= figures

@@ -24,7 +24,7 @@ SUSTAINED = {"one": "Sustained updates", "three": "Sustained updates, three memb
 # The sections whose tables are published unchanged, by the name in the marker.
 COPIED = {"kubernetes": KUBERNETES, "writes": WRITES, "etcd_tool": ETCD_TOOL, "proxy": FORWARDED, "responses": RESPONSES,
           "delete": DELETE, "largest": LARGEST, "caching": "Caching without configuration", "fleet": "Fleet",
-          "dns": "DNS under dnsperf"}
+          "dns": "DNS under dnsperf", "cold": "A database larger than memory"}
 
 # A label, then the section of results.md and the leading cells of the rows to take from it.
 Selection = tuple[str, ...]

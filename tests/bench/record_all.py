@@ -28,6 +28,7 @@ PARTS = {
     "dns": ("dns_rate.py --rounds 3", ""),
     "responses": ("large_responses.py --rounds 3 --seconds 2 --megabytes 25", "--megabytes 1"),
     "delete": ("large_delete.py", "--keys 20000"),
+    "cold": ("cold_reads.py --rounds 3 --seconds 2 --keys 500000", "--keys 100000"),
     "tls": ("tls.py --rounds 3 --seconds 1", ""),
     "largest": ("largest_database.py", "--gigabytes 0.1"),
 }
