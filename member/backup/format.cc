@@ -40,7 +40,7 @@ void for_each_field(Kind kind, H& header, Visit visit) {
     visit(point->time_ms);
     visit(point->fingerprint);
   }
-  visit(header.changes_hash);
+  visit(kind == Kind::kHead ? header.slot : header.changes_hash);
   visit(kind == Kind::kHead ? header.complete_ms : header.bytes);
   visit(kind == Kind::kSegment ? header.decodes_like_etcd : header.minimum_lease_ttl);
 }
@@ -232,6 +232,12 @@ std::string SnapshotName::part_path(const std::string& generation, uint64_t numb
 std::string generation_name(uint64_t time_ms, uint64_t random) {
   constexpr uint64_t kEightDigits = 100'000'000;
   return format_basic_time(time_ms) + "-" + padded(random % kEightDigits).substr(kNameDigits - 8);
+}
+
+std::vector<std::string> second_head_paths(const std::string& generation, uint64_t slot) {
+  if (slot == 0) return {generation + "/head2"};
+  const std::string path = generation + "/head2-" + std::to_string(slot);
+  return {path + "a", path + "b"};
 }
 
 bool is_generation_name(std::string_view name) {

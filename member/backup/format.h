@@ -72,6 +72,7 @@ struct Header {
   uint64_t minimum_lease_ttl = 0;  // snapshot: needed to replay lease grants
   uint64_t decodes_like_etcd = 0;  // segment: 1, or 0 if its writer decoded strictly
   uint64_t complete_ms = 0;  // head: later requests were committed after this time; 0 if unknown
+  uint64_t slot = 0;         // head: selects the second heads that extend it
 
   friend bool operator==(const Header&, const Header&) = default;
 };
@@ -125,7 +126,9 @@ struct SnapshotName {
 std::string generation_name(uint64_t time_ms, uint64_t random);
 bool is_generation_name(std::string_view name);
 inline std::string head_path(const std::string& generation) { return generation + "/head"; }
-inline std::string second_head_path(const std::string& generation) { return generation + "/head2"; }
+inline constexpr uint64_t kHeadSlots = 32;
+// One path for slot 0, and two for each slot from 1 to kHeadSlots.
+std::vector<std::string> second_head_paths(const std::string& generation, uint64_t slot);
 inline std::string label_path(const std::string& generation) { return generation + "/label"; }
 inline std::string check_path(const std::string& generation) { return generation + "/check"; }
 inline std::string claim_path(const std::string& generation) { return generation + "/claim"; }

@@ -3,6 +3,7 @@
 #include <cstdlib>
 
 #include "member/backup/directory_target.h"
+#include "member/backup/s3/credentials.h"
 #include "member/backup/s3/target.h"
 
 namespace gatehouse::backup {
@@ -28,6 +29,12 @@ Status check_target(const TargetOptions& options) {
     return invalid_argument("the S3 flags require a location of the form s3://bucket/prefix");
   }
   return {};
+}
+
+std::vector<std::string> target_warnings(const TargetOptions& options) {
+  if (!options.location.starts_with(kS3Scheme)) return {};
+  const Result<S3Config> config = s3_config_of_process(options);
+  return config.ok() ? find_ignored_settings(*config) : std::vector<std::string>();
 }
 
 Result<std::unique_ptr<Target>> open_target(const TargetOptions& options, int attempts) {

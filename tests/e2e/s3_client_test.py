@@ -39,6 +39,27 @@ class S3Client(backup_support.Case):
             wait_for_backup(member, put(member, "k"))
         self.assertLessEqual(self.server.connections, 4)
 
+    def test_a_role_beside_keys_causes_a_warning(self) -> None:
+        self.write("credentials", "[etcd]\naws_access_key_id = test-key\naws_secret_access_key = test-secret\nrole_arn = a:b")
+        self.assert_logs(self.member(), "role_arn in profile etcd is ignored")
+        self.assertIn("role_arn in profile etcd is ignored", self.tool("backup", "list", self.target))
+
+    def test_a_lost_segment_that_only_a_second_head_names(self) -> None:
+        self.environment.update(self.server.environment)
+        member, objects = self.member(), self.server.objects
+
+        def named_by_a_second_head() -> bool:
+            wait_for_backup(member, put(member, "k"))
+            return "/head2-" in [key for method, key in self.server.requests if method == "PUT" and "/head" in key][-1]
+
+        wait_for(named_by_a_second_head, "a second head")
+        expected = pairs(member)
+        member.kill()
+        self.assertEqual(pairs(self.restored()), expected)
+        del objects[max(key for key in objects if key.endswith(".log"))]
+        self.assertIn("is missing", self.tool("backup", "verify", self.target, code=1))
+        self.assertIn("is missing", self.restore(member, code=1))
+
     def test_the_first_two_attempts_of_every_request_fail(self) -> None:
         self.environment.update(self.server.environment)
         outcomes: dict[str, itertools.cycle] = {}

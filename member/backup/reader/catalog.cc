@@ -123,11 +123,17 @@ Header effective_head(const Header& first, const Header& second) {
              : first;
 }
 
-Result<Header> read_second_head(Target& target, const std::string& generation) {
-  const Result<Object> object = read_object(target, Kind::kHead, second_head_path(generation));
-  if (is_damage(object.status())) return Header();
-  GATEHOUSE_RETURN_IF_ERROR(object.status());
-  return object->header;
+Result<Header> read_latest_head(Target& target, const std::string& generation,
+                                const Header& first) {
+  Header latest = first;
+  for (const std::string& path : second_head_paths(generation, first.slot)) {
+    const Result<Object> object = read_object(target, Kind::kHead, path);
+    if (is_damage(object.status())) continue;
+    GATEHOUSE_RETURN_IF_ERROR(object.status());
+    const Header head = effective_head(first, object->header);
+    if (head.last.index > latest.last.index) latest = head;
+  }
+  return latest;
 }
 
 Result<Label> read_label(Target& target, const std::string& generation) {
@@ -187,9 +193,9 @@ Result<Generation> read_generation(Target& target, const std::string& name) {
   const Result<Object> head = read_object(target, Kind::kHead, head_path(name));
   generation.head_status = head.status();
   if (head.ok()) {
-    const Result<Header> second = read_second_head(target, name);
-    GATEHOUSE_RETURN_IF_ERROR(second.status());
-    generation.head = effective_head(head->header, *second);
+    const Result<Header> latest = read_latest_head(target, name, head->header);
+    GATEHOUSE_RETURN_IF_ERROR(latest.status());
+    generation.head = *latest;
     generation.writer = head->body;
     std::erase_if(generation.writer, [](unsigned char each) { return each < ' '; });
   } else if (!is_damage(head.status())) {

@@ -66,8 +66,9 @@ struct Generation {
 
 // `second` if it extends `first`, and otherwise `first`.
 Header effective_head(const Header& first, const Header& second);
-// Both are zero if the object is missing or damaged.
-Result<Header> read_second_head(Target& target, const std::string& generation);
+// The latest intact second head that extends `first`, or else `first`.
+Result<Header> read_latest_head(Target& target, const std::string& generation, const Header& first);
+// Zero if the object is missing or damaged.
 Result<Label> read_label(Target& target, const std::string& generation);
 
 // Sorted by name, which starts with the creation time.

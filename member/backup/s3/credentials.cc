@@ -20,6 +20,7 @@ constexpr uint64_t kStsTimeoutMs = 10'000;
 constexpr uint64_t kStsBackoffMs = 250;
 constexpr int kStsAttempts = 3;
 constexpr size_t kMaxWebTokenBytes = size_t{64} << 10;
+constexpr const char* kEndpointSettings[] = {"endpoint_url", "s3.endpoint_url", "services"};
 
 Result<S3Credentials> validated_credentials(Result<S3Credentials> credentials) {
   if (!credentials.ok()) return credentials;
@@ -39,21 +40,11 @@ std::optional<S3Credentials> keys_of_profile(AwsProfile profile) {
                        profile["aws_session_token"]};
 }
 
-// Ignoring these settings would use another server or identity than the profile's author intends.
-Status check_profile_endpoint(const AwsProfile& profile, const S3Config& config) {
-  for (const std::string name : {"endpoint_url", "s3.endpoint_url", "services"}) {
-    if (profile.contains(name) && !config.custom_endpoint) {
-      return invalid_argument(name + " is not supported; set AWS_ENDPOINT_URL");
-    }
-  }
-  return {};
-}
-
-Status check_profile_identity(const AwsProfile& profile, bool has_shared_keys) {
-  // Login helpers store the keys that these settings yield in the credentials file.
+// Ignoring these settings would use another identity or server than the profile's author intends.
+Status check_profile_is_supported(const AwsProfile& profile, bool has_endpoint) {
   for (const std::string name :
        {"source_profile", "credential_source", "sso_session", "sso_start_url"}) {
-    if (profile.contains(name) && !profile.contains("credential_process") && !has_shared_keys) {
+    if (profile.contains(name) && !profile.contains("credential_process")) {
       return invalid_argument(name + " is not supported; use credential_process");
     }
   }
@@ -61,6 +52,11 @@ Status check_profile_identity(const AwsProfile& profile, bool has_shared_keys) {
     return invalid_argument(
         "role_arn requires web_identity_token_file; to assume a role with keys, use "
         "credential_process");
+  }
+  for (const std::string name : kEndpointSettings) {
+    if (profile.contains(name) && !has_endpoint) {
+      return invalid_argument(name + " is not supported; set AWS_ENDPOINT_URL");
+    }
   }
   return {};
 }
@@ -72,6 +68,33 @@ Status credentials_error(const Status& cause) {
 }
 
 }  // namespace
+
+std::vector<std::string> find_ignored_settings(const S3Config& config) {
+  const CredentialSettings& settings = config.credentials;
+  const Result<AwsProfile> shared = read_aws_profile(settings.credentials_file, settings.profile);
+  AwsProfile profile = shared.ok() ? *shared : AwsProfile();
+  const bool has_variables = !settings.keys.access_key.empty();
+  const bool provides_keys = !has_variables && keys_of_profile(profile).has_value();
+  const bool overridden = has_variables || !settings.web_identity.token_file.empty();
+  // The default profile may be meant for other programs, unless it provides the credentials.
+  if (!provides_keys && (!overridden || settings.profile == "default")) return {};
+  const Result<AwsProfile> configured =
+      read_aws_profile(settings.config_file, config_section(settings.profile));
+  if (configured.ok()) profile.insert(configured->begin(), configured->end());
+
+  const std::string ignored = " in profile " + settings.profile + " is ignored, and ";
+  std::vector<std::string> warnings;
+  if (provides_keys && profile.contains("role_arn")) {
+    warnings.push_back(
+        "role_arn" + ignored +
+        "its keys are used; to assume the role, replace them with credential_process");
+  }
+  for (const char* name : kEndpointSettings) {
+    if (profile.contains(name) && !config.custom_endpoint)
+      warnings.push_back(name + ignored + "Amazon S3 is used; set AWS_ENDPOINT_URL");
+  }
+  return warnings;
+}
 
 Result<S3Credentials> S3CredentialProvider::get(uint64_t now_ms) {
   const Result<Source> source = find_source();
@@ -90,34 +113,27 @@ bool S3CredentialProvider::reject(const S3Credentials& credentials) {
 
 Result<S3CredentialProvider::Source> S3CredentialProvider::find_source() const {
   const CredentialSettings& settings = config_.credentials;
-  const bool has_variables = !settings.keys.access_key.empty() || !settings.keys.secret_key.empty();
-  Source variables{"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", settings.keys};
-  // The default profile may be meant for other programs, unless it provides the credentials.
-  const bool selected = settings.profile != "default";
-  if (has_variables && !selected) return variables;
-
+  if (!settings.keys.access_key.empty() || !settings.keys.secret_key.empty()) {
+    return Source{"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", settings.keys};
+  }
+  // Unlike in the AWS SDKs, these keys precede a web identity. Otherwise an upgrade would change
+  // the identity of a member that has both.
   const Result<AwsProfile> shared = read_aws_profile(settings.credentials_file, settings.profile);
   AwsProfile profile = shared.ok() ? *shared : AwsProfile();
-  const std::optional<S3Credentials> shared_keys = keys_of_profile(profile);
+  if (const auto keys = keys_of_profile(profile)) {
+    return Source{settings.credentials_file + ", profile " + settings.profile, keys};
+  }
+  if (!settings.web_identity.token_file.empty()) {
+    return Source{.name = "AWS_WEB_IDENTITY_TOKEN_FILE", .web_identity = settings.web_identity};
+  }
+
   const Result<AwsProfile> configured =
       read_aws_profile(settings.config_file, config_section(settings.profile));
   if (configured.ok()) profile.insert(configured->begin(), configured->end());
   std::string name = shared.ok() ? settings.credentials_file + ", " : "";
   name += (configured.ok() ? settings.config_file + ", " : "") + "profile " + settings.profile;
-
-  // Unlike in the AWS SDKs, keys in the credentials file precede a web identity. Otherwise an
-  // upgrade would change the identity of a member that has both.
-  const bool web_identity = !shared_keys && !settings.web_identity.token_file.empty();
-  if (selected || !web_identity)
-    GATEHOUSE_RETURN_IF_ERROR(check_profile_endpoint(profile, config_).with_context(name));
-  if (has_variables) return variables;
-  if (web_identity) {
-    return Source{.name = "AWS_WEB_IDENTITY_TOKEN_FILE", .web_identity = settings.web_identity};
-  }
   GATEHOUSE_RETURN_IF_ERROR(
-      check_profile_identity(profile, shared_keys.has_value()).with_context(name));
-  if (shared_keys)
-    return Source{settings.credentials_file + ", profile " + settings.profile, shared_keys};
+      check_profile_is_supported(profile, config_.custom_endpoint.has_value()).with_context(name));
   if (profile.contains("web_identity_token_file")) {
     return Source{.name = name + ": web_identity_token_file",
                   .web_identity = {profile["web_identity_token_file"], profile["role_arn"],

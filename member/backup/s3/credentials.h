@@ -8,12 +8,17 @@
 #include <future>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "common/base/mutex.h"
 #include "member/backup/s3/config.h"
 #include "member/backup/s3/transport.h"
 
 namespace gatehouse::backup {
+
+// Warnings about a role or an endpoint in the profile that has no effect, because the credentials
+// come from variables or the credentials file. With other sources, get() fails instead.
+std::vector<std::string> find_ignored_settings(const S3Config& config);
 
 class S3CredentialProvider {
  public:

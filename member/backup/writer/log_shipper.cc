@@ -126,10 +126,10 @@ Result<LogShipper::Search> LogShipper::search(std::span<const std::string> gener
     if (is_unreadable(label.status())) continue;
     GATEHOUSE_RETURN_IF_ERROR(label.status());
     if (!may_continue(*label)) continue;
-    const Result<Header> second = read_second_head(target_, generation);
-    if (is_unreadable(second.status())) continue;
-    GATEHOUSE_RETURN_IF_ERROR(second.status());
-    const Header head = effective_head(object->header, *second);
+    const Result<Header> latest = read_latest_head(target_, generation, object->header);
+    if (is_unreadable(latest.status())) continue;
+    GATEHOUSE_RETURN_IF_ERROR(latest.status());
+    const Header& head = *latest;
     const Result<Match> result = match(head.last);
     GATEHOUSE_RETURN_IF_ERROR(result.status());
     if (*result == Match::kDifferent && label->history.known() &&
@@ -164,6 +164,7 @@ void LogShipper::join(const std::string& generation, const Header& head) {
   state_.generation = generation;
   accept_head(head);
   first_head_ = second_head_ = head;
+  slot_end_ms_ = 0;
   label_ = {};
   forked_ = false;
   label_due_ms_ = 0;
@@ -228,20 +229,33 @@ Status LogShipper::update_label() {
 
 std::string LogShipper::writable_head() const {
   const uint64_t steady_ms = source_.steady_ms();
-  if (steady_ms >= first_head_due_ms_) return head_path(state_.generation);
-  const bool extends = first_head_.writer == member_.member_id && steady_ms >= second_head_due_ms_;
-  return extends ? second_head_path(state_.generation) : "";
+  const bool keeps_slot = steady_ms < slot_end_ms_ && state_.shipped.index > head_.last.index;
+  if (steady_ms >= first_head_due_ms_ && !keeps_slot) return head_path(state_.generation);
+  if (first_head_.writer != member_.member_id) return "";
+  for (const std::string& path : second_head_paths(state_.generation, first_head_.slot)) {
+    const auto due = second_head_due_ms_.find(path);
+    if (due == second_head_due_ms_.end() || steady_ms >= due->second) return path;
+  }
+  return "";
 }
 
 Status LogShipper::write_head(const std::string& path) {
   const bool first = path == head_path(state_.generation);
   Header head = make_header(state_.shipped);
   head.complete_ms = unshipped_since_ms();
-  if (!first) head.after = first_head_.last;
-  (first ? first_head_due_ms_ : second_head_due_ms_) = source_.steady_ms() + kRewriteIntervalMs;
+  if (!first) {
+    head.after = first_head_.last;
+    head.slot = first_head_.slot;
+  } else if (rotates_heads_) {
+    head.slot = first_head_.slot % kHeadSlots + 1;
+  }
+  const uint64_t steady_ms = source_.steady_ms();
+  std::erase_if(second_head_due_ms_, [&](const auto& due) { return due.second <= steady_ms; });
+  (first ? first_head_due_ms_ : second_head_due_ms_[path]) = steady_ms + kRewriteIntervalMs;
   GATEHOUSE_RETURN_IF_ERROR(
       target_.put(path, encode_object(Kind::kHead, head, member_.description)));
   (first ? first_head_ : second_head_) = head;
+  if (first && rotates_heads_) slot_end_ms_ = steady_ms + kIdleRefreshMs;
   accept_head(head);
   return {};
 }
@@ -255,10 +269,13 @@ Status LogShipper::read_head() {
   if (!object.ok() && !is_damage(object.status())) return object.status();
   // A head that is damaged, or that a slower writer has set back, is written again.
   const Header previous = std::exchange(first_head_, object.ok() ? object->header : Header());
+  if (first_head_ != previous) slot_end_ms_ = 0;
   // A member that takes over starts with the first head, so the writer need not read the second.
-  const bool undisturbed = state_.writer && first_head_ == previous;
+  // A slot that this process did not start may be in use by a copy with the same member ID.
+  const bool undisturbed =
+      state_.writer && first_head_ == previous && (first_head_.slot == 0 || slot_end_ms_ != 0);
   if (!undisturbed && first_head_.last.index < member_.applied_index) {
-    const Result<Header> second = read_second_head(target_, state_.generation);
+    const Result<Header> second = read_latest_head(target_, state_.generation, first_head_);
     GATEHOUSE_RETURN_IF_ERROR(second.status());
     second_head_ = *second;
   }

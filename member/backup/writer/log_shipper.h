@@ -5,6 +5,7 @@
 // after the log interval. The others ship it if it is still missing 0.5 to 0.9 s later, and so
 // become the writer. Raft leadership plays no part. Simultaneous writers produce overlapping
 // segments, which is harmless. The head alternates between two objects, to limit writes per key.
+// A bucket may keep every version of an object, so there it rotates through more; see format.md.
 //
 // A member writes only to a generation whose head it finds in its own log, and otherwise starts a
 // new one. This keeps histories apart even if they have the same cluster id, terms and indexes.
@@ -12,6 +13,7 @@
 // One thread; calls block on the target.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -41,7 +43,8 @@ class LogShipper {
         buffer_(buffer),
         target_(target),
         logger_(std::move(logger)),
-        interval_ms_(static_cast<uint64_t>(options.log_interval.count())) {}
+        interval_ms_(static_cast<uint64_t>(options.log_interval.count())),
+        rotates_heads_(options.target.location.starts_with("s3://")) {}
 
   // Does the work that is due. Call it every kStepMs; after an error it retries. NotFound means
   // that the generation has disappeared.
@@ -90,6 +93,7 @@ class LogShipper {
   Target& target_;
   const log::Logger logger_;
   const uint64_t interval_ms_;
+  const bool rotates_heads_;
 
   ShipperState state_;
   MemberState member_;   // at the start of this step
@@ -98,7 +102,9 @@ class LogShipper {
   Header first_head_;    // the two objects that head_ derives from
   Header second_head_;
   uint64_t first_head_due_ms_ = 0;  // on the monotonic clock
-  uint64_t second_head_due_ms_ = 0;
+  std::map<std::string, uint64_t> second_head_due_ms_;  // by path
+  // Until then, only second heads advance. 0 unless this process wrote first_head_ with a slot.
+  uint64_t slot_end_ms_ = 0;
   Label label_;
   bool forked_ = false;  // the label must say so
   uint64_t label_due_ms_ = 0;

@@ -101,8 +101,11 @@ Retention::Paths Retention::all_objects(const Generation& generation) {
   for (const Part& part : generation.parts) {
     if (part.owner.archived) paths.push_back(part.path);
   }
-  paths.insert(paths.end(), {claim_path(name), check_path(name), second_head_path(name),
-                             head_path(name), label_path(name)});
+  paths.insert(paths.end(), {claim_path(name), check_path(name)});
+  for (uint64_t slot = 0; slot <= (generation.head.slot == 0 ? 0 : kHeadSlots); ++slot) {
+    for (std::string& path : second_head_paths(name, slot)) paths.push_back(std::move(path));
+  }
+  paths.insert(paths.end(), {head_path(name), label_path(name)});
   return paths;
 }
 

@@ -9,10 +9,14 @@
 namespace gatehouse::backup {
 namespace {
 
-class LogShipperTest : public testing::Test {
+// The parameter is the location.
+class LogShipperTest : public testing::TestWithParam<std::string> {
  protected:
   void add_members(size_t count) {
-    while (members_.size() < count) members_.emplace_back(members_.size(), target_, now_ms_);
+    while (members_.size() < count) {
+      members_.emplace_back(members_.size(), target_, now_ms_, LogBuffer::kDefaultMaxBytes,
+                            options_);
+    }
   }
 
   // All members apply one request per step, but those in busy_ do not run their shipper.
@@ -43,6 +47,7 @@ class LogShipperTest : public testing::Test {
     EXPECT_EQ(only.head.last.index, members_[0].state.applied_index);
   }
 
+  const Options options_{.target = {GetParam()}};
   uint64_t now_ms_ = kTestStartMs;
   MemoryTarget target_;
   std::deque<FakeMember> members_;
@@ -50,7 +55,7 @@ class LogShipperTest : public testing::Test {
   bool forked_ = false;
 };
 
-TEST_F(LogShipperTest, OneMemberWritesAndAllKnowTheAge) {
+TEST_P(LogShipperTest, OneMemberWritesAndAllKnowTheAge) {
   add_members(3);
   run(10'000);
   run(60'000, /*load=*/false);
@@ -63,7 +68,37 @@ TEST_F(LogShipperTest, OneMemberWritesAndAllKnowTheAge) {
   }
 }
 
-TEST_F(LogShipperTest, OmitsLoginsButContinuesAHeadThatNamesOne) {
+TEST_P(LogShipperTest, LimitsRewritesAndNamesEverySegmentInAHead) {
+  constexpr uint64_t kSeconds = 700;  // every slot is reused
+  add_members(3);
+  run(3'000);
+  std::map<std::string, uint64_t> versions;
+  target_.before_put = [&](const std::string& path) {
+    if (!path.ends_with(".log")) ++versions[path];
+    return Status();
+  };
+  for (uint64_t second = 0; second < kSeconds; ++second) {
+    run(1'000);
+    std::erase_if(target_.objects, [](const auto& each) { return each.first.ends_with(".log"); });
+    ASSERT_TRUE(members_[0].shipper.state().writer);
+    ASSERT_EQ(catalog()[0].end(), members_[0].shipper.state().shipped);
+  }
+  const bool bucket = options_.target.location.starts_with("s3://");
+  for (const auto& [path, count] : versions)
+    EXPECT_LE(count, bucket ? kSeconds / 10 : kSeconds) << path;
+}
+
+TEST_P(LogShipperTest, CopiesOfOneMemberSeparate) {
+  add_members(2);
+  members_[1].state.member_id = members_[0].state.member_id;
+  run(3'000);
+  ASSERT_EQ(generation(0), generation(1));
+  forked_ = true;
+  run(3'000);
+  EXPECT_NE(generation(0), generation(1));
+}
+
+TEST_P(LogShipperTest, OmitsLoginsButContinuesAHeadThatNamesOne) {
   add_members(1);
   run(3'000);
   run(3'000, /*load=*/false);
@@ -86,7 +121,7 @@ TEST_F(LogShipperTest, OmitsLoginsButContinuesAHeadThatNamesOne) {
   EXPECT_EQ(decode_records(last)->size(), 1U);
 }
 
-TEST_F(LogShipperTest, TheBackupStaysRecentWhileWritersFail) {
+TEST_P(LogShipperTest, TheBackupStaysRecentWhileWritersFail) {
   add_members(5);
   run(3'000);
   for (size_t rank = 0; rank < 4; ++rank) {
@@ -100,7 +135,7 @@ TEST_F(LogShipperTest, TheBackupStaysRecentWhileWritersFail) {
   expect_one_complete_log();
 }
 
-TEST_F(LogShipperTest, ADamagedWriterYieldsButStillShipsIfNoOtherDoes) {
+TEST_P(LogShipperTest, ADamagedWriterYieldsButStillShipsIfNoOtherDoes) {
   add_members(3);
   run(3'000);
   ASSERT_TRUE(members_[0].shipper.state().writer);
@@ -113,7 +148,7 @@ TEST_F(LogShipperTest, ADamagedWriterYieldsButStillShipsIfNoOtherDoes) {
   expect_one_complete_log();
 }
 
-TEST_F(LogShipperTest, SlowAndFailingWritesOverlapButLeaveNoGap) {
+TEST_P(LogShipperTest, SlowAndFailingWritesOverlapButLeaveNoGap) {
   const unsigned seed = test_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937 random(seed);
@@ -129,7 +164,7 @@ TEST_F(LogShipperTest, SlowAndFailingWritesOverlapButLeaveNoGap) {
   expect_one_complete_log();
 }
 
-TEST_F(LogShipperTest, HistoriesWithEqualIndexesAndTermsSeparate) {
+TEST_P(LogShipperTest, HistoriesWithEqualIndexesAndTermsSeparate) {
   add_members(2);
   run(2'000);
   ASSERT_EQ(generation(0), generation(1));
@@ -139,7 +174,7 @@ TEST_F(LogShipperTest, HistoriesWithEqualIndexesAndTermsSeparate) {
   EXPECT_EQ(catalog().size(), 2u);
 }
 
-TEST_F(LogShipperTest, GenerationsThatStartedTogetherMerge) {
+TEST_P(LogShipperTest, GenerationsThatStartedTogetherMerge) {
   add_members(2);
   target_.before_put = [&](const std::string&) {
     if (busy_.size() == 1 && target_.objects.empty()) run(600);
@@ -152,8 +187,8 @@ TEST_F(LogShipperTest, GenerationsThatStartedTogetherMerge) {
   EXPECT_EQ(generation(0), generation(1));
 }
 
-TEST_F(LogShipperTest, AnOutageThatOverflowsTheBufferStartsAGeneration) {
-  members_.emplace_back(0, target_, now_ms_, 4'000);
+TEST_P(LogShipperTest, AnOutageThatOverflowsTheBufferStartsAGeneration) {
+  members_.emplace_back(0, target_, now_ms_, 4'000, options_);
   run(2'000);
   target_.before_put = [](const std::string&) { return unavailable("down"); };
   run(10'000);
@@ -165,7 +200,7 @@ TEST_F(LogShipperTest, AnOutageThatOverflowsTheBufferStartsAGeneration) {
   EXPECT_EQ(generation(0), catalog()[1].name);
 }
 
-TEST_F(LogShipperTest, ARaftSnapshotOnAnIdleMemberStartsAGeneration) {
+TEST_P(LogShipperTest, ARaftSnapshotOnAnIdleMemberStartsAGeneration) {
   add_members(1);
   run(2'000);
   members_[0].state.applied_index += 100;
@@ -174,7 +209,7 @@ TEST_F(LogShipperTest, ARaftSnapshotOnAnIdleMemberStartsAGeneration) {
   EXPECT_EQ(catalog()[1].head.last.index, members_[0].state.applied_index);
 }
 
-TEST_F(LogShipperTest, SurvivesAClockThatIsSetBackAndADamagedHead) {
+TEST_P(LogShipperTest, SurvivesAClockThatIsSetBackAndADamagedHead) {
   add_members(1);
   run(2'000);
   members_[0].skew_ms -= 3'600'000;
@@ -184,9 +219,9 @@ TEST_F(LogShipperTest, SurvivesAClockThatIsSetBackAndADamagedHead) {
   expect_one_complete_log();
 }
 
-TEST_F(LogShipperTest, ALongerIntervalMeansFewerRequests) {
+TEST_P(LogShipperTest, ALongerIntervalMeansFewerRequests) {
   add_members(2);
-  const Options options{.log_interval = std::chrono::seconds(30)};
+  const Options options{.target = options_.target, .log_interval = std::chrono::seconds(30)};
   std::deque<LogShipper> shippers;
   for (FakeMember& member : members_)
     shippers.emplace_back(member, member.buffer, target_, log::Logger(), options);
@@ -205,7 +240,7 @@ TEST_F(LogShipperTest, ALongerIntervalMeansFewerRequests) {
   EXPECT_EQ(catalog()[0].segments.size(), 10U);
 }
 
-TEST_F(LogShipperTest, AnIsolatedMemberDoesNotReportARecentBackup) {
+TEST_P(LogShipperTest, AnIsolatedMemberDoesNotReportARecentBackup) {
   add_members(1);
   run(2'000);
   members_[0].state.current = false;
@@ -213,6 +248,8 @@ TEST_F(LogShipperTest, AnIsolatedMemberDoesNotReportARecentBackup) {
   expect_one_complete_log();
   EXPECT_GE(now_ms_ - members_[0].shipper.state().complete_ms, 5'000u);
 }
+
+INSTANTIATE_TEST_SUITE_P(Targets, LogShipperTest, testing::Values("directory", "s3://bucket"));
 
 }  // namespace
 }  // namespace gatehouse::backup

@@ -98,18 +98,21 @@ TEST_F(S3CredentialsTest, NamesUnsupportedSettings) {
   }
 }
 
-TEST_F(S3CredentialsTest, KeysDoNotHideARoleOrAnEndpoint) {
+TEST_F(S3CredentialsTest, KeysOverrideARoleOrAnEndpointWithAWarning) {
   const std::string keys = "[default]\naws_access_key_id = file\naws_secret_access_key = s\n";
   for (const std::string name : {"role_arn", "endpoint_url"}) {
     const std::string setting = name + " = x";
     write("config", "");
     write("credentials", keys + setting);
-    EXPECT_THAT(get(), testing::HasSubstr("profile default: " + name));
+    EXPECT_EQ(get(), "file");
+    EXPECT_THAT(find_ignored_settings(config_), testing::ElementsAre(testing::StartsWith(name)));
     write("credentials", keys);
     write("config", "[default]\n" + setting);
-    EXPECT_THAT(get(), testing::HasSubstr("profile default: " + name));
+    EXPECT_EQ(get(), "file");
+    EXPECT_THAT(find_ignored_settings(config_), testing::ElementsAre(testing::StartsWith(name)));
   }
   config_.custom_endpoint.emplace();
+  EXPECT_THAT(find_ignored_settings(config_), testing::IsEmpty());
   EXPECT_EQ(get(), "file");
 }
 

@@ -17,11 +17,11 @@ inline constexpr uint64_t kTestStartMs = 1'700'000'000'000;
 
 struct FakeMember final : Source {
   FakeMember(size_t rank, Target& target, const uint64_t& clock_ms,
-             size_t buffer_bytes = LogBuffer::kDefaultMaxBytes)
+             size_t buffer_bytes = LogBuffer::kDefaultMaxBytes, const Options& options = {})
       : state{.cluster_id = 1, .member_id = rank + 1, .rank = rank, .current = true},
         clock(clock_ms),
         buffer(buffer_bytes),
-        shipper(*this, buffer, target, {}) {}
+        shipper(*this, buffer, target, {}, options) {}
 
   void apply(std::string_view request) {
     const uint64_t index = ++state.applied_index;
